@@ -129,6 +129,9 @@ func WriteFileAtomic(fsys FS, name string, data []byte) error {
 func ReplaceFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {
+		if IsFull(err) {
+			_ = fsys.Remove(tmp) // it takes room, and the error counts
+		}
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	if err := fsys.Rename(tmp, name); err != nil {

@@ -2,14 +2,19 @@
 
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"math"
+	"math/bits"
+
+	"golang.org/x/sys/unix"
+)
 
 func freeBytes(dir string) (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, err
 	}
-	return int64(s.Bavail) * int64(s.Bsize), nil //nolint:unconvert // the types differ from system to system
+	return spaceOf(s.Bavail, blockBytes(&s)), nil
 }
 
 func totalBytes(dir string) (int64, error) {
@@ -17,5 +22,14 @@ func totalBytes(dir string) (int64, error) {
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, err
 	}
-	return int64(s.Blocks) * int64(s.Bsize), nil //nolint:unconvert // as above
+	return spaceOf(s.Blocks, blockBytes(&s)), nil
+}
+
+// spaceOf is at most the largest int64: network file systems without a bound report sizes above it.
+func spaceOf(blocks uint64, size int64) int64 {
+	over, n := bits.Mul64(blocks, uint64(size))
+	if over > 0 || n > math.MaxInt64 {
+		return math.MaxInt64
+	}
+	return int64(n)
 }

@@ -47,6 +47,12 @@ type overlayNode struct {
 	kept      bool // it is not what base has: something was changed, or it has another name; guarded by mu
 }
 
+// IsOverlay reports whether a file system keeps its changes in memory, as [Overlay] makes it.
+func IsOverlay(fsys FS) bool {
+	_, ok := fsys.(*overlay)
+	return ok
+}
+
 func (o *overlay) lookup(name string) (n *overlayNode, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -172,6 +178,9 @@ func (o *overlay) unuse(name string, n *overlayNode) {
 // renamed or removed stay so. It reports whether there was something to drop; in other file systems there never is.
 // Nobody may have the file open.
 func Forget(fsys FS, name string) bool {
+	for p, ok := fsys.(*patient); ok; p, ok = fsys.(*patient) {
+		fsys = p.FS
+	}
 	o, ok := fsys.(*overlay)
 	if !ok {
 		return false

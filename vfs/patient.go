@@ -1,0 +1,106 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"syscall"
+)
+
+// NoDescriptor reports whether an error says that the process, or the whole system, has as many files open as it may.
+// It tells nothing of the disk.
+func NoDescriptor(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
+// Patient returns fsys with calls that do not fail as soon as there is no descriptor to be had: again is asked to make
+// one free, or to wait for one, and the call is made again unless it returns false. tries counts the failures of the
+// call, from 1. again may be called from several goroutines at once.
+func Patient(fsys FS, again func(tries int) bool) FS { return &patient{FS: fsys, again: again} }
+
+// patient passes on the calls that take no descriptor.
+type patient struct {
+	FS
+	again func(tries int) bool
+}
+
+func (p *patient) do(call func() error) error {
+	for tries := 1; ; tries++ {
+		if err := call(); !NoDescriptor(err) || !p.again(tries) {
+			return err
+		}
+	}
+}
+
+func (p *patient) Open(name string) (f File, err error) {
+	err = p.do(func() error { f, err = p.FS.Open(name); return err })
+	return f, err
+}
+
+func (p *patient) OpenFile(name string, flag int, perm fs.FileMode) (f File, err error) {
+	err = p.do(func() error { f, err = p.FS.OpenFile(name, flag, perm); return err })
+	return f, err
+}
+
+func (p *patient) ReadDir(name string) (list []fs.DirEntry, err error) {
+	err = p.do(func() error { list, err = p.FS.ReadDir(name); return err })
+	return list, err
+}
+
+func (p *patient) RemoveAll(name string) error {
+	return p.do(func() error { return p.FS.RemoveAll(name) })
+}
+
+func (p *patient) SyncDir(name string) error {
+	return p.do(func() error { return p.FS.SyncDir(name) })
+}
+
+func (p *patient) Lock(name string) (l io.Closer, err error) {
+	err = p.do(func() error { l, err = p.FS.Lock(name); return err })
+	return l, err
+}
+
+// Locked is the function Locked of the file system inside, as the methods below are those of their names.
+func (p *patient) Locked(name string) (l *LockedError, err error) {
+	err = p.do(func() error { l, err = Locked(p.FS, name); return err })
+	return l, err
+}
+
+func (p *patient) OpenWhole(dir string) (w Whole, err error) {
+	err = p.do(func() error { w, err = OpenWhole(p.FS, dir); return err })
+	return w, err
+}
+
+func (p *patient) FreeBytes(dir string) (n int64, known bool, err error) { return FreeBytes(p.FS, dir) }
+
+func (p *patient) TotalBytes(dir string) (n int64, known bool, err error) {
+	return TotalBytes(p.FS, dir)
+}
+
+func (p *patient) readEnd(name string, to []byte) (end []byte, size int64, err error) {
+	err = p.do(func() error { end, size, err = ReadEnd(p.FS, name, to); return err })
+	return end, size, err
+}
+
+func (p *patient) readPart(name string, to []byte, pos int64) (n int, err error) {
+	err = p.do(func() error { n, err = ReadPart(p.FS, name, to, pos); return err })
+	return n, err
+}
+
+// eachEntry does not begin again once an entry was given out.
+func (p *patient) eachEntry(name string, each func(fs.DirEntry) error) error {
+	var failed error
+	err := p.do(func() error {
+		begun := false
+		err := EachEntry(p.FS, name, func(e fs.DirEntry) error {
+			begun = true
+			return each(e)
+		})
+		if begun {
+			failed = err
+			return nil
+		}
+		return err
+	})
+	return errors.Join(failed, err)
+}
