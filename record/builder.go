@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"tidemark/internal/wire"
 )
 
 // BuilderOptions are the header fields of a batch to be made.
@@ -26,6 +28,10 @@ type BuilderOptions struct {
 	// HasDeleteHorizon sets the base timestamp to DeleteHorizon, in ms.
 	HasDeleteHorizon bool
 	DeleteHorizon    int64
+
+	// MaxBytes bounds the memory of the batch: a larger one is only measured, and
+	// Bytes returns nil for it. 0 is no bound.
+	MaxBytes int
 }
 
 // DefaultBuilderOptions are those of a plain batch as a producer without
@@ -69,8 +75,8 @@ var (
 // The zero Builder is ready for [Builder.Reset].
 type Builder struct {
 	o      BuilderOptions
-	buf    []byte // header, then records as they are before compression
-	out    []byte // the batch, when compressed
+	body   packer
+	size   int64 // of the batch that Bytes made
 	count  int32
 	last   int64 // offset of the last record
 	baseTs int64
@@ -86,10 +92,9 @@ func NewBuilder(o BuilderOptions) *Builder {
 
 // Reset starts another batch in the memory of the last.
 func (b *Builder) Reset(o BuilderOptions) {
-	*b = Builder{
-		o: o, buf: grow(b.buf[:0], HeaderSize), out: b.out,
-		last: o.BaseOffset - 1, baseTs: NoTimestamp, maxTs: NoTimestamp,
-	}
+	body := b.body
+	body.reset(packer{codec: o.Codec, magic: 2, level: o.Level, head: HeaderSize, most: o.MaxBytes})
+	*b = Builder{o: o, body: body, last: o.BaseOffset - 1, baseTs: NoTimestamp, maxTs: NoTimestamp}
 	if o.HasDeleteHorizon {
 		b.baseTs = o.DeleteHorizon
 	}
@@ -99,7 +104,7 @@ func (b *Builder) Reset(o BuilderOptions) {
 func (b *Builder) Count() int32 { return b.count }
 
 // SizeBytes is the size of the batch so far, before compression.
-func (b *Builder) SizeBytes() int { return len(b.buf) }
+func (b *Builder) SizeBytes() int { return HeaderSize + int(b.body.plain()) }
 
 // Append adds a record at the next offset; key and value may be nil for null.
 // All is copied. Errors: ErrOffset, ErrBatchFull.
@@ -119,16 +124,39 @@ func (b *Builder) AppendAt(offset, ts int64, key, value []byte, headers []Record
 		baseTs = ts
 	}
 	n := recordLength(ts-baseTs, int32(delta), key, value, headers)
-	if n > math.MaxInt32-maxVarintSize-len(b.buf) {
+	if n > math.MaxInt32-maxVarintSize-b.SizeBytes() {
 		return ErrBatchFull
 	}
-	b.buf = appendRecord(b.buf, ts-baseTs, int32(delta), key, value, headers)
+	if err := b.add(n, ts-baseTs, int32(delta), key, value, headers); err != nil {
+		return err
+	}
 	b.count++
 	b.last, b.baseTs, b.maxTs = offset, baseTs, max(b.maxTs, ts)
 	return nil
 }
 
 const maxVarintSize = 5
+
+// add writes a record of n bytes, a large one without a copy of it as a whole.
+func (b *Builder) add(n int, tsDelta int64, offsetDelta int32, key, value []byte, headers []RecordHeader) error {
+	if n < packAt {
+		b.body.buf = appendRecord(b.body.buf, tsDelta, offsetDelta, key, value, headers)
+		return b.body.pack()
+	}
+	start := wire.AppendVarint(make([]byte, 0, 64), int32(n))
+	start = wire.AppendVarint(wire.AppendVarlong(append(start, 0), tsDelta), offsetDelta)
+	end := wire.AppendVarint(nil, int32(len(headers)))
+	for _, h := range headers {
+		end = append(wire.AppendVarint(end, int32(len(h.Key))), h.Key...)
+		end = wire.AppendVarintBytes(end, h.Value)
+	}
+	for _, part := range [][]byte{start, fieldLength(key), key, fieldLength(value), value, end} {
+		if err := b.body.write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // SetLastOffset says that the batch ends at offset although its last record may
 // lie before, as a compacted batch does. ErrOffset if it would not.
@@ -140,20 +168,19 @@ func (b *Builder) SetLastOffset(offset int64) error {
 	return nil
 }
 
-// Bytes completes the batch and returns it, or nil without a record. The bytes
-// are the builder's until Reset. It panics for a codec that does not exist.
+// Bytes completes the batch and returns it, or nil without a record and for a
+// batch above MaxBytes. The bytes are the builder's until Reset. It panics for a
+// codec that does not exist.
 func (b *Builder) Bytes() []byte {
 	if b.count == 0 {
 		return nil
 	}
-	batch := b.buf
-	if b.o.Codec != None {
-		out := append(b.out[:0], b.buf[:HeaderSize]...)
-		out, err := AppendCompressed(out, b.o.Codec, b.o.Level, b.buf[HeaderSize:])
-		if err != nil {
-			panic(err) // compressing to memory fails for an unknown codec only
-		}
-		b.out, batch = out, out
+	batch, size, err := b.body.finish()
+	if err != nil {
+		panic(err) // compressing to memory fails for an unknown codec only
+	}
+	if b.size = size; batch == nil {
+		return nil
 	}
 	maxTs := b.maxTs
 	if b.o.TimestampType == LogAppendTime {
@@ -162,6 +189,10 @@ func (b *Builder) Bytes() []byte {
 	b.putHeader(batch, maxTs)
 	return batch
 }
+
+// BatchBytes is the size of the batch that Bytes completed, also of one above
+// MaxBytes.
+func (b *Builder) BatchBytes() int64 { return b.size }
 
 func (b *Builder) putHeader(batch []byte, maxTs int64) {
 	h := Header{

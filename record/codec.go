@@ -19,19 +19,14 @@ func AppendCompressed(dst []byte, c Codec, level int, src []byte) ([]byte, error
 }
 
 func appendCompressed(dst []byte, c Codec, magic int8, level int, src []byte) ([]byte, error) {
-	switch c {
-	case None:
+	if c == None {
 		return append(dst, src...), nil
-	case Gzip:
-		return appendGzip(dst, level, src)
-	case Snappy:
-		return appendSnappy(dst, src), nil
-	case LZ4:
-		return appendLZ4(dst, magic, level, src)
-	case Zstd:
-		return appendZstd(dst, level, src)
 	}
-	return dst, unknownCodec(c)
+	e, err := newEncoder(c, magic, level)
+	if err != nil {
+		return dst, err
+	}
+	return e.add(dst, src, true)
 }
 
 // AppendDecompressed appends to dst what the body src of a batch decompresses
@@ -51,7 +46,7 @@ func appendDecompressed(dst []byte, c Codec, magic int8, src []byte, o IterOptio
 		return dst, err
 	}
 	for {
-		err := w.fill()
+		err := w.fill(1)
 		if err == io.EOF { //nolint:errorlint // the end; wrapped it would be damage
 			return dst, nil
 		}
@@ -71,6 +66,8 @@ type decompressor interface {
 	// call, and io.EOF after the last. A piece of more than left bytes is
 	// ErrTooLarge.
 	next(left int64) ([]byte, error)
+	// ended says that next would return io.EOF, where that is known without calling it.
+	ended() bool
 }
 
 // decompressors keeps the state of the codecs for reuse.
@@ -81,123 +78,10 @@ var decompressors = [...]sync.Pool{
 	Zstd:   {New: func() any { return new(zstdReader) }},
 }
 
+// maxRatio is how many times its size a body can decompress to at most: of deflate 258 bytes take two bits, of lz4 255
+// bytes one byte; a block of zstd has at most 128 KiB and at least 4 bytes.
+var maxRatio = [...]int64{None: 1, Gzip: 1032, Snappy: snappyMaxRatio, LZ4: lz4MaxRatio, Zstd: 32 << 10}
+
 func unknownCodec(c Codec) error {
 	return &CodecError{Codec: c, Err: errors.New("unknown compression type")}
-}
-
-// window is the part of a body that is decompressed and not yet decoded.
-type window struct {
-	chunk []byte // unread bytes; all of them when src and file are nil
-	carry []byte // own memory, for what straddles two pieces
-	src   decompressor
-	file  *Scanner // of whose entry, which is not compressed, a piece at a time is read
-	at    int64    // position in the file behind the chunk
-	codec Codec
-	left  int64 // how much more src may yield
-
-	memory Memory // that held bytes were acquired from; nil: none
-	held   int64
-}
-
-// open starts a body; for None it is the window itself.
-func (w *window) open(c Codec, magic int8, body []byte, o IterOptions) error {
-	if c == None {
-		w.chunk = body
-		return nil
-	}
-	if !c.Known() {
-		return unknownCodec(c)
-	}
-	w.left = o.MaxBytes
-	if o.MaxBytes <= 0 {
-		w.left = DefaultMaxBytes
-	}
-	w.codec = c
-	w.hold(o.Memory, len(body))
-	w.src = decompressors[c].Get().(decompressor)
-	if err := w.src.reset(body, magic); err != nil {
-		w.release()
-		return &CodecError{Codec: c, Err: err}
-	}
-	return nil
-}
-
-// need brings at least n bytes into the chunk, or all that are left.
-func (w *window) need(n int) error {
-	for len(w.chunk) < n {
-		if err := w.fill(); err == io.EOF { //nolint:errorlint // the end; wrapped it would be damage
-			return nil
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// fill adds one piece to the chunk; io.EOF says that there is none.
-func (w *window) fill() error {
-	if w.file != nil {
-		return w.read()
-	}
-	if w.src == nil {
-		return io.EOF
-	}
-	kept := len(w.chunk)
-	if kept > 0 { // src may overwrite its last piece
-		w.carry = append(w.carry[:0], w.chunk...)
-		w.chunk = w.carry
-	}
-	piece, err := w.src.next(w.left)
-	if err == io.EOF || errors.Is(err, ErrTooLarge) { //nolint:errorlint // the end; wrapped it would be damage
-		return err
-	}
-	if err != nil {
-		return &CodecError{Codec: w.codec, Err: err}
-	}
-	if w.left -= int64(len(piece)); w.left < 0 {
-		return ErrTooLarge
-	}
-	if kept == 0 {
-		w.chunk = piece
-		return nil
-	}
-	w.carry = append(w.carry, piece...)
-	w.chunk = w.carry
-	return nil
-}
-
-// read adds a piece of the file to the chunk, which aliases the scanner's buffer.
-func (w *window) read() error {
-	have := len(w.chunk)
-	pos, end := w.at-int64(have), w.file.next
-	if w.at >= end {
-		return io.EOF
-	}
-	p, err := w.file.load(pos, int(min(int64(have+max(have, maxReadAhead)), end-pos)))
-	if err != nil {
-		return &ReadError{err}
-	}
-	if len(p) <= have {
-		return &ReadError{w.file.lacks(pos + int64(len(p)))}
-	}
-	w.chunk = p[:min(int64(len(p)), end-pos)]
-	w.at = pos + int64(len(w.chunk))
-	return nil
-}
-
-// maxKeptCarry bounds the memory that an idle iterator holds on to.
-const maxKeptCarry = 1 << 20
-
-// release gives the codec's state back. The chunk is gone after it.
-func (w *window) release() {
-	w.chunk, w.file = nil, nil
-	if cap(w.carry) > maxKeptCarry {
-		w.carry = nil
-	}
-	if w.src != nil {
-		_ = w.src.reset(nil, 0) // an empty body may be an error; it is let go all the same
-		decompressors[w.codec].Put(w.src)
-		w.src = nil
-	}
-	w.letGo()
 }

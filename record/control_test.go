@@ -67,7 +67,7 @@ func TestControlErrors(t *testing.T) {
 	}
 }
 
-// The 78 bytes of a marker of spec/storage.md §2.3.
+// The 78 bytes of a transaction marker, as Kafka writes it.
 func TestEndTxnMarker(t *testing.T) {
 	o := DefaultBuilderOptions()
 	o.BaseOffset, o.LeaderEpoch, o.ProducerID, o.ProducerEpoch = 5, 1, 4000, 2

@@ -74,6 +74,9 @@ func upConvertEntry(b *Builder, it *Iterator, entry []byte, o IterOptions) error
 		if err := b.Append(r.Timestamp, r.Key, r.Value, nil); err != nil {
 			return err
 		}
+		if int64(b.SizeBytes()) > o.bound() { // else nothing could read the batch
+			return ErrTooLarge
+		}
 	}
 	return it.Err()
 }
@@ -129,7 +132,7 @@ type downConverter struct {
 	first int64
 	o     IterOptions
 	it    Iterator
-	set   []byte
+	set   packer
 }
 
 // entry appends one converted entry, or nothing and the error.
@@ -142,7 +145,7 @@ func (c *downConverter) entry(dst, entry []byte) ([]byte, error) {
 	if c.magic > 0 && h.TimestampType() == LogAppendTime {
 		attr = logAppendTimeBit
 	}
-	set := c.set[:0]
+	c.set.reset(packer{codec: codec, magic: c.magic})
 	base, last, maxTs := int64(-1), int64(0), NoTimestamp
 	for c.it.Next() {
 		r := c.it.Record()
@@ -157,24 +160,46 @@ func (c *downConverter) entry(dst, entry []byte) ([]byte, error) {
 			offset -= base
 		}
 		last, maxTs = r.Offset, max(maxTs, r.Timestamp)
-		set = appendMessage(set, c.magic, offset, r.Timestamp, attr, r.Key, r.Value)
+		if err := c.set.message(offset, r.Timestamp, attr, r.Key, r.Value); err != nil {
+			return dst, err
+		}
 	}
-	c.set = set
-	if err := c.it.Err(); err != nil || len(set) == 0 {
+	if err := c.it.Err(); err != nil || c.set.plain() == 0 {
+		return dst, err
+	}
+	value, _, err := c.set.finish()
+	if err != nil {
 		return dst, err
 	}
 	if codec == None {
-		return append(dst, set...), nil
-	}
-	value, err := appendCompressed(nil, codec, c.magic, 0, set)
-	if err != nil {
-		return dst, err
+		return append(dst, value...), nil
 	}
 	return appendMessage(dst, c.magic, last, maxTs, attr|int8(codec), nil, value), nil
 }
 
 // appendMessage appends one message of magic 0 or 1; see the ruler at posKeyV0.
 func appendMessage(b []byte, magic int8, offset, ts int64, attr int8, key, value []byte) []byte {
+	b = append(appendMessageStart(b, magic, offset, ts, attr, key, value), key...)
+	return append(binary.BigEndian.AppendUint32(b, oldLength(value)), value...)
+}
+
+// message adds a message to the body, a large one without a copy of it as a whole.
+func (p *packer) message(offset, ts int64, attr int8, key, value []byte) error {
+	if len(key)+len(value) < packAt {
+		p.buf = appendMessage(p.buf, p.magic, offset, ts, attr, key, value)
+		return p.pack()
+	}
+	start := appendMessageStart(nil, p.magic, offset, ts, attr, key, value)
+	for _, part := range [][]byte{start, key, binary.BigEndian.AppendUint32(nil, oldLength(value)), value} {
+		if err := p.write(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// appendMessageStart appends a message up to the length of its key.
+func appendMessageStart(b []byte, magic int8, offset, ts int64, attr int8, key, value []byte) []byte {
 	be := binary.BigEndian
 	start := len(b)
 	b = be.AppendUint64(b, uint64(offset))
@@ -182,14 +207,18 @@ func appendMessage(b []byte, magic int8, offset, ts int64, attr int8, key, value
 	if magic > 0 {
 		b = be.AppendUint64(b, uint64(ts))
 	}
-	for _, p := range [][]byte{key, value} {
-		if p == nil {
-			b = be.AppendUint32(b, 1<<32-1)
-		} else {
-			b = append(be.AppendUint32(b, uint32(len(p))), p...)
-		}
-	}
-	be.PutUint32(b[start+posLength:], uint32(len(b)-start-lengthEnd))
-	be.PutUint32(b[start+posOldCRC:], crc32.ChecksumIEEE(b[start+posMagic:]))
+	b = be.AppendUint32(b, oldLength(key))
+	be.PutUint32(b[start+posLength:], uint32(len(b)-start+len(key)+4+len(value)-lengthEnd))
+	crc := crc32.Update(crc32.ChecksumIEEE(b[start+posMagic:]), crc32.IEEETable, key)
+	crc = crc32.Update(crc, crc32.IEEETable, be.AppendUint32(make([]byte, 0, 4), oldLength(value)))
+	be.PutUint32(b[start+posOldCRC:], crc32.Update(crc, crc32.IEEETable, value))
 	return b
+}
+
+// oldLength is the length field of a key or value of magic 0 or 1.
+func oldLength(p []byte) uint32 {
+	if p == nil {
+		return 1<<32 - 1
+	}
+	return uint32(len(p))
 }

@@ -12,6 +12,9 @@ import (
 // gzipPiece is how much is decompressed at a time.
 const gzipPiece = 16 << 10
 
+// gzipMemory is the window of deflate, its tables and a piece.
+const gzipMemory = 96 << 10
+
 // gzip levels run from 1 to 9; −1 is the default.
 var gzipWriters [gzip.BestCompression + 1]sync.Pool
 
@@ -19,35 +22,47 @@ var gzipWriters [gzip.BestCompression + 1]sync.Pool
 // tried. Kafka: java.util.zip leaves it 0 at every level.
 const gzipExtraFlags = 8
 
-// appendGzip writes one member: 1f8b 08 00 00000000 00 ff, deflate blocks,
+// gzipEncoder writes one member: 1f8b 08 00 00000000 00 ff, deflate blocks,
 // CRC-32, size.
-func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
-	if level <= 0 {
-		level = 0 // pool of the default level
+type gzipEncoder struct {
+	z     *gzip.Writer
+	out   appender
+	pool  *sync.Pool
+	begun bool
+}
+
+func newGzipEncoder(level int) (encoder, error) {
+	level = min(max(level, 0), gzip.BestCompression) // 0 is the pool of the default level
+	e := &gzipEncoder{pool: &gzipWriters[level]}
+	if z, ok := e.pool.Get().(*gzip.Writer); ok {
+		z.Reset(&e.out)
+		e.z = z
+		return e, nil
 	}
-	pool := &gzipWriters[min(level, gzip.BestCompression)]
-	out := bytes.NewBuffer(dst)
-	z, _ := pool.Get().(*gzip.Writer)
-	if z == nil {
-		level = min(level, gzip.BestCompression)
-		if level == 0 {
-			level = gzip.DefaultCompression
-		}
-		var err error
-		if z, err = gzip.NewWriterLevel(out, level); err != nil {
-			return dst, &CodecError{Codec: Gzip, Err: err}
-		}
-	} else {
-		z.Reset(out)
+	if level == 0 {
+		level = gzip.DefaultCompression
 	}
-	_, err := z.Write(src)
-	err = errors.Join(err, z.Close())
-	pool.Put(z)
-	p := out.Bytes()
-	if err == nil {
-		p[len(dst)+gzipExtraFlags] = 0
+	var err error
+	if e.z, err = gzip.NewWriterLevel(&e.out, level); err != nil {
+		return nil, &CodecError{Codec: Gzip, Err: err}
 	}
-	return p, err
+	return e, nil
+}
+
+func (e *gzipEncoder) add(dst, part []byte, last bool) ([]byte, error) {
+	start := len(dst)
+	e.out.b = dst
+	_, err := e.z.Write(part)
+	if last {
+		err = errors.Join(err, e.z.Close())
+		e.pool.Put(e.z)
+	}
+	dst, e.out.b = e.out.b, nil
+	if !e.begun && err == nil {
+		dst[start+gzipExtraFlags] = 0
+		e.begun = true
+	}
+	return dst, err
 }
 
 type gunzipper struct {
@@ -63,6 +78,9 @@ func (g *gunzipper) reset(body []byte, _ int8) error {
 	}
 	return g.z.Reset(&g.src)
 }
+
+// ended does not know: a checksum and other members may follow.
+func (g *gunzipper) ended() bool { return false }
 
 // next reads on into following members. Kafka: java.util.zip takes bytes after
 // a member that start no other for the end.

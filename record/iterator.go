@@ -10,13 +10,23 @@ type IterOptions struct {
 	// all the same.
 	SkipKV bool
 	// MaxBytes bounds what one entry may decompress to, in bytes;
-	// DefaultMaxBytes if 0. With gzip, snappy and lz4 a batch takes only the
-	// memory of its largest record at a time; zstd and wrappers of old magics
-	// are decompressed as a whole.
+	// DefaultMaxBytes if 0. What is in memory at a time is the window of the
+	// codec and the largest record, without that where SkipKV leaves it out.
 	MaxBytes int64
-	// Memory, when not nil, is where the memory for decompression is acquired,
-	// by an estimate, before it begins, and released when the iterator ends.
+	// Memory, when not nil, is where that memory is acquired before it is taken,
+	// and given back when the iterator ends.
 	Memory Memory
+	// Beside is what the caller takes as long as the iterator is used, to build
+	// another batch for example. It is acquired together with the rest: who
+	// acquired it apart could wait for others that wait for him.
+	Beside int64
+}
+
+func (o IterOptions) bound() int64 {
+	if o.MaxBytes <= 0 {
+		return DefaultMaxBytes
+	}
+	return o.MaxBytes
 }
 
 // Iterator decodes the records of one entry of any magic and codec, in order:
@@ -29,14 +39,13 @@ type IterOptions struct {
 // The zero Iterator is ready for [Iterator.Reset]. An iterator that is not
 // driven to its end must be closed, or its buffers are not reused.
 type Iterator struct {
+	rec    Record
 	opt    IterOptions
 	header Header
-	rec    Record
+	left   int32 // records still to come, of a batch or a wrapper
 	err    error
 	body   window
-
-	left int32  // records of a magic-2 batch still to come
-	old  oldSet // state for magic 0 and 1
+	old    oldSet // state for magic 0 and 1
 }
 
 // NewIterator starts on the records of the entry at the start of the slice;
@@ -125,9 +134,9 @@ func (it *Iterator) Err() error { return it.err }
 
 // Close releases the iterator's buffers; it may be called at any time.
 func (it *Iterator) Close() {
-	it.body.release()
+	it.release()
 	it.left = 0
-	it.old.stop()
+	it.old = oldSet{}
 }
 
 // Next decodes the next record and reports whether there is one.
@@ -138,7 +147,7 @@ func (it *Iterator) Next() bool {
 		return it.nextOld()
 	}
 	if it.left == 0 {
-		it.body.release()
+		it.release()
 		return false
 	}
 	if err := it.decode(); err != nil {
@@ -146,6 +155,20 @@ func (it *Iterator) Next() bool {
 		return false
 	}
 	return true
+}
+
+// release gives back the memory of the body, which the last record may use.
+func (it *Iterator) release() {
+	it.forget()
+	it.body.release()
+}
+
+// forget lets go of what the last record has of memory that was acquired, before it is given back.
+func (it *Iterator) forget() {
+	if it.body.held > 0 {
+		it.rec.Key, it.rec.Value = nil, nil
+		clear(it.rec.Headers)
+	}
 }
 
 func (it *Iterator) fail(err error) {
@@ -162,20 +185,14 @@ func (it *Iterator) decode() error {
 			return err
 		}
 	}
-	if err := it.payload(used, int(n)); err != nil {
-		return err
-	}
-	end := used + int(n)
-	if it.left == 1 {
-		// Look for bytes after the last record while it can still be moved.
-		if err := it.body.need(end + 1); err != nil {
+	if end := used + int(n); n > 0 && end < len(it.body.chunk) {
+		if err := parseRecord(it.body.chunk[used:end:end], &it.rec, it.opt.SkipKV); err != nil {
 			return err
 		}
-	}
-	if err := parseRecord(it.body.chunk[used:end:end], &it.rec, it.opt.SkipKV); err != nil {
+		it.body.chunk = it.body.chunk[end:]
+	} else if err := it.decodeAcross(used, int(n)); err != nil {
 		return err
 	}
-	it.body.chunk = it.body.chunk[end:]
 	it.rec.Offset += it.header.BaseOffset
 	if it.header.Attributes&logAppendTimeBit != 0 {
 		it.rec.Timestamp = it.header.MaxTimestamp
@@ -185,6 +202,24 @@ func (it *Iterator) decode() error {
 	if it.left--; it.left == 0 && len(it.body.chunk) > 0 {
 		return invalid("Incorrect declared batch size, records still remaining in file")
 	}
+	return nil
+}
+
+// decodeAcross decodes a record of n bytes, after a length field of used bytes, that is the last one or not in the
+// chunk as a whole.
+func (it *Iterator) decodeAcross(used, n int) error {
+	it.forget()
+	if it.opt.SkipKV && n > skimAbove && len(it.body.chunk) < used+n && it.body.flows() {
+		return it.skim(used, n)
+	}
+	if err := it.payload(used, n); err != nil {
+		return err
+	}
+	end := used + n
+	if err := parseRecord(it.body.chunk[used:end:end], &it.rec, it.opt.SkipKV); err != nil {
+		return err
+	}
+	it.body.chunk = it.body.chunk[end:]
 	return nil
 }
 
@@ -208,25 +243,35 @@ func (it *Iterator) lengthAcross() (n int32, used int, err error) {
 	return 0, 0, invalid("Incorrect declared batch size, premature EOF reached")
 }
 
-// payload brings the n bytes after the length field of size used into the
-// chunk.
+// payload brings the n bytes after the length field of size used into the chunk, and a byte more after the last record:
+// later that record could not be moved any more.
 func (it *Iterator) payload(used, n int) error {
 	if n < 0 {
 		return invalid(errStructure)
 	}
-	if len(it.body.chunk) >= used+n {
+	want := used + n
+	if it.left == 1 {
+		want++
+	}
+	if len(it.body.chunk) >= want {
 		return nil
 	}
-	if it.body.src == nil && it.body.file == nil {
+	if !it.body.flows() {
+		if len(it.body.chunk) >= used+n {
+			return nil
+		}
 		return invalid("Invalid record size: expected %d bytes in record payload, but instead the buffer has only %d "+
 			"remaining bytes.", n, len(it.body.chunk)-used)
 	}
-	if err := it.body.need(used + n); err != nil {
+	if err := it.body.need(want); err != nil {
 		return err
 	}
 	if len(it.body.chunk) < used+n {
-		return invalid("Invalid record size: expected %d bytes in record payload, but the record payload reached EOF.",
-			n)
+		return endsInside(n)
 	}
 	return nil
+}
+
+func endsInside(n int) error {
+	return invalid("Invalid record size: expected %d bytes in record payload, but the record payload reached EOF.", n)
 }

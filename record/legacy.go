@@ -1,20 +1,14 @@
 package record
 
-import "errors"
+import (
+	"encoding/binary"
+	"errors"
+)
 
 // oldSet is an Iterator's state for an entry of magic 0 or 1.
 type oldSet struct {
 	single []byte // the uncompressed message that is the only record
-	rest   []byte // messages inside the wrapper that are still to come
-	base   int64  // what is added to their offsets
-	plain  []byte // own memory, for the decompressed set
-}
-
-func (o *oldSet) stop() {
-	o.single, o.rest, o.base = nil, nil, 0
-	if cap(o.plain) > maxKeptCarry {
-		o.plain = nil
-	}
+	base   int64  // what is added to the offsets of those inside a wrapper
 }
 
 func (it *Iterator) startOld(entry []byte) error {
@@ -32,46 +26,48 @@ func (it *Iterator) startOld(entry []byte) error {
 	if it.rec.Value == nil {
 		return invalid("Found invalid compressed record set with null value (magic = %d)", h.Magic)
 	}
-	plain, err := appendDecompressed(it.old.plain[:0], h.Codec(), h.Magic, it.rec.Value, it.opt)
-	it.old.plain = plain
-	if err != nil {
+	if err := it.body.open(h.Codec(), h.Magic, it.rec.Value, it.opt); err != nil {
 		return err
 	}
-	return it.openSet(plain)
+	return it.openSet()
 }
 
-// openSet walks the messages of a wrapper once, to learn the last one's offset.
+// openSet walks the messages of a wrapper once, to learn the last one's offset, and leaves them to be read. A small set
+// is decompressed once for both.
 //
 // The offsets of magic 0 are absolute. Those of magic 1 count from the first
 // record, and the wrapper has the absolute offset of the last (KIP-31).
 //
-// Kafka: a message that is cut off at the end is ignored, and a magic-1 wrapper
-// at offset 0 leaves the inner offsets as they are, for some librdkafka sent
-// their sets so (AbstractLegacyRecordBatch.DeepRecordsIterator).
-func (it *Iterator) openSet(set []byte) error {
-	var first, last int64
-	count := int32(0)
-	end := 0
-	for rest := set; ; count++ {
-		h, _, after, err := NextEntry(rest)
-		if errors.Is(err, ErrShort) {
-			break
+// Kafka: a magic-1 wrapper at offset 0 leaves the inner offsets as they are, for
+// some librdkafka sent their sets so (AbstractLegacyRecordBatch.DeepRecordsIterator).
+func (it *Iterator) openSet() error {
+	w := &it.body
+	if err := w.need(leastMemory); err != nil {
+		return err
+	}
+	whole := len(w.chunk) < leastMemory
+	if whole {
+		if !w.own {
+			w.carry = append(w.carry[:0], w.chunk...)
+			w.chunk = w.carry
 		}
-		if err != nil {
+		w.stop()
+	}
+	set := w.chunk
+	first, last, count, err := w.walkOld()
+	switch {
+	case err != nil:
+		return err
+	case count == 0:
+		return invalid("Found invalid compressed record set with no inner records")
+	case whole:
+		w.chunk = set
+	default:
+		if err := w.again(w.room); err != nil {
 			return err
 		}
-		if h.Magic > 1 || h.Codec() != None {
-			return invalid("Inner messages must not be compressed")
-		}
-		if count == 0 {
-			first = h.BaseOffset
-		}
-		last, rest, end = h.BaseOffset, after, len(set)-len(after)
 	}
-	if count == 0 {
-		return invalid("Found invalid compressed record set with no inner records")
-	}
-	it.old.rest = set[:end]
+	it.left = count
 	if outer := it.header.LastOffset; it.header.Magic == 1 && outer != 0 {
 		if outer < last {
 			return invalid("Found invalid wrapper offset in compressed v1 message set, wrapper offset '%d' is less "+
@@ -83,25 +79,106 @@ func (it *Iterator) openSet(set []byte) error {
 	return nil
 }
 
+// walkOld passes over the messages of a wrapper.
+//
+// Kafka: one that is cut off at the end is ignored.
+func (w *window) walkOld() (first, last int64, count int32, err error) {
+	for {
+		h, err := w.oldHeader()
+		if errors.Is(err, ErrShort) {
+			return first, last, count, nil
+		}
+		if err != nil {
+			return 0, 0, 0, err
+		}
+		if err := w.skip(int(h.SizeBytes)); errors.Is(err, errBodyEnds) {
+			return first, last, count, nil
+		} else if err != nil {
+			return 0, 0, 0, err
+		}
+		if h.Magic > 1 || h.Codec() != None {
+			return 0, 0, 0, invalid("Inner messages must not be compressed")
+		}
+		if count == 0 {
+			first = h.BaseOffset
+		}
+		last = h.BaseOffset
+		count++
+	}
+}
+
+func (w *window) oldHeader() (Header, error) {
+	if err := w.need(HeaderSize); err != nil {
+		return Header{}, err
+	}
+	return ParseHeader(w.chunk)
+}
+
 func (it *Iterator) nextOld() bool {
 	if p := it.old.single; p != nil {
 		it.old.single = nil
 		return it.message(p, it.header)
 	}
-	if len(it.old.rest) == 0 {
+	if it.left == 0 {
+		it.release()
 		return false
 	}
-	h, entry, rest, err := NextEntry(it.old.rest)
+	it.left--
+	h, err := it.body.oldHeader()
 	if err != nil { // openSet has read it before
 		it.fail(err)
 		return false
 	}
-	it.old.rest = rest
 	if h.Magic == 1 && it.header.TimestampType() == LogAppendTime {
 		h.MaxTimestamp = it.header.MaxTimestamp
 	}
 	h.LastOffset += it.old.base
+	size := int(h.SizeBytes)
+	if it.opt.SkipKV && size > max(skimAbove, len(it.body.chunk)) {
+		return it.skimMessage(h)
+	}
+	it.forget()
+	if err := it.body.need(size); err != nil {
+		it.fail(err)
+		return false
+	}
+	entry := it.body.chunk[:size:size]
+	it.body.chunk = it.body.chunk[size:]
 	return it.message(entry, h)
+}
+
+// skimMessage is message for one that the chunk does not hold, without its key and value.
+func (it *Iterator) skimMessage(h Header) bool {
+	s := skimmer{body: &it.body, size: int(h.SizeBytes), left: int(h.SizeBytes)}
+	s.skip(posKey(h.Magic))
+	keySize, ok := s.oldField()
+	valueSize, ok2 := s.oldField()
+	s.skip(s.left)
+	if s.err == nil && (!ok || !ok2) {
+		s.err = invalid(errStructure)
+	}
+	if s.err != nil {
+		it.fail(s.err)
+		return false
+	}
+	it.rec = Record{Offset: h.LastOffset, Timestamp: h.MaxTimestamp, Attributes: int8(h.Attributes),
+		Headers: it.rec.Headers[:0], KeySize: keySize, ValueSize: valueSize}
+	return true
+}
+
+// oldField passes over a length and as many bytes, and returns the length, -1 for null.
+func (s *skimmer) oldField() (int, bool) {
+	p := s.front(4)
+	if len(p) < 4 {
+		return 0, false
+	}
+	n := int(int32(binary.BigEndian.Uint32(p)))
+	s.skip(4)
+	if n > s.left {
+		return 0, false
+	}
+	s.skip(max(n, 0))
+	return max(n, -1), true
 }
 
 func (it *Iterator) message(entry []byte, h Header) bool {

@@ -58,28 +58,40 @@ func lz4HeaderCheck(header []byte, magic int8) byte {
 	return byte(xxHash32(header) >> 8)
 }
 
-func appendLZ4(dst []byte, magic int8, level int, src []byte) ([]byte, error) {
-	start := len(dst)
-	dst = append(binary.LittleEndian.AppendUint32(dst, lz4Magic), lz4FlagsOurs, lz4BlockOurs)
-	dst = append(dst, lz4HeaderCheck(dst[start:], magic))
+// lz4BodyEncoder writes the frame of a body.
+type lz4BodyEncoder struct {
+	magic int8
+	level int
+	begun bool
+}
+
+func (b *lz4BodyEncoder) add(dst, part []byte, last bool) ([]byte, error) {
+	if start := len(dst); !b.begun {
+		dst = append(binary.LittleEndian.AppendUint32(dst, lz4Magic), lz4FlagsOurs, lz4BlockOurs)
+		dst = append(dst, lz4HeaderCheck(dst[start:], b.magic))
+		b.begun = true
+	}
 	e := lz4Encoders.Get().(*lz4Encoder)
 	defer lz4Encoders.Put(e)
-	for len(src) > 0 {
-		n := min(len(src), lz4BlockSize)
-		block, err := e.compress(level, src[:n])
+	for len(part) > 0 {
+		n := min(len(part), lz4BlockSize)
+		block, err := e.compress(b.level, part[:n])
 		if err != nil {
 			return dst, &CodecError{Codec: LZ4, Err: err}
 		}
 		if block == nil {
 			dst = binary.LittleEndian.AppendUint32(dst, uint32(n)|lz4Plain)
-			dst = append(dst, src[:n]...)
+			dst = append(dst, part[:n]...)
 		} else {
 			dst = binary.LittleEndian.AppendUint32(dst, uint32(len(block)))
 			dst = append(dst, block...)
 		}
-		src = src[n:]
+		part = part[n:]
 	}
-	return binary.LittleEndian.AppendUint32(dst, 0), nil
+	if last {
+		dst = binary.LittleEndian.AppendUint32(dst, 0)
+	}
+	return dst, nil
 }
 
 // compress returns nil for a block that does not become shorter.
@@ -142,6 +154,16 @@ func (r *lz4Reader) reset(body []byte, magic int8) error {
 	r.rest = body[size+1:]
 	return nil
 }
+
+// lz4Memory is the size of the largest block that a body may have.
+func lz4Memory(body []byte) int64 {
+	if len(body) <= 5 || body[5]>>4 < 4 || body[5]>>4 > 7 {
+		return 0 // reset refuses it
+	}
+	return int64(min(lz4BlockSize<<(2*(body[5]>>4-4)), lz4MaxRatio*len(body)))
+}
+
+func (r *lz4Reader) ended() bool { return len(r.rest) >= 4 && binary.LittleEndian.Uint32(r.rest) == 0 }
 
 func (r *lz4Reader) next(left int64) ([]byte, error) {
 	for {

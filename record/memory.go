@@ -2,6 +2,9 @@ package record
 
 // Memory is a budget of bytes that decompression takes its memory from; see
 // [IterOptions]. Implementations must be safe for concurrent use.
+//
+// A Memory that has a method Most() int64 bounds the records that are put together
+// from pieces: a larger one is ErrTooLarge.
 type Memory interface {
 	// Acquire takes n bytes, waiting until that many are free. A request for more
 	// than the whole budget gets the whole.
@@ -11,35 +14,47 @@ type Memory interface {
 }
 
 const (
-	// streamMemory is what the state of a codec that works in pieces takes.
-	streamMemory = 256 << 10
-	// expansion is how many times its size a body is taken to decompress to, where
-	// it is decompressed at once.
-	expansion = 8
+	// leastMemory is acquired for any body: buffers that straddle pieces and the like.
+	leastMemory = 64 << 10
+	// ordinaryRecord is the size up to which a record that is put together from pieces needs no memory of its own.
+	ordinaryRecord = 1 << 20
 )
 
-// memoryFor estimates what decompressing a body takes. It is what is acquired;
-// IterOptions.MaxBytes bounds what is really taken.
-func memoryFor(c Codec, bodyBytes int, maxBytes int64) int64 {
-	if c != Zstd {
-		return min(streamMemory, maxBytes)
+// memoryOf is what the state and the pieces of a codec take for a body.
+func memoryOf(c Codec, body []byte) int64 {
+	switch c {
+	case Gzip:
+		return gzipMemory
+	case Snappy:
+		return snappyMemory(body)
+	case LZ4:
+		return lz4Memory(body)
+	case Zstd:
+		return zstdMemory(body)
 	}
-	return min(max(streamMemory, expansion*int64(bodyBytes)), maxBytes)
+	return 0
 }
 
-// hold acquires memory for a body and notes how much, so that release gives it
-// back.
-func (w *window) hold(m Memory, bodyBytes int) {
-	if m == nil {
-		return
+// hold acquires what the decompressor takes, and room for a record of a size. Nothing is held while it waits, so that
+// two iterators cannot wait for each other.
+func (w *window) hold(room int64) error {
+	w.room = room
+	if w.memory == nil {
+		return nil
 	}
-	w.memory, w.held = m, memoryFor(w.codec, bodyBytes, w.left)
-	m.Acquire(w.held)
+	if m, ok := w.memory.(interface{ Most() int64 }); ok && room > m.Most() {
+		return ErrTooLarge
+	}
+	n := w.state + max(room, leastMemory)
+	w.letGo()
+	w.memory.Acquire(n)
+	w.held = n
+	return nil
 }
 
 func (w *window) letGo() {
-	if w.memory != nil {
+	if w.held > 0 {
 		w.memory.Release(w.held)
-		w.memory = nil
+		w.held = 0
 	}
 }

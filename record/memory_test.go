@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 )
@@ -57,6 +58,71 @@ func TestDecompressionAcquiresAndReleases(t *testing.T) {
 		}
 		if l.acquired != l.released {
 			t.Errorf("%v, damaged: acquired %d bytes, released %d", codec, l.acquired, l.released)
+		}
+	}
+}
+
+// waits is a Memory that checks that nobody waits for memory while having some, and notes the most that was taken.
+type waits struct {
+	t          testing.TB
+	held, most int64
+	bound      int64
+}
+
+func (w *waits) Acquire(n int64) {
+	if w.held != 0 {
+		w.t.Errorf("waits for %d bytes while holding %d", n, w.held)
+	}
+	w.held = n
+	w.most = max(w.most, n)
+}
+func (w *waits) Release(n int64) { w.held -= n }
+func (w *waits) Most() int64     { return w.bound }
+
+// TestMemoryGrowsWithRecords acquires for a body what its records take: little where they are small or left out, all of
+// a large one that is put together. Small bodies with much in them are no exception.
+func TestMemoryGrowsWithRecords(t *testing.T) {
+	const large = 24 << 20
+	for codec := Gzip; codec <= Zstd; codec++ {
+		o := DefaultBuilderOptions()
+		o.Codec = codec
+		b := NewBuilder(o)
+		for i := range 50 {
+			size := 1000
+			if i%20 == 10 {
+				size = large + i
+			}
+			if err := b.Append(int64(i), nil, bytes.Repeat([]byte{byte(i)}, size), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		batch := b.Bytes()
+		for _, c := range []struct {
+			skip        bool
+			bound       int64
+			least, most int64
+			err         error
+		}{
+			{true, large, 0, 10 << 20, nil}, {false, 1 << 30, large, large + 20<<20, nil}, {false, large, 0, large, ErrTooLarge},
+		} {
+			memory := &waits{t: t, bound: c.bound}
+			it, err := NewIterator(batch, IterOptions{SkipKV: c.skip, Memory: memory})
+			if err != nil {
+				t.Fatal(codec, err)
+			}
+			n := 0
+			for ; it.Next(); n++ {
+				r := it.Record()
+				if r.Offset != int64(n) || !c.skip && (len(r.Value) != r.ValueSize || r.Value[r.ValueSize-1] != byte(n)) {
+					t.Fatalf("%v: record %d: offset %d, %d bytes", codec, n, r.Offset, r.ValueSize)
+				}
+			}
+			if !errors.Is(it.Err(), c.err) || c.err == nil && n != 50 {
+				t.Errorf("%v, skip %v, bound %d: %d records, %v", codec, c.skip, c.bound, n, it.Err())
+			}
+			if memory.held != 0 || memory.most < c.least || memory.most > c.most {
+				t.Errorf("%v, skip %v, bound %d: at most %d bytes, %d left", codec, c.skip, c.bound, memory.most, memory.held)
+			}
 		}
 	}
 }

@@ -59,6 +59,14 @@ func recordLength(tsDelta int64, offsetDelta int32, key, value []byte, headers [
 	return n
 }
 
+// fieldLength is the length field of a key or value.
+func fieldLength(p []byte) []byte {
+	if p == nil {
+		return wire.AppendVarint(nil, -1)
+	}
+	return wire.AppendVarint(nil, int32(len(p)))
+}
+
 func fieldSize(p []byte) int {
 	if p == nil {
 		return wire.SizeVarint(-1)
@@ -117,12 +125,8 @@ func parseHeaders(p []byte, at int, rec *Record, skip bool) error {
 		return invalid(errStructure)
 	}
 	at += n
-	if count < 0 {
-		return invalid("Found invalid number of record headers %d", count)
-	}
-	if int(count) > len(p)-at {
-		return invalid("Found invalid number of record headers. %d is larger than the remaining size of the buffer",
-			count)
+	if count < 0 || int(count) > len(p)-at {
+		return badHeaderCount(count)
 	}
 	for ; count > 0; count-- {
 		size, n := wire.Varint(p[at:])
@@ -143,10 +147,21 @@ func parseHeaders(p []byte, at int, rec *Record, skip bool) error {
 		}
 	}
 	if at != len(p) {
-		return invalid("Invalid record size: expected to read %d bytes in record payload, but instead read %d",
-			len(p), at)
+		return notAllRead(len(p), at)
 	}
 	return nil
+}
+
+// badHeaderCount refuses a number of headers that is negative, or cannot be in the bytes left of the record.
+func badHeaderCount(count int32) error {
+	if count < 0 {
+		return invalid("Found invalid number of record headers %d", count)
+	}
+	return invalid("Found invalid number of record headers. %d is larger than the remaining size of the buffer", count)
+}
+
+func notAllRead(size, read int) error {
+	return invalid("Invalid record size: expected to read %d bytes in record payload, but instead read %d", size, read)
 }
 
 // field decodes a length and as many bytes from p[at:], and the position after
@@ -179,11 +194,7 @@ func size(p []byte) int {
 // parseMessage decodes the record in an uncompressed entry of magic 0 or 1, or
 // the wrapper itself.
 func parseMessage(entry []byte, h Header, rec *Record) error {
-	at := posKeyV0
-	if h.Magic == 1 {
-		at = posKeyV1
-	}
-	key, at, ok := oldField(entry, at)
+	key, at, ok := oldField(entry, posKey(h.Magic))
 	if !ok {
 		return invalid(errStructure)
 	}
@@ -196,6 +207,14 @@ func parseMessage(entry []byte, h Header, rec *Record) error {
 		Key: key, Value: value, Headers: rec.Headers[:0], KeySize: size(key), ValueSize: size(value),
 	}
 	return nil
+}
+
+// posKey is where a message of magic 0 or 1 has its key.
+func posKey(magic int8) int {
+	if magic == 1 {
+		return posKeyV1
+	}
+	return posKeyV0
 }
 
 func oldField(p []byte, at int) (v []byte, next int, ok bool) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The batch of spec/storage.md §2.1: two records as a producer sent them, and
+// Two records as a producer sent them, and
 // the first 17 bytes as Kafka stored them at offset 2, leader epoch 0.
 const (
 	sentHex = "000000000000000000000045ffffffff02db7080c00000000000010000018bcfe568000000018bcfe56805" +

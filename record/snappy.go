@@ -26,18 +26,23 @@ const (
 	snappyMaxRatio = 22
 )
 
-func appendSnappy(dst, src []byte) []byte {
-	dst = append(dst, xerialHeader...)
-	for len(src) > 0 {
-		n := min(len(src), xerialBlock)
+type snappyEncoder struct{ begun bool }
+
+func (e *snappyEncoder) add(dst, part []byte, _ bool) ([]byte, error) {
+	if !e.begun {
+		dst = append(dst, xerialHeader...)
+		e.begun = true
+	}
+	for len(part) > 0 {
+		n := min(len(part), xerialBlock)
 		at := len(dst)
 		dst = grow(dst, at+4+snappy.MaxEncodedLen(n))
-		block := snappy.Encode(dst[at+4:], src[:n])
+		block := snappy.Encode(dst[at+4:], part[:n])
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(block)))
 		dst = dst[:at+4+len(block)]
-		src = src[n:]
+		part = part[n:]
 	}
-	return dst
+	return dst, nil
 }
 
 type unsnapper struct {
@@ -73,6 +78,24 @@ func (s *unsnapper) header() error {
 	s.rest = s.rest[len(xerialHeader):]
 	return nil
 }
+
+// snappyMemory is the size of the largest block, which one that is not xerial's may choose.
+func snappyMemory(body []byte) (most int64) {
+	var s unsnapper
+	for err := s.reset(body, 0); err == nil && len(s.rest) > 0; {
+		var block []byte
+		if block, err = s.block(); err != nil {
+			break // next returns it
+		}
+		n, err := snappy.DecodedLen(block)
+		if err == nil && n <= snappyMaxRatio*len(block) {
+			most = max(most, int64(n))
+		}
+	}
+	return most
+}
+
+func (s *unsnapper) ended() bool { return len(s.rest) == 0 }
 
 func (s *unsnapper) next(left int64) ([]byte, error) {
 	for len(s.rest) > 0 {

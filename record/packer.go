@@ -1,0 +1,138 @@
+package record
+
+const (
+	// packAt is how many plain bytes are gathered before they are compressed. Most bodies are smaller and compressed at
+	// once.
+	packAt = 1 << 20
+	// packUnit divides what is compressed at a time: blocks of lz4 and snappy are cut there.
+	packUnit = 64 << 10
+)
+
+// packer makes a body: it gathers plain bytes and compresses them, a large body part by part. Space of head bytes comes
+// before the body.
+type packer struct {
+	codec Codec
+	magic int8
+	level int
+	head  int
+	most  int // a larger body with its head is not kept, only counted; 0: no bound
+
+	buf   []byte  // head, then plain bytes
+	out   []byte  // head, then what is compressed
+	enc   encoder // nil: nothing was compressed yet
+	ended bool
+	gone  int64 // plain bytes that left buf
+	lost  int64 // bytes of a body that was too large
+}
+
+// reset starts another body in the memory of the last.
+func (p *packer) reset(next packer) {
+	next.buf, next.out = grow(p.buf[:0], next.head), p.out
+	*p = next
+}
+
+// plain is the size of the body before compression.
+func (p *packer) plain() int64 { return p.gone + int64(len(p.buf)-p.head) }
+
+// write adds to the body. What is appended to buf directly must be followed by a call of pack.
+func (p *packer) write(b []byte) error {
+	for len(b) > 0 {
+		n := min(len(b), packAt)
+		p.buf = append(p.buf, b[:n]...)
+		b = b[n:]
+		if err := p.pack(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pack compresses what was gathered when it is much.
+func (p *packer) pack() error {
+	if len(p.buf)-p.head < packAt {
+		return nil
+	}
+	if p.codec == None {
+		if p.most > 0 && len(p.buf) > p.most {
+			p.gone += int64(len(p.buf) - p.head)
+			p.lost += int64(len(p.buf) - p.head)
+			p.buf = p.buf[:p.head]
+		}
+		return nil
+	}
+	n := (len(p.buf) - p.head) / packUnit * packUnit
+	if err := p.encode(p.buf[p.head:p.head+n], false); err != nil {
+		return err
+	}
+	p.gone += int64(n)
+	p.buf = append(p.buf[:p.head], p.buf[p.head+n:]...)
+	return nil
+}
+
+func (p *packer) encode(part []byte, last bool) (err error) {
+	if p.enc == nil {
+		if p.enc, err = newEncoder(p.codec, p.magic, p.level); err != nil {
+			return err
+		}
+		p.out = append(p.out[:0], p.buf[:p.head]...)
+	}
+	if p.out, err = p.enc.add(p.out, part, last); err != nil {
+		return err
+	}
+	if p.most > 0 && len(p.out) > p.most {
+		p.lost += int64(len(p.out) - p.head)
+		p.out = p.out[:p.head]
+	}
+	return nil
+}
+
+// finish returns the body after its head, both valid until the next call; nil when it was too large. size is that of
+// all. A body that was compressed in parts is at its end then.
+func (p *packer) finish() (out []byte, size int64, err error) {
+	switch {
+	case p.codec == None:
+		out = p.buf
+	case p.ended:
+		out = p.out
+	case p.enc == nil:
+		p.out, err = appendCompressed(append(p.out[:0], p.buf[:p.head]...), p.codec, p.magic, p.level, p.buf[p.head:])
+		out = p.out
+	default:
+		err = p.encode(p.buf[p.head:], true)
+		out, p.ended = p.out, true
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	if size = p.lost + int64(len(out)); p.most > 0 && size > int64(p.most) {
+		return nil, size, nil
+	}
+	return out, size, nil
+}
+
+// encoder compresses one body in parts, each a multiple of packUnit but for the last. It appends to dst.
+type encoder interface {
+	add(dst, part []byte, last bool) ([]byte, error)
+}
+
+func newEncoder(c Codec, magic int8, level int) (encoder, error) {
+	switch c {
+	case Gzip:
+		return newGzipEncoder(level)
+	case Snappy:
+		return new(snappyEncoder), nil
+	case LZ4:
+		return &lz4BodyEncoder{magic: magic, level: level}, nil
+	case Zstd:
+		return &zstdEncoder{level: level}, nil
+	}
+	return nil, unknownCodec(c)
+}
+
+// appender is a writer to a slice.
+type appender struct{ b []byte }
+
+func (a *appender) Write(p []byte) (int, error) {
+	a.b = append(a.b, p...)
+	return len(p), nil
+}

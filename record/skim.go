@@ -1,0 +1,114 @@
+package record
+
+import (
+	"errors"
+
+	"tidemark/internal/wire"
+)
+
+// skimAbove is the size from which on a record that straddles pieces is skimmed: below it copying it is cheaper.
+const skimAbove = 16 << 10
+
+// skim decodes a record whose key, value and headers are left out, in pieces: it takes no memory for them. The length
+// field n takes used bytes. What it accepts and sets is what parseRecord does with skipKV.
+func (it *Iterator) skim(used, n int) error {
+	it.body.chunk = it.body.chunk[used:]
+	s := skimmer{body: &it.body, size: n, left: n}
+	err := s.record(&it.rec)
+	s.skip(s.left) // that a record is not there whole counts before what is wrong with it
+	switch {
+	case errors.Is(s.err, errBodyEnds):
+		return endsInside(n)
+	case s.err != nil:
+		return s.err
+	case err == nil && it.left == 1:
+		return it.body.need(1)
+	}
+	return err
+}
+
+// skimmer reads the fields of one record.
+type skimmer struct {
+	body       *window
+	size, left int   // bytes of the record, and how many of them are not read
+	err        error // of the body; nothing is read after it
+}
+
+func (s *skimmer) record(rec *Record) error {
+	first := s.front(1)
+	if len(first) == 0 {
+		return invalid(errStructure)
+	}
+	attributes := int8(first[0])
+	s.skip(1)
+	tsDelta, ok := s.varlong()
+	offsetDelta, ok2 := s.varint()
+	keySize, ok3 := s.field()
+	valueSize, ok4 := s.field()
+	if !ok || !ok2 || !ok3 || !ok4 {
+		return invalid(errStructure)
+	}
+	*rec = Record{Offset: int64(offsetDelta), Timestamp: tsDelta, Attributes: attributes, Headers: rec.Headers[:0],
+		KeySize: max(keySize, -1), ValueSize: max(valueSize, -1)}
+	return s.headers()
+}
+
+func (s *skimmer) headers() error {
+	count, ok := s.varint()
+	if !ok {
+		return invalid(errStructure)
+	}
+	if count < 0 || int(count) > s.left {
+		return badHeaderCount(count)
+	}
+	for ; count > 0; count-- {
+		keySize, ok := s.field()
+		if ok && keySize < 0 {
+			return invalid("Invalid negative header key size %d", keySize)
+		}
+		if _, ok2 := s.field(); !ok || !ok2 {
+			return invalid(errStructure)
+		}
+	}
+	if s.left > 0 {
+		return notAllRead(s.size, s.size-s.left)
+	}
+	return nil
+}
+
+// front is what comes next of the record, at least n bytes if it has them.
+func (s *skimmer) front(n int) []byte {
+	if n = min(n, s.left); len(s.body.chunk) < n && s.err == nil {
+		s.err = s.body.need(n)
+	}
+	return s.body.chunk[:min(len(s.body.chunk), s.left)]
+}
+
+func (s *skimmer) skip(n int) {
+	s.left -= n
+	if s.err == nil {
+		s.err = s.body.skip(n)
+	}
+}
+
+func (s *skimmer) varint() (int32, bool) {
+	v, n := wire.Varint(s.front(5))
+	s.skip(max(n, 0))
+	return v, n > 0
+}
+
+func (s *skimmer) varlong() (int64, bool) {
+	v, n := wire.Varlong(s.front(10))
+	s.skip(max(n, 0))
+	return v, n > 0
+}
+
+// field passes over a length and as many bytes, and returns the length. Kafka: every negative one is null.
+func (s *skimmer) field() (int, bool) {
+	n, ok := s.varint()
+	if !ok || int(n) > s.left {
+		return 0, false
+	}
+	s.skip(max(int(n), 0))
+	return int(n), true
+}

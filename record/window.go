@@ -1,0 +1,226 @@
+package record
+
+import (
+	"errors"
+	"io"
+)
+
+// window is the part of a body that is decompressed and not yet decoded.
+type window struct {
+	chunk []byte // unread bytes; all of them when src and file are nil
+	own   bool   // chunk lies in carry
+	rest  []byte // what of src's last piece comes after the chunk
+	carry []byte // own memory, for what straddles two pieces
+	src   decompressor
+	file  *Scanner // of whose entry, which is not compressed, a piece at a time is read
+	at    int64    // position in the file after the chunk
+	codec Codec
+	magic int8
+	body  []byte
+	bound int64 // what src may yield
+	left  int64 // how much more it may
+	most  int64 // what the body can decompress to, as far as its size bounds that
+
+	memory Memory // nil: not bounded
+	held   int64  // bytes acquired
+	state  int64  // those of them for the codec and for the caller
+	room   int64  // those for a record that straddles pieces
+
+	moved int64 // bytes copied to keep them, for tests
+}
+
+// open starts a body; for None it is the window itself.
+func (w *window) open(c Codec, magic int8, body []byte, o IterOptions) error {
+	if c == None {
+		w.chunk = body
+		return nil
+	}
+	if !c.Known() {
+		return unknownCodec(c)
+	}
+	w.bound = o.bound()
+	w.codec, w.magic, w.body, w.memory = c, magic, body, o.Memory
+	w.most = min(maxRatio[c]*int64(len(body)), w.bound)
+	if w.memory != nil {
+		w.state = memoryOf(c, body) + min(o.Beside, w.most)
+	}
+	room := int64(0)
+	if !o.SkipKV {
+		room = min(ordinaryRecord, w.most)
+	}
+	return w.begin(room)
+}
+
+// begin starts the body, with memory for a record of room bytes that straddles pieces.
+func (w *window) begin(room int64) error {
+	if err := w.hold(room); err != nil {
+		w.release()
+		return err
+	}
+	w.left = w.bound
+	w.src = decompressors[w.codec].Get().(decompressor)
+	if err := w.src.reset(w.body, w.magic); err != nil {
+		w.release()
+		return &CodecError{Codec: w.codec, Err: err}
+	}
+	return nil
+}
+
+// again starts the body again with memory for a larger record, and passes over what came before the chunk. So it waits
+// for the memory without holding any.
+func (w *window) again(room int64) error {
+	before := w.bound - w.left - int64(len(w.rest)+len(w.chunk))
+	w.stop()
+	w.chunk, w.rest, w.own, w.carry = nil, nil, false, nil
+	if err := w.begin(max(room, min(w.room+w.room/4, w.most))); err != nil {
+		return err
+	}
+	return w.skip(int(before))
+}
+
+// flows says whether there may be more than the chunk.
+func (w *window) flows() bool { return w.src != nil || w.file != nil }
+
+// need brings at least n bytes into the chunk, or all that are left.
+func (w *window) need(n int) error {
+	for len(w.chunk) < n {
+		if err := w.fill(n); err == io.EOF { //nolint:errorlint // the end; wrapped it would be damage
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errBodyEnds = errors.New("the body ends before")
+
+// skip passes over n bytes without keeping them. errBodyEnds says that there are fewer.
+func (w *window) skip(n int) error {
+	for {
+		k := min(n, len(w.chunk))
+		w.chunk = w.chunk[k:]
+		if n -= k; n == 0 {
+			return nil
+		}
+		if err := w.fill(1); err == io.EOF { //nolint:errorlint // as in need
+			return errBodyEnds
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// fill adds to a chunk that is to have n bytes, at most up to there unless it is empty; io.EOF says that there is
+// nothing to add.
+func (w *window) fill(n int) error {
+	if w.file != nil {
+		return w.read(n)
+	}
+	if w.src == nil {
+		return io.EOF
+	}
+	if len(w.rest) == 0 && w.src.ended() {
+		return io.EOF
+	}
+	if len(w.chunk) > 0 { // src may overwrite its last piece
+		if err := w.keep(n); err != nil {
+			return err
+		}
+	}
+	if len(w.rest) == 0 {
+		if err := w.next(); err != nil {
+			return err
+		}
+	}
+	if len(w.chunk) == 0 {
+		w.chunk, w.rest, w.own = w.rest, nil, false
+		return nil
+	}
+	k := min(n-len(w.chunk), len(w.rest))
+	w.chunk = append(w.chunk, w.rest[:k]...)
+	w.moved += int64(k)
+	w.rest = w.rest[k:]
+	return nil
+}
+
+// next takes a piece from src.
+func (w *window) next() error {
+	piece, err := w.src.next(w.left)
+	if err == io.EOF || errors.Is(err, ErrTooLarge) { //nolint:errorlint // the end; wrapped it would be damage
+		return err
+	}
+	if err != nil {
+		return &CodecError{Codec: w.codec, Err: err}
+	}
+	if w.left -= int64(len(piece)); w.left < 0 {
+		return ErrTooLarge
+	}
+	w.rest = piece
+	return nil
+}
+
+// keep moves the chunk to memory of its own that has room for n bytes, or for all that can come. It is not moved again
+// before it has them, whatever the number of pieces.
+func (w *window) keep(n int) error {
+	if w.own && cap(w.chunk) >= n {
+		return nil
+	}
+	room := min(int64(n), max(w.most, int64(len(w.chunk)+len(w.rest))))
+	if w.memory != nil && room > max(w.room, leastMemory) {
+		if err := w.again(room); err != nil || len(w.chunk) == 0 {
+			return err
+		}
+	}
+	to := w.carry
+	if cap(to) < n {
+		to = make([]byte, 0, room)
+	}
+	w.moved += int64(len(w.chunk))
+	w.carry = append(to[:0], w.chunk...)
+	w.chunk, w.own = w.carry, true
+	return nil
+}
+
+// read adds to a chunk that is to have n bytes a piece of the file; the chunk aliases the scanner's buffer.
+func (w *window) read(n int) error {
+	have := len(w.chunk)
+	pos, end := w.at-int64(have), w.file.next
+	if w.at >= end {
+		return io.EOF
+	}
+	p, err := w.file.load(pos, int(min(int64(max(n, have+maxReadAhead)), end-pos)))
+	if err != nil {
+		return &ReadError{err}
+	}
+	if len(p) <= have {
+		return &ReadError{w.file.lacks(pos + int64(len(p)))}
+	}
+	w.moved += int64(have)
+	w.chunk = p[:min(int64(len(p)), end-pos)]
+	w.at = pos + int64(len(w.chunk))
+	return nil
+}
+
+// maxKeptCarry bounds the memory that an idle iterator holds on to.
+const maxKeptCarry = 1 << 20
+
+// release gives the codec's state back. The chunk is gone after it.
+func (w *window) release() {
+	w.chunk, w.rest, w.own, w.file = nil, nil, false, nil
+	if cap(w.carry) > maxKeptCarry {
+		w.carry = nil
+	}
+	w.stop()
+	w.letGo()
+	w.body, w.memory = nil, nil
+}
+
+// stop gives the decompressor back.
+func (w *window) stop() {
+	if w.src != nil {
+		_ = w.src.reset(nil, 0) // an empty body may be an error; it is let go all the same
+		decompressors[w.codec].Put(w.src)
+		w.src = nil
+	}
+}

@@ -1,0 +1,205 @@
+package record
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	// zstdBlock is the most that a block decompresses to, and what is taken from a stream at a time.
+	zstdBlock = 128 << 10
+	// zstdAtOnce is the size up to which a body is decoded at once whatever its window.
+	zstdAtOnce = 1 << 20
+	// zstdSpare is what the library wants to have free after the last byte.
+	zstdSpare = 64
+)
+
+// zstdReader decodes a small body at once, and a large one as a stream, which takes the memory of its window only. A
+// body may ask for a window of 128 MiB without filling it: then decoding at once takes less.
+type zstdReader struct {
+	src    []byte
+	frames zstdFrames
+	done   bool
+
+	all    *zstd.Decoder // for DecodeAll, into buf
+	stream *zstd.Decoder
+	in     bytes.Reader
+	flows  bool  // the stream has begun
+	err    error // that came with the last piece of the stream
+	buf    []byte
+}
+
+func (z *zstdReader) reset(body []byte, _ int8) (err error) {
+	if z.flows {
+		z.stream = nil // with its window: streams are large, and rare
+	}
+	z.src, z.done, z.flows, z.err, z.frames = body, false, false, nil, zstdFrames{}
+	z.in.Reset(nil)
+	if cap(z.buf) > maxKeptCarry+zstdSpare {
+		z.buf = nil
+	}
+	if len(body) == 0 {
+		return io.ErrUnexpectedEOF
+	}
+	z.frames, err = scanZstd(body)
+	return err
+}
+
+func zstdMemory(body []byte) int64 {
+	f, err := scanZstd(body)
+	switch {
+	case err != nil:
+		return 0 // reset returns it
+	case f.atOnce():
+		return f.content
+	}
+	return f.window + 4*zstdBlock
+}
+
+func (z *zstdReader) ended() bool { return z.done }
+
+func (z *zstdReader) next(left int64) ([]byte, error) {
+	switch {
+	case z.done:
+		return nil, io.EOF
+	case z.frames.atOnce():
+		z.done = true
+		return z.decodeAll(left)
+	case !z.flows:
+		if err := z.begin(); err != nil {
+			return nil, err
+		}
+	}
+	if z.err != nil {
+		return nil, z.err
+	}
+	n, err := z.stream.Read(z.buf[:zstdBlock])
+	z.done = err == io.EOF //nolint:errorlint // the end; wrapped it would be damage
+	if n > 0 {
+		z.err = err
+		return z.buf[:n], nil
+	}
+	return nil, err
+}
+
+func (z *zstdReader) decodeAll(left int64) ([]byte, error) {
+	if z.all == nil {
+		var err error
+		if z.all, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxWindow(zstdMaxWindow), zstd.WithDecodeAllCapLimit(true)); err != nil {
+			return nil, err
+		}
+	}
+	size := int(min(z.frames.content, left))
+	if cap(z.buf) < size+zstdSpare {
+		z.buf = make([]byte, 0, size+zstdSpare)
+	}
+	out, err := z.all.DecodeAll(z.src, z.buf[:0])
+	switch {
+	case errors.Is(err, zstd.ErrDecoderSizeExceeded) && z.frames.content > left:
+		return nil, ErrTooLarge
+	case err == nil && len(out) == 0:
+		return nil, io.EOF
+	}
+	return out, err
+}
+
+func (z *zstdReader) begin() (err error) {
+	if z.stream, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		zstd.WithDecoderMaxWindow(zstdMaxWindow)); err != nil {
+		return err
+	}
+	if cap(z.buf) < zstdBlock {
+		z.buf = make([]byte, 0, zstdBlock)
+	}
+	z.in.Reset(z.src)
+	z.flows = true
+	return z.stream.Reset(&z.in)
+}
+
+// zstdFrames is what the headers of a body say.
+type zstdFrames struct {
+	window  int64 // the largest of its frames
+	content int64 // what they decompress to at most
+}
+
+func (f zstdFrames) atOnce() bool { return f.content <= max(zstdAtOnce, 2*f.window) }
+
+var errZstdFrame = errors.New("zstd frame is cut or damaged")
+
+// scanZstd reads the headers of all frames and blocks:
+//
+//	┌────────────┬──────────────────────────┬────────────┬───┬───────────┐
+//	│frame header│block: u24, 3 low bits    │contents    │ … │[checksum] │
+//	│            │last, type; 21 bits size  │RLE: 1 byte │   │u32        │
+//	└────────────┴──────────────────────────┴────────────┴───┴───────────┘
+//
+// A block that is not compressed has its size; a compressed one decompresses to 128 KiB at most, and to its window.
+func scanZstd(body []byte) (f zstdFrames, err error) {
+	for len(body) > 0 {
+		var h zstd.Header
+		if err := h.Decode(body); err != nil {
+			return f, err
+		}
+		if h.Skippable {
+			end := h.HeaderSize + int(h.SkippableSize)
+			if end > len(body) {
+				return f, errZstdFrame
+			}
+			body = body[end:]
+			continue
+		}
+		window := h.WindowSize
+		if h.SingleSegment {
+			window = h.FrameContentSize
+		}
+		if window > zstdMaxWindow {
+			return f, zstd.ErrWindowSizeExceeded
+		}
+		f.window = max(f.window, int64(window))
+		content := int64(0)
+		if body, content, err = scanZstdBlocks(body[h.HeaderSize:], min(int64(window), zstdBlock)); err != nil {
+			return f, err
+		}
+		if h.HasFCS {
+			content = min(content, int64(min(h.FrameContentSize, 1<<62)))
+		}
+		f.content += content
+		if h.HasCheckSum {
+			if len(body) < 4 {
+				return f, errZstdFrame
+			}
+			body = body[4:]
+		}
+	}
+	return f, nil
+}
+
+func scanZstdBlocks(body []byte, most int64) (rest []byte, content int64, err error) {
+	const last, rle, compressed = 1, 1, 2
+	for {
+		if len(body) < 3 {
+			return nil, 0, errZstdFrame
+		}
+		head := uint32(binary.LittleEndian.Uint16(body)) | uint32(body[2])<<16
+		size, kind, stored := int64(head>>3), head>>1&3, int(head>>3)
+		switch kind {
+		case rle:
+			stored = 1
+		case compressed:
+			size = most
+		}
+		if 3+stored > len(body) {
+			return nil, 0, errZstdFrame
+		}
+		content += size
+		body = body[3+stored:]
+		if head&last != 0 {
+			return body, content, nil
+		}
+	}
+}
