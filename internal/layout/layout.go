@@ -1,0 +1,103 @@
+// Package layout knows the names of folders and files in a log directory. It is the only parser of these names.
+package layout
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// MetadataTopic is the topic of the cluster's metadata log, which has only partition 0.
+const MetadataTopic = "__cluster_metadata"
+
+// MetadataFolder is the folder of the metadata log.
+const MetadataFolder = MetadataTopic + "-0"
+
+// RemoteCacheFolder holds copies of indexes for tiered storage. It is not a partition.
+const RemoteCacheFolder = "remote-log-index-cache"
+
+// State says why a partition's folder has more than topic and partition in its name.
+type State string
+
+// The states of a folder. All but Live end the folder's name, after a dot, 32 hex digits and a dash.
+const (
+	Live    State = ""
+	Deleted State = "delete" // waits for the removal of its files
+	Future  State = "future" // a copy that is on its way to another log directory
+	Stray   State = "stray"  // the cluster does not assign the partition to this node
+)
+
+// maxFolderName is the longest name that common file systems accept, in bytes.
+const maxFolderName = 255
+
+// Folder is the name of a partition's folder, taken apart.
+type Folder struct {
+	Topic     string
+	Partition int32
+	State     State
+}
+
+// ParseFolder reads the name of a partition's folder. Topics may contain dashes and dots, so the last dash separates
+// the partition.
+func ParseFolder(name string) (f Folder, ok bool) {
+	for _, state := range []State{Deleted, Future, Stray} {
+		if rest, found := strings.CutSuffix(name, "-"+string(state)); found {
+			dot := strings.LastIndexByte(rest, '.')
+			if dot < 0 {
+				return Folder{State: state}, false
+			}
+			name, f.State = rest[:dot], state
+			break
+		}
+	}
+	dash := strings.LastIndexByte(name, '-')
+	if dash <= 0 {
+		return f, false
+	}
+	id, err := strconv.ParseInt(name[dash+1:], 10, 32)
+	if err != nil || id < 0 {
+		return f, false
+	}
+	f.Topic, f.Partition = name[:dash], int32(id)
+	return f, true
+}
+
+// Name returns the name of the folder. unique makes the names of folders that are not live differ. As in Kafka, the
+// topic of a deleted or stray folder is cut if the name would be too long for the file system.
+func (f Folder) Name(unique [16]byte) string {
+	if f.State == Live {
+		return fmt.Sprintf("%s-%d", f.Topic, f.Partition)
+	}
+	suffix := fmt.Sprintf("-%d.%s-%s", f.Partition, hex.EncodeToString(unique[:]), f.State)
+	topic := f.Topic
+	if room := maxFolderName - len(suffix); f.State != Future && len(topic) > room {
+		topic = topic[:room]
+	}
+	return topic + suffix
+}
+
+// Suffixes of the files in a partition's folder, after the base offset.
+const (
+	Log         = ".log"
+	OffsetIndex = ".index"
+	TimeIndex   = ".timeindex"
+	TxnIndex    = ".txnindex"
+	Snapshot    = ".snapshot"
+)
+
+// FileName returns the name of a segment's file or of a producer snapshot.
+func FileName(base int64, suffix string) string {
+	digits := strconv.FormatInt(base, 10)
+	return "00000000000000000000"[:max(0, 20-len(digits))] + digits + suffix
+}
+
+// ParseFile splits a name of 20 digits and a suffix, which begins with a dot.
+func ParseFile(name string) (base int64, suffix string, ok bool) {
+	digits, _, found := strings.Cut(name, ".")
+	if !found || len(digits) != 20 || strings.Trim(digits, "0123456789") != "" {
+		return 0, "", false
+	}
+	base, err := strconv.ParseInt(digits, 10, 64)
+	return base, name[len(digits):], err == nil
+}

@@ -1,0 +1,63 @@
+package layout
+
+import (
+	"strings"
+	"testing"
+)
+
+const unique = "2af08171296f45338c56672857f2958d"
+
+func TestParseFolder(t *testing.T) {
+	for name, want := range map[string]Folder{
+		"orders--1":                     {"orders-", 1, Live},
+		"orders-0":                      {"orders", 0, Live},
+		"my-topic.v2-17":                {"my-topic.v2", 17, Live},
+		"gone-0." + unique + "-delete":  {"gone", 0, Deleted},
+		"a.b-c-3." + unique + "-future": {"a.b-c", 3, Future},
+		"ghost-2147483647.x-stray":      {"ghost", 2147483647, Stray},
+		"__cluster_metadata-0":          {MetadataTopic, 0, Live},
+		"deleted-topic-delete-1":        {"deleted-topic-delete", 1, Live},
+	} {
+		got, ok := ParseFolder(name)
+		if !ok || got != want {
+			t.Errorf("%s: %+v, %v; want %+v", name, got, ok, want)
+		}
+	}
+	for _, name := range []string{"", "orders", "-0", "orders-", "orders-x", "orders-2147483648",
+		"orders-0-delete", "remote-log-index-cache"} {
+		if got, ok := ParseFolder(name); ok {
+			t.Errorf("%q is taken as %+v", name, got)
+		}
+	}
+}
+
+func TestFolderName(t *testing.T) {
+	id := [16]byte{0x2a, 0xf0, 0x81, 0x71, 0x29, 0x6f, 0x45, 0x33, 0x8c, 0x56, 0x67, 0x28, 0x57, 0xf2, 0x95, 0x8d}
+	long := strings.Repeat("n", 249)
+	for _, f := range []Folder{{"orders", 7, Live}, {"a-b.c", 0, Deleted}, {"x", 1, Future}, {"x", 1, Stray}} {
+		if got, ok := ParseFolder(f.Name(id)); !ok || got != f {
+			t.Errorf("%+v is named %s, which is read as %+v, %v", f, f.Name(id), got, ok)
+		}
+	}
+	name := (Folder{long, 12, Deleted}).Name(id)
+	if len(name) != 255 || !strings.HasSuffix(name, "n-12."+unique+"-delete") {
+		t.Errorf("a long topic is named %s", name)
+	}
+}
+
+func TestParseFile(t *testing.T) {
+	for name, want := range map[string]string{
+		"00000000000000000042.log": Log, "00000000000000000042.txnindex.deleted": ".txnindex.deleted",
+		"00000000000000000042.snapshot": Snapshot,
+	} {
+		if base, suffix, ok := ParseFile(name); !ok || base != 42 || suffix != want || FileName(base, suffix) != name {
+			t.Errorf("%s: %d, %q, %v", name, base, suffix, ok)
+		}
+	}
+	for _, name := range []string{"42.log", "+0000000000000000042.log", "00000000000000000042", "99999999999999999999.log",
+		"0000000000000000004x.log", "leader-epoch-checkpoint"} {
+		if _, _, ok := ParseFile(name); ok {
+			t.Errorf("%s is taken for a segment's file", name)
+		}
+	}
+}
