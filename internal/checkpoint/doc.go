@@ -16,7 +16,7 @@
 //	orders 1 0
 //
 // A file of no bytes has no entries. Anything else that does not fit is a
-// [MalformedError]: the log directory cannot be trusted and goes offline.
+// [MalformedError]; [MendOffsets] takes what can be used of such a file.
 //
 // Concurrency: [LeaderEpochs] has its own lock. The functions have none: one
 // writer a file.

@@ -184,6 +184,13 @@ func (l *LeaderEpochs) Flush() error {
 	return nil
 }
 
+// Behind reports whether the memory has changes that the file has not.
+func (l *LeaderEpochs) Behind() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.dirty
+}
+
 // SetName tells that the partition's folder was renamed.
 func (l *LeaderEpochs) SetName(newName string) {
 	l.fileMu.Lock()

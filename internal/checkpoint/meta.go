@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/magiconair/properties"
-
+	"tidemark/internal/properties"
 	"tidemark/vfs"
 )
 
@@ -44,9 +43,9 @@ func ReadAnyMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	if err != nil {
 		return m, &MalformedError{File: name, Reason: err.Error()}
 	}
-	m.ClusterID = p.GetString("cluster.id", "")
+	m.ClusterID = p["cluster.id"]
 	for _, key := range []string{"node.id", "broker.id"} {
-		if id, err := parseInt(p.GetString(key, ""), 32); err == nil && id >= 0 {
+		if id, err := parseInt(p[key], 32); err == nil && id >= 0 {
 			m.NodeID = int32(id)
 			break
 		}
@@ -54,9 +53,9 @@ func ReadAnyMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	return m, nil
 }
 
-func loadProperties(data []byte) (*properties.Properties, error) {
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	return loader.LoadBytes(data)
+func loadProperties(data []byte) (map[string]string, error) {
+	entries, err := properties.Parse(data)
+	return properties.Map(entries), err
 }
 
 func parseMetaProperties(data []byte) (m MetaProperties, err error) {
@@ -64,12 +63,12 @@ func parseMetaProperties(data []byte) (m MetaProperties, err error) {
 	if err != nil {
 		return m, err
 	}
-	if v, ok := p.Get("version"); !ok {
+	if v, ok := p["version"]; !ok {
 		return m, fmt.Errorf("no version")
 	} else if n, err := parseInt(v, 32); err != nil || n != metaVersion {
 		return m, fmt.Errorf("version %q, expected %d", v, metaVersion)
 	}
-	id, ok := p.Get("node.id")
+	id, ok := p["node.id"]
 	if !ok {
 		return m, fmt.Errorf("no node.id")
 	}
@@ -78,10 +77,10 @@ func parseMetaProperties(data []byte) (m MetaProperties, err error) {
 		return m, fmt.Errorf("node.id %q is not a node's id", id)
 	}
 	m.NodeID = int32(node)
-	if m.ClusterID, ok = p.Get("cluster.id"); !ok {
+	if m.ClusterID, ok = p["cluster.id"]; !ok {
 		return m, fmt.Errorf("no cluster.id")
 	}
-	if id, ok := p.Get("directory.id"); ok {
+	if id, ok := p["directory.id"]; ok {
 		m.DirectoryID, err = ParseID(id)
 	}
 	return m, err

@@ -2,6 +2,7 @@ package cleaner
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"sync"
@@ -12,7 +13,8 @@ import (
 
 // checkpoints are the files with the first dirty offsets, one in each log directory. They are read at the first use.
 type checkpoints struct {
-	fs vfs.FS
+	fs     vfs.FS
+	logger *slog.Logger
 
 	mu    sync.Mutex
 	known map[string]checkpoint.Offsets // by directory
@@ -23,7 +25,7 @@ func (c *checkpoints) file(dir string) string {
 }
 
 // of is the first dirty offset of a partition; false when the file has no line of it. Errors are
-// *checkpoint.MalformedError and those of the disk.
+// the disk's.
 func (c *checkpoints) of(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,9 +42,15 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 	if all, ok := c.known[dir]; ok {
 		return all, nil
 	}
-	all, err := checkpoint.ReadOffsets(c.fs, c.file(dir))
+	// An offset behind the end of its log does not count; see firstDirty.
+	unknown := func(checkpoint.TopicPartition) (int64, bool) { return 0, false }
+	all, kept, err := checkpoint.MendOffsets(c.fs, c.file(dir), unknown)
 	if err != nil {
 		return nil, fmt.Errorf("read first dirty offsets: %w", err)
+	}
+	if kept != "" {
+		c.logger.Warn("a checkpoint was malformed and is written again with the lines that can be used", "file", c.file(dir),
+			"lines", len(all), "kept", kept)
 	}
 	if c.known == nil {
 		c.known = make(map[string]checkpoint.Offsets)

@@ -2,7 +2,9 @@ package cleaner
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -56,10 +58,11 @@ type Cleaner struct {
 	busy        map[checkpoint.TopicPartition]*job
 	paused      map[checkpoint.TopicPartition]int
 	uncleanable map[checkpoint.TopicPartition]Uncleanable
-	stop        context.CancelFunc // of the threads; nil: they do not run
-	ctx         context.Context    // of the threads
-	rest        context.Context    // of those that have nothing to do; it ends when configs change
-	wake        context.CancelFunc // ends rest
+	leftOut     map[checkpoint.TopicPartition]reasons // of segments
+	stop        context.CancelFunc                    // of the threads; nil: they do not run
+	ctx         context.Context                       // of the threads
+	rest        context.Context                       // of those that have nothing to do; it ends when configs change
+	wake        context.CancelFunc                    // ends rest
 	running     int
 	threads     sync.WaitGroup
 }
@@ -86,8 +89,9 @@ func New(o Options) *Cleaner {
 		busy:        make(map[checkpoint.TopicPartition]*job),
 		paused:      make(map[checkpoint.TopicPartition]int),
 		uncleanable: make(map[checkpoint.TopicPartition]Uncleanable),
+		leftOut:     make(map[checkpoint.TopicPartition]reasons),
 	}
-	c.points.fs = o.FS
+	c.points.fs, c.points.logger = o.FS, o.Logger
 	c.throttle = throttle{now: o.Clock, sleep: o.Sleep, rate: o.Config.BytesPerSecond}
 	return c
 }
@@ -137,6 +141,9 @@ func (c *Cleaner) Configure(cfg Config) {
 		return
 	}
 	c.cfg = cfg
+	maps.DeleteFunc(c.uncleanable, func(_ checkpoint.TopicPartition, u Uncleanable) bool {
+		return errors.Is(u.Reason, errNoRoom) // there may be some now
+	})
 	if c.stop != nil {
 		c.wake()
 		c.rest, c.wake = context.WithCancel(c.ctx)
@@ -220,6 +227,7 @@ func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
 	c.mu.Lock()
 	for _, tp := range tps {
 		delete(c.uncleanable, tp)
+		delete(c.leftOut, tp)
 	}
 	c.mu.Unlock()
 	c.note(dir, func(all checkpoint.Offsets) {

@@ -1,13 +1,11 @@
 package cleaner
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strings"
 	"testing"
 
-	"tidemark/internal/commitlog"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -139,51 +137,7 @@ func TestLastBatchOfProducerStaysAsHeader(t *testing.T) {
 	}
 }
 
-func TestDamagedLogIsGivenUpWithTheReason(t *testing.T) {
-	w := newWorld(t, smallLog())
-	must(t, w.open())
-	w.mustAppend(kv{"a", value("1")})
-	w.mustAppend(kv{"a", value("2")})
-	must(t, w.log.Roll())
-	w.mustAppend(kv{"z", value("1")})
-	f, err := w.mem.OpenFile(worldDir+"/00000000000000000000.log", 2, 0)
-	must(t, err)
-	var b [1]byte
-	_, err = f.ReadAt(b[:], 70)
-	must(t, err)
-	b[0] ^= 1
-	_, err = f.WriteAt(b[:], 70)
-	must(t, err)
-	must(t, f.Close())
-	before := w.names()
-	if pass(w) {
-		t.Fatal("a damaged log was compacted")
-	}
-	broken := w.c.Uncleanable()
-	if len(broken) != 1 || broken[0].Name != worldName || !strings.Contains(broken[0].Reason.Error(), "wrong checksum") {
-		t.Errorf("uncleanable: got %v", broken)
-	}
-	if !strings.Contains(w.out.String(), "wrong checksum") {
-		t.Errorf("the reason was not logged: %s", w.out.String())
-	}
-	if got := w.names(); !equalStrings(got, before) {
-		t.Errorf("files: got %v, want %v", got, before)
-	}
-	if pass(w) {
-		t.Error("it was tried again")
-	}
-	if _, err := w.log.AppendAsLeader(bytes.Clone(oneRecord("a", "3")), commitlog.AppendOptions{}); err != nil {
-		t.Errorf("append: %v", err)
-	}
-}
-
 func equalStrings(a, b []string) bool { return strings.Join(a, "|") == strings.Join(b, "|") }
-
-func oneRecord(key, value string) []byte {
-	b := record.NewBuilder(record.DefaultBuilderOptions())
-	_ = b.Append(1_700_000_000_000, []byte(key), []byte(value), nil)
-	return b.Bytes()
-}
 
 func TestSegmentsAreGrouped(t *testing.T) {
 	w := newWorld(t, smallLog())
@@ -301,7 +255,7 @@ func TestLags(t *testing.T) {
 }
 
 // TestOverflowedSegmentIsSplit has a segment as old brokers made them, with offsets that its base cannot tell in 31
-// bits.
+// bits. It has its indexes and was closed in good order, so that no start splits it.
 //
 // Kafka: it is split first, and then compacted.
 func TestOverflowedSegmentIsSplit(t *testing.T) {
@@ -316,6 +270,10 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 		data = append(data, b.Bytes()...)
 	}
 	must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, segment.LogSuffix), data))
+	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix} {
+		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, suffix), nil))
+	}
+	w.clean = true
 	must(t, w.open())
 	must(t, w.log.Roll())
 	w.mustAppend(kv{"z", value("1")})

@@ -5,6 +5,9 @@
 // and then writes the segments from the start of the log up to the end of the map anew, without the records that the
 // map has a later one for. Segments that became small are put together.
 //
+// A segment that is damaged, or cannot be decoded, stays as it is. The round passes it by and takes note of what it
+// holds, for the others must keep what its records need: markers, and tombstones of its keys.
+//
 // What stays besides: tombstones and transaction markers for delete.retention.ms after the first round that could have
 // dropped them; the last batch of each producer that the log knows, as a bare header; the last batch of a round.
 //

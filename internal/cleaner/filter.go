@@ -18,6 +18,8 @@ type filter struct {
 	options     record.IterOptions
 	stats       *Stats
 
+	// older are the keys of records in segments before the present one that the round leaves as they are.
+	older keySet
 	// oldDeletes keeps the tombstones of a segment's batches of magic 0 and 1, which cannot hold a delete horizon.
 	oldDeletes bool
 
@@ -126,6 +128,9 @@ func (f *filter) keepsRecord(h record.Header, r *record.Record) bool {
 		return false
 	}
 	if r.Value != nil {
+		return true
+	}
+	if f.older.has(r.Key) {
 		return true
 	}
 	if h.Magic < 2 {

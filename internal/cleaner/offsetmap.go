@@ -59,16 +59,24 @@ func (m *offsetMap) hash(key []byte) (a, b uint64) {
 
 // put notes the offset of a key's latest record. It is false, and nothing is noted, when the map is full: also for a
 // key that it has.
-func (m *offsetMap) put(key []byte, offset int64) bool {
+func (m *offsetMap) put(key []byte, offset int64) bool { return m.add(m.slotOf(key, offset)) }
+
+// slotOf is what add takes for a key.
+func (m *offsetMap) slotOf(key []byte, offset int64) slot {
+	a, b := m.hash(key)
+	return slot{a, b, offset + 1}
+}
+
+// add is put for a key that slotOf was asked for.
+func (m *offsetMap) add(one slot) bool {
 	if m.size >= m.capacity {
 		return false
 	}
 	if m.size >= m.homes-m.homes/4 && m.homes < m.most {
 		m.grow()
 	}
-	a, b := m.hash(key)
-	m.insert(slot{a, b, offset + 1})
-	m.latest = offset
+	m.insert(one)
+	m.latest = one.offset - 1
 	return true
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/segment"
 	"tidemark/record"
 )
 
@@ -20,7 +21,7 @@ func (c *Cleaner) Pass(ctx context.Context) (cleaned bool) {
 		cleaned = c.clean(job, p)
 		end()
 	}
-	c.retain(ctx)
+	c.Retain(ctx)
 	return cleaned
 }
 
@@ -29,6 +30,9 @@ func (c *Cleaner) choose(ctx context.Context) (*plan, context.Context, func()) {
 	var wanted []*plan
 	dirtiest, delay := 0.0, int64(0)
 	for _, part := range c.compacted() {
+		if c.isUncleanable(part.Name) {
+			continue
+		}
 		p := c.plan(part)
 		if p == nil {
 			continue
@@ -62,15 +66,21 @@ func (c *Cleaner) choose(ctx context.Context) (*plan, context.Context, func()) {
 	return nil, ctx, nil
 }
 
-// compacted lists the logs with the policy compact that are not being worked on and that can be compacted.
+// compacted lists the logs with the policy compact that are not being worked on.
 func (c *Cleaner) compacted() []Partition {
 	logs := c.o.Logs()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(logs, func(p Partition) bool {
-		_, broken := c.uncleanable[p.Name]
-		return broken || c.busy[p.Name] != nil || c.paused[p.Name] > 0 || !p.Log.Config().CleanupPolicy.Compact()
+		return c.busy[p.Name] != nil || c.paused[p.Name] > 0 || !p.Log.Config().CleanupPolicy.Compact()
 	})
+}
+
+func (c *Cleaner) isUncleanable(tp checkpoint.TopicPartition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, broken := c.uncleanable[tp]
+	return broken
 }
 
 // plan looks at one log; nil when it cannot be worked on.
@@ -116,13 +126,16 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	defer p.release()
 	cfg := c.config()
 	threads := max(cfg.Threads, 1)
+	mapBytes := cfg.DedupeBufferBytes / int64(threads)
 	r := &round{
-		ctx: ctx, plan: p, throttle: &c.throttle,
-		offsets: newOffsetMap(cfg.DedupeBufferBytes/int64(threads), cfg.LoadFactor),
+		ctx: ctx, plan: p, throttle: &c.throttle, leftOut: c.leftOutOf(p),
+		offsets: newOffsetMap(mapBytes, cfg.LoadFactor),
+		older:   newOffsetMap(mapBytes/4, cfg.LoadFactor),
 		options: record.IterOptions{MaxBytes: c.o.MaxDecompressedBytes, Memory: c.o.Memory},
 		room:    max(cfg.IOBufferBytes/threads/2, 1),
 	}
 	end, err := r.run(c.o.Clock)
+	c.noteLeftOut(p.Partition, r.leftOut)
 	switch {
 	case err == nil:
 		c.note(p.Dir, func(all checkpoint.Offsets) { all[p.Name] = end })
@@ -149,6 +162,49 @@ func (c *Cleaner) giveUp(part Partition, reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.uncleanable[part.Name] = Uncleanable{Name: part.Name, Dir: part.Dir, Reason: reason}
+}
+
+// leftOutOf are the segments of a log that earlier rounds have left out, or that are known to be damaged, and why.
+func (c *Cleaner) leftOutOf(p *plan) reasons {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known := make(reasons)
+	for _, s := range p.held.Segments {
+		if reason, ok := c.leftOut[p.Name][s.BaseOffset()]; ok {
+			known[s.BaseOffset()] = reason
+		} else if damage := s.Damage(); len(damage) > 0 {
+			known[s.BaseOffset()] = damage[0].Err
+		}
+	}
+	return known
+}
+
+// noteLeftOut keeps what a round has left out, for the next one, and tells what is new.
+func (c *Cleaner) noteLeftOut(part Partition, now reasons) {
+	c.mu.Lock()
+	before := c.leftOut[part.Name]
+	if c.leftOut[part.Name] = now; len(now) == 0 {
+		delete(c.leftOut, part.Name)
+	}
+	c.mu.Unlock()
+	for base, reason := range now {
+		if _, known := before[base]; !known {
+			c.o.Logger.Error("a segment cannot be compacted; it stays as it is, and all others are compacted",
+				"partition", part.Name.String(), "segment", segment.Name(base, segment.LogSuffix), "reason", reason)
+		}
+	}
+}
+
+// LeftOut counts the segments that stay as they are though their logs are compacted: they are damaged, or cannot be
+// decoded.
+func (c *Cleaner) LeftOut() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := 0
+	for _, segments := range c.leftOut {
+		n += len(segments)
+	}
+	return n
 }
 
 // Uncleanable lists the partitions that are not compacted any more, by name.
@@ -188,10 +244,11 @@ func (c *Cleaner) UncleanableBytes() int64 {
 	return total
 }
 
-// retain deletes the old segments of the compacted logs that nobody works on.
+// Retain deletes the old segments of the compacted logs that nobody works on, whether they can be compacted or not.
 //
-// Kafka: the cleaner does it, so that it does not meet the retention of other logs.
-func (c *Cleaner) retain(ctx context.Context) {
+// Kafka: the cleaner does it, so that it does not meet the retention of other logs; it leaves out the logs that it
+// cannot compact, and all of them when log.cleaner.enable is false.
+func (c *Cleaner) Retain(ctx context.Context) {
 	for _, part := range c.compacted() {
 		if ctx.Err() != nil {
 			return

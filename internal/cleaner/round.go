@@ -26,6 +26,9 @@ type round struct {
 	throttle *throttle
 	stats    Stats
 	out      []byte // what stays of the present batch
+	keys     []slot // of the present batch, on their way into the map
+	leftOut  reasons
+	older    *offsetMap // for the keys in what is left out
 }
 
 // Stats tell what a round did.
@@ -95,8 +98,17 @@ func (r *round) fillMap() error {
 		if s.BaseOffset() >= p.end {
 			break
 		}
-		limit := segments[i+1].BaseOffset()
-		full, err := r.mapSegment(s, limit, txns)
+		limit, next := segments[i+1].BaseOffset(), int64(0)
+		full := false
+		if !r.isLeftOut(s) {
+			full, err = r.mapSegment(s, limit, txns)
+			if bad := (*badSegment)(nil); errors.As(err, &bad) {
+				next, err = r.src.next, r.leaveOut(bad)
+			}
+		}
+		if err == nil && r.isLeftOut(s) {
+			full, err = r.mapLeftOut(s, next, txns)
+		}
 		if full || err != nil {
 			return err
 		}
@@ -105,8 +117,10 @@ func (r *round) fillMap() error {
 	return nil
 }
 
-// mapSegment reads one segment into the map; full says that not all of it found room there.
+// mapSegment reads one segment into the map; full says that not all of it found room there. What is wrong with the
+// segment is a *badSegment, and the source is behind the last batch that was read.
 func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) (full bool, err error) {
+	r.src.next = s.BaseOffset()
 	pos := int64(0)
 	if first := r.plan.firstDirty; first > s.BaseOffset() {
 		size, err := s.Size()
@@ -115,7 +129,7 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 		}
 		at, found, err := s.Find(first, size)
 		if err != nil || !found {
-			return false, err
+			return false, blame(s, err)
 		}
 		pos = at.Pos
 	}
@@ -125,14 +139,14 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 	var it record.Iterator
 	defer it.Close()
 	for r.src.scan() {
-		if err := r.read(r.src.entry); err != nil {
+		if err := r.pace(len(r.src.entry)); err != nil {
 			return false, err
 		}
 		r.stats.MapBytes += int64(len(r.src.entry))
 		h := r.src.sc.Header()
-		full, err := r.mapBatch(h, &it, txns)
+		full, err := r.mapBatch(h, r.src.entry, &it, txns)
 		if err != nil {
-			return false, r.src.blame(err)
+			return false, blame(s, r.src.blame(err))
 		}
 		if full {
 			return true, nil
@@ -141,37 +155,60 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 			r.offsets.latest = h.LastOffset
 		}
 	}
-	return false, r.src.failure()
+	return false, blame(s, r.src.failure())
 }
 
-func (r *round) mapBatch(h record.Header, it *record.Iterator, txns *transactions) (full bool, err error) {
+// mapBatch takes note of the keys of a batch, when it turned out that all of it can be decoded: else it may be of no
+// use to readers, and the older records of its keys are.
+func (r *round) mapBatch(
+	h record.Header, entry []byte, it *record.Iterator, txns *transactions,
+) (full bool, err error) {
 	if h.IsControl() {
-		_, err := txns.control(h, r.src.entry, it)
+		_, err := txns.control(h, entry, it)
 		r.stats.MapRecords++
 		return false, err
 	}
 	if txns.data(h) {
 		return false, nil
 	}
-	if err := it.Reset(r.src.entry, r.options); err != nil {
+	if err := it.Reset(entry, r.options); err != nil {
 		return false, err
 	}
+	r.keys = r.keys[:0]
 	for it.Next() {
-		one := it.Record()
-		if one.Key != nil && one.Offset >= r.plan.firstDirty && !r.offsets.put(one.Key, one.Offset) {
+		if one := it.Record(); one.Key != nil && one.Offset >= r.plan.firstDirty {
+			r.keys = append(r.keys, r.offsets.slotOf(one.Key, one.Offset))
+		}
+		if r.stats.MapRecords++; len(r.keys) == maxKeys && !r.mapKeys() {
 			return true, nil
 		}
-		r.stats.MapRecords++
 	}
-	return false, it.Err()
+	if err := it.Err(); err != nil {
+		return false, err
+	}
+	return !r.mapKeys(), nil
 }
 
-// read accounts for bytes read, and waits where the throttle says so.
-func (r *round) read(entry []byte) error {
+// maxKeys bounds the keys that are held back until their batch is decoded.
+const maxKeys = 1 << 16
+
+// mapKeys is false when the map is full.
+func (r *round) mapKeys() bool {
+	for _, one := range r.keys {
+		if !r.offsets.add(one) {
+			return false
+		}
+	}
+	r.keys = r.keys[:0]
+	return true
+}
+
+// pace accounts for bytes read or written, and waits where the throttle says so.
+func (r *round) pace(bytes int) error {
 	if r.ctx.Err() != nil {
 		return errStopped
 	}
-	return r.throttle.wait(r.ctx, len(entry))
+	return r.throttle.wait(r.ctx, bytes)
 }
 
 // rewrite makes the segments below end anew, group by group.
@@ -187,21 +224,42 @@ func (r *round) rewrite(end int64) error {
 	}
 	r.filter = filter{
 		offsets: r.offsets, nowMs: r.nowMs, retentionMs: p.cfg.DeleteRetentionMs, end: p.end,
-		txns: newTransactions(), options: r.options, stats: &r.stats,
+		txns: newTransactions(), options: r.options, stats: &r.stats, older: keySet{keys: r.older},
 	}
-	bounds := limits{logBytes: int64(p.cfg.SegmentBytes), indexBytes: int64(p.cfg.SegmentIndexBytes)}
 	for i := 0; i < n; {
-		size, err := bounds.group(p.held.Segments[i:n], p.end)
-		if err != nil {
+		if i, err = r.rewriteFrom(i, n, legacy); err != nil {
 			return err
 		}
-		if err := r.rewriteGroup(i, i+size, legacy); err != nil {
-			return err
-		}
-		i += size
 		p.held.Release(i)
 	}
 	return nil
+}
+
+// rewriteFrom makes the next segments anew that go together, of those in [i, n), or passes one by that is left out. It
+// returns where to go on.
+func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
+	p := r.plan
+	if r.isLeftOut(p.held.Segments[i]) {
+		return i + 1, r.passBy(i)
+	}
+	end := p.end
+	for j := i; j < n; j++ {
+		if s := p.held.Segments[j]; r.isLeftOut(s) {
+			n, end = j, s.BaseOffset()
+		}
+	}
+	bounds := limits{logBytes: int64(p.cfg.SegmentBytes), indexBytes: int64(p.cfg.SegmentIndexBytes)}
+	size, err := bounds.group(p.held.Segments[i:n], end)
+	if err != nil {
+		return i, err
+	}
+	before := r.progress()
+	err = r.rewriteGroup(i, i+size, legacy)
+	if bad := (*badSegment)(nil); errors.As(err, &bad) {
+		r.goBack(before)
+		return i, r.leaveOut(bad)
+	}
+	return i + size, err
 }
 
 // oldDeleteHorizon is the time at which tombstones of magic 0 and 1 go: a segment that was last changed later keeps
@@ -269,7 +327,7 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) err
 		return err
 	}
 	for r.src.scan() {
-		if err := r.read(r.src.entry); err != nil {
+		if err := r.pace(len(r.src.entry)); err != nil {
 			return err
 		}
 		r.stats.BytesRead += int64(len(r.src.entry))
@@ -278,7 +336,7 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) err
 			if isDisk(err) {
 				return err
 			}
-			return r.src.blame(err)
+			return blame(s, r.src.blame(err))
 		}
 		if len(r.out) == 0 {
 			continue
@@ -290,5 +348,5 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) err
 			return fmt.Errorf("write the compacted log: %w", err)
 		}
 	}
-	return r.src.failure()
+	return blame(s, r.src.failure())
 }

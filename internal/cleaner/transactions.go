@@ -34,11 +34,12 @@ func (t *transactions) add(txns []index.AbortedTxn) {
 	}
 }
 
-// begin moves on to an offset. Of several transactions of one producer the first one counts until its marker.
+// begin moves on to an offset. Of several transactions of one producer the first one counts until its marker, or until
+// the offset of it: damage may have taken the marker itself.
 func (t *transactions) begin(offset int64) {
 	for len(t.ahead) > 0 && t.ahead[0].FirstOffset <= offset {
 		one := heap.Pop(&t.ahead).(index.AbortedTxn)
-		if t.aborted[one.ProducerID] == nil {
+		if before := t.aborted[one.ProducerID]; before == nil || before.LastOffset < one.FirstOffset {
 			t.aborted[one.ProducerID] = &abortedTxn{AbortedTxn: one}
 		}
 	}
@@ -50,7 +51,7 @@ func (t *transactions) data(h record.Header) bool {
 	if !h.IsTransactional() {
 		return false
 	}
-	if one := t.aborted[h.ProducerID]; one != nil {
+	if one := t.aborted[h.ProducerID]; one != nil && h.BaseOffset < one.LastOffset {
 		one.seen = true
 		return true
 	}

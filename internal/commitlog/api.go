@@ -25,8 +25,14 @@ type Options struct {
 	// RecoveryPoint and StartOffset are this partition's lines of the checkpoint files, 0 where there is none.
 	RecoveryPoint int64
 	StartOffset   int64
+	// HighWatermark is the partition's line of that checkpoint. After a clean stop the log does not end below it.
+	HighWatermark int64
 	// Clean says that the log directory was closed in good order: nothing is scanned or checked at opening.
 	Clean bool
+
+	// Gapless is for the metadata log, in which no offset may be missing: it is cut at bad bytes with no good batch behind
+	// them, whatever it is known to have held.
+	Gapless bool
 
 	Files *index.FileCache // bounds the open descriptors; nil: the log has one of its own
 	Pages *index.Cache     // index pages; nil: the log has one of its own
@@ -46,12 +52,20 @@ type Options struct {
 	// truncation met. The log is locked then: it must not be called from there. May be nil.
 	Failed func(error)
 
+	// Save is called when damage was found in a part of the log that the next recovery would read, and the recovery point
+	// has moved past it: it is to be written down soon, for Kafka's recovery deletes all from damage on. It is called
+	// without a lock. May be nil.
+	Save func()
+
 	Metrics *Metrics // nil: not counted
 
 	// MaxDecompressedBytes bounds what one batch may decompress to, of producers and of the log; 0: 256 MiB.
 	MaxDecompressedBytes int64
 	// Memory is what decompression takes its memory from, shared by all logs of a process; nil: it is not bounded.
 	Memory record.Memory
+
+	// RereadAfter is how old the seal of a segment becomes before [Log.Scrub] reads the segment again; 0: it never does.
+	RereadAfter time.Duration
 
 	// MarkedBytes is the least size of a batch whose marks look-ups by time keep among Pages; 0: 16 KiB.
 	MarkedBytes int32

@@ -100,6 +100,7 @@ type write struct {
 	first      record.Header
 	lastOffset int64
 	maxTs      int64 // the largest of the batches
+	lastEpoch  int32 // leader epoch of the last batch; a follower's only
 	nowMs      int64
 	segment    *segment.Segment
 	pos        int64
@@ -138,6 +139,9 @@ func (l *Log) noteEpochs(w *write) error {
 			return err
 		}
 		rest = more
+		if h.Magic >= 2 && h.LeaderEpoch < 0 {
+			continue // a copy of a log that never had a leader; leaders write theirs
+		}
 		if h.Magic >= 2 {
 			if _, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset); err != nil {
 				l.epochsLate = true
@@ -202,7 +206,7 @@ func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producers
 	if b.ProducerID < 0 {
 		return nil, nil
 	}
-	if l.o.VerifyTransactions && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
+	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
 		l.opensTransaction(b) {
 		return nil, reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
 	}
@@ -243,7 +247,7 @@ func (l *Log) store(w *write, update *producerstate.Update) error {
 	if err != nil {
 		return l.fail(what, err)
 	}
-	pos, err := w.segment.Write(w.bytes, w.maxTs)
+	pos, err := w.segment.Write(w.bytes, w.first.MaxTimestamp)
 	if err == nil {
 		err = l.index(w, pos)
 	}
@@ -295,83 +299,4 @@ func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) e
 		}
 	}
 	return l.producers.CompleteTxn(done)
-}
-
-// AppendAsFollower appends whole batches as the leader stored them: only their order, checksums and frames are
-// checked. Errors: *AppendError with ErrCorruptMessage, ErrOffsetsOutOfOrder or ErrUnexpectedOffset; errors of the
-// disk as for [Log.AppendAsLeader].
-func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
-	w, err := l.followerWrite(batches)
-	if err != nil || len(batches) == 0 {
-		return l.noInfo(), err
-	}
-	l.mu.Lock()
-	defer l.unlock()
-	if err := l.writable(); err != nil {
-		return l.noInfo(), err
-	}
-	if end := l.EndOffset(); w.first.BaseOffset < end {
-		return l.noInfo(), reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
-			"than the next offset %d. Last offset in append: %d. Log start offset = %d",
-			l.name, w.first.BaseOffset, end, w.lastOffset, l.StartOffset())
-	}
-	if err := l.before(&w, l.cfg.Load()); err != nil {
-		return l.noInfo(), err
-	}
-	update, err := l.followerUpdate(batches)
-	if err != nil {
-		return l.noInfo(), err
-	}
-	if err := l.store(&w, update); err != nil {
-		return l.noInfo(), err
-	}
-	info := l.noInfo()
-	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
-	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, w.first.LeaderEpoch, len(batches)
-	return info, nil
-}
-
-// followerWrite checks batches that a leader sent.
-func (l *Log) followerWrite(batches []byte) (write, error) {
-	w := write{bytes: batches, lastOffset: -1, maxTs: record.NoTimestamp, nowMs: l.now()}
-	for rest := batches; len(rest) > 0; {
-		h, entry, more, err := record.NextEntry(rest)
-		if err != nil {
-			return w, reject(ErrCorruptMessage, "Record is corrupt in topic partition %s: %v", l.name, err)
-		}
-		if !record.ValidCRC(entry) {
-			return w, reject(ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.", h.CRC, l.name)
-		}
-		if w.first.SizeBytes == 0 {
-			w.first = h
-		} else if h.LastOffset <= w.lastOffset {
-			return w, reject(ErrOffsetsOutOfOrder, "Out of order offsets found in append to %s: %d after %d",
-				l.name, h.LastOffset, w.lastOffset)
-		}
-		w.lastOffset, w.maxTs = h.LastOffset, max(w.maxTs, h.MaxTimestamp)
-		rest = more
-	}
-	return w, nil
-}
-
-func (l *Log) followerUpdate(batches []byte) (*producerstate.Update, error) {
-	update := l.producers.Begin(producerstate.Replication)
-	for rest := batches; len(rest) > 0; {
-		h, entry, more, err := record.NextEntry(rest)
-		if err != nil {
-			return nil, fmt.Errorf("append to %s: %w", l.name, err)
-		}
-		rest = more
-		if !h.HasProducerID() {
-			continue
-		}
-		b, err := producerBatch(h, entry)
-		if err != nil {
-			return nil, reject(ErrCorruptMessage, "%v", err)
-		}
-		if err := update.Add(b); err != nil {
-			return nil, err
-		}
-	}
-	return update, nil
 }

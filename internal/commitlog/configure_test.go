@@ -2,8 +2,11 @@ package commitlog
 
 import (
 	"errors"
+	"path/filepath"
+	"sync"
 	"testing"
 
+	"tidemark/internal/segment"
 	"tidemark/record"
 )
 
@@ -46,6 +49,30 @@ func TestProducerSettingsChange(t *testing.T) {
 	w.log.ConfigureProducers(1000, false)
 	if w.log.ExpireProducers(w.clock()); known() {
 		t.Error("still known")
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestProducerSettingsChangeBesideReads is for the race detector: a fetch that builds a transaction index anew replays
+// the state of producers, under the settings in force.
+func TestProducerSettingsChangeBesideReads(t *testing.T) {
+	w := newWorld(smallConfig())
+	must(t, w.open())
+	must(t, abortOne(w.log, 5, 0))
+	must(t, w.log.Roll())
+	must(t, w.close())
+	for _, name := range []string{segment.Name(0, segment.TxnSuffix), SealsFile} {
+		must(t, w.mem.Remove(filepath.Join(worldDir, name)))
+	}
+	must(t, w.open())
+	var beside sync.WaitGroup
+	beside.Go(func() { w.log.ConfigureProducers(1000, true) })
+	s, err := w.log.Read(0, ReadOptions{MaxBytes: 1 << 20, UpTo: w.log.EndOffset(), Isolation: ReadCommitted})
+	must(t, err)
+	s.Release()
+	beside.Wait()
+	if len(s.AbortedTxns) != 1 {
+		t.Errorf("%d aborted transactions, not 1", len(s.AbortedTxns))
 	}
 	must(t, w.log.Abandon())
 }

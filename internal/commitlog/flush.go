@@ -32,6 +32,35 @@ func (l *Log) flushTo(offset int64, all bool) error {
 	return nil
 }
 
+// FlushAll is [Log.Flush] of many logs by one call of sync, which makes all files of theirs durable.
+func FlushAll(logs []*Log, sync func() error) error {
+	var segments []*segment.Segment
+	ends := make([]int64, len(logs))
+	defer func() { release(segments) }()
+	for i, l := range logs {
+		l.flushMu.Lock()
+		defer l.flushMu.Unlock()
+		if l.closed.Load() {
+			continue
+		}
+		if f := l.failure.Load(); f != nil {
+			return l.fail("flush "+l.name, f.err)
+		}
+		if err := l.epochs.Flush(); err != nil && !IsFull(err) {
+			return l.fail("flush "+l.name, err)
+		}
+		ends[i] = l.EndOffset()
+		segments = append(segments, l.unflushed(ends[i], true)...)
+	}
+	if err := segment.FlushTogether(segments, sync); err != nil {
+		return err
+	}
+	for i, l := range logs {
+		l.flushed(ends[i])
+	}
+	return nil
+}
+
 // flushHeld is flushTo for callers that hold mu: it does not wait for a flush under way.
 func (l *Log) flushHeld(offset int64) error {
 	segments := l.unflushed(offset, true)
@@ -94,9 +123,13 @@ func (l *Log) flushSegments(segments []*segment.Segment) error {
 // syncsAtOnce is how many files are synced side by side: journals of file systems take many in one commit.
 const syncsAtOnce = 8
 
-// flushed moves the recovery point, unless a truncation moved the log end below it meanwhile.
+// flushed moves the recovery point, unless a truncation moved the log end below it meanwhile, or the disk had no room
+// for the leader epochs: a recovery finds them in the batches from that point on only.
 func (l *Log) flushed(offset int64) {
 	l.lastFlushMs.Store(l.now())
+	if l.epochs.Behind() {
+		return
+	}
 	for {
 		old := l.recoveryPoint.Load()
 		to := min(offset, l.EndOffset())

@@ -1,11 +1,10 @@
 package commitlog
 
 import (
-	"errors"
 	"fmt"
-	"syscall"
 
 	"tidemark/internal/segment"
+	"tidemark/vfs"
 )
 
 // ErrDiskFull is wrapped by the error of a change for which the disk had no room. Nothing was changed; the log goes on,
@@ -13,15 +12,26 @@ import (
 // (KAFKA_STORAGE_ERROR).
 var ErrDiskFull = fmt.Errorf("%w: the disk is full", ErrFailed)
 
-// IsFull reports whether an error says that the disk has no room.
+// noDescriptor is [ErrDiskFull] for a change that lacked a file descriptor: what callers do about the two is the same.
+type noDescriptor struct{}
+
+func (noDescriptor) Error() string { return ErrFailed.Error() + ": too many files are open" }
+func (noDescriptor) Unwrap() error { return ErrDiskFull }
+
+// IsFull reports whether an error says that the disk has no room, or that no file could be opened because too many are:
+// nothing is wrong with the disk.
 func IsFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return vfs.IsFull(err) || vfs.NoDescriptor(err)
 }
 
 // failUnlessFull is fail, but a full disk is no failure. What was done until then must have been undone.
 func (l *Log) failUnlessFull(what string, err error) error {
 	if !IsFull(err) {
 		return l.fail(what, err)
+	}
+	if vfs.NoDescriptor(err) {
+		l.o.Logger.Error("too many files are open: nothing can be changed until one is closed", "error", err)
+		return fmt.Errorf("%s: %w: %w", what, noDescriptor{}, err)
 	}
 	l.o.Metrics.DiskFull.Add(1)
 	if l.full.CompareAndSwap(false, true) {
@@ -54,7 +64,7 @@ func (l *Log) flushEpochs() error {
 	err := l.epochs.Flush()
 	l.epochsLate = err != nil
 	if IsFull(err) {
-		l.o.Logger.Warn("leader epochs are written later: the disk is full", "error", err)
+		l.o.Logger.Warn("leader epochs are written later", "error", err)
 		return nil
 	}
 	return err

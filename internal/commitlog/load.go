@@ -18,7 +18,7 @@ import (
 // Open opens the log in a partition's folder, making an empty one when there is none; the folder itself must be
 // there. After a clean stop it lists the folder and looks at the last segment only. Otherwise every batch from the
 // segment that holds the recovery point on is read and checked: the log ends behind the last good one. What lies there
-// is kept in cut-* files. Errors are the disk's and *checkpoint.MalformedError.
+// is kept in cut-* files. Errors are the disk's.
 func Open(o Options) (*Log, error) {
 	l := newLog(o)
 	if err := l.load(); err != nil {
@@ -98,17 +98,13 @@ func (l *Log) load() error {
 	if err := l.makeSmallFiles(found); err != nil {
 		return err
 	}
-	l.epochs, err = checkpoint.OpenLeaderEpochs(l.o.FS, l.path(checkpoint.LeaderEpochFile))
-	if err != nil {
+	if l.epochs, err = l.openEpochs(found); err != nil {
 		return err
 	}
-	l.producers = l.newProducers(l.o.FS, found.snapshots)
-	segments := l.openSegments(found)
-	l.opened = segments
-	if !l.o.Clean {
-		if segments, err = l.recoverSegments(segments); err != nil {
-			return err
-		}
+	l.reached = l.knownEnd(found)
+	segments, err := l.openAll(found)
+	if err != nil {
+		return err
 	}
 	return l.settle(segments)
 }
@@ -155,29 +151,72 @@ func (l *Log) openSegment(found *listing, i int) *segment.Segment {
 	return s
 }
 
+// openAll opens the segments of a listing, recovers them unless the log was closed in good order, and splits those
+// whose offsets lie too far apart, as often as it takes.
+func (l *Log) openAll(found *listing) (segments []*segment.Segment, err error) {
+	var split []int64 // bases of segments that have no indexes yet
+	for {
+		l.producers = l.newProducers(l.o.FS, found.snapshots)
+		segments = l.openSegments(found)
+		l.opened = segments
+		from := len(segments)
+		if !l.o.Clean {
+			from = max((&view{segments: segments}).floor(l.o.RecoveryPoint), 0)
+		}
+		if err := l.recoverParts(segments[:from], segments, split); err != nil {
+			return nil, err
+		}
+		if !l.o.Clean {
+			if segments, err = l.recoverSegments(segments, from); err != nil {
+				return nil, err
+			}
+		}
+		wide, err := l.findWide(found, segments, from)
+		if wide == nil || err != nil {
+			return segments, err
+		}
+		bases, err := l.split(wide)
+		if bases == nil || err != nil {
+			return segments, err
+		}
+		for _, s := range segments {
+			s.Release()
+		}
+		split = append(split, bases...)
+		l.opened = nil
+		if found, err = l.list(); err == nil {
+			found, err = l.finishSwap(found)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
 // settle finds the ends of a log whose segments are in order, and makes the last one fit for appends.
 func (l *Log) settle(segments []*segment.Segment) error {
-	end, endPos, err := l.findEnd(segments)
+	e, err := l.findEnd(segments)
 	if err != nil {
 		return err
 	}
-	if end < l.o.StartOffset {
+	if e.offset < l.o.StartOffset {
 		l.o.Logger.Warn("the log ends before its start offset; its segments are kept aside",
-			"end", end, "start", l.o.StartOffset)
+			"end", e.offset, "start", l.o.StartOffset)
 		if segments, err = l.setAsideAll(segments); err != nil {
 			return err
 		}
 		l.epochs.Clear()
+		e.offset = l.o.StartOffset
 	}
-	if len(segments) == 0 {
-		first, err := segment.Create(l.env, l.o.StartOffset, l.segmentConfig(l.cfg.Load()))
-		if err != nil {
+	if len(segments) == 0 || e.leave {
+		if segments, err = l.addSegment(segments, e.offset); err != nil {
 			return err
 		}
-		segments, end, endPos = append(segments, first), l.o.StartOffset, 0
+		e.pos = 0
 	}
+	end := e.offset
 	l.opened = segments
-	l.view.Store(&view{segments: segments, end: end, endPos: endPos})
+	l.view.Store(&view{segments: segments, end: end, endPos: e.pos})
 	l.start.Store(max(l.o.StartOffset, segments[0].BaseOffset()))
 	l.highWatermark.Store(l.start.Load())
 	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))
@@ -195,7 +234,10 @@ func (l *Log) settle(segments []*segment.Segment) error {
 	if err := l.sealRecovered(segments[:len(segments)-1]); err != nil {
 		return err
 	}
-	return l.loadProducers(end)
+	if err := l.loadProducers(end); err != nil {
+		return err
+	}
+	return l.pastDamage()
 }
 
 // sealRecovered seals the segments that recovery proved. Older seals of theirs must not be taken for true: where the
@@ -215,28 +257,6 @@ func (l *Log) sealRecovered(segments []*segment.Segment) error {
 		l.seals.forget()
 	}
 	return nil
-}
-
-// findEnd is the log end offset and the length of the last segment. Bytes behind the last batch, which are found after
-// a clean stop only if somebody else wrote them, have the last segment recovered.
-func (l *Log) findEnd(segments []*segment.Segment) (end, endPos int64, err error) {
-	if len(segments) == 0 {
-		return l.o.StartOffset, 0, nil
-	}
-	last := segments[len(segments)-1]
-	size, err := last.Size()
-	if err != nil {
-		return 0, 0, err
-	}
-	end, endPos, damage, err := last.End(size)
-	if err != nil || damage == nil {
-		return end, endPos, err
-	}
-	r, err := l.recoverSegment(last, segments[:len(segments)-1], segments, 0)
-	if err != nil {
-		return 0, 0, err
-	}
-	return r.NextOffset, r.SizeBytes, l.cut(last, r)
 }
 
 // finishSwap removes what an interrupted deletion or cleaning left, and completes one whose new files were whole.
@@ -264,10 +284,14 @@ func (l *Log) finishSwap(found *listing) (*listing, error) {
 	}
 	for _, e := range all {
 		name := e.Name()
-		base, _, ok := splitName(name)
+		base, kind, ok := splitName(name)
 		if !ok || e.IsDir() || base < from || base >= to || strings.HasSuffix(name, segment.SwapSuffix) ||
 			slices.Contains(leftovers, name) {
 			continue
+		}
+		swap := segment.Name(base, segment.LogSuffix+segment.SwapSuffix)
+		if kind == producerstate.SnapshotSuffix && slices.Contains(swaps, swap) {
+			continue // the state of producers there is that at the start of the replacement
 		}
 		l.o.Logger.Info("remove a file that was replaced", "file", name)
 		if err := l.o.FS.Remove(l.path(name)); err != nil {
@@ -328,10 +352,11 @@ func isLeftover(name string) bool {
 		strings.HasSuffix(name, segment.DeletedSuffix) || strings.HasSuffix(name, segment.SwapSuffix)
 }
 
-// isTemporary recognises the copy of a truncation that did not come to its end.
+// isTemporary recognises copies that did not come to their end: of a truncation, and of bytes that are kept.
 func isTemporary(name string) bool {
 	_, kind, ok := splitName(name)
-	return ok && kind == segment.LogSuffix+segment.TemporarySuffix
+	return ok && kind == segment.LogSuffix+segment.TemporarySuffix ||
+		strings.HasPrefix(name, "cut-") && strings.HasSuffix(name, segment.TemporarySuffix)
 }
 
 // swapRange is the range of offsets [from, to) that .swap logs cover.

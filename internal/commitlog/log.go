@@ -33,8 +33,11 @@ type Log struct {
 	epochs        *checkpoint.LeaderEpochs
 	maxima        maxima
 	passed        atomic.Pointer[passedOver] // of a log opened for reading only
-	seals         seals
-	skipped       sync.Map // base offsets of segments that a scrub could not read
+	// producerExpirationMs and verifyTransactions begin as in o, and change with ConfigureProducers.
+	producerExpirationMs atomic.Int64
+	verifyTransactions   atomic.Bool
+	seals                seals
+	skipped              sync.Map // base offsets of segments that a scrub could not read
 
 	flushMu sync.Mutex // one flush at a time
 
@@ -43,6 +46,9 @@ type Log struct {
 
 	removalMu sync.Mutex // guards removals
 	removals  []taken    // whose time has come
+
+	noticed atomic.Int64 // the damages found so far that were left behind, or will be
+	saved   atomic.Int64 // the recovery point that is surely on the disk
 
 	closed     atomic.Bool
 	full       atomic.Bool // the disk was full at the last append
@@ -56,7 +62,8 @@ type Log struct {
 	// epochsLate says that the leader epochs have yet to be written.
 	epochsLate bool
 
-	opened []*segment.Segment // while Open has not come to its end
+	opened  []*segment.Segment // while Open has not come to its end
+	reached int64              // see knownEnd; Open's
 }
 
 // view is what readers see: an immutable list of segments, in order, at least one, and where the log ends.
@@ -111,6 +118,7 @@ type Metrics struct {
 	RecoveryBytesRead  atomic.Int64 // of these, what it has done with
 	CutBytes           atomic.Int64 // cut by recovery and kept in cut-* files
 	Seals              atomic.Int64 // segments sealed
+	Reread             atomic.Int64 // sealed segments read again
 	DiskFull           atomic.Int64 // changes refused because the disk was full
 }
 
@@ -123,6 +131,7 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Files == nil {
 		o.Files = index.NewFileCache(o.FS, 64)
+		o.FS = o.Files.FS()
 	}
 	if o.Pages == nil {
 		o.Pages = index.NewCache(1 << 20)
@@ -149,6 +158,8 @@ func newLog(o Options) *Log {
 	l.o.Logger = o.Logger.With("partition", l.name)
 	cfg := o.Config
 	l.cfg.Store(&cfg)
+	l.producerExpirationMs.Store(o.ProducerIDExpirationMs)
+	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: l.o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, MarkedBytes: o.MarkedBytes,
@@ -367,7 +378,9 @@ func (l *Log) close(durable bool) error {
 	}
 	err := l.writable()
 	if err == nil {
-		if err = l.finish(durable); err != nil {
+		if err = l.finish(durable); IsFull(err) {
+			err = fmt.Errorf("close log %s: %w", l.name, err) // the next opening recovers it
+		} else if err != nil {
 			err = l.fail("close log "+l.name, err)
 		}
 	}
@@ -379,6 +392,9 @@ func (l *Log) close(durable bool) error {
 }
 
 func (l *Log) finish(durable bool) error {
+	if err := l.rollDamaged(); err != nil && !IsFull(err) {
+		return err
+	}
 	if _, _, err := l.producers.Snapshot(durable); err != nil {
 		return err
 	}

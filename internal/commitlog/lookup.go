@@ -87,6 +87,7 @@ func (l *Log) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error) {
 		m.SegmentsConsidered.Add(int64(trace.SegmentsConsidered))
 		m.SegmentsSearched.Add(int64(trace.SegmentsSearched))
 		m.BytesScanned.Add(trace.BytesScanned)
+		l.notice()
 		return f, ok, closedError(err)
 	}
 }
@@ -167,6 +168,7 @@ func (l *Log) MaxTimestamp(upTo int64) (Found, bool, error) {
 		if l.outdated(v, err) || lowered != l.env.Lowered() {
 			continue
 		}
+		l.notice()
 		return f, ok && f.Offset < upTo, closedError(err)
 	}
 }

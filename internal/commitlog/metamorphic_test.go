@@ -142,6 +142,8 @@ func drawAppend(t *rapid.T, w *world) error {
 		}
 		if rapid.IntRange(0, 9).Draw(t, "no timestamp") == 0 {
 			rows[i].ts = record.NoTimestamp
+		} else if w.cfg.CompressionType != CompressionProducer {
+			rows[i].ts = max(rows[i].ts, 0) // negative ones are refused where the batch is built anew
 		}
 	}
 	_, err := w.append(record.Codec(rapid.Int8Range(0, 4).Draw(t, "codec")), -1, rows)

@@ -17,6 +17,7 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	if expirationMs == 0 {
 		expirationMs = defaultProducerExpirationMs
 	}
-	l.o.ProducerIDExpirationMs, l.o.VerifyTransactions = expirationMs, verify
+	l.producerExpirationMs.Store(expirationMs)
+	l.verifyTransactions.Store(verify)
 	l.producers.SetExpiration(expirationMs)
 }

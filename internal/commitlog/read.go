@@ -71,6 +71,7 @@ func (l *Log) Read(offset int64, o ReadOptions) (Slice, error) {
 		}
 		s, err := l.readView(v, offset, o)
 		if !l.outdated(v, err) {
+			l.notice()
 			return s, closedError(err)
 		}
 		s.Release()
@@ -122,6 +123,10 @@ func (l *Log) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (ou
 	}
 	if size == 0 {
 		return out, true, nil
+	}
+	if l.o.Files.Crowded() {
+		err = l.copyOut(&out, s, at, size, o.MinOneBatch)
+		return out, true, err
 	}
 	if out.File, err = s.Pin(); err != nil {
 		return out, false, err

@@ -1,12 +1,10 @@
 package commitlog
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
+	"path/filepath"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/producerstate"
@@ -16,10 +14,9 @@ import (
 )
 
 // recoverSegments checks the segments of a log that was not closed in good order, from the one that holds the recovery
-// point on. What is damaged but has good batches behind it, in its segment or a later one, stays where it is. The rest
-// of the log behind the last good batch is cut, or set aside.
-func (l *Log) recoverSegments(segments []*segment.Segment) ([]*segment.Segment, error) {
-	from := max((&view{segments: segments}).floor(l.o.RecoveryPoint), 0)
+// point on. What is damaged but has good batches behind it, in its segment or a later one, stays where it is, and so
+// does what was durable. The rest of the log behind the last good batch is cut, or set aside.
+func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
 	if from > 0 && segments[from].BaseOffset() == l.o.RecoveryPoint {
 		segments[from-1].Distrust()
 	}
@@ -94,6 +91,14 @@ func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recover
 			segments[i].KeepTail(results[i], next)
 		}
 	}
+	if last < len(segments) && results[last].NextOffset < l.reached {
+		for i := last; i < len(segments)-1; i++ {
+			segments[i].KeepTail(results[i], segments[i+1].BaseOffset())
+		}
+		i := len(segments) - 1
+		_, err := l.judgeTail(segments[i], results[i])
+		return segments, err
+	}
 	for i := last; i < len(segments); i++ {
 		if results[i].CutBytes > 0 {
 			if err := l.cut(segments[i], results[i]); err != nil {
@@ -146,7 +151,7 @@ func (l *Log) recoverSegment(
 func (l *Log) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Manager {
 	return producerstate.New(producerstate.Options{
 		FS: fsys, Dir: l.Dir(), Topic: l.o.Topic, Partition: l.o.Partition,
-		ExpirationMs: l.o.ProducerIDExpirationMs, Logger: l.o.Logger,
+		ExpirationMs: l.producerExpirationMs.Load(), Logger: l.o.Logger,
 	}, snapshots)
 }
 
@@ -165,8 +170,7 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, er
 	if r.CutBytes == 0 {
 		return false, nil
 	}
-	n, err := withoutZeros(s.Log(), r.SizeBytes, r.CutBytes)
-	if n > 0 || err != nil {
+	if zeros, err = segment.ZerosOnly(s.Log(), r.SizeBytes, r.SizeBytes+r.CutBytes); !zeros || err != nil {
 		return false, err
 	}
 	l.o.Logger.Info("remove the zeros behind the last batch of a segment", "segment", s.BaseOffset(), "position",
@@ -174,87 +178,25 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, er
 	return true, s.Cut(r.SizeBytes)
 }
 
-// cut shortens a segment to its good batches, after the bytes behind them were copied to a file of their own. Zeros at
-// the end, as preallocation and some crashes leave, are not kept.
+// cut shortens a segment to its good batches, after the bytes behind them were copied to a file of their own.
 func (l *Log) cut(s *segment.Segment, r segment.Recovered) error {
 	if zeros, err := l.dropZeros(s, r); zeros || err != nil {
 		return err
 	}
-	n, err := withoutZeros(s.Log(), r.SizeBytes, r.CutBytes)
+	name := l.path(segment.CutName(s.BaseOffset(), r.SizeBytes))
+	name, err := segment.Keep(l.o.FS, s.Log(), name, r.SizeBytes, r.SizeBytes+r.CutBytes)
 	if err != nil {
-		return err
-	}
-	name, err := l.keepBytes(s, r.SizeBytes, n)
-	if err != nil {
-		return err
+		return fmt.Errorf("keep the cut bytes of segment %020d: %w", s.BaseOffset(), err)
 	}
 	l.o.Metrics.CutBytes.Add(r.CutBytes)
 	l.o.Logger.Warn("cut a log at its first bad batch", "segment", s.BaseOffset(), "position", r.SizeBytes,
-		"bytes", r.CutBytes, "end", r.NextOffset, "kept", name, "reason", r.Damage)
+		"bytes", r.CutBytes, "end", r.NextOffset, "kept", filepath.Base(name), "reason", r.Damage)
 	return s.Cut(r.SizeBytes)
 }
 
-// keepBytes copies n bytes of a segment's log from pos on into a new file beside it, and makes it durable.
-func (l *Log) keepBytes(s *segment.Segment, pos, n int64) (name string, err error) {
-	name, err = l.asideName(s.BaseOffset(), pos)
-	if err != nil {
-		return "", err
-	}
-	out, err := l.o.FS.OpenFile(l.path(name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return "", err
-	}
-	err = copyRange(out, s.Log(), pos, n)
-	if err == nil {
-		err = out.Sync()
-	}
-	if err = errors.Join(err, out.Close()); err != nil {
-		return "", fmt.Errorf("keep the cut bytes of segment %020d: %w", s.BaseOffset(), err)
-	}
-	return name, l.o.FS.SyncDir(l.Dir())
-}
-
-// copyChunk is how much is copied at once.
-const copyChunk = 256 << 10
-
-// withoutZeros is the length of the n bytes from pos on without the zeros at their end.
-func withoutZeros(in io.ReaderAt, pos, n int64) (int64, error) {
-	buf := make([]byte, min(n, copyChunk))
-	for n > 0 {
-		part := buf[:min(n, copyChunk)]
-		from := n - int64(len(part))
-		if got, err := in.ReadAt(part, pos+from); got < len(part) {
-			return 0, errors.Join(err, io.ErrUnexpectedEOF)
-		}
-		if rest := bytes.TrimRight(part, "\x00"); len(rest) > 0 {
-			return from + int64(len(rest)), nil
-		}
-		n = from
-	}
-	return 0, nil
-}
-
-// copyRange copies n bytes.
-func copyRange(out io.WriterAt, in io.ReaderAt, pos, n int64) error {
-	buf := make([]byte, min(n, copyChunk))
-	for done := int64(0); done < n; {
-		part := buf[:min(n-done, copyChunk)]
-		got, err := in.ReadAt(part, pos+done)
-		if got < len(part) {
-			return errors.Join(err, io.ErrUnexpectedEOF)
-		}
-		if _, err := out.WriteAt(part, done); err != nil {
-			return err
-		}
-		done += int64(len(part))
-	}
-	return nil
-}
-
-// asideName is a free name for bytes of the segment base from position pos on. Kafka passes over such a file: its
-// name does not begin with a number and has no suffix that it knows.
-func (l *Log) asideName(base, pos int64) (string, error) {
-	plain := fmt.Sprintf("cut-%s.%d", segment.Name(base, segment.LogSuffix), pos)
+// asideName is a free name for the log of a segment that is taken out.
+func (l *Log) asideName(base int64) (string, error) {
+	plain := segment.CutName(base, 0)
 	name := plain
 	for i := 1; ; i++ {
 		_, err := l.o.FS.Stat(l.path(name))
@@ -296,18 +238,18 @@ func (l *Log) setAside(s *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	n, err := withoutZeros(s.Log(), 0, size)
+	empty, err := segment.ZerosOnly(s.Log(), 0, size)
 	if err != nil {
 		return err
 	}
-	name, err := l.asideName(s.BaseOffset(), 0)
+	name, err := l.asideName(s.BaseOffset())
 	if err != nil {
 		return err
 	}
 	if err := s.SetAside(name); err != nil {
 		return err
 	}
-	if n > 0 {
+	if !empty {
 		l.o.Logger.Warn("set a segment aside: it lies behind the end of the log", "segment", s.BaseOffset(), "kept", name)
 	} else {
 		l.o.Logger.Info("remove a segment without batches behind the end of the log", "segment", s.BaseOffset())

@@ -218,11 +218,21 @@ func (l *Log) indexOf(some []*segment.Segment) int {
 	return i
 }
 
-// offer renames the files of replacements from .cleaned to .swap, durably: from here on they are trusted. The highest
-// base comes first, for .cleaned files make a start distrust the .swap files of their base and above.
+// offer renames the files of replacements from .cleaned to .swap, durably: from here on they are trusted.
 func (l *Log) offer(fresh []*segment.Segment) error {
-	for _, s := range slices.Backward(fresh) {
-		if err := s.Rename(segment.SwapSuffix); err != nil {
+	return l.offerAll(len(fresh), func(i int) error { return fresh[i].Rename(segment.SwapSuffix) })
+}
+
+// offerAll renames n replacements, in order of their bases, from .cleaned to .swap. A start does not trust .swap files
+// from the lowest .cleaned one on: so the first replacement gets its name last, when those of the others are durable.
+func (l *Log) offerAll(n int, rename func(i int) error) error {
+	for i := n - 1; i >= 0; i-- {
+		if i == 0 && n > 1 {
+			if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+				return err
+			}
+		}
+		if err := rename(i); err != nil {
 			return err
 		}
 	}

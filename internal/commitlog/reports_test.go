@@ -210,7 +210,7 @@ func TestRetentionOfActiveSegment(t *testing.T) {
 }
 
 // TestOffsetsBeyondTheIndexes has a segment whose last offsets are too far from its base for an index entry, as old
-// brokers could leave it. They are served and found all the same, and the next append goes into a segment of its own.
+// brokers could leave it. It has no index, and is split as Kafka splits it.
 func TestOffsetsBeyondTheIndexes(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		cfg := smallConfig()
@@ -233,7 +233,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 		}
 		must(t, w.check())
 		info, err := w.append(record.None, -1, []row{{ts: t0 + 9, value: "v"}})
-		if err != nil || info.BaseOffset != 2147483702 || w.log.ActiveBaseOffset() != 2147483702 {
+		if err != nil || info.BaseOffset != 2147483702 || w.log.ActiveBaseOffset() != 2147483700 {
 			t.Errorf("clean %v: %+v, %v, in segment %d", clean, info, err, w.log.ActiveBaseOffset())
 		}
 		must(t, w.check())

@@ -20,10 +20,9 @@ const SealsFile = "tidemark.seals"
 const (
 	sealsMagic      = "TMSEALS\x01"
 	sealFrameSize   = 8
+	sealDateSize    = 16
 	maxSealsBytes   = 256 << 20
 	maxStrayEntries = 64
-	// sealCheckCost is what a scrub counts for opening a segment, in bytes.
-	sealCheckCost = 32 << 10
 )
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
@@ -33,22 +32,37 @@ var crcTable = crc32.MakeTable(crc32.Castagnoli)
 //
 //	 0           8
 //	+-----------+-------+-----------+------+-------+-----------+------+ …
-//	| "TMSEALS" | size  | crc-32c   | seal | size  | crc-32c   | seal | …
-//	| 1         | int32 | of seal   |      | int32 | of seal   |      |
+//	| "TMSEALS" | size  | crc-32c   | seal | size  | crc-32c   | date | …
+//	| 1         | int32 | of seal   |      | 16    | of date   |      |
 //	+-----------+-------+-----------+------+-------+-----------+------+ …
 //
-// The last seal of a segment counts. Reading ends at the first bytes that are no seal.
+// The last seal of a segment counts, and its last date. Reading ends at the first bytes that are neither.
 //
-// It is not synced: a seal that a power loss takes is made again, and one of a segment whose data was lost is not asked
-// for, since recovery makes a new one.
+// A date is the inverted base offset of a segment (^base, so it is negative) and when all of the segment was last
+// read, in ms; both int64. The first release writes no dates and passes over them: to it they are seals of segments
+// that are not there. Eight bytes that are a base offset alone say that the segment has no seal any more.
+//
+// The file is not synced: a seal that a power loss takes is made again, and one of a segment whose data was lost is not
+// asked for, since recovery makes a new one.
 type seals struct {
 	log *Log
 
 	mu     sync.Mutex
 	loaded bool
 	asked  map[int64][]byte // encoded, of segments that did not ask yet
+	dates  map[int64]int64  // by base offset; none: never, as far as is known
 	end    int64            // of the file
-	n      int              // seals in it
+	n      int              // seals and dates in it
+
+	reread *segment.Recheck // of a sealed segment, under way; only Scrub uses it
+}
+
+// sealsFile is what the file holds.
+type sealsFile struct {
+	seals map[int64][]byte // encoded, by base offset
+	dates map[int64]int64
+	end   int64 // where what can be read ends
+	n     int
 }
 
 // of gives the seal of a segment, once.
@@ -77,13 +91,16 @@ func (s *seals) load() error {
 	if err != nil {
 		return err
 	}
-	s.loaded = true
-	var all map[int64][]byte
-	all, s.end, s.n = decodeSeals(data)
-	s.asked = make(map[int64][]byte)
+	file := decodeSeals(data)
+	s.loaded, s.end, s.n = true, file.end, file.n
+	s.asked, s.dates = make(map[int64][]byte), make(map[int64]int64)
 	for _, one := range s.log.segmentsNow() {
-		if seal, ok := all[one.BaseOffset()]; ok {
-			s.asked[one.BaseOffset()] = seal
+		base := one.BaseOffset()
+		if seal, ok := file.seals[base]; ok {
+			s.asked[base] = seal
+		}
+		if date, ok := file.dates[base]; ok {
+			s.dates[base] = date
 		}
 	}
 	return nil
@@ -93,7 +110,14 @@ func (s *seals) load() error {
 func (s *seals) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loaded, s.asked, s.end, s.n = true, nil, 0, 0
+	s.loaded, s.asked, s.dates, s.end, s.n = true, nil, make(map[int64]int64), 0, 0
+}
+
+// date is when all of a sealed segment was last read, in ms; 0 when that is not known.
+func (s *seals) date(base int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dates[base]
 }
 
 func readBounded(fsys vfs.FS, name string) ([]byte, error) {
@@ -114,9 +138,9 @@ func ReadSeals(fsys vfs.FS, dir string) (map[int64]segment.Seal, error) {
 	if err != nil {
 		return nil, err
 	}
-	encoded, _, _ := decodeSeals(data)
-	seals := make(map[int64]segment.Seal, len(encoded))
-	for base, body := range encoded {
+	file := decodeSeals(data)
+	seals := make(map[int64]segment.Seal, len(file.seals))
+	for base, body := range file.seals {
 		if seal, err := segment.DecodeSeal(body); err == nil {
 			seals[base] = seal
 		}
@@ -124,46 +148,70 @@ func ReadSeals(fsys vfs.FS, dir string) (map[int64]segment.Seal, error) {
 	return seals, nil
 }
 
-// decodeSeals returns the last seal of each segment, where the good ones end, and how many there are.
-func decodeSeals(data []byte) (all map[int64][]byte, end int64, n int) {
-	all = make(map[int64][]byte)
+func decodeSeals(data []byte) sealsFile {
+	be := binary.BigEndian
+	f := sealsFile{seals: make(map[int64][]byte), dates: make(map[int64]int64)}
 	if len(data) < len(sealsMagic) || string(data[:len(sealsMagic)]) != sealsMagic {
-		return all, 0, 0
+		return f
 	}
-	end = int64(len(sealsMagic))
-	for rest := data[end:]; len(rest) >= sealFrameSize; n++ {
-		size := int64(binary.BigEndian.Uint32(rest))
+	f.end = int64(len(sealsMagic))
+	for rest := data[f.end:]; len(rest) >= sealFrameSize; f.n++ {
+		size := int64(be.Uint32(rest))
 		if size < 8 || size > int64(len(rest)-sealFrameSize) {
 			break
 		}
 		body := rest[sealFrameSize : sealFrameSize+size]
-		if crc32.Checksum(body, crcTable) != binary.BigEndian.Uint32(rest[4:]) {
+		if crc32.Checksum(body, crcTable) != be.Uint32(rest[4:]) {
 			break
 		}
-		all[int64(binary.BigEndian.Uint64(body))] = body
+		if base := int64(be.Uint64(body)); base >= 0 {
+			f.seals[base] = body
+		} else if size == sealDateSize {
+			f.dates[^base] = int64(be.Uint64(body[8:]))
+		}
 		rest = rest[sealFrameSize+size:]
-		end += sealFrameSize + size
+		f.end += sealFrameSize + size
 	}
-	return all, end, n
+	return f
 }
 
-func appendSeal(dst, body []byte) []byte {
+// appendFrame appends a seal or a date.
+func appendFrame(dst, body []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))
 	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(body, crcTable))
 	return append(dst, body...)
 }
 
-// put stores a seal. An error leaves the file as it was, or with half a seal at its end, which is overwritten later.
-func (s *seals) put(seal segment.Seal) error {
+func appendDate(dst []byte, base, ms int64) []byte {
+	body := binary.BigEndian.AppendUint64(nil, uint64(^base))
+	return appendFrame(dst, binary.BigEndian.AppendUint64(body, uint64(ms)))
+}
+
+// put stores a seal, with the time at which all of the segment was read. An error leaves the file as it was, or with
+// a part of this at its end, which is overwritten later.
+func (s *seals) put(seal segment.Seal, now int64) error {
+	data := appendFrame(nil, seal.AppendTo(nil))
+	return s.append(seal.BaseOffset, appendDate(data, seal.BaseOffset, now), 2, now)
+}
+
+// void takes back the seal of a segment.
+func (s *seals) void(base, now int64) error {
+	return s.append(base, appendFrame(nil, binary.BigEndian.AppendUint64(nil, uint64(base))), 1, now)
+}
+
+// append adds n seals and dates of a segment to the file.
+func (s *seals) append(base int64, data []byte, n int, date int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.load(); err != nil {
 		return err
 	}
-	delete(s.asked, seal.BaseOffset)
-	data := appendSeal(nil, seal.AppendTo(nil))
-	if s.n > 2*len(s.log.segmentsNow())+maxStrayEntries {
-		return s.rewrite(data)
+	delete(s.asked, base)
+	s.dates[base] = date // if it cannot be stored, the next start has the old one
+	if s.n > 4*len(s.log.segmentsNow())+maxStrayEntries {
+		if err := s.rewrite(); err != nil {
+			return err
+		}
 	}
 	if s.end == 0 {
 		data = append([]byte(sealsMagic), data...)
@@ -177,97 +225,35 @@ func (s *seals) put(seal segment.Seal) error {
 		return err
 	}
 	s.end += int64(len(data))
-	s.n++
+	s.n += n
 	return nil
 }
 
-// rewrite drops the seals of segments that are gone, and adds one that is encoded already.
-func (s *seals) rewrite(added []byte) error {
+// rewrite drops what is of segments that are gone, and what does not count any more.
+func (s *seals) rewrite() error {
 	name := s.log.path(SealsFile)
 	data, err := readBounded(s.log.o.FS, name)
 	if err != nil {
 		return err
 	}
-	all, _, _ := decodeSeals(data)
-	out, n := []byte(sealsMagic), 1
+	file := decodeSeals(data)
+	out, n := []byte(sealsMagic), 0
+	dates := make(map[int64]int64)
 	for _, one := range s.log.segmentsNow() {
-		if seal, ok := all[one.BaseOffset()]; ok && len(out) < math.MaxInt32 {
-			out, n = appendSeal(out, seal), n+1
+		base := one.BaseOffset()
+		if date, ok := s.dates[base]; ok {
+			dates[base] = date
+		}
+		if seal, ok := file.seals[base]; ok && len(out) < math.MaxInt32 {
+			out, n = appendFrame(out, seal), n+1
+			if date, ok := file.dates[base]; ok {
+				out, n = appendDate(out, base, date), n+1
+			}
 		}
 	}
-	out = append(out, added...)
 	if err := vfs.WriteFileAtomic(s.log.o.FS, name, out); err != nil {
 		return err
 	}
-	s.end, s.n = int64(len(out)), n
+	s.end, s.n, s.dates = int64(len(out)), n, dates
 	return nil
-}
-
-// seal stores the seal of a segment that takes no more appends, if all of it is proven. A seal that cannot be stored
-// is missed by nobody but the next first use.
-func (l *Log) seal(s *segment.Segment) {
-	if f := l.failure.Load(); s.Sealed() || s.Doomed() || l.closed.Load() || f != nil && !errors.Is(f.err, ErrReadOnly) {
-		return
-	}
-	seal, ok, err := s.Seal()
-	if err == nil && ok {
-		if err = l.seals.put(seal); err == nil {
-			s.MarkSealed()
-			l.o.Metrics.Seals.Add(1)
-		}
-	}
-	if err != nil {
-		l.o.Logger.Warn("a segment cannot be sealed", "segment", s.BaseOffset(), "error", err)
-	}
-}
-
-// Scrub proves what is not proven yet of the segments that take no more appends, oldest first, and seals them. It reads
-// about budget bytes and returns how many it read, the opening of a segment counted as some; done says that nothing is
-// left to prove. A segment that cannot be read is passed over until the log is opened again. Errors are the disk's.
-func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
-	if l.closed.Load() {
-		return 0, true, ErrClosed
-	}
-	v := l.view.Load()
-	for _, s := range v.segments[:len(v.segments)-1] {
-		if s.Sealed() || l.unreadable(s) || !s.Acquire() {
-			continue
-		}
-		n, proven, err := s.Scrub(max(budget-read, 1))
-		if err == nil && proven {
-			l.seal(s)
-		}
-		s.Release()
-		read += n + sealCheckCost
-		if err != nil {
-			if l.outdated(v, err) {
-				return read, false, nil
-			}
-			l.skip(s)
-			return read, false, err
-		}
-		if !proven || read >= budget {
-			return read, false, nil
-		}
-	}
-	return read, true, nil
-}
-
-func (l *Log) unreadable(s *segment.Segment) bool {
-	_, skip := l.skipped.Load(s.BaseOffset())
-	return skip
-}
-
-func (l *Log) skip(s *segment.Segment) { l.skipped.Store(s.BaseOffset(), nil) }
-
-// Proven counts the segments of which every batch is known to have the right checksum, or to be damaged, and all. A
-// segment whose seal nobody has asked for yet does not count.
-func (l *Log) Proven() (proven, total int) {
-	v := l.view.Load()
-	for _, s := range v.segments {
-		if s.Proven() {
-			proven++
-		}
-	}
-	return proven, len(v.segments)
 }

@@ -21,8 +21,16 @@ var ErrReadOnly = errors.New("log is open for reading only")
 // is not loaded: [Log.ActiveProducers] has none, and transactions do not hold back [Log.LastStableOffset].
 //
 // The log ends at the first bytes of its last segment that are no batch. Errors are the disk's.
+//
+// Options.Files, when given, must be on a [vfs.Overlay], which is then used in place of Options.FS: several logs share
+// the descriptors so.
 func OpenTolerant(o Options) (*Log, error) {
-	o.FS, o.Files, o.Pages, o.Clean = vfs.Overlay(o.FS), nil, nil, true
+	if o.Files != nil {
+		o.FS = o.Files.FS()
+	} else {
+		o.FS = vfs.Overlay(o.FS)
+	}
+	o.Pages, o.Clean = nil, true
 	l := newLog(o)
 	if err := l.loadTolerant(); err != nil {
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)

@@ -122,7 +122,9 @@ func (l *Log) afterTruncation(offset int64) error {
 		return err
 	}
 	l.start.Store(min(l.StartOffset(), offset))
-	l.recoveryPoint.Store(min(l.RecoveryPoint(), offset))
+	// The cut may fall inside a batch, which is then gone as a whole, so the records need not reach up to offset. Nothing
+	// is missing below the recovery point, so it goes back to a place where the log certainly has all records.
+	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
 	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
 	segments := l.view.Load().segments
 	replay := replayer{log: l, producers: l.producers, marks: lastBases(segments)}

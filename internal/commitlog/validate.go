@@ -111,7 +111,7 @@ type checked struct {
 	maxTs int64 // the largest CreateTime, -1: none
 }
 
-// frame checks what Kafka checks before it takes the log's lock: rows 9 to 11 of the table in doc/format.md.
+// frame checks what Kafka checks before it takes the log's lock.
 func (c *checker) frame(b []byte) (record.Batch, error) {
 	batch, err := record.ParseBatch(b)
 	if err != nil {
@@ -146,7 +146,7 @@ func (c *checker) corrupt(b []byte) error {
 	return reject(ErrCorruptMessage, "Record is corrupt (stored crc = %d) in topic partition %s.", crc, c.name)
 }
 
-// header checks the fields of the batch: rows 12 to 16.
+// header checks the fields of the batch.
 func (c *checker) header(b record.Batch) error {
 	if c.opts.Origin != OriginClient {
 		return nil
@@ -192,7 +192,7 @@ func (c *checker) check(b []byte) (checked, error) {
 			Codec: target, Level: c.cfg.compressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
 			BaseSequence: batch.BaseSequence(), Transactional: batch.IsTransactional(),
-			LeaderEpoch: c.opts.LeaderEpoch,
+			LeaderEpoch: c.opts.LeaderEpoch, MaxBytes: c.mostBytes(),
 		})
 	}
 	if err := c.records(batch); err != nil {
@@ -211,11 +211,19 @@ func (c *checker) check(b []byte) (checked, error) {
 
 func (c *checker) rebuilt() (record.Batch, error) {
 	b := c.rebuild.Bytes()
-	if c.opts.Origin != OriginRaft && len(b) > int(c.cfg.MaxMessageBytes) {
+	if size := c.rebuild.BatchBytes(); b == nil && size > 0 {
 		return nil, reject(ErrMessageTooLarge, "Message batch size is %d bytes in append topartition %s "+
-			"which exceeds the maximum configured size of %d.", len(b), c.name, c.cfg.MaxMessageBytes)
+			"which exceeds the maximum configured size of %d.", size, c.name, c.cfg.MaxMessageBytes)
 	}
 	return b, nil
+}
+
+// mostBytes is the size that a batch may have; 0: any.
+func (c *checker) mostBytes() int {
+	if c.opts.Origin == OriginRaft {
+		return 0
+	}
+	return max(int(c.cfg.MaxMessageBytes), 1)
 }
 
 // plain accepts records of which nothing has to be refused or rewritten, without decoding each. It says false when it
@@ -235,24 +243,28 @@ func (c *checker) plain(b record.Batch) bool {
 	return true
 }
 
-// records reads every record: rows 17 to 22.
+// records reads and checks every record.
 func (c *checker) records(b record.Batch) error {
 	if c.plain(b) {
 		return nil
 	}
-	// Keys matter to compacted topics, sizes to the text about a forbidden timestamp type.
-	skip := c.inPlace && !c.cfg.CleanupPolicy.Compact() && b.TimestampType() == record.CreateTime
 	decode := c.decode
-	decode.SkipKV = skip
+	decode.SkipKV = c.inPlace
+	if c.rebuild != nil {
+		decode.Beside = int64(c.mostBytes())
+	}
 	it, err := record.NewIterator(b, decode)
 	if err != nil {
-		return decodeError(err)
+		return c.decodeError(err)
 	}
 	defer it.Close()
-	inOrder := true
+	inOrder, negative := true, record.NoTimestamp
 	for it.Next() {
 		r := it.Record()
 		c.record(b, r)
+		if negative >= record.NoTimestamp {
+			negative = min(r.Timestamp, record.NoTimestamp)
+		}
 		inOrder = inOrder && r.Offset == c.count
 		c.count++
 		if c.rebuild != nil && len(c.errs) == 0 {
@@ -262,7 +274,11 @@ func (c *checker) records(b record.Batch) error {
 		}
 	}
 	if err := it.Err(); err != nil {
-		return decodeError(err)
+		return c.decodeError(err)
+	}
+	if c.rebuild != nil && negative < record.NoTimestamp && len(c.errs) == 0 {
+		// Kafka: its builder of batches takes none, though a batch that is stored as it came may have them.
+		return reject(ErrUndecodable, "Invalid negative timestamp %d", negative)
 	}
 	if c.partial && !inOrder && len(c.errs) == 0 {
 		// Kafka: it would build the batch anew, from records whose keys and values it skipped, and fails.
@@ -271,13 +287,29 @@ func (c *checker) records(b record.Batch) error {
 	return nil
 }
 
-// decodeError tells records that make no sense from data that does not decompress.
-func decodeError(err error) error {
+// decodeError returns the refusal for records that cannot be decoded, for data that does not decompress, and for data
+// that decompresses to more than the limit.
+func (c *checker) decodeError(err error) error {
 	var invalid *record.InvalidRecordError
-	if errors.As(err, &invalid) {
+	switch {
+	case errors.As(err, &invalid):
 		return reject(ErrInvalidRecord, "%s", invalid.Reason)
+	case errors.Is(err, record.ErrTooLarge):
+		return c.opensTooFar()
 	}
 	return reject(ErrUndecodable, "%v", err)
+}
+
+// opensTooFar refuses a batch that decompresses to more than the limit. Kafka has no such limit; its clients split a
+// batch that is too large.
+func (c *checker) opensTooFar() error {
+	bound := c.decode.MaxBytes
+	if bound <= 0 {
+		bound = record.DefaultMaxBytes
+	}
+	return &AppendError{Reason: ErrMessageTooLarge, OnWire: true, Text: fmt.Sprintf("The record batch in the append to "+
+		"%s decompresses to more than %d bytes, the most that the broker takes: send fewer records in a batch.",
+		c.name, bound)}
 }
 
 // record checks one record; its key comes first.
@@ -291,7 +323,7 @@ func (c *checker) record(b record.Batch, r *record.Record) {
 }
 
 func (c *checker) recordFault(b record.Batch, r *record.Record) (text string, badTime bool) {
-	if c.cfg.CleanupPolicy.Compact() && r.Key == nil {
+	if c.cfg.CleanupPolicy.Compact() && r.KeySize < 0 {
 		return "Compacted topic cannot accept message without key in topic partition " + c.name, false
 	}
 	if c.cfg.MessageTimestampType == record.CreateTime && r.Timestamp != record.NoTimestamp {
@@ -317,19 +349,12 @@ func (c *checker) outOfRange(ts int64) bool {
 
 // describe prints a record as Kafka does: from a compressed batch that stays as it is, it has read the sizes only.
 func (c *checker) describe(r *record.Record) string {
-	name, keyLen, valueLen := "DefaultRecord", len(r.Key), len(r.Value)
+	name, keyLen, valueLen := "DefaultRecord", max(r.KeySize, 0), max(r.ValueSize, 0)
 	if c.partial {
-		name, keyLen, valueLen = "PartialDefaultRecord", nullLen(r.Key), nullLen(r.Value)
+		name, keyLen, valueLen = "PartialDefaultRecord", r.KeySize, r.ValueSize
 	}
 	return fmt.Sprintf("%s(offset=%d, timestamp=%d, key=%d bytes, value=%d bytes)",
 		name, r.Offset, r.Timestamp, keyLen, valueLen)
-}
-
-func nullLen(b []byte) int {
-	if b == nil {
-		return -1
-	}
-	return len(b)
 }
 
 // recordErrors is the refusal of a batch for its records.

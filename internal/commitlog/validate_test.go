@@ -169,8 +169,16 @@ func refusedTimes() []refusal {
 			RecordErrors: []RecordError{{0, "Invalid timestamp type in message DefaultRecord(offset=0, timestamp=-1, " +
 				"key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
 		}},
+		{"negative timestamp, recompressed", toGzip, at(0, nowMs, -1, -2, -3),
+			&AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -2"}},
+		{"negative timestamp, decompressed", func(c *Config) { c.CompressionType = CompressionUncompressed },
+			at(record.Gzip, -5), &AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -5"}},
+		{"negative timestamp, recompressed with append time", func(c *Config) { toGzip(c); appendTime(c) },
+			at(0, -2), &AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -2"}},
 	}
 }
+
+func toGzip(c *Config) { c.CompressionType = CompressionGzip }
 
 // refusedSizes are larger than a limit.
 func refusedSizes() []refusal {
@@ -375,6 +383,21 @@ func TestDisorderedCompressedBatch(t *testing.T) {
 	batch := with(bytes.Clone(b.Bytes()), put32(23, 1))
 	if _, err := memLog(t, nil).AppendAsLeader(batch, AppendOptions{}); !errors.Is(err, ErrUndecodable) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A batch that decompresses to more than the limit is refused as too large, with the limit in the text.
+func TestBatchThatOpensTooFar(t *testing.T) {
+	l := memLog(t, nil)
+	l.o.MaxDecompressedBytes = 10_000
+	for _, codec := range []record.Codec{record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
+		batch := kv(codec, bytes.Repeat([]byte("k"), 20_000))
+		_, err := l.AppendAsLeader(batch, AppendOptions{})
+		var refused *AppendError
+		if !errors.As(err, &refused) || !errors.Is(err, ErrMessageTooLarge) || !refused.OnWire ||
+			!strings.Contains(refused.Text, " 10000 bytes") {
+			t.Errorf("%v: got %v", codec, err)
+		}
 	}
 }
 

@@ -30,6 +30,7 @@ type world struct {
 	logger *slog.Logger
 	start  int64
 	point  int64 // recovery point in the checkpoint
+	mark   int64 // high watermark in the checkpoint
 	many   int   // so many files are synced by one sync of all; 0: none are
 	marked int32 // size of the batches that look-ups keep marks for: 1, all
 
@@ -95,7 +96,8 @@ func (w *world) open() error {
 	l, err := Open(Options{
 		SyncAll: syncAll, Many: w.many,
 		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
-		MarkedBytes: w.marked, RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean,
+		MarkedBytes: w.marked, RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean, HighWatermark: w.mark,
+		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: index.NewFileCache(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,
 	})

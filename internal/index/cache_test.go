@@ -230,3 +230,35 @@ func TestNotes(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 }
+
+// TestFilesGiveWay: files that are not in use are closed when others need descriptors, recently used ones too.
+func TestFilesGiveWay(t *testing.T) {
+	c := NewFileCache(vfs.NewMem(), 100)
+	for i := range 40 {
+		f := c.File(fmt.Sprintf("/%d", i), os.O_RDWR|os.O_CREATE)
+		_, err := f.Acquire()
+		must(t, err)
+		if i >= 10 {
+			f.Release()
+		}
+	}
+	if c.Crowded() {
+		t.Error("crowded with 10 of 100 in use")
+	}
+	if n := c.Spare(5); n != 5 || c.Stats().Open != 35 {
+		t.Errorf("%d closed, %+v", n, c.Stats())
+	}
+	c.SetLimit(20)
+	if s := c.Stats(); s.Open != 20 || s.InUse != 10 || !c.Crowded() {
+		t.Errorf("%+v, crowded %v", s, c.Crowded())
+	}
+	if n := c.Spare(100); n != 10 || c.Spare(1) != 0 {
+		t.Errorf("%d closed, then some of those in use", n)
+	}
+	few := NewFileCache(vfs.NewMem(), 100)
+	_, err := few.File("/few", os.O_RDWR|os.O_CREATE).WriteAt([]byte("x"), 0)
+	must(t, err)
+	if few.Spare(5) != 1 || few.Spare(5) != 0 {
+		t.Error("one file was open")
+	}
+}

@@ -14,19 +14,20 @@ import (
 // Files in use (between [File.Acquire] and [File.Release]) are never closed, so
 // the limit is exceeded while more than that many are in use at once.
 type FileCache struct {
-	fsys  vfs.FS
+	fsys vfs.FS
+
+	mu    sync.Mutex
 	limit int
+	ring  []*File // files with an open descriptor
+	hand  int
 
-	mu   sync.Mutex
-	ring []*File // files with an open descriptor
-	hand int
-
-	opens, evictions atomic.Int64
+	inUse, opens, evictions atomic.Int64
 }
 
 // FileStats counts what a [FileCache] did.
 type FileStats struct {
 	Open      int   // descriptors open now
+	InUse     int   // those of them that cannot be closed now
 	Limit     int   // descriptors wanted at most
 	Opens     int64 // files opened since the start
 	Evictions int64 // descriptors closed to make room
@@ -35,18 +36,58 @@ type FileStats struct {
 // NewFileCache makes a cache of at most limit descriptors on fsys; a limit below
 // 1 counts as 1.
 func NewFileCache(fsys vfs.FS, limit int) *FileCache {
-	return &FileCache{fsys: fsys, limit: max(limit, 1)}
+	c := &FileCache{limit: max(limit, 1)}
+	c.fsys = vfs.Patient(fsys, func(int) bool { return c.Spare(spareAtOnce) > 0 })
+	return c
 }
 
-// FS is the file system that the files are opened on.
+// spareAtOnce is how many files are closed when there is no descriptor: more than one, for others lack them too.
+const spareAtOnce = 16
+
+// FS is the file system that the files are opened on. When there is no descriptor
+// for a call, it closes files of the cache that are not in use.
 func (c *FileCache) FS() vfs.FS { return c.fsys }
 
 // Stats reads the counters.
 func (c *FileCache) Stats() FileStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return FileStats{Open: len(c.ring), Limit: c.limit, Opens: c.opens.Load(), Evictions: c.evictions.Load()}
+	return FileStats{Open: len(c.ring), InUse: int(c.inUse.Load()), Limit: c.limit, Opens: c.opens.Load(),
+		Evictions: c.evictions.Load()}
 }
+
+// SetLimit changes how many descriptors are wanted at most, and closes what is above.
+func (c *FileCache) SetLimit(n int) {
+	c.mu.Lock()
+	c.limit = max(n, 1)
+	victims := c.victims(c.limit)
+	c.mu.Unlock()
+	c.close(victims)
+}
+
+// Spare closes up to n descriptors that are not in use, for others to have them, and returns how many.
+func (c *FileCache) Spare(n int) int {
+	c.mu.Lock()
+	victims := c.victims(max(len(c.ring)-n, 0))
+	c.mu.Unlock()
+	c.close(victims)
+	return len(victims)
+}
+
+// Crowded says that so many files are in use that another one should be given back at once: half of the limit is left
+// to those who hold a few files for a moment.
+func (c *FileCache) Crowded() bool {
+	inUse := c.inUse.Load()
+	if inUse < crowdedFrom {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return inUse >= int64(c.limit/2)
+}
+
+// crowdedFrom is a number of files in use that is none too many for any limit.
+const crowdedFrom = 8
 
 // File names a file without touching the disk. flag is os.O_RDONLY or os.O_RDWR,
 // with os.O_CREATE when the first use shall create an absent file.
@@ -61,8 +102,12 @@ func (c *FileCache) add(f *File) {
 	c.mu.Lock()
 	f.slot = len(c.ring)
 	c.ring = append(c.ring, f)
-	victims := c.victims()
+	victims := c.victims(c.limit)
 	c.mu.Unlock()
+	c.close(victims)
+}
+
+func (c *FileCache) close(victims []*File) {
 	for _, v := range victims {
 		_ = v.closeLocked() // kept in v
 		v.mu.Unlock()
@@ -70,12 +115,12 @@ func (c *FileCache) add(f *File) {
 	}
 }
 
-// victims takes files out of the ring until the limit holds, and returns them
-// locked. It gives up after two rounds: then the others are in use. Locks are
-// only tried, because a File's lock comes before the cache's.
-func (c *FileCache) victims() []*File {
+// victims takes files out of the ring until it has no more than most, and
+// returns them locked. It gives up after two rounds: then the others are in use.
+// Locks are only tried, because a File's lock comes before the cache's.
+func (c *FileCache) victims(most int) []*File {
 	var out []*File
-	for tries := 2 * len(c.ring); len(c.ring) > c.limit && tries > 0; tries-- {
+	for tries := 2 * len(c.ring); len(c.ring) > most && tries > 0; tries-- {
 		if c.hand >= len(c.ring) {
 			c.hand = 0
 		}
@@ -154,7 +199,9 @@ func (f *File) Acquire() (vfs.File, error) {
 		f.fd = fd
 		f.cache.add(f)
 	}
-	f.pins++
+	if f.pins++; f.pins == 1 {
+		f.cache.inUse.Add(1)
+	}
 	f.used, f.closing = true, false
 	return f.fd, nil
 }
@@ -174,8 +221,11 @@ func (f *File) Release() {
 	if f.pins <= 0 {
 		panic("index: File.Release without Acquire: " + f.name)
 	}
-	f.pins--
-	if f.pins == 0 && f.closing {
+	if f.pins--; f.pins > 0 {
+		return
+	}
+	f.cache.inUse.Add(-1)
+	if f.closing {
 		_ = f.dropLocked() // kept in f
 	}
 }

@@ -16,10 +16,10 @@ type Batch struct {
 	SizeBytes    int64
 }
 
-// Write appends whole batches at the end of the segment and returns where. largestTs is the largest MaxTimestamp
-// among them. [Segment.Index] is then to be called for each. After an error the end of the file is not defined; the
+// Write appends whole batches at the end of the segment and returns where. firstTs is the MaxTimestamp of
+// the first one. [Segment.Index] is then to be called for each. After an error the end of the file is not defined; the
 // segment takes no more.
-func (s *Segment) Write(batches []byte, largestTs int64) (pos int64, err error) {
+func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	pos, err = s.Size()
@@ -38,7 +38,7 @@ func (s *Segment) Write(batches []byte, largestTs int64) (pos int64, err error) 
 		return 0, err
 	}
 	if pos == 0 {
-		s.firstTs, s.firstTsKnown = largestTs, true
+		s.firstTs, s.firstTsKnown = firstTs, true
 	}
 	s.size.Store(pos + int64(len(batches)))
 	return pos, nil
@@ -99,12 +99,14 @@ type Roll struct {
 }
 
 // ShouldRoll reports whether batches must go into a new segment.
+//
+// Not Kafka's: a damaged segment takes no more. Kafka's next recovery deletes what lies behind the damage.
 func (s *Segment) ShouldRoll(r Roll) (bool, error) {
 	size, err := s.Size()
 	if err != nil {
 		return false, err
 	}
-	if size > r.SegmentBytes-r.SizeBytes || !s.CanHold(r.LastOffset) {
+	if size > r.SegmentBytes-r.SizeBytes || !s.CanHold(r.LastOffset) || size > 0 && s.Damaged() {
 		return true, nil
 	}
 	if size > 0 {
@@ -137,8 +139,7 @@ func (s *Segment) waitedMs(r Roll) (int64, error) {
 	return r.NowMs - s.createdMs, nil
 }
 
-// FirstTimestamp is the largest timestamp of the first append, or of the first batch when the segment was there at
-// the start; -1 when there is none. The writer's.
+// FirstTimestamp is the largest timestamp of the first batch; -1 when there is none. The writer's.
 func (s *Segment) FirstTimestamp() (int64, error) {
 	if s.firstTsKnown {
 		return s.firstTs, nil
@@ -195,6 +196,9 @@ func (s *Segment) Finish() error {
 	defer s.writeMu.Unlock()
 	s.dirty.Store(true)
 	f := s.files()
+	if err := s.makeOffsetIndex(f); err != nil { // Kafka: an empty segment has it too once it was ended
+		return err
+	}
 	if err := s.writeLateTxns(); err != nil {
 		return err
 	}

@@ -55,6 +55,9 @@ func (s *Segment) damaged() damages {
 // Damage lists what is known to be damaged, by position.
 func (s *Segment) Damage() []Damage { return slices.Clone(s.damaged()) }
 
+// Damaged reports whether any damage is known.
+func (s *Segment) Damaged() bool { return len(s.damaged()) > 0 }
+
 // lost is the error for an offset that lies in damage; nil when it does not.
 func (s *Segment) lost(offset int64) error {
 	for _, d := range s.damaged() {
@@ -86,6 +89,7 @@ func (s *Segment) noteDamage(d Damage) {
 	slices.SortFunc(list, func(a, b Damage) int { return int(a.Pos - b.Pos) })
 	s.damage.Store(&list)
 	s.seen.Add(1)
+	s.env.damages.Add(1)
 	s.env.Metrics.Damages.Add(1)
 	s.env.Metrics.DamagedBytes.Add(d.End - d.Pos)
 	s.env.Logger.Error("a log is damaged; what lies around is served", "error", d.Err,
@@ -237,7 +241,7 @@ func (q *search) plausible(b []byte, room int64) bool {
 }
 
 func (q *search) fits(h record.Header) bool {
-	return h.BaseOffset >= q.from && h.LastOffset >= h.BaseOffset && h.LastOffset < q.limit && q.s.CanHold(h.LastOffset)
+	return h.BaseOffset >= q.from && h.LastOffset >= h.BaseOffset && h.LastOffset < q.limit
 }
 
 // good reports whether the batch at pos is whole and its checksum right.
@@ -253,6 +257,9 @@ func (q *search) good(pos int64) (record.Header, bool, error) {
 	}
 	q.budget -= int64(h.SizeBytes)
 	good, err := sc.ValidCRC()
+	if good && !q.s.CanHold(h.LastOffset) && q.s.contradicted(h, q.from, sc.End(), q.end) {
+		return h, false, err
+	}
 	return h, good, err
 }
 

@@ -145,12 +145,18 @@ func (sc *scanner) misfit(h record.Header) (string, error) {
 // leap looks at a batch that leaves offsets out: compaction does that, and so does a wrong base offset, which no
 // checksum covers. The batch behind it tells which.
 func (sc *scanner) leap(h record.Header) string {
-	after, err := sc.s.headerAt(sc.Scanner.End(), sc.end)
-	behind := err == nil && after.BaseOffset >= sc.from && after.LastOffset >= after.BaseOffset
-	if behind && after.BaseOffset <= h.LastOffset || !behind && !sc.s.CanHold(h.LastOffset) {
+	if sc.s.contradicted(h, sc.from, sc.Scanner.End(), sc.end) {
 		return fmt.Sprintf("offsets %d to %d do not fit those around", h.BaseOffset, h.LastOffset)
 	}
 	return ""
+}
+
+// contradicted reports whether the batch at next, behind one with header h, has offsets that come before h's, but not
+// before from.
+func (s *Segment) contradicted(h record.Header, from, next, end int64) bool {
+	after, err := s.headerAt(next, end)
+	return err == nil && after.BaseOffset >= from && after.LastOffset >= after.BaseOffset &&
+		after.BaseOffset <= h.LastOffset
 }
 
 // refuse declares the last batch damaged; next goes on behind it.
@@ -287,7 +293,7 @@ func (sc *scanner) Err() error { return sc.stopped }
 
 // End is the position behind the last batch met, or behind the damage passed over since.
 func (sc *scanner) End() int64 {
-	if sc.stopped != nil && sc.stopPos > 0 {
+	if sc.stopped != nil { // at the very start perhaps
 		return sc.stopPos
 	}
 	return sc.Scanner.End()

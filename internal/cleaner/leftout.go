@@ -1,0 +1,160 @@
+package cleaner
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/segment"
+	"tidemark/record"
+)
+
+// badSegment is an error that one segment is to blame for: its log is damaged, or holds a batch that cannot be decoded.
+// A round leaves such a segment as it is and compacts the others.
+type badSegment struct {
+	segment *segment.Segment
+	cause   error
+}
+
+func (e *badSegment) Error() string {
+	return fmt.Sprintf("segment %020d: %v", e.segment.BaseOffset(), e.cause)
+}
+
+func (e *badSegment) Unwrap() error { return e.cause }
+
+// reasons tell why segments are left as they are, by base offset.
+type reasons map[int64]error
+
+// blame makes an error that tells what is wrong with a segment a *badSegment; errors of the disk, and that the round
+// was stopped, stay what they are.
+func blame(s *segment.Segment, err error) error {
+	if err == nil || errors.Is(err, errStopped) || isDisk(err) {
+		return err
+	}
+	return &badSegment{s, err}
+}
+
+// leaveOut takes a segment out of the round. All of it is read, so that the log knows each damage and serves none.
+func (r *round) leaveOut(bad *badSegment) error {
+	r.leftOut[bad.segment.BaseOffset()] = bad.cause
+	return r.plan.Log.Reread(bad.segment, r.pace)
+}
+
+func (r *round) isLeftOut(s *segment.Segment) bool {
+	_, ok := r.leftOut[s.BaseOffset()]
+	return ok
+}
+
+// eachGood calls a function for the batches of a segment that is left out, from the one that holds an offset on, damage
+// passed over.
+func (r *round) eachGood(s *segment.Segment, offset int64, each func(h record.Header, entry []byte) error) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	more := false // damage than is known
+	err = s.Batches(offset, size, func(h record.Header, entry func() ([]byte, error)) error {
+		data, err := entry()
+		if err != nil {
+			if isDisk(err) {
+				return err
+			}
+			return nil
+		}
+		if err := r.pace(len(data)); err != nil {
+			return err
+		}
+		if !record.ValidCRC(data) {
+			more = true
+			return nil
+		}
+		return each(h, data)
+	})
+	if err == nil && more {
+		err = r.plan.Log.Reread(s, r.pace)
+	}
+	return err
+}
+
+// mapLeftOut reads the good batches of a segment that is left out into the map: older records of their keys may go.
+func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions) (full bool, err error) {
+	var it record.Iterator
+	defer it.Close()
+	err = r.eachGood(s, max(offset, r.plan.firstDirty), func(h record.Header, entry []byte) error {
+		if full {
+			return nil
+		}
+		r.stats.MapBytes += int64(len(entry))
+		// What cannot be decoded leaves its older records alone.
+		if full, _ = r.mapBatch(h, entry, &it, txns); !full {
+			r.offsets.latest = h.LastOffset
+		}
+		return nil
+	})
+	return full, err
+}
+
+// passBy takes note of what a segment holds that is left as it is, while the others are rewritten: markers of its
+// transactions stay, and so do tombstones of its keys, or the records there would come back.
+func (r *round) passBy(i int) error {
+	segments, f := r.plan.held.Segments, &r.filter
+	aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, segments[i+1].BaseOffset())
+	if err != nil {
+		return err
+	}
+	f.txns.keep = nil
+	f.txns.add(aborted)
+	return r.eachGood(segments[i], segments[i].BaseOffset(), func(h record.Header, entry []byte) error {
+		if useless, err := f.follow(h, entry); err != nil || useless || h.IsControl() {
+			return nil // a marker that cannot be read ends nothing
+		}
+		f.older.addAll(entry, &f.it, f.options)
+		return nil
+	})
+}
+
+// keySet holds the keys of records, or all keys when it cannot tell them.
+type keySet struct {
+	keys *offsetMap
+	all  bool
+}
+
+// addAll adds the keys of a batch.
+func (s *keySet) addAll(entry []byte, it *record.Iterator, o record.IterOptions) {
+	if s.all {
+		return
+	}
+	err := it.Reset(entry, o)
+	defer it.Close()
+	for err == nil && it.Next() {
+		if one := it.Record(); one.Key != nil && one.Value != nil && !s.keys.put(one.Key, one.Offset) {
+			s.all = true
+			return
+		}
+	}
+	s.all = err != nil || it.Err() != nil
+}
+
+func (s *keySet) has(key []byte) bool { return s.all || s.keys.get(key) >= 0 }
+
+// progress is what a round returns to when a group of segments turns out to hold a bad one.
+type progress struct {
+	txns  *transactions
+	stats Stats
+}
+
+func (r *round) progress() progress { return progress{r.filter.txns.clone(), r.stats} }
+
+func (r *round) goBack(to progress) { r.filter.txns, r.stats = to.txns, to.stats }
+
+// clone copies what is known of the transactions.
+func (t *transactions) clone() *transactions {
+	c := &transactions{ahead: slices.Clone(t.ahead), aborted: make(map[int64]*abortedTxn, len(t.aborted)),
+		committed: maps.Clone(t.committed)}
+	for id, one := range t.aborted {
+		copied := *one
+		c.aborted[id] = &copied
+	}
+	return c
+}

@@ -1,0 +1,181 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// RestoreEpochs finds the leader epochs of a partition in the batches of its folder. Of old, the content of a
+// leader-epoch-checkpoint that is malformed, it takes the epoch in which nothing was appended yet. Errors are the
+// disk's.
+func RestoreEpochs(fsys vfs.FS, dir string, old []byte) ([]checkpoint.EpochEntry, error) {
+	r := epochReader{fs: fsys, dir: dir, end: -1}
+	if err := r.read(); err != nil {
+		return nil, err
+	}
+	last, ok := emptyEpoch(old, max(r.end, 0))
+	if n := len(r.entries); ok && (n == 0 || last.Epoch > r.entries[n-1].Epoch) {
+		r.entries = append(r.entries, last)
+	}
+	return r.entries, nil
+}
+
+type epochReader struct {
+	fs      vfs.FS
+	dir     string
+	entries []checkpoint.EpochEntry
+	end     int64 // behind the last batch read; -1: none was
+}
+
+// read goes through the segments. Leader epochs never go down, so that all batches of a segment have the same when its
+// first one and the first one of the next segment do.
+func (r *epochReader) read() error {
+	var bases []int64
+	err := vfs.EachEntry(r.fs, r.dir, func(e fs.DirEntry) error {
+		if base, kind, ok := splitName(e.Name()); ok && kind == segment.LogSuffix && !e.IsDir() {
+			bases = append(bases, base)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(bases)
+	firsts := make([]record.Header, len(bases))
+	for i, base := range bases {
+		if firsts[i], err = r.first(base); err != nil {
+			return err
+		}
+	}
+	for i, base := range bases {
+		if i+1 < len(bases) && firsts[i].Magic == 2 && firsts[i+1].Magic == 2 &&
+			firsts[i].LeaderEpoch == firsts[i+1].LeaderEpoch {
+			r.note(bases[0], firsts[i])
+			continue
+		}
+		if err := r.segment(bases[0], base); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *epochReader) path(base int64) string {
+	return filepath.Join(r.dir, segment.Name(base, segment.LogSuffix))
+}
+
+// first is the header of a segment's first batch; the zero value where there is none.
+func (r *epochReader) first(base int64) (record.Header, error) {
+	var head [record.HeaderSize]byte
+	n, err := vfs.ReadPart(r.fs, r.path(base), head[:], 0)
+	if err != nil {
+		return record.Header{}, err
+	}
+	h, err := record.ParseHeader(head[:n])
+	if err != nil {
+		return record.Header{}, nil //nolint:nilerr // the scan of the segment ends there
+	}
+	return h, nil
+}
+
+// segment notes all batches of a segment up to the first damage.
+func (r *epochReader) segment(first, base int64) error {
+	f, err := r.fs.Open(r.path(base))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	sc := record.NewScanner(f, 0, info.Size())
+	for sc.Next() {
+		r.note(first, sc.Header())
+	}
+	if errors.As(sc.Err(), new(*record.CorruptError)) {
+		return nil
+	}
+	return sc.Err()
+}
+
+// note takes the epoch of a batch; first is where the log begins.
+func (r *epochReader) note(first int64, h record.Header) {
+	if n := len(r.entries); h.LeaderEpoch >= 0 && (n == 0 || r.entries[n-1].Epoch < h.LeaderEpoch) {
+		start := h.BaseOffset
+		if r.end < 0 { // no other epoch is known of what compaction took out before it
+			start = min(start, first)
+		}
+		r.entries = append(r.entries, checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: start})
+	}
+	r.end = h.NextOffset()
+}
+
+// emptyEpoch finds the epoch in a checkpoint that begins at the end of the log.
+func emptyEpoch(data []byte, end int64) (e checkpoint.EpochEntry, ok bool) {
+	for line := range strings.Lines(string(data)) {
+		fields := strings.Fields(line)
+		if len(fields) != 2 || !strings.HasSuffix(line, "\n") {
+			continue
+		}
+		epoch, err1 := strconv.ParseInt(fields[0], 10, 32)
+		start, err2 := strconv.ParseInt(fields[1], 10, 64)
+		if err1 == nil && err2 == nil && epoch >= 0 && start == end && (!ok || int32(epoch) > e.Epoch) {
+			e, ok = checkpoint.EpochEntry{Epoch: int32(epoch), StartOffset: start}, true
+		}
+	}
+	return e, ok
+}
+
+// openEpochs reads leader-epoch-checkpoint. One that is malformed, or that lacks the epochs of the batches, is written
+// again from these; a malformed one is kept beside.
+//
+// Kafka: a malformed one takes the log directory offline, an empty one stays so.
+func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
+	name := l.path(checkpoint.LeaderEpochFile)
+	epochs, err := checkpoint.OpenLeaderEpochs(l.o.FS, name)
+	malformed := errors.As(err, new(*checkpoint.MalformedError))
+	if err != nil && !malformed {
+		return nil, err
+	}
+	if !malformed && (len(epochs.Entries()) > 0 || !l.hasEpochs(found)) {
+		return epochs, nil
+	}
+	var old []byte
+	kept := ""
+	if malformed {
+		if old, err = vfs.ReadFile(l.o.FS, name); err == nil {
+			kept, err = vfs.SetAside(l.o.FS, name)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	entries, err := RestoreEpochs(l.o.FS, l.Dir(), old)
+	if err != nil {
+		return nil, err
+	}
+	l.o.Logger.Warn("the leader epochs could not be used and are written again from the batches", "file", name,
+		"epochs", len(entries), "kept", kept)
+	return checkpoint.NewLeaderEpochs(l.o.FS, name, entries), nil
+}
+
+// hasEpochs tells whether the last batches have leader epochs. The last segment may be empty.
+func (l *Log) hasEpochs(found *listing) bool {
+	r := epochReader{fs: l.o.FS, dir: l.Dir()}
+	for _, base := range found.logs[max(len(found.logs)-2, 0):] {
+		if h, err := r.first(base); err == nil && h.Magic == 2 && h.LeaderEpoch >= 0 {
+			return true
+		}
+	}
+	return false
+}

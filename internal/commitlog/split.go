@@ -1,0 +1,107 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"tidemark/internal/segment"
+	"tidemark/vfs"
+)
+
+// findWide finds a segment whose offsets lie too far apart for one index, among those that Kafka reads at a start: from
+// the one at index from on, and those without an offset index. The others are served as they are. nil: there is none.
+func (l *Log) findWide(found *listing, segments []*segment.Segment, from int) (*segment.Segment, error) {
+	if vfs.IsOverlay(l.o.FS) {
+		return nil, nil // the copies would take memory
+	}
+	for i, s := range segments {
+		if i < from && found.present[s.BaseOffset()]&segment.HasIndex != 0 {
+			continue
+		}
+		next := int64(0)
+		if i+1 < len(segments) {
+			next = segments[i+1].BaseOffset()
+		}
+		if wide, err := s.Wide(next); wide || err != nil {
+			return s, err
+		}
+	}
+	return nil, nil
+}
+
+// split copies the parts of a segment whose offsets lie too far apart into segments of their own, and offers these in
+// its place: [Log.finishSwap] completes it, now or after a crash. It returns their bases; none when there is no room
+// for the copies: the segment is served as it is.
+//
+// Kafka: it leaves the same files (LocalLog.splitOverflowedSegment).
+func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
+	parts, err := s.Parts()
+	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == s.BaseOffset() {
+		return nil, err
+	}
+	for i, p := range parts {
+		err := s.CopyPart(p)
+		if IsFull(err) {
+			l.o.Logger.Warn("a segment whose offsets lie far apart is not split: the disk is full", "segment", s.BaseOffset())
+			return nil, l.removeCopies(parts[:i])
+		}
+		if err != nil {
+			return nil, err
+		}
+		bases = append(bases, p.Base)
+	}
+	l.o.Logger.Info("split a segment whose offsets lie too far apart for one index", "segment", s.BaseOffset(),
+		"into", bases)
+	if err := l.renameLog(s.BaseOffset(), bases[0]); err != nil {
+		return nil, err
+	}
+	return bases, l.offerAll(len(bases), func(i int) error {
+		name := l.path(segment.Name(bases[i], segment.LogSuffix))
+		return l.o.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix)
+	})
+}
+
+func (l *Log) removeCopies(parts []segment.Part) error {
+	for _, p := range parts {
+		if err := l.o.FS.Remove(l.path(segment.Name(p.Base, segment.LogSuffix) + segment.CleanedSuffix)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// renameLog gives a segment the name of its first record, where it has another, so that what replaces it covers it: a
+// start removes what lies in the range of .swap files. Its indexes are told from the old base, and go before.
+func (l *Log) renameLog(from, to int64) error {
+	if from == to {
+		return nil
+	}
+	for kind := range indexKinds {
+		if err := l.o.FS.Remove(l.path(segment.Name(from, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return l.o.FS.Rename(l.path(segment.Name(from, segment.LogSuffix)), l.path(segment.Name(to, segment.LogSuffix)))
+}
+
+// recoverParts builds the indexes of segments that a split has made, unless recovery comes to them anyway.
+func (l *Log) recoverParts(some, all []*segment.Segment, made []int64) error {
+	for i, s := range some {
+		if !slices.Contains(made, s.BaseOffset()) {
+			continue
+		}
+		limit, err := nextBase(all, i)
+		if err != nil {
+			return err
+		}
+		r, err := l.recoverSegment(s, all[:i], all, limit)
+		if err != nil {
+			return err
+		}
+		if i+1 < len(all) {
+			s.KeepTail(r, all[i+1].BaseOffset())
+		}
+	}
+	return nil
+}
