@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
+	"tidemark/internal/index"
 	"tidemark/internal/logdir"
 	"tidemark/vfs"
 )
@@ -67,6 +68,7 @@ type Partition struct {
 type Store struct {
 	dir      string
 	fs       vfs.FS
+	files    *index.FileCache // that all logs open their files through
 	config   commitlog.Config
 	set      *logdir.Set // nil: open for reading only
 	schedule *schedule
@@ -75,6 +77,9 @@ type Store struct {
 	logs   map[Partition]*Log
 	closed bool
 }
+
+// openFiles is how many log and index files a store keeps open, unless the process may have few.
+const openFiles = 1024
 
 // Open opens a log directory for reading and appending, and makes it when it is absent. Logs that were not closed in
 // good order are recovered; nothing that recovery cuts is lost, it is kept beside the log. Retention runs in the
@@ -89,10 +94,11 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := s.refuseNode(); err != nil {
 		return nil, err
 	}
+	s.openFilesOn(s.fs)
 	s.schedule = &schedule{stop: make(chan struct{})}
 	s.set, err = logdir.Open(logdir.Options{
-		FS: s.fs, Dirs: []string{dir}, Settings: logdir.DefaultSettings(), Clock: time.Now, Rand: mathrand.Uint64,
-		NewID: newID, Scheduler: s.schedule, Logger: o.Logger,
+		FS: s.fs, Files: s.files, Dirs: []string{dir}, Settings: logdir.DefaultSettings(), Clock: time.Now,
+		Rand: mathrand.Uint64, NewID: newID, Scheduler: s.schedule, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -130,6 +136,7 @@ func OpenReadOnly(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.openFilesOn(vfs.Overlay(s.fs))
 	entries, err := s.fs.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -168,6 +175,12 @@ func newStore(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
+// openFilesOn has all logs open their files through one cache.
+func (s *Store) openFilesOn(fsys vfs.FS) {
+	s.files = index.NewFileCache(fsys, min(vfs.Descriptors()/4, openFiles))
+	s.fs = s.files.FS()
+}
+
 // refuseNode refuses the directory of a node: what its metadata does not know it would put aside.
 func (s *Store) refuseNode() error {
 	for _, name := range []string{"meta.properties", logdir.MetadataFolder} {
@@ -201,7 +214,8 @@ func (s *Store) Partitions() ([]Partition, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if p, ok := parsePartition(e.Name()); ok && e.IsDir() {
+			p, ok := parsePartition(e.Name())
+			if isFolder, _ := vfs.IsFolder(s.fs, s.dir, e); ok && isFolder {
 				out = append(out, p)
 			}
 		}
@@ -283,8 +297,8 @@ func (s *Store) open(p Partition) (*commitlog.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return commitlog.OpenTolerant(commitlog.Options{FS: s.fs, Dir: folder, Topic: p.Topic, Partition: p.Number,
-		Config: s.config, StartOffset: starts[tp]})
+	return commitlog.OpenTolerant(commitlog.Options{FS: s.fs, Files: s.files, Dir: folder, Topic: p.Topic,
+		Partition: p.Number, Config: s.config, StartOffset: starts[tp]})
 }
 
 // keep remembers a log; of two that were opened at the same time the first stays.

@@ -41,7 +41,7 @@ func installTools(env *cli.Env, binary, dir string, force bool) error {
 	}
 	var names []string
 	for _, t := range tools {
-		names = append(names, t.name, t.name+".sh")
+		names = append(names, t.Name, t.Name+".sh")
 	}
 	for _, name := range names {
 		foreign, err := isForeign(filepath.Join(dir, name), binary)

@@ -52,6 +52,9 @@ type logOptions struct {
 // logCommand holds the offline tools.
 func logCommand(env *cli.Env) *cobra.Command {
 	out, own := &output{Writer: env.Stdout, terminal: onTerminal(env.Stdout)}, *env
+	if out.terminal {
+		out.width = terminalWidth(env.Stdout)
+	}
 	own.Stdout = out
 	o := &logOptions{env: &own, fs: vfs.OS()}
 	c := &cobra.Command{
@@ -102,6 +105,7 @@ type output struct {
 	io.Writer
 	failed   error // the first error
 	terminal bool
+	width    int // of the terminal, in columns; 0: not known
 }
 
 func (w *output) Write(p []byte) (int, error) {
@@ -178,10 +182,17 @@ func (o *logOptions) targets(args []string) ([]inspect.Target, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no partition in %s%s", strings.Join(args, ", "), o.filterText())
+		hint := o.filterText()
+		if hint == "" && len(inspect.LogDirs(o.fs, args)) > 0 {
+			hint = ": tidemark log verify shows whether one is missing"
+		}
+		return nil, noPartitionError{fmt.Errorf("no partition in %s%s", strings.Join(args, ", "), hint)}
 	}
 	return out, nil
 }
+
+// noPartitionError says that what was named can be read, and has no partition that is wanted.
+type noPartitionError struct{ error }
 
 // each does something with each partition. What the disk refuses of one is told, and the others are looked at; the
 // status is then that of an error.
@@ -189,6 +200,9 @@ func (o *logOptions) each(targets []inspect.Target, do func(t inspect.Target) er
 	var status error
 	for _, t := range targets {
 		err := do(t)
+		if err != nil && t.Lost() != nil {
+			err = t.Lost()
+		}
 		switch lost := o.env.Stdout.(*output).failed; {
 		case err == nil:
 		case len(targets) == 1 || lost != nil:
@@ -210,6 +224,12 @@ func (o *logOptions) filterText() string {
 		return ""
 	}
 	return " that --topic and --partition let through"
+}
+
+// wantedPartition is [logOptions.wanted] for patterns that were used before.
+func (o *logOptions) wantedPartition(topic string, partition int32) bool {
+	ok, err := o.wanted(inspect.Target{Topic: topic, Partition: partition})
+	return ok && err == nil
 }
 
 func (o *logOptions) wanted(t inspect.Target) (bool, error) {
@@ -236,17 +256,13 @@ func (o *logOptions) settings() (*inspect.Settings, error) {
 		if err != nil {
 			return nil, err
 		}
-		if properties, err = config.ParseProperties(data); err != nil {
+		if properties, _, err = config.ParseProperties(data); err != nil {
 			return nil, fmt.Errorf("%s: %w", o.config, err)
 		}
 	}
-	overrides := make(map[string]string)
-	for _, pair := range o.set {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok {
-			return nil, fmt.Errorf("--set %s: want KEY=VALUE", pair)
-		}
-		overrides[key] = value
+	overrides, err := parseSet(o.set)
+	if err != nil {
+		return nil, err
 	}
 	return inspect.NewSettings(o.fs, properties, overrides)
 }
@@ -291,7 +307,7 @@ func onTerminal(w io.Writer) bool {
 	if o, ok := w.(*output); ok {
 		return o.terminal
 	}
-	return os.Getenv("TERM") != "dumb" && isTerminal(w)
+	return os.Getenv("TERM") != "dumb" && cli.IsTerminal(w)
 }
 
 // colored reports whether a stream is a terminal that wants colours.

@@ -69,7 +69,7 @@ func TestLogWrongInput(t *testing.T) {
 		{"find --time yesteryear " + dir, "yesteryear"},
 		{"find --offset -1 " + dir, "-1"}, {"cat --from x " + dir, "x"}, {"cat --format xml " + dir, "--format"},
 		{"cat --grep ( " + dir, "--grep"}, {"ls --sort age " + dir, "age"}, {"txns --state maybe " + dir, "maybe"},
-		{"ls --zone Mars " + dir, "Mars"}, {"ls --set nothing " + dir, "nothing"},
+		{"ls --zone Mars " + dir, "Mars"}, {"ls --set nothing " + dir, "--set number 1"},
 		{"stats --config " + missing + " " + dir, missing},
 		{"ls --topic [ " + dir, "["}, {"ls --topic other " + dir, dir}, {"export " + dir, "-o"}, {"report " + dir, "-o"},
 		{"ls " + filepath.Join(dir, "partition.metadata"), "partition.metadata"},

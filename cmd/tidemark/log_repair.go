@@ -20,7 +20,11 @@ it only tells what it would do.
               bytes that Kafka would write.
   the rest    producer snapshots and leader epochs are written anew from the batches, a broken
               checkpoint from its lines (it stays in a cut-* file), partition.metadata from the
-              metadata log; an index whose log is missing is removed.
+              metadata log; an empty index without a log is removed.
+
+What is missing it does not make up: not a partition, not a segment, not records. The
+checkpoints, indexes and other files that tell of them stay as they are, since a new, empty
+partition would hide the loss. Copy the missing files from the original or another replica.
 
 What cannot be improved is left alone. Every step leaves a directory that a broker can open,
 also when the power fails before the next one. --apply refuses a directory whose .lock is held,
@@ -29,7 +33,7 @@ and one on a disk without room for the repair, before it changes anything.
 For indexes with Kafka's bytes the topic's index.interval.bytes must be known: from the metadata
 log in the log directory, from --set, or from the indexes that are whole.
 
---json: objects of type "action", after --apply "finding" for what is left, and a "summary".
+--json: objects of type "action", "finding" for what is left or cannot be mended, and a "summary".
 
 Exit status: 0 nothing to do, or all errors and warnings mended; 1 something to do (without
 --apply) or left (with it); 2 refused or failed.`
@@ -64,6 +68,11 @@ func (o *logOptions) repair(ctx context.Context, args []string, apply bool) erro
 			failed = o.emit(v)
 		}
 	}
+	left := "cannot mend: "
+	if apply {
+		left = "left: "
+	}
+	settings.Near(inspect.LogDirs(o.fs, args))
 	bar := o.startProgress("repair", targets)
 	summary, err := inspect.Repair(ctx, o.fs, targets, inspect.RepairOptions{
 		Settings: settings, Apply: apply, Progress: bar.add,
@@ -78,7 +87,7 @@ func (o *logOptions) repair(ctx context.Context, args []string, apply bool) erro
 			if o.json {
 				emit(f)
 			} else {
-				fmt.Fprint(o.env.Stdout, "left: ")
+				fmt.Fprint(o.env.Stdout, left)
 				o.printFinding(f)
 			}
 		},
@@ -122,6 +131,8 @@ func (o *logOptions) printRepairSummary(s *inspect.RepairSummary) {
 		fmt.Fprintln(w, "nothing found")
 	case s.Applied:
 		fmt.Fprintf(w, "%d changes made for %d findings; %d errors and warnings are left\n", s.Actions, s.Found, s.Left)
+	case s.Actions == 0 && s.Left > 0:
+		fmt.Fprintf(w, "%d findings; %d errors and warnings cannot be mended, nothing would be changed\n", s.Found, s.Left)
 	case s.Actions == 0:
 		fmt.Fprintf(w, "%d findings, nothing to do about them\n", s.Found)
 	default:

@@ -23,7 +23,8 @@ func documentedFields(t *testing.T) map[string]map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, _, _ := strings.Cut(string(text), "\n## ")
+	_, table, _ := strings.Cut(string(text), "\n## Output with --json\n")
+	table, _, _ = strings.Cut(table, "\n## ")
 	fields, command := make(map[string]map[string]bool), ""
 	for line := range strings.Lines(table) {
 		cells := strings.Split(line, "|")
@@ -63,7 +64,8 @@ func namesIn(v any, names map[string]bool) {
 }
 
 // rarelySeen are documented fields that no command here writes: of files that nobody may see, of other faults.
-var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64"}
+var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
+	"tiered"}
 
 // TestLogSchema holds the fields that the commands write, over directories of every kind, against those that the
 // documentation names: none is missing there, and each that it names is written.

@@ -130,9 +130,15 @@ func printOutlier(w io.Writer, what string, o inspect.Outlier, zone *time.Locati
 }
 
 func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
-	r := s.Retention
-	fmt.Fprintf(w, "  retention   cleanup.policy=%s retention.ms=%d retention.bytes=%d\n", r.Policy, r.RetentionMs,
-		r.RetentionBytes)
+	r, local := s.Retention, ""
+	if r.Tiered {
+		local = "local."
+	}
+	fmt.Fprintf(w, "  retention   cleanup.policy=%s %sretention.ms=%d %sretention.bytes=%d\n", r.Policy, local,
+		r.RetentionMs, local, r.RetentionBytes)
+	if r.Tiered {
+		fmt.Fprintln(w, "              the topic is tiered: Kafka deletes here what it has in remote storage too")
+	}
 	if r.Expired > 0 {
 		fmt.Fprintf(w, "              the next pass deletes %d segments (%s)\n", r.Expired, r.ExpiredReason)
 	}

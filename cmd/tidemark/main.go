@@ -14,22 +14,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/admin"
+	"tidemark/cmd/internal/kafkatools/configs"
+	"tidemark/cmd/internal/kafkatools/consumer"
+	"tidemark/cmd/internal/kafkatools/dumplog"
+	"tidemark/cmd/internal/kafkatools/groups"
+	"tidemark/cmd/internal/kafkatools/producer"
+	"tidemark/cmd/internal/kafkatools/topics"
+	"tidemark/cmd/internal/kafkatools/transactions"
 )
 
-// A tool is one of Kafka's command lines.
-type tool struct {
-	name  string // without ".sh"
-	short string
-	run   func(ctx context.Context, env *cli.Env, args []string) int
-	// options declares the options, for completion.
-	options func() *cli.Parser
-}
-
 // tools are all of Kafka's command lines that the binary knows.
-var tools = []tool{
-	topicsTool, configsTool, consumerGroupsTool, getOffsetsTool, consoleProducerTool, consoleConsumerTool, dumpLogTool,
-	transactionsTool, deleteRecordsTool, logDirsTool, leaderElectionTool, quorumTool,
-	producerPerfTool, consumerPerfTool,
+var tools = []cli.Tool{
+	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
+	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
+	producer.PerfTool, consumer.PerfTool,
 }
 
 func main() {
@@ -40,11 +39,11 @@ func main() {
 // run is the program without the process around it; args[0] is the name it was called by.
 func run(ctx context.Context, env *cli.Env, args []string) int {
 	if t := toolNamed(strings.TrimSuffix(filepath.Base(args[0]), ".sh")); t != nil {
-		return t.run(ctx, env, args[1:])
+		return t.Run(ctx, env, args[1:])
 	}
 	if len(args) > 1 {
 		if t := toolNamed(args[1]); t != nil {
-			return t.run(ctx, env, args[2:])
+			return t.Run(ctx, env, args[2:])
 		}
 	}
 	root := rootCommand(env)
@@ -52,9 +51,9 @@ func run(ctx context.Context, env *cli.Env, args []string) int {
 	return exitStatus(env, root.ExecuteContext(ctx))
 }
 
-func toolNamed(name string) *tool {
+func toolNamed(name string) *cli.Tool {
 	for i := range tools {
-		if tools[i].name == name {
+		if tools[i].Name == name {
 			return &tools[i]
 		}
 	}

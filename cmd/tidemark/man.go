@@ -100,7 +100,7 @@ func manPage(c *cobra.Command) string {
 	if t != nil {
 		p.paragraphs("The options, the output and the exit status are those of Kafka's tool of that name.")
 		p.macro("SH", "OPTIONS")
-		p.toolOptions(t.options())
+		p.toolOptions(t.Options())
 	} else {
 		p.flags(c)
 	}

@@ -56,7 +56,7 @@ func TestManPages(t *testing.T) {
 			}
 		})
 		if tool := toolNamed(c.Name()); tool != nil {
-			for _, o := range tool.options().Options() {
+			for _, o := range tool.Options().Options() {
 				if !strings.Contains(page, escape("--"+o.Name)) {
 					t.Errorf("%s: no --%s", manName(c), o.Name)
 				}

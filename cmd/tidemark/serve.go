@@ -18,7 +18,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
-	"tidemark/internal/config"
 	"tidemark/vfs"
 )
 
@@ -30,14 +29,19 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-const serveHelp = `Serve starts a broker in this process and runs until SIGTERM or SIGINT, which stop
-it in good order. A second signal ends it at once; the next start recovers.
+const serveHelp = `Serve starts a broker in this process and runs until SIGTERM, SIGINT or SIGHUP, which
+stop it in good order. A second signal ends it at once; the next start recovers.
 
 The data directory is a Kafka log directory (log.dirs). One that is empty is made
 ready without a separate format step; one that another process holds is refused.
 
 Configuration is Kafka's: the keys of a server.properties file are honoured, unknown
 ones are named in a warning. --set wins over --data and --listen, these over --config.
+
+One of several log directories that cannot be used (a dead disk, one that is not
+mounted) is offline, and the others are served. It is taken in when it can be used
+again. One that is gone for good takes its partitions along: start once with
+--accept-lost-logs, and they are there again, empty.
 
 With --read-only the DIRs (without any, those of --data or log.dirs) are only read:
 log directories, folders that hold partitions' folders, or partitions' folders, of a
@@ -51,11 +55,13 @@ Tidemark's own keys:
   tidemark.api.versions     wide (old clients too) or kafka (as Kafka 4.3.1)
   tidemark.lookup.slow.ms   log look-ups by time that take this long (-1: never)
   tidemark.memory.bytes     memory for requests and caches
-  tidemark.open.files       open log and index files at most
-  tidemark.scrub.interval.ms, tidemark.scrub.bytes.per.second
+  tidemark.open.files       open log and index files at most (half of ulimit -n)
+  tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
                             how often and how fast all segments are read and checked
+  tidemark.without.guards   keys that ask for protection which is not built (an authorizer,
+                            SSL, SASL, …); without them here the broker does not start
 
-Exit status: 0 after a stop in good order, 1 on an error.`
+Exit status: 0 after a stop by a signal, 1 on an error.`
 
 const serveExample = `  tidemark serve
   tidemark serve --data /var/lib/kafka --listen 0.0.0.0:9092
@@ -71,6 +77,7 @@ type serveOptions struct {
 	config, data, listen, level string
 	set                         []string
 	readOnly, acceptStrays      bool
+	acceptLostLogs              bool
 	dirs                        []string // with readOnly
 }
 
@@ -80,12 +87,17 @@ func serveCommand(env *cli.Env) *cobra.Command {
 		Use: "serve [--read-only DIR...]", Short: "Start the broker", Long: serveHelp, Example: serveExample,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && !o.readOnly {
-				return fmt.Errorf("unexpected %q: directories are given with --data, or with --read-only", args[0])
+				return errors.New("directories are given with --data, or with --read-only, and --set takes key=value without " +
+					"blanks around =") // the argument is not quoted: it may be a password
 			}
 			o.dirs = args
 			return serve(cmd.Context(), env, o)
 		},
 	}
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+		text, _, _ := strings.Cut(err.Error(), " in -") // what follows may hold a password
+		return errors.New(text)
+	})
 	f := cmd.Flags()
 	f.StringVar(&o.config, "config", "", "server.properties `file` to start from")
 	f.StringVar(&o.data, "data", "", "log `directory` (log.dirs); several with commas (default "+defaultData+")")
@@ -95,46 +107,14 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
 		"in the first start on a directory that Kafka used: let folders of partitions that its metadata does not know be "+
 			"renamed -stray")
+	f.BoolVar(&o.acceptLostLogs, "accept-lost-logs", false,
+		"start once without log directories that are gone for good: their partitions are made again, empty")
 	f.StringVar(&o.level, "log-level", "info", "what is logged to stderr: debug, info, warn or error")
 	return cmd
 }
 
-// properties puts the options together: file, then --data and --listen, then --set.
-func (o serveOptions) properties() (map[string]string, error) {
-	props := map[string]string{}
-	if o.config != "" {
-		text, err := os.ReadFile(o.config)
-		if err != nil {
-			return nil, err
-		}
-		if props, err = config.ParseProperties(text); err != nil {
-			return nil, fmt.Errorf("%s: %w", o.config, err)
-		}
-	}
-	if o.data != "" {
-		delete(props, "log.dir")
-		props["log.dirs"] = o.data
-	} else if props["log.dirs"] == "" && props["log.dir"] == "" {
-		props["log.dirs"] = defaultData
-	}
-	if o.listen != "" {
-		props["listeners"] = "PLAINTEXT://" + o.listen
-		delete(props, "advertised.listeners")
-	} else if props["listeners"] == "" {
-		props["listeners"] = "PLAINTEXT://" + defaultListen
-	}
-	for _, pair := range o.set {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok || key == "" {
-			return nil, fmt.Errorf("--set %q: want key=value", pair)
-		}
-		props[key] = value
-	}
-	return props, nil
-}
-
 func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
-	props, err := o.properties()
+	from, err := o.settings()
 	if err != nil {
 		return err
 	}
@@ -143,29 +123,48 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 		return fmt.Errorf("--log-level %q: want debug, info, warn or error", o.level)
 	}
 	logger := slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: everyLevel}))
+	if level <= slog.LevelWarn {
+		from.warn(logger, o.config)
+	}
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	signal.Notify(signals, stopSignals()...)
 	defer signal.Stop(signals)
 
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	options := broker.Options{Properties: props, Logger: logger, LogLevel: level, Version: versionText(buildInfo()),
-		AcceptStrays: o.acceptStrays}
+	options := broker.Options{Properties: from.properties, LostGuards: from.lost, Logger: logger, LogLevel: level,
+		Version: versionText(buildInfo()), AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs}
 	if o.readOnly {
 		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
-			options.ReadOnly = broker.LogDirs(props)
+			options.ReadOnly = broker.LogDirs(from.properties)
 		}
 	}
 	b, err := startUnlessSignalled(starting, cancel, signals, options)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		_, _ = fmt.Fprintln(env.Stdout, "tidemark was stopped before it was ready")
+		return nil
+	}
 	if err != nil {
-		return explainStart(err, o.readOnly, broker.LogDirs(props))
+		return explainStart(err, o.readOnly, broker.LogDirs(from.properties))
 	}
 	_, _ = fmt.Fprintf(env.Stdout, "tidemark is ready on %s\n", strings.Join(b.Addresses(), ", "))
-	<-signals
+	select {
+	case <-signals:
+	case <-starting.Done(): // a signal came at the end of the start
+	}
 	return stopBroker(ctx, b, signals)
 }
 
-// startUnlessSignalled starts the broker; a signal meanwhile gives up.
+// stopSignals are the signals that stop the broker. With nohup a terminal that is closed does not.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}
+
+// startUnlessSignalled starts the broker; a signal meanwhile gives up, a second one ends the process.
 func startUnlessSignalled(ctx context.Context, cancel func(), signals <-chan os.Signal, o broker.Options) (
 	*broker.Broker, error) {
 	started := make(chan struct{})
@@ -174,6 +173,12 @@ func startUnlessSignalled(ctx context.Context, cancel func(), signals <-chan os.
 		select {
 		case <-signals:
 			cancel()
+		case <-started:
+			return
+		}
+		select {
+		case <-signals:
+			os.Exit(1)
 		case <-started:
 		}
 	}()
@@ -199,6 +204,7 @@ func stopBroker(ctx context.Context, b *broker.Broker, signals <-chan os.Signal)
 func explainStart(err error, readOnly bool, dirs []string) error {
 	var locked *vfs.LockedError
 	switch {
+	case errors.As(err, new(*broker.RefusedError)): // it says so itself
 	case errors.As(err, &locked) && readOnly:
 		return fmt.Errorf("%w\nanother broker runs on this directory (process %d): stop it, or serve a copy", err, locked.PID)
 	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission) && !readOnly:

@@ -36,6 +36,7 @@ var (
 	frame      = regexp.MustCompile(`^\s+at |^\s+\.\.\. \d+ more`)
 	randomName = regexp.MustCompile(`console-consumer-\d+`)
 	topicID    = regexp.MustCompile(`TopicId: \S{22}`)
+	credential = regexp.MustCompile(`(SCRAM.SHA.\d+=)(\[[^\]]*\]|[^ ,']+)`) // Kafka's tool shows passwords
 )
 
 func normal(text string) (lines []string) {
@@ -44,10 +45,11 @@ func normal(text string) (lines []string) {
 		if usageStart.MatchString(line) {
 			return append(lines, "(usage)")
 		}
-		if frame.MatchString(line) {
+		if frame.MatchString(line) || strings.HasPrefix(line, "tidemark: ") { // advice that Kafka's tools do not give
 			continue
 		}
 		line = logTime.ReplaceAllString(line, "[TIME]")
+		line = credential.ReplaceAllString(line, "$1[hidden]")
 		line = randomName.ReplaceAllString(line, "console-consumer-N")
 		lines = append(lines, topicID.ReplaceAllString(line, "TopicId: ID"))
 	}

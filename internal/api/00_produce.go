@@ -190,7 +190,9 @@ func (a *API) acknowledge(p *producing) {
 		partitions[i] = p.appended[i].partition
 	}
 	timeout := time.Duration(p.request.TimeoutMs) * time.Millisecond
+	p.c.waits(a.Clock())
 	a.Replicas.Park(p.c.ctx, partitions, timeout, func() bool { return !a.mustWait(p) }, func(expired bool) {
+		p.c.woken(a.Clock())
 		for _, one := range p.appended {
 			one.answer.ErrorCode = a.failed(p.c, kerr.RequestTimedOut)
 		}
@@ -247,16 +249,18 @@ func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *proto
 	if !a.allowed(p.c, auth.Write, auth.Topic(partition.Topic)) {
 		return nil, nil, kerr.TopicAuthorizationFailed
 	}
-	batch, err := singleBatch(in.Records, version)
+	batch, err := singleBatch(in.Records, version, a.Memory)
 	switch {
 	case err != nil:
 		return nil, nil, err
+	case admitted.err != nil:
+		return nil, nil, admitted.err
 	case p.request.Acks < acksAll || p.request.Acks > acksLeader:
 		return nil, nil, kerr.InvalidRequiredAcks
 	case isInternal(partition.Topic) && p.c.caller.ClientID != adminClientID:
 		return nil, nil, kerr.InvalidTopicException
 	}
-	return partition, batch, admitted.err
+	return partition, batch, nil
 }
 
 // partitionToProduce finds a partition by the id of its topic from v13 on.

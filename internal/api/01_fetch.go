@@ -248,7 +248,7 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 			EndOffset: result.Diverging.EndOffset}
 		return answer, nil
 	}
-	if err := fillRecords(&answer, w, result.Slice, f.c.version()); err != nil {
+	if err := a.fillRecords(&answer, w, result.Slice, f.c.version()); err != nil {
 		return protocol.FetchPartitionResponse{}, err
 	}
 	if f.request.IsolationLevel == int8(commitlog.ReadCommitted) {
@@ -258,12 +258,12 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 }
 
 // fillRecords puts the bytes read into the answer, as they are on disk, or converted for clients before v4.
-func fillRecords(answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice, version int16) error {
+func (a *API) fillRecords(answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice, version int16) error {
 	switch {
 	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
 		return nil
 	case version < batchFetch:
-		old, err := downConvert(s, w.in.FetchOffset, version)
+		old, err := downConvert(s, w.in.FetchOffset, version, a.Memory)
 		if err != nil {
 			return err
 		}
@@ -290,7 +290,9 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 			partitions = append(partitions, f.wanted[i].partition)
 		}
 	}
+	f.c.waits(a.Clock())
 	a.Replicas.Park(f.c.ctx, partitions, wait, f.ready, func(bool) {
+		f.c.woken(a.Clock())
 		response, _, _ := a.readAll(f)
 		a.answerFetch(f, response)
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/replica"
 )
@@ -24,38 +25,54 @@ var specialSince = map[int64]int16{
 	replica.LatestTiered: 9, replica.EarliestPendingUpload: 11,
 }
 
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
 func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Response {
 	response := answerTo[*kmsg.ListOffsetsResponse](request)
-	known := request.IsolationLevel == 0 || request.IsolationLevel == int8(commitlog.ReadCommitted)
-	asked := map[topicPartition]int{}
-	for _, t := range request.Topics {
-		for _, p := range t.Partitions {
-			asked[topicPartition{t.Topic, p.Partition}]++
+	if known := request.IsolationLevel == 0 || request.IsolationLevel == int8(commitlog.ReadCommitted); !known ||
+		request.Version == 0 {
+		for _, t := range request.Topics {
+			out := kmsg.NewListOffsetsResponseTopic()
+			out.Topic = t.Topic
+			for _, p := range t.Partitions {
+				if known {
+					out.Partitions = append(out.Partitions, a.listOffset(c, request, t.Topic, p))
+				} else {
+					out.Partitions = append(out.Partitions, a.noOffset(c, request, p, kerr.UnknownServerError))
+				}
+			}
+			response.Topics = append(response.Topics, out)
 		}
+		return response
 	}
-	for _, t := range request.Topics {
+	for _, t := range askedOffsets(request) {
 		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = t.Topic
-		for _, p := range t.Partitions {
-			key := topicPartition{t.Topic, p.Partition}
-			switch n := asked[key]; {
-			case !known:
-				out.Partitions = append(out.Partitions, a.noOffset(c, request, p, kerr.UnknownServerError))
-			case n == 1 || request.Version == 0:
-				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.Topic, p))
-			case n > 1: // asked several times: refused once
-				asked[key] = 0
-				out.Partitions = append(out.Partitions, a.noOffset(c, request, p, kerr.InvalidRequest))
+		out.Topic = t.name
+		for _, p := range t.partitions {
+			if p.said.again {
+				out.Partitions = append(out.Partitions, a.noOffset(c, request, p.said.in, kerr.InvalidRequest))
+			} else {
+				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.name, p.said.in))
 			}
 		}
 		response.Topics = append(response.Topics, out)
 	}
 	return response
+}
+
+// askedOffset is a partition that a request asks about, once or again.
+type askedOffset struct {
+	in    kmsg.ListOffsetsRequestTopicPartition
+	again bool
+}
+
+func askedOffsets(request *kmsg.ListOffsetsRequest) []topicOnce[askedOffset] {
+	var asked once[askedOffset]
+	for _, t := range request.Topics {
+		for _, p := range t.Partitions {
+			_, again := asked.places[checkpoint.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
+			asked.put(t.Topic, p.Partition, askedOffset{p, again})
+		}
+	}
+	return asked.topics
 }
 
 // noOffset is the answer without an offset.

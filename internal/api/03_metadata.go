@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"math"
 	"slices"
 
@@ -10,9 +9,7 @@ import (
 
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
 )
 
 // Metadata (3).
@@ -26,6 +23,9 @@ const notAsked = math.MinInt32
 
 func (a *API) metadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {
 	response := answerTo[*kmsg.MetadataResponse](request)
+	if request.Version < 4 || request.AllowAutoTopicCreation {
+		a.createMissing(c, request)
+	}
 	image := a.Metadata.Image()
 	a.fillBrokers(c, image, response)
 	response.AuthorizedOperations = notAsked
@@ -146,8 +146,7 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 	response.ClusterID = &cluster
 }
 
-// unknownName answers for a name that is no topic, or none that the caller may know of, and has the topic created
-// if the caller wants that.
+// unknownName answers for a name that is no topic, or none that the caller may know of.
 func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) kmsg.MetadataResponseTopic {
 	if !a.allowed(c, auth.Describe, auth.Topic(name)) {
 		return a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
@@ -155,7 +154,6 @@ func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) k
 	reason := kerr.InvalidTopicException
 	if config.CheckTopicName(name) == nil {
 		reason = kerr.UnknownTopicOrPartition
-		a.autoCreate(c, request, name)
 	}
 	out := a.missingTopic(c, &name, metadata.ZeroUUID, reason)
 	out.IsInternal = isInternal(name)
@@ -170,22 +168,6 @@ func (a *API) missingTopic(c *call, name *string, id metadata.UUID, reason error
 	out.Topic, out.TopicID, out.ErrorCode = name, id, a.failed(c, reason)
 	out.AuthorizedOperations = notAsked
 	return out
-}
-
-// autoCreate starts the creation of a topic that a client asked for; the client asks again.
-func (a *API) autoCreate(c *call, request *kmsg.MetadataRequest, topic string) {
-	wanted := request.Version < 4 || request.AllowAutoTopicCreation
-	if !wanted || !a.Node().Broker().AutoCreateTopicsEnable ||
-		!(a.allowed(c, auth.Create, auth.Cluster) || a.allowed(c, auth.Create, auth.Topic(topic))) {
-		return
-	}
-	who := c.caller.Principal
-	go func() {
-		create := controller.CreateTopics{Topics: []controller.NewTopic{a.automaticTopic(topic)}}
-		if _, err := quorum.Ask[controller.CreateTopicsResult](context.Background(), a.Metadata, create, who); err != nil {
-			a.Logger.Warn("topic was not created", "topic", topic, "error", err)
-		}
-	}()
 }
 
 func (a *API) describeTopic(c *call, request *kmsg.MetadataRequest, image *metadata.Image, topic *metadata.Topic,

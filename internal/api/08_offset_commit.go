@@ -41,14 +41,15 @@ func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func
 		return
 	}
 	a.Groups.Commit(commit, func(each []error, err error) {
-		i := 0
+		i, apart := 0, len(answer.response.Topics) == 0
 		for _, t := range commit.Topics {
+			out := answer.topic(t.Topic, t.TopicID, apart)
 			for _, p := range t.Partitions {
 				code := a.failed(c, err)
 				if err == nil {
 					code = a.failed(c, each[i])
 				}
-				answer.set(t.Topic, t.TopicID, p.Partition, code)
+				out.Partitions = append(out.Partitions, committedPartition(p.Partition, code))
 				i++
 			}
 		}
@@ -96,23 +97,35 @@ func (a *API) existing(c *call, t kmsg.OffsetCommitRequestTopic, topic *metadata
 }
 
 // commitAnswer gathers the outcome of partitions by topic: those that were refused come first.
+//
+// Kafka: a topic that is named twice is answered twice if no partition of the request was refused before.
 type commitAnswer struct {
 	response *kmsg.OffsetCommitResponse
 }
 
 func (r *commitAnswer) set(topic string, id [16]byte, partition int32, code int16) {
+	t := r.topic(topic, id, false)
+	t.Partitions = append(t.Partitions, committedPartition(partition, code))
+}
+
+// topic is the answer for a topic, valid until the next call; apart: always a new one.
+func (r *commitAnswer) topic(topic string, id [16]byte, apart bool) *kmsg.OffsetCommitResponseTopic {
 	i := slices.IndexFunc(r.response.Topics, func(t kmsg.OffsetCommitResponseTopic) bool {
 		return t.Topic == topic && (t.TopicID == id || r.response.Version < idsInOffsets)
 	})
-	if i < 0 {
+	if i < 0 || apart {
 		t := kmsg.NewOffsetCommitResponseTopic()
 		t.Topic, t.TopicID = topic, id
 		r.response.Topics = append(r.response.Topics, t)
 		i = len(r.response.Topics) - 1
 	}
+	return &r.response.Topics[i]
+}
+
+func committedPartition(partition int32, code int16) kmsg.OffsetCommitResponseTopicPartition {
 	p := kmsg.NewOffsetCommitResponseTopicPartition()
 	p.Partition, p.ErrorCode = partition, code
-	r.response.Topics[i].Partitions = append(r.response.Topics[i].Partitions, p)
+	return p
 }
 
 // refuse gives all partitions of a topic one error.

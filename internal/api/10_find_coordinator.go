@@ -1,17 +1,14 @@
 package api
 
 import (
-	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
-	"tidemark/internal/controller"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
 )
 
 // FindCoordinator (10).
@@ -48,7 +45,8 @@ func (a *API) findCoordinator(c *call, request *kmsg.FindCoordinatorRequest) kms
 		out := kmsg.NewFindCoordinatorResponseCoordinator()
 		out.Key, out.NodeID, out.Host, out.Port = key, f.node, f.host, f.port
 		out.ErrorCode = a.failed(c, f.err)
-		if out.ErrorMessage = kmsg.StringPtr(""); errors.Is(f.err, kerr.InvalidRequest) {
+		if out.ErrorMessage = kmsg.StringPtr(""); errors.Is(f.err, kerr.InvalidRequest) &&
+			request.CoordinatorType != shareCoordinator {
 			out.ErrorMessage = messageOf(f.err)
 		}
 		response.Coordinators = append(response.Coordinators, out)
@@ -82,7 +80,7 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 	image := a.Metadata.Image()
 	t := image.Topic(topic)
 	if t == nil {
-		a.createInternal(topic)
+		a.createAutomatic([]string{topic}, auth.Principal{}) // the client asks again meanwhile
 		return nowhere(coordinator.ErrNotAvailable)
 	}
 	leader := a.leaderOf(image, t, coordinator.PartitionFor(key, int32(t.NumPartitions())))
@@ -106,15 +104,4 @@ func (a *API) leaderOf(image *metadata.Image, t *metadata.Topic, partition int32
 		return b
 	}
 	return nil
-}
-
-// createInternal begins to create an internal topic in the broker's own name. The client asks again meanwhile.
-func (a *API) createInternal(topic string) {
-	go func() {
-		create := controller.CreateTopics{Topics: []controller.NewTopic{a.automaticTopic(topic)}}
-		if _, err := quorum.Ask[controller.CreateTopicsResult](context.Background(), a.Metadata, create,
-			auth.Principal{}); err != nil {
-			a.Logger.Warn("internal topic was not created", "topic", topic, "error", err)
-		}
-	}()
 }

@@ -44,7 +44,11 @@ func (a *API) joinGroup(c *call, request *kmsg.JoinGroupRequest, done func(kmsg.
 	for _, p := range request.Protocols {
 		join.Protocols = append(join.Protocols, group.Protocol{Name: p.Name, Metadata: slices.Clone(p.Metadata)})
 	}
-	a.Groups.Join(join, answer)
+	c.waits(a.Clock()) // for the other members
+	a.Groups.Join(join, func(r group.JoinResponse) {
+		c.woken(a.Clock())
+		answer(r)
+	})
 }
 
 func (a *API) fillJoined(c *call, response *kmsg.JoinGroupResponse, r group.JoinResponse) {

@@ -38,5 +38,9 @@ func (a *API) syncGroup(c *call, request *kmsg.SyncGroupRequest, done func(kmsg.
 		sync.Assignments = append(sync.Assignments, group.Assignment{MemberID: assigned.MemberID,
 			Bytes: slices.Clone(assigned.MemberAssignment)})
 	}
-	a.Groups.Sync(sync, answer)
+	c.waits(a.Clock()) // for the leader's assignment
+	a.Groups.Sync(sync, func(r group.SyncResponse) {
+		c.woken(a.Clock())
+		answer(r)
+	})
 }

@@ -1,13 +1,10 @@
 package api
 
 import (
-	"strconv"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
-	"tidemark/internal/config"
 	"tidemark/internal/controller"
 	"tidemark/internal/quorum"
 )
@@ -20,18 +17,21 @@ import (
 func (a *API) createTopics(c *call, request *kmsg.CreateTopicsRequest) kmsg.Response {
 	response := answerTo[*kmsg.CreateTopicsResponse](request)
 	create := controller.CreateTopics{ValidateOnly: request.ValidateOnly}
-	forbidden := map[string]bool{}
+	forbidden, asked := map[string]bool{}, map[string]kmsg.CreateTopicsRequestTopic{}
 	for _, t := range request.Topics {
+		asked[t.Topic] = t
 		if a.mayCreate(c, t.Topic) {
 			create.Topics = append(create.Topics, newTopic(t))
 		} else {
 			forbidden[t.Topic] = true
 		}
 	}
-	result, err := quorum.Ask[controller.CreateTopicsResult](c.ctx, a.Metadata, create,
+	ctx, cancel := c.within(request.TimeoutMillis)
+	defer cancel()
+	result, err := quorum.Ask[controller.CreateTopicsResult](ctx, a.Metadata, create,
 		c.caller.Principal)
 	for _, t := range result.Topics {
-		response.Topics = append(response.Topics, a.createdTopic(c, request, t))
+		response.Topics = append(response.Topics, a.createdTopic(c, asked[t.Name], t))
 	}
 	for _, t := range request.Topics {
 		switch {
@@ -68,7 +68,7 @@ func (a *API) notCreated(c *call, topic string, err error) kmsg.CreateTopicsResp
 	return out
 }
 
-func (a *API) createdTopic(c *call, request *kmsg.CreateTopicsRequest, t controller.CreatedTopic,
+func (a *API) createdTopic(c *call, asked kmsg.CreateTopicsRequestTopic, t controller.CreatedTopic,
 ) kmsg.CreateTopicsResponseTopic {
 	if t.Err != nil {
 		return a.notCreated(c, t.Name, t.Err)
@@ -80,11 +80,7 @@ func (a *API) createdTopic(c *call, request *kmsg.CreateTopicsRequest, t control
 		out.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		return out
 	}
-	for _, asked := range request.Topics {
-		if asked.Topic == t.Name {
-			out.Configs = a.createdConfigs(asked)
-		}
-	}
+	out.Configs = a.createdConfigs(asked)
 	return out
 }
 
@@ -108,34 +104,4 @@ func (a *API) createdConfigs(asked kmsg.CreateTopicsRequestTopic) []kmsg.CreateT
 		out = append(out, one)
 	}
 	return out
-}
-
-// automaticTopic is a topic that is created because a client asked for it: the internal ones have configs of their
-// own.
-func (a *API) automaticTopic(name string) controller.NewTopic {
-	b := a.Node().Broker()
-	topic := controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
-	set := func(t config.InternalTopic, configs map[string]string) {
-		topic.Partitions, topic.ReplicationFactor = t.NumPartitions, t.ReplicationFactor
-		configs["segment.bytes"] = strconv.Itoa(int(t.SegmentBytes))
-		if configs["compression.type"] == "" {
-			configs["compression.type"] = "producer"
-		}
-		for _, key := range sortedKeys(configs) {
-			value := configs[key]
-			topic.Configs = append(topic.Configs, controller.ConfigEntry{Key: key, Value: &value})
-		}
-	}
-	switch name {
-	case offsetsTopic:
-		set(b.OffsetsTopic, map[string]string{"cleanup.policy": "compact"})
-	case txnTopic:
-		set(b.TransactionTopic, map[string]string{"cleanup.policy": "compact", "compression.type": "uncompressed",
-			"unclean.leader.election.enable": "false",
-			"min.insync.replicas":            strconv.Itoa(int(b.TransactionTopic.MinInsyncReplicas))})
-	case shareTopic:
-		set(b.ShareStateTopic, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1",
-			"min.insync.replicas": strconv.Itoa(int(b.ShareStateTopic.MinInsyncReplicas))})
-	}
-	return topic
 }

@@ -14,6 +14,9 @@ import (
 //
 // v1: throttle time. v4: flexible. v5: error messages (KIP-599). v6: topics by id (KIP-516).
 
+// disabledDeletions is the first version whose clients know TOPIC_DELETION_DISABLED.
+const disabledDeletions = 3
+
 func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Response {
 	response := answerTo[*kmsg.DeleteTopicsResponse](request)
 	remove := controller.DeleteTopics{}
@@ -21,6 +24,16 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = name, id, a.failed(c, err), errorText(err)
 		response.Topics = append(response.Topics, out)
+	}
+	if !a.Node().Broker().DeleteTopicEnable {
+		err := error(&controller.Error{Reason: controller.ErrTopicDeletionDisabled})
+		if request.Version < disabledDeletions {
+			err = kerr.InvalidRequest
+		}
+		for _, t := range askedDeletions(request) {
+			refuse(t.Topic, t.TopicID, err)
+		}
+		return response
 	}
 	image := a.Metadata.Image()
 	for _, t := range askedDeletions(request) {
@@ -44,7 +57,9 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 	if len(remove.Names)+len(remove.IDs) == 0 {
 		return response
 	}
-	result, err := quorum.Ask[controller.DeleteTopicsResult](c.ctx, a.Metadata, remove,
+	ctx, cancel := c.within(request.TimeoutMillis)
+	defer cancel()
+	result, err := quorum.Ask[controller.DeleteTopicsResult](ctx, a.Metadata, remove,
 		c.caller.Principal)
 	if err != nil {
 		for _, t := range askedDeletions(request) {

@@ -13,13 +13,19 @@ import (
 
 func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest) kmsg.Response {
 	response := answerTo[*kmsg.DeleteRecordsResponse](request)
+	var asked once[kmsg.DeleteRecordsRequestTopicPartition]
 	for _, t := range request.Topics {
-		out := kmsg.NewDeleteRecordsResponseTopic()
-		out.Topic = t.Topic
 		for _, p := range t.Partitions {
+			asked.put(t.Topic, p.Partition, p)
+		}
+	}
+	for _, t := range asked.topics {
+		out := kmsg.NewDeleteRecordsResponseTopic()
+		out.Topic = t.name
+		for _, p := range t.partitions {
 			one := kmsg.NewDeleteRecordsResponseTopicPartition()
-			low, err := a.deleteUpTo(c, t.Topic, p)
-			one.Partition, one.LowWatermark, one.ErrorCode = p.Partition, low, a.failed(c, err)
+			low, err := a.deleteUpTo(c, t.name, p.said)
+			one.Partition, one.LowWatermark, one.ErrorCode = p.id, low, a.failed(c, err)
 			out.Partitions = append(out.Partitions, one)
 		}
 		response.Topics = append(response.Topics, out)

@@ -24,24 +24,53 @@ type addition struct {
 	id         string
 	producer   txn.Producer
 	verifyOnly bool
-	partitions []checkpoint.TopicPartition
+	topics     []topicOnce[int16] // as asked for, without codes: here a topic may come twice, and a partition
+}
+
+// addTopic notes partitions that a request names.
+func (one *addition) addTopic(name string, partitions []int32) {
+	t := topicOnce[int16]{name: name}
+	for _, p := range partitions {
+		t.partitions = append(t.partitions, partitionOnce[int16]{id: p})
+	}
+	one.topics = append(one.topics, t)
+}
+
+// same gives all partitions one code.
+func (one *addition) same(code int16) []topicOnce[int16] {
+	for _, t := range one.topics {
+		for i := range t.partitions {
+			t.partitions[i].said = code
+		}
+	}
+	return one.topics
+}
+
+// partitions lists the partitions, each once.
+func (one *addition) partitions() []checkpoint.TopicPartition {
+	var all []checkpoint.TopicPartition
+	seen := map[checkpoint.TopicPartition]bool{}
+	for _, t := range one.topics {
+		for _, p := range t.partitions {
+			if tp := (checkpoint.TopicPartition{Topic: t.name, Partition: p.id}); !seen[tp] {
+				seen[tp] = true
+				all = append(all, tp)
+			}
+		}
+	}
+	return all
 }
 
 func (a *API) addPartitionsToTxn(c *call, request *kmsg.AddPartitionsToTxnRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.AddPartitionsToTxnResponse](request)
 	if request.Version < brokersOnly {
 		one := addition{id: request.TransactionalID,
-			producer: txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch},
-			partitions: topicPartitions(request.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) (string, []int32) {
-				return t.Topic, t.Partitions
-			})}
-		a.add(c, one, func(codes []int16) {
-			response.Topics = addedTopics(one.partitions, codes)
-			for _, t := range request.Topics {
-				if len(t.Partitions) == 0 {
-					response.Topics = append(response.Topics, kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic})
-				}
-			}
+			producer: txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}}
+		for _, t := range request.Topics {
+			one.addTopic(t.Topic, t.Partitions)
+		}
+		a.add(c, one, func(topics []topicOnce[int16]) {
+			response.Topics = addedTopics(topics)
 			done(response)
 		})
 		return
@@ -62,14 +91,14 @@ func (a *API) addAll(c *call, request *kmsg.AddPartitionsToTxnRequest, response 
 	left.Add(len(request.Transactions))
 	for i, t := range request.Transactions {
 		one := addition{id: t.TransactionalID, producer: txn.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch},
-			verifyOnly: t.VerifyOnly,
-			partitions: topicPartitions(t.Topics, func(t kmsg.AddPartitionsToTxnRequestTransactionTopic) (string, []int32) {
-				return t.Topic, t.Partitions
-			})}
-		a.add(c, one, func(codes []int16) {
+			verifyOnly: t.VerifyOnly}
+		for _, t := range t.Topics {
+			one.addTopic(t.Topic, t.Partitions)
+		}
+		a.add(c, one, func(topics []topicOnce[int16]) {
 			out := &response.Transactions[i]
 			*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
-			out.TransactionalID, out.Topics = one.id, addedTransactionTopics(one.partitions, codes)
+			out.TransactionalID, out.Topics = one.id, addedTransactionTopics(topics)
 			left.Done()
 		})
 	}
@@ -79,23 +108,25 @@ func (a *API) addAll(c *call, request *kmsg.AddPartitionsToTxnRequest, response 
 	}()
 }
 
-// add adds the partitions of one transaction, or verifies that they are in it, and tells the error code of each.
-func (a *API) add(c *call, one addition, done func(codes []int16)) {
-	if codes := a.refusedPartitions(c, one); codes != nil {
-		done(codes)
+// add adds the partitions of one transaction, or verifies that they are in it, and passes the error codes to done. If
+// all partitions have the same code, the result repeats the request; otherwise it has each partition once.
+func (a *API) add(c *call, one addition, done func([]topicOnce[int16])) {
+	if refused := a.refusedPartitions(c, one); refused != nil {
+		done(refused)
 		return
 	}
+	partitions := one.partitions()
 	if one.verifyOnly {
-		a.Transactions.Verify(one.id, one.producer, one.partitions, func(each []error, err error) {
-			codes := make([]int16, len(one.partitions))
-			for i := range codes {
-				if err != nil {
-					codes[i] = a.failed(c, err)
-					continue
-				}
-				codes[i] = a.failed(c, each[i])
+		a.Transactions.Verify(one.id, one.producer, partitions, func(each []error, err error) {
+			if err != nil {
+				done(one.same(a.failed(c, err)))
+				return
 			}
-			done(codes)
+			var codes once[int16]
+			for i, tp := range partitions {
+				codes.put(tp.Topic, tp.Partition, a.failed(c, each[i]))
+			}
+			done(codes.topics)
 		})
 		return
 	}
@@ -103,69 +134,59 @@ func (a *API) add(c *call, one addition, done func(codes []int16)) {
 	if c.version() >= brokersOnly {
 		version = transactionsV2
 	}
-	a.Transactions.Add(one.id, one.producer, one.partitions, version, func(err error) {
-		done(sameCode(a.fencedSince(c, 2, err), len(one.partitions)))
+	a.Transactions.Add(one.id, one.producer, partitions, version, func(err error) {
+		done(one.same(a.fencedSince(c, 2, err)))
 	})
 }
 
 // transactionsV2 is the level of transaction.version from which each end of a transaction raises the epoch.
 const transactionsV2 = 2
 
-func sameCode(code int16, n int) []int16 {
-	codes := make([]int16, n)
-	for i := range codes {
-		codes[i] = code
-	}
-	return codes
-}
-
 // refusedPartitions are the codes of a transaction that is refused as a whole since it, or one of its partitions, may
 // not be written or does not exist; nil: all may.
-func (a *API) refusedPartitions(c *call, one addition) []int16 {
+func (a *API) refusedPartitions(c *call, one addition) []topicOnce[int16] {
 	client := c.version() < brokersOnly
 	if client && !a.allowed(c, auth.Write, auth.TransactionalID(one.id)) {
-		return sameCode(a.failed(c, kerr.TransactionalIDAuthorizationFailed), len(one.partitions))
+		return one.same(a.failed(c, kerr.TransactionalIDAuthorizationFailed))
 	}
-	codes := sameCode(kerr.OperationNotAttempted.Code, len(one.partitions))
+	var codes once[int16]
 	refused := false
 	image := a.Metadata.Image()
-	for i, tp := range one.partitions {
-		topic := image.Topic(tp.Topic)
+	for _, tp := range one.partitions() {
+		topic, code := image.Topic(tp.Topic), kerr.OperationNotAttempted.Code
 		switch {
 		case client && (isInternal(tp.Topic) || !a.allowed(c, auth.Write, auth.Topic(tp.Topic))):
-			codes[i], refused = a.failed(c, kerr.TopicAuthorizationFailed), true
+			code, refused = a.failed(c, kerr.TopicAuthorizationFailed), true
 		case topic == nil || topic.Partition(tp.Partition) == nil:
-			codes[i], refused = a.failed(c, kerr.UnknownTopicOrPartition), true
+			code, refused = a.failed(c, kerr.UnknownTopicOrPartition), true
 		}
+		codes.put(tp.Topic, tp.Partition, code)
 	}
 	if !refused {
 		return nil
 	}
-	return codes
+	return codes.topics
 }
 
-func addedTopics(partitions []checkpoint.TopicPartition, codes []int16) []kmsg.AddPartitionsToTxnResponseTopic {
-	names, byName := groupByTopic(partitions)
-	out := make([]kmsg.AddPartitionsToTxnResponseTopic, len(names))
-	for i, name := range names {
-		out[i].Topic = name
-		for _, j := range byName[name] {
+func addedTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTopic {
+	out := make([]kmsg.AddPartitionsToTxnResponseTopic, len(topics))
+	for i, t := range topics {
+		out[i].Topic = t.name
+		for _, p := range t.partitions {
 			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
-				Partition: partitions[j].Partition, ErrorCode: codes[j]})
+				Partition: p.id, ErrorCode: p.said})
 		}
 	}
 	return out
 }
 
-func addedTransactionTopics(partitions []checkpoint.TopicPartition, codes []int16,
-) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
-	topics := addedTopics(partitions, codes)
+func addedTransactionTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
 	out := make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(topics))
 	for i, t := range topics {
-		out[i].Topic = t.Topic
-		for _, p := range t.Partitions {
+		out[i].Topic = t.name
+		for _, p := range t.partitions {
 			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
-				Partition: p.Partition, ErrorCode: p.ErrorCode})
+				Partition: p.id, ErrorCode: p.said})
 		}
 	}
 	return out

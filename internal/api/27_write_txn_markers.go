@@ -99,6 +99,14 @@ func markerPartitions(m kmsg.WriteTxnMarkersRequestMarker) []checkpoint.TopicPar
 	})
 }
 
+func sameCode(code int16, n int) []int16 {
+	codes := make([]int16, n)
+	for i := range codes {
+		codes[i] = code
+	}
+	return codes
+}
+
 // markerResults are the codes of one marker, by partition.
 type markerResults struct {
 	producerID int64
@@ -130,12 +138,16 @@ func writtenMarkers(results []markerResults) []kmsg.WriteTxnMarkersResponseMarke
 func writtenMarker(m markerResults) kmsg.WriteTxnMarkersResponseMarker {
 	out := kmsg.NewWriteTxnMarkersResponseMarker()
 	out.ProducerID = m.producerID
-	for _, t := range addedTopics(m.partitions, m.codes) {
+	var codes once[int16]
+	for i, tp := range m.partitions {
+		codes.put(tp.Topic, tp.Partition, m.codes[i])
+	}
+	for _, t := range codes.topics {
 		topic := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
-		topic.Topic = t.Topic
-		for _, p := range t.Partitions {
+		topic.Topic = t.name
+		for _, p := range t.partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{
-				Partition: p.Partition, ErrorCode: p.ErrorCode})
+				Partition: p.id, ErrorCode: p.said})
 		}
 		out.Topics = append(out.Topics, topic)
 	}

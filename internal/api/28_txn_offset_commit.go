@@ -142,28 +142,34 @@ func (a *API) answerTxnOffsets(c *call, commit *group.CommitRequest, answer *txn
 	case errors.Is(err, commitlog.ErrFailed), errors.Is(err, replica.ErrNotLeader):
 		err = coordinator.ErrNotCoordinator
 	}
-	i := 0
+	i, apart := 0, len(answer.response.Topics) == 0
 	for _, t := range commit.Topics {
+		out := answer.topic(t.Topic, apart)
 		for _, p := range t.Partitions {
 			code := a.failed(c, err)
 			if err == nil {
 				code = a.failed(c, each[i])
 			}
-			answer.set(t.Topic, p.Partition, code)
+			out.Partitions = append(out.Partitions, txnCommittedPartition(p.Partition, code))
 			i++
 		}
 	}
 }
 
-// txnOffsetsAnswer gathers the outcome of partitions by topic: those that were refused come first.
+// txnOffsetsAnswer gathers the outcome of partitions by topic, as commitAnswer does.
 type txnOffsetsAnswer struct {
 	response *kmsg.TxnOffsetCommitResponse
 	byTopic  map[string]int
 }
 
 func (r *txnOffsetsAnswer) set(topic string, partition int32, code int16) {
+	t := r.topic(topic, false)
+	t.Partitions = append(t.Partitions, txnCommittedPartition(partition, code))
+}
+
+func (r *txnOffsetsAnswer) topic(topic string, apart bool) *kmsg.TxnOffsetCommitResponseTopic {
 	i, ok := r.byTopic[topic]
-	if !ok {
+	if !ok || apart {
 		if r.byTopic == nil {
 			r.byTopic = map[string]int{}
 		}
@@ -173,9 +179,13 @@ func (r *txnOffsetsAnswer) set(topic string, partition int32, code int16) {
 		r.byTopic[topic] = i
 		r.response.Topics = append(r.response.Topics, t)
 	}
+	return &r.response.Topics[i]
+}
+
+func txnCommittedPartition(partition int32, code int16) kmsg.TxnOffsetCommitResponseTopicPartition {
 	p := kmsg.NewTxnOffsetCommitResponseTopicPartition()
 	p.Partition, p.ErrorCode = partition, code
-	r.response.Topics[i].Partitions = append(r.response.Topics[i].Partitions, p)
+	return p
 }
 
 // refuse gives all partitions of a topic one error.

@@ -96,6 +96,9 @@ func (a *API) resourceConfigs(c *call, kind metadata.ResourceType, name string) 
 		}
 		return a.Node().DescribeBroker(), nil
 	case metadata.ResourceGroup:
+		if name == "" {
+			return nil, wireError(kerr.InvalidRequest, "Group name must not be empty")
+		}
 		return a.Node().DescribeGroup(stored)
 	case metadata.ResourceClientMetrics:
 		if name == "" {

@@ -33,6 +33,7 @@ func (a *API) alterConfigs(c *call, request *kmsg.AlterConfigsRequest) kmsg.Resp
 	if len(alter.Resources) > 0 {
 		result, err := quorum.Ask[controller.AlterConfigsResult](c.ctx, a.Metadata, alter, c.caller.Principal)
 		takeOutcomes(all, result, err)
+		a.warnOfClientMetrics(all, request.ValidateOnly)
 	}
 	response := answerTo[*kmsg.AlterConfigsResponse](request)
 	for _, x := range all {

@@ -14,7 +14,8 @@ import (
 	"tidemark/internal/replica"
 )
 
-// AlterReplicaLogDirs (34). A partition can be put where it is; to move it to another log directory is not built.
+// AlterReplicaLogDirs (34). A partition can be put where it is, which ends a move that Kafka had begun; to move it to
+// another log directory is not built.
 //
 // v0: KIP-113. v1: throttling. v2: flexible.
 
@@ -23,23 +24,24 @@ const maxFolderName = 255
 
 func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	response := answerTo[*kmsg.AlterReplicaLogDirsResponse](request)
-	at := map[string]int{}
+	var dirs once[string]
 	for _, d := range request.Dirs {
 		for _, t := range d.Topics {
-			if _, ok := at[t.Topic]; !ok {
-				at[t.Topic] = len(response.Topics)
-				out := kmsg.NewAlterReplicaLogDirsResponseTopic()
-				out.Topic = t.Topic
-				response.Topics = append(response.Topics, out)
-			}
-			out := &response.Topics[at[t.Topic]]
 			for _, id := range t.Partitions {
-				one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				one.Partition = id
-				one.ErrorCode = a.failed(c, a.moveTo(c, d.Dir, checkpoint.TopicPartition{Topic: t.Topic, Partition: id}))
-				out.Partitions = append(out.Partitions, one)
+				dirs.put(t.Topic, id, d.Dir)
 			}
 		}
+	}
+	for _, t := range dirs.topics {
+		out := kmsg.NewAlterReplicaLogDirsResponseTopic()
+		out.Topic = t.name
+		for _, p := range t.partitions {
+			one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
+			one.Partition = p.id
+			one.ErrorCode = a.failed(c, a.moveTo(c, p.said, checkpoint.TopicPartition{Topic: t.name, Partition: p.id}))
+			out.Partitions = append(out.Partitions, one)
+		}
+		response.Topics = append(response.Topics, out)
 	}
 	return response
 }
@@ -73,7 +75,12 @@ func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
 	if at, ok := a.Dirs.DirectoryOf(tp); !ok || at.Path != dir {
 		a.Logger.Warn("a partition is to move to another log directory, which is not built", "partition", tp.String(),
 			"dir", dir)
+		return kerr.UnsupportedVersion
+	}
+	if dropped, err := a.Dirs.DropCopy(tp); err != nil {
 		return kerr.KafkaStorageError
+	} else if dropped {
+		a.Logger.Info("a partition stays in its log directory: the copy for another one is deleted", "partition", tp.String())
 	}
 	return nil
 }

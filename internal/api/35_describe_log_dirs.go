@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -57,20 +58,26 @@ func (a *API) describeLogDir(d logdir.Directory, wanted func(checkpoint.TopicPar
 		return err
 	}
 	topics := map[string]*kmsg.DescribeLogDirsResponseDirTopic{}
-	for tp, log := range a.Dirs.Logs(d.Path) {
-		if !wanted(tp) {
-			continue
+	add := func(logs map[checkpoint.TopicPartition]*commitlog.Log, copies bool) error {
+		for tp, log := range logs {
+			if !wanted(tp) {
+				continue
+			}
+			one, err := a.describeLog(tp, log, copies)
+			if err != nil {
+				return err
+			}
+			t := topics[tp.Topic]
+			if t == nil {
+				t = &kmsg.DescribeLogDirsResponseDirTopic{Topic: tp.Topic}
+				topics[tp.Topic] = t
+			}
+			t.Partitions = append(t.Partitions, one)
 		}
-		one, err := a.describeLog(tp, log)
-		if err != nil {
-			return err
-		}
-		t := topics[tp.Topic]
-		if t == nil {
-			t = &kmsg.DescribeLogDirsResponseDirTopic{Topic: tp.Topic}
-			topics[tp.Topic] = t
-		}
-		t.Partitions = append(t.Partitions, one)
+		return nil
+	}
+	if err := errors.Join(add(a.Dirs.Logs(d.Path), false), add(a.Dirs.Copies(d.Path), true)); err != nil {
+		return err
 	}
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
@@ -82,18 +89,24 @@ func (a *API) describeLogDir(d logdir.Directory, wanted func(checkpoint.TopicPar
 	return nil
 }
 
-func (a *API) describeLog(tp checkpoint.TopicPartition, log *commitlog.Log) (
+// describeLog describes a partition's log, or the copy of it that was being made for another log directory.
+func (a *API) describeLog(tp checkpoint.TopicPartition, log *commitlog.Log, copied bool) (
 	kmsg.DescribeLogDirsResponseDirTopicPartition, error,
 ) {
 	one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-	one.Partition = tp.Partition
+	one.Partition, one.IsFuture = tp.Partition, copied
 	size, err := log.SizeBytes()
 	if err != nil {
 		return one, err
 	}
 	one.Size = size
-	if p, err := a.Replicas.Partition(tp.Topic, tp.Partition); err == nil {
-		one.OffsetLag = max(0, p.HighWatermark()-log.EndOffset())
+	p, err := a.Replicas.Partition(tp.Topic, tp.Partition)
+	if err != nil {
+		return one, nil
+	}
+	one.OffsetLag = max(0, p.HighWatermark()-log.EndOffset())
+	if original, err := p.Log(); copied && err == nil {
+		one.OffsetLag = original.EndOffset() - log.EndOffset()
 	}
 	return one, nil
 }

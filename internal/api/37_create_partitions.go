@@ -31,7 +31,9 @@ func (a *API) createPartitions(c *call, request *kmsg.CreatePartitionsRequest) k
 		}
 		more.Topics = append(more.Topics, morePartitions(t))
 	}
-	result, err := quorum.Ask[controller.CreatePartitionsResult](c.ctx, a.Metadata, more,
+	ctx, cancel := c.within(request.TimeoutMillis)
+	defer cancel()
+	result, err := quorum.Ask[controller.CreatePartitionsResult](ctx, a.Metadata, more,
 		c.caller.Principal)
 	if err != nil {
 		for _, t := range more.Topics {

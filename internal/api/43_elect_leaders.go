@@ -22,7 +22,9 @@ func (a *API) electLeaders(c *call, request *kmsg.ElectLeadersRequest) kmsg.Resp
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.PartitionResults
 	if a.allowed(c, auth.Alter, auth.Cluster) {
-		result, err = quorum.Ask[controller.PartitionResults](c.ctx, a.Metadata, elect, c.caller.Principal)
+		ctx, cancel := c.within(request.TimeoutMillis)
+		defer cancel()
+		result, err = quorum.Ask[controller.PartitionResults](ctx, a.Metadata, elect, c.caller.Principal)
 	}
 	if err != nil {
 		response.ErrorCode = a.failed(c, err)

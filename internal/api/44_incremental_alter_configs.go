@@ -29,6 +29,7 @@ func (a *API) incrementalAlterConfigs(c *call, request *kmsg.IncrementalAlterCon
 	if len(alter.Resources) > 0 {
 		result, err := quorum.Ask[controller.AlterConfigsResult](c.ctx, a.Metadata, alter, c.caller.Principal)
 		takeOutcomes(all, result, err)
+		a.warnOfClientMetrics(all, request.ValidateOnly)
 	}
 	response := answerTo[*kmsg.IncrementalAlterConfigsResponse](request)
 	for _, x := range all {

@@ -32,10 +32,13 @@ func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionA
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.PartitionResults
 	if a.allowed(c, auth.Alter, auth.Cluster) {
-		result, err = quorum.Ask[controller.PartitionResults](c.ctx, a.Metadata, alter, c.caller.Principal)
+		ctx, cancel := c.within(request.TimeoutMillis)
+		defer cancel()
+		result, err = quorum.Ask[controller.PartitionResults](ctx, a.Metadata, alter, c.caller.Principal)
 	}
 	if err != nil {
 		response.ErrorCode, response.ErrorMessage = a.failed(c, err), errorText(err)
+		result = refusedReassignments(request)
 	}
 	for _, t := range result.Topics {
 		out := kmsg.NewAlterPartitionAssignmentsResponseTopic()
@@ -43,10 +46,22 @@ func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionA
 		for _, p := range t.Partitions {
 			one := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			one.Partition = p.Partition
-			one.ErrorCode, one.ErrorMessage = a.outcome(c, p.Err, nil)
+			one.ErrorCode, one.ErrorMessage = a.outcome(c, p.Err, err)
 			out.Partitions = append(out.Partitions, one)
 		}
 		response.Topics = append(response.Topics, out)
 	}
 	return response
+}
+
+// refusedReassignments is a result with every partition asked for.
+func refusedReassignments(request *kmsg.AlterPartitionAssignmentsRequest) (r controller.PartitionResults) {
+	for _, t := range request.Topics {
+		out := controller.TopicPartitionsResult{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			out.Partitions = append(out.Partitions, controller.PartitionResult{Partition: p.Partition})
+		}
+		r.Topics = append(r.Topics, out)
+	}
+	return r
 }

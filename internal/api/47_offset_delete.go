@@ -26,10 +26,11 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 			done(response)
 			return
 		}
-		i := 0
+		i, apart := 0, len(response.Topics) == 0 // as in commitAnswer
 		for _, t := range valid {
+			out := deletedOffsets(response, t.Topic, apart)
 			for _, p := range t.Partitions {
-				setDeleted(response, t.Topic, p, a.failed(c, each[i]))
+				addDeleted(out, p, a.failed(c, each[i]))
 				i++
 			}
 		}
@@ -48,9 +49,9 @@ func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *km
 		for _, p := range t.Partitions {
 			switch {
 			case !allowed:
-				setDeleted(response, t.Topic, p.Partition, a.failed(c, kerr.TopicAuthorizationFailed))
+				addDeleted(deletedOffsets(response, t.Topic, false), p.Partition, a.failed(c, kerr.TopicAuthorizationFailed))
 			case topic == nil || topic.Partition(p.Partition) == nil:
-				setDeleted(response, t.Topic, p.Partition, a.failed(c, kerr.UnknownTopicOrPartition))
+				addDeleted(deletedOffsets(response, t.Topic, false), p.Partition, a.failed(c, kerr.UnknownTopicOrPartition))
 			default:
 				one.Partitions = append(one.Partitions, p.Partition)
 			}
@@ -62,15 +63,20 @@ func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *km
 	return valid
 }
 
-func setDeleted(response *kmsg.OffsetDeleteResponse, topic string, partition int32, code int16) {
+// deletedOffsets is the answer for a topic, valid until the next call; apart: always a new one.
+func deletedOffsets(response *kmsg.OffsetDeleteResponse, topic string, apart bool) *kmsg.OffsetDeleteResponseTopic {
 	i := slices.IndexFunc(response.Topics, func(t kmsg.OffsetDeleteResponseTopic) bool { return t.Topic == topic })
-	if i < 0 {
+	if i < 0 || apart {
 		t := kmsg.NewOffsetDeleteResponseTopic()
 		t.Topic = topic
 		response.Topics = append(response.Topics, t)
 		i = len(response.Topics) - 1
 	}
+	return &response.Topics[i]
+}
+
+func addDeleted(t *kmsg.OffsetDeleteResponseTopic, partition int32, code int16) {
 	p := kmsg.NewOffsetDeleteResponseTopicPartition()
 	p.Partition, p.ErrorCode = partition, code
-	response.Topics[i].Partitions = append(response.Topics[i].Partitions, p)
+	t.Partitions = append(t.Partitions, p)
 }

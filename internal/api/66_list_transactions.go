@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -48,7 +50,7 @@ func transactionFilter(request *kmsg.ListTransactionsRequest) (f txn.Filter, unk
 	for _, name := range request.StateFilters {
 		if s, ok := txn.ParseState(name); ok {
 			f.States = append(f.States, s)
-		} else {
+		} else if !slices.Contains(unknown, name) {
 			unknown = append(unknown, name)
 		}
 	}

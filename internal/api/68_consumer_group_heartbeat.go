@@ -31,7 +31,7 @@ func (a *API) consumerGroupHeartbeat(c *call, request *kmsg.ConsumerGroupHeartbe
 	}
 	a.Groups.ConsumerHeartbeat(a.heartbeatOf(c, request), func(answer group.ConsumerAnswer, err error) {
 		if err != nil {
-			response.ErrorCode, response.ErrorMessage = a.failed(c, err), errorText(err)
+			response.ErrorCode, response.ErrorMessage = a.failed(c, err), ownText(err)
 			done(response)
 			return
 		}

@@ -32,10 +32,8 @@ func (a *API) describeTopicPartitions(c *call, request *kmsg.DescribeTopicPartit
 			break
 		}
 	}
-	for i := range page.response.Topics {
-		if *page.response.Topics[i].Topic == "" {
-			return a.refusePage(c, request, kerr.UnknownServerError) // Kafka: a resource must have a name
-		}
+	if len(names) > 0 && names[0] == "" && request.Cursor == nil {
+		return a.refusePage(c, request, kerr.UnknownServerError) // Kafka: it asks a cursor that there is not
 	}
 	page.response.Topics = append(page.response.Topics, page.forbidden...)
 	return page.response

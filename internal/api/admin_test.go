@@ -53,6 +53,27 @@ func TestClientQuotaFilter(t *testing.T) {
 	}
 }
 
+// Whoever logs in where nobody has to is told so, in place of a closed connection.
+func TestLoginsAreRefused(t *testing.T) {
+	w := newWorld(t)
+	for v := int16(0); v <= 1; v++ {
+		handshake := kmsg.NewPtrSASLHandshakeRequest()
+		handshake.SetVersion(v)
+		handshake.Mechanism = "PLAIN"
+		if r := ask[*kmsg.SASLHandshakeResponse](w, handshake); r.ErrorCode != 34 || len(r.SupportedMechanisms) != 0 {
+			t.Errorf("handshake v%d: %+v", v, r)
+		}
+	}
+	for v := int16(0); v <= 2; v++ {
+		token := kmsg.NewPtrSASLAuthenticateRequest()
+		token.SetVersion(v)
+		r := ask[*kmsg.SASLAuthenticateResponse](w, token)
+		if r.ErrorCode != 34 || r.ErrorMessage == nil || !strings.HasPrefix(*r.ErrorMessage, "SaslAuthenticate request rec") {
+			t.Errorf("token v%d: %+v", v, r)
+		}
+	}
+}
+
 func TestScramCredentialsAreTold(t *testing.T) {
 	w := newWorld(t)
 	w.replay(&metadata.UserScramCredentialRecord{Name: "a", Mechanism: 1, Iterations: 4096},

@@ -48,6 +48,16 @@ func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err er
 	}
 }
 
+// warnOfClientMetrics says that subscriptions of client metrics have no effect yet.
+func (a *API) warnOfClientMetrics(all []alteration, validateOnly bool) {
+	for _, x := range all {
+		if x.err == nil && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
+			a.Logger.Warn("a subscription of client metrics was stored and has no effect: no client is asked for its metrics, "+
+				"that is not built", "name", x.resource.Name)
+		}
+	}
+}
+
 // checkAlterations is what the broker checks before the controller sees a change; those of loggers are done here.
 // whole: the configs replace all that the resource had.
 //

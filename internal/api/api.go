@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/protocol"
 	"tidemark/internal/quorum"
 	"tidemark/internal/replica"
+	"tidemark/record"
 )
 
 // Metadata is the cluster's metadata: the newest image and the door for changes.
@@ -53,6 +54,8 @@ type Options struct {
 	LookupHost func(ctx context.Context, host string) error
 	// Loggers are the loggers of the BROKER_LOGGER resource; nil: there is none.
 	Loggers Loggers
+	// Memory is where conversions to and from old message formats take their memory; nil: not bounded together.
+	Memory record.Memory
 	// SlowLookup is the time from which on a look-up by time is logged with the way it took; 0: never.
 	SlowLookup time.Duration
 }
@@ -71,6 +74,8 @@ type API struct {
 	table    *protocol.Table
 	handlers map[int16]handler
 	sessions *fetchSessions
+	// creations are those of topics that clients asked for.
+	creations creations
 }
 
 // handler serves one API key in a range of versions.
@@ -84,18 +89,36 @@ type call struct {
 	ctx     context.Context
 	request *protocol.Request
 	caller  auth.Context
-	reply   func(protocol.Response)
+	send    func(protocol.Response)
+	// waitsSince is when the request began to wait for something to happen, waited for how long it has before.
+	waitsSince time.Time
+	waited     time.Duration
 }
+
+func (c *call) reply(r protocol.Response) {
+	r.Waited = c.waited
+	c.send(r)
+}
+
+// waits notes that the request waits from now on until something happens, and woken that it goes on.
+func (c *call) waits(now time.Time) { c.waitsSince = now }
+func (c *call) woken(now time.Time) { c.waited += now.Sub(c.waitsSince) }
 
 func (c *call) version() int16 { return c.request.Header.Version }
 func (c *call) key() int16     { return c.request.Header.Key }
+
+// within is for a change of the metadata that must begin within a time, as clients ask for it: at 0 nothing is done.
+func (c *call) within(ms int32) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.ctx, time.Duration(ms)*time.Millisecond)
+}
 
 // New makes an API that serves the versions of its profile.
 func New(o Options) *API {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o)}
+	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
+		creations: creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
 	for _, h := range handlers() {
 		a.handlers[h.Key] = h
@@ -116,7 +139,7 @@ func (a *API) Handle(ctx context.Context, r *protocol.Request, reply func(protoc
 		return
 	}
 	software := r.Conn.Software()
-	c := &call{ctx: ctx, request: r, reply: reply, caller: auth.Context{
+	c := &call{ctx: ctx, request: r, send: reply, caller: auth.Context{
 		Principal: auth.Principal(r.Conn.Principal()), APIKey: r.Header.Key, Listener: r.Conn.Listener,
 		Client: r.Conn.Remote, SoftwareName: software.Name, SoftwareVersion: software.Version}}
 	if r.Header.ClientID != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -104,6 +105,8 @@ var codes = []errorCode{
 	{controller.ErrUnknownServerError, kerr.UnknownServerError.Code},
 	{controller.ErrUnsupportedVersion, kerr.UnsupportedVersion.Code},
 
+	{context.DeadlineExceeded, kerr.RequestTimedOut.Code},
+
 	{quorum.ErrFailed, kerr.KafkaStorageError.Code},
 	{quorum.ErrClosed, kerr.NotController.Code},
 	{quorum.ErrNotSoleVoter, kerr.NotController.Code},
@@ -111,21 +114,28 @@ var codes = []errorCode{
 
 // code is Kafka's error code for an error of a lower layer; UNKNOWN_SERVER_ERROR for one that no rule knows.
 func code(err error) int16 {
+	n, _ := findCode(err)
+	return n
+}
+
+// findCode returns the code of an error, and whether a rule maps the error to it.
+func findCode(err error) (n int16, known bool) {
 	if err == nil {
-		return none
+		return none, true
 	}
 	for _, table := range [][]errorCode{codes, groupCodes} {
 		for _, c := range table {
 			if errors.Is(err, c.err) {
-				return c.code
+				return c.code, true
 			}
 		}
 	}
 	var wireErr *kerr.Error
 	if errors.As(err, &wireErr) {
-		return wireErr.Code
+		return wireErr.Code, true
 	}
-	return codeOfType(err)
+	n = codeOfType(err)
+	return n, n != kerr.UnknownServerError.Code
 }
 
 // codeOfType is code for the errors that are types.
@@ -156,9 +166,10 @@ func isA[E error](err error) bool {
 	return errors.As(err, &e)
 }
 
-// failed counts and returns the code of an error; unexpected ones are logged.
+// failed counts and returns the code of an error. It logs UNKNOWN_SERVER_ERROR, because the answer contains no reason:
+// at level ERROR only what no rule maps to a code, because the rest are mistakes of clients.
 func (a *API) failed(c *call, err error) int16 {
-	n := code(err)
+	n, known := findCode(err)
 	if n == none {
 		return n
 	}
@@ -166,7 +177,11 @@ func (a *API) failed(c *call, err error) int16 {
 		a.Metrics.Error(c.key(), n)
 	}
 	if n == kerr.UnknownServerError.Code && !errors.Is(err, context.Canceled) {
-		a.Logger.Error("request failed", "key", c.key(), "client", c.request.Conn.Remote.String(), "error", err)
+		level := slog.LevelError
+		if known {
+			level = slog.LevelWarn
+		}
+		a.Logger.Log(c.ctx, level, "request failed", "key", c.key(), "client", c.request.Conn.Remote.String(), "error", err)
 	}
 	return n
 }

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,7 +41,7 @@ type sessionPartition struct {
 	logStartOffset int64
 }
 
-// fetchSession is one session. The lock of the cache guards it.
+// fetchSession is one session. The lock of its shard guards it.
 type fetchSession struct {
 	id, epoch  int32
 	usesIDs    bool
@@ -55,24 +56,52 @@ type fetchSession struct {
 	queue   []*fetching
 }
 
-// fetchSessions is the bounded cache of sessions.
+// fetchSessions is the bounded cache of sessions. Its shards take new sessions in turn, and each has room for an equal
+// part of max.incremental.fetch.session.cache.slots.
 type fetchSessions struct {
-	limit func() int
-	clock func() time.Time
-	rand  func() uint64
+	shards [sessionShards]sessionShard
+	next   atomic.Uint32
+}
+
+// sessionShards is how many shards there are, and idsOfShard how many session ids each has, from its number on.
+const (
+	sessionShards = 8
+	idsOfShard    = math.MaxInt32 / sessionShards
+)
+
+// sessionShard is a part of the cache.
+type sessionShard struct {
+	number int
+	limit  func() int
+	clock  func() time.Time
+	rand   func() uint64
 
 	mu   sync.Mutex
 	byID map[int32]*fetchSession
 }
 
 func newFetchSessions(o Options) *fetchSessions {
-	return &fetchSessions{clock: o.Clock, rand: o.Rand, byID: map[int32]*fetchSession{},
-		limit: func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) }}
+	s := &fetchSessions{}
+	for i := range s.shards {
+		s.shards[i] = sessionShard{number: i, clock: o.Clock, rand: o.Rand, byID: map[int32]*fetchSession{},
+			limit: func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
+	}
+	return s
+}
+
+// shardOf is the shard of a session id; any for an id that no session has.
+func (s *fetchSessions) shardOf(id int32) *sessionShard {
+	return &s.shards[min(max(id, 0)/idsOfShard, sessionShards-1)]
+}
+
+// nextShard is the shard for a new session.
+func (s *fetchSessions) nextShard() *sessionShard {
+	return &s.shards[(s.next.Add(1)-1)%sessionShards]
 }
 
 // sessionContext says how a fetch is answered.
 type sessionContext struct {
-	cache *fetchSessions
+	shard *sessionShard // of session
 	// session is set for an incremental fetch and for a full one that asks for a session.
 	session     *fetchSession
 	incremental bool
@@ -88,10 +117,12 @@ func (s *fetchSessions) enter(f *fetching) bool {
 	if f.c.version() < sessionFetch || r.SessionID == 0 {
 		return true
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	session := s.byID[r.SessionID]
+	shard := s.shardOf(r.SessionID)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	session := shard.byID[r.SessionID]
 	if session != nil && session.running == f.c.request.Conn {
+		f.c.waits(shard.clock())
 		session.queue = append(session.queue, f)
 		return false
 	}
@@ -104,8 +135,9 @@ func (s *fetchSessions) leave(f *fetching) *fetching {
 	if session == nil {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	shard := s.shardOf(session.id)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
 	if session.running != f.c.request.Conn {
 		return nil
 	}
@@ -122,6 +154,7 @@ func (s *fetchSessions) leave(f *fetching) *fetching {
 // nextFetch starts the fetch that waited for one that is answered now.
 func (a *API) nextFetch(answered *fetching) {
 	if next := a.sessions.leave(answered); next != nil {
+		next.c.woken(a.Clock())
 		a.startFetch(next)
 	}
 }
@@ -129,19 +162,23 @@ func (a *API) nextFetch(answered *fetching) {
 // begin decides which partitions a fetch is about, and puts them into f.wanted. It returns a code other than 0
 // when the session is unknown or out of step.
 func (s *fetchSessions) begin(f *fetching) int16 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	r := &f.request
-	f.session.cache = s
+	shard := s.shardOf(r.SessionID)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	f.session.shard = shard
 	if f.c.version() < sessionFetch || r.SessionEpoch == initialEpoch || r.SessionEpoch == finalEpoch {
 		if r.SessionID != 0 {
-			delete(s.byID, r.SessionID)
+			delete(shard.byID, r.SessionID)
 		}
 		f.session.wantsNew = f.c.version() >= sessionFetch && r.SessionEpoch == initialEpoch
+		if f.session.wantsNew {
+			f.session.shard = s.nextShard()
+		}
 		f.wantAll()
 		return none
 	}
-	return s.continueSession(f)
+	return shard.continueSession(f)
 }
 
 // wantAll takes the partitions of a full fetch: one named again replaces the first.
@@ -171,7 +208,7 @@ func (f *fetching) wantAll() {
 }
 
 // continueSession is begin for an incremental fetch.
-func (s *fetchSessions) continueSession(f *fetching) int16 {
+func (s *sessionShard) continueSession(f *fetching) int16 {
 	r := &f.request
 	session := s.byID[r.SessionID]
 	switch {
@@ -239,7 +276,7 @@ func (session *fetchSession) put(key partitionKey, in protocol.FetchPartition) *
 // partition that had records goes to the end of the session's order, so that a large one cannot starve the rest.
 // read is written over.
 func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResponse) *protocol.FetchResponse {
-	s := x.cache
+	s := x.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x.wantsNew {
@@ -303,7 +340,7 @@ func (p *sessionPartition) note(read *protocol.FetchPartitionResponse) bool {
 
 // create makes a session of a full fetch, if there is room or a session that may go; else nil, which is legal: the
 // client goes on with full fetches.
-func (s *fetchSessions) create(f *fetching) *fetchSession {
+func (s *sessionShard) create(f *fetching) *fetchSession {
 	now := s.clock()
 	privileged := f.request.ReplicaID >= 0
 	if len(s.byID) >= s.limit() && !s.evict(now, privileged, len(f.wanted)) {
@@ -322,10 +359,10 @@ func (s *fetchSessions) create(f *fetching) *fetchSession {
 	return session
 }
 
-// newID draws a positive id that is not in use.
-func (s *fetchSessions) newID() int32 {
+// newID draws a positive id of the shard that is not in use.
+func (s *sessionShard) newID() int32 {
 	for {
-		id := int32(s.rand() & math.MaxInt32)
+		id := int32(s.number)*idsOfShard + int32(s.rand()%idsOfShard)
 		if _, taken := s.byID[id]; id != 0 && !taken {
 			return id
 		}
@@ -334,7 +371,7 @@ func (s *fetchSessions) newID() int32 {
 
 // evict makes room: of the sessions unused for long the oldest goes; else a smaller one, if it is not a follower's
 // or the new one is a follower's.
-func (s *fetchSessions) evict(now time.Time, privileged bool, size int) bool {
+func (s *sessionShard) evict(now time.Time, privileged bool, size int) bool {
 	var stale, smaller *fetchSession
 	for _, one := range s.byID {
 		if now.Sub(one.used) > sessionEvictable && (stale == nil || one.used.Before(stale.used)) {

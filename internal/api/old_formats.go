@@ -10,7 +10,7 @@ import (
 // read. Kafka dropped this in 4.0; it is the slow path.
 //
 // Kafka: LazyDownConversionRecords 3.9, which cuts the last message, and fills a smaller set up with a cut one.
-func downConvert(s commitlog.Slice, firstOffset int64, version int16) ([]byte, error) {
+func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.Memory) ([]byte, error) {
 	batches, err := s.Bytes()
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func downConvert(s commitlog.Slice, firstOffset int64, version int16) ([]byte, e
 		if err != nil {
 			break // cut at its end
 		}
-		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{}); err != nil {
+		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: m}); err != nil {
 			return nil, err
 		}
 		if len(set) >= limit {

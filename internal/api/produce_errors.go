@@ -17,6 +17,7 @@ func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
 		kerr.NotLeaderForPartition.Code, kerr.KafkaStorageError.Code, kerr.UnknownTopicOrPartition.Code:
 		answer.LogStartOffset = -1
 	}
+	answer.ErrorMessage = ownText(err)
 	var refused *commitlog.AppendError
 	if !errors.As(err, &refused) {
 		return
@@ -33,7 +34,7 @@ func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
 
 // singleBatch is the one magic-2 batch that a produce request holds for a partition. The message sets of version
 // 0 to 2 are converted to one; nil: there is no whole message in it, which is no error.
-func singleBatch(records []byte, version int16) ([]byte, error) {
+func singleBatch(records []byte, version int16, m record.Memory) ([]byte, error) {
 	if version >= firstBatchVersion {
 		return commitlog.SingleBatch(records, version)
 	}
@@ -46,7 +47,7 @@ func singleBatch(records []byte, version int16) ([]byte, error) {
 	}
 	o := record.DefaultBuilderOptions()
 	o.Codec = record.SetCodec(records)
-	batch, err := record.UpConvert(records, o, record.IterOptions{})
+	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: m})
 	if err != nil {
 		return nil, refusedMessageSet(err)
 	}
@@ -90,7 +91,9 @@ func refusedMessageSet(err error) error {
 	switch {
 	case errors.As(err, &corrupt):
 		reason = commitlog.ErrCorruptMessage
-	case errors.As(err, &codec), errors.Is(err, record.ErrTooLarge):
+	case errors.Is(err, record.ErrTooLarge):
+		reason = commitlog.ErrMessageTooLarge
+	case errors.As(err, &codec):
 		reason = commitlog.ErrUndecodable
 	}
 	return &commitlog.AppendError{Reason: reason, Text: err.Error()}

@@ -57,7 +57,7 @@ func (a *API) admitTransaction(c *call, request *protocol.ProduceRequest) (admis
 			}
 			p := txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 			if producer != txn.NoProducer && producer != p {
-				return nil, txn.ErrInvalidMapping
+				return nil, wireError(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 			}
 			producer = p
 			if batches == nil {

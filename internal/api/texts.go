@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -17,6 +18,9 @@ import (
 func errorText(err error) *string {
 	if own := ownText(err); own != nil {
 		return own
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return nil // a change that did not begin in time
 	}
 	var refused *controller.Error
 	if errors.As(err, &refused) {

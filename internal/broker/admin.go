@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/logdir"
+	"tidemark/vfs"
 )
 
 // admin is the HTTP port for operators: /live, /ready and /metrics.
@@ -23,6 +27,9 @@ const adminKey = "tidemark.admin.listener"
 
 // adminTimeout bounds how long a client may take to send its request.
 const adminTimeout = 10 * time.Second
+
+// adminIdle is how long a connection without a request is kept.
+const adminIdle = time.Minute
 
 // startAdmin opens the admin port before the partitions are loaded, so that a long recovery can be watched.
 func (b *Broker) startAdmin(ctx context.Context) error {
@@ -46,19 +53,66 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		b.metrics.write(w)
 	})
-	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadHeaderTimeout: adminTimeout}}
+	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadHeaderTimeout: adminTimeout,
+		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
+	few := &fewClients{Listener: listener, spare: b.fds.spare}
 	go func() {
-		if err := b.admin.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		if err := b.admin.server.Serve(few); !errors.Is(err, http.ErrServerClosed) {
 			b.log.Error("admin port failed", "error", err)
 		}
 	}()
 	return nil
 }
 
-// answerReady answers 200 when clients are served, else 503 with how far loading is.
+// adminClients is how many connections the admin port has at most: they come out of the broker's own descriptors.
+const adminClients = 16
+
+// fewClients is a listener that closes connections above adminClients at once.
+type fewClients struct {
+	net.Listener
+	spare func() bool // closes some file when there is no descriptor to accept with
+	open  atomic.Int64
+}
+
+func (l *fewClients) Accept() (net.Conn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		switch {
+		case err == nil && l.open.Add(1) <= adminClients:
+			return &fewClient{Conn: c, leave: sync.OnceFunc(func() { l.open.Add(-1) })}, nil
+		case err == nil:
+			l.open.Add(-1)
+			_ = c.Close()
+		case !vfs.NoDescriptor(err) || !l.spare():
+			return nil, err
+		}
+	}
+}
+
+type fewClient struct {
+	net.Conn
+	leave func()
+}
+
+func (c *fewClient) Close() error {
+	c.leave()
+	return c.Conn.Close()
+}
+
+// answerReady answers 200 when clients are served, and names the log directories that are offline. It answers 503 while
+// no directory is online, and at the start, with how far loading is.
 func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 	if b.ready.Load() {
-		_, _ = fmt.Fprintln(w, "ready")
+		online, offline := b.directoryStates()
+		if online == 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = fmt.Fprintln(w, "not ready: no log directory is online")
+		} else {
+			_, _ = fmt.Fprintln(w, "ready")
+		}
+		for _, text := range offline {
+			_, _ = fmt.Fprintln(w, text)
+		}
 		return
 	}
 	w.WriteHeader(http.StatusServiceUnavailable)

@@ -60,7 +60,9 @@ func (b *Broker) refuse(format string, args ...any) error {
 	cause := fmt.Errorf(format, args...)
 	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause)}
 	for _, d := range b.dirs.Directories() {
-		e.Dirs = append(e.Dirs, d.Path)
+		if _, err := b.opts.FS.Stat(d.Path); d.Err == nil && err == nil {
+			e.Dirs = append(e.Dirs, d.Path)
+		}
 	}
 	return e
 }
@@ -80,9 +82,16 @@ func (b *Broker) prove(context.Context) error {
 	if err := b.checkNodeID(); err != nil {
 		return err
 	}
+	if err := b.nameDirectories(); err != nil {
+		return err
+	}
 	home, err := b.metadataDirectory()
 	if err != nil {
 		return err
+	}
+	if home.Err != nil {
+		return b.refuseWithoutMetadata(home, fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v",
+			home.Path, home.Err))
 	}
 	_, err = b.opts.FS.Stat(filepath.Join(home.Path, logdir.MetadataFolder))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -101,7 +110,17 @@ func (b *Broker) prove(context.Context) error {
 	if err := b.proveAlone(image); err != nil {
 		return err
 	}
-	return b.proveNoStrays(image)
+	if err := b.refuseTiered(image); err != nil {
+		return err
+	}
+	if err := b.checkStoredGuards(image); err != nil {
+		return err
+	}
+	if err := b.proveNoStrays(image); err != nil {
+		return err
+	}
+	b.lost, err = b.findLost(image)
+	return err
 }
 
 // proveNoStrays refuses, in the first start after another program led the directory, partitions that the metadata does
@@ -117,8 +136,11 @@ func (b *Broker) proveNoStrays(image *metadata.Image) error {
 	}
 	var strays []string
 	for _, f := range folders {
+		if f.Err != nil {
+			continue // it is left alone
+		}
 		id, err := checkpoint.ReadPartitionMetadata(b.opts.FS, filepath.Join(f.Path, checkpoint.PartitionMetadataFile))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*checkpoint.MalformedError)) {
 			return err
 		}
 		if !b.isAssigned(image, f.Partition, id) {
@@ -128,11 +150,10 @@ func (b *Broker) proveNoStrays(image *metadata.Image) error {
 	if len(strays) == 0 {
 		return nil
 	}
-	named := strays[:min(len(strays), maxNoted)]
 	return b.refuse("%d folders are of partitions that the metadata does not know (deleted and made anew, of another "+
 		"cluster, or the metadata is older than they are); as Kafka does, the start would rename them -stray, and nobody "+
 		"could read them: start once with --accept-strays to have that, or move them away: %s", len(strays),
-		strings.Join(named, ", ")+andMore(len(strays)-len(named)))
+		list(strays))
 }
 
 func andMore(n int) string {
@@ -163,14 +184,24 @@ func (b *Broker) checkNodeID() error {
 	return nil
 }
 
-// proveEmpty refuses partitions without their metadata log: starting would make a new, empty cluster beside them.
+// proveEmpty refuses what a node has used without its metadata log: starting would make a new, empty cluster beside it.
 func (b *Broker) proveEmpty(home logdir.Directory) error {
 	folders, err := b.dirs.Folders()
-	if err != nil || len(folders) == 0 {
+	if err != nil {
 		return err
 	}
-	return b.refuse("%s is a partition, but %s has no %s: starting would make a new, empty cluster beside it; put the "+
-		"log directory that holds the metadata log into log.dirs", folders[0].Path, home.Path, logdir.MetadataFolder)
+	if len(folders) > 0 {
+		return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is a partition, but %s has no %s: starting would make a new, "+
+			"empty cluster beside it", folders[0].Path, home.Path, logdir.MetadataFolder))
+	}
+	for _, d := range b.dirs.Directories() {
+		_, err := b.opts.FS.Stat(filepath.Join(d.Path, checkpoint.RecoveryPointFile))
+		if home.ID == [16]byte{} && d.ID != [16]byte{} && err == nil {
+			return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is new, but a node has used %s: starting would make a new, "+
+				"empty cluster", home.Path, d.Path))
+		}
+	}
+	return nil
 }
 
 // previewMetadata replays the metadata as opening it would, in memory.
@@ -196,18 +227,6 @@ func (b *Broker) proveAlone(image *metadata.Image) error {
 			return b.refuse("the metadata knows another controller, node %d", c.ID)
 		}
 	}
-	own := map[metadata.UUID]bool{}
-	for _, d := range b.dirs.Directories() {
-		own[metadata.UUID(d.ID)] = true
-	}
-	if last := image.Broker(node); last != nil {
-		for _, dir := range last.LogDirs {
-			if !own[dir] {
-				return b.refuse("the node had a log directory with id %s that is not among those given: give all of "+
-					"log.dirs", dir)
-			}
-		}
-	}
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			if !slices.Equal(p.Replicas, []int32{node}) {
@@ -225,9 +244,16 @@ func (b *Broker) quorumOptions(home logdir.Directory) (quorum.Options, error) {
 	if err != nil {
 		return quorum.Options{}, err
 	}
+	var others []string
+	for _, d := range b.dirs.Directories() {
+		if d.Err == nil && d.Path != home.Path {
+			others = append(others, d.Path)
+		}
+	}
 	return quorum.Options{
-		FS: b.opts.FS, LogDir: home.Path, DirectoryID: home.ID, NodeID: c.NodeID, Controller: controller.New(decides),
-		Clock: time.Now, Random: rand.Reader, Logger: b.loggers.logger(quorumLogger), Endpoints: controllerEndpoints(c),
+		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
+		Controller: controller.New(decides),
+		Clock:      time.Now, Random: rand.Reader, Logger: b.loggers.logger(quorumLogger), Endpoints: controllerEndpoints(c),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
 		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,

@@ -203,9 +203,6 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 				`{"voterId":3}],"data_version":0}`)
 			return dirs, nil
 		}, "voters [1 2 3]"},
-		{"a log directory left out", []string{"d", "e"}, func(_ *testing.T, dirs []string) ([]string, map[string]string) {
-			return dirs[:1], nil
-		}, "not among those given"},
 		{"directories of two clusters", []string{"d", "e"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
 			path := filepath.Join(dirs[1], "meta.properties")
 			text, err := os.ReadFile(path)

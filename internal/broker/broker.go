@@ -3,9 +3,8 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,9 +35,13 @@ type Options struct {
 	// ReadOnly are log directories, folders of partitions' folders, or partitions' folders to serve without changing
 	// anything on disk, metadata and log.dirs left alone. nil: log.dirs are led, as brokers do.
 	ReadOnly []string
+	// LostGuards are those that settings asked for which Properties have no more: see config.ListenOn.
+	LostGuards []config.Guard
 	// AcceptStrays allows folders that the metadata does not know to be renamed -stray in the first start on a
 	// directory that another program has led.
 	AcceptStrays bool
+	// AcceptLostLogs makes partitions again, empty, whose log directory is not online at the start.
+	AcceptLostLogs bool
 }
 
 // Broker is a running broker.
@@ -52,9 +55,12 @@ type Broker struct {
 	scheduler *scheduler
 	files     *index.FileCache
 	pages     *index.Cache
+	fds       *descriptors
 	logs      commitlog.Metrics
 	dirs      *logdir.Set
+	lost      []*lostDirectory // at the start
 	quorum    cluster
+	door      *door            // to quorum, for clients
 	found     *foundPartitions // with Options.ReadOnly
 	replicas  *replica.Manager
 
@@ -64,6 +70,8 @@ type Broker struct {
 	groups       *coordinator.Groups
 	// groupSettings are those of the configs that were in force when they were asked for last.
 	groupSettings atomic.Pointer[groupSettings]
+	// flushWarned has the topics that warnOfFlushMs has named, and "" for the broker's own config.
+	flushWarned map[string]bool
 
 	api       *api.API
 	server    *server.Server
@@ -73,6 +81,9 @@ type Broker struct {
 	opened    []config.Listener // the config by which they were opened
 	limiting  sync.Mutex        // held while limits of connections are put in force
 	serving   sync.WaitGroup
+
+	decompression *decompression
+
 	ready     atomic.Bool
 	startTook atomic.Int64 // ns
 	epoch     int64        // of this start's registration; -1 before
@@ -92,6 +103,8 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	}
 	levels := newLoggers(o.Logger, o.LogLevel)
 	b := &Broker{opts: o, loggers: levels, log: levels.logger(rootLogger), started: time.Now(), epoch: -1}
+	b.fds = &descriptors{limit: vfs.Descriptors(), log: b.log}
+	b.opts.FS = vfs.Patient(o.FS, b.fds.again)
 	for _, step := range b.steps() {
 		err := ctx.Err()
 		if err == nil {
@@ -103,7 +116,12 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	}
 	b.startTook.Store(int64(time.Since(b.started)))
 	b.ready.Store(true)
+	b.fds.serving.Store(true)
+	b.watchDescriptors()
 	b.reconfigure() // for changes since the listeners were opened
+	if len(b.dirs.Directories()) > 1 && !b.readOnly() {
+		b.scheduler.Soon(b.tellOnline) // of one that came back while the broker was registered
+	}
 	b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID(),
 		"partitions", len(b.replicas.Partitions()), "took", time.Since(b.started).Round(time.Millisecond))
 	return b, nil
@@ -112,11 +130,11 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 // steps are what a start does, in order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
-		return []func(context.Context) error{b.findPartitions, b.configure, b.openReadOnly, b.startAdmin, b.loadReadOnly,
-			b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
+		return []func(context.Context) error{b.findPartitions, b.configure, b.checkFound, b.openReadOnly, b.startAdmin,
+			b.loadReadOnly, b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
 	}
 	return []func(context.Context) error{b.configure, b.openDirectories, b.prove, b.identify, b.openMetadata,
-		b.makeCoordinators, b.makeReplicas, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
+		b.warnOfUsers, b.makeCoordinators, b.makeReplicas, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }
@@ -131,21 +149,20 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range node.Unknown() {
-		b.log.Warn("config is not known and has no effect", "key", key)
-	}
-	for _, key := range node.WithoutEffect() {
-		b.log.Warn("config has no effect: what it is about is not built", "key", key)
-		if key == config.AuthorizerKey {
-			b.log.Warn("there is no authorizer: every client may do everything")
-		}
-	}
 	b.static = node
 	b.node.Store(node)
+	b.warnOfConfigs()
+	if err := b.checkGuards(append(slices.Clone(b.opts.LostGuards), node.Guards()...)); err != nil {
+		return err
+	}
+	if err := checkListeners(node); err != nil {
+		return err
+	}
 	c := node.Broker()
 	b.scheduler = newScheduler(schedulerThreads)
-	b.files = index.NewFileCache(b.opts.FS, int(c.OpenFiles))
+	b.files = b.fds.open(b.opts.FS, int(c.OpenFiles))
 	b.pages = index.NewCache(c.MemoryBytes / pageShare)
+	b.decompression = newDecompression(c)
 	b.metrics = newMetrics(b)
 	return nil
 }
@@ -159,8 +176,8 @@ func (b *Broker) abort() error {
 }
 
 // Stop stops the broker in good order: no new requests, those in flight are answered, the broker is fenced, logs
-// are flushed and closed, the clean markers are written. When ctx ends, requests in flight are given up.
-// Further calls do nothing.
+// are flushed and closed, the clean markers are written. Clients that do not take their answers are cut off soon, or
+// when ctx ends. Further calls do nothing.
 func (b *Broker) Stop(ctx context.Context) (err error) {
 	b.stopping.Do(func() {
 		b.log.Info("stopping")
@@ -169,48 +186,4 @@ func (b *Broker) Stop(ctx context.Context) (err error) {
 		b.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))
 	})
 	return err
-}
-
-func (b *Broker) stop(ctx context.Context, clean bool) error {
-	b.ready.Store(false)
-	var errs []error
-	note := func(what string, err error) {
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", what, err))
-		}
-	}
-	if b.groups != nil {
-		b.groups.Close() // members that wait for a rebalance would hold up the listeners
-	}
-	if b.server != nil {
-		note("stop listeners", b.server.Shutdown(ctx))
-		b.serving.Wait()
-	}
-	for _, l := range b.listeners {
-		if err := l.net.Close(); !errors.Is(err, net.ErrClosed) {
-			note("close listener "+l.name, err)
-		}
-	}
-	if clean {
-		note("leave the cluster", b.leave(ctx))
-	}
-	if b.transactions != nil {
-		b.transactions.Close()
-	}
-	if b.scheduler != nil {
-		b.scheduler.stop()
-	}
-	if clean && b.replicas != nil && !b.readOnly() {
-		b.replicas.CheckpointHighWatermarks()
-	}
-	if b.quorum != nil {
-		note("close metadata log", b.quorum.Close())
-	}
-	if b.dirs != nil {
-		note("close log directories", b.dirs.Close(b.epoch))
-	}
-	if b.admin != nil {
-		note("close admin port", b.admin.close())
-	}
-	return errors.Join(errs...)
 }

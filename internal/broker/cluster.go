@@ -20,6 +20,7 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 	if len(d.Configs()) > 0 {
 		b.applyConfigs(image)
 	}
+	b.warnOfFlushMs(image, d.Configs())
 	if err := b.replicas.Apply(d); err != nil {
 		b.log.Error("partitions do not follow the metadata", "error", err)
 	}
@@ -86,30 +87,28 @@ func (b *Broker) register(ctx context.Context) error {
 	c := b.config()
 	_, previous := b.dirs.CleanShutdown()
 	r := controller.Registration{BrokerID: c.NodeID, ClusterID: b.clusterID(), IncarnationID: ownIncarnation(),
-		Features: controller.FollowedFeatures(b.quorum.Image()), PreviousEpoch: previous}
+		Features: controller.FollowedFeatures(b.quorum.Image()), PreviousEpoch: previous, LogDirs: b.onlineIDs()}
 	if c.Rack != "" {
 		r.Rack = &c.Rack
 	}
 	for _, l := range b.listeners {
 		r.Endpoints = append(r.Endpoints, l.advertised)
 	}
-	for _, d := range b.dirs.Directories() {
-		if d.Err == nil {
-			r.LogDirs = append(r.LogDirs, d.ID)
-		}
-	}
-	slices.SortFunc(r.LogDirs, metadata.UUID.Compare)
 	registered, err := quorum.Ask[controller.BrokerRegistered](ctx, b.quorum, controller.RegisterBroker{Registration: r},
 		auth.Anonymous)
 	if err != nil {
 		return fmt.Errorf("register broker: %w", err)
 	}
 	b.epoch = registered.Epoch
+	// First, since a partition has no leader while the cluster knows it in a directory that is not online.
+	if err := b.assignDirectories(ctx); err != nil {
+		return err
+	}
 	reply, err := b.heartbeat(ctx, false)
 	if err != nil || reply.IsFenced {
 		return fmt.Errorf("unfence broker: still fenced: %v: %w", reply.IsFenced, err)
 	}
-	return b.assignDirectories(ctx)
+	return nil
 }
 
 func (b *Broker) heartbeat(ctx context.Context, shutdown bool) (controller.HeartbeatReply, error) {
@@ -122,6 +121,9 @@ func (b *Broker) heartbeat(ctx context.Context, shutdown bool) (controller.Heart
 func (b *Broker) leave(ctx context.Context) error {
 	if b.quorum == nil || b.epoch < 0 {
 		return nil
+	}
+	if err := b.assignDirectories(ctx); err != nil { // of partitions made a moment ago
+		return err
 	}
 	for range 3 { // in shutdown, then fenced
 		reply, err := b.heartbeat(ctx, true)

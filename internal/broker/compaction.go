@@ -52,6 +52,7 @@ func (m *brokerMetrics) watchCleaner(b *Broker) {
 		"uncleanable_partitions": func(c *cleaner.Cleaner) float64 {
 			return float64(len(c.Uncleanable()))
 		},
+		"left_out_segments": func(c *cleaner.Cleaner) float64 { return float64(c.LeftOut()) },
 		"uncleanable_bytes": func(c *cleaner.Cleaner) float64 { return float64(c.UncleanableBytes()) },
 	} {
 		m.set.NewGauge("tidemark_cleaner_"+name, func() float64 {

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/metadata"
 	"tidemark/internal/replica"
+	"tidemark/record"
 )
 
 // makeGroups makes the group coordinator; partitions come to it when this broker leads them.
@@ -22,7 +23,7 @@ func (b *Broker) makeGroups(c *config.Broker) {
 		Image: b.quorum.Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
-		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes),
+		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
 	})
 	b.markers.Offsets = b.groups.EndTransaction
 	if configured, offered := c.Groups.ConsumerAssignors, assignorNames(c.Groups.ConsumerAssignors); len(offered) <

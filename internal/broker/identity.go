@@ -3,9 +3,6 @@ package broker
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"strconv"
@@ -34,14 +31,9 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	}
 	props["node.id"] = strconv.Itoa(firstNodeID)
 	for _, dir := range LogDirs(props) {
+		// What cannot be read is told when the directories are opened.
 		m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read identity of log directory %s: %w", dir, err)
-		}
-		if m.NodeID >= 0 {
+		if err == nil && m.NodeID >= 0 {
 			props["node.id"] = strconv.Itoa(int(m.NodeID))
 		}
 	}
@@ -74,6 +66,7 @@ func newID() [16]byte {
 
 // identify makes directories that are new this node's.
 func (b *Broker) identify(context.Context) error {
+	b.tellLost()
 	m, found := b.dirs.Identity()
 	if !found {
 		m.ClusterID = checkpoint.FormatID(newID())

@@ -22,16 +22,18 @@ const (
 func (b *Broker) limitConnections() {
 	b.limiting.Lock()
 	defer b.limiting.Unlock()
-	b.server.SetLimits(connectionLimits(b.node.Load(), b.quorum.Image()))
+	b.server.SetLimits(connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()))
 }
 
-// connectionLimits are the limits of the listeners. Names of hosts are looked up.
-func connectionLimits(n *config.Node, image *metadata.Image) server.Limits {
+// connectionLimits are the limits of the listeners, with descriptors for so many connections. Names of hosts are looked
+// up.
+func connectionLimits(n *config.Node, image *metadata.Image, descriptors int) server.Limits {
 	c := n.Broker()
 	l := server.Limits{
 		MaxConnections: bound(int(c.MaxConnections)), PerListener: bounds(n.PerListener("max.connections")),
 		CreationRate:  bound(int(c.MaxConnectionCreationRate)),
 		CreationRates: bounds(n.PerListener("max.connection.creation.rate")),
+		Descriptors:   descriptors,
 		PerIP:         bound(int(c.MaxConnectionsPerIP)), PerIPOverrides: map[netip.Addr]int{},
 		IPCreationRates: map[netip.Addr]int{},
 	}

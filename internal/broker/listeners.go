@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
@@ -29,13 +28,7 @@ type boundListener struct {
 func (b *Broker) listen(ctx context.Context) error {
 	c := b.config()
 	b.opened = c.Listeners
-	for _, l := range c.Listeners {
-		if slices.Contains(c.ControllerListenerNames, l.Name) {
-			continue
-		}
-		if l.Protocol != "PLAINTEXT" {
-			return fmt.Errorf("listener %s: security protocol %s is not built yet, only PLAINTEXT is", l.Name, l.Protocol)
-		}
+	for _, l := range c.ClientListeners() {
 		bound, err := b.bind(ctx, l)
 		if err != nil {
 			return err
@@ -87,22 +80,25 @@ func (b *Broker) advertised(l config.Listener, port int) metadata.Endpoint {
 // serve begins to accept connections.
 func (b *Broker) serve(context.Context) error {
 	c := b.config()
-	profile, err := protocol.ParseProfile(profileNames[c.APIVersions])
+	profile, err := protocol.ParseProfile(c.APIVersions)
 	if err != nil {
 		return err
 	}
-	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.quorum,
+	b.door = newDoor(b.quorum)
+	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.door,
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
 		Authorizer: b.authorizer(), Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.api(),
 		Features: b.features, ConsumerGroups: b.consumerGroups,
-		SlowLookup:    max(0, c.LookupSlow),
+		SlowLookup: max(0, c.LookupSlow), Memory: b.decompression,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Groups: b.groups})
 	b.server, err = server.New(server.Options{Handler: b.api, Versions: b.api.Versions(), Now: time.Now,
-		Logger: b.loggers.logger(serverLogger), Metrics: b.metrics, MaxRequestBytes: c.SocketRequestMaxBytes,
-		MaxQueuedBytes: queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
-		Limits:          connectionLimits(b.node.Load(), b.quorum.Image()),
+		Logger:  b.loggers.logger(serverLogger),
+		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
+		MaxRequestBytes: c.SocketRequestMaxBytes,
+		MaxQueuedBytes:  queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		Limits:          connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()),
 		Windows:         server.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
 	if err != nil {
@@ -129,9 +125,6 @@ func (b *Broker) quorumState() api.Quorum {
 	return api.Quorum{LeaderEpoch: b.quorum.LeaderEpoch(), EndOffset: b.quorum.EndOffset(),
 		DirectoryID: b.quorum.VoterDirectory()}
 }
-
-// profileNames are the values of tidemark.api.versions as protocol names them.
-var profileNames = map[string]string{"wide": "full", "kafka": "strict-4.3"}
 
 // Addresses are the addresses of the listeners, by order of the config.
 func (b *Broker) Addresses() []string {

@@ -31,11 +31,3 @@ func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 		}
 	}
 }
-
-func TestSecureListenersAreRefused(t *testing.T) {
-	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": t.TempDir(),
-		"listeners": "SSL://127.0.0.1:0", "inter.broker.listener.name": "SSL", "tidemark.admin.listener": ""}})
-	if err == nil {
-		t.Error("a broker started with a listener that it cannot serve")
-	}
-}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"runtime/debug"
 
 	"golang.org/x/sync/semaphore"
 
@@ -25,22 +26,42 @@ func queuedBytes(c *config.Broker) int64 {
 	return c.MemoryBytes / requestShare
 }
 
-// decompression is the budget of bytes for decompression. It implements record.Memory.
+// decompression is the budget of bytes for decompression. It implements record.Memory. A batch that alone takes more
+// than the budget (a large record that has to be put together, or a window of zstd) does not hold up the others: it
+// waits for the one before of its kind only.
 type decompression struct {
-	size int64
-	free *semaphore.Weighted
+	size  int64
+	free  *semaphore.Weighted
+	large chan struct{} // has room for the one that takes more than size
+	most  int64
 }
 
 func newDecompression(c *config.Broker) *decompression {
 	size := c.MemoryBytes / decompressShare
-	return &decompression{size: size, free: semaphore.NewWeighted(size)}
+	return &decompression{size: size, free: semaphore.NewWeighted(size), large: make(chan struct{}, 1),
+		most: c.MemoryBytes}
 }
 
-// Acquire takes n bytes, at most the whole budget, waiting for them.
+// Most is the largest record that is put together in memory.
+func (d *decompression) Most() int64 { return d.most }
+
+// Acquire takes n bytes, waiting for them.
 func (d *decompression) Acquire(n int64) {
+	if n > d.size {
+		d.large <- struct{}{}
+		return
+	}
 	// Without a deadline, and for no more than there is, Acquire does not fail.
-	_ = d.free.Acquire(context.Background(), min(n, d.size))
+	_ = d.free.Acquire(context.Background(), n)
 }
 
-// Release gives n bytes back.
-func (d *decompression) Release(n int64) { d.free.Release(min(n, d.size)) }
+// Release gives n bytes back. Those of a large batch go back to the system before the next one takes as many: the
+// garbage collector alone would let both of them be.
+func (d *decompression) Release(n int64) {
+	if n > d.size {
+		debug.FreeOSMemory()
+		<-d.large
+		return
+	}
+	d.free.Release(n)
+}

@@ -11,21 +11,26 @@ import (
 func TestDecompressionWaitsForItsShareOfTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDecompression(&config.Broker{MemoryBytes: 4000}) // a quarter of it
-		d.Acquire(700)
-		done := make(chan struct{})
-		go func() {
-			d.Acquire(5000) // more than there ever is: waits for the whole
-			close(done)
-		}()
-		time.Sleep(time.Hour)
-		select {
-		case <-done:
-			t.Fatal("more was given out than there is")
-		default:
+		for _, n := range []int64{700, 5000} {                   // 5000 is more than there ever is
+			d.Acquire(n)
+			done := make(chan struct{})
+			go func() {
+				d.Acquire(n)
+				close(done)
+			}()
+			time.Sleep(time.Hour)
+			select {
+			case <-done:
+				t.Fatal("more was given out than there is")
+			default:
+			}
+			if n > 1000 {
+				d.Acquire(1000) // the others go on beside a large one
+				d.Release(1000)
+			}
+			d.Release(n)
+			<-done
+			d.Release(n)
 		}
-		d.Release(700)
-		<-done
-		d.Release(5000)
-		d.Acquire(1000)
 	})
 }

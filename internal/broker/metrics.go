@@ -21,6 +21,7 @@ type brokerMetrics struct {
 
 	requests       [maxKey]*metrics.Counter
 	latency        [maxKey]*metrics.PrometheusHistogram
+	work           [maxKey]*metrics.PrometheusHistogram // latency without the time that requests waited
 	requestBytes   *metrics.Counter
 	responseBytes  *metrics.Counter
 	panics         *metrics.Counter
@@ -54,6 +55,7 @@ func newMetrics(b *Broker) *brokerMetrics {
 		label := fmt.Sprintf("{api=%q}", kmsg.NameForKey(int16(key)))
 		m.requests[key] = set.NewCounter("tidemark_requests_total" + label)
 		m.latency[key] = histogram("tidemark_request_seconds"+label, 1e-4, 4, 10)
+		m.work[key] = histogram("tidemark_request_work_seconds"+label, 1e-4, 4, 10)
 	}
 	m.watch(b)
 	return m
@@ -97,6 +99,7 @@ func (m *brokerMetrics) watchProof(b *Broker) {
 		"tidemark_scrub_bytes_total":         func() int64 { return b.scrubState().BytesRead },
 		"tidemark_seals_total":               b.logs.Seals.Load,
 		"tidemark_seals_void_total":          b.logs.Segment.SealsVoid.Load,
+		"tidemark_segments_reread_total":     b.logs.Reread.Load,
 		"tidemark_indexes_rebuilt_total":     b.logs.Segment.IndexesRebuilt.Load,
 		"tidemark_txn_indexes_rebuilt_total": b.logs.Segment.TxnIndexesRebuilt.Load,
 		"tidemark_damages":                   b.logs.Segment.Damages.Load,
@@ -187,10 +190,11 @@ func (m *brokerMetrics) RequestReceived(key, _ int16, frameBytes int) {
 	}
 }
 
-func (m *brokerMetrics) ResponseSent(key, _ int16, frameBytes int64, took time.Duration) {
+func (m *brokerMetrics) ResponseSent(key, _ int16, frameBytes int64, took, waited time.Duration) {
 	m.responseBytes.Add(int(frameBytes))
 	if h := m.latency[key&(maxKey-1)]; h != nil {
 		h.Update(took.Seconds())
+		m.work[key&(maxKey-1)].Update((took - waited).Seconds())
 	}
 }
 

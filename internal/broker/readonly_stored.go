@@ -38,12 +38,27 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 	}
 	b.log.Info("configs of topics are those of the metadata log", "dir", from, "offset", f.stored.Offset(),
 		"topics", f.stored.NumTopics())
+	tiered := slices.DeleteFunc(tieredTopics(f.stored), func(name string) bool { return !f.has(name) })
+	if len(tiered) > 0 {
+		b.log.Warn("topics have tiered storage: what Kafka has only in remote storage is not served, they begin with the "+
+			"first record in their folders", "topics", list(tiered))
+	}
 	for _, topic := range slices.Sorted(maps.Keys(f.ids)) {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
 			b.log.Warn("the folders are of an older topic of that name than the metadata log knows: its configs are not known",
 				"topic", topic, "id", metadata.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
 		}
 	}
+}
+
+// has tells whether partitions of a topic that the metadata log knows were found.
+func (f *foundPartitions) has(topic string) bool {
+	for tp := range f.places {
+		if tp.Topic == topic {
+			return f.storedTopic(topic) != nil
+		}
+	}
+	return false
 }
 
 // storedTopic is a topic as the metadata log has it, unless the folders are of another one of that name; nil: not

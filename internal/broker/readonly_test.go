@@ -317,15 +317,17 @@ func TestReadOnlyRefusesConflicts(t *testing.T) {
 	checkRead(t, b, "a", 80)
 }
 
-// What cannot be read of the small files is done without, and a partition that cannot be read does not take the others
-// with it.
+// Small files that cannot be read are mended. A partition that cannot be read leaves the others served.
 func TestReadOnlyGoesOnWithoutWhatCannotBeRead(t *testing.T) {
 	dir := writtenDirs(t, 20, false, "d")[0]
 	for _, name := range []string{"meta.properties", "recovery-point-offset-checkpoint", "log-start-offset-checkpoint",
-		"replication-offset-checkpoint", "a-1/partition.metadata"} {
+		"replication-offset-checkpoint", "a-1/partition.metadata", "a-3/leader-epoch-checkpoint"} {
 		write(t, filepath.Join(dir, name), "no such thing\n")
 	}
-	write(t, filepath.Join(dir, "a-2/leader-epoch-checkpoint"), "no such thing\n")
+	folder := filepath.Join(dir, "a-2/leader-epoch-checkpoint") // that is no file
+	if err := errors.Join(os.Remove(folder), os.Mkdir(folder, 0o755)); err != nil {
+		t.Fatal(err)
+	}
 	b := startReadOnly(t, dir)
 	checkRead(t, b, "a", 60)
 }

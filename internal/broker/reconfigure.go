@@ -18,6 +18,7 @@ func (b *Broker) reconfigure() {
 		RecoveryThreadsPerDataDir: int(c.NumRecoveryThreadsPerDataDir),
 		ProducerIDExpirationMs:    c.ProducerIDExpiration.Milliseconds(),
 		VerifyTransactions:        c.Transactions.VerifyPartitions,
+		DeleteDelay:               c.LogSegmentDeleteDelay,
 		Cordoned:                  cordonedPaths(c),
 	})
 	if !b.ready.Load() {

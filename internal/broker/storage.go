@@ -38,7 +38,8 @@ func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
 		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
-		Memory: newDecompression(b.config()), Offline: b.directoryFailed,
+		Memory: b.decompression, Offline: b.directoryFailed,
+		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs,
 	}
 }
 
@@ -54,8 +55,10 @@ func dirSettings(b *Broker) logdir.Settings {
 		ProducerIDExpirationMs:       c.ProducerIDExpiration.Milliseconds(),
 		ProducerIDExpirationInterval: c.ProducerIDExpirationCheckInterval,
 		VerifyTransactions:           c.Transactions.VerifyPartitions,
+		DeleteDelay:                  c.LogSegmentDeleteDelay,
 		ScrubInterval:                c.ScrubInterval,
 		ScrubBytesPerSecond:          c.ScrubBytesPerSecond,
+		ScrubSealedInterval:          c.ScrubSealedInterval,
 		Cleaner:                      cleanerConfig(c),
 	}
 }
@@ -86,6 +89,7 @@ func (b *Broker) openMetadata(context.Context) error {
 		return err
 	}
 	b.quorum = q
+	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
 	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
 			b.log.Error("snapshot of the metadata", "error", err)
@@ -93,6 +97,9 @@ func (b *Broker) openMetadata(context.Context) error {
 	})
 	return nil
 }
+
+// roomCheck is how often it is tried to write what is kept in memory for want of room on the disk.
+const roomCheck = time.Second
 
 // snapshotCheck is how often it is looked at whether a snapshot of the metadata is due.
 const snapshotCheck = 10 * time.Second
@@ -138,6 +145,9 @@ func (b *Broker) writeBootstrap(home logdir.Directory) error {
 		return err
 	}
 	for _, d := range b.dirs.Directories() {
+		if d.Err != nil {
+			continue
+		}
 		if err := quorum.WriteBootstrap(b.opts.FS, d.Path, time.Now()); err != nil {
 			return fmt.Errorf("format log directory %s: %w", d.Path, err)
 		}
@@ -157,13 +167,13 @@ func (b *Broker) makeReplicas(context.Context) error {
 
 // loadPartitions opens the logs and gives every partition its role.
 func (b *Broker) loadPartitions(ctx context.Context) error {
-	image := b.quorum.Image()
 	assign := func(tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
-		return b.assignment(image, tp, id)
+		return b.assignment(b.quorum.Image(), tp, id)
 	}
 	if err := b.dirs.Load(ctx, assign); err != nil {
 		return err
 	}
+	b.warnOfMissing(b.quorum.Image())
 	b.quorum.Subscribe(b.follow)
 	every := b.config().ReplicaHighWatermarkCheckpointInterval
 	b.scheduler.Every(every, every, b.replicas.CheckpointHighWatermarks)
@@ -176,8 +186,13 @@ func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition,
 	if topic == nil || id != [16]byte{} && topic.ID != metadata.UUID(id) {
 		return logdir.Assignment{Config: commitlog.DefaultConfig()}
 	}
-	return logdir.Assignment{TopicID: topic.ID, Config: b.topicConfig(image, tp.Topic).Log,
+	a := logdir.Assignment{TopicID: topic.ID, Config: b.topicConfig(image, tp.Topic).Log,
 		Assigned: b.isAssigned(image, tp, id)}
+	if p := topic.Partition(tp.Partition); p != nil {
+		directory, _ := p.Directory(b.config().NodeID)
+		a.Directory = directory
+	}
+	return a
 }
 
 // isAssigned tells whether the cluster has a replica of the partition here. id is what its folder says of the topic's.

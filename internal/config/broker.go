@@ -53,6 +53,7 @@ type Broker struct {
 	LogFlushSchedulerInterval             time.Duration
 	LogFlushOffsetCheckpointInterval      time.Duration
 	LogFlushStartOffsetCheckpointInterval time.Duration
+	LogSegmentDeleteDelay                 time.Duration
 
 	LogCleanerEnable           bool
 	LogCleanerThreads          int32
@@ -82,10 +83,11 @@ type Broker struct {
 	APIVersions   string        // wide or kafka
 	LookupSlow    time.Duration // negative: never
 	MemoryBytes   int64
-	OpenFiles     int32
+	OpenFiles     int32 // 0: by the limit of the process
 
 	ScrubInterval       time.Duration // 0: none
 	ScrubBytesPerSecond int64
+	ScrubSealedInterval time.Duration // 0: never
 }
 
 // InternalTopic is how an internal topic is created.
@@ -200,6 +202,7 @@ func (b *Broker) fillLog(n *Node) {
 	b.LogFlushSchedulerInterval = n.ms("log.flush.scheduler.interval.ms")
 	b.LogFlushOffsetCheckpointInterval = n.ms("log.flush.offset.checkpoint.interval.ms")
 	b.LogFlushStartOffsetCheckpointInterval = n.ms("log.flush.start.offset.checkpoint.interval.ms")
+	b.LogSegmentDeleteDelay = n.ms("log.segment.delete.delay.ms")
 	b.LogCleanerEnable = n.bool("log.cleaner.enable")
 	b.LogCleanerThreads = n.int("log.cleaner.threads")
 	b.LogCleanerBackoff = n.ms("log.cleaner.backoff.ms")
@@ -253,4 +256,5 @@ func (b *Broker) fillOwn(n *Node) {
 	b.OpenFiles = n.int("tidemark.open.files")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")
+	b.ScrubSealedInterval = n.ms("tidemark.scrub.sealed.interval.ms")
 }

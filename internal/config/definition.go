@@ -69,6 +69,21 @@ type Definition struct {
 // Sensitive reports whether the value is a secret that no answer and no log line may show.
 func (d *Definition) Sensitive() bool { return d.Type == Password }
 
+// IsSecret reports whether the value of a key is a secret that no answer and no log line may show. That of a key which
+// is not known may be one.
+func IsSecret(t ResourceType, name string) bool {
+	var def *Definition
+	switch t {
+	case TopicResource:
+		def = topicDefinitions.Lookup(name)
+	case BrokerResource:
+		def = brokerDefinition(name)
+	default:
+		return false
+	}
+	return def == nil || def.Sensitive()
+}
+
 // listsWithDuplicates are the list keys of which Kafka keeps elements that come twice.
 var listsWithDuplicates = []string{
 	"controller.quorum.bootstrap.servers", "controller.quorum.voters", "follower.replication.throttled.replicas",

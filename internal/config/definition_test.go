@@ -7,7 +7,7 @@ import (
 )
 
 func TestDefinitionsHold(t *testing.T) {
-	counts := map[*Definitions]int{Topics(): 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3, Own(): 7}
+	counts := map[*Definitions]int{Topics(): 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3, Own(): 9}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {
 			t.Errorf("%d keys, %d names, want %d", d.Len(), len(d.Names()), want)
@@ -68,6 +68,36 @@ func TestFormatDouble(t *testing.T) {
 		f, ok := parseDouble(text)
 		if got := formatDouble(f); !ok || got != want {
 			t.Errorf("%s: got %s, %v, want %s", text, got, ok, want)
+		}
+	}
+}
+
+// Every key of Kafka's that has no effect is named in doc/compat.md, a * there standing for every ending.
+func TestKeysWithoutEffectAreDocumented(t *testing.T) {
+	_, section, _ := strings.Cut(string(readFile(t, "../../doc/compat.md")), "\n## Configuration\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var documented []string
+	for i, part := range strings.Split(section, "`") {
+		if i%2 == 1 {
+			documented = append(documented, part)
+		}
+	}
+	// What hands configs to the rest of the program; the other files define and check them.
+	var obeying strings.Builder
+	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
+		"transactions.go", "../broker/limits.go"} {
+		obeying.Write(readFile(t, name))
+	}
+	for _, name := range Brokers().Names() {
+		isBound := strings.HasPrefix(name, "group.consumer.min.") || strings.HasPrefix(name, "group.consumer.max.")
+		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`)
+		if !obeyed && !isOneOf(documented, name) {
+			t.Errorf("%s has no effect, and doc/compat.md does not say so", name)
+		}
+	}
+	for _, pattern := range unbuiltKeys {
+		if !slices.Contains(documented, pattern) {
+			t.Errorf("%s is not built, and doc/compat.md does not say so", pattern)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestDistributionFiles(t *testing.T) {
 		"server": {"broker", "controller"}, "broker": {"broker"}, "controller": {"controller"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			props, err := ParseProperties(readFile(t, "testdata", "distribution", name+".properties"))
+			props, _, err := ParseProperties(readFile(t, "testdata", "distribution", name+".properties"))
 			if err != nil {
 				t.Fatal(err)
 			}

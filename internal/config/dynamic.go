@@ -140,7 +140,7 @@ func (n *Node) checkBrokerProps(perBroker bool, props map[string]string) error {
 		return invalidConfig("Invalid value %s%s for configuration Invalid dynamic configuration",
 			"org.apache.kafka.common.config.ConfigException: ", err)
 	}
-	return nil
+	return n.checkNewGuards(&next)
 }
 
 // steadyThreads are the thread counts that may at most halve or double while the broker runs.
@@ -189,7 +189,7 @@ func (n *Node) checkMaxConnections() error {
 
 // ofListener returns the value of an integer key that a listener may have for itself.
 func (n *Node) ofListener(l Listener, name string) int64 {
-	text, set := n.effective["listener.name."+strings.ToLower(l.Name)+"."+name]
+	text, set := n.effective[listenerPrefix+strings.ToLower(l.Name)+"."+name]
 	v, err := parseValue(name, text, Int)
 	if !set || err != nil {
 		return n.long(name)

@@ -28,11 +28,27 @@ func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.Kind }
 
 func invalidConfig(format string, args ...any) *Error {
-	return &Error{ErrInvalidConfig, fmt.Sprintf(format, args...)}
+	return &Error{ErrInvalidConfig, fmt.Sprintf(format, shown(args)...)}
 }
 
 func invalidRequest(format string, args ...any) *Error {
-	return &Error{ErrInvalidRequest, fmt.Sprintf(format, args...)}
+	return &Error{ErrInvalidRequest, fmt.Sprintf(format, shown(args)...)}
+}
+
+// strayPassword is a secret that a slip joined to another value, as a backslash at the end of the line before does.
+var strayPassword = pattern(`(?i)(password|secret|jaas\.config|\.key)\s*[=:]`)
+
+// shown returns the arguments of an error text without secrets.
+func shown(args []any) []any {
+	for i, a := range args {
+		switch a.(type) {
+		case string, error:
+			if strayPassword().MatchString(fmt.Sprint(a)) {
+				args[i] = "[hidden]"
+			}
+		}
+	}
+	return args
 }
 
 // badValue is the text of a value that is refused for a reason; value is as Java prints it.

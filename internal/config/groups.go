@@ -16,6 +16,7 @@ type GroupCoordinator struct {
 	OffsetsRetentionCheck      time.Duration // offsets.retention.check.interval.ms
 	OffsetsCommitTimeout       time.Duration // offsets.commit.timeout.ms
 	OffsetsLoadBufferSizeBytes int32         // offsets.load.buffer.size
+	OffsetsCodec               int8          // offsets.topic.compression.codec, as in the attributes of a batch
 
 	Protocols                  []string      // group.coordinator.rebalance.protocols
 	ConsumerSessionTimeout     time.Duration // group.consumer.session.timeout.ms
@@ -38,6 +39,7 @@ func (n *Node) groups() GroupCoordinator {
 		OffsetsRetentionCheck:      n.ms("offsets.retention.check.interval.ms"),
 		OffsetsCommitTimeout:       n.ms("offsets.commit.timeout.ms"),
 		OffsetsLoadBufferSizeBytes: n.int("offsets.load.buffer.size"),
+		OffsetsCodec:               int8(n.int("offsets.topic.compression.codec")),
 		Protocols:                  n.list("group.coordinator.rebalance.protocols"),
 		ConsumerSessionTimeout:     n.ms("group.consumer.session.timeout.ms"),
 		ConsumerHeartbeatInterval:  n.ms("group.consumer.heartbeat.interval.ms"),

@@ -21,7 +21,7 @@ var coordinatorKeys = []Definition{
 		"Partitions of __consumer_offsets; not to be changed later."),
 	key("offsets.topic.segment.bytes", Int, "104857600", atLeast(1), High,
 		"Segment size in bytes of __consumer_offsets; small ones compact and load faster."),
-	key("offsets.topic.compression.codec", Int, "0", nil, High,
+	key("offsets.topic.compression.codec", Int, "0", between(0, 4), High,
 		"Codec number of batches in __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	key("group.coordinator.cached.buffer.max.bytes", Int, "1048588", atLeast(524288), Medium,
 		"Largest write buffer in bytes that the group coordinator keeps for reuse."),

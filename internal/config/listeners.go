@@ -50,6 +50,8 @@ func splitServer(text string) (host, port string, ok bool) {
 	return host, port, ok && port[0] != '-'
 }
 
+const protocolsKey = "listener.security.protocol.map"
+
 var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
 // fillListeners resolves everything about listeners and the quorum.
@@ -79,7 +81,7 @@ func (b *Broker) fillListeners(n *Node) error {
 // listenerProtocols returns the security protocol of each listener name.
 // Kafka: controller listeners are PLAINTEXT when nothing says otherwise and no listener is named after SSL or SASL.
 func (n *Node) listenerProtocols() (map[string]string, error) {
-	pairs, err := parsePairs("listener.security.protocol.map", n.text("listener.security.protocol.map"))
+	pairs, err := parsePairs(protocolsKey, n.text(protocolsKey))
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +93,7 @@ func (n *Node) listenerProtocols() (map[string]string, error) {
 		}
 		protocols[strings.ToUpper(name)] = upper
 	}
-	if _, set := n.effective["listener.security.protocol.map"]; set {
+	if _, set := n.effective[protocolsKey]; set {
 		return protocols, nil
 	}
 	if secure, err := n.namesSecureListener(); secure || err != nil {

@@ -98,12 +98,12 @@ func (d *Definition) value(props map[string]string) (value, error) {
 	return v, err
 }
 
-// Unknown returns the static keys that neither Kafka nor Tidemark knows, sorted. Keys with the prefix of a listener and
-// the settings of plugins are known.
+// Unknown returns the static keys that neither Kafka nor Tidemark knows, sorted. Keys with the prefix of a listener,
+// those of Kafka's authorizer and the settings of plugins are known.
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if brokerDefinition(name) == nil && !n.isPluginKey(name) {
+		if brokerDefinition(name) == nil && guardKeyOf(name) == nil && !n.isPluginKey(name) {
 			unknown = append(unknown, name)
 		}
 	}

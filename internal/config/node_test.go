@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -34,13 +35,47 @@ func newAlone(props map[string]string) (*Node, error) {
 }
 
 func TestParseProperties(t *testing.T) {
-	got, err := ParseProperties([]byte("# c\n a = 1 \nb:2\nc\\:d=e\\\n   f\nk=${env:X} ${k}\nu=\\u00e9\nl=\xe9\na=3\n"))
-	want := map[string]string{"a": "3", "b": "2", "c:d": "ef", "k": "${env:X} ${k}", "u": "é", "l": "é"}
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+	got, remarks, err := ParseProperties([]byte("a=1\nb=${env:X}\r\na=2\r\nc=\xe9\na=3"))
+	if diff := cmp.Diff(map[string]string{"a": "3", "b": "${env:X}", "c": "é"}, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if _, err := ParseProperties([]byte("a=\\u12")); err == nil {
-		t.Error("a broken escape was taken")
+	if want := []string{"a comes again in line 3, which counts", "a comes again in line 5, which counts"}; !slices.Equal(
+		remarks, want) {
+		t.Errorf("remarks: %q", remarks)
+	}
+}
+
+// Keys that have no effect cannot fill the memory.
+func TestParsePropertiesKeepsFewUnknownKeys(t *testing.T) {
+	var file strings.Builder
+	for i := range 3 * maxUnknown {
+		fmt.Fprintf(&file, "some.key.%d=1\n", i)
+	}
+	got, remarks, err := ParseProperties([]byte(file.String() + "num.partitions=3\n"))
+	if err != nil || len(got) != maxUnknown+1 || got["num.partitions"] != "3" || len(remarks) != 1 ||
+		!strings.HasPrefix(remarks[0], "2000 keys") {
+		t.Errorf("%d keys, %q, %v", len(got), remarks, err)
+	}
+}
+
+// A slip in a file must not bring a secret into the log, an error or an answer.
+func TestParsePropertiesShowsNoSecret(t *testing.T) {
+	got, remarks, err := ParseProperties([]byte("ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIItopsecret/+a\n" +
+		"MIItopsecret==\ntopsecret\n\"topsecret\";\nnum.partitions=\\\n 3\\\nssl.key.password=topsecret\nsuper.users=\n"))
+	if err != nil || len(got) != 3 || len(remarks) != 4 || strings.Contains(strings.Join(remarks, ""), "topsecret") {
+		t.Errorf("%v, %v, %v", got, remarks, err)
+	}
+	if _, err = newAlone(got); err == nil || strings.Contains(err.Error(), "topsecret") ||
+		!strings.Contains(err.Error(), "num.partitions") {
+		t.Errorf("got %v", err)
+	}
+	_, err = newAlone(settings("listeners=PLAINTEXT://:1ssl.key.password=topsecret"))
+	if err == nil || strings.Contains(err.Error(), "topsecret") {
+		t.Errorf("got %v", err)
+	}
+	_, _, err = ParseProperties([]byte("ssl.key.password=topsecret\\u12\n"))
+	if err == nil || strings.Contains(err.Error(), "secret") {
+		t.Errorf("a broken escape: %v", err)
 	}
 }
 
@@ -133,12 +168,13 @@ func TestUnknownKeysAreNamed(t *testing.T) {
 
 func TestKeysWithoutEffectAreNamed(t *testing.T) {
 	n := alone(t, map[string]string{
-		AuthorizerKey: "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "ssl.keystore.location": "/etc/k.jks",
+		"ssl.client.auth": "required", "ssl.keystore.location": "/etc/k.jks", "allow.everyone.if.no.acl.found": "true",
 		"metric.reporters": "org.apache.kafka.common.metrics.JmxReporter", "sasl.mechanism.inter.broker.protocol": "GSSAPI",
 		"listener.name.plaintext.sasl.enabled.mechanisms": "PLAIN", "num.io.threads": "4", "log.retention.ms": "1",
-		"remote.log.storage.system.enable": "false",
+		"remote.log.storage.system.enable": "false", "listener.name.x.scram-sha-256.sasl.jaas.config": "x",
 	})
-	want := []string{AuthorizerKey, "listener.name.plaintext.sasl.enabled.mechanisms", "ssl.keystore.location"}
+	want := []string{"allow.everyone.if.no.acl.found", "listener.name.plaintext.sasl.enabled.mechanisms",
+		"listener.name.x.scram-sha-256.sasl.jaas.config", "ssl.keystore.location"}
 	if got := n.WithoutEffect(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -304,7 +340,7 @@ func FuzzServerProperties(f *testing.F) {
 	}
 	f.Add([]byte("listeners=://:1\nlog.cleaner.threads=0\ncontroller.quorum.voters=@@\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		props, err := ParseProperties(data)
+		props, _, err := ParseProperties(data)
 		if err != nil {
 			return
 		}

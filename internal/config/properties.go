@@ -3,19 +3,51 @@ package config
 import (
 	"fmt"
 	"maps"
+	"slices"
 
-	"github.com/magiconair/properties"
+	"tidemark/internal/properties"
 )
 
-// ParseProperties reads the text of a server.properties file: Java's format in ISO-8859-1. ${…} stays as it is.
-// Of a key given twice the last one counts.
-func ParseProperties(data []byte) (map[string]string, error) {
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	p, err := loader.LoadBytes(data)
+// ParseProperties reads the text of a server.properties file as Kafka does. ${…} stays as it is. remarks are what a
+// person should know of the file: keys that come several times, of which the last one counts, and lines that are left
+// out. Neither they nor the error quote a value.
+func ParseProperties(data []byte) (props map[string]string, remarks []string, err error) {
+	entries, err := properties.Parse(data)
 	if err != nil {
-		return nil, fmt.Errorf("parse properties: %w", err)
+		return nil, nil, err
 	}
-	return p.Map(), nil
+	props = make(map[string]string)
+	unknown := 0
+	for _, e := range entries {
+		if brokerDefinition(e.Key) == nil && guardKeyOf(e.Key) == nil {
+			if mayBeSecret(e) {
+				remarks = append(remarks, fmt.Sprintf("line %d sets nothing that is known and is left out: if it goes on with "+
+					"the line before, that one needs a backslash at its end", e.Line))
+				continue
+			}
+			if unknown++; unknown > maxUnknown {
+				continue
+			}
+		}
+		if _, twice := props[e.Key]; twice {
+			remarks = append(remarks, fmt.Sprintf("%s comes again in line %d, which counts", e.Key, e.Line))
+		}
+		props[e.Key] = e.Value
+	}
+	if more := unknown - maxUnknown; more > 0 {
+		remarks = slices.Insert(remarks, 0, fmt.Sprintf("%d keys that are not known are left out, beside %d that are named",
+			more, maxUnknown))
+	}
+	return props, remarks, nil
+}
+
+// maxUnknown is how many keys that are not known are kept, to be named and described. They have no effect.
+const maxUnknown = 1000
+
+// mayBeSecret reports whether what looks like an unknown key may be a piece of a password or a private key, which a
+// missing backslash left on a line of its own.
+func mayBeSecret(e properties.Entry) bool {
+	return e.Value == "" || e.Value == "=" || !onlyOf(e.Key, "-._")
 }
 
 // FillStandalone adds to props what a node needs that stands alone, where props has nothing: both roles, the name of a

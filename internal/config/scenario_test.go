@@ -28,7 +28,7 @@ func loadScenario(t *testing.T, name string) (scenario, *Node) {
 	if err := json.Unmarshal(readFile(t, s.dir, "dynamic.json"), &s); err != nil {
 		t.Fatal(err)
 	}
-	props, err := ParseProperties(readFile(t, s.dir, "server.properties"))
+	props, _, err := ParseProperties(readFile(t, s.dir, "server.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}

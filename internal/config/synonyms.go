@@ -12,9 +12,12 @@ var (
 	flushKeys     = []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}
 )
 
+// listenerPrefix stands before the keys that a listener has for itself, followed by its name in lower case and a dot.
+const listenerPrefix = "listener.name."
+
 // listenerBase returns the key behind a listener.name.NAME. prefix.
 func listenerBase(name string) (base string, ok bool) {
-	rest, ok := strings.CutPrefix(name, "listener.name.")
+	rest, ok := strings.CutPrefix(name, listenerPrefix)
 	if !ok {
 		return "", false
 	}

@@ -5,32 +5,34 @@ import (
 	"strings"
 )
 
-// AuthorizerKey names the class that decides who may do what.
-const AuthorizerKey = "authorizer.class.name"
+// unbuiltKeys are the keys of what is not built, though Kafka does what they say; a * stands for every ending. Those
+// that ask for a guard are in guardKeys, those that one node has no use for in doc/compat.md alone.
+var unbuiltKeys = []string{
+	"config.providers", "connection.failed.authentication.delay.ms", "controller.quota.window.*", "delegation.token.*",
+	"early.start.listeners", everyoneKey, "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
+	"metrics.*", "remote.*", "replica.selector.class", "sasl.*", "ssl.*",
+	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",
+}
 
-// unbuiltKeys and unbuiltPrefixes are the keys of what is not built, though Kafka does what they say.
-var (
-	unbuiltKeys = []string{
-		AuthorizerKey, "alter.config.policy.class.name", "client.quota.callback.class", "connections.max.reauth.ms",
-		"create.topic.policy.class.name", "kafka.metrics.reporters", "metric.reporters", "principal.builder.class",
-		"replica.selector.class", "security.providers",
-	}
-	unbuiltPrefixes = []string{"delegation.token.", "remote.", "sasl.", "ssl."}
-)
+func isOneOf(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		prefix, open := strings.CutSuffix(pattern, "*")
+		return name == pattern || open && strings.HasPrefix(name, prefix)
+	})
+}
 
-// WithoutEffect returns the static keys, sorted, that ask for something that is not built: those that are set to
-// something else than Kafka's default.
+// WithoutEffect returns the static keys, sorted, that ask for something that is not built and no guard: those that are
+// set to something else than Kafka's default.
 func (n *Node) WithoutEffect() []string {
 	var names []string
 	for name, text := range n.static {
+		def, guard := brokerDefinition(name), guardKeyOf(name)
 		base := name
-		if of, ok := listenerBase(name); ok {
-			base = of
+		if def != nil { // without the prefixes of a listener and a mechanism
+			base = def.Name
 		}
-		unbuilt := slices.Contains(unbuiltKeys, base) ||
-			slices.ContainsFunc(unbuiltPrefixes, func(p string) bool { return strings.HasPrefix(base, p) })
-		def := brokerDefinition(name)
-		if unbuilt && def != nil && (def.Null || strings.TrimSpace(text) != def.Default) {
+		if isOneOf(unbuiltKeys, base) && (guard == nil || !guard.askedBy(text)) &&
+			(def == nil || def.Null || strings.TrimSpace(text) != def.Default) {
 			names = append(names, name)
 		}
 	}

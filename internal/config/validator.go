@@ -144,8 +144,9 @@ func (n *Node) checkTopic(configs, old map[string]string) error {
 	if err := checkCompactionLags(values); err != nil {
 		return err
 	}
-	if values["remote.storage.enable"].b {
-		return n.checkRemoteTopic(values)
+	if values["remote.storage.enable"].b { // whatever remote.log.storage.system.enable says: it is not built
+		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
+			"remote log storage.")
 	}
 	if strings.EqualFold(old["remote.storage.enable"], "true") && !values["remote.log.delete.on.disable"].b {
 		return invalidConfig("It is invalid to disable remote storage without deleting remote data. If you want to keep " +
@@ -154,42 +155,6 @@ func (n *Node) checkTopic(configs, old map[string]string) error {
 			"`remote.storage.enable=false,remote.log.delete.on.disable=true`.")
 	}
 	return nil
-}
-
-func (n *Node) checkRemoteTopic(values map[string]value) error {
-	if !n.bool("remote.log.storage.system.enable") {
-		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
-			"remote log storage.")
-	}
-	if p := values["cleanup.policy"].list; len(p) > 0 && !slices.Equal(p, []string{"delete"}) {
-		return invalidConfig("Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being " +
-			"an empty list.")
-	}
-	local := func(unit string) (name string, value int64) {
-		return "local.retention." + unit, values["local.retention."+unit].i
-	}
-	bytesName, bytes := local("bytes")
-	msName, ms := local("ms")
-	totalBytes, totalMs := values["retention.bytes"].i, values["retention.ms"].i
-	if err := firstError(
-		localWithin(bytesName, bytes, "retention.bytes", max(totalBytes, -1)),
-		localWithin(msName, ms, "retention.ms", totalMs),
-	); err != nil || !values["remote.log.copy.disable"].b {
-		return err
-	}
-	return firstError(
-		sameRetention(bytesName, bytes, "retention.bytes", totalBytes),
-		sameRetention(msName, ms, "retention.ms", totalMs),
-	)
-}
-
-// sameRetention is the rule for topics that copy nothing more to remote storage.
-func sameRetention(name string, local int64, totalName string, total int64) error {
-	if local == -2 || local == total {
-		return nil
-	}
-	return invalidConfig("When `remote.log.copy.disable` is set to true, the `%s` and `%s` must be set to the identical "+
-		"value because there will be no more logs copied to the remote storage.", name, totalName)
 }
 
 var clientSelectors = []string{

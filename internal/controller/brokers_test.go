@@ -140,6 +140,13 @@ func TestDirectories(t *testing.T) {
 	if d, err := k.decide(beat); err != nil || len(d.Records) != 0 {
 		t.Errorf("told again: %d records, %v", len(d.Records), err)
 	}
+	back := DirectoriesOnline{BrokerID: 1, BrokerEpoch: epoch, LogDirs: []metadata.UUID{d1, d2}}
+	k.do(back)
+	k.expect("its directory is back", "a", "1@2 isr=[1] elr=[] last=[]")
+	if d, err := k.decide(back); err != nil || len(d.Records) != 0 {
+		t.Errorf("told again that it is back: %d records, %v", len(d.Records), err)
+	}
+	beat.OfflineDirs = []metadata.UUID{d2}
 	beat.CordonedDirs = []metadata.UUID{d1}
 	k.do(beat)
 	if got := k.create(simple("b")); got.Err == nil || !strings.Contains(got.Err.Message, "cordoned") {

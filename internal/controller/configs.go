@@ -119,9 +119,7 @@ func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly boo
 		res.Resources = append(res.Resources, out)
 	}
 	d.records = append(d.records, d.clearELRAsNeeded(d.records)...)
-	if validateOnly {
-		d.records = nil
-	}
+	d.dryRun = validateOnly
 	return res, nil
 }
 

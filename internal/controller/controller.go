@@ -89,6 +89,8 @@ type Decision struct {
 	Records []metadata.Record
 	// Atomic means that the records must be in one batch.
 	Atomic bool
+	// DryRun means that the records are not to be appended: the client wants to know whether they could be.
+	DryRun bool
 	// Result is the command's result, of the type that the command names.
 	Result any
 }
@@ -109,7 +111,7 @@ func (c *Controller) Decide(s State, cmd Command) (Decision, error) {
 	if d.atomic && len(d.records) > MaxRecords {
 		return Decision{}, refuse(ErrPolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	return Decision{Records: d.records, Atomic: d.atomic, Result: result}, nil
+	return Decision{Records: d.records, Atomic: d.atomic, DryRun: d.dryRun, Result: result}, nil
 }
 
 // decider is the state of one decision.
@@ -119,6 +121,9 @@ type decider struct {
 	level   int16 // of metadata.version
 	records []metadata.Record
 	atomic  bool
+	dryRun  bool // the records are not to be appended
+	// returned are log directories that the command brings back; the image does not have them among the broker's yet.
+	returned []metadata.UUID
 }
 
 func (d *decider) add(version int16, body metadata.Body) {

@@ -64,6 +64,9 @@ func (k *cluster) decide(cmd Command) (Decision, error) {
 
 func (k *cluster) apply(d Decision) any {
 	k.t.Helper()
+	if d.DryRun {
+		return d.Result
+	}
 	l := metadata.NewLoader(k.image)
 	first := k.image.Offset() + 1
 	b := metadata.Batch{BaseOffset: first, LastOffset: first + int64(len(d.Records)) - 1, Records: d.Records}
@@ -188,16 +191,20 @@ func TestCreateTopicsTogether(t *testing.T) {
 		t.Errorf("%d topics", k.image.NumTopics())
 	}
 	d, err := k.decide(CreateTopics{Topics: []NewTopic{simple("c")}, ValidateOnly: true})
-	if err != nil || len(d.Records) != 0 || d.Result.(CreateTopicsResult).Topics[0].Err != nil {
+	if err != nil || !d.DryRun || d.Result.(CreateTopicsResult).Topics[0].Err != nil {
 		t.Errorf("validation only: %+v %v", d, err)
 	}
-	big := NewTopic{Name: "big", Partitions: 10001, ReplicationFactor: 1}
-	if _, err := k.decide(CreateTopics{Topics: []NewTopic{big}}); !errors.Is(err, ErrPolicyViolation) {
-		t.Errorf("10001 partitions: %v", err)
-	}
-	big.Partitions = 10000
-	if _, err := k.decide(CreateTopics{Topics: []NewTopic{big}}); !errors.Is(err, ErrPolicyViolation) {
-		t.Errorf("10001 records: %v", err)
+	for _, validate := range []bool{false, true} {
+		big := NewTopic{Name: "big", Partitions: 10001, ReplicationFactor: 1}
+		if _, err := k.decide(CreateTopics{Topics: []NewTopic{big}, ValidateOnly: validate}); !errors.Is(err,
+			ErrPolicyViolation) {
+			t.Errorf("10001 partitions, validate only %v: %v", validate, err)
+		}
+		big.Partitions = 10000
+		if _, err := k.decide(CreateTopics{Topics: []NewTopic{big}, ValidateOnly: validate}); !errors.Is(err,
+			ErrPolicyViolation) {
+			t.Errorf("10001 records, validate only %v: %v", validate, err)
+		}
 	}
 }
 

@@ -70,3 +70,29 @@ func (d *decider) assignDirectory(b *metadata.Broker, a DirectoryAssignment) (*m
 	})
 	return p, nil
 }
+
+// DirectoriesOnline says which log directories of a broker are online, when one has come back that was offline at its
+// registration. The partitions in it that have no leader get one. It has no result.
+type DirectoriesOnline struct {
+	BrokerID    int32
+	BrokerEpoch int64
+	LogDirs     []metadata.UUID // all that are online
+}
+
+func (c DirectoriesOnline) decide(d *decider) (any, error) {
+	d.atomic = false
+	b, err := d.checkEpoch(c.BrokerID, c.BrokerEpoch)
+	if err != nil || !metadata.SupportsDirectories(d.level) {
+		return nil, err
+	}
+	d.returned = slices.DeleteFunc(slices.Clone(c.LogDirs), b.HasLogDir)
+	if len(d.returned) == 0 {
+		return nil, nil
+	}
+	d.add(2, &metadata.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: c.LogDirs})
+	d.reassess(metadata.NoLeader, metadata.NoLeader, metadata.NoLeader, func(p *metadata.Partition) bool {
+		dir, ok := p.Directory(b.ID)
+		return ok && leaderless(p) && slices.Contains(d.returned, dir)
+	})
+	return nil, nil
+}

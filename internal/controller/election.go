@@ -101,7 +101,7 @@ func (c *partitionChange) accepts(broker int32) bool {
 	}
 	b := c.d.Image.Broker(broker)
 	dir, ok := c.partition.Directory(broker)
-	return ok && b != nil && b.HasLogDir(dir)
+	return ok && b != nil && (b.HasLogDir(dir) || slices.Contains(c.d.returned, dir))
 }
 
 // leader returns who is to lead, NoLeader when nobody can, and whether that

@@ -171,9 +171,7 @@ func (c UpdateFeatures) decide(d *decider) (any, error) {
 	if !d.elrEnabled() && proposed[elrFeature] > 0 {
 		d.records = append(d.elrSafetyRecords(), d.records...)
 	}
-	if c.ValidateOnly {
-		d.records = nil
-	}
+	d.dryRun = c.ValidateOnly
 	return nil, nil
 }
 

@@ -46,9 +46,7 @@ func (c CreatePartitions) decide(d *decider) (any, error) {
 			res.Topics = append(res.Topics, TopicOutcome{t.Topic, asError(err, ErrUnknownServerError)})
 		}
 	}
-	if c.ValidateOnly {
-		d.records = nil
-	}
+	d.dryRun = c.ValidateOnly
 	return res, nil
 }
 

@@ -59,9 +59,7 @@ func (c AlterClientQuotas) decide(d *decider) (any, error) {
 		}
 		out.Err = d.alterQuota(out.Entity, a)
 	}
-	if c.ValidateOnly {
-		d.records = nil
-	}
+	d.dryRun = c.ValidateOnly
 	return res, nil
 }
 

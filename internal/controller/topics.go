@@ -9,8 +9,10 @@ import (
 const (
 	metadataTopic      = "__cluster_metadata"
 	maxTopicNameLength = 249
-	maxNewPartitions   = 10000 // of one CreateTopics
 )
+
+// MaxNewPartitions is how many partitions one CreateTopics may create.
+const MaxNewPartitions = 10000
 
 // ConfigEntry is a configuration key with a value; nil stands for null.
 type ConfigEntry struct {
@@ -60,18 +62,15 @@ func (c CreateTopics) decide(d *decider) (any, error) {
 	if err := d.checkTotalPartitions(topics); err != nil {
 		return nil, err
 	}
-	collisions := d.collisions()
 	var created []CreatedTopic
 	for _, t := range topics {
-		res, err := d.createTopic(t, collisions)
+		res, err := d.createTopic(t)
 		if err != nil {
 			res.Err = asError(err, ErrUnknownServerError)
 		}
 		created = append(created, res)
 	}
-	if c.ValidateOnly {
-		d.records = nil
-	}
+	d.dryRun = c.ValidateOnly
 	return CreateTopicsResult{append(created, result...)}, nil
 }
 
@@ -109,30 +108,18 @@ func (d *decider) checkTotalPartitions(topics []NewTopic) error {
 			total += int(t.Partitions)
 		}
 	}
-	if total > maxNewPartitions {
+	if total > MaxNewPartitions {
 		return refuse(ErrPolicyViolation, "Excessively large number of partitions per request.")
 	}
 	return nil
 }
 
-// collisions maps names with their periods made underscores to an existing
-// topic: names that differ in nothing else would share the names of metrics.
-func (d *decider) collisions() map[string]string {
-	m := map[string]string{}
-	for t := range d.Image.Topics() {
-		if strings.ContainsAny(t.Name, "._") {
-			m[strings.ReplaceAll(t.Name, ".", "_")] = t.Name
-		}
-	}
-	return m
-}
-
-func (d *decider) createTopic(t NewTopic, collisions map[string]string) (CreatedTopic, error) {
+func (d *decider) createTopic(t NewTopic) (CreatedTopic, error) {
 	res := CreatedTopic{Name: t.Name}
 	if d.Image.Topic(t.Name) != nil {
 		return res, refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
 	}
-	if other, ok := collisions[strings.ReplaceAll(t.Name, ".", "_")]; ok && strings.ContainsAny(t.Name, "._") {
+	if other := d.Image.MixedUpWith(t.Name); other != "" {
 		return res, refuse(ErrInvalidTopic, "Topic '%s' collides with existing topic: %s", t.Name, other)
 	}
 	if err := CheckTopicName(t.Name); err != nil {

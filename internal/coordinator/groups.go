@@ -27,6 +27,7 @@ type GroupsOptions struct {
 	ExpireEvery  time.Duration
 	WriteTimeout time.Duration // for the replication of a record (offsets.commit.timeout.ms)
 	LoadBytes    int           // read at once (offsets.load.buffer.size)
+	Codec        record.Codec  // of what is written, markers aside (offsets.topic.compression.codec)
 	Go           func(task func())
 	Logger       *slog.Logger
 	Loaded       func(partition int32, records int, took time.Duration)
@@ -51,7 +52,7 @@ func NewGroups(o GroupsOptions) *Groups {
 	g.o.Machine.Logger, g.o.Machine.Image, g.o.Machine.TopicsCreatedAt = o.Logger, o.Image, g.topicsCreated.Load
 	g.runtime = NewRuntime(Options[*groupShard]{
 		Topic: OffsetsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger, WriteTimeout: o.WriteTimeout,
-		LoadBytes: o.LoadBytes, Loaded: o.Loaded, NewShard: g.newShard,
+		LoadBytes: o.LoadBytes, Codec: o.Codec, Loaded: o.Loaded, NewShard: g.newShard,
 	})
 	return g
 }

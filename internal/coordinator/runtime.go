@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/replica"
 	"tidemark/internal/wire"
+	"tidemark/record"
 )
 
 // Options say how a [Runtime] works. NewShard, Clock and Timer are required.
@@ -21,6 +22,7 @@ type Options[S Shard] struct {
 	WriteTimeout time.Duration
 	// LoadBytes is how much of a log is read at once; 0: 5 MiB.
 	LoadBytes int
+	Codec     record.Codec // of the batches written, markers aside
 	Logger    *slog.Logger // nil: silent
 	// Loaded is told of each load that came to its end; may be nil.
 	Loaded func(partition int32, records int, took time.Duration)

@@ -134,6 +134,7 @@ func (p *partition[S]) batch(writes []openWrite) ([]byte, error) {
 	if first.Marker != nil {
 		return record.EndTxnMarker(o, nowMs, *first.Marker)
 	}
+	o.Codec = p.o.Codec
 	b := &p.builder
 	if b.SizeBytes() > maxJointBytes {
 		*b = record.Builder{} // such a batch is rare: its memory is not kept

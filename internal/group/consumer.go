@@ -80,7 +80,9 @@ type classicMetadata struct {
 }
 
 func newConsumer(m *Machine, id string) *consumer {
-	return &consumer{m: m, id: id, epoch: 1, members: map[string]*consumerMember{}, static: map[string]string{},
+	// The first epoch needs no target: the assignment interval begins with the first that has topics.
+	return &consumer{m: m, id: id, epoch: 1, assignmentEpoch: 1,
+		members: map[string]*consumerMember{}, static: map[string]string{},
 		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[wire.UUID]map[int32]int32{},
 		joinTimers: map[string]bool{}}
 }

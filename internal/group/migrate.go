@@ -33,6 +33,10 @@ func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
 		g.answerJoin(one, JoinResponse{Err: ErrRebalance, MemberID: one.id, Generation: NoGeneration})
 		one.answerSync(SyncResponse{Err: ErrRebalance})
 	}
+	if len(g.members) > 0 && g.protocol == nil {
+		// Kafka: it asks for the protocol that the first rebalance has yet to choose, and fails.
+		return nil, nil, ErrUnexpected
+	}
 	c := newConsumer(m, g.id)
 	c.epoch, c.assignmentEpoch = g.generation, g.generation
 	image := m.o.Image()

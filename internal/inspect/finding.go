@@ -59,7 +59,17 @@ const (
 	CheckpointBad  Kind = "checkpoint-malformed"
 	CheckpointLies Kind = "checkpoint-beyond-log"
 	FolderName     Kind = "folder-name"
+
+	PartitionMissing Kind = "partition-missing" // a partition that belongs here is not there, or has no segment
+	SegmentMissing   Kind = "segment-missing"   // the log begins later than it should
+	RecordsMissing   Kind = "records-missing"   // the log ends earlier than it should
+	MetadataMissing  Kind = "metadata-missing"  // the metadata log of a node, or a part of it
+	FolderEmpty      Kind = "folder-empty"      // a partition's folder without a segment, of which nothing more is known
+	LinkBroken       Kind = "link-broken"       // a link to a folder or file that cannot be reached
 )
+
+// changedBytes are the kinds that tell of bytes of a log that are not what was written.
+var changedBytes = []Kind{BadBatch, BadChecksum, BadRecords, OffsetOrder, OffsetRange}
 
 // Finding is one thing found wrong.
 type Finding struct {
@@ -78,7 +88,9 @@ type Finding struct {
 	// Count is how often the same was found in the file, this one included.
 	Count int64 `json:"count"`
 
-	base int64 // of the segment, for repair; -1: none
+	base    int64 // of the segment, for repair; -1: none
+	kept    bool  // repair leaves the file as it is: it shows that records are missing
+	missing int64 // records that are known to have been there, as far as that can be told
 }
 
 // findings collects findings of one segment or folder: of a kind and file only the first, with a count.
@@ -91,6 +103,7 @@ func (f *findings) add(n Finding) *Finding {
 	for i := range f.list {
 		if f.list[i].Kind == n.Kind && f.list[i].File == n.File {
 			f.list[i].Count++
+			f.list[i].missing += n.missing
 			return &f.list[i]
 		}
 	}

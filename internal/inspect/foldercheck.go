@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
+	"tidemark/internal/index"
 	"tidemark/internal/producerstate"
 	"tidemark/internal/segment"
 	"tidemark/record"
@@ -25,6 +25,10 @@ type folderCheck struct {
 	epochs []checkpoint.EpochEntry
 	// epochsKnown is false when the checkpoint is missing or malformed; told then already, or later when batches need it.
 	epochsKnown bool
+	pause       func() error // between two looks at a directory in use
+	// tidied says that a broker removes what a stop, or a kill, left over; swapped that it completes a replacement of
+	// segments. In a folder that stands alone nobody does.
+	tidied, swapped bool
 }
 
 func (c *folderCheck) add(s Severity, k Kind, name string, offset int64, what, breaks, repair string) {
@@ -35,8 +39,9 @@ func (c *folderCheck) add(s Severity, k Kind, name string, offset int64, what, b
 }
 
 // checkFolder looks at everything but the segments.
-func checkFolder(fsys vfs.FS, t Target, f *folder, inUse bool, s *Settings) (*folderCheck, error) {
-	c := &folderCheck{fs: fsys, target: t, folder: f, finds: findings{target: t}, inUse: inUse}
+func checkFolder(fsys vfs.FS, t Target, f *folder, dir *dirState, inUse bool, s *Settings) (*folderCheck, error) {
+	c := &folderCheck{fs: fsys, target: t, folder: f, finds: findings{target: t}, inUse: inUse,
+		tidied: inUse || dir != nil, swapped: inUse || dir != nil && !dir.clean}
 	if t.Segments != nil {
 		return c, c.readEpochs()
 	}
@@ -53,11 +58,6 @@ func checkFolder(fsys vfs.FS, t Target, f *folder, inUse bool, s *Settings) (*fo
 	return c, c.checkSnapshots()
 }
 
-// knownNames are files of a partition's folder that are not numbered.
-var knownNames = []string{
-	checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, quorumStateFile,
-}
-
 // otherFile judges a name that is no plain file of a segment.
 func (c *folderCheck) otherFile(name string) {
 	_, kind, numbered := splitName(name)
@@ -65,24 +65,24 @@ func (c *folderCheck) otherFile(name string) {
 	case slices.Contains(knownNames, name), strings.HasPrefix(name, "cut-"),
 		c.target.Topic+"-0" == metadataFolder && len(name) > 20 && name[20] == '-' && strings.Contains(name, ".checkpoint"):
 	case strings.HasSuffix(name, segment.DeletedSuffix):
-		if !c.inUse {
+		if !c.tidied {
 			c.add(Note, Leftover, name, -1, "a file that waited for its removal when the broker stopped",
 				"nothing; it takes space until the next start, which removes it",
 				"none: rename it back if its records should not have been deleted")
 		}
 	case strings.HasSuffix(name, segment.CleanedSuffix) && numbered:
-		if !c.inUse {
+		if !c.tidied {
 			c.add(Note, Leftover, name, -1, "output of a compaction that was not completed",
 				"nothing; it takes space until the next start, which removes it", "none")
 		}
 	case strings.HasSuffix(name, segment.SwapSuffix) && numbered && segmentKind(kind):
-		if !c.inUse {
+		if !c.swapped {
 			c.add(Warning, Leftover, name, -1, "a replacement of segments by compacted ones was not completed",
 				"the next start completes it: it puts this file in place and removes the segments whose offsets it covers",
 				"none: the next start does it")
 		}
 	case strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, ".part"):
-		if !c.inUse {
+		if !c.tidied {
 			c.add(Note, Leftover, name, -1, "a write that was not completed", "nothing; nobody reads it", "none")
 		}
 	default:
@@ -90,20 +90,53 @@ func (c *folderCheck) otherFile(name string) {
 	}
 }
 
-// orphans tells of indexes without a log.
+// orphans tells of indexes without a log. One that holds entries was made of records.
 func (c *folderCheck) orphans() {
 	for _, base := range sortedBases(c.folder.files) {
 		kinds := c.folder.files[base]
-		if kinds.has(segment.LogSuffix) {
+		if len(c.folder.logs) == 0 || kinds.has(segment.LogSuffix) || c.replaced(base, base+1) {
 			continue
 		}
+		var all []Finding
 		for _, kind := range []string{segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix} {
-			if kinds.has(kind) {
-				c.add(Error, Orphan, segment.Name(base, kind), base, "an index whose log is missing",
-					fmt.Sprintf("if segment %d ever held records, they are gone; the next start removes the index", base), "remove it")
+			if !kinds.has(kind) {
+				continue
+			}
+			f := Finding{
+				Severity: Error, Kind: Orphan, File: filepath.Join(c.target.Dir, segment.Name(base, kind)), Pos: -1, Offset: base,
+				What: "an index without a log and without an entry", base: -1,
+				Breaks: "nothing; the next start removes the index", Repair: "remove it",
+			}
+			if c.madeOfRecords(f.File, kind) {
+				f.What, f.kept = "the log of this index is missing, and it held records", true
+				f.Breaks = fmt.Sprintf("the records from offset %d on are not in this copy; the next start removes the index", base)
+				f.Repair, all = fetchRecords, nil
+			}
+			if all = append(all, f); f.kept {
+				break
 			}
 		}
+		for _, f := range all {
+			c.finds.add(f)
+		}
 	}
+}
+
+// madeOfRecords reports whether an index has an entry that is not zero.
+func (c *folderCheck) madeOfRecords(name, kind string) bool {
+	width := int64(index.OffsetEntrySize)
+	switch kind {
+	case segment.TimeSuffix:
+		width = index.TimeEntrySize
+	case segment.TxnSuffix:
+		width = index.TxnEntrySize
+	}
+	r, err := openEntries(c.fs, name, width)
+	if err != nil {
+		return true
+	}
+	defer r.close()
+	return r.n > 0
 }
 
 func sortedBases(m map[int64]fileKinds) []int64 {
@@ -178,7 +211,7 @@ const metadataRepair = "write it anew where the metadata log knows the topic's i
 //
 // Kafka: LogManager of 4.3.1 takes such a folder for a stray, and begins a new one.
 func (c *folderCheck) missingTopicID() error {
-	if c.target.LogDir == "" || c.target.Mark != "" || c.inUse || c.target.isMetadata() {
+	if c.target.LogDir == "" || c.target.Mark != "" || c.inUse || c.target.isMetadata() || len(c.folder.logs) == 0 {
 		return nil
 	}
 	_, err := checkpoint.ReadMetaProperties(c.fs, filepath.Join(c.target.LogDir, checkpoint.MetaPropertiesFile))
@@ -212,46 +245,19 @@ func (c *folderCheck) checkSnapshots() error {
 }
 
 // wholeLog judges what the segments tell together.
-func (c *folderCheck) wholeLog(reports []segmentReport, compacting, closed bool, interval int64) {
+func (c *folderCheck) wholeLog(reports []segmentReport, around surroundings, closed bool, interval int64) error {
 	if c.target.Segments != nil || len(reports) == 0 {
-		return
+		return nil
 	}
-	c.gaps(reports, compacting)
+	c.gaps(reports, around)
 	c.sparse(reports, interval)
 	c.missingSnapshots(reports, closed)
-	c.lateSnapshots(reports)
+	if !c.missingEnd(reports[len(reports)-1], around) {
+		c.lateSnapshots(reports)
+		c.lateEpochs(reports)
+	}
 	c.missingEpochs(reports)
-}
-
-// gaps tells of offsets without records, unless the log was compacted.
-func (c *folderCheck) gaps(reports []segmentReport, compacting bool) {
-	damaged := false
-	for i := range reports {
-		compacting = compacting || reports[i].compacted || reports[i].gaps > 1
-		damaged = damaged || reports[i].damaged
-	}
-	if compacting {
-		return
-	}
-	for i := range reports {
-		r := &reports[i]
-		if r.gaps > 0 {
-			c.gap(r.base, r.firstGapPos, r.firstGap[0], r.firstGap[1], "inside the segment")
-		}
-		if i > 0 && !reports[i-1].damaged && reports[i-1].next < r.base {
-			c.gap(r.base, 0, reports[i-1].next, r.base, "between this segment and the one before")
-		}
-	}
-}
-
-func (c *folderCheck) gap(base, pos, from, to int64, where string) {
-	c.finds.add(Finding{
-		Severity: Warning, Kind: OffsetGap, File: filepath.Join(c.target.Dir, segment.Name(base, segment.LogSuffix)),
-		Pos: pos, Offset: from, base: -1,
-		What:   fmt.Sprintf("offsets %d to %d are missing %s, and nothing tells of compaction", from, to-1, where),
-		Breaks: "readers go on behind them; records that were there are gone",
-		Repair: "restore a flipped bit of an offset if that is all; else none: the bytes are not there",
-	})
+	return c.missingStart(around)
 }
 
 // restartsTolerated is by how much a part of the log without index entries may be longer than the interval: a broker
@@ -316,7 +322,8 @@ func (c *folderCheck) lateSnapshots(reports []segmentReport) {
 	}
 }
 
-func (c *folderCheck) missingEpochs(reports []segmentReport) {
+// lateEpochs tells of leader epochs that the log does not reach.
+func (c *folderCheck) lateEpochs(reports []segmentReport) {
 	end := reports[len(reports)-1].next
 	if n := len(c.epochs); n > 0 && c.epochs[n-1].StartOffset > end && !c.inUse {
 		c.add(Warning, EpochsWrong, checkpoint.LeaderEpochFile, c.epochs[n-1].StartOffset,
@@ -325,6 +332,9 @@ func (c *folderCheck) missingEpochs(reports []segmentReport) {
 			"records were lost behind the end of the log, or the file is of another log; the next start drops the entry",
 			epochsRepair)
 	}
+}
+
+func (c *folderCheck) missingEpochs(reports []segmentReport) {
 	epochs := slices.ContainsFunc(reports, func(r segmentReport) bool { return r.newMagic })
 	if !epochs || len(c.epochs) > 0 || c.inUse && c.epochsKnown {
 		return

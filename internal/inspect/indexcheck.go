@@ -27,7 +27,7 @@ func (c *segmentCheck) openIndexes() error {
 	if c.size == 0 && offsets.n+times.n > 0 && !(c.inUse && c.last()) {
 		c.add(Error, SegmentEmpty, -1, c.base,
 			fmt.Sprintf("the log is empty, but its indexes have %d and %d entries", offsets.n, times.n),
-			fmt.Sprintf("the records from offset %d on that were in it are gone", c.base), "rebuild the indexes, as empty ones")
+			fmt.Sprintf("the records from offset %d on that were in it are gone", c.base), fetchRecords).kept = true
 		offsets.n, times.n = 0, 0
 		return nil
 	}

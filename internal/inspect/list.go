@@ -64,7 +64,7 @@ type SegmentInfo struct {
 	SizeBytes        int64 `json:"sizeBytes"`
 	IndexBytes       int64 `json:"indexSizeBytes"`
 	FirstTimestamp   int64 `json:"firstTimestamp"`
-	LargestTimestamp int64 `json:"largestTimestamp"` // the file's time of change where no record has a timestamp
+	LargestTimestamp int64 `json:"largestTimestamp"` // the file's time of change if no record has a timestamp
 	ModifiedMs       int64 `json:"modifiedMs"`
 	Active           bool  `json:"active,omitempty"` // the last one
 	Mix              Mix   `json:"mix"`
@@ -173,6 +173,9 @@ func List(fsys vfs.FS, t Target, cfg commitlog.Config, o ListOptions) (*Partitio
 		Segments:        []SegmentInfo{},
 	}
 	start, end, err := commitlog.EachSegment(options(fsys, t, cfg), func(s commitlog.SegmentInfo) error {
+		if s.LastModified.IsZero() {
+			return nil // there is no file: a log that is opened has a segment at least
+		}
 		info, err := describeSegment(fsys, t.Dir, s, o)
 		if err != nil {
 			return err

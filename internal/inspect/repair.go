@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/vfs"
@@ -18,7 +19,7 @@ type RepairOptions struct {
 	Apply bool
 	// Report is called with each change, before it is made; may be nil.
 	Report func(Action)
-	// Left is called with what is still found afterwards, when Apply is set; may be nil.
+	// Left is called with what is still found afterwards, or without Apply with what no change would mend; may be nil.
 	Left func(Finding)
 	Jobs int // as of VerifyOptions
 	// Progress is called with numbers of bytes checked, from several goroutines, first before and with Apply again after
@@ -105,6 +106,7 @@ func Repair(ctx context.Context, fsys vfs.FS, targets []Target, o RepairOptions)
 			}
 		}
 		if !o.Apply {
+			r.tellLeft()
 			return &r.summary, nil
 		}
 	}
@@ -210,10 +212,14 @@ func (r *repairer) plan(ctx context.Context, targets []Target, first bool) ([]*p
 		}
 		plans = append(plans, p)
 	}
-	for _, p := range plans {
-		if !r.o.Apply {
-			r.summary.Left += p.unanswered()
+	if !r.o.Apply {
+		answered := make(map[Finding]bool)
+		for _, p := range plans {
+			for i, f := range p.found {
+				answered[f] = p.answered[i]
+			}
 		}
+		r.found = slices.DeleteFunc(r.found, func(f Finding) bool { return f.Severity == Note || answered[f] })
 	}
 	return plans, nil
 }

@@ -44,12 +44,13 @@ func repair(t testing.TB, fsys vfs.FS, dir string, apply bool) (*inspect.RepairS
 	return summary, actions, left, err
 }
 
-// cannotMend are the damages whose bytes are gone, with what is still found afterwards.
-var cannotMend = map[string]inspect.Kind{
-	"middle-log-missing": inspect.OffsetGap,
-	"leftover-swap":      inspect.Leftover, "leftover-swap-and-cleaned": inspect.Leftover,
-	"leftover-swap-index-only": inspect.Leftover,
-	"leftover-swap-merged":     inspect.Leftover,
+// cannotMend are the damages whose bytes are gone, with what is still found afterwards: a repair that took away what
+// tells of missing records would make a copy look whole.
+var cannotMend = map[string][]inspect.Kind{
+	"middle-log-missing": {inspect.OffsetGap, inspect.Orphan}, "last-log-missing": {inspect.Orphan},
+	"last-log-empty": {inspect.SegmentEmpty},
+	"leftover-swap":  {inspect.Leftover}, "leftover-swap-and-cleaned": {inspect.Leftover},
+	"leftover-swap-index-only": {inspect.Leftover}, "leftover-swap-merged": {inspect.Leftover},
 }
 
 // restored are the damages after whose repair the files are again those of the undamaged folder, byte for byte.
@@ -86,7 +87,7 @@ func TestRepairGolden(t *testing.T) {
 				t.Errorf("%d actions planned, %d made", len(planned), len(done))
 			}
 			left = slices.DeleteFunc(left, func(f inspect.Finding) bool {
-				return f.Severity == inspect.Note || f.Kind == cannotMend[damageName(c)]
+				return f.Severity == inspect.Note || slices.Contains(cannotMend[damageName(c)], f.Kind)
 			})
 			if len(left) > 0 {
 				t.Errorf("left of\n%s is\n%s", texts(found), texts(left))

@@ -1,11 +1,7 @@
 package inspect
 
 import (
-	"maps"
-	"math"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/vfs"
@@ -41,10 +37,7 @@ func (r *repairer) planDirs(targets []Target, found map[string][]Finding, ends c
 	return plans, nil
 }
 
-// planCheckpoint writes a checkpoint of offsets anew. A line that points behind the end of its log is not taken over:
-// its number is wrong, and for a log start there Kafka would begin the log anew. Where nothing stands for a partition
-// Kafka takes 0: with a recovery point of 0 it reads all of a log after an unclean stop, so nothing is kept of that
-// file, whose numbers may be wrong too.
+// planCheckpoint replaces a malformed offset checkpoint by one with the entries that can be used.
 func (p *partitionPlan) planCheckpoint(file string, ends checkpoint.Offsets) error {
 	name := filepath.Base(file)
 	switch name {
@@ -57,14 +50,14 @@ func (p *partitionPlan) planCheckpoint(file string, ends checkpoint.Offsets) err
 	if err != nil {
 		return err
 	}
-	offsets, what := readableOffsets(data), "write it anew with the lines that can be read"
-	if name == checkpoint.RecoveryPointFile {
-		offsets, what = nil, "write it anew, without recovery points: after an unclean stop all of the logs is read"
-	}
-	maps.DeleteFunc(offsets, func(tp checkpoint.TopicPartition, offset int64) bool {
+	offsets := checkpoint.Salvage(name, data, func(tp checkpoint.TopicPartition) (int64, bool) {
 		end, known := ends[tp]
-		return known && offset > end
+		return end, known
 	})
+	what := "write it anew with the lines that can be read"
+	if name == checkpoint.RecoveryPointFile {
+		what = "write it anew, without recovery points: after an unclean stop all of the logs is read"
+	}
 	kept, size := p.path("cut-"+name), int64(len(data))
 	p.steps = append(p.steps,
 		step{
@@ -77,27 +70,4 @@ func (p *partitionPlan) planCheckpoint(file string, ends checkpoint.Offsets) err
 		})
 	p.answer(func(f Finding) bool { return f.File == file && f.Kind == CheckpointBad })
 	return nil
-}
-
-// readableOffsets are the lines of a checkpoint that say something of a partition; of two for the same the smaller one.
-func readableOffsets(data []byte) checkpoint.Offsets {
-	out := make(checkpoint.Offsets)
-	for line := range strings.Lines(string(data)) {
-		fields := strings.Fields(line)
-		if len(fields) != 3 || !strings.HasSuffix(line, "\n") {
-			continue
-		}
-		partition, err1 := strconv.ParseInt(fields[1], 10, 32)
-		offset, err2 := strconv.ParseInt(fields[2], 10, 64)
-		if err1 != nil || err2 != nil || partition < 0 || offset < 0 {
-			continue
-		}
-		tp := checkpoint.TopicPartition{Topic: fields[0], Partition: int32(partition)}
-		before, twice := out[tp]
-		if !twice {
-			before = math.MaxInt64
-		}
-		out[tp] = min(before, offset)
-	}
-	return out
 }

@@ -83,14 +83,15 @@ func TestUnassignedFolder(t *testing.T) {
 	if err := fsys.Rename("/data/t-b-1", "/data/ghost-1"); err != nil {
 		t.Fatal(err)
 	}
-	if found := verify(t, fsys, "/data"); len(found) != 1 ||
+	missing := func(f inspect.Finding) bool { return f.Kind == inspect.PartitionMissing && f.File == "/data/t-b-1" }
+	if found := verify(t, fsys, "/data"); len(found) != 2 || !slices.ContainsFunc(found, missing) ||
 		!hasFinding(found, inspect.NotAssigned, "/data/ghost-1/partition.metadata") {
 		t.Errorf("found:\n%s", texts(found))
 	}
 	if err := fsys.RemoveAll("/data/__cluster_metadata-0"); err != nil {
 		t.Fatal(err)
 	}
-	if found := verify(t, fsys, "/data"); len(found) != 0 {
+	if found := slices.DeleteFunc(verify(t, fsys, "/data"), missing); len(found) != 0 {
 		t.Errorf("without a metadata log:\n%s", texts(found))
 	}
 }

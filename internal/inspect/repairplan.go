@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/producerstate"
-	"tidemark/internal/segment"
 	"tidemark/vfs"
 )
 
@@ -24,6 +23,7 @@ type partitionPlan struct {
 	steps    []step
 	settings *Settings
 	epochs   bool // leader epochs are restored in the batches: the checkpoint is right
+	tiered   bool // a part of the log may be in remote storage
 }
 
 func newPartitionPlan(fsys vfs.FS, t Target, s *Settings, found []Finding, reports []segmentReport) *partitionPlan {
@@ -34,18 +34,11 @@ func newPartitionPlan(fsys vfs.FS, t Target, s *Settings, found []Finding, repor
 		whole := slices.DeleteFunc(slices.Clone(reports), func(r segmentReport) bool { return p.has(r.base, IndexSparse) })
 		cfg.IndexIntervalBytes = int32(guessInterval(whole, int64(cfg.IndexIntervalBytes)))
 	}
-	p.cfg = cfg
-	return p
-}
-
-// unanswered counts the errors and warnings that no step deals with.
-func (p *partitionPlan) unanswered() (n int64) {
-	for i, f := range p.found {
-		if f.Severity != Note && !p.answered[i] {
-			n++
-		}
+	p.cfg, p.tiered = cfg, isTiered(set)
+	if starts, err := readOffsets(fsys, t.LogDir, logStartFile); err == nil && t.LogDir != "" {
+		p.tiered = p.tiered || s.perhapsTiered(t, starts)
 	}
-	return n
+	return p
 }
 
 // answer marks the findings that a function picks.
@@ -71,7 +64,11 @@ func (p *partitionPlan) make() (err error) {
 	if p.folder, err = readFolder(p.fs, p.target.Dir); err != nil {
 		return err
 	}
+	p.epochs = p.has(-1, SegmentMissing) // the leader epochs tell of it
 	for i := range p.reports {
+		if p.has(p.reports[i].base, SegmentEmpty) {
+			continue // its indexes tell of what was in it
+		}
 		if err := p.planSegment(&p.reports[i], i); err != nil {
 			return fmt.Errorf("segment %020d: %w", p.reports[i].base, err)
 		}
@@ -106,7 +103,7 @@ func (p *partitionPlan) path(name string) string { return filepath.Join(p.target
 // planOrphans removes indexes whose log is missing, as a start does.
 func (p *partitionPlan) planOrphans() {
 	for _, f := range p.found {
-		if f.Kind != Orphan {
+		if f.Kind != Orphan || f.kept {
 			continue
 		}
 		p.steps = append(p.steps, step{
@@ -119,13 +116,13 @@ func (p *partitionPlan) planOrphans() {
 			},
 		})
 	}
-	p.answer(func(f Finding) bool { return f.Kind == Orphan })
+	p.answer(func(f Finding) bool { return f.Kind == Orphan && !f.kept })
 }
 
 // planTopicID writes partition.metadata anew where the metadata log knows the topic's id.
 func (p *partitionPlan) planTopicID() {
 	id, known := p.settings.topicID(p.target)
-	if !known || !p.has(-1, MetadataWrong) {
+	if !known || !p.has(-1, MetadataWrong) || len(p.folder.logs) == 0 {
 		return
 	}
 	name := p.path(checkpoint.PartitionMetadataFile)
@@ -211,9 +208,4 @@ func guessInterval(reports []segmentReport, otherwise int64) int64 {
 		}
 	}
 	return most
-}
-
-// cutName is the name of the file that keeps bytes of a segment from a position on.
-func cutName(base, pos int64) string {
-	return fmt.Sprintf("cut-%s.%d", segment.Name(base, segment.LogSuffix), pos)
 }

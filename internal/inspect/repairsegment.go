@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,7 +34,7 @@ type logRepair struct {
 var indexKinds = []Kind{
 	IndexMissing, IndexTorn, IndexZeros, IndexEntry, IndexSparse, TimeMissing, TimeTorn, TimeZeros, TimeEntryWrong,
 	TimeShort,
-	TxnTorn, TxnMissing, TxnEntryWrong, SegmentEmpty,
+	TxnTorn, TxnMissing, TxnEntryWrong,
 }
 
 // logKinds are the findings about the log that a repair may answer.
@@ -315,7 +314,7 @@ func (l *logRepair) built(fsys vfs.FS, txns bool) (map[string][]byte, error) {
 // there again builds them.
 func (l *logRepair) planLog() {
 	for _, k := range l.kept {
-		name := l.p.path(cutName(l.r.base, k[0]))
+		name := l.p.path(segment.CutName(l.r.base, k[0]))
 		l.p.steps = append(l.p.steps, step{
 			action: Action{File: l.name, What: fmt.Sprintf("keep %d bytes from position %d", k[1]-k[0], k[0]), Kept: name,
 				WriteBytes: k[1] - k[0]},
@@ -420,72 +419,14 @@ func copyBytes(out io.WriterAt, in io.ReaderAt, from, to int64) error {
 	return nil
 }
 
-// keepBytes copies bytes of a log into a file of their own. A file of that name that holds them already is left, one
-// that holds others is not touched: a free name is taken.
+// keepBytes copies bytes of a file into one of their own.
 func keepBytes(fsys vfs.FS, log, name string, from, to int64) error {
 	in, err := fsys.Open(log)
 	if err != nil {
 		return err
 	}
-	defer in.Close()
-	data := io.NewSectionReader(in, from, to-from)
-	for i := 1; ; i++ {
-		same, err := holds(fsys, name, data)
-		if isAbsent(err) {
-			break
-		}
-		if err != nil || same {
-			return err
-		}
-		name = fmt.Sprintf("%s.%d", name, i)
-	}
-	out, err := fsys.OpenFile(name+segment.TemporarySuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	err = copyBytes(out, in, from, to)
-	if err == nil {
-		err = out.Sync()
-	}
-	if err = errors.Join(err, out.Close()); err != nil {
-		return err
-	}
-	if err := fsys.Rename(name+segment.TemporarySuffix, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(dirOf(name))
-}
-
-// holds reports whether a file has exactly the bytes given.
-func holds(fsys vfs.FS, name string, want *io.SectionReader) (bool, error) {
-	size, err := fileSize(fsys, name)
-	switch {
-	case err != nil:
-		return false, err
-	case size < 0:
-		return false, os.ErrNotExist
-	case size != want.Size():
-		return false, nil
-	}
-	f, err := fsys.Open(name)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	a, b := make([]byte, 64<<10), make([]byte, 64<<10)
-	for at := int64(0); at < size; at += int64(len(a)) {
-		n := min(int64(len(a)), size-at)
-		if _, err := f.ReadAt(a[:n], at); err != nil && !errors.Is(err, io.EOF) {
-			return false, err
-		}
-		if _, err := want.ReadAt(b[:n], at); err != nil && !errors.Is(err, io.EOF) {
-			return false, err
-		}
-		if !bytes.Equal(a[:n], b[:n]) {
-			return false, nil
-		}
-	}
-	return true, nil
+	_, err = segment.Keep(fsys, in, name, from, to)
+	return errors.Join(err, in.Close())
 }
 
 // planIndexes writes the index files that are wrong, all of them when the log changes. Offset and time index keep
@@ -510,12 +451,10 @@ func (l *logRepair) planIndexes(built map[string][]byte, changed bool) {
 		})
 		l.p.answer(func(f Finding) bool { return f.File == name })
 	}
-	l.p.answer(func(f Finding) bool { return f.base == l.r.base && f.Kind == SegmentEmpty })
 }
 
 // wrong reports whether something was found about one of the segment's index files.
 func (l *logRepair) wrong(suffix string) bool {
 	name := l.p.path(segment.Name(l.r.base, suffix))
-	return l.p.has(l.r.base, SegmentEmpty) ||
-		slices.ContainsFunc(l.p.found, func(f Finding) bool { return f.File == name })
+	return slices.ContainsFunc(l.p.found, func(f Finding) bool { return f.File == name })
 }

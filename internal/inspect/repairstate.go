@@ -4,17 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
 	"tidemark/internal/producerstate"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
-
-func dirOf(name string) string { return filepath.Dir(name) }
 
 // eachHeader calls a function for the batches of a partition from the segment that holds an offset on; entry reads the
 // current one. Damage ends a segment. The function may end the walk with errStop.
@@ -116,9 +113,10 @@ func writeSnapshot(fsys vfs.FS, t Target, start, at int64) error {
 	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(r.m.ActiveProducers()))
 }
 
-// planEpochs writes the leader epochs anew from the batches.
+// planEpochs writes the leader epochs anew from the batches, unless there are others in remote storage: Kafka finds
+// those by their epochs, and deletes them when the file does not name them any more.
 func (p *partitionPlan) planEpochs() {
-	if p.epochs || p.target.Segments != nil || !p.has(-1, EpochsMissing, EpochsWrong) {
+	if p.epochs || p.tiered || p.target.Segments != nil || !p.has(-1, EpochsMissing, EpochsWrong) {
 		return
 	}
 	name := p.path(checkpoint.LeaderEpochFile)
@@ -131,63 +129,13 @@ func (p *partitionPlan) planEpochs() {
 
 func writeEpochs(fsys vfs.FS, t Target) error {
 	name := filepath.Join(t.Dir, checkpoint.LeaderEpochFile)
-	f, err := readFolder(fsys, t.Dir)
+	old, err := vfs.ReadFile(fsys, name)
+	if err != nil && !isAbsent(err) {
+		return err
+	}
+	entries, err := commitlog.RestoreEpochs(fsys, t.Dir, old)
 	if err != nil {
 		return err
 	}
-	var entries []checkpoint.EpochEntry
-	end := int64(-1)
-	err = eachHeader(fsys, t, 0, func(h record.Header, _ func() ([]byte, error)) error {
-		if n := len(entries); h.LeaderEpoch >= 0 && (n == 0 || entries[n-1].Epoch < h.LeaderEpoch) {
-			start := h.BaseOffset
-			if end < 0 { // the first of the log: nobody knows another epoch of what compaction took out before it
-				start = min(start, f.logs[0])
-			}
-			entries = append(entries, checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: start})
-		}
-		end = h.NextOffset()
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if last, ok := emptyEpoch(fsys, name, max(end, 0)); ok &&
-		(len(entries) == 0 || last.Epoch > entries[len(entries)-1].Epoch) {
-		entries = append(entries, last)
-	}
-	epochs := checkpoint.NewLeaderEpochs(fsys, name, nil)
-	for _, e := range entries {
-		if _, err := epochs.Assign(e.Epoch, e.StartOffset); err != nil {
-			return err
-		}
-	}
-	if len(entries) == 0 {
-		epochs.Clear()
-	}
-	return epochs.Flush()
-}
-
-// emptyEpoch finds the epoch in a checkpoint in which nothing was appended yet: it begins at the end of the log. Of a
-// checkpoint that is damaged elsewhere its line is taken too.
-func emptyEpoch(fsys vfs.FS, name string, end int64) (e checkpoint.EpochEntry, ok bool) {
-	data, err := vfs.ReadFile(fsys, name)
-	if err != nil || len(data) > 1<<20 {
-		return e, false
-	}
-	for line := range strings.Lines(string(data)) {
-		var found checkpoint.EpochEntry
-		fields := strings.Fields(line)
-		if len(fields) != 2 || !strings.HasSuffix(line, "\n") {
-			continue
-		}
-		epoch, err1 := strconv.ParseInt(fields[0], 10, 32)
-		start, err2 := strconv.ParseInt(fields[1], 10, 64)
-		if err1 != nil || err2 != nil || epoch < 0 || start != end {
-			continue
-		}
-		if found.Epoch, found.StartOffset = int32(epoch), start; !ok || found.Epoch > e.Epoch {
-			e, ok = found, true
-		}
-	}
-	return e, ok
+	return checkpoint.NewLeaderEpochs(fsys, name, entries).Flush()
 }

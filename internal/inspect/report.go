@@ -53,6 +53,11 @@ const maxListed = 500
 // request. Errors are the disk's and the writer's.
 func Report(ctx context.Context, fsys vfs.FS, targets []Target, o ReportOptions, w io.Writer) error {
 	r := &report{Title: o.Title, Made: FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli()}
+	for _, t := range targets {
+		if t.lost != nil {
+			return t.lost
+		}
+	}
 	found := make(map[string]int)
 	summary, err := Verify(ctx, fsys, targets,
 		VerifyOptions{Settings: o.Settings, Progress: o.Progress, Report: func(f Finding) {

@@ -211,7 +211,9 @@ func checkSegment(p *segmentPlan) (segmentReport, error) {
 	if err := c.txns.finish(c); err != nil {
 		return c.report, err
 	}
-	c.report.findings = c.finds.sorted()
+	if c.report.findings = c.finds.sorted(); c.report.told(SegmentEmpty) { // the indexes are not what is wrong
+		c.report.findings = slices.DeleteFunc(c.report.findings, func(f Finding) bool { return f.Kind != SegmentEmpty })
+	}
 	return c.report, nil
 }
 

@@ -6,21 +6,25 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
 	"tidemark/vfs"
 )
 
 // Settings are the topic configs that a directory is looked at with. What a topic sets is taken from the metadata log
 // in the log directory, where there is one; the rest from the settings given, and else from Kafka's defaults.
 type Settings struct {
-	node      *config.Node
-	overrides map[string]string
-	stored    map[string]*storedMetadata // by log directory
-	fsys      vfs.FS
+	node       *config.Node
+	properties map[string]string // as given
+	overrides  map[string]string
+	near       []string // log directories that may be of one node
+	fsys       vfs.FS
+
+	mu     sync.Mutex
+	stored map[string]*storedMetadata // by log directory
 }
 
 // NewSettings takes settings of a server.properties (nil: none) and topic configs that hold for every topic, whatever
@@ -42,7 +46,7 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 		return nil, err
 	}
 	return &Settings{
-		node: node, overrides: overrides, fsys: fsys, stored: make(map[string]*storedMetadata),
+		node: node, properties: properties, overrides: overrides, fsys: fsys, stored: make(map[string]*storedMetadata),
 	}, nil
 }
 
@@ -75,19 +79,14 @@ func (s *Settings) topicID(t Target) (id [16]byte, ok bool) {
 	return topic.ID, true
 }
 
-// storedMetadata is what the metadata log of a log directory says, as far as it can be read.
-type storedMetadata struct {
-	image *metadata.Image
-	whole bool // there is a metadata log, and all of it was read
-}
-
-// metadata reads the metadata log of a log directory, once.
-func (s *Settings) metadata(dir string) *storedMetadata {
-	if s.stored[dir] == nil {
-		image, err := quorum.ReadImage(s.fsys, dir)
-		s.stored[dir] = &storedMetadata{image, err == nil}
+// onlyReplica reports whether the metadata log knows a partition, and no other node that has it.
+func (s *Settings) onlyReplica(t Target) bool {
+	topic := s.metadata(t.LogDir).image.Topic(t.Topic)
+	if topic == nil {
+		return false
 	}
-	return s.stored[dir]
+	p := topic.Partition(t.Partition)
+	return p != nil && len(p.Replicas) == 1
 }
 
 // checkpointOffset is this partition's line of an offset checkpoint of the log directory, 0 when there is none or the

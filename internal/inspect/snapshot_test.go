@@ -51,7 +51,7 @@ func TestOnlySnapshot(t *testing.T) {
 	}
 }
 
-// TestLateSnapshot has a snapshot of a state that the log does not reach.
+// TestLateSnapshot has a snapshot of a state that the log does not reach: records are missing.
 func TestLateSnapshot(t *testing.T) {
 	fsys, dir := load(t, golden.Load(t, "10-clean-intact"), golden.Before)
 	late := filepath.Join(dir, producerstate.SnapshotName(5000))
@@ -59,8 +59,8 @@ func TestLateSnapshot(t *testing.T) {
 	if err := vfs.WriteFileAtomic(fsys, late, data); err != nil {
 		t.Fatal(err)
 	}
-	if found := verify(t, fsys, dir); len(found) != 1 || !hasFinding(found, inspect.Leftover, late) ||
-		found[0].Severity != inspect.Note {
+	if found := verify(t, fsys, dir); len(found) != 1 || !hasFinding(found, inspect.RecordsMissing, late) ||
+		found[0].Severity != inspect.Error {
 		t.Errorf("found:\n%s", texts(found))
 	}
 }

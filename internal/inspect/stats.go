@@ -137,6 +137,9 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 	s.out.BetweenEntries = s.between.Distribution()
 	s.out.ScanByOffset, s.out.ScanByTime = s.byOffset.Distribution(), s.byTime.Distribution()
 	s.out.Samples = s.samples.all
+	if s.out.Retention.Tiered = isTiered(set); s.out.Retention.Tiered {
+		cfg = localRetention(cfg)
+	}
 	s.retention(cfg, checkpointOffset(fsys, t, logStartFile))
 	return &s.out, nil
 }
@@ -343,12 +346,26 @@ type Retention struct {
 	NextDueMs int64 `json:"nextDueMs"`
 	// HeldBy is the segment whose newer timestamp keeps later, older segments from being deleted; -1: none.
 	HeldBy int64 `json:"heldBy"`
+	// Tiered says that the limits are local.retention.ms and .bytes: what goes stays in remote storage.
+	Tiered bool `json:"tiered,omitempty"`
+}
+
+// localRetention puts the limits for the segments on the disk of a tiered topic in the place of those for all.
+func localRetention(cfg commitlog.Config) commitlog.Config {
+	const asAll = -2 // as retention.ms and retention.bytes
+	if cfg.LocalRetentionMs != asAll {
+		cfg.RetentionMs = cfg.LocalRetentionMs
+	}
+	if cfg.LocalRetentionBytes != asAll {
+		cfg.RetentionBytes = cfg.LocalRetentionBytes
+	}
+	return cfg
 }
 
 func (s *statistician) retention(cfg commitlog.Config, start int64) {
 	r := &s.out.Retention
 	*r = Retention{Policy: policyText(cfg.CleanupPolicy), RetentionMs: cfg.RetentionMs, RetentionBytes: cfg.RetentionBytes,
-		NextBase: -1, NextDueMs: -1, HeldBy: -1}
+		NextBase: -1, NextDueMs: -1, HeldBy: -1, Tiered: r.Tiered}
 	segments := s.out.Segments
 	var candidates []commitlog.Candidate
 	for i := range segments {

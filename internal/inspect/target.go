@@ -34,11 +34,15 @@ type Target struct {
 	// Segments are the base offsets of the segments meant; nil: all.
 	Segments []int64 `json:"segments,omitempty"`
 
-	whole bool // the log directory as a whole was named
+	whole bool  // the log directory as a whole was named
+	lost  error // why the link that the folder is leads nowhere
 }
 
 // Name is the partition as "topic-partition".
 func (t Target) Name() string { return fmt.Sprintf("%s-%d", t.Topic, t.Partition) }
+
+// Lost is the error of a folder that is a link whose other end cannot be reached; nil for all others.
+func (t Target) Lost() error { return t.lost }
 
 // isMetadata reports whether the target is the metadata log of a node.
 func (t Target) isMetadata() bool { return filepath.Base(t.Dir) == metadataFolder }
@@ -49,29 +53,48 @@ func (t Target) wants(base int64) bool {
 }
 
 // Resolve finds the partitions that paths mean, in the order of the paths and, within a log directory, by name. A path
-// is a log directory, a partition's folder, or a file in one; what is named twice counts once. Folders of a log
-// directory whose names say that their files wait for removal are left out. Errors: *fs.PathError, or one that says why
-// a path is none of these.
+// is a log directory, a partition's folder, or a file of a segment; what is named twice counts once. A link to a folder
+// is that folder. Folders of a log directory whose names say that their files wait for removal are left out. Errors:
+// *fs.PathError, or one that says why a path is none of these.
 func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 	var out []Target
 	for _, path := range paths {
 		info, err := fsys.Stat(path)
 		if err != nil {
-			return nil, err
+			return nil, lostLink(fsys, path, err)
 		}
+		folder := filepath.Clean(path)
 		if !info.IsDir() {
-			if out, err = addFile(fsys, out, path); err != nil {
-				return nil, err
+			if len(paths) == 1 || !standsForFolder(path) {
+				if out, err = addFile(fsys, out, path, len(paths) > 1); err != nil {
+					return nil, err
+				}
+				continue
 			}
-			continue
+			folder = filepath.Dir(path)
 		}
-		found, err := resolveDir(fsys, filepath.Clean(path))
+		found, err := resolveDir(fsys, folder)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, found...)
 	}
 	return once(out), nil
+}
+
+// LogDirs are the log directories among paths, those without any partition too.
+func LogDirs(fsys vfs.FS, paths []string) (out []string) {
+	for _, path := range paths {
+		if len(paths) > 1 && slices.Contains(dirFiles, filepath.Base(path)) {
+			path = filepath.Dir(path)
+		}
+		entries, err := fsys.ReadDir(path)
+		if path = filepath.Clean(path); err == nil && isLogDir(entries) && !isPartition(entries) &&
+			!slices.Contains(out, path) {
+			out = append(out, path)
+		}
+	}
+	return out
 }
 
 // once leaves out what was named before: a folder twice, or a partition and the log directory around it.
@@ -114,12 +137,16 @@ func resolveDir(fsys vfs.FS, path string) ([]Target, error) {
 	var out []Target
 	for _, e := range entries {
 		name, ok := parseFolder(e.Name())
-		if !e.IsDir() || !ok || name.mark == "delete" {
+		if !ok || name.mark == "delete" {
+			continue
+		}
+		folder, lost := isFolder(fsys, path, e)
+		if !folder && lost == nil {
 			continue
 		}
 		out = append(out, Target{
 			Dir: filepath.Join(path, e.Name()), Topic: name.topic, Partition: name.partition, Mark: name.mark, LogDir: path,
-			whole: true,
+			whole: true, lost: lost,
 		})
 	}
 	if len(out) > 0 || isLogDir(entries) {
@@ -175,24 +202,6 @@ func absolute(path string) string {
 		return abs
 	}
 	return path
-}
-
-// addFile adds a file's segment, to the target before when that is of the same folder.
-func addFile(fsys vfs.FS, out []Target, path string) ([]Target, error) {
-	base, kind, ok := splitName(filepath.Base(path))
-	if !ok || !segmentKind(kind) {
-		return nil, fmt.Errorf("%s: not a file of a partition (NNNNNNNNNNNNNNNNNNNN.log, .index, …)", path)
-	}
-	dir := filepath.Dir(path)
-	if n := len(out); n > 0 && out[n-1].Dir == dir && out[n-1].Segments != nil {
-		if !out[n-1].wants(base) {
-			out[n-1].Segments = append(out[n-1].Segments, base)
-		}
-		return out, nil
-	}
-	t := partitionTarget(fsys, dir)
-	t.Segments = []int64{base}
-	return append(out, t), nil
 }
 
 // splitName takes a name of 20 digits and a suffix apart.

@@ -23,6 +23,14 @@ type VerifyOptions struct {
 	// others are checked all the same. nil: the first such error ends all.
 	Unreadable func(t Target, err error)
 
+	// LogDirs are log directories that are meant as a whole, also when no partition is left in them: what belongs there
+	// and is missing is told. Those of targets that [Resolve] found in a log directory need not be named.
+	LogDirs []string
+	// Wanted picks the partitions that are looked for in them; nil: all.
+	Wanted func(topic string, partition int32) bool
+	// Pause waits a moment between two looks at a directory in use, in which files come and go; nil: no wait.
+	Pause func(ctx context.Context) error
+
 	// keep gets what the segments of a partition told, where something was found.
 	keep func(t Target, reports []segmentReport)
 	// ends gets where the log of each partition ends that was checked as a whole.
@@ -45,6 +53,15 @@ type Summary struct {
 	// Unproven is how many segments that take no more appends have no seal: a broker of this program reads such a segment
 	// once, in the background or when it is first used. Kafka makes no seals.
 	Unproven int `json:"unproven"`
+	// Whole says that no error was found and nothing was unreadable.
+	Whole bool `json:"whole"`
+	// MissingPartitions and MissingRecords are what is known to have been there and is not; the records as far as the
+	// files beside them tell.
+	MissingPartitions int   `json:"missingPartitions"`
+	MissingRecords    int64 `json:"missingRecords"`
+	// MetadataElsewhere says that a node's metadata log is in none of the log directories looked at, and seems to be in
+	// another: partitions of the same topics are elsewhere too.
+	MetadataElsewhere bool `json:"metadataElsewhere"`
 }
 
 // Found is the number of findings of all kinds.
@@ -58,12 +75,13 @@ func (s *Summary) Found() (n int64) {
 // Verify checks every batch, index and small file of the targets, and the log directories that were named as a whole.
 // It reads only. Memory does not grow with the size of the logs. Errors are the disk's.
 func Verify(ctx context.Context, fsys vfs.FS, targets []Target, o VerifyOptions) (*Summary, error) {
-	v := &verifier{fs: fsys, o: o, dirs: make(map[string]*dirState),
+	v := &verifier{fs: fsys, o: o, dirs: make(map[string]*dirState), found: make(map[string][]Finding),
 		summary: Summary{Type: "summary", Findings: map[Severity]int64{}}}
 	jobs := o.Jobs
 	if jobs <= 0 {
 		jobs = runtime.GOMAXPROCS(0)
 	}
+	v.caller = ctx
 	v.group, v.ctx = errgroup.WithContext(ctx)
 	v.group.SetLimit(jobs)
 	ordered := make(chan *partitionCheck, 4*jobs) // bounds the partitions that wait for their turn
@@ -78,36 +96,49 @@ func Verify(ctx context.Context, fsys vfs.FS, targets []Target, o VerifyOptions)
 		err = groupErr
 	}
 	<-collected
+	if err == nil {
+		err = v.failed
+	}
+	if err == nil {
+		err = v.whatIsMissing(targets)
+	}
+	v.summary.Whole = err == nil && v.summary.Findings[Error] == 0 && v.summary.Unreadable == 0
 	return &v.summary, err
 }
 
 type verifier struct {
 	fs      vfs.FS
 	o       VerifyOptions
-	ctx     context.Context
+	caller  context.Context
+	ctx     context.Context // of the group
 	group   *errgroup.Group
+	failed  error // the first one of the collector
 	dirs    map[string]*dirState
+	found   map[string][]Finding // of the log directories, to be told with the first partition of each
+	hollow  []*partitionCheck    // without a segment
+	newer   []outlived           // than the metadata log, by its log directory
 	summary Summary
 }
 
 // partitionCheck is one partition whose segments are being checked.
 type partitionCheck struct {
-	target     Target
-	folder     *folderCheck
-	before     []Finding // of the log directory
-	dir        *dirState
-	reports    []segmentReport
-	left       chan struct{} // gets a token for each segment done
-	compacting bool
-	interval   int64
-	failed     []error // of the segments; of the folder alone when there is no folder
+	target   Target
+	folder   *folderCheck
+	before   []Finding // of the log directory
+	dir      *dirState
+	around   surroundings
+	reports  []segmentReport
+	left     chan struct{} // gets a token for each segment done
+	interval int64
+	failed   []error // of the segments; of the folder alone when there is no folder
 }
 
-// closed tells whether the clean marker says that the partition was closed.
+// closed tells whether the clean marker says that the partition was closed. Kafka leaves the files of deleted and stray
+// partitions as they are.
 //
 // Kafka: 4.4 does not close its metadata log when it stops in good order; its indexes keep their full size.
 func (p *partitionCheck) closed() bool {
-	return p.dir != nil && p.dir.clean && !p.target.isMetadata()
+	return p.dir != nil && p.dir.clean && !p.target.isMetadata() && (p.target.Mark == "" || p.target.Mark == "future")
 }
 
 // plan starts the checks of all segments, in order.
@@ -118,7 +149,7 @@ func (v *verifier) plan(targets []Target, ordered chan<- *partitionCheck) error 
 			if v.o.Unreadable == nil || v.ctx.Err() != nil {
 				return err
 			}
-			p = &partitionCheck{target: t, failed: []error{err}}
+			p.folder, p.failed = nil, []error{err}
 		}
 		if p == nil {
 			continue
@@ -134,44 +165,45 @@ func (v *verifier) plan(targets []Target, ordered chan<- *partitionCheck) error 
 	return nil
 }
 
-// begin looks at the folder of a partition; nil when it is gone from a directory in use.
+// begin looks at the folder of a partition; nil when it is gone from a directory in use. With an error too it returns
+// what it has.
 func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	p := &partitionCheck{target: t}
 	inUse, _, err := InUse(v.fs, t)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 	inUse = inUse && !v.o.locked
 	v.summary.InUse = v.summary.InUse || inUse
 	if t.LogDir != "" {
-		if v.dirs[t.LogDir] == nil {
-			state, found, err := checkDir(v.fs, t.LogDir)
-			if err != nil {
-				return nil, err
-			}
-			v.dirs[t.LogDir] = state
-			if t.whole {
-				p.before = found
-			}
+		if p.dir, err = v.dir(t.LogDir); err != nil {
+			return p, err
 		}
-		p.dir = v.dirs[t.LogDir]
+		if t.whole {
+			p.before = v.found[t.LogDir]
+			delete(v.found, t.LogDir)
+		}
+	}
+	if t.lost != nil {
+		p.before = append(p.before, brokenLink(t, t.Dir, t.lost))
+		return p, nil
 	}
 	f, err := readFolder(v.fs, t.Dir)
 	if err != nil {
 		if isAbsent(err) && inUse {
 			return nil, nil
 		}
-		return nil, err
+		return p, err
 	}
-	if p.folder, err = checkFolder(v.fs, t, f, inUse, v.o.Settings); err != nil {
-		return nil, err
+	if p.folder, err = checkFolder(v.fs, t, f, p.dir, inUse, v.o.Settings); err != nil {
+		return p, err
+	}
+	p.folder.pause = v.pause
+	p.around = surround(t, p.dir, v.o.Settings, inUse)
+	if !inUse && t.Segments == nil {
+		v.noteNewer(v.o.Settings.outlives(t, p.folder.epochs))
 	}
 	cfg, set := v.o.Settings.Topic(t)
-	p.compacting = cfg.CleanupPolicy.Compact()
-	if p.dir != nil {
-		_, cleaned := p.dir.cleaner[t.key()]
-		p.compacting = p.compacting || cleaned
-	}
 	if _, known := set["index.interval.bytes"]; known {
 		p.interval = int64(cfg.IndexIntervalBytes)
 	} else if !slices.ContainsFunc(f.logs, func(base int64) bool { return hasEntries(v.fs, t.Dir, base) }) {
@@ -179,10 +211,34 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	}
 	if t.isMetadata() {
 		if err := p.folder.checkMetadata(); err != nil {
-			return nil, err
+			return p, err
 		}
 	}
 	return p, nil
+}
+
+func (v *verifier) noteNewer(home, what string) {
+	if home == "" {
+		return
+	}
+	i := slices.IndexFunc(v.newer, func(o outlived) bool { return o.home == home })
+	if i < 0 {
+		i = len(v.newer)
+		v.newer = append(v.newer, outlived{home: home, what: what})
+	}
+	v.newer[i].count++
+}
+
+// dir checks a log directory itself, once.
+func (v *verifier) dir(path string) (*dirState, error) {
+	if v.dirs[path] == nil {
+		state, found, err := checkDir(v.fs, path)
+		if err != nil {
+			return nil, err
+		}
+		v.dirs[path], v.found[path] = state, found
+	}
+	return v.dirs[path], nil
 }
 
 // segments numbers the segments of a partition that are to be checked.
@@ -265,34 +321,54 @@ func (v *verifier) tellUnreadable(p *partitionCheck) (any bool) {
 	return any
 }
 
+// unreadable tells an error of the disk, or keeps it as the one that ends all.
+func (v *verifier) unreadable(t Target, err error) {
+	if v.o.Unreadable != nil && v.caller.Err() == nil {
+		v.summary.Unreadable++
+		v.o.Unreadable(t, err)
+	} else if v.failed == nil {
+		v.failed = err
+	}
+}
+
 func (v *verifier) finish(p *partitionCheck) {
 	unreadable := v.tellUnreadable(p)
 	if p.folder == nil {
+		v.report(p.before)
 		return
 	}
 	v.summary.Partitions++
-	first, end := int64(-1), int64(0)
+	end := int64(0)
 	for i := range p.reports {
 		r := &p.reports[i]
 		v.summary.Segments++
 		v.summary.Batches += r.batches
 		v.summary.Records += r.records
 		v.summary.Bytes += r.bytes
-		if first < 0 {
-			first = r.base
-		}
 		end = max(end, r.next)
 	}
 	v.summary.Unproven += v.unproven(p)
 	if !unreadable {
-		p.folder.wholeLog(p.reports, p.compacting, p.closed(), p.interval)
+		if err := p.folder.wholeLog(p.reports, p.around, p.closed(), p.interval); err != nil {
+			v.unreadable(p.target, err)
+		}
+	}
+	complete := len(p.reports) > 0 && p.target.Segments == nil && !unreadable
+	if complete && p.target.isMetadata() {
+		p.folder.metadataRange(end)
 	}
 	all := slices.Concat(p.before, p.folder.finds.sorted())
 	for i := range p.reports {
 		all = append(all, p.reports[i].findings...)
 	}
-	if p.dir != nil && len(p.reports) > 0 && p.target.Segments == nil && !p.folder.inUse && !unreadable {
-		all = append(all, p.dir.checkOffsets(p.target, first, end)...)
+	if p.target.Mark == "delete" { // its files are removed one by one: what is there counts
+		all = slices.DeleteFunc(all, func(f Finding) bool { return !slices.Contains(changedBytes, f.Kind) })
+	}
+	if complete && p.dir != nil && !p.folder.inUse {
+		all = append(all, p.dir.checkOffsets(p.target, end, func() bool { return v.ofAnother(p) })...)
+	}
+	if len(p.reports) == 0 && p.target.Segments == nil {
+		v.hollow = append(v.hollow, p)
 	}
 	if v.o.ends != nil && !unreadable && p.target.Segments == nil && p.target.Mark == "" {
 		v.o.ends(p.target, end)
@@ -300,8 +376,16 @@ func (v *verifier) finish(p *partitionCheck) {
 	if len(all) > 0 && v.o.keep != nil {
 		v.o.keep(p.target, p.reports)
 	}
+	v.report(all)
+}
+
+func (v *verifier) report(all []Finding) {
 	for _, f := range all {
 		v.summary.Findings[f.Severity]++
+		v.summary.MissingRecords += f.missing
+		if f.Kind == PartitionMissing {
+			v.summary.MissingPartitions++
+		}
 		if v.o.Report != nil {
 			v.o.Report(f)
 		}

@@ -14,7 +14,8 @@ import (
 // completed, the clean marker with brokerEpoch in it (-1: not known), and gives the locks back. The scheduler must
 // have stopped running the set's work. High watermarks are written by the caller before.
 //
-// Errors of a directory leave it without its clean marker; they are joined and returned.
+// Errors of a directory leave it without its clean marker; they are joined and returned. So does a folder that this
+// process could not check.
 func (s *Set) Close(brokerEpoch int64) error {
 	s.mu.Lock()
 	if s.closed {
@@ -23,15 +24,20 @@ func (s *Set) Close(brokerEpoch int64) error {
 	}
 	s.closed = true
 	loaded := s.loaded && s.opts.ReadOnly == nil
+	s.leaveInMemory()
 	s.mu.Unlock()
 
 	s.cleaner.Stop()
 	var errs []error
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		if s.failed(d) {
 			continue
 		}
-		if err := s.closeDirectory(d, loaded, brokerEpoch); err != nil {
+		err := s.closeDirectory(d, loaded, brokerEpoch)
+		if commitlog.IsFull(err) {
+			s.opts.Logger.Warn("the disk is full: no clean marker is written, the next start recovers the log directory",
+				"dir", d.path, "error", err)
+		} else if err != nil {
 			errs = append(errs, fmt.Errorf("close log directory %s: %w", d.path, err))
 		}
 	}
@@ -40,19 +46,16 @@ func (s *Set) Close(brokerEpoch int64) error {
 }
 
 func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error {
-	logs := s.online(d)
+	logs := s.heldIn(d)
 	if !loaded {
-		for _, log := range logs {
-			_ = log.Abandon() // the next start recovers it
+		for _, e := range logs {
+			_ = e.log.Abandon() // the next start recovers it
 		}
 		return nil
 	}
-	points, starts := checkpoint.Offsets{}, checkpoint.Offsets{}
-	for tp, log := range logs {
+	points, starts := checkpoint.Offsets{}, s.startOffsets(d)
+	for tp, log := range s.checkpointed(d) {
 		points[tp] = log.EndOffset()
-		if start := log.StartOffset(); start > log.FirstBaseOffset() {
-			starts[tp] = start
-		}
 	}
 	if err := s.closeLogs(d, logs); err != nil {
 		return err
@@ -63,7 +66,26 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
 		return err
 	}
+	if folder, unclean := s.unclean[d]; unclean {
+		s.opts.Logger.Warn("no clean marker is written, the next start recovers the log directory: a folder in it could not "+
+			"be checked", "dir", d.path, "folder", folder)
+		return nil
+	}
 	return checkpoint.WriteCleanShutdown(s.opts.FS, d.path, brokerEpoch)
+}
+
+// heldIn lists what is to be closed in a directory, copies included.
+func (s *Set) heldIn(d *directory) (all []*entry) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {
+		for _, e := range held {
+			if e.dir == d {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
 }
 
 // syncedTogether is how many logs are closed with one sync of the file system, where there is such a thing, instead of
@@ -74,18 +96,18 @@ const syncedTogether = 32
 const atOnce = 8
 
 // closeLogs closes logs and makes them durable.
-func (s *Set) closeLogs(d *directory, logs map[checkpoint.TopicPartition]*commitlog.Log) error {
-	closeLog := (*commitlog.Log).Close
+func (s *Set) closeLogs(d *directory, logs []*entry) error {
 	together := d.whole != nil && len(logs) >= syncedTogether
-	if together {
-		closeLog = (*commitlog.Log).CloseUnsynced
-	}
 	var group errgroup.Group
 	group.SetLimit(max(atOnce, s.settings().RecoveryThreadsPerDataDir))
-	for tp, log := range logs {
+	for _, e := range logs {
+		closeLog := e.log.Close
+		if together && e.whole != nil {
+			closeLog = e.log.CloseUnsynced
+		}
 		group.Go(func() error {
-			if err := closeLog(log); err != nil {
-				return fmt.Errorf("close %s: %w", tp, err)
+			if err := closeLog(); err != nil {
+				return fmt.Errorf("close %s: %w", e.log.Dir(), err)
 			}
 			return nil
 		})

@@ -22,8 +22,12 @@ func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
 // cleanable lists the logs that can be worked on.
 func (s *Set) cleanable() []cleaner.Partition {
 	var out []cleaner.Partition
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
+		waiting := s.inMemory()
 		for tp, log := range s.online(d) {
+			if waiting[tp] != nil {
+				continue
+			}
 			out = append(out, cleaner.Partition{Name: tp, Log: log, Dir: d.path})
 		}
 	}
@@ -32,12 +36,12 @@ func (s *Set) cleanable() []cleaner.Partition {
 
 // cleanerFailed takes a directory offline whose file of first dirty offsets cannot be read or written.
 func (s *Set) cleanerFailed(dir string, err error) {
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		if d.path != dir {
 			continue
 		}
 		if commitlog.IsFull(err) {
-			s.opts.Logger.Error("the disk is full", "dir", dir, "error", err)
+			s.opts.Logger.Error("task is put off to its next time", "dir", dir, "error", err)
 		} else {
 			s.fail(d, err)
 		}

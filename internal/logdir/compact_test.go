@@ -103,22 +103,44 @@ func TestCompactionOfASet(t *testing.T) {
 	}
 }
 
-func TestBrokenCleanerCheckpointTakesDirectoryOffline(t *testing.T) {
-	fsys := vfs.NewMem()
-	s := openSet(t, testOptions(fsys, &byHand{}, "/one", "/two"))
-	tp := checkpoint.TopicPartition{Topic: "a"}
-	compactedTopic(t, s, tp)
-	d, _ := s.DirectoryOf(tp)
-	if err := vfs.WriteFileAtomic(fsys, d.Path+"/cleaner-offset-checkpoint", []byte("junk")); err != nil {
+// TestRetentionWithoutCleaner has log.cleaner.enable=false: compacted logs lose their old segments all the same.
+func TestRetentionWithoutCleaner(t *testing.T) {
+	o := testOptions(vfs.NewMem(), &byHand{}, "/data")
+	o.Settings.Cleaner = cleaner.Config{}
+	s := openSet(t, o)
+	log := compactedTopic(t, s, checkpoint.TopicPartition{Topic: "__consumer_offsets"})
+	if err := log.SetStartOffset(2); err != nil {
 		t.Fatal(err)
 	}
-	if s.Cleaner().Pass(context.Background()) {
-		t.Error("compacted without knowing from where")
+	s.retain()
+	if base := log.FirstBaseOffset(); base != 2 {
+		t.Errorf("the first segment begins at %d, want 2", base)
 	}
-	for _, one := range s.Directories() {
-		if (one.Err != nil) != (one.Path == d.Path) {
-			t.Errorf("%s: %v", one.Path, one.Err)
-		}
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A cleaner-offset-checkpoint of another program is kept beside, and the log is compacted from its start.
+func TestMalformedCleanerCheckpoint(t *testing.T) {
+	fsys := vfs.NewMem()
+	o := testOptions(fsys, &byHand{}, "/one")
+	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
+	s := openSet(t, o)
+	compactedTopic(t, s, checkpoint.TopicPartition{Topic: "a"})
+	name := "/one/cleaner-offset-checkpoint"
+	writeFile(t, fsys, name, []byte("junk"))
+	if !s.Cleaner().Pass(context.Background()) {
+		t.Error("not compacted")
+	}
+	if kept := mustRead(t, fsys, "/one/cut-cleaner-offset-checkpoint"); string(kept) != "junk" {
+		t.Errorf("kept: %q", kept)
+	}
+	if offsets, err := checkpoint.ReadOffsets(fsys, name); err != nil || len(offsets) != 1 {
+		t.Errorf("written again: %v, %v", offsets, err)
+	}
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
 	}
 }
 

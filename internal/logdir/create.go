@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/vfs"
 )
 
 // New is a partition to be made.
@@ -17,6 +18,12 @@ type New struct {
 	Partition checkpoint.TopicPartition
 	TopicID   [16]byte
 	Config    commitlog.Config
+
+	// Known says that the cluster had the partition before this start. Its log may be in a directory that is not online:
+	// then it is not made, unless Options.AcceptLost is set.
+	Known bool
+	// Directory is the id of the log directory in which the cluster knows the partition; all zero: it did not say.
+	Directory [16]byte
 }
 
 // Created is what became of a [New]: its log, or why there is none.
@@ -38,9 +45,11 @@ func (s *Set) Create(tp checkpoint.TopicPartition, topicID [16]byte, c commitlog
 // creation is a partition that is being made.
 type creation struct {
 	New
-	dir  *directory
-	path string
-	made *Created
+	dir   *directory
+	path  string
+	whole vfs.Whole
+	there bool // the folder was made by others before
+	made  *Created
 }
 
 // CreateAll is Create for many partitions, several side by side, with one sync of each directory. The results are in
@@ -77,7 +86,7 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 	if c.made.Log, c.made.Err = s.Log(c.Partition); !errors.Is(c.made.Err, ErrUnknownPartition) {
 		return false
 	}
-	if c.made.Err = s.inFailed(c.Partition); c.made.Err != nil {
+	if c.made.Err = s.mayBeElsewhere(c.New); c.made.Err != nil {
 		return false
 	}
 	if c.dir = choose(); c.dir == nil {
@@ -90,12 +99,18 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 
 // makeLog makes the folder of a partition and opens the log in it; nothing of it is durable yet.
 func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
+	_, err := s.opts.FS.Stat(c.path)
+	c.there = err == nil
 	if err := s.opts.FS.MkdirAll(c.path, 0o755); err != nil {
 		return nil, fmt.Errorf("create partition: %w", err)
 	}
+	c.whole = c.dir.whole
+	if c.there { // a link perhaps, to where the partition is to be
+		c.whole = c.dir.wholeOf(c.path)
+	}
 	f := found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}
-	o := s.logOptions(f, c.path, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
-	o.RecoveryPoint, o.StartOffset, o.Clean = 0, 0, true
+	o := s.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
+	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.there
 	log, err := commitlog.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("create partition %s: %w", c.Partition, err)
@@ -119,7 +134,7 @@ func (s *Set) settle(begun []*creation) {
 			continue
 		}
 		s.mu.Lock()
-		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir}
+		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole}
 		s.mu.Unlock()
 	}
 }
@@ -130,8 +145,10 @@ func (s *Set) chooser() func() *directory {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	count := map[*directory]int{}
-	for _, e := range s.logs {
-		count[e.dir]++
+	if len(s.dirs) > 1 {
+		for _, e := range s.logs {
+			count[e.dir]++
+		}
 	}
 	var online, cordoned []*directory
 	for _, d := range s.dirs {

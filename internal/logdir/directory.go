@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
 	"tidemark/vfs"
 )
 
@@ -21,9 +22,17 @@ type directory struct {
 	path      string
 	lock      io.Closer
 	whole     vfs.Whole // the file system that it is on; nil where that cannot be synced as a whole
+	device    uint64    // the same, as its folders tell it; 0: they do not
 	meta      checkpoint.MetaProperties
 	formatted bool
+	nameless  error // why it does not say whose it is, though it is not new; see Set.Name
 	failure   error // guarded by Set.mu; why the directory is offline
+	// returns says that the directory is taken in when it can be used again: it failed before a partition in it had a
+	// role. Guarded by Set.mu.
+	returns bool
+	// Used by Set.LookAgain only: how many looks are left out before the next attempt to load the directory, and how many
+	// there were after the last.
+	wait, pause int
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown
@@ -35,19 +44,22 @@ type directory struct {
 // makeDirectory makes a log directory that is absent, so that a power loss does not take it, and what is durable in it,
 // away again.
 func makeDirectory(fsys vfs.FS, path string) error {
-	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
+	_, err := fsys.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = fsys.MkdirAll(path, 0o755); err == nil {
+			err = fsys.SyncDir(filepath.Dir(path))
+		} else if errors.Is(err, fs.ErrExist) {
+			err = fmt.Errorf("%s is a link that leads nowhere: mount the disk that it leads to, or correct it: %w", path, err)
+		}
 	}
-	if err := fsys.MkdirAll(path, 0o755); err != nil {
-		return err
+	if err != nil {
+		return fmt.Errorf("make log directory: %w", err)
 	}
-	return fsys.SyncDir(filepath.Dir(path))
+	return nil
 }
 
+// openDirectory locks a directory that is there and reads whose it is.
 func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
-	if err := makeDirectory(fsys, path); err != nil {
-		return nil, fmt.Errorf("make log directory: %w", err)
-	}
 	lock, err := fsys.Lock(filepath.Join(path, lockFile))
 	if err != nil {
 		//nolint:staticcheck // Kafka's text
@@ -59,10 +71,15 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 		if d.whole, err = vfs.OpenWhole(fsys, path); err != nil {
 			return nil, errors.Join(fmt.Errorf("open file system of log directory: %w", err), d.unlock())
 		}
+		if place, ok := placeOf(fsys, path); ok {
+			d.device = place.Device
+		}
 	}
 	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(checkpoint.MetaPropertiesFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err != nil && readOnly:
+	case errors.As(err, new(*checkpoint.MalformedError)):
+		d.nameless = err
 	case err != nil:
 		return nil, errors.Join(fmt.Errorf("read identity of log directory %s: %w", path, err), d.unlock())
 	default:
@@ -72,14 +89,6 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 }
 
 func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
-
-// syncAll is Options.SyncAll of the logs in the directory; nil where there is no such thing.
-func (d *directory) syncAll() func() error {
-	if d.whole == nil {
-		return nil
-	}
-	return d.whole.Sync
-}
 
 func (d *directory) unlock() error {
 	if d.lock == nil {
@@ -93,20 +102,31 @@ func (d *directory) unlock() error {
 	return err
 }
 
-// begin removes the clean marker, remembering it, and reads the checkpoints. A checkpoint that cannot be read is
-// an error of the whole directory, as in Kafka: its offsets bound what recovery may skip.
-func (d *directory) begin() (err error) {
+// begin removes the clean marker, remembering it, and reads the checkpoints. Of one that is malformed it takes what can
+// be used; Kafka takes the directory offline.
+func (d *directory) begin(logger *slog.Logger) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
 	}
-	if d.recoveryPoints, err = checkpoint.ReadOffsets(d.fs, d.file(checkpoint.RecoveryPointFile)); err != nil {
-		return err
+	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
+		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
+		kept := ""
+		if *into, kept, err = checkpoint.MendOffsets(d.fs, d.file(name), d.endOf); err != nil {
+			return err
+		}
+		if kept != "" {
+			logger.Warn("a checkpoint was malformed and is written again with the lines that can be used", "file",
+				d.file(name), "lines", len(*into), "kept", kept)
+		}
 	}
-	if d.startOffsets, err = checkpoint.ReadOffsets(d.fs, d.file(checkpoint.LogStartOffsetFile)); err != nil {
-		return err
-	}
-	d.highWatermarks, err = checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
-	return err
+	return nil
+}
+
+// endOf is where the log of a partition ends, as its files say before it is opened.
+func (d *directory) endOf(tp checkpoint.TopicPartition) (int64, bool) {
+	_, end, err := commitlog.EachSegment(commitlog.Options{FS: d.fs, Dir: d.file(tp.String()), Topic: tp.Topic,
+		Partition: tp.Partition, Config: commitlog.DefaultConfig()}, func(commitlog.SegmentInfo) error { return nil })
+	return end, err == nil
 }
 
 // beginReadOnly is begin for a directory that is only read: what cannot be read of its small files is done without.

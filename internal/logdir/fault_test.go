@@ -65,7 +65,9 @@ func begin(fsys vfs.FS, hand *byHand) (*Set, error) {
 
 // fill appends to a partition, which is made when it is new.
 func (l *life) fill(s *Set, tp checkpoint.TopicPartition, n int) error {
-	log, err := s.Create(tp, [16]byte{1, 15: tp.Topic[0]}, commitlog.DefaultConfig())
+	made := s.CreateAll([]New{{Partition: tp, TopicID: [16]byte{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig(),
+		Known: len(l.acked[tp]) > 0}})[0]
+	log, err := made.Log, made.Err
 	for i := 0; i < n && err == nil; i++ {
 		value := fmt.Sprintf("%s %d", tp, len(l.acked[tp]))
 		b := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, LeaderEpoch: -1})

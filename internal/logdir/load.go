@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/vfs"
 )
 
 // Assignment is what the cluster says of a partition found in a log directory.
@@ -21,7 +22,9 @@ type Assignment struct {
 	// -stray after loading; its files stay.
 	Assigned bool
 	TopicID  [16]byte
-	Config   commitlog.Config
+	// Directory is the id of the log directory that the partition is to be in; all zero: any.
+	Directory [16]byte
+	Config    commitlog.Config
 }
 
 // Assign tells what the cluster says of a partition. topicID is the one in the folder's partition.metadata, all
@@ -44,7 +47,12 @@ type found struct {
 	dir    *directory
 	folder string
 	tp     checkpoint.TopicPartition
+	mark   string // at the end of its name
+	link   bool   // it is a link to a folder
+	broken error  // why the link cannot be followed
 }
+
+func (f found) path() string { return filepath.Join(f.dir.path, f.folder) }
 
 // Load opens the log of every partition in the directories, several side by side, recovering those that were not
 // closed in good order, and then starts the periodic work. The clean marker of a directory is removed before its
@@ -54,6 +62,7 @@ type found struct {
 // left, when a folder is not named as a partition (*NameError), or when a partition is in two directories.
 func (s *Set) Load(ctx context.Context, assign Assign) error {
 	start := s.opts.Clock()
+	s.assign = assign
 	folders, err := s.list()
 	if err != nil {
 		return err
@@ -63,30 +72,41 @@ func (s *Set) Load(ctx context.Context, assign Assign) error {
 	stopReport := s.reportProgress(start)
 	defer stopReport()
 
-	groups := make(map[*directory]*errgroup.Group, len(s.dirs))
-	for _, d := range s.dirs {
-		groups[d] = &errgroup.Group{}
-		groups[d].SetLimit(max(1, s.settings().RecoveryThreadsPerDataDir))
+	partitions, others := s.sortFolders(folders, assign)
+	if err := s.eachFolder(partitions, func(f found) error { return s.loadFolder(ctx, f, assign) }); err != nil {
+		return err
 	}
-	done := make(chan error, len(s.dirs))
-	for _, d := range s.dirs {
+	if err := s.eachFolder(others, func(f found) error { return s.loadOther(ctx, f, assign) }); err != nil {
+		return err
+	}
+	return s.finishLoading(start, len(partitions))
+}
+
+// eachFolder loads folders, several of each directory side by side.
+func (s *Set) eachFolder(folders []found, load func(found) error) error {
+	byDir := make(map[*directory][]found, len(s.dirs))
+	for _, f := range folders {
+		byDir[f.dir] = append(byDir[f.dir], f)
+	}
+	done := make(chan error, len(byDir))
+	for _, some := range byDir {
 		go func() {
-			for _, f := range folders {
-				if f.dir == d {
-					groups[d].Go(func() error { return s.loadFolder(ctx, f, assign) })
-				}
+			var group errgroup.Group
+			group.SetLimit(max(1, s.settings().RecoveryThreadsPerDataDir))
+			for _, f := range some {
+				group.Go(func() error {
+					defer s.progress.done.Add(1)
+					return load(f)
+				})
 			}
-			done <- groups[d].Wait()
+			done <- group.Wait()
 		}()
 	}
 	var errs []error
-	for range s.dirs {
+	for range byDir {
 		errs = append(errs, <-done)
 	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return s.finishLoading(start, len(folders))
+	return errors.Join(errs...)
 }
 
 func (s *Set) finishLoading(start time.Time, folders int) error {
@@ -102,41 +122,44 @@ func (s *Set) finishLoading(start time.Time, folders int) error {
 	if online == 0 {
 		return fmt.Errorf("load log directories: %w", ErrNoDirectory)
 	}
+	s.eachOnline(s.keepRecovered)
 	s.opts.Logger.Info("log directories loaded", "partitions", folders,
 		"took", s.opts.Clock().Sub(start).Round(time.Millisecond))
 	s.schedule()
 	return nil
 }
 
-// list begins each directory and lists the folders of its partitions. Folders marked -delete are scheduled for
-// removal; those marked -stray and -future are left alone.
+// list lists the folders of partitions in each directory, and then begins the directories: what it refuses has not been
+// touched.
 func (s *Set) list() ([]found, error) {
 	if s.opts.ReadOnly != nil {
 		return s.listReadOnly(), nil
 	}
 	var folders []found
-	places := map[checkpoint.TopicPartition]string{}
 	for _, d := range s.dirs {
-		if err := d.begin(); err != nil {
-			s.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
+		if s.failed(d) {
 			continue
 		}
 		listed, err := s.listDirectory(d)
 		if err != nil {
 			return nil, err
 		}
-		for _, f := range listed {
-			if other, twice := places[f.tp]; twice {
-				//nolint:staticcheck // Kafka's text
-				return nil, fmt.Errorf("Duplicate log directories for %s are found in both %s and %s. It is likely "+
-					"because log directory failure happened while broker was replacing current replica with future "+
-					"replica. Recover broker from this failure by manually deleting one of the two directories for "+
-					"this partition. It is recommended to delete the partition in the log directory that is known "+
-					"to have failed recently.", f.tp, filepath.Join(d.path, f.folder), other)
-			}
-			places[f.tp] = filepath.Join(d.path, f.folder)
-		}
 		folders = append(folders, listed...)
+	}
+	err := s.checkShared(folders)
+	if err == nil {
+		folders, err = s.withoutDuplicates(folders)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range s.dirs {
+		if s.failed(d) {
+			continue
+		}
+		if err := d.begin(s.opts.Logger); err != nil {
+			s.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
+		}
 	}
 	return folders, nil
 }
@@ -160,22 +183,18 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 	}
 	var folders []found
 	for _, e := range entries {
-		if !e.IsDir() || e.Name() == MetadataFolder || e.Name() == remoteCacheFolder {
+		isFolder, isLink, err := d.folderOf(e)
+		if !isFolder && err == nil || e.Name() == MetadataFolder || e.Name() == remoteCacheFolder {
 			continue
 		}
 		tp, mark, ok := parseFolder(e.Name())
+		if !ok && err != nil {
+			continue // Kafka passes over a link that leads nowhere
+		}
 		if !ok {
 			return nil, &NameError{Dir: d.path, Name: e.Name()}
 		}
-		switch mark {
-		case deleteMark:
-			s.removeLater(d, filepath.Join(d.path, e.Name()), time.Minute)
-		case strayMark, futureMark:
-			s.opts.Logger.Warn("folder left alone: it holds no partition of this node", "dir", d.path,
-				"folder", e.Name())
-		default:
-			folders = append(folders, found{dir: d, folder: e.Name(), tp: tp})
-		}
+		folders = append(folders, found{dir: d, folder: e.Name(), tp: tp, mark: mark, link: isLink, broken: err})
 	}
 	return folders, nil
 }
@@ -184,35 +203,60 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 // returned.
 func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
 	s.progress.begun.Add(1)
-	defer s.progress.done.Add(1)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if s.failed(f.dir) {
 		return nil
 	}
-	path := filepath.Join(f.dir.path, f.folder)
-	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(path, checkpoint.PartitionMetadataFile))
-	if err != nil && !isNotExist(err) {
-		s.notLoaded(f, fmt.Errorf("read topic id of %s: %w", path, err))
+	a, err := s.assignment(f, assign)
+	if err != nil {
+		s.notLoaded(f, err)
 		return nil
 	}
-	a := assign(f.tp, id)
-	if a.TopicID == ([16]byte{}) {
-		a.TopicID = id
-	}
-	log, err := commitlog.Open(s.logOptions(f, path, a))
+	e, err := s.openAnyhow(f, a)
 	if err != nil {
 		s.notLoaded(f, fmt.Errorf("load %s: %w", f.tp, err))
 		return nil
 	}
 	if !a.Assigned {
-		return s.strand(f, path, log)
+		if e.memory != nil {
+			s.leaveUnclean(f.dir, f.folder)
+		}
+		return s.strand(f, e.log)
 	}
 	s.mu.Lock()
-	s.logs[f.tp] = &entry{log: log, dir: f.dir}
+	s.logs[f.tp] = e
 	s.mu.Unlock()
 	return nil
+}
+
+// assignment reads whose partition a folder is, and asks what the cluster says of it. A malformed partition.metadata is
+// set aside: the log writes it again with the id that the cluster knows.
+func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
+	name := filepath.Join(f.path(), checkpoint.PartitionMetadataFile)
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, name)
+	if f.mark == "" && errors.As(err, new(*checkpoint.MalformedError)) {
+		kept := ""
+		if kept, err = vfs.SetAside(s.opts.FS, name); err == nil {
+			s.opts.Logger.Warn("the topic id of a partition was malformed and is written again", "file", name, "kept", kept)
+		}
+	}
+	if err != nil && !isNotExist(err) {
+		return Assignment{}, fmt.Errorf("read topic id of %s: %w", f.path(), err)
+	}
+	a := assign(f.tp, id)
+	if a.TopicID == ([16]byte{}) {
+		a.TopicID = id
+	}
+	return a, nil
+}
+
+// openLog opens the log in a folder, and returns the file system by which it can be synced with others.
+func (s *Set) openLog(f found, a Assignment) (*commitlog.Log, vfs.Whole, error) {
+	whole := f.dir.wholeOf(f.path())
+	log, err := commitlog.Open(s.logOptions(f, whole, a))
+	return log, whole, err
 }
 
 // notLoaded takes the directory of a folder that cannot be read offline; one that is only read goes on without it.
@@ -225,20 +269,32 @@ func (s *Set) notLoaded(f found, err error) {
 		"error", err)
 }
 
-func (s *Set) logOptions(f found, path string, a Assignment) commitlog.Options {
+func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Options {
 	settings := s.settings()
-	return commitlog.Options{
-		FS: s.opts.FS, Dir: path, Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
+	o := commitlog.Options{
+		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
 		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp], Clean: f.dir.clean.Found,
-		Files: s.opts.Files, Pages: s.opts.Pages,
-		Background: s.opts.Scheduler.Background, After: s.afterOnDisk, SyncAll: f.dir.syncAll(),
+		HighWatermark: f.dir.highWatermarks[f.tp],
+		Files:         s.opts.Files, Pages: s.opts.Pages,
+		Background:             s.opts.Scheduler.Background,
+		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(f.dir, delay), task) },
 		Failed:                 func(err error) { s.fail(f.dir, err) },
+		Save:                   func() { s.saveRecoveryPoints(f.dir) },
 		Metrics:                s.opts.Metrics,
 		Memory:                 s.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,
+		RereadAfter:            settings.ScrubSealedInterval,
 	}
+	if f.mark != "" && (f.mark != futureMark || !a.Assigned) {
+		// The lines are of another folder with that partition's name.
+		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
+	}
+	if whole != nil {
+		o.SyncAll = whole.Sync
+	}
+	return o
 }
 
 // afterOnDisk runs a task once a delay has passed, among those that take their time on the disk.
@@ -247,13 +303,13 @@ func (s *Set) afterOnDisk(delay time.Duration, task func()) {
 }
 
 // strand closes the log of a partition that does not belong here and marks its folder.
-func (s *Set) strand(f found, path string, log *commitlog.Log) error {
+func (s *Set) strand(f found, log *commitlog.Log) error {
 	if err := log.Close(); err != nil {
 		s.fail(f.dir, fmt.Errorf("close stray %s: %w", f.tp, err))
 		return nil
 	}
 	marked := filepath.Join(f.dir.path, markedFolder(f.tp, s.opts.NewID(), strayMark))
-	err := s.renameFolder(path, marked)
+	err := s.renameFolder(f.path(), marked)
 	if err == nil {
 		err = s.opts.FS.SyncDir(f.dir.path)
 	}
@@ -287,7 +343,14 @@ func (s *Set) HighWatermark(tp checkpoint.TopicPartition) int64 {
 
 // CheckpointedHighWatermark is HighWatermark; known is false when the checkpoint has no line.
 func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64, known bool) {
-	for _, d := range s.dirs {
+	s.mu.RLock()
+	held := s.logs[tp]
+	s.mu.RUnlock()
+	if held != nil {
+		hw, known = held.dir.highWatermarks[tp] // another directory may have a line of a copy
+		return hw, known
+	}
+	for _, d := range s.all() {
 		if hw, known = d.highWatermarks[tp]; known {
 			return hw, true
 		}
@@ -299,7 +362,7 @@ func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64,
 // it, -1 when not known.
 func (s *Set) CleanShutdown() (clean bool, brokerEpoch int64) {
 	clean, brokerEpoch = true, -1
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		clean = clean && d.clean.Found
 		brokerEpoch = max(brokerEpoch, d.clean.BrokerEpoch)
 	}

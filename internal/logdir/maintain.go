@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -11,6 +12,9 @@ import (
 
 // never is an interval that stands for "not at all".
 const never = time.Duration(1<<63 - 1)
+
+// roomCheck is how often it is looked whether there is room for logs that had none.
+const roomCheck = 2 * time.Second
 
 // schedule starts the periodic work.
 func (s *Set) schedule() {
@@ -26,23 +30,30 @@ func (s *Set) schedule() {
 		return
 	}
 	every(first, c.RetentionCheckInterval, s.retain)
+	if c.FlushSchedulerInterval == never {
+		s.opts.Scheduler.After(first, s.flushDue) // Kafka: never again, but once
+	}
 	every(first, c.FlushSchedulerInterval, s.flushDue)
 	every(first, c.RecoveryPointInterval, func() { s.eachOnline(s.checkpointRecoveryPoints) })
 	every(first, c.StartOffsetInterval, func() { s.eachOnline(s.checkpointStartOffsets) })
 	// Kafka: no earlier than one whole interval after the start (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
+	every(roomCheck, roomCheck, s.WriteDown)
+	if len(s.opts.Dirs) > 1 {
+		every(c.ReturnInterval, c.ReturnInterval, s.LookAgain)
+	}
 	s.cleaner.Start()
 }
 
 // eachOnline runs a task for every online directory; its error takes that directory offline, unless the disk is just
 // full: then the task is left to its next time.
 func (s *Set) eachOnline(task func(*directory) error) {
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		if s.failed(d) {
 			continue
 		}
 		if err := task(d); commitlog.IsFull(err) {
-			s.opts.Logger.Error("the disk is full", "dir", d.path, "error", err)
+			s.opts.Logger.Error("task is put off to its next time", "dir", d.path, "error", err)
 		} else if err != nil {
 			s.fail(d, err)
 		}
@@ -51,14 +62,15 @@ func (s *Set) eachOnline(task func(*directory) error) {
 
 // each runs a task on every online log.
 func (s *Set) each(task func(checkpoint.TopicPartition, *commitlog.Log)) {
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		for tp, log := range s.online(d) {
 			task(tp, log)
 		}
 	}
 }
 
-// retain deletes the segments that retention has done with. Of compacted logs the cleaner does it.
+// retain deletes the segments that retention has done with. Of compacted logs the cleaner does it: here too, since its
+// threads may be busy or switched off.
 func (s *Set) retain() {
 	s.doubts.begin()
 	defer s.doubts.end(s.opts.Logger)
@@ -76,6 +88,7 @@ func (s *Set) retain() {
 				"log_start_offset", log.StartOffset())
 		}
 	})
+	s.cleaner.Retain(context.Background())
 }
 
 // flushDue makes logs durable whose flush.ms has passed.
@@ -83,7 +96,7 @@ func (s *Set) flushDue() {
 	now := s.opts.Clock()
 	s.each(func(tp checkpoint.TopicPartition, log *commitlog.Log) {
 		due := time.Duration(min(log.Config().FlushMs, int64(never/time.Millisecond))) * time.Millisecond
-		if now.Sub(log.LastFlush()) < due {
+		if log.UnflushedMessages() == 0 || now.Sub(log.LastFlush()) < due {
 			return
 		}
 		if err := log.Flush(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
@@ -99,11 +112,7 @@ func (s *Set) expireProducers() {
 
 // checkpointRecoveryPoints writes up to where each log of a directory is durable.
 func (s *Set) checkpointRecoveryPoints(d *directory) error {
-	points := checkpoint.Offsets{}
-	for tp, log := range s.online(d) {
-		points[tp] = log.RecoveryPoint()
-	}
-	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), points); err != nil {
+	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d)); err != nil {
 		return fmt.Errorf("write recovery points: %w", err)
 	}
 	return nil
@@ -111,12 +120,7 @@ func (s *Set) checkpointRecoveryPoints(d *directory) error {
 
 // checkpointStartOffsets writes the log start offsets that the names of the segments do not tell.
 func (s *Set) checkpointStartOffsets(d *directory) error {
-	starts := checkpoint.Offsets{}
-	for tp, log := range s.online(d) {
-		if start := log.StartOffset(); start > log.FirstBaseOffset() {
-			starts[tp] = start
-		}
-	}
+	starts := s.startOffsets(d)
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
 		return fmt.Errorf("write log start offsets: %w", err)
 	}

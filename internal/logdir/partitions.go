@@ -16,8 +16,13 @@ func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 // notCreated ends a Create that failed. A disk that is just full stays online; what was made of the folder goes. Where
 // something may be left of it, the partition is not made in another directory: the next start would find two.
 func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string, err error) error {
+	if errors.Is(err, fs.ErrExist) { // a link that leads nowhere has the partition's name
+		s.opts.Logger.Error("partition cannot be made: remove what has its name, or mount the disk that it leads to",
+			"partition", tp.String(), "folder", path, "error", err)
+		return &OfflineError{Dir: d.path, Cause: err}
+	}
 	if commitlog.IsFull(err) {
-		rerr := s.opts.FS.RemoveAll(path)
+		rerr := removeFolder(s.opts.FS, path)
 		if rerr == nil {
 			return &OfflineError{Dir: d.path, Cause: err}
 		}
@@ -57,8 +62,9 @@ func (s *Set) failureOf(d *directory) error {
 	return d.failure
 }
 
-// Delete takes a partition out of the set, renames its folder and removes its files after file.delete.delay.ms.
-// Reads under way keep what they hold.
+// Delete takes a partition out of the set, renames its folder and removes its files after log.segment.delete.delay.ms
+// (Kafka does not ask the topic's file.delete.delay.ms here either). A copy of it that was being made for another log
+// directory goes too. Reads under way keep what they hold.
 //
 // Errors: ErrUnknownPartition; *OfflineError; one of the disk, which takes the directory offline.
 func (s *Set) Delete(tp checkpoint.TopicPartition) error {
@@ -85,13 +91,13 @@ func (s *Set) withdrawAll(tps []checkpoint.TopicPartition, mark string) []error 
 		if in[i], errs[i] = s.withdraw(tp, mark); in[i] != nil {
 			gone[in[i]] = append(gone[in[i]], tp)
 		}
+		if d, _ := s.withdrawCopy(tp, mark); d != nil { // an error has taken its directory offline
+			gone[d] = append(gone[d], tp)
+		}
 	}
 	for d, names := range gone {
 		s.cleaner.Forget(d.path, names...)
-		if err := s.opts.FS.SyncDir(d.path); err != nil {
-			s.fail(d, err)
-			synced[d] = &OfflineError{Dir: d.path, Cause: err}
-		}
+		synced[d] = s.syncRenamed(d)
 	}
 	for i := range errs {
 		if errs[i] == nil {
@@ -99,6 +105,15 @@ func (s *Set) withdrawAll(tps []checkpoint.TopicPartition, mark string) []error 
 		}
 	}
 	return errs
+}
+
+// syncRenamed makes the new names of folders durable.
+func (s *Set) syncRenamed(d *directory) error {
+	if err := s.opts.FS.SyncDir(d.path); err != nil {
+		s.fail(d, err)
+		return &OfflineError{Dir: d.path, Cause: err}
+	}
+	return nil
 }
 
 // withdraw does without the sync of the directory, and leaves it to the caller to have the cleaner forget the
@@ -115,27 +130,35 @@ func (s *Set) withdraw(tp checkpoint.TopicPartition, mark string) (*directory, e
 		return nil, ErrUnknownPartition
 	}
 	defer s.cleaner.Pause(tp)()
+	return e.dir, s.rename(tp, e, mark)
+}
+
+// rename closes a log that was taken out of the set and marks its folder.
+func (s *Set) rename(tp checkpoint.TopicPartition, e *entry, mark string) error {
 	// First it is closed: a flush in the background would miss its files under their old names, and take the directory
-	// offline.
-	if err := e.log.Abandon(); err != nil {
-		s.opts.Logger.Warn("close deleted partition", "partition", tp.String(), "error", err)
+	// offline. What stays is flushed before.
+	closeLog := e.log.Abandon
+	if mark != deleteMark {
+		closeLog = e.log.Close
+	}
+	if err := closeLog(); err != nil {
+		s.opts.Logger.Warn("close a partition that is taken out", "partition", tp.String(), "error", err)
 	}
 	marked := filepath.Join(e.dir.path, markedFolder(tp, s.opts.NewID(), mark))
 	if err := s.renameFolder(e.log.Dir(), marked); err != nil {
 		s.fail(e.dir, err)
-		return e.dir, &OfflineError{Dir: e.dir.path, Cause: err}
+		return &OfflineError{Dir: e.dir.path, Cause: err}
 	}
 	e.log.SetDir(marked)
-	delay := time.Duration(e.log.Config().FileDeleteDelayMs) * time.Millisecond
 	if mark == deleteMark {
-		s.removeLater(e.dir, marked, delay)
+		s.removeLater(e.dir, marked, s.removalDelay(e.dir, s.settings().DeleteDelay))
 	}
-	return e.dir, nil
+	return nil
 }
 
 func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
 	s.afterOnDisk(delay, func() {
-		if err := s.opts.FS.RemoveAll(folder); err != nil {
+		if err := removeFolder(s.opts.FS, folder); err != nil {
 			s.fail(d, fmt.Errorf("remove deleted partition: %w", err))
 		}
 	})
@@ -145,20 +168,35 @@ func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
 type PartitionFolder struct {
 	Path      string
 	Partition checkpoint.TopicPartition
+	Err       error // why it cannot be reached: it is a link that leads nowhere
 }
 
-// Folders lists the folders of partitions in the directories, those of deleted and stray ones left out. It can be asked
-// before Load.
+// Folders lists the folders of partitions in the directories, and the links to such; those of deleted and stray ones
+// are left out. It can be asked before Load. Of several directories one that cannot be listed goes offline.
 func (s *Set) Folders() ([]PartitionFolder, error) {
 	var out []PartitionFolder
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
+		if s.failed(d) {
+			continue
+		}
 		entries, err := d.fs.ReadDir(d.path)
+		if isNotExist(err) {
+			continue // it is new
+		}
+		if err != nil && len(s.opts.Dirs) > 1 {
+			s.fail(d, fmt.Errorf("list log directory: %w", err))
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("list log directory: %w", err)
 		}
 		for _, e := range entries {
-			if tp, mark, ok := parseFolder(e.Name()); ok && e.IsDir() && mark == "" && e.Name() != MetadataFolder {
-				out = append(out, PartitionFolder{Path: filepath.Join(d.path, e.Name()), Partition: tp})
+			tp, mark, ok := parseFolder(e.Name())
+			if !ok || mark != "" || e.Name() == MetadataFolder {
+				continue
+			}
+			if isFolder, _, err := d.folderOf(e); isFolder || err != nil {
+				out = append(out, PartitionFolder{Path: filepath.Join(d.path, e.Name()), Partition: tp, Err: err})
 			}
 		}
 	}

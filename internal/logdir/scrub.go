@@ -18,7 +18,7 @@ func (s *Set) scrub() {
 		return
 	}
 	round := &scrubRound{set: s, budget: max(s.opts.Settings.ScrubBytesPerSecond/int64(time.Second/scrubPause), 1)}
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		for _, log := range s.online(d) {
 			round.logs = append(round.logs, log)
 		}
@@ -70,7 +70,7 @@ func (s *Set) isClosed() bool {
 // Proven counts the segments of the online directories: those of which every batch is known to have the right checksum,
 // or to be damaged, and the others. A segment that was not used yet counts with the others, though it may have a seal.
 func (s *Set) Proven() (proven, unproven int64) {
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		for _, log := range s.online(d) {
 			n, total := log.Proven()
 			proven += int64(n)

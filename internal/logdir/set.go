@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -39,8 +40,11 @@ type Settings struct {
 	ProducerIDExpirationMs         int64         // producer.id.expiration.ms
 	ProducerIDExpirationInterval   time.Duration // producer.id.expiration.check.interval.ms
 	VerifyTransactions             bool          // transaction.partition.verification.enable
+	DeleteDelay                    time.Duration // log.segment.delete.delay.ms: deleted partitions keep their files
+	ReturnInterval                 time.Duration // between looks at directories that were offline at the start
 	ScrubInterval                  time.Duration // tidemark.scrub.interval.ms, between scrubs; 0: none
 	ScrubBytesPerSecond            int64         // tidemark.scrub.bytes.per.second: what a scrub reads at most
+	ScrubSealedInterval            time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
 	UnflushedWarnAfterShutdownSecs int           // progress is logged at this pace while logs are closed; 0: 10 s
 
 	Cleaner cleaner.Config // log.cleaner.*; the zero value: nothing is compacted
@@ -58,8 +62,11 @@ func DefaultSettings() Settings {
 		ProducerIDExpirationMs:       86_400_000,
 		ProducerIDExpirationInterval: 10 * time.Minute,
 		VerifyTransactions:           true,
+		DeleteDelay:                  time.Minute,
+		ReturnInterval:               5 * time.Second,
 		ScrubInterval:                time.Hour,
 		ScrubBytesPerSecond:          20 << 20,
+		ScrubSealedInterval:          30 * 24 * time.Hour,
 	}
 }
 
@@ -83,8 +90,15 @@ type Options struct {
 	// order at the end: FS must keep every change in memory.
 	ReadOnly map[string][]Folder
 
+	// AcceptLost makes the logs again, empty, that the cluster had before and that are in none of the directories that
+	// are online; see New.Known.
+	AcceptLost bool
+
 	// Offline is told when the disk of a directory failed; the partitions are those that were in it.
 	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
+	// Online is told when a directory that was offline at the start was taken in; the partitions are those in it.
+	// May be nil.
+	Online func(dir string, partitions []checkpoint.TopicPartition)
 }
 
 // Folder is the folder of a partition in a log directory.
@@ -96,25 +110,35 @@ type Folder struct {
 // Set is the log directories of one node.
 type Set struct {
 	opts Options
-	dirs []*directory
 
 	mu       sync.RWMutex // guards opts.Settings too
+	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
 	cordoned []string
 	logs     map[checkpoint.TopicPartition]*entry
 	loaded   bool // every log was loaded: the clean marker may be written at the end
-	closed   bool
-	begun    map[checkpoint.TopicPartition]*directory // failed ones with a part of a partition whose Create failed
+	assign   Assign
+	missing  [][16]byte // see Miss
+
+	loading     context.Context // of directories that are there again
+	stopLoading context.CancelFunc
+	closed      bool
+	begun       map[checkpoint.TopicPartition]*directory // failed ones with a part of a partition whose Create failed
 
 	cleaner  *cleaner.Cleaner
 	progress progress
 	doubts   doubts
 	scrubs
+	aside
 }
 
 // entry is one partition of the set.
 type entry struct {
-	log *commitlog.Log
-	dir *directory
+	log   *commitlog.Log
+	dir   *directory
+	whole vfs.Whole // the file system by which it is synced together with others; nil: by itself
+
+	memory *found // the folder of a log that is in memory, since the disk is full; nil: it is on the disk
+	first  int64  // the first base offset of such a log when it was opened
 }
 
 // ErrUnknownPartition is returned for a partition of which the set has no log.
@@ -137,11 +161,15 @@ func (e *OfflineError) Error() string {
 // Unwrap is the error of the disk.
 func (e *OfflineError) Unwrap() error { return e.Cause }
 
-// Open locks the directories, making those that are absent, and reads their meta.properties. No log is opened and,
-// apart from folders and .lock files, nothing is written.
+// Open locks the directories and reads their meta.properties. No log is opened and, apart from folders and .lock files,
+// nothing is written. Where all directories are new, those that are absent are made; beside one that has its identity
+// they wait for [Set.Format].
 //
-// Errors: one that wraps vfs.ErrLocked; *IdentityError when a meta.properties cannot be read (it wraps a
-// *checkpoint.MalformedError), when two directories name different clusters or nodes, or share a directory id.
+// One directory of several that cannot be opened is offline: see [Set.Directories].
+//
+// Errors: one that wraps vfs.ErrLocked; *IdentityError when the only meta.properties cannot be read (it wraps a
+// *checkpoint.MalformedError), when two directories name different clusters or nodes, or share a directory id; that of
+// the disk where no directory can be opened.
 func Open(o Options) (*Set, error) {
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("open log directories: none given")
@@ -149,29 +177,36 @@ func Open(o Options) (*Set, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Set{opts: o, logs: map[checkpoint.TopicPartition]*entry{}, begun: map[checkpoint.TopicPartition]*directory{}}
+	s := &Set{opts: o, logs: map[checkpoint.TopicPartition]*entry{}, begun: map[checkpoint.TopicPartition]*directory{},
+		aside: newAside()}
 	s.cleaner = s.newCleaner()
-	for _, path := range o.Dirs {
-		path, err := filepath.Abs(path)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("log directory %s: %w", path, err), s.unlock())
-		}
-		d, err := openDirectory(o.FS, path, o.ReadOnly != nil)
-		if errors.As(err, new(*checkpoint.MalformedError)) {
-			err = &IdentityError{Reason: err.Error(), Together: o.Dirs, Cause: err}
-		}
-		if err != nil {
-			return nil, errors.Join(err, s.unlock())
-		}
-		s.dirs = append(s.dirs, d)
-	}
+	s.loading, s.stopLoading = context.WithCancel(context.Background())
+	open := s.openAll
 	if o.ReadOnly != nil {
-		return s, nil
+		open = s.openReadOnly
 	}
-	if err := s.checkIdentities(); err != nil {
+	if err := open(); err != nil {
 		return nil, errors.Join(err, s.unlock())
 	}
 	return s, nil
+}
+
+func (s *Set) openReadOnly() error {
+	for _, path := range s.opts.Dirs {
+		path, err := filepath.Abs(path)
+		if err != nil {
+			return fmt.Errorf("log directory %s: %w", path, err)
+		}
+		d := (*directory)(nil)
+		if err = makeDirectory(s.opts.FS, path); err == nil {
+			d, err = openDirectory(s.opts.FS, path, true)
+		}
+		if err != nil {
+			return err
+		}
+		s.dirs = append(s.dirs, d)
+	}
+	return nil
 }
 
 // IdentityError is a log directory that does not say whose it is, or belongs to another node than the others.
@@ -187,9 +222,9 @@ func (e *IdentityError) Error() string { return e.Reason }
 func (e *IdentityError) Unwrap() error { return e.Cause }
 
 // foreign makes the error; directories of other clusters than the one given, and except, cannot be read together.
-func (s *Set) foreign(cluster, except, format string, args ...any) error {
+func foreign(dirs []*directory, cluster, except, format string, args ...any) error {
 	e := &IdentityError{Reason: fmt.Sprintf(format, args...)}
-	for _, d := range s.dirs {
+	for _, d := range dirs {
 		if (!d.formatted || d.meta.ClusterID == cluster) && d.path != except {
 			e.Together = append(e.Together, d.path)
 		}
@@ -197,24 +232,24 @@ func (s *Set) foreign(cluster, except, format string, args ...any) error {
 	return e
 }
 
-// checkIdentities proves that the directories belong to one node of one cluster.
-func (s *Set) checkIdentities() error {
-	first, found := s.Identity()
+// checkIdentities proves that directories belong to one node of one cluster.
+func checkIdentities(dirs []*directory) error {
+	first, found := identityOf(dirs)
 	if !found {
 		return nil
 	}
 	ids := map[[16]byte]string{}
-	for _, d := range s.dirs {
+	for _, d := range dirs {
 		if !d.formatted {
 			continue
 		}
 		if d.meta.ClusterID != first.ClusterID || d.meta.NodeID != first.NodeID {
-			return s.foreign(first.ClusterID, "", "log directory %s belongs to node %d of cluster %s, another of log.dirs to "+
-				"node %d of cluster %s: give the directories of one node", d.path, d.meta.NodeID, d.meta.ClusterID,
+			return foreign(dirs, first.ClusterID, "", "log directory %s belongs to node %d of cluster %s, another of log.dirs "+
+				"to node %d of cluster %s: give the directories of one node", d.path, d.meta.NodeID, d.meta.ClusterID,
 				first.NodeID, first.ClusterID)
 		}
 		if other, twice := ids[d.meta.DirectoryID]; twice {
-			return s.foreign(first.ClusterID, d.path, "log directories %s and %s have the same directory.id %s: one is a "+
+			return foreign(dirs, first.ClusterID, d.path, "log directories %s and %s have the same directory.id %s: one is a "+
 				"copy of the other", other, d.path, checkpoint.FormatID(d.meta.DirectoryID))
 		}
 		ids[d.meta.DirectoryID] = d.path
@@ -224,8 +259,10 @@ func (s *Set) checkIdentities() error {
 
 // Identity is the cluster and node that the directories belong to, from the first one that has a
 // meta.properties; found is false when none has. The DirectoryID is that of the one read.
-func (s *Set) Identity() (m checkpoint.MetaProperties, found bool) {
-	for _, d := range s.dirs {
+func (s *Set) Identity() (m checkpoint.MetaProperties, found bool) { return identityOf(s.all()) }
+
+func identityOf(dirs []*directory) (m checkpoint.MetaProperties, found bool) {
+	for _, d := range dirs {
 		if d.formatted {
 			return d.meta, true
 		}
@@ -233,27 +270,12 @@ func (s *Set) Identity() (m checkpoint.MetaProperties, found bool) {
 	return m, false
 }
 
-// Format writes a meta.properties into each directory that has none, with a new directory id.
-func (s *Set) Format(clusterID string, nodeID int32) error {
-	for _, d := range s.dirs {
-		if d.formatted {
-			continue
-		}
-		m := checkpoint.MetaProperties{ClusterID: clusterID, NodeID: nodeID, DirectoryID: s.opts.NewID()}
-		name := filepath.Join(d.path, checkpoint.MetaPropertiesFile)
-		if err := checkpoint.WriteMetaProperties(s.opts.FS, name, m, s.opts.Clock()); err != nil {
-			return fmt.Errorf("format log directory %s: %w", d.path, err)
-		}
-		d.meta, d.formatted = m, true
-	}
-	return nil
-}
-
 // Directory describes one log directory.
 type Directory struct {
 	Path       string
-	ID         [16]byte // all zero before Format
+	ID         [16]byte // all zero before Format, and where it cannot be read
 	Err        error    // why it is offline; nil: it is online
+	Nameless   error    // why it does not say whose it is, though it is not new; see Name
 	Partitions int      // folders of partitions in it
 	Cordoned   bool     // it takes no new partitions
 }
@@ -264,7 +286,7 @@ func (s *Set) Directories() []Directory {
 	defer s.mu.RUnlock()
 	out := make([]Directory, len(s.dirs))
 	for i, d := range s.dirs {
-		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure,
+		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, Nameless: d.nameless,
 			Cordoned: slices.Contains(s.cordoned, d.path)}
 	}
 	for _, e := range s.logs {
@@ -331,31 +353,9 @@ func (s *Set) online(d *directory) map[checkpoint.TopicPartition]*commitlog.Log 
 	return logs
 }
 
-// fail takes a directory offline. The first failure counts; its partitions answer *OfflineError from then on.
-func (s *Set) fail(d *directory, cause error) {
-	s.mu.Lock()
-	if d.failure != nil {
-		s.mu.Unlock()
-		return
-	}
-	d.failure = cause
-	var lost []checkpoint.TopicPartition
-	for tp, e := range s.logs {
-		if e.dir == d {
-			lost = append(lost, tp)
-		}
-	}
-	s.mu.Unlock()
-	s.opts.Logger.Error("log directory goes offline: its disk failed", "dir", d.path, "partitions", len(lost),
-		"error", cause)
-	if s.opts.Offline != nil {
-		s.opts.Offline(d.path, lost, cause)
-	}
-}
-
 func (s *Set) unlock() error {
 	var errs []error
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		errs = append(errs, d.unlock())
 	}
 	return errors.Join(errs...)

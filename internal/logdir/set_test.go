@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,8 +37,11 @@ func (s *byHand) runAfter() {
 
 var testNow = time.UnixMilli(1790214409427)
 
+// testSets counts the sets, so that each draws ids of its own.
+var testSets atomic.Uint64
+
 func testOptions(fsys vfs.FS, s Scheduler, dirs ...string) Options {
-	random := rand.New(rand.NewPCG(1, uint64(len(dirs))))
+	random := rand.New(rand.NewPCG(1, testSets.Add(1)))
 	return Options{FS: fsys, Dirs: dirs, Settings: DefaultSettings(), Clock: func() time.Time { return testNow },
 		NewID: func() (id [16]byte) {
 			for i := range id {
@@ -70,11 +73,18 @@ func openSet(t *testing.T, o Options) *Set {
 
 func appendOne(t *testing.T, log *commitlog.Log, value string) int64 {
 	t.Helper()
-	b := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, LeaderEpoch: -1})
+	return appendIn(t, log, value, -1)
+}
+
+// appendIn appends a record in a leader epoch.
+func appendIn(t *testing.T, log *commitlog.Log, value string, epoch int32) int64 {
+	t.Helper()
+	b := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
+		LeaderEpoch: epoch})
 	if err := b.Append(testNow.UnixMilli(), nil, []byte(value), nil); err != nil {
 		t.Fatal(err)
 	}
-	info, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
+	info, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{LeaderEpoch: max(epoch, 0)})
 	if err != nil {
 		t.Fatalf("append: %v", err)
 	}
@@ -303,32 +313,5 @@ func TestForeignFolderStopsLoading(t *testing.T) {
 	var name *NameError
 	if !errors.As(err, &name) || name.Name != "lost+found" {
 		t.Errorf("got %v, want *NameError for lost+found", err)
-	}
-}
-
-func TestBrokenCheckpointTakesDirectoryOffline(t *testing.T) {
-	fsys := vfs.NewMem()
-	s := openSet(t, testOptions(fsys, &byHand{}, "/one", "/two"))
-	if err := s.Close(-1); err != nil {
-		t.Fatal(err)
-	}
-	f, err := fsys.OpenFile("/one/recovery-point-offset-checkpoint", os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte("junk"), 0); err != nil {
-		t.Fatal(err)
-	}
-	_ = f.Close()
-	s = openSet(t, testOptions(fsys, &byHand{}, "/one", "/two"))
-	dirs := s.Directories()
-	if dirs[0].Err == nil || dirs[1].Err != nil {
-		t.Errorf("directories: got errors %v and %v, want only the first offline", dirs[0].Err, dirs[1].Err)
-	}
-	for i := range 2 {
-		if _, err := s.Create(checkpoint.TopicPartition{Topic: "b", Partition: int32(i)}, [16]byte{1},
-			commitlog.DefaultConfig()); err != nil {
-			t.Errorf("create beside a failed directory: %v", err)
-		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // Logs lists the logs that are held in a log directory and can be worked on.
 func (s *Set) Logs(path string) map[checkpoint.TopicPartition]*commitlog.Log {
-	for _, d := range s.dirs {
+	for _, d := range s.all() {
 		if d.path == path {
 			return s.online(d)
 		}

@@ -18,6 +18,7 @@ type Image struct {
 	brokers        tree[int32, *Broker]
 	controllers    tree[int32, *Controller]
 	topicIDs       tree[string, UUID]
+	mixable        tree[string, []string] // names with a period or an underscore, by metricName
 	topics         tree[UUID, *Topic]
 	numPartitions  int
 	configs        tree[ConfigResource, Config]
@@ -37,6 +38,7 @@ func NewImage() *Image {
 		brokers:     newTree[int32, *Broker](cmp.Compare[int32]),
 		controllers: newTree[int32, *Controller](cmp.Compare[int32]),
 		topicIDs:    newTree[string, UUID](strings.Compare),
+		mixable:     newTree[string, []string](strings.Compare),
 		topics:      newTree[UUID, *Topic](UUID.Compare),
 		configs:     newTree[ConfigResource, Config](ConfigResource.Compare),
 		quotas:      newTree[string, *ClientQuota](strings.Compare),
@@ -65,6 +67,21 @@ func (i *Image) Topic(name string) *Topic {
 	}
 	return i.TopicByID(id)
 }
+
+// MixedUpWith returns the name of a topic that differs from name in nothing but periods and underscores: the names of
+// their metrics would be the same. "" when there is none.
+func (i *Image) MixedUpWith(name string) string {
+	if !strings.ContainsAny(name, "._") {
+		return ""
+	}
+	if names, _ := i.mixable.get(metricName(name)); len(names) > 0 {
+		return names[0]
+	}
+	return ""
+}
+
+// metricName is a topic's name as metrics have it.
+func metricName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 // TopicByID returns the topic of that id, or nil.
 func (i *Image) TopicByID(id UUID) *Topic {

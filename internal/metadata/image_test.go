@@ -249,3 +249,30 @@ func TestFullDelta(t *testing.T) {
 		t.Errorf("%d followers", len(l.Followers))
 	}
 }
+
+// Names that differ in periods and underscores alone are found as long as one of the topics is there.
+func TestMixedUpWith(t *testing.T) {
+	d := NewDelta(NewImage())
+	replay := func(body Body) {
+		t.Helper()
+		if err := d.Replay(Record{Body: body}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(name, want string) {
+		t.Helper()
+		if got := d.Image().MixedUpWith(name); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+	for i, name := range []string{"a.b", "a_b", "ab", "c"} {
+		replay(&TopicRecord{Name: name, TopicID: UUID{15: byte(i + 1)}})
+	}
+	check("a.b", "a.b")
+	replay(&RemoveTopicRecord{TopicID: UUID{15: 1}})
+	check("a.b", "a_b")
+	replay(&RemoveTopicRecord{TopicID: UUID{15: 2}})
+	check("a.b", "")
+	check("ab", "")
+	check("c", "")
+}

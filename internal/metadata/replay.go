@@ -3,6 +3,8 @@ package metadata
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 )
 
 // ReplayError means a record that does not fit the image: the log is damaged, or
@@ -124,9 +126,28 @@ func (d *Delta) setTopic(t *Topic) {
 		d.next.numPartitions -= old.NumPartitions()
 	} else {
 		d.next.topicIDs = d.next.topicIDs.set(t.Name, t.ID)
+		d.setMixable(t.Name, true)
 	}
 	d.next.numPartitions += t.NumPartitions()
 	d.next.topics = d.next.topics.set(t.ID, t)
+}
+
+// setMixable notes that a topic is there, or no more, for [Image.MixedUpWith].
+func (d *Delta) setMixable(topic string, there bool) {
+	if !strings.ContainsAny(topic, "._") {
+		return
+	}
+	key := metricName(topic)
+	old, _ := d.next.mixable.get(key)
+	names := slices.DeleteFunc(slices.Clone(old), func(name string) bool { return name == topic })
+	if there {
+		names = append(names, topic)
+	}
+	if len(names) == 0 {
+		d.next.mixable = d.next.mixable.delete(key)
+	} else {
+		d.next.mixable = d.next.mixable.set(key, names)
+	}
 }
 
 func (d *Delta) replayPartition(r *PartitionRecord) error {
@@ -168,6 +189,7 @@ func (d *Delta) replayRemoveTopic(r *RemoveTopicRecord) error {
 	d.next.numPartitions -= t.NumPartitions()
 	d.next.topics = d.next.topics.delete(t.ID)
 	d.next.topicIDs = d.next.topicIDs.delete(t.Name)
+	d.setMixable(t.Name, false)
 	if res := TopicConfigs(t.Name); d.next.Config(res).Len() > 0 {
 		d.configs[res] = struct{}{}
 		d.next.configs = d.next.configs.delete(res)

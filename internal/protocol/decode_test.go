@@ -61,7 +61,7 @@ func TestDecodeEveryRequest(t *testing.T) {
 		t.Run(fmt.Sprint("key ", a.key), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				req := kmsg.RequestForKey(a.key)
-				version := rapid.Int16Range(min(a.fullMin, a.min), a.max).Draw(t, "version")
+				version := rapid.Int16Range(min(a.wideMin, a.min), a.max).Draw(t, "version")
 				fill(t, reflect.ValueOf(req).Elem(), 0)
 				req.SetVersion(version)
 				body := req.AppendTo(nil)
@@ -154,7 +154,7 @@ func TestDecodeHostileCounts(t *testing.T) {
 	tiny := append([]byte{0x80, 0x80, 0x80, 0x01}, bytes.Repeat([]byte{1, 0}, 2<<20)...)
 	for _, a := range apis {
 		for _, body := range [][]byte{zeros, forged, tiny} {
-			for version := a.fullMin; version <= a.max; version++ {
+			for version := a.wideMin; version <= a.max; version++ {
 				h := RequestHeader{Key: a.key, Version: version}
 				if a.key == keyProduce || a.key == keyFetch {
 					continue

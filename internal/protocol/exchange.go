@@ -68,6 +68,8 @@ type Response struct {
 	// Throttle makes the server wait that long before it reads the next request
 	// of the connection.
 	Throttle time.Duration
+	// Waited is how much of its time the request waited for something to happen: for data, replicas, members of a group.
+	Waited time.Duration
 	// Release, when not nil, is called once, after the last byte was written or
 	// when that can no longer happen.
 	Release func()

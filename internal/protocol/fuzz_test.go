@@ -22,13 +22,13 @@ func within(t *testing.T, n int, f func()) {
 func FuzzRequest(f *testing.F) {
 	schemas()
 	for _, a := range apis {
-		for _, v := range []int16{a.fullMin, a.max} {
+		for _, v := range []int16{a.wideMin, a.max} {
 			req := kmsg.RequestForKey(a.key)
 			req.SetVersion(v)
 			f.Add(kmsg.NewRequestFormatter(kmsg.FormatterClientID("fuzz")).AppendRequest(nil, req, 1)[4:])
 		}
 	}
-	table := NewTable(Full, everything())
+	table := NewTable(Wide, everything())
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		within(t, len(frame), func() {
 			h, body, err := ParseRequestHeader(frame)

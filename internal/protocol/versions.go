@@ -20,32 +20,31 @@ type Range struct{ Key, Min, Max int16 }
 type Profile int
 
 const (
-	// Full serves, besides all of Kafka 4.3.1, the versions that KIP-896
-	// removed and that old clients still send.
-	Full Profile = iota
-	// Strict43 is the table of a Kafka 4.3.1 broker.
-	Strict43
+	// Wide serves the versions of Kafka 4.3.1 and those that Kafka 4 dropped but old clients still send.
+	Wide Profile = iota
+	// Kafka is the table of a Kafka 4.3.1 broker.
+	Kafka
 )
 
-// ParseProfile reads the value of protocol.compat: "full" or "strict-4.3".
+// ParseProfile reads the value of tidemark.api.versions.
 func ParseProfile(s string) (Profile, error) {
 	switch s {
-	case "full":
-		return Full, nil
-	case "strict-4.3":
-		return Strict43, nil
+	case "wide":
+		return Wide, nil
+	case "kafka":
+		return Kafka, nil
 	}
-	return 0, fmt.Errorf("protocol profile %q is neither full nor strict-4.3", s)
+	return 0, fmt.Errorf("%q is neither wide nor kafka", s)
 }
 
 // none marks the first flexible version of an API that has none.
 const none = 1<<15 - 1
 
 // api is what is known about one key. min and max are what the broker listener
-// of Kafka 4.3.1 accepts, fullMin is where [Full] begins, flexible the first
+// of Kafka 4.3.1 accepts, wideMin is where [Wide] begins, flexible the first
 // flexible version. broker is false for APIs of the controller listener only.
 type api struct {
-	key, min, max, fullMin, flexible int16
+	key, min, max, wideMin, flexible int16
 	broker                           bool
 }
 
@@ -183,8 +182,8 @@ func NewTable(p Profile, built []Range) *Table {
 			continue
 		}
 		low := a.min
-		if p == Full {
-			low = a.fullMin
+		if p == Wide {
+			low = a.wideMin
 		}
 		r := Range{Key: a.key, Min: max(low, built[i].Min), Max: min(a.max, built[i].Max)}
 		if r.Min > r.Max {

@@ -37,7 +37,7 @@ func TestStrictTableIsKafkas(t *testing.T) {
 			built = append(built, r)
 		}
 	}
-	table := NewTable(Strict43, built)
+	table := NewTable(Kafka, built)
 	if d := cmp.Diff(advertised43, table.Advertised()); d != "" {
 		t.Error(d)
 	}
@@ -54,14 +54,14 @@ func TestStrictTableIsKafkas(t *testing.T) {
 }
 
 func TestFullTable(t *testing.T) {
-	table := NewTable(Full, everything())
+	table := NewTable(Wide, everything())
 	lows := map[int16]int16{0: 0, 1: 0, 2: 0, 8: 0, 9: 0, 19: 0, 20: 0, 23: 0, 29: 0, 32: 0, 35: 0, 27: 1, 76: 1}
 	for key, low := range lows {
 		if !table.Accepts(key, low) || low > 0 && table.Accepts(key, low-1) {
 			t.Errorf("key %d does not begin at version %d", key, low)
 		}
 	}
-	full, strict := table.Advertised(), NewTable(Strict43, everything()).Advertised()
+	full, strict := table.Advertised(), NewTable(Kafka, everything()).Advertised()
 	if len(full) != len(strict) {
 		t.Fatalf("%d and %d keys", len(full), len(strict))
 	}
@@ -76,11 +76,11 @@ func TestFullTable(t *testing.T) {
 func TestTableOfBuilt(t *testing.T) {
 	built := []Range{{Key: 18, Max: 4}, {Key: 2, Max: 5}, {Key: 0, Min: 3, Max: 99}, {Key: 63, Max: 2}, {Key: 93, Max: 1}}
 	want := []Range{{0, 0, 13}, {2, 0, 5}, {18, 0, 4}} // Produce from 0, as Kafka does
-	if d := cmp.Diff(want, NewTable(Full, built).Advertised()); d != "" {
+	if d := cmp.Diff(want, NewTable(Wide, built).Advertised()); d != "" {
 		t.Error(d)
 	}
 	want = []Range{{0, 0, 13}, {2, 1, 5}, {18, 0, 4}}
-	if d := cmp.Diff(want, NewTable(Strict43, built).Advertised()); d != "" {
+	if d := cmp.Diff(want, NewTable(Kafka, built).Advertised()); d != "" {
 		t.Error(d)
 	}
 }
@@ -109,7 +109,7 @@ func TestFlexibleAgreesWithKmsg(t *testing.T) {
 func TestRequestHeaders(t *testing.T) {
 	id := "client"
 	for _, a := range apis {
-		for v := a.fullMin; v <= a.max; v++ {
+		for v := a.wideMin; v <= a.max; v++ {
 			req := kmsg.RequestForKey(a.key)
 			req.SetVersion(v)
 			for _, clientID := range []*string{&id, nil} {
@@ -140,7 +140,7 @@ func TestRequestHeaders(t *testing.T) {
 }
 
 func TestParseProfile(t *testing.T) {
-	for text, want := range map[string]Profile{"full": Full, "strict-4.3": Strict43} {
+	for text, want := range map[string]Profile{"wide": Wide, "kafka": Kafka} {
 		if got, err := ParseProfile(text); got != want || err != nil {
 			t.Errorf("%s: %v %v", text, got, err)
 		}

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
+	"tidemark/record"
 	"tidemark/vfs"
 )
 
@@ -35,7 +35,7 @@ func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 		return nil, err
 	}
 	if len(c.records) == 0 {
-		return nil, fmt.Errorf("%s has no records", filepath.Join(logDir, BootstrapFile))
+		return nil, &record.CorruptError{File: filepath.Join(logDir, BootstrapFile), Offset: -1, Reason: "it has no records"}
 	}
 	return c.records, nil
 }

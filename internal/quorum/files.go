@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/checkpoint"
 	"tidemark/vfs"
 )
 
@@ -119,7 +120,7 @@ type stateV1 struct {
 	DataVersion      int16  `json:"data_version"`
 }
 
-// readState reads quorum-state; false when there is none.
+// readState reads quorum-state; false when there is none. Errors: *checkpoint.MalformedError, and those of the disk.
 func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
 	name := filepath.Join(dir, stateFile)
 	text, err := vfs.ReadFile(fsys, name)
@@ -131,11 +132,15 @@ func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
 	}
 	var s stateV0
 	if err := json.Unmarshal(text, &s); err != nil {
-		return electionState{}, false, fmt.Errorf("read %s: %w", name, err)
+		return electionState{}, false, &checkpoint.MalformedError{File: name, Reason: err.Error()}
 	}
-	if s.DataVersion < 0 || s.DataVersion > 1 || s.LeaderEpoch < 0 {
-		return electionState{}, false, fmt.Errorf("read %s: data_version %d, leaderEpoch %d",
-			name, s.DataVersion, s.LeaderEpoch)
+	if s.DataVersion > 1 {
+		return electionState{}, false, fmt.Errorf("read %s: data_version %d is not known: a newer Kafka has written it",
+			name, s.DataVersion)
+	}
+	if s.DataVersion < 0 || s.LeaderEpoch < 0 {
+		return electionState{}, false, &checkpoint.MalformedError{File: name,
+			Reason: fmt.Sprintf("data_version %d, leaderEpoch %d", s.DataVersion, s.LeaderEpoch)}
 	}
 	e := electionState{LeaderID: s.LeaderID, LeaderEpoch: s.LeaderEpoch, DataVersion: s.DataVersion}
 	for _, v := range s.CurrentVoters {

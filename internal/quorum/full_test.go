@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -67,4 +68,70 @@ func TestFullDisk(t *testing.T) {
 		t.Error(d)
 	}
 	mustClose(t, q)
+}
+
+// TestStartOnAFullDisk finds the disk full at every write of a start in turn. The broker registers, a topic can be
+// deleted, nothing else is taken; with room again all of it is on the disk, and without, a restart has what was there.
+func TestStartOnAFullDisk(t *testing.T) {
+	for n := int64(0); ; n++ {
+		mem := vfs.NewMem()
+		c := newClock()
+		q := mustOpen(t, testOptions(mem, c))
+		epoch := start(t, q, -1)
+		create(t, q, "a", 3)
+		create(t, q, "b", 1)
+		stop(t, q, epoch)
+		mustClose(t, q)
+
+		free := n // writes that still succeed
+		room := false
+		fsys := faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+			_, err := mem.Stat(name)
+			made := op == faultfs.Open && errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, BootstrapFile)
+			if room || op != faultfs.WriteAt && !made {
+				return nil
+			}
+			if free--; free >= 0 {
+				return nil
+			}
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}))
+		q, err := Open(testOptions(fsys, c))
+		if err != nil {
+			t.Fatalf("%d writes succeed: %v", n, err)
+		}
+		start(t, q, -1)
+		_, err = Ask[controller.CreateTopicsResult](context.Background(), q, controller.CreateTopics{
+			Topics: []controller.NewTopic{{Name: "c", Partitions: 1, ReplicationFactor: 1}}}, auth.Anonymous)
+		if free >= 0 {
+			if err != nil || n < 10 {
+				t.Errorf("%d writes were enough, and then: %v", n, err)
+			}
+			return
+		}
+		if !errors.Is(err, commitlog.ErrDiskFull) || IsFailure(err) {
+			t.Fatalf("%d writes succeed, create a topic: %v", n, err)
+		}
+		deleted := ask[controller.DeleteTopicsResult](t, q, controller.DeleteTopics{Names: []string{"a"}})
+		if len(deleted.Topics) != 1 || deleted.Topics[0].Err != nil || q.Image().Topic("a") != nil {
+			t.Fatalf("%d writes succeed, delete a topic: %+v", n, deleted)
+		}
+		if n%2 == 0 {
+			room = true
+			if !q.Settle() {
+				t.Fatalf("%d writes succeed: nothing is written when there is room: %v", n, q.Err())
+			}
+			create(t, q, "d", 1)
+		}
+		want := q.Image()
+		mustClose(t, q)
+		q = mustOpen(t, testOptions(mem, c))
+		if d := diffContent(withoutControllers(t, q.Image()), withoutControllers(t, want)); room && d != "" {
+			t.Errorf("%d writes succeed, after a restart: %s", n, d)
+		}
+		if !room && q.Image().Topic("b") == nil {
+			t.Errorf("%d writes succeed: a topic is lost", n)
+		}
+		mustClose(t, q)
+	}
 }

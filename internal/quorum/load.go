@@ -45,11 +45,11 @@ func (q *Quorum) replayAll(list []SnapshotID, clean bool) error {
 	if err != nil {
 		return err
 	}
-	q.log = log
+	q.setLog(log)
 	if list, err = q.dropOldSnapshots(list); err != nil {
 		return err
 	}
-	base, err := q.loadSnapshot(list)
+	base, list, err := q.loadSnapshot(list)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,8 @@ func (q *Quorum) logOptions(clean bool) commitlog.Options {
 	config.RetentionMs, config.RetentionBytes = -1, -1
 	return commitlog.Options{
 		FS: q.o.FS, Dir: q.dir, Topic: Topic, TopicID: topicID, Config: config, Clean: clean,
-		Clock: q.o.Clock, Logger: q.o.Logger, Files: q.o.Files, Pages: q.o.Pages,
+		Gapless: true,
+		Clock:   q.o.Clock, Logger: q.o.Logger, Files: q.o.Files, Pages: q.o.Pages,
 		Background: q.o.Background, After: q.o.After, Failed: q.o.Failed, Metrics: q.o.Metrics,
 	}
 }
@@ -87,28 +88,6 @@ func (q *Quorum) dropOldSnapshots(list []SnapshotID) ([]SnapshotID, error) {
 		return nil, fmt.Errorf("the log begins at offset %d and there is no snapshot of what came before", start)
 	}
 	return list, nil
-}
-
-// loadSnapshot returns the image of the newest snapshot, an empty one without
-// any. A log that ends before it, as after a loss of the log alone, begins anew
-// at its end.
-func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, error) {
-	if len(list) == 0 {
-		return metadata.NewImage(), nil
-	}
-	id := list[len(list)-1]
-	epoch, _ := q.log.LatestEpoch()
-	if id.Epoch > epoch || id.EndOffset > q.log.EndOffset() {
-		if err := q.log.TruncateFully(id.EndOffset); err != nil {
-			return nil, err
-		}
-	}
-	content, err := readSnapshot(q.o.FS, filepath.Join(q.dir, id.FileName()))
-	if err != nil {
-		return nil, err
-	}
-	q.voters = content.voters
-	return content.at(id), nil
 }
 
 // replayLog replays the log from an offset on.
@@ -178,8 +157,12 @@ const maxKRaftVersion = 1
 // checkVoters refuses the metadata of a quorum that is not this node alone.
 func (q *Quorum) checkVoters(state electionState, known bool) error {
 	if q.voters.kraftVersion == 0 {
-		if known && len(state.Voters) > 0 && !slices.Equal(state.Voters, []int32{q.o.NodeID}) {
-			return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, state.Voters)
+		list := state.Voters
+		if !known {
+			list = q.voters.last
+		}
+		if len(list) > 0 && !slices.Equal(list, []int32{q.o.NodeID}) {
+			return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, list)
 		}
 		return nil
 	}
@@ -200,7 +183,7 @@ func (q *Quorum) checkVoters(state electionState, known bool) error {
 // lead begins a new epoch of leadership, writes what a new cluster needs, and
 // registers this node as a controller.
 func (q *Quorum) lead(state electionState) error {
-	bootstrap, err := readBootstrap(q.o.FS, q.o.LogDir)
+	bootstrap, err := q.bootstrap()
 	if err != nil {
 		return err
 	}
@@ -210,6 +193,7 @@ func (q *Quorum) lead(state electionState) error {
 	if q.voters.kraftVersion > 0 {
 		state.DataVersion = 1
 	}
+	q.unwritten.state = state
 	if err := state.write(q.o.FS, q.dir); err != nil {
 		return err
 	}

@@ -34,6 +34,7 @@ type Options struct {
 	FS          vfs.FS
 	LogDir      string        // the log directory with the folder of the metadata log
 	DirectoryID metadata.UUID // of LogDir
+	OtherDirs   []string      // log directories that have copies of the bootstrap file
 	NodeID      int32
 	Controller  *controller.Controller
 	// Endpoints are where this node is reached as a controller; they are written
@@ -88,7 +89,8 @@ func setDefault[T comparable](v *T, value T) {
 type Quorum struct {
 	o   Options
 	dir string
-	log *commitlog.Log
+	log *commitlog.Log                // guarded by turn
+	at  atomic.Pointer[commitlog.Log] // the same, for those who only look
 
 	image atomic.Pointer[metadata.Image] // published
 	epoch int32                          // of leadership
@@ -99,6 +101,7 @@ type Quorum struct {
 	subscribers []*subscriber
 	failure     error // ErrFailed or ErrClosed, wrapped
 	snapshots   snapshotState
+	unwritten   unwritten
 
 	closing sync.Once
 }
@@ -110,7 +113,15 @@ type Quorum struct {
 func Open(o Options) (*Quorum, error) {
 	o = o.withDefaults()
 	q := &Quorum{o: o, dir: filepath.Join(o.LogDir, folder), turn: make(chan struct{}, 1)}
-	if err := q.open(); err != nil {
+	err := q.open()
+	if vfs.IsFull(err) && hasLog(o.FS, q.dir) {
+		if q.log != nil {
+			_ = q.log.Abandon()
+		}
+		q.keepInMemory(err)
+		err = q.open()
+	}
+	if err != nil {
 		if q.log != nil {
 			err = errors.Join(err, q.log.Abandon())
 		}
@@ -128,7 +139,7 @@ func (q *Quorum) open() error {
 	if err := q.o.FS.SyncDir(q.o.LogDir); err != nil {
 		return err
 	}
-	state, known, err := readState(q.o.FS, q.dir)
+	state, known, err := q.readState()
 	if err != nil {
 		return err
 	}
@@ -139,6 +150,9 @@ func (q *Quorum) open() error {
 		return err
 	}
 	if err := controller.CheckFeatures(q.Image()); err != nil {
+		return err
+	}
+	if err := q.renewDamaged(); err != nil {
 		return err
 	}
 	replayed := q.log.EndOffset()
@@ -158,7 +172,7 @@ func (q *Quorum) Image() *metadata.Image { return q.image.Load() }
 func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
 
 // EndOffset is the offset that the next record will have.
-func (q *Quorum) EndOffset() int64 { return q.log.EndOffset() }
+func (q *Quorum) EndOffset() int64 { return q.at.Load().EndOffset() }
 
 // VoterDirectory is the id of the log directory by which the quorum knows this voter; zero with fixed voters, which it
 // knows by their numbers alone.
@@ -170,7 +184,12 @@ func (q *Quorum) VoterDirectory() metadata.UUID {
 }
 
 // Log is the metadata log; it must not be appended to.
-func (q *Quorum) Log() *commitlog.Log { return q.log }
+func (q *Quorum) Log() *commitlog.Log { return q.at.Load() }
+
+func (q *Quorum) setLog(log *commitlog.Log) {
+	q.log = log
+	q.at.Store(log)
+}
 
 // Close ends the quorum after the command in progress. Later commands are
 // refused with ErrClosed. A second call does nothing.
@@ -178,13 +197,14 @@ func (q *Quorum) Close() (err error) {
 	q.closing.Do(func() {
 		<-q.turn
 		defer func() { q.turn <- struct{}{} }()
+		written := q.settle()
 		failed := q.failure
 		q.failure = ErrClosed
-		if failed != nil {
+		if failed != nil || !written {
 			err = q.log.Abandon()
 			return
 		}
-		err = q.log.Close()
+		err = q.closeFull(q.log.Close())
 	})
 	return err
 }

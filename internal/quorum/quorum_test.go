@@ -528,12 +528,11 @@ func TestDamage(t *testing.T) {
 		{"wrong length of an inner batch", logFile, func(b []byte) []byte { b[421+8] = 0x7f; return b }, false,
 			func(err error) bool { return errors.As(err, &corrupt) && corrupt.Pos == 421 }, 0},
 		{"log gone", logFile, func(b []byte) []byte { return nil }, false, nil, 1},
-		{"snapshot cut", snapshot, func(b []byte) []byte { return b[:len(b)-75] }, true,
-			func(err error) bool { return errors.As(err, &corrupt) }, 0},
-		{"snapshot flipped", snapshot, func(b []byte) []byte { b[100] ^= 1; return b }, true,
-			func(err error) bool { return errors.As(err, &corrupt) }, 0},
-		{"no JSON", "/data/__cluster_metadata-0/quorum-state", func(b []byte) []byte { return b[:9] }, true,
-			func(err error) bool { return err != nil }, 0},
+		{"snapshot cut", snapshot, func(b []byte) []byte { return b[:len(b)-75] }, true, nil, 3},
+		{"snapshot flipped", snapshot, func(b []byte) []byte { b[100] ^= 1; return b }, true, nil, 3},
+		{"snapshot of zeros", snapshot, func(b []byte) []byte { return make([]byte, len(b)) }, true, nil, 3},
+		{"snapshot empty", snapshot, func(b []byte) []byte { return nil }, false, nil, 3},
+		{"no JSON", "/data/__cluster_metadata-0/quorum-state", func(b []byte) []byte { return b[:9] }, true, nil, 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			fsys.SyncAll()
@@ -604,4 +603,34 @@ func TestUnknownRecordStops(t *testing.T) {
 
 func appendOptions(q *Quorum) commitlog.AppendOptions {
 	return commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft}
+}
+
+// TestDamageBehindASnapshot damages a batch that a snapshot has replaced. Kafka reads the whole log at every start and
+// cuts it there: the log must not have the damage any more.
+func TestDamageBehindASnapshot(t *testing.T) {
+	fsys := vfs.NewMem()
+	o := testOptions(fsys, newClock())
+	q := mustOpen(t, o)
+	start(t, q, -1)
+	create(t, q, "a", 1)
+	_, _, err := q.Snapshot()
+	must(t, err)
+	create(t, q, "b", 1)
+	mustClose(t, q)
+	data, err := vfs.ReadFile(fsys, logFile)
+	must(t, err)
+	data[500] ^= 1
+	must(t, vfs.WriteFileAtomic(fsys, logFile, data))
+	o.Clean = true
+	for topics := 2; topics < 5; topics++ {
+		q := mustOpen(t, o)
+		if n := q.Image().NumTopics(); n != topics {
+			t.Errorf("%d topics, not %d", n, topics)
+		}
+		create(t, q, fmt.Sprint("c", topics), 1)
+		mustClose(t, q)
+		if err := q.checkInside(); err != nil {
+			t.Errorf("with %d topics: %v", topics, err)
+		}
+	}
 }

@@ -25,7 +25,7 @@ func (q *Quorum) MaybeSnapshot() (SnapshotID, bool, error) {
 	now := q.o.Clock()
 	due := s.bytesSince >= q.o.SnapshotBytes ||
 		q.o.SnapshotInterval > 0 && now.Sub(s.takenAt) >= q.o.SnapshotInterval
-	if q.failure != nil || !due {
+	if q.failure != nil || !due || q.unwritten.disk != nil {
 		return SnapshotID{}, false, q.failure
 	}
 	id, taken, err := q.snapshot(now)

@@ -21,6 +21,7 @@ const maxBatchBytes = 8 << 20
 type voters struct {
 	kraftVersion int16
 	list         *record.Voters
+	last         []int32 // those by whom the last leader was elected
 }
 
 // note takes up a control record.
@@ -30,6 +31,11 @@ func (v *voters) note(m record.ControlMessage) {
 		v.kraftVersion = m.KRaftVersion
 	case record.Voters:
 		v.list = &m
+	case record.LeaderChange:
+		v.last = v.last[:0]
+		for _, voter := range m.Voters {
+			v.last = append(v.last, voter.ID)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/record"
+	"tidemark/vfs"
 )
 
 // Door is where commands are handed in.
@@ -37,21 +39,48 @@ func Ask[R any](ctx context.Context, door Door, cmd controller.Command, principa
 // it may succeed later, or is that of ctx: the command was then not looked at.
 // A command that was begun is carried through.
 //
+// On a full disk only deletions of topics are taken, and what a start and a stop have to say.
+//
 // The principal is not judged here: handlers ask the authorizer. It goes along
 // for the day when the controller is another node.
 func (q *Quorum) Submit(ctx context.Context, cmd controller.Command, _ auth.Principal) (any, error) {
+	result, full, err := q.submit(ctx, cmd)
+	if _, deletion := cmd.(controller.DeleteTopics); deletion && full && err == nil {
+		q.awaitRoom(ctx)
+	}
+	return result, err
+}
+
+// submit decides a command. full says that its records are in memory only.
+func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any, full bool, err error) {
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	select {
 	case <-q.turn:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, false, ctx.Err()
 	}
 	defer func() { q.turn <- struct{}{} }()
-	if q.failure != nil {
-		return nil, q.failure
+	if !q.settle() && q.failure == nil && !fitsInMemory(cmd) {
+		return nil, false, fmt.Errorf("the metadata cannot be changed now: %w", commitlog.ErrDiskFull)
 	}
+	if q.failure != nil {
+		return nil, false, q.failure
+	}
+	result, err = q.take(cmd)
+	if vfs.IsFull(err) && q.failure == nil && fitsInMemory(cmd) {
+		if err := q.switchToMemory(err); err != nil {
+			q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
+			return nil, false, q.failure
+		}
+		result, err = q.take(cmd)
+	}
+	return result, q.unwritten.disk != nil, err
+}
+
+// take decides a command, appends its records and publishes what they lead to.
+func (q *Quorum) take(cmd controller.Command) (any, error) {
 	d, err := q.decide(cmd)
 	if err != nil {
 		return nil, err
@@ -59,12 +88,19 @@ func (q *Quorum) Submit(ctx context.Context, cmd controller.Command, _ auth.Prin
 	if len(d.Records) == 0 {
 		return d.Result, nil
 	}
+	if d.DryRun {
+		_, _, err := q.encode(d)
+		return d.Result, err
+	}
 	end := q.log.EndOffset()
 	err = q.commit(d)
 	var replay *metadata.ReplayError
+	var refused *controller.Error
 	switch {
 	case err == nil:
 		return d.Result, nil
+	case errors.As(err, &refused) && q.log.EndOffset() == end:
+		return nil, refused
 	case errors.As(err, &replay) && q.log.EndOffset() == end:
 		q.loader = metadata.NewLoader(q.Image())
 		return nil, fmt.Errorf("the records of a %T do not fit the metadata: %w", cmd, err)
@@ -138,7 +174,8 @@ func (q *Quorum) encode(d controller.Decision) (record.Batch, int, error) {
 		}
 		if b.SizeBytes()+len(value)+recordOverhead > maxBatchBytes || i == controller.MaxRecords {
 			if d.Atomic || i == 0 {
-				return nil, 0, fmt.Errorf("%d records do not fit into one batch", len(d.Records))
+				return nil, 0, &controller.Error{Reason: controller.ErrPolicyViolation,
+					Message: "Unable to perform excessively large batch operation."}
 			}
 			break
 		}
@@ -184,6 +221,9 @@ func (q *Quorum) appendBatch(batch record.Batch) error {
 	}
 	if info.BaseOffset != h.BaseOffset {
 		return fmt.Errorf("batch for offset %d was appended at %d", h.BaseOffset, info.BaseOffset)
+	}
+	if q.unwritten.disk != nil {
+		q.unwritten.batches = append(q.unwritten.batches, bytes.Clone(batch))
 	}
 	q.snapshots.bytesSince += int64(len(batch))
 	if err := q.log.Flush(); err != nil {

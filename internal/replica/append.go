@@ -12,7 +12,7 @@ type AppendOptions struct {
 	Origin commitlog.Origin
 	// AllInSync refuses the append when fewer replicas are in sync than min.insync.replicas (acks=all).
 	AllInSync bool
-	// LeaderEpoch is the epoch in which the caller believes this broker leads; NoEpoch: any.
+	// LeaderEpoch is the leader epoch that the caller knows; NoEpoch: any.
 	LeaderEpoch int32
 	// Verification allows a transactional batch to begin a transaction in the partition; see
 	// [Partition.BeginVerification].
@@ -22,7 +22,7 @@ type AppendOptions struct {
 }
 
 // Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
-// The caller that wants it on all in-sync replicas waits until the high watermark is above AppendInfo.LastOffset.
+// For acks=all, the caller then waits until the high watermark is above AppendInfo.LastOffset.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
 // and those of commitlog.Log.AppendAsLeader.
@@ -47,17 +47,17 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 	}
 	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
 		TransactionVersion: o.TransactionVersion}
-	if len(batch) >= record.HeaderSize && record.Batch(batch).IsTransactional() {
-		return p.appendTransactional(log, batch, o, c)
+	if len(batch) >= record.HeaderSize && p.concernsVerifications(batch) {
+		return p.appendVerified(log, batch, o, c)
 	}
 	return log.AppendAsLeader(batch, c)
 }
 
-// Replicated tells whether all in-sync replicas have the records up to an offset, inclusive. The error ends the wait
-// for it.
+// Replicated reports whether all in-sync replicas have the records up to and including an offset. An error means that
+// waiting longer is of no use.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted; with true
-// ErrTooFewAfterAppend when by now fewer replicas are in sync than min.insync.replicas.
+// ErrTooFewAfterAppend when fewer replicas than min.insync.replicas are in sync now.
 func (p *Partition) Replicated(offset int64) (bool, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -77,8 +77,8 @@ func (p *Partition) Replicated(offset int64) (bool, error) {
 const HighWatermarkOffset = -1
 
 // DeleteRecords moves the log start offset of the leader's log up to an offset, at most to the high watermark, and
-// returns where it is then. Segments below it are deleted with the next look for old ones; followers take it over
-// with their next fetch.
+// returns the new start. The next retention pass deletes the segments below it. Followers get the new start with their
+// next fetch.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrNotDeletable, *commitlog.OffsetOutOfRangeError and those of
 // commitlog.Log.SetStartOffset.
@@ -89,7 +89,7 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if err != nil {
 		return -1, err
 	}
-	if !log.Config().CleanupPolicy.Delete() {
+	if policy := log.Config().CleanupPolicy; policy.Compact() && !policy.Delete() {
 		return -1, ErrNotDeletable
 	}
 	mark := p.hw.Load()
@@ -105,10 +105,10 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	return log.StartOffset(), nil
 }
 
-// AppendFetched appends batches fetched from the leader, verbatim, and takes over the leader's high watermark and
-// log start offset as far as the log reaches.
+// AppendFetched appends batches fetched from the leader without changing them, and adopts the leader's high watermark
+// and log start offset as far as the log reaches.
 //
-// Errors: ErrNotLeader when this broker leads the partition itself; those of commitlog.Log.AppendAsFollower.
+// Errors: ErrNotLeader when this broker leads the partition itself; those of commitlog.Log.AppendFetched.
 func (p *Partition) AppendFetched(batches []byte, leaderHighWatermark, leaderLogStart int64) error {
 	err := p.appendFetched(batches, leaderHighWatermark, leaderLogStart)
 	if err == nil {
@@ -127,7 +127,7 @@ func (p *Partition) appendFetched(batches []byte, leaderHighWatermark, leaderLog
 		return fmt.Errorf("append fetched batches to %s: %w", p.Name(), ErrNotLeader)
 	}
 	if len(batches) > 0 {
-		if _, err := p.log.AppendAsFollower(batches); err != nil {
+		if _, err := p.log.AppendFetched(batches, p.state.LeaderEpoch); err != nil {
 			return err
 		}
 	}
@@ -142,9 +142,9 @@ func (p *Partition) appendFetched(batches []byte, leaderHighWatermark, leaderLog
 	return nil
 }
 
-// TruncateDiverging cuts the log of a follower where it left the leader's history: diverging is the leader's
-// largest epoch not above the follower's last, with its end offset there. It returns the new log end offset, from
-// which to fetch next.
+// TruncateDiverging cuts a follower's log at the point where it differs from the leader's. diverging is the leader's
+// answer: its largest epoch that is not above the follower's last one, and the end of that epoch. The result is the new
+// log end offset, where the next fetch starts.
 func (p *Partition) TruncateDiverging(diverging EpochEnd) (int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -2,7 +2,7 @@ package replica
 
 import "errors"
 
-// Errors of partitions. Errors of the log and of log directories come as they are: *commitlog.AppendError,
+// Errors of partitions. Errors of the log and of log directories are passed on: *commitlog.AppendError,
 // *commitlog.OffsetOutOfRangeError, *logdir.OfflineError, commitlog.ErrFailed.
 var (
 	// ErrUnknownPartition: the metadata has no such partition. UNKNOWN_TOPIC_OR_PARTITION (3).
@@ -21,8 +21,8 @@ var (
 	// ErrTooFewAfterAppend: the records are on all in-sync replicas, but these became fewer than min.insync.replicas.
 	// NOT_ENOUGH_REPLICAS_AFTER_APPEND (20).
 	ErrTooFewAfterAppend = errors.New("fewer in-sync replicas than min.insync.replicas after the append")
-	// ErrNotDeletable: cleanup.policy of the topic does not include delete. POLICY_VIOLATION (44).
-	ErrNotDeletable = errors.New("records cannot be deleted: cleanup.policy does not include delete")
+	// ErrNotDeletable: the topic is compacted, and its cleanup.policy does not include delete. POLICY_VIOLATION (44).
+	ErrNotDeletable = errors.New("records of a compacted topic cannot be deleted: its cleanup.policy lacks delete")
 	// ErrOffsetNotAvailable: the high watermark has not yet reached the start of the leader's epoch.
 	// OFFSET_NOT_AVAILABLE (78).
 	ErrOffsetNotAvailable = errors.New("high watermark lags behind the start of the leader's epoch")

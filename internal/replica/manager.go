@@ -17,39 +17,38 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// TopicConfig is what a partition needs of its topic's configs.
+// TopicConfig has the configs of a topic that its partitions use.
 type TopicConfig struct {
 	Log               commitlog.Config
 	MinInSyncReplicas int
 }
 
-// Options say how a [Manager] works. All but Logger are required.
+// Options configure a [Manager]. All but Logger and Leadership are required.
 type Options struct {
 	NodeID int32
 	Dirs   *logdir.Set
 	// TopicConfig resolves the configs of a topic in an image, the broker's defaults included.
 	TopicConfig func(i *metadata.Image, topic string) TopicConfig
 	Timer       Timer
-	// Leadership is told when this broker became the leader of a partition in a new leader epoch (leads), and when
-	// it is not the leader any more: another is, the partition was deleted, its log directory failed. It must not
-	// block. May be nil.
+	// Leadership runs when this broker becomes the leader of a partition in a new leader epoch (leads), and when it stops
+	// leading: because another broker leads, the partition was deleted, or its log directory failed. It must not block.
 	Leadership func(p *Partition, leaderEpoch int32, leads bool)
 	Logger     *slog.Logger // nil: silent
 }
 
-// Manager holds the partitions of which this broker has a replica, as the newest applied image has them.
+// Manager holds this broker's replicas, as the last applied metadata image lists them.
 type Manager struct {
 	opts Options
 
-	changing sync.Mutex                         // held while an image is applied or a log is made later; taken before mu
-	applied  bool                               // an image was; guarded by changing
-	lost     map[metadata.UUID]logdir.Directory // that had failed when the first image is applied; nil afterwards
+	changing sync.Mutex // held while roles change; taken before mu
+	applied  bool       // an image was applied; guarded by changing
 
 	mu         sync.RWMutex
 	partitions map[checkpoint.TopicPartition]*Partition
 	byID       map[idPartition]*Partition
 
 	wakeUps atomic.Int64
+	ending  atomic.Bool // see EndWaits
 }
 
 type idPartition struct {
@@ -57,7 +56,7 @@ type idPartition struct {
 	partition int32
 }
 
-// NewManager makes a manager without partitions; Apply brings them.
+// NewManager returns a manager without partitions. Apply adds them.
 func NewManager(o Options) *Manager {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -66,7 +65,7 @@ func NewManager(o Options) *Manager {
 		byID: map[idPartition]*Partition{}}
 }
 
-// Partition is a partition by the name of its topic.
+// Partition finds a partition by the name of its topic.
 //
 // Errors: ErrUnknownPartition.
 func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
@@ -78,9 +77,9 @@ func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
 	return nil, ErrUnknownPartition
 }
 
-// PartitionByID is a partition by the id of its topic.
+// PartitionByID finds a partition by the id of its topic.
 //
-// Errors: ErrUnknownPartition; whether the topic is known at all, the metadata image tells.
+// Errors: ErrUnknownPartition, also if the topic itself is unknown.
 func (m *Manager) PartitionByID(topic metadata.UUID, partition int32) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -90,7 +89,7 @@ func (m *Manager) PartitionByID(topic metadata.UUID, partition int32) (*Partitio
 	return nil, ErrUnknownPartition
 }
 
-// Partitions lists all partitions, in no order.
+// Partitions returns all partitions, in no order.
 func (m *Manager) Partitions() []*Partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -101,18 +100,18 @@ func (m *Manager) Partitions() []*Partition {
 	return out
 }
 
-// WakeUps counts how often a parked operation was looked at again since the start.
+// WakeUps returns how often a parked operation was checked again since the start.
 func (m *Manager) WakeUps() int64 { return m.wakeUps.Load() }
 
 func (m *Manager) woken() { m.wakeUps.Add(1) }
 
-// Apply brings the partitions to what a new image says: deleted ones go, new ones get a log, roles and configs
-// change. Calls must not overlap. A partition whose directory fails is offline; that is not an error of Apply.
+// Apply follows a new metadata image: it removes deleted partitions, creates the logs of new ones, and changes roles
+// and configs. Calls must not overlap. If a log directory fails, its partitions go offline and Apply returns no error
+// for it.
 func (m *Manager) Apply(d *metadata.Delta) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	m.noteLost()
-	defer func() { m.lost = nil }()
+	defer func() { m.applied = true }()
 	var errs []error
 	changes := d.LocalChanges(m.opts.NodeID)
 	errs = append(errs, m.remove(changes.Deleted))
@@ -127,20 +126,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	return errors.Join(errs...)
 }
 
-// noteLost notes which log directories have failed, for the first image.
-func (m *Manager) noteLost() {
-	if m.applied {
-		return
-	}
-	m.applied, m.lost = true, map[metadata.UUID]logdir.Directory{}
-	for _, d := range m.opts.Dirs.Directories() {
-		if d.Err != nil {
-			m.lost[metadata.UUID(d.ID)] = d
-		}
-	}
-}
-
-// remove forgets partitions and has their logs deleted.
+// remove removes partitions and deletes their logs.
 func (m *Manager) remove(gone []metadata.LocalPartition) error {
 	var names []checkpoint.TopicPartition
 	for _, tp := range gone {
@@ -168,10 +154,10 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 	return errors.Join(errs...)
 }
 
-// applying is an image that is being applied.
+// applying is the state of one call of Apply.
 type applying struct {
 	image   *metadata.Image
-	configs map[string]TopicConfig // by topic, as they are asked for
+	configs map[string]TopicConfig // by topic; resolved when first needed
 	created map[checkpoint.TopicPartition]logdir.Created
 }
 
@@ -184,8 +170,8 @@ func (m *Manager) config(a *applying, topic string) TopicConfig {
 	return c
 }
 
-// createAll makes or finds the logs of the partitions that are new to the manager, all together. While the first image
-// is applied, all are there already: one whose log directory failed must not be made anew in another.
+// createAll makes or finds the logs of the partitions that are new to the manager, all together. Those of the first
+// image are known to the cluster already: one whose log directory is offline must not be made again in another.
 func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 	a.created = map[checkpoint.TopicPartition]logdir.Created{}
 	var all []logdir.New
@@ -195,24 +181,42 @@ func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 			if _, err := m.Partition(name.Topic, name.Partition); err == nil {
 				continue
 			}
-			if err := m.lostWith(tp); err != nil {
-				a.created[name] = logdir.Created{Err: err}
-				continue
-			}
-			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log})
+			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log,
+				Known: !m.applied, Directory: m.directoryOf(tp)})
 		}
 	}
-	for i, made := range m.opts.Dirs.CreateAll(all) {
-		a.created[all[i].Partition] = made
+	for some := range slices.Chunk(all, createdTogether) {
+		made := make([]logdir.Created, len(some))
+		if m.ending.Load() {
+			for i := range made {
+				made[i].Err = logdir.ErrNoDirectory // the next start makes them
+			}
+		} else {
+			made = m.opts.Dirs.CreateAll(some)
+		}
+		for i := range some {
+			a.created[some[i].Partition] = made[i]
+		}
 	}
 	a.beginEpochs(changes.Leaders)
 }
 
-// epochsAtOnce is how many logs write their leader epochs side by side: most of the time they wait for the disk.
+// createdTogether is the number of logs created between two checks whether the broker is stopping.
+const createdTogether = 250
+
+// directoryOf returns the id of the log directory in which the cluster knows this broker's replica, or the zero id.
+func (m *Manager) directoryOf(tp metadata.LocalPartition) metadata.UUID {
+	if dir, ok := tp.Partition.Directory(m.opts.NodeID); ok && !dir.Reserved() {
+		return dir
+	}
+	return metadata.ZeroUUID
+}
+
+// epochsAtOnce limits how many logs write their leader epochs at the same time. They mostly wait for the disk.
 const epochsAtOnce = 16
 
-// beginEpochs has the new logs that this broker leads note their epoch, before there is anybody to append. What fails
-// here fails again when the partition takes on its role.
+// beginEpochs writes the leader epochs of new logs that this broker leads. It ignores errors, because the same write is
+// repeated when the partition gets its role.
 func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 	var group errgroup.Group
 	group.SetLimit(epochsAtOnce)
@@ -228,7 +232,7 @@ func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 	_ = group.Wait()
 }
 
-// change gives a partition its role, and makes it if it is new.
+// change sets the role of a partition, which it creates if it is new.
 func (m *Manager) change(a *applying, tp metadata.LocalPartition) error {
 	c := m.config(a, tp.Topic.Name)
 	p, err := m.obtain(a, tp)
@@ -249,7 +253,7 @@ func (m *Manager) change(a *applying, tp metadata.LocalPartition) error {
 	return nil
 }
 
-// leads tells the observer of leadership.
+// leads calls Options.Leadership.
 func (m *Manager) leads(p *Partition, leads bool) {
 	if m.opts.Leadership != nil {
 		_, err := p.Log()
@@ -284,28 +288,17 @@ func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, e
 	return p, nil
 }
 
-// lostWith is the error of a partition whose log directory had failed before the first image was applied.
-func (m *Manager) lostWith(tp metadata.LocalPartition) error {
-	own := slices.Index(tp.Partition.Replicas, m.opts.NodeID)
-	if own >= 0 && own < len(tp.Partition.Directories) {
-		if d, failed := m.lost[tp.Partition.Directories[own]]; failed {
-			return &logdir.OfflineError{Dir: d.Path, Cause: d.Err}
-		}
-	}
-	return nil
-}
-
-// createAgain is how long after a full disk it is tried again to make a partition's log.
+// createAgain is the time between attempts to create a log on a full disk.
 const createAgain = 2 * time.Second
 
-// createLater has the log of a partition made when there is room, if that was all that was missing.
+// createLater schedules another attempt to create a log if the first one failed because the disk was full.
 func (m *Manager) createLater(p *Partition, err error) {
 	if commitlog.IsFull(err) {
 		m.opts.Timer(createAgain, func() { m.tryAgain(p) })
 	}
 }
 
-// tryAgain makes the log of a partition for which there was no room, and gives the partition its role.
+// tryAgain creates the log of a partition that found the disk full, and sets the partition's role.
 func (m *Manager) tryAgain(p *Partition) {
 	m.changing.Lock()
 	defer m.changing.Unlock()
@@ -313,43 +306,79 @@ func (m *Manager) tryAgain(p *Partition) {
 		return // deleted meanwhile
 	}
 	p.mu.RLock()
-	config, state := p.config, p.state
+	config := p.config
 	p.mu.RUnlock()
 	log, err := m.opts.Dirs.Create(p.Name(), p.TopicID, config.Log)
 	if err != nil {
 		m.createLater(p, err)
 		return
 	}
+	if m.begin(p, log) {
+		m.opts.Logger.Info("partition created after disk space was freed", "partition", p.Name().String())
+	}
+}
+
+// begin opens an offline partition with its log and applies the role it has. The caller holds changing.
+func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
 	p.mu.Lock()
+	state := p.state
 	p.state = noState()
 	p.mu.Unlock()
 	p.open(log, m.opts.Dirs.HighWatermark(p.Name()))
 	if err := p.apply(state); err != nil {
-		m.opts.Logger.Error("partition does not take on its role", "partition", p.Name().String(), "error", err)
-		return
+		m.opts.Logger.Error("partition could not change its role", "partition", p.Name().String(), "error", err)
+		return false
 	}
-	m.opts.Logger.Info("there is room for a partition that had none", "partition", p.Name().String())
 	m.leads(p, state.Leader == m.opts.NodeID)
+	return true
 }
 
-// reconfigure hands changed configs to the logs: those of the topics named, or of all when the broker's changed.
+// Online opens the partitions of a log directory that came back online; see logdir.Options.Online. It deletes the logs
+// of topics that were deleted in the meantime.
+func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	for _, tp := range partitions {
+		log, err := m.opts.Dirs.Log(tp)
+		if err != nil {
+			continue // it failed again
+		}
+		id, err := log.TopicID()
+		p, unknown := m.Partition(tp.Topic, tp.Partition)
+		if err == nil && unknown == nil && p.TopicID == metadata.UUID(id) {
+			m.begin(p, log)
+			continue
+		}
+		if err := m.opts.Dirs.Delete(tp); err != nil {
+			m.opts.Logger.Error("log of a deleted partition stays", "partition", tp.String(), "error", err)
+		}
+	}
+}
+
+// reconfigure updates the logs of topics whose configs changed, or all logs if a broker config changed.
 func (m *Manager) reconfigure(d *metadata.Delta) {
-	topics := map[string]bool{}
-	all := false
+	var topics []string
 	for _, r := range d.Configs() {
 		switch r.Type {
 		case metadata.ResourceTopic:
-			topics[r.Name] = true
+			topics = append(topics, r.Name)
 		case metadata.ResourceBroker:
-			all = true
+			for _, p := range m.Partitions() {
+				p.reconfigure(m.opts.TopicConfig(d.Image(), p.Topic))
+			}
+			return
 		}
 	}
-	if !all && len(topics) == 0 {
-		return
-	}
-	for _, p := range m.Partitions() {
-		if all || topics[p.Topic] {
-			p.reconfigure(m.opts.TopicConfig(d.Image(), p.Topic))
+	for _, name := range topics {
+		topic := d.Image().Topic(name)
+		if topic == nil {
+			continue // deleted
+		}
+		c := m.opts.TopicConfig(d.Image(), name)
+		for id := range topic.Partitions() {
+			if p, err := m.Partition(name, id); err == nil {
+				p.reconfigure(c)
+			}
 		}
 	}
 }
@@ -389,7 +418,7 @@ func (m *Manager) CheckpointHighWatermarks() {
 	})
 }
 
-// RealTimer is the Timer of the real clock.
+// RealTimer is a Timer that uses the real clock.
 func RealTimer(d time.Duration, f func()) (stop func()) {
 	t := time.AfterFunc(d, f)
 	return func() { t.Stop() }

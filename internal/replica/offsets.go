@@ -16,7 +16,7 @@ const (
 	DebugReplica = -2
 )
 
-// OffsetQuery asks for the offset of a point in time.
+// OffsetQuery asks for an offset by timestamp.
 type OffsetQuery struct {
 	Timestamp   int64 // ms, or a special one
 	LeaderEpoch int32 // the caller's; NoEpoch: not checked
@@ -25,11 +25,11 @@ type OffsetQuery struct {
 	Trace       *commitlog.Trace // filled by a look-up by time; may be nil
 }
 
-// noOffset is the answer "none".
+// noOffset is the answer if no record matches.
 var noOffset = commitlog.Found{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 
-// ListOffset answers an OffsetQuery; all of -1 when there is no such offset. What lies at or above the bound (high
-// watermark, last stable offset, or log end for replicas) is not found.
+// ListOffset answers an OffsetQuery, with -1 in every field if there is no such offset. It finds only records that the
+// caller may read: consumers see those below the high watermark or the last stable offset, replicas see all.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrOffsetNotAvailable, *logdir.OfflineError,
 // and those of the log's look-ups.
@@ -43,15 +43,14 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 	if err != nil {
 		return noOffset, err
 	}
-	marks := ReadResult{HighWatermark: p.hw.Load()}
-	marks.LastStableOffset = log.LastStableOffset(marks.HighWatermark)
-	upTo := bound(log, q.Replica, q.Isolation, marks)
-	if q.Replica != Consumer {
-		upTo = log.EndOffset()
+	hw := p.hw.Load()
+	upTo := log.EndOffset()
+	if q.Replica == Consumer {
+		upTo = consumerBound(log, hw, q.Isolation)
 	}
 	switch q.Timestamp {
 	case Latest:
-		if p.lagsBehindEpoch(q.Replica, marks.HighWatermark) {
+		if p.lagsBehindEpoch(q.Replica, hw) {
 			return noOffset, ErrOffsetNotAvailable
 		}
 		return commitlog.Found{Timestamp: -1, Offset: upTo, LeaderEpoch: p.state.LeaderEpoch}, nil
@@ -60,7 +59,7 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 	case LatestTiered, EarliestPendingUpload:
 		return noOffset, nil
 	}
-	return p.lookUp(log, q, upTo, marks.HighWatermark)
+	return p.lookUp(log, q, upTo, hw)
 }
 
 // lookUp answers a query that needs the time index.
@@ -85,15 +84,15 @@ func (p *Partition) lookUp(log *commitlog.Log, q OffsetQuery, upTo, hw int64) (c
 	}
 }
 
-// lagsBehindEpoch tells whether a consumer must wait: the new leader does not yet know which records of its
-// predecessors all replicas have. The caller holds mu.
+// lagsBehindEpoch reports whether a consumer must wait, because a new leader does not know yet which records of earlier
+// leaders are on all in-sync replicas. The caller holds mu.
 func (p *Partition) lagsBehindEpoch(replica int32, hw int64) bool {
 	return replica == Consumer && p.epochStart > hw
 }
 
 // LegacyOffsets answers ListOffsets version 0: at most n offsets, newest first, see commitlog.Log.LegacyOffsets.
 //
-// Errors: ErrNotLeader, *logdir.OfflineError, one of the disk.
+// Errors: ErrNotLeader, *logdir.OfflineError, I/O errors.
 func (p *Partition) LegacyOffsets(timestamp int64, n int, replica int32) ([]int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// NoEpoch is a leader epoch that a caller does not know; it is not checked.
+// NoEpoch stands for a leader epoch that the caller does not know. It is not checked.
 const NoEpoch = -1
 
 // Consumer is the replica id of a client that is not a broker.
@@ -24,12 +24,12 @@ type Partition struct {
 
 	nodeID int32
 
-	mu    sync.RWMutex // guards what follows up to hwMu
+	mu    sync.RWMutex // guards the fields up to hwMu
 	state State
 	log   *commitlog.Log
-	// offline is why there is no log; nil: there is.
+	// offline says why the log cannot be used; nil if it can.
 	offline error
-	// config is what the log is made with when there is room for it.
+	// config is kept to create the log later, if the disk was full.
 	config TopicConfig
 	// epochStart is the log end offset at which this broker became leader of the epoch.
 	epochStart int64
@@ -41,22 +41,22 @@ type Partition struct {
 	watchMu  sync.Mutex
 	watchers map[*Watcher]struct{}
 
-	verifyMu      sync.Mutex // taken after mu; guards verifications together with the appends that end them
-	verifications map[int64]*Verification
+	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
+	verifications verifications
 }
 
-// State is what the cluster says of a partition.
+// State is a partition's part of the cluster metadata.
 type State struct {
 	Leader         int32 // broker id; -1: none
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Replicas       []int32
 	ISR            []int32
-	// MinInSyncReplicas is the topic's min.insync.replicas; what counts is never more than there are replicas.
+	// MinInSyncReplicas is the topic's min.insync.replicas. If it is above the number of replicas, that number counts.
 	MinInSyncReplicas int
 }
 
-// follower is what the leader knows of another replica.
+// follower is the leader's view of another replica.
 type follower struct {
 	logEnd int64 // -1: has not fetched in this epoch
 }
@@ -67,22 +67,22 @@ func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Part
 		watchers: map[*Watcher]struct{}{}}
 }
 
-// noState is what is known of a partition before the cluster said something.
+// noState is the state before the first metadata image.
 func noState() State { return State{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1} }
 
-// Name is the topic and partition.
+// Name returns the topic and partition.
 func (p *Partition) Name() checkpoint.TopicPartition {
 	return checkpoint.TopicPartition{Topic: p.Topic, Partition: p.ID}
 }
 
-// State is what the cluster said of the partition last; its slices must not be changed.
+// State returns the partition's current metadata. Its slices must not be changed.
 func (p *Partition) State() State {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.state
 }
 
-// Log is the partition's log.
+// Log returns the partition's log.
 //
 // Errors: *logdir.OfflineError when its directory failed.
 func (p *Partition) Log() (*commitlog.Log, error) {
@@ -91,10 +91,10 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	return p.log, p.offline
 }
 
-// HighWatermark is the offset below which every record is on all in-sync replicas.
+// HighWatermark returns the offset below which every record is on all in-sync replicas.
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
-// open gives the partition its log, with the high watermark of the last checkpoint.
+// open sets the partition's log and its high watermark from the last checkpoint.
 func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +102,7 @@ func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 	p.setHighWatermark(log, min(max(highWatermark, log.StartOffset()), log.EndOffset()))
 }
 
-// fail takes the partition offline; those who wait are woken.
+// fail takes the partition offline and wakes its watchers.
 func (p *Partition) fail(cause error) {
 	p.mu.Lock()
 	p.offline = cause
@@ -110,11 +110,10 @@ func (p *Partition) fail(cause error) {
 	p.notify()
 }
 
-// apply takes on the role that the cluster gives this broker.
+// apply changes the role of this broker's replica.
 //
-// Becoming leader of a new epoch writes the epoch with the log end offset into leader-epoch-checkpoint and forgets
-// what was known of the followers. Becoming follower does not truncate: that waits for the leader's answer to the
-// first fetch (KIP-595, diverging epoch).
+// A new leader writes its epoch with the log end offset into leader-epoch-checkpoint and starts again to track its
+// followers. A new follower does not truncate yet: the leader's answer to its first fetch says where (KIP-595).
 func (p *Partition) apply(s State) error {
 	p.mu.Lock()
 	if p.offline != nil {
@@ -168,7 +167,8 @@ func (p *Partition) trackFollowers(s State, leads, newEpoch bool) {
 	}
 }
 
-// leaderLog is the log if this broker leads the partition and the caller's leader epoch fits. The caller holds mu.
+// leaderLog returns the log if this broker leads the partition and the caller's leader epoch matches. The caller holds
+// mu.
 func (p *Partition) leaderLog(callerEpoch int32) (*commitlog.Log, error) {
 	if p.offline != nil {
 		return nil, p.offline
@@ -182,7 +182,7 @@ func (p *Partition) leaderLog(callerEpoch int32) (*commitlog.Log, error) {
 	return p.log, p.checkEpoch(callerEpoch)
 }
 
-// anyLog is the log whatever the role; the leader epoch must fit.
+// anyLog returns the log whatever the role is, if the caller's leader epoch matches.
 func (p *Partition) anyLog(callerEpoch int32) (*commitlog.Log, error) {
 	if p.offline != nil {
 		return nil, p.offline
@@ -201,8 +201,8 @@ func (p *Partition) checkEpoch(caller int32) error {
 	}
 }
 
-// advance moves the high watermark to the smallest log end offset of the in-sync replicas and wakes those who
-// wait. The log end may have moved without it, which wakes them too.
+// advance moves the high watermark to the smallest log end offset of the in-sync replicas. It always wakes the
+// watchers, because the log end may have moved even if the high watermark has not.
 func (p *Partition) advance() {
 	p.mu.RLock()
 	log, isr := p.log, p.state.ISR
@@ -230,7 +230,7 @@ func (p *Partition) setHighWatermark(log *commitlog.Log, mark int64) {
 	log.UpdateHighWatermark(mark)
 }
 
-// reported notes how far a follower is: it asks for the offset after its last.
+// reported records a follower's log end offset.
 func (p *Partition) reported(replica int32, logEnd int64) {
 	p.hwMu.Lock()
 	f := p.followers[replica]
@@ -244,10 +244,10 @@ func (p *Partition) reported(replica int32, logEnd int64) {
 	}
 }
 
-// enoughInSync tells whether a produce request that waits for all in-sync replicas may append.
+// enoughInSync reports whether min.insync.replicas allows an append with acks=all.
 func (s State) enoughInSync() bool {
 	return len(s.ISR) >= min(s.MinInSyncReplicas, len(s.Replicas))
 }
 
-// isReplica tells whether a broker has a replica of the partition.
+// isReplica reports whether a broker has a replica of the partition.
 func (s State) isReplica(id int32) bool { return slices.Contains(s.Replicas, id) }

@@ -180,6 +180,38 @@ func produceSmall(t *testing.T, p *Partition, n int) {
 	}
 }
 
+// TestDeleteRecordsGoesByThePolicy: only a topic that is compacted and nothing else keeps its records. Without any
+// policy this is the one way to free space.
+func TestDeleteRecordsGoesByThePolicy(t *testing.T) {
+	for _, c := range []struct {
+		policy commitlog.CleanupPolicy
+		want   error
+	}{
+		{0, nil},
+		{commitlog.CleanupDelete, nil},
+		{commitlog.CleanupCompact, ErrNotDeletable},
+		{commitlog.CleanupCompact | commitlog.CleanupDelete, nil},
+	} {
+		config := commitlog.DefaultConfig()
+		config.CleanupPolicy = c.policy
+		p := testPartition(t, config)
+		lead(t, p, 0, self)
+		b := record.NewBuilder(record.DefaultBuilderOptions())
+		for range 3 {
+			if err := b.Append(baseTime, []byte("key"), nil, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := p.Append(b.Bytes(), AppendOptions{LeaderEpoch: NoEpoch}); err != nil {
+			t.Fatal(err)
+		}
+		start, err := p.DeleteRecords(2)
+		if !errors.Is(err, c.want) || err == nil && start != 2 {
+			t.Errorf("policy %d: log start offset %d, %v; want error %v", c.policy, start, err, c.want)
+		}
+	}
+}
+
 func TestLeaderEpochsFence(t *testing.T) {
 	p := testPartition(t, commitlog.DefaultConfig())
 	lead(t, p, 3, self)

@@ -7,10 +7,10 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// errDiverging ends the wait of a follower whose log diverges; its next read tells where.
+// errDiverging ends the wait of a follower whose log diverges. Its next read returns where.
 var errDiverging = errors.New("log diverges")
 
-// ReadRequest asks for the batches from an offset on.
+// ReadRequest asks for batches, starting at an offset.
 type ReadRequest struct {
 	Offset           int64
 	LeaderEpoch      int32 // the caller's; NoEpoch: not checked
@@ -18,11 +18,11 @@ type ReadRequest struct {
 	MaxBytes         int
 	MinOneBatch      bool
 	Isolation        commitlog.Isolation
-	// Replica is Consumer, or the id of the follower that asks: it reads to the log end, and its log end is Offset.
+	// Replica is Consumer, or the id of a follower. A follower reads up to the log end, and Offset is its own log end.
 	Replica int32
 }
 
-// EpochEnd is a leader epoch and the offset at which it ends, exclusive; (-1, -1) when not known.
+// EpochEnd is a leader epoch and the offset after its last record; (-1, -1) if unknown.
 type EpochEnd struct {
 	Epoch     int32
 	EndOffset int64
@@ -34,7 +34,7 @@ type ReadResult struct {
 	HighWatermark    int64
 	LastStableOffset int64
 	LogStartOffset   int64
-	// Diverging, when set, says that the caller's log left this one's history there; Slice is empty.
+	// Diverging is set if the caller's log has other records than this one from that point on. Slice is empty then.
 	Diverging *EpochEnd
 }
 
@@ -68,14 +68,14 @@ func (p *Partition) read(r ReadRequest) (ReadResult, error) {
 	}
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
 		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
-		UpTo: bound(log, r.Replica, r.Isolation, result)})
+		UpTo: bound(log, r, result.HighWatermark)})
 	return result, err
 }
 
-// Readable tells how many bytes Read would give, without a read where that can be told: with measure false any
-// positive number stands for "some". A reader behind the active segment always has enough.
+// Readable returns how many bytes Read would return, if possible without reading. With measure false, any positive
+// result only means "some". A reader that has not reached the active segment always gets a large number.
 //
-// Errors: as Read; also when the caller's log diverges. The answer to the reader is due then.
+// Errors: as Read; also if the caller's log diverges. The caller should then answer at once.
 func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -83,9 +83,7 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	marks := ReadResult{HighWatermark: p.hw.Load()}
-	marks.LastStableOffset = log.LastStableOffset(marks.HighWatermark)
-	upTo := bound(log, r.Replica, r.Isolation, marks)
+	upTo := bound(log, r, p.hw.Load())
 	d, err := diverging(log, r)
 	switch {
 	case err != nil:
@@ -109,20 +107,24 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	return int64(slice.SizeBytes), nil
 }
 
-// bound is the offset below which a reader sees records.
-func bound(log *commitlog.Log, replica int32, isolation commitlog.Isolation, r ReadResult) int64 {
-	switch {
-	case replica >= 0:
+// bound returns the offset below which the reader may see records.
+func bound(log *commitlog.Log, r ReadRequest, highWatermark int64) int64 {
+	if r.Replica >= 0 {
 		return log.EndOffset()
-	case isolation == commitlog.ReadCommitted:
-		return r.LastStableOffset
-	default:
-		return r.HighWatermark
 	}
+	return consumerBound(log, highWatermark, r.Isolation)
 }
 
-// diverging compares the caller's last record with this log's history. An epoch that this log has never reached says
-// nothing of where the caller's log left it: *commitlog.OffsetOutOfRangeError, as for an offset below the log start.
+func consumerBound(log *commitlog.Log, highWatermark int64, isolation commitlog.Isolation) int64 {
+	if isolation == commitlog.ReadCommitted {
+		return log.LastStableOffset(highWatermark)
+	}
+	return highWatermark
+}
+
+// diverging compares the epoch of the caller's last record with this log's epochs. If this log never had that epoch,
+// it cannot say where the two logs differ. It then returns *commitlog.OffsetOutOfRangeError, as for an offset below
+// the log start.
 //
 // Kafka: Partition.readRecords (KIP-595).
 func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
@@ -139,7 +141,7 @@ func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
 	return &EpochEnd{Epoch: epoch, EndOffset: end}, nil
 }
 
-// EpochEnd is the largest leader epoch not above epoch and where it ends.
+// EpochEnd returns the largest leader epoch that is not above epoch, with its end.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError.
 func (p *Partition) EpochEnd(callerEpoch, epoch int32) (EpochEnd, error) {

@@ -1,29 +1,65 @@
 package replica
 
 import (
+	"slices"
+	"sync/atomic"
+
 	"tidemark/internal/commitlog"
 	"tidemark/internal/producerstate"
 	"tidemark/record"
 )
 
-// Verification stands for the question to the transaction coordinator whether a producer may begin a transaction in
-// a partition. It is void as soon as any transactional batch or marker of the producer is appended, so that an
-// answer that is out of date cannot open a transaction that nobody ends. Under transactions v2 a marker raises the
-// epoch: one that raises it to the epoch of the question ended the transaction before, and the question stands.
+// Verification is a pending question to the transaction coordinator: may this producer begin a transaction in the
+// partition? Any transactional batch or marker of the producer that is appended meanwhile cancels it. Otherwise a
+// late answer could open a transaction that the coordinator never ends. There is one exception: under transactions v2
+// a marker raises the producer's epoch. If it raises it to the epoch of the question, it ended the transaction
+// before, and the question stays valid.
 //
 // Kafka: VerificationGuard and VerificationStateEntry, KIP-890, KAFKA-18575.
 type Verification struct {
 	producerID int64
 	epoch      int16
-	lowest     int32 // the lowest sequence number that asked
+	lowest     int32 // the lowest sequence number of the batches that wait for the answer
 	raising    bool  // transactions v2: the first batch has sequence number 0
 }
 
-// maxVerifications bounds the verifications of a partition.
+// maxVerifications limits the verifications of a partition; the oldest makes room for a new one. Kafka forgets them as
+// it forgets idle producers, after producer.id.expiration.ms.
 const maxVerifications = 10_000
 
-// BeginVerification is called before a transactional batch of a client is appended. nil: the transaction is open in
-// this partition, there is nothing to verify. raising tells that the client works by transactions v2.
+// verifications are those of a partition, by producer id.
+type verifications struct {
+	byID  map[int64]*Verification
+	byAge []*Verification // oldest first, with some that are over
+	some  atomic.Bool     // there are any; for those who do not hold the lock
+}
+
+func (v *verifications) add(one *Verification) {
+	if v.byID == nil {
+		v.byID = map[int64]*Verification{}
+	}
+	if len(v.byAge) > 2*len(v.byID)+16 {
+		v.byAge = slices.DeleteFunc(v.byAge, func(o *Verification) bool { return v.byID[o.producerID] != o })
+	}
+	for len(v.byID) >= maxVerifications {
+		if oldest := v.byAge[0]; v.byID[oldest.producerID] == oldest {
+			delete(v.byID, oldest.producerID)
+		}
+		v.byAge = v.byAge[1:]
+	}
+	v.byID[one.producerID] = one
+	v.byAge = append(v.byAge, one)
+	v.some.Store(true)
+}
+
+func (v *verifications) end(producerID int64) {
+	delete(v.byID, producerID)
+	v.some.Store(len(v.byID) > 0)
+}
+
+// BeginVerification must be called before a client's transactional batch is appended. It returns nil if the
+// transaction is open in this partition, because there is nothing to verify then. raising means that the client uses
+// transactions v2.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, *producerstate.InvalidProducerEpochError.
 func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32, raising bool) (*Verification,
@@ -49,17 +85,11 @@ func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence in
 }
 
 func (p *Partition) verification(producerID int64, epoch int16, sequence int32, raising bool) *Verification {
-	v := p.verifications[producerID]
+	v := p.verifications.byID[producerID]
 	switch {
 	case v == nil:
-		if len(p.verifications) >= maxVerifications {
-			clear(p.verifications)
-		}
-		if p.verifications == nil {
-			p.verifications = map[int64]*Verification{}
-		}
 		v = &Verification{producerID: producerID, epoch: epoch, lowest: sequence, raising: raising}
-		p.verifications[producerID] = v
+		p.verifications.add(v)
 	case epoch == v.epoch:
 		v.lowest = min(v.lowest, sequence)
 	case epoch > v.epoch:
@@ -68,13 +98,18 @@ func (p *Partition) verification(producerID int64, epoch int16, sequence int32, 
 	return v
 }
 
-// appendTransactional appends a transactional batch or a marker, which ends the verifications of its producer.
-func (p *Partition) appendTransactional(log *commitlog.Log, batch record.Batch, o AppendOptions,
+// concernsVerifications reports whether a batch may end a verification or has to wait for one.
+func (p *Partition) concernsVerifications(b record.Batch) bool {
+	return b.IsTransactional() || p.verifications.some.Load() && b.ProducerID() != record.NoProducerID
+}
+
+// appendVerified appends a batch of a producer. A transactional one or a marker ends the producer's verification.
+func (p *Partition) appendVerified(log *commitlog.Log, batch record.Batch, o AppendOptions,
 	c commitlog.AppendOptions) (commitlog.AppendInfo, error) {
 	id := batch.ProducerID()
 	p.verifyMu.Lock()
 	defer p.verifyMu.Unlock()
-	current := p.verifications[id]
+	current := p.verifications.byID[id]
 	if current != nil && o.Origin == commitlog.OriginClient {
 		if err := checkFirst(log, current, batch); err != nil {
 			return commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1,
@@ -83,18 +118,20 @@ func (p *Partition) appendTransactional(log *commitlog.Log, batch record.Batch, 
 	}
 	c.VerifiedTransaction = current != nil && current == o.Verification
 	info, err := log.AppendAsLeader(batch, c)
-	if err == nil && !info.Duplicate && !current.survives(batch) {
-		delete(p.verifications, id)
+	if err == nil && !info.Duplicate && batch.IsTransactional() && !current.survives(batch) {
+		p.verifications.end(id)
 	}
 	return info, err
 }
 
-// survives tells whether a batch that was appended is the marker of the transaction before. v may be nil.
+// survives reports whether an appended batch is the marker of the previous transaction, which leaves the verification
+// valid. v may be nil.
 func (v *Verification) survives(batch record.Batch) bool {
 	return v != nil && v.raising && batch.IsControl() && batch.ProducerEpoch() == v.epoch
 }
 
-// checkFirst refuses a batch that overtook one that is still being verified, or that is not a producer's first.
+// checkFirst refuses a batch that overtook one whose verification is pending, and a batch that is not the producer's
+// first.
 func checkFirst(log *commitlog.Log, v *Verification, batch record.Batch) error {
 	sequence := batch.BaseSequence()
 	e, known := log.Producer(v.producerID)
@@ -109,10 +146,12 @@ func checkFirst(log *commitlog.Log, v *Verification, batch record.Batch) error {
 func (p *Partition) dropVerifications() {
 	p.verifyMu.Lock()
 	defer p.verifyMu.Unlock()
-	clear(p.verifications)
+	p.verifications.byAge = nil
+	clear(p.verifications.byID)
+	p.verifications.some.Store(false)
 }
 
-// Producers lists the producers that the partition knows, in no order. This broker must lead it.
+// Producers returns the producers that the partition knows, in no order. This broker must lead the partition.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError.
 func (p *Partition) Producers() ([]producerstate.Entry, error) {

@@ -185,3 +185,34 @@ func TestAMarkerUnderTransactionsV2HasALaterEpoch(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// When there are too many verifications the oldest are forgotten, one for each new one.
+func TestTheOldestVerificationMakesRoom(t *testing.T) {
+	p := verifying(t)
+	first, second := begin(t, p, 0, 0, 0, false), begin(t, p, 1, 0, 0, false)
+	for id := int64(2); id <= maxVerifications; id++ {
+		begin(t, p, id, 0, 0, false)
+	}
+	if begin(t, p, 1, 0, 0, false) != second {
+		t.Error("the second is forgotten, too")
+	}
+	if begin(t, p, 0, 0, 0, false) == first {
+		t.Error("the oldest is still there")
+	}
+}
+
+// A batch outside a transaction waits for the lowest that is being verified, too.
+func TestVerificationHoldsUpPlainBatches(t *testing.T) {
+	p := verifying(t)
+	begin(t, p, 7, 0, 3, false)
+	o := record.DefaultBuilderOptions()
+	o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, 5
+	var order *producerstate.OutOfOrderSequenceError
+	if err := appendVerified(p, batch(t, o, baseTime), nil); !errors.As(err, &order) {
+		t.Errorf("sequence 5 while 3 is verified: %v", err)
+	}
+	o.BaseSequence = 3
+	if err := appendVerified(p, batch(t, o, baseTime), nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -3,23 +3,24 @@ package replica
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// Watcher is told when the log end, the high watermark, the last stable offset or the role of a partition moved.
+// Watcher gets a call when the log end, the high watermark, the last stable offset or the role of a partition changes.
 type Watcher struct {
-	// Moved is called on the goroutine that moved it, with no lock held; it must not block.
+	// Moved runs on the goroutine that made the change, with no lock held. It must not block.
 	Moved func()
 }
 
-// Watch tells w of every movement until Unwatch.
+// Watch calls w.Moved after every change, until Unwatch.
 func (p *Partition) Watch(w *Watcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	p.watchers[w] = struct{}{}
 }
 
-// Unwatch stops telling w.
+// Unwatch ends the calls of w.Moved.
 func (p *Partition) Unwatch(w *Watcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
@@ -42,16 +43,17 @@ func (p *Partition) notify() {
 	}
 }
 
-// Timer calls f once after d and returns a function that prevents it.
+// Timer calls f once after d. The returned function cancels that.
 type Timer func(d time.Duration, f func()) (stop func())
 
-// parked is an operation that waits for partitions to move.
+// parked is an operation that waits for a change in its partitions.
 type parked struct {
 	partitions []*Partition
 	watcher    Watcher
 	ready      func() bool
 	done       func(expired bool)
 	onWake     func()
+	ending     *atomic.Bool // of the manager: the wait is over
 
 	mu       sync.Mutex // serialises ready; guards finished
 	finished bool
@@ -59,21 +61,19 @@ type parked struct {
 }
 
 // Park waits until ready reports true or the timeout passes, and then calls done, once, on a goroutine of its own.
-// ready is called at once, and again at each movement of one of the partitions, on the goroutine that moved it: it
-// must be quick and must not block. Between movements a parked operation costs nothing: no goroutine, no polling.
-// When ctx ends before, done is never called.
+// ready runs at once, and again after each change of one of the partitions, on the goroutine that made the change: it
+// must be quick and must not block. Between changes a parked operation costs nothing: no goroutine, no polling. If ctx
+// ends first, done is never called. After EndWaits the timeout is over at once.
 func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout time.Duration, ready func() bool,
 	done func(expired bool)) {
-	op := &parked{partitions: partitions, ready: ready, done: done, onWake: m.woken}
+	op := &parked{partitions: partitions, ready: ready, done: done, onWake: m.woken, ending: &m.ending}
 	op.watcher.Moved = op.moved
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	for _, p := range partitions {
 		p.Watch(&op.watcher)
 	}
-	if ready() {
-		op.finish()
-		go done(false)
+	if op.over() {
 		return
 	}
 	stopTimer := m.opts.Timer(timeout, op.expired)
@@ -88,11 +88,28 @@ func (op *parked) moved() {
 	op.onWake()
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	if op.finished || !op.ready() {
-		return
+	if !op.finished {
+		op.over()
+	}
+}
+
+// over ends the operation if it need not, or may not, wait any longer. The caller holds mu.
+func (op *parked) over() bool {
+	ready := op.ready()
+	if !ready && !op.ending.Load() {
+		return false
 	}
 	op.finish()
-	go op.done(false)
+	go op.done(!ready)
+	return true
+}
+
+// EndWaits ends the time of all parked operations, and of those to come: the broker stops.
+func (m *Manager) EndWaits() {
+	m.ending.Store(true)
+	for _, p := range m.Partitions() {
+		p.notify()
+	}
 }
 
 func (op *parked) expired() {
@@ -114,7 +131,7 @@ func (op *parked) cancelled() {
 	}
 }
 
-// finish leaves the partitions and the timer. The caller holds mu.
+// finish stops watching and cancels the timer. The caller holds mu.
 func (op *parked) finish() {
 	op.finished = true
 	for _, p := range op.partitions {

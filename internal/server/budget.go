@@ -6,12 +6,11 @@ import (
 	"sync"
 )
 
-// budget bounds the request bytes that all connections hold together. Claims
-// are granted whole and first come, first served. A claim above the limit is
-// granted when nothing else is held, so a frame of any permitted size gets
-// through.
+// budget limits the request bytes that all connections hold together. It grants a claim as a whole, in the order of
+// arrival. If nothing else is held, it grants a claim above the limit too, because a frame of any permitted size must
+// get through.
 type budget struct {
-	limit int64 // ≤ 0: none
+	limit int64 // 0 or less: no limit
 
 	mu      sync.Mutex
 	used    int64
@@ -23,8 +22,7 @@ type claim struct {
 	granted chan struct{}
 }
 
-// acquire waits until n bytes may be held, or for the end of ctx, whose error
-// it returns.
+// acquire waits until n bytes may be held. If ctx ends first, it returns the error of ctx.
 func (b *budget) acquire(ctx context.Context, n int64) error {
 	b.mu.Lock()
 	if b.waiting.Len() == 0 && b.fits(n) {
@@ -68,7 +66,7 @@ func (b *budget) fits(n int64) bool {
 	return b.limit <= 0 || b.used == 0 || b.used+n <= b.limit
 }
 
-// grant serves those who wait, in order.
+// grant serves the waiting claims in order.
 func (b *budget) grant() {
 	for e := b.waiting.Front(); e != nil; e = b.waiting.Front() {
 		c := e.Value.(*claim)

@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// Buffers of up to 2 MiB come from pools by powers of two; larger ones are
-// made to measure and left to the garbage collector.
+// Buffers of up to 2 MiB come from pools, one for each power of two. Larger ones are allocated with their exact size
+// and left to the garbage collector.
 const (
 	minClass = 10 // 1 KiB
 	maxClass = 21 // 2 MiB
 )
 
-// buffer is a piece of memory that goes back to its pool with free.
+// buffer is memory from a pool. free returns it.
 type buffer struct {
 	b     []byte
 	class int // 0: not from a pool
@@ -20,7 +20,7 @@ type buffer struct {
 
 var pools [maxClass + 1]sync.Pool
 
-// newBuffer gives a buffer of length n with unspecified contents.
+// newBuffer returns a buffer of length n with unspecified contents.
 func newBuffer(n int) *buffer {
 	class := max(bits.Len(uint(max(n, 1)-1)), minClass)
 	if class > maxClass {
@@ -33,7 +33,7 @@ func newBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, n, 1<<class), class: class}
 }
 
-// free gives the buffer back. Neither it nor its bytes may be used after.
+// free returns the buffer to its pool. The caller must not use its bytes afterwards.
 func (p *buffer) free() {
 	if p.class != 0 {
 		pools[p.class].Put(p)

@@ -19,10 +19,11 @@ import (
 	"tidemark/internal/protocol"
 )
 
-// readBuffer holds the small frames that a client sends in one go.
+// readBuffer has room for the small frames that a client sends together.
 const readBuffer = 4 << 10
 
-// conn is one connection: run reads and handles, and writes what was answered at once; write writes what comes later.
+// conn is one connection. run reads requests and writes the responses that are ready at once; write sends those that
+// come later.
 type conn struct {
 	srv      *Server
 	listener *Listener
@@ -31,9 +32,9 @@ type conn struct {
 	ctx      context.Context // ends when the connection does
 	cancel   context.CancelFunc
 	frames   frameReader
-	socket   *socket     // nil: there is none better than net
-	out      *partWriter // of who writes
-	taken    []*exchange // by the reader
+	socket   *socket     // nil if package net does as well
+	out      *partWriter // for write
+	taken    []*exchange // for the reader
 	wakeups  atomic.Uint64
 
 	wakeWriter chan struct{} // the oldest exchange was answered, or an end came
@@ -73,7 +74,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	return c
 }
 
-// rawConn gives a TCP socket for system calls of our own, nil for any other connection.
+// rawConn returns a TCP socket for direct system calls, or nil for any other connection.
 func rawConn(nc net.Conn) syscall.RawConn {
 	t, ok := nc.(*net.TCPConn)
 	if !ok {
@@ -86,7 +87,7 @@ func rawConn(nc net.Conn) syscall.RawConn {
 	return raw
 }
 
-// addrPort is the address of a TCP socket, zero for any other.
+// addrPort returns the address of a TCP socket, or zero for any other.
 func addrPort(a net.Addr) netip.AddrPort {
 	if t, ok := a.(*net.TCPAddr); ok {
 		ap := t.AddrPort()
@@ -95,7 +96,7 @@ func addrPort(a net.Addr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// deadlineReader is the socket with a fresh deadline for each read.
+// deadlineReader sets a new deadline before each read of the socket.
 type deadlineReader conn
 
 func (r *deadlineReader) Read(p []byte) (int, error) {
@@ -103,7 +104,7 @@ func (r *deadlineReader) Read(p []byte) (int, error) {
 	if err := c.net.SetReadDeadline(c.readDeadline()); err != nil {
 		return 0, err
 	}
-	if c.draining.Load() { // after the deadline was set: drain sets both in the other order
+	if c.draining.Load() { // after the deadline was set, because drain sets both in the other order
 		return 0, os.ErrDeadlineExceeded
 	}
 	c.wakeups.Add(1)
@@ -125,7 +126,7 @@ func (c *conn) readDeadline() time.Time {
 	return o.Now().Add(wait)
 }
 
-// run serves the connection until its end.
+// run serves the connection until it ends.
 func (c *conn) run() {
 	writer := make(chan struct{})
 	go func() {
@@ -144,8 +145,7 @@ func (c *conn) run() {
 	<-writer
 }
 
-// read takes requests and hands them to the handler. It returns why it stopped:
-// ServerClosed when it was told to drain.
+// read passes requests to the handler and returns why it stopped. The reason is ServerClosed after drain.
 func (c *conn) read() (CloseReason, error) {
 	for {
 		if err := c.waitForRoom(); err != nil {
@@ -157,7 +157,7 @@ func (c *conn) read() (CloseReason, error) {
 		case c.draining.Load():
 			return ServerClosed, nil
 		case c.waiting() && isTimeout(err) && !c.frames.inside:
-			continue // not idle: it waits for an answer
+			continue // not idle, because it waits for an answer
 		default:
 			return c.readReason(err), err
 		}
@@ -175,8 +175,7 @@ func (c *conn) waiting() bool {
 	return c.inFlight > 0
 }
 
-// waitForRoom waits until a request more may be in flight and the connection is
-// not muted.
+// waitForRoom waits until another request may be in flight and the connection is not muted.
 func (c *conn) waitForRoom() error {
 	for {
 		c.mu.Lock()
@@ -186,7 +185,7 @@ func (c *conn) waitForRoom() error {
 		if c.draining.Load() {
 			return errDraining
 		}
-		if closing { // as Kafka, which looks at no request before the one ahead is answered
+		if closing { // Kafka does not look at a request either before the one ahead is answered
 			<-c.ctx.Done()
 			return c.ctx.Err()
 		}
@@ -273,8 +272,7 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	return 0, nil
 }
 
-// admit says why a request ends its connection, if it does. ApiVersions is
-// answered in any version.
+// admit returns a reason to end the connection if a request is not allowed. ApiVersions is answered in any version.
 func (c *conn) admit(h protocol.RequestHeader, accepted bool) (CloseReason, error) {
 	if !accepted && h.Key != protocol.KeyApiVersions {
 		return UnsupportedVersion, fmt.Errorf("key %d has no version %d", h.Key, h.Version)
@@ -285,7 +283,7 @@ func (c *conn) admit(h protocol.RequestHeader, accepted bool) (CloseReason, erro
 	return 0, nil
 }
 
-// dispatch calls the handler. x may be gone when it returns.
+// dispatch calls the handler. After that, x may already be finished.
 func (c *conn) dispatch(x *exchange) (reason CloseReason, err error) {
 	key := x.Header.Key
 	defer func() {
@@ -328,15 +326,14 @@ func (c *conn) fail(reason CloseReason, err error) {
 	}
 }
 
-// drain makes the connection read no more and close once all it has read is
-// answered.
+// drain stops the reader. The connection closes after every request that was read is answered.
 func (c *conn) drain() {
 	c.draining.Store(true)
-	_ = c.net.SetReadDeadline(time.Unix(1, 0)) // a dead socket ends the reader as well
+	_ = c.net.SetReadDeadline(time.Unix(1, 0)) // fails only if the socket is dead, which ends the reader too
 	signal(c.wakeReader)
 }
 
-// report counts and logs the end of the connection, once.
+// report counts the end of the connection and logs it, once.
 func (c *conn) report() {
 	c.mu.Lock()
 	reason, err := c.reason, c.err

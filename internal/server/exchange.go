@@ -6,28 +6,27 @@ import (
 	"tidemark/internal/protocol"
 )
 
-// exchange is one request and, later, its response.
+// exchange is a request and, later, its response.
 type exchange struct {
 	protocol.Request
 	conn *conn
 	next *exchange
 
-	// body is the memory of the request, nil once it was given back; size is
-	// what the budget holds for it.
+	// body is the memory of the request, or nil after it was freed. size is the share of the budget that it holds.
 	body atomic.Pointer[buffer]
 	size int
 
-	// Under conn.mu: answered or dropped; the response once answered.
+	// Under conn.mu: whether the request was answered or dropped, and the response.
 	settled bool
 	resp    protocol.Response
 
-	// sent is the bytes of the frame, 0 before it was gathered; the writer's.
+	// sent is the size of the response frame; 0 until the writer has built it.
 	sent int64
-	// head is where the writer puts size and response header.
+	// head holds the size and the header of the response.
 	head [sizeBytes + 4 + 1]byte
 }
 
-// FreeBody gives the memory of the request back. It is safe to call twice.
+// FreeBody frees the memory of the request. A second call does nothing.
 func (x *exchange) FreeBody() {
 	if b := x.body.Swap(nil); b != nil {
 		b.free()
@@ -35,16 +34,15 @@ func (x *exchange) FreeBody() {
 	}
 }
 
-// abandon gives back what the budget holds for a request that will not be
-// answered. Its memory is left to the garbage collector, since the handler may
-// still look at it.
+// abandon returns the budget of a request that will not be answered. The garbage collector frees the memory, because
+// the handler may still read it.
 func (x *exchange) abandon() {
 	if x.body.Swap(nil) != nil {
 		x.conn.srv.budget.release(int64(x.size))
 	}
 }
 
-// finish ends an exchange whose response was written or is lost.
+// finish ends an exchange after its response was written or lost.
 func (x *exchange) finish() {
 	if x.resp.Release != nil {
 		x.resp.Release()
@@ -52,7 +50,7 @@ func (x *exchange) finish() {
 	x.FreeBody()
 }
 
-// reply takes the response of the handler. It never blocks.
+// reply stores the handler's response. It never blocks.
 func (x *exchange) reply(resp protocol.Response) {
 	c := x.conn
 	c.mu.Lock()
@@ -78,8 +76,7 @@ func (x *exchange) reply(resp protocol.Response) {
 	}
 }
 
-// push puts an exchange at the end of the queue of its connection, or says
-// false when the connection is dead.
+// push adds an exchange to the connection's queue. It returns false if the connection is dead.
 func (c *conn) push(x *exchange) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -97,12 +94,11 @@ func (c *conn) push(x *exchange) bool {
 	return true
 }
 
-// maxTake is how many responses are written together at most.
+// maxTake limits how many responses are written together.
 const maxTake = 32
 
-// take waits until the oldest exchange is answered and takes it and those
-// answered right after it off the queue. It returns none when the connection is
-// dead, or drained and all is answered.
+// take waits until the oldest request is answered. It removes that exchange and the answered ones after it from the
+// queue. It returns none if the connection is dead, or drained with everything answered.
 func (c *conn) take(into []*exchange) []*exchange {
 	for {
 		c.mu.Lock()
@@ -117,7 +113,8 @@ func (c *conn) take(into []*exchange) []*exchange {
 	}
 }
 
-// takeNow takes, for the reader to write, what a handler that has returned has answered, if it is next.
+// takeNow lets the reader write the response itself: it takes x from the queue if the handler has already answered it
+// and no other response comes first.
 func (c *conn) takeNow(x *exchange, into []*exchange) []*exchange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +125,7 @@ func (c *conn) takeNow(x *exchange, into []*exchange) []*exchange {
 	return c.takeSettled(into)
 }
 
-// takeSettled takes the answered exchanges at the head of the queue, unless someone writes.
+// takeSettled removes the answered exchanges at the head of the queue, unless a goroutine is writing.
 func (c *conn) takeSettled(into []*exchange) []*exchange {
 	if c.writing {
 		return into
@@ -145,7 +142,7 @@ func (c *conn) takeSettled(into []*exchange) []*exchange {
 	return into
 }
 
-// written ends exchanges that were taken.
+// written ends exchanges after their responses were written.
 func (c *conn) written(done []*exchange) {
 	for _, x := range done {
 		x.finish()

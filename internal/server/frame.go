@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // A request on the wire:
@@ -17,11 +18,9 @@ import (
 const sizeBytes = 4
 
 const (
-	// firstChunk is what a frame may take on the word of its size alone. It is
-	// not counted in the budget.
+	// firstChunk is the memory that a frame gets before more of its bytes have arrived. The budget does not count it.
 	firstChunk = 16 << 10
-	// nextChunk is how a frame larger than the connection has ever completed
-	// is collected.
+	// nextChunk is the step in which memory grows for a frame that is larger than any before on this connection.
 	nextChunk = 64 << 10
 	// maxTrusted is the size up to which a frame is given all its memory at
 	// once when the connection has completed one as large before.
@@ -34,7 +33,23 @@ var errTruncated = errors.New("connection ended inside a frame")
 type oversizedError struct{ size, limit int32 }
 
 func (e *oversizedError) Error() string {
+	if other := otherProtocol(e.size); other != "" {
+		return other
+	}
 	return fmt.Sprintf("frame of %d bytes, the limit is %d", e.size, e.limit)
+}
+
+// otherProtocol says what came in the place of a size, by its first four bytes; "" when they may be one.
+func otherProtocol(size int32) string {
+	head := string(binary.BigEndian.AppendUint32(nil, uint32(size)))
+	switch {
+	case head[:2] == "\x16\x03":
+		return "the client speaks TLS, this listener does not: it needs security.protocol=PLAINTEXT"
+	case slices.Contains([]string{"GET ", "POST", "PUT ", "HEAD", "OPTI", "DELE", "PATC", "CONN", "PRI "}, head):
+		return "the client speaks HTTP, this listener is for Kafka's clients: /metrics and /ready are on the admin port"
+	default:
+		return ""
+	}
 }
 
 // frameReader cuts a stream into frames. The memory it takes for a frame is at

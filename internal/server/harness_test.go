@@ -40,7 +40,7 @@ func everything() *protocol.Table {
 	for key := range int16(100) {
 		all = append(all, protocol.Range{Key: key, Max: 20})
 	}
-	return protocol.NewTable(protocol.Full, all)
+	return protocol.NewTable(protocol.Wide, all)
 }
 
 // events are what a server told its metrics and its log.

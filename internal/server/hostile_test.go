@@ -24,11 +24,12 @@ func TestHostileBytes(t *testing.T) {
 		send []byte
 		end  bool // then the client closes its side
 		want CloseReason
+		text string // in the log
 	}{
 		{name: "random", send: random, want: BadFrame},
 		{name: "negative size", send: size(0xffffffff), want: OversizedFrame},
 		{name: "largest size", send: size(0x7fffffff), want: OversizedFrame},
-		{name: "one byte too large", send: size(100<<20 + 1), want: OversizedFrame},
+		{name: "one byte too large", send: size(100<<20 + 1), want: OversizedFrame, text: "frame of 104857601"},
 		{name: "empty frame", send: size(0), want: BadFrame},
 		{name: "three bytes", send: frame(1, 2, 3), want: BadFrame},
 		{name: "half a size", send: []byte{0, 0}, end: true, want: TruncatedFrame},
@@ -36,8 +37,9 @@ func TestHostileBytes(t *testing.T) {
 		{name: "half a frame", send: request(1, 1, 2, 3, 4)[:12], end: true, want: TruncatedFrame},
 		{name: "half a large frame", send: append(size(90<<20), make([]byte, 200<<10)...), end: true,
 			want: TruncatedFrame},
-		{name: "HTTP", send: []byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), want: OversizedFrame},
-		{name: "TLS", send: []byte{0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, want: OversizedFrame},
+		{name: "HTTP", send: []byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), want: OversizedFrame, text: "speaks HTTP"},
+		{name: "TLS", send: []byte{0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, want: OversizedFrame,
+			text: "speaks TLS"},
 		{name: "unknown key", send: requestOf(999, 0, 1), want: BadFrame},
 		{name: "negative key", send: requestOf(-1, 0, 1), want: BadFrame},
 		{name: "removed key", send: requestOf(4, 0, 1), want: BadFrame},
@@ -62,7 +64,8 @@ func TestHostileBytes(t *testing.T) {
 			}
 			bad.ended()
 			s.await(t, "end and one line", func() bool { return len(s.closed) == 1 && len(s.lines) == 1 })
-			if s.closed[0] != c.want || !strings.Contains(s.lines[0], c.want.String()) {
+			if s.closed[0] != c.want || !strings.Contains(s.lines[0], c.want.String()) ||
+				!strings.Contains(s.lines[0], c.text) {
 				t.Errorf("reason %q, want %q; log %s", s.closed[0], c.want, s.lines[0])
 			}
 			neighbour.expect(2, "after")

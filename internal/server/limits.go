@@ -9,13 +9,16 @@ import (
 	"time"
 )
 
-// Limits bound connections; they can change while the server runs. A bound of 0 is none, a negative one admits none;
-// of rates, which are connections per second, a negative one admits one after another, with the longest delay.
+// Limits restrict connections. They can change while the server runs. Unless a field says otherwise, 0 means no limit
+// and a negative number admits none. Rates are connections per second; a negative rate admits one connection after
+// another, with the longest delay.
 type Limits struct {
 	// MaxConnections bounds all connections together (max.connections): further ones wait. When there are more, those
 	// that were used least recently are closed.
 	MaxConnections int
-	// PerListener bounds those of a listener by its name; without an entry there is no bound of its own.
+	// Descriptors is for how many connections the process has descriptors: further ones are closed at once.
+	Descriptors int
+	// PerListener limits the connections of a listener by its name. A listener without an entry has no limit of its own.
 	PerListener map[string]int
 	// Protected names a listener that MaxConnections and CreationRate do not hold up, though its connections count;
 	// none of them is closed for others. Empty: none is.
@@ -35,7 +38,7 @@ type Limits struct {
 	IPCreationRates map[netip.Addr]int
 }
 
-// limits counts connections, in total, per listener and per address, and how fast they come.
+// limits counts connections in total, per listener and per address, and measures how fast they come.
 type limits struct {
 	windows Windows
 	now     func() time.Time
@@ -87,7 +90,7 @@ func (l *limits) wakeLocked() {
 
 func (l *limits) nowMs() int64 { return l.now().Sub(l.began).Milliseconds() }
 
-// arrive counts a new connection and tells how long it has to be held up.
+// arrive counts a new connection and returns how long it must wait.
 //
 // Kafka: ConnectionQuotas (KIP-612).
 func (l *limits) arrive(listener string) time.Duration {
@@ -118,13 +121,16 @@ func (l *limits) excess(r *rate, now int64, bound int) time.Duration {
 // errTooMany refuses a connection whose address has as many as it may.
 var errTooMany = errors.New("too many from its address")
 
+// errNoDescriptors refuses a connection for which the process would need more descriptors.
+var errNoDescriptors = errors.New("the process may not have more files open: raise its limit (ulimit -n)")
+
 // tooFastError refuses a connection whose address makes too many: it is to be closed after a delay.
 type tooFastError struct{ delay time.Duration }
 
 func (e *tooFastError) Error() string { return "its address makes connections too fast" }
 
-// admit counts a connection that has arrived, or refuses it with errTooMany or a *tooFastError. It waits for room in
-// total; the error is that of ctx when it ends.
+// admit counts a connection that has arrived, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. It
+// waits for room in total; the error is that of ctx when it ends.
 //
 // Kafka: a connection above max.connections is accepted and then waits, one
 // above max.connections.per.ip is closed.
@@ -154,6 +160,9 @@ func (l *limits) roomLocked(listener string) bool {
 func below(n, bound int) bool { return bound == 0 || n < bound }
 
 func (l *limits) countLocked(listener string, ip netip.Addr) error {
+	if !below(l.total, l.bounds.Descriptors) {
+		return errNoDescriptors
+	}
 	if wait := l.hastyLocked(listener, ip); wait > 0 {
 		return &tooFastError{wait}
 	}
@@ -198,7 +207,8 @@ func (l *limits) hastyLocked(listener string, ip netip.Addr) time.Duration {
 	return wait
 }
 
-// sweepLocked forgets addresses that have made no connection in the windows, once in a span of them.
+// sweepLocked removes addresses that made no connection within the windows. It does so at most once per span of the
+// windows.
 func (l *limits) sweepLocked(now int64) {
 	if now-l.swept < int64(l.windows.Num)*l.windows.Size.Milliseconds() {
 		return
@@ -207,7 +217,7 @@ func (l *limits) sweepLocked(now int64) {
 	maps.DeleteFunc(l.ipRates, func(_ netip.Addr, r *rate) bool { return r.forgotten(l.windows, now) })
 }
 
-// leave uncounts an admitted connection.
+// leave removes an admitted connection from the counts.
 func (l *limits) leave(listener string, ip netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -221,7 +231,7 @@ func (l *limits) leave(listener string, ip netip.Addr) {
 	l.wakeLocked()
 }
 
-// above is how many connections there are too many, and the listener whose connections are not closed for it.
+// above returns how many connections are above the limits, and the listener whose connections stay open.
 func (l *limits) above() (n int, protected string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,33 +2,32 @@ package server
 
 import "time"
 
-// Metrics receives what happens. Its methods are called from the goroutines of
-// connections and must be quick. Keys are API keys.
+// Metrics receives events from the goroutines of connections. Its methods must be quick. Keys are API keys.
 type Metrics interface {
 	ConnectionOpened(listener string)
 	ConnectionClosed(listener string, why CloseReason)
-	// ConnectionRefused is a connection above a limit of its address.
+	// ConnectionRefused counts a connection above a limit of its address.
 	ConnectionRefused(listener string)
-	// ConnectionDelayed is a connection that is let in only after a while, for the rate of new connections.
+	// ConnectionDelayed counts a connection that had to wait because too many new ones came.
 	ConnectionDelayed(listener string, wait time.Duration)
 	// RequestReceived counts a frame of frameBytes, its 4 bytes of size
 	// included, with a key and version that are served.
 	RequestReceived(key, version int16, frameBytes int)
-	// ResponseSent counts a written frame; took begins when the request had
-	// arrived.
-	ResponseSent(key, version int16, frameBytes int64, took time.Duration)
+	// ResponseSent counts a written frame. took begins when the request had arrived; waited is the part of it in
+	// protocol.Response.
+	ResponseSent(key, version int16, frameBytes int64, took, waited time.Duration)
 	HandlerPanic(key int16)
 }
 
 type noMetrics struct{}
 
-func (noMetrics) ConnectionOpened(string)                         {}
-func (noMetrics) ConnectionClosed(string, CloseReason)            {}
-func (noMetrics) ConnectionRefused(string)                        {}
-func (noMetrics) ConnectionDelayed(string, time.Duration)         {}
-func (noMetrics) RequestReceived(int16, int16, int)               {}
-func (noMetrics) ResponseSent(int16, int16, int64, time.Duration) {}
-func (noMetrics) HandlerPanic(int16)                              {}
+func (noMetrics) ConnectionOpened(string)                                        {}
+func (noMetrics) ConnectionClosed(string, CloseReason)                           {}
+func (noMetrics) ConnectionRefused(string)                                       {}
+func (noMetrics) ConnectionDelayed(string, time.Duration)                        {}
+func (noMetrics) RequestReceived(int16, int16, int)                              {}
+func (noMetrics) ResponseSent(int16, int16, int64, time.Duration, time.Duration) {}
+func (noMetrics) HandlerPanic(int16)                                             {}
 
 // CloseReason says why a connection ended.
 type CloseReason uint8
@@ -60,7 +59,7 @@ var reasonNames = [reasons]string{
 	"short file", "write timeout", "write failed", "read failed",
 }
 
-// String is the reason in words.
+// String returns the reason in words.
 func (r CloseReason) String() string {
 	if r >= reasons {
 		return "unknown"
@@ -68,5 +67,5 @@ func (r CloseReason) String() string {
 	return reasonNames[r]
 }
 
-// ordinary reasons are not worth a line in the log.
+// ordinary reports whether the reason is not worth a log line.
 func (r CloseReason) ordinary() bool { return r <= SurplusConnection }

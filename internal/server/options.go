@@ -14,11 +14,11 @@ import (
 type Listener struct {
 	// Name is Kafka's listener name, as in listeners=NAME://host:port.
 	Name string
-	// Net is closed by the server. Whatever wraps a listener of package net
-	// fits, as tls.NewListener does; only plain TCP connections use sendfile.
+	// Net is closed by the server. Any wrapper of a listener of package net works, for example that of tls.NewListener.
+	// Only plain TCP connections use sendfile.
 	Net net.Listener
-	// Gate says whether a request may go to the handler; the connection is
-	// closed if not. It is called before each request. nil admits all.
+	// Gate decides before each request whether it may go to the handler. If not, the connection is closed. nil admits
+	// all.
 	Gate func(c *protocol.Conn, h protocol.RequestHeader) bool
 }
 
@@ -26,42 +26,38 @@ type Listener struct {
 type Options struct {
 	Handler  protocol.Handler
 	Versions *protocol.Table
-	// Now is the clock. Deadlines of sockets are derived from it, so it must
-	// run with real time.
+	// Now is the clock. It must run with real time, because socket deadlines are derived from it.
 	Now func() time.Time
-	// Sleep waits until d is over or ctx ends. nil: by a timer.
+	// Sleep waits until d is over or ctx ends. nil: a timer.
 	Sleep   func(ctx context.Context, d time.Duration)
 	Logger  *slog.Logger // nil: no log
 	Metrics Metrics      // nil: no metrics
 
-	// MaxRequestBytes bounds one frame (socket.request.max.bytes). 0 means
-	// 104857600.
+	// MaxRequestBytes limits the size of a frame (socket.request.max.bytes). 0 means 104857600.
 	MaxRequestBytes int32
-	// MaxQueuedBytes bounds the request bytes of all connections
-	// (queued.max.request.bytes); a single larger frame is let in alone. 0 or
-	// less means no bound.
+	// MaxQueuedBytes limits the request bytes of all connections (queued.max.request.bytes). A single larger frame is
+	// still accepted alone. 0 or less means no limit.
 	MaxQueuedBytes int64
-	// MaxInFlight bounds the requests of one connection that are not yet
-	// answered. 0 means 64.
+	// MaxInFlight limits the unanswered requests of a connection. 0 means 64.
 	MaxInFlight int
 	// IdleTimeout ends a connection that neither sends nor waits for an answer
 	// (connections.max.idle.ms), and one that does not take its answers. 0
 	// means 10 minutes, negative none.
 	IdleTimeout time.Duration
-	// StallTimeout ends a connection that has request bytes reserved and does
-	// not go on sending while MaxQueuedBytes is set. 0 means 30 seconds.
+	// StallTimeout ends a connection that has reserved request bytes but stops sending, if MaxQueuedBytes is set. 0
+	// means 30 seconds.
 	StallTimeout time.Duration
-	// Limits bound the connections, until SetLimits.
+	// Limits apply to connections until SetLimits changes them.
 	Limits Limits
-	// Windows are those of the rates in Limits. Without them there are 11 of a second.
+	// Windows measure the rates in Limits. The default is 11 windows of a second.
 	Windows Windows
-	// SendBufferBytes and ReceiveBufferBytes are the buffers of sockets
-	// (socket.send.buffer.bytes, socket.receive.buffer.bytes). 0 or less leaves
-	// them to the system.
+	// SendBufferBytes and ReceiveBufferBytes are the buffer sizes of sockets (socket.send.buffer.bytes,
+	// socket.receive.buffer.bytes). 0 or less leaves them to the system.
 	SendBufferBytes    int
 	ReceiveBufferBytes int
-	// DiskReads bounds how many reads of cold file pages run at once. 0 means
-	// 32.
+	// Spare frees a descriptor if none is left to accept a connection, and reports whether it could. May be nil.
+	Spare func() bool
+	// DiskReads limits how many reads of cold file pages run at once. 0 means 32.
 	DiskReads int
 }
 
@@ -84,7 +80,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// fill checks what must be set and puts in the defaults.
+// fill checks the required options and sets the defaults.
 func (o *Options) fill() error {
 	if o.Handler == nil || o.Versions == nil || o.Now == nil {
 		return errors.New("server options: handler, versions and clock must be set")
@@ -94,6 +90,9 @@ func (o *Options) fill() error {
 	}
 	if o.Windows.Num < 1 || o.Windows.Size < time.Millisecond {
 		o.Windows = defaultWindows
+	}
+	if o.Spare == nil {
+		o.Spare = func() bool { return false }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

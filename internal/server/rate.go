@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Windows are the times over which rates are measured (quota.window.num, quota.window.size.seconds).
+// Windows are the time spans over which rates are measured (quota.window.num, quota.window.size.seconds).
 type Windows struct {
 	Num  int           // at least 1
 	Size time.Duration // whole milliseconds; also the longest that a connection is delayed
@@ -20,13 +20,13 @@ type rate struct {
 	current int
 }
 
-// sample is the events of one window; times are milliseconds.
+// sample holds the events of one window. Times are in milliseconds.
 type sample struct {
 	start, last int64
 	events      float64
 }
 
-// add counts n events; a negative n takes them back.
+// add counts n events. A negative n takes them back.
 func (r *rate) add(w Windows, now int64, n float64) {
 	if len(r.samples) == 0 {
 		r.samples = append(r.samples, sample{start: now, last: now})
@@ -43,7 +43,7 @@ func (r *rate) add(w Windows, now int64, n float64) {
 	s.last = now
 }
 
-// excess is how long no event must come until the rate is at most perSecond, at most one window.
+// excess returns how long no event may come until the rate is at most perSecond. It is never longer than one window.
 func (r *rate) excess(w Windows, now int64, perSecond float64) time.Duration {
 	size := w.Size.Milliseconds()
 	events, start := 0.0, now
@@ -68,7 +68,7 @@ func (r *rate) excess(w Windows, now int64, perSecond float64) time.Duration {
 	return time.Duration(min(wait, float64(size))) * time.Millisecond
 }
 
-// forgotten reports whether no event is left in the windows.
+// forgotten reports whether the windows have no events left.
 func (r *rate) forgotten(w Windows, now int64) bool {
 	for _, s := range r.samples {
 		if now-s.last < int64(w.Num)*w.Size.Milliseconds() {

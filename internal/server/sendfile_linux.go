@@ -10,11 +10,10 @@ import (
 
 const canSendfile = true
 
-// sendfile writes n bytes of a file from pos on to a socket, within the
-// deadline of the socket, and returns how many it wrote: n, or 0 without an
-// error when this file cannot be sent so. The file's own offset is neither used
-// nor moved, so any number of sockets may send the same file. It goes by way of
-// a pipe of its own while there are some, or else by the system call.
+// sendfile writes n bytes of a file, starting at pos, to a socket, within the socket's deadline. It returns how many
+// bytes it wrote: n, or 0 without an error if the file cannot be sent this way. It does not use the file's own
+// offset, so any number of sockets can send the same file. It uses a pipe of its own if one is free, and the system
+// call otherwise.
 func sendfile(to syscall.RawConn, fd uintptr, pos, n int64) (int64, error) {
 	if p := takePipe(); p != nil {
 		return p.splice(to, fd, pos, n)
@@ -55,8 +54,8 @@ var pageSize = int64(os.Getpagesize())
 // call.
 var noCachestat atomic.Bool
 
-// resident says whether a range of a file is in memory, so that reading it does
-// not wait for a disk. It may be wrong: pages come and go.
+// resident reports whether a range of a file is in memory, so that a read does not wait for a disk. It may be wrong,
+// because pages come and go.
 func resident(fd uintptr, pos, n int64) bool {
 	if !noCachestat.Load() {
 		var in unix.CachestatRange
@@ -71,7 +70,7 @@ func resident(fd uintptr, pos, n int64) bool {
 	return probe(fd, pos) && probe(fd, pos+n-1)
 }
 
-// probe says whether the page of a position is in memory.
+// probe reports whether the page at a position is in memory.
 func probe(fd uintptr, pos int64) bool {
 	var b [1]byte
 	_, err := unix.Preadv2(int(fd), [][]byte{b[:]}, pos, unix.RWF_NOWAIT)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"tidemark/vfs"
 )
 
 // ErrClosed is returned by Serve after Shutdown or Close.
@@ -20,11 +22,12 @@ type Server struct {
 	opts      Options
 	limits    *limits
 	budget    budget
-	diskReads chan struct{} // as many as may read at once
+	diskReads chan struct{} // limits concurrent reads from the disk
 	nextID    atomic.Uint64
+	crowd     crowd
 	ctx       context.Context // ends with Close
 	cancel    context.CancelFunc
-	stop      context.CancelFunc // ends stopping
+	stop      context.CancelFunc // cancels stopping
 	stopping  context.Context    // ends with Shutdown or Close: accept no more
 	running   sync.WaitGroup     // connections, and refused ones that are closed later
 
@@ -35,7 +38,7 @@ type Server struct {
 	wakeups   uint64 // of connections that have ended
 }
 
-// New makes a server that does not listen yet.
+// New returns a server that does not listen yet.
 func New(o Options) (*Server, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
@@ -73,12 +76,15 @@ func (s *Server) Serve(l Listener) error {
 		if errors.Is(err, net.ErrClosed) {
 			return err
 		}
+		if vfs.NoDescriptor(err) && s.opts.Spare() {
+			continue
+		}
 		delay = s.pause(l.Name, delay, err)
 	}
 }
 
-// pause waits after a failed accept, longer each time: most often descriptors
-// have run out, and trying again at once would only burn time.
+// pause waits after a failed accept, longer each time. Usually descriptors have run out, and another attempt at once
+// would only use CPU time.
 func (s *Server) pause(listener string, delay time.Duration, err error) time.Duration {
 	const shortest, longest = 5 * time.Millisecond, time.Second
 	delay = min(max(2*delay, shortest), longest)
@@ -87,7 +93,7 @@ func (s *Server) pause(listener string, delay time.Duration, err error) time.Dur
 	return delay
 }
 
-// accepted starts a connection if the limits allow it, as soon as they do.
+// accepted starts a connection as soon as the limits allow it.
 func (s *Server) accepted(l *Listener, nc net.Conn) {
 	remote := addrPort(nc.RemoteAddr())
 	if wait := s.limits.arrive(l.Name); wait > 0 {
@@ -116,8 +122,8 @@ func (s *Server) accepted(l *Listener, nc net.Conn) {
 	s.closeExcess()
 }
 
-// turnAway closes a connection that is not admitted. One that came too fast is
-// closed later, so that its client does not try again at once.
+// turnAway closes a refused connection. If it came too fast, it is closed later, because its client would try again
+// at once.
 func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why error) {
 	if s.stopping.Err() != nil {
 		_ = nc.Close()
@@ -125,6 +131,11 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 	}
 	s.opts.Metrics.ConnectionRefused(l.Name)
 	var fast *tooFastError
+	if errors.Is(why, errNoDescriptors) {
+		_ = nc.Close()
+		s.crowd.refused(s, l.Name, remote, why)
+		return
+	}
 	if !errors.As(why, &fast) {
 		_ = nc.Close()
 		s.opts.Logger.Warn("connection refused", "listener", l.Name, "client", remote, "error", why)
@@ -138,10 +149,30 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 	})
 }
 
-// closeExcess closes connections as long as there are too many: those that were
-// used least recently.
-//
-// Kafka: each of its network threads closes one at a time, of its own.
+// crowd logs connections that found no free descriptor. Refused clients come again soon, so it logs the first one,
+// and after that at most one line per crowdPace with the number of the others.
+type crowd struct {
+	mu    sync.Mutex
+	last  time.Time
+	since int // refused connections since the last line
+}
+
+// crowdPace is the least time between two such lines.
+const crowdPace = 10 * time.Second
+
+func (c *crowd) refused(s *Server, listener string, client netip.AddrPort, why error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.since++
+	now := s.opts.Now()
+	if !c.last.IsZero() && now.Sub(c.last) < crowdPace {
+		return
+	}
+	s.opts.Logger.Warn("connections refused", "connections", c.since, "listener", listener, "client", client, "error", why)
+	c.last, c.since = now, 0
+}
+
+// closeExcess closes the connections that have been unused the longest, until the limits hold.
 func (s *Server) closeExcess() {
 	if n, _ := s.limits.above(); n <= 0 {
 		return
@@ -168,8 +199,7 @@ func (s *Server) closeExcess() {
 	}
 }
 
-// setBuffers sizes the buffers of a socket. The system may take other sizes, or
-// refuse: the connection works all the same.
+// setBuffers sets the buffer sizes of a socket. The connection works even if the system chooses other sizes.
 func (s *Server) setBuffers(nc net.Conn) {
 	sized, ok := nc.(interface {
 		SetReadBuffer(bytes int) error
@@ -222,8 +252,7 @@ func (s *Server) removeConn(c *conn) {
 	s.wakeups += c.wakeups.Load()
 }
 
-// refuse closes the listeners and lets no connection start. It returns those
-// that run.
+// refuse closes the listeners, lets no new connection start, and returns the running ones.
 func (s *Server) refuse() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -239,9 +268,8 @@ func (s *Server) refuse() []*conn {
 	return conns
 }
 
-// Shutdown stops accepting and reading, waits until every request that was read
-// is answered, and closes the connections. When ctx ends first it does as Close
-// and returns the error of ctx.
+// Shutdown stops accepting and reading, waits until every request that was read is answered, and closes the
+// connections. If ctx ends first, Shutdown closes everything at once and returns the error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	for _, c := range s.refuse() {
 		c.drain()
@@ -262,8 +290,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close ends all connections at once and waits for their goroutines; it waits
-// for handlers to return, but not for answers. It always returns nil.
+// Close ends all connections at once. It waits until their goroutines and handlers have returned, but not for
+// answers. It always returns nil.
 func (s *Server) Close() error {
 	for _, c := range s.refuse() {
 		c.fail(ServerClosed, nil)
@@ -273,8 +301,8 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// Wakeups counts how often a goroutine of a connection has run because bytes or
-// an answer came. Requests that wait do not move it.
+// Wakeups returns how often a goroutine of a connection has run because of new bytes or an answer. Waiting requests
+// do not raise it.
 func (s *Server) Wakeups() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// largeRead is the size of a piece of a frame from which on a connection counts as one that streams.
+	// largeRead is the size of a read that marks a connection as streaming.
 	largeRead = 32 << 10
-	// wakeAt is how many bytes must have arrived then, or all that are missing of a frame, for the system to tell of it.
+	// wakeAt is the number of bytes for which the kernel wakes the reader of a streaming connection. At the end of a
+	// frame, the missing bytes are enough.
 	wakeAt = 128 << 10
 )
 
-// socket reads from a TCP connection. One that streams large frames is told of bytes in large pieces only: the system
-// wakes a thread for each time it tells, though the reader may be busy.
+// socket reads from a TCP connection. If the connection streams large frames, the kernel wakes the reader only for
+// large pieces. Otherwise it would wake a thread for each packet, even while the reader is busy.
 type socket struct {
 	raw   syscall.RawConn
-	lowat int // SO_RCVLOWAT as it was set; 0: never
+	lowat int // the current SO_RCVLOWAT; 0: never set
 	into  []byte
 	n     int
 	err   error
-	step  func(fd uintptr) bool // read, bound once
+	step  func(fd uintptr) bool // the method read, bound once to save an allocation per call
 }
 
-// newSocket gives nil for a connection that is no TCP socket, whose raw is nil.
+// newSocket returns nil for a connection that is not a TCP socket.
 func newSocket(raw syscall.RawConn) *socket {
 	if raw == nil {
 		return nil
@@ -37,7 +38,7 @@ func newSocket(raw syscall.RawConn) *socket {
 	return s
 }
 
-// Read is that of the connection.
+// Read implements io.Reader.
 func (s *socket) Read(p []byte) (int, error) {
 	s.into, s.n, s.err = p, 0, nil
 	err := s.raw.Read(s.step)
@@ -53,7 +54,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	return s.n, nil
 }
 
-// read says whether it has read or failed; if not, the goroutine is to be parked.
+// read reports whether it has read or failed. If not, the goroutine must wait for the socket.
 func (s *socket) read(fd uintptr) bool {
 	enough := 1
 	if len(s.into) >= largeRead {
@@ -74,8 +75,8 @@ func (s *socket) read(fd uintptr) bool {
 	}
 }
 
-// tellAt has the system tell of bytes when so many are there; should there be now, at once. Where that is not possible
-// it tells more often.
+// tellAt sets SO_RCVLOWAT, so that the kernel wakes the reader only after n bytes have arrived. If that fails, the
+// reader just wakes more often.
 func (s *socket) tellAt(fd uintptr, n int) {
 	if s.lowat == n || s.lowat == 0 && n == 1 {
 		return

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// socket reads from a connection, where the system has better ways to than net.
+// socket is only built where the system has better ways to read than package net.
 type socket struct{}
 
 func newSocket(syscall.RawConn) *socket { return nil }

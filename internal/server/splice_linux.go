@@ -3,29 +3,33 @@ package server
 import (
 	"errors"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/vfs"
 )
 
 const (
-	// maxPipes is how many pipes there are at most. A slow client keeps one as long as it takes.
+	// maxPipes limits the number of pipes. A slow client keeps one until its transfer ends. If the process may open few
+	// files, the limit is lower: all pipes together take at most a sixteenth of the descriptors.
 	maxPipes = 32
-	// pipeBytes is what a pipe holds of a file, in references to its pages: as much as anyone may ask for. The system
-	// call sendfile goes through a pipe of 64 KiB and wakes the other end as often.
+	// pipeBytes is the size of a pipe, in references to pages of a file. It is the most that an unprivileged process may
+	// ask for. The system call sendfile uses a pipe of 64 KiB, and wakes the client more often.
 	pipeBytes = 1 << 20
-	// briefWait is how long a thread itself waits for a socket while there is no other transfer. When the other end is
-	// at work that is cheaper than to park the goroutine and to wake it, which takes several system calls and often
-	// another thread. With more transfers threads find work anyway.
+	// briefWait is how long a thread waits for a socket itself while there is no other transfer. If the client keeps
+	// reading, that is cheaper than to park the goroutine, which takes several system calls and often another thread.
+	// With more transfers the threads have other work.
 	briefWait = 200 * time.Microsecond
 )
 
-// transfers is how many there are.
+// transfers is the number of running transfers.
 var transfers atomic.Int32
 
-// pipe has pages of a file on their way to a socket.
+// pipe holds pages of a file on their way to a socket.
 type pipe struct{ out, in int }
 
 var (
@@ -33,14 +37,16 @@ var (
 	pipes     atomic.Int32
 )
 
-// takePipe gives an empty pipe, or nil when there are too many or the system has none of the size.
+var pipesAllowed = sync.OnceValue(func() int32 { return int32(min(vfs.Descriptors()/(2*16), maxPipes)) })
+
+// takePipe returns an empty pipe, or nil if there are too many or the system refuses one of this size.
 func takePipe() *pipe {
 	select {
 	case p := <-idlePipes:
 		return p
 	default:
 	}
-	if pipes.Add(1) > maxPipes {
+	if pipes.Add(1) > pipesAllowed() {
 		pipes.Add(-1)
 		return nil
 	}
@@ -57,7 +63,7 @@ func takePipe() *pipe {
 	return p
 }
 
-// giveBack keeps a pipe that is empty for the next, and closes any other.
+// giveBack keeps an empty pipe for the next transfer and closes any other.
 func (p *pipe) giveBack(empty bool) {
 	if !empty {
 		p.close()
@@ -72,17 +78,17 @@ func (p *pipe) close() {
 	pipes.Add(-1)
 }
 
-// transfer is a range of a file on its way through a pipe to a socket.
+// transfer is a range of a file that goes through a pipe to a socket.
 type transfer struct {
 	pipe *pipe
 	file int
-	pos  int64 // of what is not in the pipe yet
-	left int   // bytes of it
+	pos  int64 // of the next byte for the pipe
+	left int   // bytes that are not in the pipe yet
 	held int   // bytes in the pipe
 	err  error
 }
 
-// splice does what sendfile does, by way of a pipe.
+// splice does the work of sendfile with a pipe.
 func (p *pipe) splice(to syscall.RawConn, fd uintptr, pos, n int64) (int64, error) {
 	transfers.Add(1)
 	defer transfers.Add(-1)
@@ -102,7 +108,7 @@ func (p *pipe) splice(to syscall.RawConn, fd uintptr, pos, n int64) (int64, erro
 	return sent, err
 }
 
-// run says whether all was sent or something failed; if not, the goroutine is to be parked.
+// run reports whether everything was sent or an error occurred. If neither, the goroutine must wait for the socket.
 func (t *transfer) run(socket uintptr) bool {
 	for t.left+t.held > 0 {
 		switch err := t.step(int(socket)); {
@@ -119,14 +125,14 @@ func (t *transfer) run(socket uintptr) bool {
 	return true
 }
 
-// takesMore waits briefly for a socket to take more and says whether it does.
+// takesMore waits briefly and reports whether the socket accepts more.
 func takesMore(socket uintptr) bool {
 	ready := [1]unix.PollFd{{Fd: int32(socket), Events: unix.POLLOUT}}
 	n, err := unix.Ppoll(ready[:], &unix.Timespec{Nsec: int64(briefWait)}, nil)
 	return n > 0 && err == nil
 }
 
-// step fills the pipe if it is empty, and empties it into the socket as far as that takes it.
+// step fills an empty pipe, and then empties it as far as the socket accepts the bytes.
 func (t *transfer) step(socket int) error {
 	if t.held == 0 {
 		n, err := unix.Splice(t.file, &t.pos, t.pipe.in, nil, t.left, unix.SPLICE_F_NONBLOCK)

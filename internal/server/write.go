@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	// copyBelow is the size under which a file range is copied: reading it into
-	// memory and writing all with one call is cheaper than sendfile.
+	// copyBelow is the size below which a file range is copied. One write of everything is cheaper than a separate
+	// sendfile.
 	copyBelow = 32 << 10
-	// sendChunk is how much of a file goes out at a time. Each has its own
-	// deadline and check for cold pages.
+	// sendChunk is how much of a file is sent at a time. Each chunk has its own deadline and its own check for cold
+	// pages.
 	sendChunk = 1 << 20
-	// copyChunk is the buffer for copying from files.
+	// copyChunk is the size of the buffer for copies from files.
 	copyChunk = 64 << 10
-	// flushAbove is how many bytes are gathered before they are written.
+	// flushAbove is the number of gathered bytes that triggers a write.
 	flushAbove = 256 << 10
 )
 
 var errShortFile = errors.New("file ends inside a response")
 
-// write answers in the order of the requests until the connection ends, but for what the reader writes itself.
+// write sends the responses that the reader has not written, in the order of the requests, until the connection ends.
 func (c *conn) write() {
 	taken := make([]*exchange, 0, maxTake)
 	for {
@@ -39,7 +39,7 @@ func (c *conn) write() {
 	}
 }
 
-// respond writes the responses of exchanges that were taken.
+// respond writes the responses of exchanges from the queue.
 func (c *conn) respond(taken []*exchange) {
 	end, err := c.writeAll(c.out, taken)
 	if err != nil {
@@ -52,8 +52,7 @@ func (c *conn) respond(taken []*exchange) {
 	}
 }
 
-// writeAll writes responses, up to one that closes the connection, which it
-// returns.
+// writeAll writes responses. It stops after one that closes the connection, and returns that one.
 func (c *conn) writeAll(w *partWriter, taken []*exchange) (*protocol.Response, error) {
 	var end *protocol.Response
 	for _, x := range taken {
@@ -76,7 +75,7 @@ func (c *conn) writeAll(w *partWriter, taken []*exchange) (*protocol.Response, e
 			now := c.srv.opts.Now()
 			c.used.Store(now.UnixNano())
 			took := now.Sub(x.Received)
-			c.srv.opts.Metrics.ResponseSent(x.Header.Key, x.Header.Version, x.sent, took)
+			c.srv.opts.Metrics.ResponseSent(x.Header.Key, x.Header.Version, x.sent, took, x.resp.Waited)
 		}
 	}
 	return end, nil
@@ -106,14 +105,14 @@ func isReset(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// partWriter gathers bytes and writes them with as few calls as it can.
+// partWriter gathers bytes, so that it needs few system calls.
 type partWriter struct {
 	conn    *conn
 	raw     syscall.RawConn // nil: no sendfile
-	gather  [][]byte        // what is to be written
+	gather  [][]byte        // bytes to write
 	rest    net.Buffers     // gather while it is being written
-	size    int64           // its bytes
-	scratch []*buffer       // what of gather is to be freed when written
+	size    int64           // number of gathered bytes
+	scratch []*buffer       // buffers to free after the write
 }
 
 func newPartWriter(c *conn, raw syscall.RawConn) *partWriter {
@@ -158,7 +157,7 @@ func (w *partWriter) bytes(b []byte) error {
 	return nil
 }
 
-// file adds n bytes of f from pos on.
+// file adds n bytes of f, starting at pos.
 func (w *partWriter) file(f vfs.File, pos, n int64) error {
 	fd, ok := f.Fd()
 	for n > 0 {
@@ -180,8 +179,8 @@ func (w *partWriter) file(f vfs.File, pos, n int64) error {
 	return nil
 }
 
-// send writes what is gathered and then a range of a file by sendfile, or none
-// of it where that does not work.
+// send writes the gathered bytes and then a range of a file with sendfile. It sends nothing of the file if sendfile
+// does not work for it.
 func (w *partWriter) send(fd uintptr, pos, n int64) (int64, error) {
 	if err := w.flush(); err != nil {
 		return 0, err
@@ -203,8 +202,7 @@ func (w *partWriter) copy(f vfs.File, pos, n int64) error {
 	return w.bytes(b.b)
 }
 
-// readAt reads a file, one of a bounded number at a time where the pages may
-// have to come from a disk.
+// readAt reads from a file. Only a limited number of reads that may wait for a disk run at a time.
 func (w *partWriter) readAt(f vfs.File, b []byte, pos int64) error {
 	if fd, ok := f.Fd(); ok && !resident(fd, pos, int64(len(b))) {
 		w.conn.srv.diskReads <- struct{}{}
@@ -220,7 +218,7 @@ func (w *partWriter) readAt(f vfs.File, b []byte, pos int64) error {
 	return fmt.Errorf("read for a response: %w", err)
 }
 
-// flush writes what is gathered.
+// flush writes the gathered bytes.
 func (w *partWriter) flush() error {
 	if len(w.gather) == 0 {
 		return nil
@@ -234,7 +232,7 @@ func (w *partWriter) flush() error {
 	return err
 }
 
-// drop forgets what is gathered.
+// drop discards the gathered bytes.
 func (w *partWriter) drop() {
 	clear(w.gather)
 	w.gather, w.size = w.gather[:0], 0

@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -57,8 +56,14 @@ func Dir() string {
 	if d := os.Getenv(Env); d != "" {
 		return d
 	}
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "data")
+	dir, err := os.Getwd() // a test runs in the folder of its package
+	for err == nil && dir != filepath.Dir(dir) {
+		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
+			break
+		}
+		dir = filepath.Dir(dir)
+	}
+	return filepath.Join(dir, "test", "golden", "data")
 }
 
 // Cases returns the cases whose name starts with one of the prefixes, sorted by name; all cases when none is given.

@@ -50,7 +50,7 @@ type Offset struct {
 }
 
 // ListOffsets looks up one timestamp (or special value below 0) in each partition.
-// Partitions whose leader moves or is missing are asked again until the API timeout.
+// Partitions whose leader moves or is missing are asked again until the API timeout, which is their error then.
 // The answers come in the order of the partitions.
 func (a *Admin) ListOffsets(ctx context.Context, partitions []Partition, timestamp int64) ([]Offset, error) {
 	found := make([]Offset, len(partitions))
@@ -62,8 +62,14 @@ func (a *Admin) ListOffsets(ctx context.Context, partitions []Partition, timesta
 	deadline := time.Now().Add(a.timeout)
 	for tries := 1; ; tries++ {
 		again := a.listOffsetsOnce(ctx, found, open, timestamp)
-		if len(again) == 0 || time.Now().After(deadline) {
-			return found, nil // each partition still open keeps its last error
+		if len(again) == 0 {
+			return found, nil
+		}
+		if now := time.Now(); now.After(deadline) {
+			for _, i := range again {
+				found[i].Err = timedOut(found[i].Leader, deadline, now, tries)
+			}
+			return found, nil
 		}
 		time.Sleep(Backoff(tries))
 		if err := a.refreshLeaders(ctx, found); err != nil {
@@ -71,6 +77,18 @@ func (a *Admin) ListOffsets(ctx context.Context, partitions []Partition, timesta
 		}
 		open = again
 	}
+}
+
+// timedOut returns the error that Kafka's client has for a partition after the timeout. The name of the call depends on
+// whether the partition has a leader.
+func timedOut(leader int32, deadline, now time.Time, tries int) *Failure {
+	api := "LIST_OFFSETS"
+	if leader < 0 {
+		api = "METADATA"
+	}
+	return Fail(classTimeout, "Call(callName=listOffsets(api=%s), deadlineMs=%d, tries=%d, nextAllowedTryMs=%d) "+
+		"timed out at %d after %d attempt(s)", api, deadline.UnixMilli(), tries, now.Add(Backoff(tries)).UnixMilli(),
+		now.UnixMilli(), tries)
 }
 
 // listOffsetsOnce asks each leader once; it returns the partitions to ask again.

@@ -157,7 +157,7 @@ type connectLog struct {
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (c *connectLog) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if err == nil || errors.Is(err, context.Canceled) {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || Refusal(err) != nil {
 		return
 	}
 	node := meta.NodeID
@@ -168,13 +168,18 @@ func (c *connectLog) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _
 	if net.ParseIP(host) != nil {
 		host = ""
 	}
-	const source = "org.apache.kafka.clients.NetworkClient"
-	c.env.Log("WARN", source, fmt.Sprintf("%s Connection to node %d (%s/%s:%d) could not be established. Node may not be "+
-		"available.", c.prefix, node, host, addressOf(meta.Host), meta.Port))
+	c.env.Log("WARN", networkClient, fmt.Sprintf("%s Connection to node %d (%s/%s:%d) could not be established. Node may "+
+		"not be available.", c.prefix, node, host, addressOf(meta.Host), meta.Port))
 	if node == -1 && c.kind != AdminClient {
-		c.env.Log("WARN", source, fmt.Sprintf("%s Bootstrap broker %s:%d (id: -1 rack: null isFenced: false) disconnected",
-			c.prefix, meta.Host, meta.Port))
+		c.env.Log("WARN", networkClient, bootstrapLost(c.prefix, meta.Host, int(meta.Port)))
 	}
+}
+
+// networkClient is the Java class that logs troubles of connections.
+const networkClient = "org.apache.kafka.clients.NetworkClient"
+
+func bootstrapLost(prefix, host string, port int) string {
+	return fmt.Sprintf("%s Bootstrap broker %s:%d (id: -1 rack: null isFenced: false) disconnected", prefix, host, port)
 }
 
 func addressOf(host string) string {
@@ -190,6 +195,8 @@ func addressOf(host string) string {
 // Admin asks brokers administrative questions, one at a time, and tries again for as
 // long as Kafka's admin client would. With bootstrap.controllers it asks controllers.
 type Admin struct {
+	env         *Env
+	settings    Properties
 	client      *kgo.Client
 	timeout     time.Duration
 	controllers *controllers // nil: brokers are asked
@@ -205,7 +212,7 @@ func NewAdmin(env *Env, settings Properties) (*Admin, error) {
 	if err != nil {
 		ms = defaultAPITimeoutMs
 	}
-	a := &Admin{client: client, timeout: time.Duration(ms) * time.Millisecond}
+	a := &Admin{env: env, settings: settings, client: client, timeout: time.Duration(ms) * time.Millisecond}
 	if settings["bootstrap.controllers"] != "" {
 		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings)}
 	}
@@ -255,6 +262,9 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 		var refused *Failure
 		if errors.As(err, &refused) {
 			return none, refused
+		}
+		if f := LoginRefused(ctx, a.env, AdminClient, a.settings, err); f != nil {
+			return none, f
 		}
 		if unsupported(err) {
 			return none, Fail(classErrors+"UnsupportedVersionException", "The node does not support %s", call)

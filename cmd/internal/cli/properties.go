@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/magiconair/properties"
+	"tidemark/internal/properties"
 )
 
 // Properties are Kafka client settings by name.
@@ -23,12 +23,11 @@ func LoadProperties(name string) (Properties, error) {
 	if err != nil {
 		return nil, Fail("java.io.IOException", "%s", err)
 	}
-	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
-	parsed, err := loader.LoadBytes(data)
+	entries, err := properties.Parse(data)
 	if err != nil {
-		return nil, BadArgument("%s", err)
+		return nil, BadArgument("%s: %s", name, err)
 	}
-	return parsed.Map(), nil
+	return properties.Map(entries), nil
 }
 
 // Merge adds the settings of more; they win.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/wire"
 )
 
@@ -76,6 +77,34 @@ func TestMetadataErrors(t *testing.T) {
 	}
 	if _, err := Metadata([]byte{1, 2, 9}); !errors.Is(err, ErrVersion) {
 		t.Errorf("a version that is not known: %v", err)
+	}
+}
+
+// A dump shows no secret, and all else as it is.
+func TestSecretsAreRedacted(t *testing.T) {
+	value := `top"secret\`
+	for _, test := range []struct {
+		body   metadata.Body
+		hidden bool
+	}{
+		{&metadata.ConfigRecord{ResourceType: 4, ResourceName: `1","name":"x`, Name: "ssl.key.password",
+			Value: &value}, true},
+		{&metadata.ConfigRecord{ResourceType: 4, Name: "listener.name.a.plain.sasl.jaas.config", Value: &value}, true},
+		{&metadata.ConfigRecord{ResourceType: 4, Name: "log.dirs", Value: &value}, false},
+		{&metadata.ConfigRecord{ResourceType: 2, Name: "retention.ms", Value: &value}, false},
+		{&metadata.UserScramCredentialRecord{Name: "u", Salt: []byte(value), StoredKey: []byte(value),
+			ServerKey: []byte(value)}, true},
+	} {
+		data, err := metadata.Record{Body: test.body}.AppendTo(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := Metadata(data)
+		shown := strings.Contains(text, `top\"secret\\`) ||
+			strings.Contains(text, base64.StdEncoding.EncodeToString([]byte(value)))
+		if err != nil || !json.Valid([]byte(text)) || shown == test.hidden {
+			t.Errorf("%+v: %s, %v", test.body, text, err)
+		}
 	}
 }
 

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"unicode"
 
+	"tidemark/internal/config"
 	"tidemark/internal/wire"
 )
 
-// Metadata is a record of the cluster's metadata: {"type":…,"version":…,"data":…}.
+// Metadata is a record of the cluster's metadata: {"type":…,"version":…,"data":…}, without passwords and keys.
 //
 //nolint:staticcheck // Kafka's texts
 func Metadata(value []byte) (string, error) {
@@ -34,7 +35,43 @@ func Metadata(value []byte) (string, error) {
 	if err == nil && r.Len() > 0 {
 		err = fmt.Errorf("Found %d byte(s) of garbage after %s", r.Len(), m.name)
 	}
-	return string(append(text, '}')), err
+	return redact(m.name, string(append(text, '}'))), err
+}
+
+// redact hides what must not be shown of a metadata record. Kafka's tool shows it.
+func redact(kind, text string) string {
+	switch kind {
+	case "ConfigRecord":
+		resource, name := between(text, `"resourceType":`, `,`), between(text, `,"name":"`, `"`)
+		if n, err := strconv.Atoi(resource); err == nil && config.IsSecret(config.ResourceType(n), name) {
+			return redactField(text, "value")
+		}
+	case "UserScramCredentialRecord":
+		return redactField(redactField(redactField(text, "salt"), "storedKey"), "serverKey")
+	}
+	return text
+}
+
+func between(text, before, after string) string {
+	_, text, _ = strings.Cut(text, before)
+	text, _, _ = strings.Cut(text, after)
+	return text
+}
+
+// redactField hides the string value of a field of a JSON object. Inside a value no quote stands without a backslash.
+func redactField(text, name string) string {
+	before, value, found := strings.Cut(text, `,"`+name+`":"`)
+	if !found {
+		return text
+	}
+	end := 0
+	for end < len(value) && value[end] != '"' {
+		if value[end] == '\\' {
+			end++
+		}
+		end++
+	}
+	return before + `,"` + name + `":"(redacted)` + value[min(end, len(value)):]
 }
 
 // screaming turns "TopicRecord" into "TOPIC_RECORD".

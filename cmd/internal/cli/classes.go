@@ -1,0 +1,26 @@
+package cli
+
+import "strings"
+
+// Java classes of errors that several tools report.
+const (
+	ClassInvalidConfig   = "org.apache.kafka.common.errors.InvalidConfigurationException"
+	ClassConfigException = "org.apache.kafka.common.config.ConfigException"
+	ClassKafkaException  = "org.apache.kafka.common.KafkaException"
+)
+
+// Error codes of the protocol that several tools handle.
+const (
+	CodeUnknownTopic = 3
+	CodeInvalidTopic = 17
+)
+
+// UnlessRefused returns nil for the error of a broker that does not know or does not allow a request.
+func UnlessRefused(err error) error {
+	class := AsFailure(err).Class
+	if strings.HasSuffix(class, "UnsupportedVersionException") ||
+		strings.HasSuffix(class, "ClusterAuthorizationException") {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Hash returns the hashCode of Java's TopicPartition.
+func (p Partition) Hash() uint32 { return PartitionHash(p.Topic, p.ID) }
+
+// PartitionName returns a partition as Kafka prints it: topic-0.
+func PartitionName(p Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.ID) }
+
+// NameList returns names as lines of a help text.
+func NameList(names []string) string { return "\n\t" + strings.Join(names, "\n\t") + "\n" }
+
+// PrintTable prints rows under a header, each column as wide as its widest cell.
+func PrintTable(env *Env, header []string, rows [][]string) {
+	rows = append([][]string{header}, rows...)
+	widths := make([]int, len(header))
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], len([]rune(cell)))
+		}
+	}
+	var text strings.Builder
+	for _, row := range rows {
+		for i, cell := range row {
+			fmt.Fprintf(&text, "%-*s\t", widths[i], cell)
+		}
+		text.WriteByte('\n')
+	}
+	fmt.Fprint(env.Stdout, text.String())
+}

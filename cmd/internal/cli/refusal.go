@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Refusal returns the failure behind an error that another attempt cannot cure: the broker refused the login, or one
+// side did not accept the other's certificate. It returns nil for everything else, such as a broker that is down.
+//
+// Kafka: ChannelState.AUTHENTICATION_FAILED.
+func Refusal(err error) *Failure {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return refusalText(err, kerr.SaslAuthenticationFailed)
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return refusalText(err, kerr.UnsupportedSaslMechanism)
+	case errors.Is(err, kerr.IllegalSaslState):
+		return refusalText(err, kerr.IllegalSaslState)
+	case tlsRefused(err):
+		cause := err
+		for next := errors.Unwrap(cause); next != nil; next = errors.Unwrap(cause) {
+			cause = next
+		}
+		return &Failure{Class: classErrors + "SslAuthenticationException", Message: "SSL handshake failed",
+			Cause: Fail("javax.net.ssl.SSLHandshakeException", "%s", cause)}
+	}
+	return nil
+}
+
+// refusalText returns the failure of an error code with the text that the broker sent, if any.
+func refusalText(err error, code *kerr.Error) *Failure {
+	if _, text, found := strings.Cut(err.Error(), code.Error()+": "); found {
+		return APIFailure(code.Code, &text)
+	}
+	return APIFailure(code.Code, nil)
+}
+
+func tlsRefused(err error) bool {
+	var certificate *tls.CertificateVerificationError
+	var alert tls.AlertError
+	var notTLS tls.RecordHeaderError
+	var remote *net.OpError
+	return errors.As(err, &certificate) || errors.As(err, &alert) || errors.As(err, &notTLS) ||
+		errors.As(err, &remote) && remote.Op == "remote error" // an alert that the broker sent
+}
+
+// handshakeTimeout limits the question for the mechanisms of a broker.
+const handshakeTimeout = 5 * time.Second
+
+// nameMechanisms completes the refusal of a SASL mechanism with the mechanisms that the broker accepts. The client
+// library drops that list, so a client without a login asks for it again.
+func nameMechanisms(ctx context.Context, settings Properties, f *Failure) {
+	mechanism := settings.Get("sasl.mechanism", "GSSAPI")
+	form := "Client SASL mechanism '%s' not enabled in the server, enabled mechanisms are [%s]"
+	if f.Code == kerr.IllegalSaslState.Code {
+		form = "Unexpected handshake request with client mechanism %s, enabled mechanisms are [%s]"
+	} else if f.Code != kerr.UnsupportedSaslMechanism.Code {
+		return
+	}
+	plain := Properties{}
+	plain.Merge(settings)
+	plain["security.protocol"] = strings.TrimPrefix(strings.ToUpper(settings["security.protocol"]), "SASL_")
+	if plain["security.protocol"] != "SSL" {
+		plain["security.protocol"] = "PLAINTEXT"
+	}
+	security, err := securityOptions(plain)
+	if err != nil {
+		return
+	}
+	seeds := strings.Split(settings["bootstrap.servers"]+settings["bootstrap.controllers"], ",")
+	client, err := kgo.NewClient(append(security, kgo.SeedBrokers(seeds...), kgo.RequestRetries(0))...)
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	request := kmsg.NewPtrSASLHandshakeRequest()
+	request.Mechanism = mechanism
+	if response, err := request.RequestWith(ctx, client); err == nil {
+		f.Message = fmt.Sprintf(form, mechanism, strings.Join(response.SupportedMechanisms, ", "))
+	}
+}
+
+// CheckLogin asks a broker for its cluster and returns the failure if it refuses this client. Consumers and producers
+// need this first question, because the client library repeats a refused login forever.
+func CheckLogin(ctx context.Context, env *Env, kind Kind, settings Properties) *Failure {
+	if protocol := strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT")); protocol == "PLAINTEXT" {
+		return nil
+	}
+	client, err := NewClient(env, kind, settings, kgo.RequestRetries(0))
+	if err != nil {
+		return nil // the caller makes the same client and reports it
+	}
+	defer client.Close()
+	for tries := 1; ctx.Err() == nil; tries++ {
+		_, err := client.Request(ctx, kmsg.NewPtrMetadataRequest())
+		if err == nil {
+			return nil
+		}
+		if f := LoginRefused(ctx, env, kind, settings, err); f != nil {
+			return f
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(Backoff(tries)):
+		}
+	}
+	return nil
+}
+
+// LoginRefused returns the failure behind an error if it is a [Refusal], and logs it as Kafka's clients do.
+func LoginRefused(ctx context.Context, env *Env, kind Kind, settings Properties, err error) *Failure {
+	f := Refusal(err)
+	if f == nil {
+		return nil
+	}
+	nameMechanisms(ctx, settings, f)
+	prefix := logPrefix(kind, settings)
+	first, _, _ := strings.Cut(settings["bootstrap.servers"]+settings["bootstrap.controllers"], ",")
+	host, port, _ := HostPort(strings.TrimSpace(first))
+	name := host
+	if net.ParseIP(host) != nil {
+		name = ""
+	}
+	env.Log("ERROR", networkClient, fmt.Sprintf("%s Connection to node -1 (%s/%s:%d) failed authentication due to: %s",
+		prefix, name, addressOf(host), port, f.Message))
+	if kind != AdminClient {
+		env.Log("WARN", networkClient, bootstrapLost(prefix, host, port))
+		return f
+	}
+	env.Log("WARN", "org.apache.kafka.clients.admin.internals.AdminMetadataManager",
+		prefix+" Fatal error during metadata update")
+	fmt.Fprint(env.Stderr, f.Trace())
+	return f
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"math"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Bounded limits a setting of Java's type long to 32 bits.
+func Bounded(n int64) int32 { return int32(min(n, math.MaxInt32)) }
+
+// MergeOption sets key to the value of an option, unless the key is set and the option was left out.
+func MergeOption(p Properties, key string, o *Option) error {
+	if _, said := p[key]; said && !o.Has() {
+		return nil
+	}
+	text, err := o.Value()
+	if err != nil {
+		return err
+	}
+	if o.Type != "" {
+		if _, err := o.Int(); err != nil {
+			return err
+		}
+	}
+	p[key] = text
+	return nil
+}
+
+// Number returns a setting that must be a whole number and at least least.
+func Number(p Properties, key, def string, least int64) (int64, error) {
+	text := strings.TrimSpace(p.Get(key, def))
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0, Fail(ClassConfigException, "Invalid value %s for configuration %s: Not a number of type LONG",
+			text, key)
+	}
+	if n < least {
+		return 0, Fail(ClassConfigException, "Invalid value %s for configuration %s: Value must be at least %d",
+			text, key, least)
+	}
+	return n, nil
+}
+
+// IsTerminal reports whether a stream is a terminal.
+func IsTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	_, err := unix.IoctlGetWinsize(int(file.Fd()), unix.TIOCGWINSZ)
+	return err == nil
+}

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+const signalStatus = 128 // plus the signal: the status of a process that it ended
+
+// Interruptible returns a context that SIGINT and SIGTERM end. The returned function turns a status into the exit
+// status. After a signal, that is the status of a process which the signal ended.
+func Interruptible(ctx context.Context) (context.Context, func(status int) int) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	go func() {
+		select {
+		case s := <-signals:
+			cancel(signalError(s.(syscall.Signal)))
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func(status int) int {
+		signal.Stop(signals)
+		defer cancel(nil)
+		var by signalError
+		if errors.As(context.Cause(ctx), &by) {
+			return signalStatus + int(by)
+		}
+		return status
+	}
+}
+
+// signalError is the signal that ended a tool.
+type signalError syscall.Signal
+
+func (s signalError) Error() string { return syscall.Signal(s).String() }
+
+// Tool is one of Kafka's command lines.
+type Tool struct {
+	Name  string // without ".sh"
+	Short string
+	Run   func(ctx context.Context, env *Env, args []string) int
+	// Options declares the options, for completion.
+	Options func() *Parser
+}

@@ -1,0 +1,30 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+)
+
+// alwaysUsed are settings that every client of the tools heeds, or that name a family of them.
+var alwaysUsed = []string{
+	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
+	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
+	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
+}
+
+// WarnUnused names the settings that a client of Kafka's would heed and this tool does not, so that they are not
+// dropped in silence.
+func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
+	var unused []string
+	for key := range settings {
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) {
+			unused = append(unused, key)
+		}
+	}
+	if len(unused) == 0 {
+		return
+	}
+	slices.Sort(unused)
+	env.Log("WARN", "tidemark", logPrefix(kind, settings)+" These settings have no effect in this tool: "+
+		strings.Join(unused, ", "))
+}

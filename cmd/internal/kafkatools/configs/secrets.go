@@ -1,0 +1,60 @@
+package configs
+
+import (
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+const hidden = "[hidden]"
+
+// isSecretSetting reports whether the value of a setting may be a password: SCRAM credentials, the secrets of brokers,
+// and what is not known. Topics and loggers have no secrets; there only a broker's key may stray in.
+func (c *configsCommand) isSecretSetting(name string) bool {
+	if isScram(name) {
+		return true
+	}
+	if c.has(topicEntity) || c.has(loggerEntity) {
+		def := config.Brokers().Lookup(name)
+		return def != nil && def.Sensitive() || strings.HasPrefix(name, "listener.name.")
+	}
+	if isUserOrClientQuota(name) || name == "connection_creation_rate" || config.Groups().Lookup(name) != nil ||
+		config.ClientMetrics().Lookup(name) != nil {
+		return false
+	}
+	return config.IsSecret(config.BrokerResource, name)
+}
+
+// shownArgs are the arguments as an error may repeat them. Kafka's tool shows passwords too.
+func (c *configsCommand) shownArgs(args []string) string {
+	text := strings.Join(args, " ")
+	for _, added := range c.addConfig.Values() {
+		text = strings.ReplaceAll(text, added, c.withoutSecrets(added))
+	}
+	return text
+}
+
+// withoutSecrets hides the secret values of "k1=v1,k2=v2", and all of what is not in that form.
+func (c *configsCommand) withoutSecrets(text string) string {
+	items := splitOutside(text, ',')
+	for i, item := range items {
+		name, _, ok := strings.Cut(item, "=")
+		switch {
+		case item == "":
+		case !ok:
+			return hidden
+		case c.isSecretSetting(strings.TrimSpace(name)):
+			items[i] = name + "=" + hidden
+		}
+	}
+	return strings.Join(items, ",")
+}
+
+// shownName is the name of a setting as an error may show it: beside a secret it may be a piece of that.
+func (c *configsCommand) shownName(name string, beside []setting) string {
+	if slices.ContainsFunc(beside, func(s setting) bool { return s.name != name && c.isSecretSetting(s.name) }) {
+		return hidden
+	}
+	return name
+}

@@ -1,0 +1,163 @@
+// Package transactions is kafka-transactions.
+package transactions
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/argparse"
+)
+
+// Tool is Kafka's TransactionsCommand: producers and transactions of a cluster.
+var Tool = cli.Tool{
+	Name:    "kafka-transactions",
+	Short:   "Transactions: list, describe, find hanging ones, abort",
+	Run:     runTransactions,
+	Options: transactionsOptions,
+}
+
+// transactionsCommands are the commands of the tool in the order of its help.
+var transactionsCommands = []argparse.Command{
+	{
+		Name: "list", Help: "List the transactions of every coordinator.",
+		Args: []argparse.Option{
+			{Name: "--duration-filter", Kind: argparse.Long,
+				Help: "Only transactions that have been open for longer than this many milliseconds; all when negative."},
+			{Name: "--transactional-id-pattern", Help: "Only ids that this regular expression matches as a whole."},
+		},
+	},
+	{
+		Name: "describe", Help: "Show the state of one transactional id.", About: "Shows the state of one transactional id.",
+		Args: []argparse.Option{{Name: "--transactional-id", Required: true, Help: "The transactional id."}},
+	},
+	{
+		Name: "describe-producers", Help: "Show the producers that a partition knows.",
+		Args: []argparse.Option{
+			{Name: "--broker-id", Kind: argparse.Integer, Help: "Ask this broker instead of the leader."},
+			{Name: "--topic", Required: true, Help: "The topic."},
+			{Name: "--partition", Kind: argparse.Integer, Required: true, Help: "The partition's number."},
+		},
+	},
+	{
+		Name: "abort", Help: "Abort a hanging transaction of one partition; needs the right to alter the cluster.",
+		Args: []argparse.Option{
+			{Name: "--topic", Required: true, Help: "The topic."},
+			{Name: "--partition", Kind: argparse.Integer, Required: true, Help: "The partition's number."},
+			{Name: "--start-offset", Kind: argparse.Long, Group: "Brokers on versions 3.0 and above",
+				Help: "Offset of the transaction's first record; the rest is asked of the broker."},
+			{Name: "--producer-id", Kind: argparse.Long, Group: "Brokers on versions older than 3.0", Help: "The producer id."},
+			{Name: "--producer-epoch", Kind: argparse.Short, Group: "Brokers on versions older than 3.0",
+				Help: "The producer's epoch."},
+			{Name: "--coordinator-epoch", Kind: argparse.Integer, Group: "Brokers on versions older than 3.0",
+				Help: "The coordinator's epoch; negative ones count as 0."},
+		},
+	},
+	{
+		Name: "find-hanging", Help: "Find transactions that no coordinator will end.",
+		Args: []argparse.Option{
+			{Name: "--broker-id", Kind: argparse.Integer, Help: "Look at the partitions of this broker."},
+			{Name: "--max-transaction-timeout", Kind: argparse.Integer, Default: "15",
+				Help: "Pass over transactions whose last record is at most this many minutes old; 15 when left out."},
+			{Name: "--topic", Help: "Look at this topic only; --partition needs it."},
+			{Name: "--partition", Kind: argparse.Integer, Help: "Look at this partition only."},
+		},
+	},
+	{
+		Name: "forceTerminateTransaction", About: "Aborts the open transaction of a transactional id.",
+		Help: "Abort the open transaction of a transactional id; needs the right to alter the cluster.",
+		Args: []argparse.Option{{Name: "--transactionalId", Required: true, Help: "The transactional id."}},
+	},
+}
+
+var transactionsParser = argparse.Parser{
+	Program: "kafka-transactions.sh",
+	About: "Shows transactions and the producers that write them, and ends transactions that nobody else will " +
+		"end, so that readers of committed records can go on.",
+	Args: []argparse.Option{
+		{Name: "--command-config", Metavar: "FILE", Help: "File with settings for the client."},
+		{Name: "--bootstrap-server", Metavar: "host:port", Required: true,
+			Help: "Brokers to ask first, as host:port, several with commas between them."},
+	},
+	Commands: transactionsCommands,
+}
+
+// transactionsRuns has the function of each command.
+var transactionsRuns = map[string]func(context.Context, *transactionsCall) error{
+	"list":                      listTransactions,
+	"describe":                  describeTransaction,
+	"describe-producers":        describeProducers,
+	"abort":                     abortTransaction,
+	"find-hanging":              findHanging,
+	"forceTerminateTransaction": forceTerminate,
+}
+
+// transactionsOptions are the options of all commands, for completion.
+func transactionsOptions() *cli.Parser {
+	p, known := &cli.Parser{}, map[string]bool{}
+	add := func(list []argparse.Option) {
+		for _, o := range list {
+			if !known[o.Name] {
+				known[o.Name] = true
+				p.Text(strings.TrimPrefix(o.Name, "--"), o.Placeholder(), o.Help)
+			}
+		}
+	}
+	add(transactionsParser.Args)
+	for _, c := range transactionsCommands {
+		add(c.Args)
+	}
+	return p
+}
+
+// transactionsCall is one run of the tool.
+type transactionsCall struct {
+	env   *cli.Env
+	admin *cli.Admin
+	args  argparse.Values
+}
+
+func runTransactions(ctx context.Context, env *cli.Env, args []string) int {
+	command, values, status := transactionsParser.Parse(env, args)
+	if command == nil {
+		return status
+	}
+	settings := cli.Properties{}
+	if file, ok := values.Text("--command-config"); ok {
+		var err error
+		if settings, err = cli.LoadProperties(file); err != nil {
+			return transactionsFailed(env, explained("Failed to load admin client properties", err))
+		}
+	}
+	settings["bootstrap.servers"], _ = values.Text("--bootstrap-server")
+	admin, err := cli.NewAdmin(env, settings)
+	if err != nil {
+		return transactionsFailed(env, err)
+	}
+	defer admin.Close()
+	if err := transactionsRuns[command.Name](ctx, &transactionsCall{env: env, admin: admin, args: values}); err != nil {
+		return transactionsFailed(env, err)
+	}
+	return 0
+}
+
+// refusal is an error that is printed as it is.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// explained is the text that the tool prints of an error.
+func explained(text string, err error) error {
+	return refusal(text + ": " + cli.AsFailure(err).Message + ". Enable debug logging for additional detail.")
+}
+
+func transactionsFailed(env *cli.Env, err error) int {
+	if text := refusal(""); errors.As(err, &text) {
+		fmt.Fprintln(env.Stderr, text)
+	} else {
+		fmt.Fprint(env.Stderr, "Exception in thread \"main\" ", cli.AsFailure(err).Trace())
+	}
+	return 1
+}

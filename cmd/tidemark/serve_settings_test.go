@@ -1,0 +1,74 @@
+package main
+
+import (
+	"maps"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// securedNode is the server.properties of a node that keeps others out.
+const securedNode = `process.roles=broker,controller
+node.id=1
+controller.quorum.voters=1@localhost:9093
+listeners=OUT://:9092,CONTROLLER://:9093
+advertised.listeners=OUT://kafka.example:9092
+inter.broker.listener.name=OUT
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=OUT:SASL_SSL,CONTROLLER:PLAINTEXT
+listener.name.out.plain.sasl.jaas.config=PlainLoginModule required \
+  user_a="topsecret1";
+ssl.keystore.password=topsecret2
+ssl.keystore.password=topsecret3
+`
+
+func TestServeRefusesWhatIsNotBuilt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	mustWrite(t, file, []byte(securedNode))
+	data := filepath.Join(t.TempDir(), "data")
+	for _, args := range [][]string{
+		nil, {"--listen", "127.0.0.1:0"},
+		{"--set", "tidemark.without.guards=listeners", "--set", "authorizer.class.name=topsecret.Authorizer"},
+	} {
+		_, errs, status := call(t, "", append([]string{"serve", "--config", file, "--data", data}, args...)...)
+		if status != 1 || !strings.Contains(errs, "\n  tidemark.without.guards=listeners") {
+			t.Errorf("%v: exit status %d, %s", args, status, errs)
+		}
+		if strings.Contains(errs, "topsecret") {
+			t.Errorf("%v: a secret is shown: %s", args, errs)
+		}
+		if !strings.Contains(errs, "ssl.keystore.password comes again in line 12") {
+			t.Errorf("%v: the key that comes twice is not named: %s", args, errs)
+		}
+	}
+}
+
+func TestServeNeverQuotesWhatMayBeAPassword(t *testing.T) {
+	if _, errs, status := call(t, "", "serve", "-ptopsecret"); status != 1 || strings.Contains(errs, "topsecret") {
+		t.Errorf("exit status %d, %s", status, errs)
+	}
+	for _, args := range []string{
+		"--set ssl.key.password:topsecret", "--set =topsecret", "--set ssl.key.password topsecret",
+		"--set ssl.key.password= topsecret",
+	} {
+		_, errs, status := call(t, "", append([]string{"serve"}, strings.Fields(args)...)...)
+		if status != 1 || !strings.Contains(errs, "--set") || strings.Contains(errs, "topsecret") {
+			t.Errorf("%s: exit status %d, %s", args, status, errs)
+		}
+	}
+}
+
+func TestSettingsOfServe(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	mustWrite(t, file, []byte("\xef\xbb\xbflog.dirs=/a,\\\r\n  /b\r\nnum.partitions=2\r\nlisteners=PLAINTEXT://:1\r\n"))
+	o := serveOptions{config: file, set: []string{"num.partitions=3", "a=b=c"}, listen: "h:2"}
+	got, err := o.settings()
+	want := map[string]string{"log.dirs": "/a,/b", "num.partitions": "3", "a": "b=c", "listeners": "PLAINTEXT://h:2"}
+	if err != nil || !maps.Equal(got.properties, want) {
+		t.Errorf("got %v, %v", got.properties, err)
+	}
+	mustWrite(t, file, []byte("l\x00o\x00g\x00"))
+	if _, err := o.settings(); err == nil || !strings.Contains(err.Error(), file+": the file is saved as UTF-16") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// Each of the signals stops the broker in good order: the directory has the marker of a clean stop.
+func TestServeStopsBySignal(t *testing.T) {
+	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
+		t.Run(signal.String(), func(t *testing.T) {
+			dir := t.TempDir()
+			var out, errs lockedBuffer
+			env := &cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Now: time.Now}
+			status := make(chan int)
+			go func() {
+				status <- run(t.Context(), env, []string{"tidemark", "serve", "--data", dir, "--listen", "127.0.0.1:0",
+					"--set", "tidemark.admin.listener="})
+			}()
+			for !strings.Contains(out.String(), "is ready") {
+				select {
+				case s := <-status:
+					t.Fatalf("status %d before it was ready: %s", s, errs.String())
+				case <-time.After(10 * time.Millisecond):
+				}
+			}
+			if err := syscall.Kill(os.Getpid(), signal); err != nil {
+				t.Fatal(err)
+			}
+			if s := <-status; s != 0 {
+				t.Errorf("status %d, want 0: %s", s, errs.String())
+			}
+			if _, err := os.Stat(dir + "/.kafka_cleanshutdown"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}

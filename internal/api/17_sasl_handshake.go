@@ -1,0 +1,16 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// SaslHandshake (17): no listener wants a login, and a client that offers one is told so.
+//
+// v1: tokens follow in SaslAuthenticate (KIP-152).
+
+func (a *API) saslHandshake(c *call, request *kmsg.SASLHandshakeRequest) kmsg.Response {
+	response := answerTo[*kmsg.SASLHandshakeResponse](request)
+	response.ErrorCode = a.failed(c, kerr.IllegalSaslState)
+	return response
+}

@@ -1,0 +1,186 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/config"
+	"tidemark/internal/controller"
+	"tidemark/internal/quorum"
+)
+
+// Topics that are created because a client asked for them.
+
+// maxAutomatic is how many records one command of an automatic creation makes: other changes of the metadata get their
+// turn between two commands, and one stays below the limits of CreateTopics (10 000 partitions, 10 000 records).
+const maxAutomatic = 1000
+
+// creationPatience is how long a request waits for the topics that it has created.
+const creationPatience = time.Second
+
+// creations are the topics that are being created.
+type creations struct {
+	mu sync.Mutex
+	// ends has a channel for each topic, which is closed when the creation is over.
+	ends map[string]chan struct{}
+}
+
+// createMissing creates the topics that a Metadata request names and that do not exist, if that is allowed, and waits
+// up to creationPatience for them, so that the answer names their leaders. Some clients give up on an answer without.
+func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
+	if len(request.Topics) == 0 || !a.Node().Broker().AutoCreateTopicsEnable {
+		return
+	}
+	image := a.Metadata.Image()
+	var missing []string
+	partitions := 0
+	for _, t := range request.Topics {
+		if t.TopicID != [16]byte{} || t.Topic == nil {
+			return // asked for by ids, or refused
+		}
+		name := *t.Topic
+		if image.Topic(name) == nil && config.CheckTopicName(name) == nil &&
+			a.allowed(c, auth.Describe, auth.Topic(name)) && a.mayCreate(c, name) {
+			missing = append(missing, name)
+			partitions += a.automaticPartitions(a.automaticTopic(name))
+		}
+	}
+	if partitions > controller.MaxNewPartitions {
+		a.Logger.Warn("a client asked for too many topics at once: none is created", "client",
+			c.request.Conn.Remote.String(), "topics", len(missing), "partitions", partitions,
+			"limit", controller.MaxNewPartitions)
+		return
+	}
+	if len(missing) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, creationPatience)
+	defer cancel()
+	for _, end := range a.createAutomatic(missing, c.caller.Principal) {
+		select {
+		case <-end:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// createAutomatic creates topics in the background, except those that are being created already. It returns channels
+// that are closed when the creation of some of the topics is over.
+func (a *API) createAutomatic(names []string, who auth.Principal) []<-chan struct{} {
+	a.creations.mu.Lock()
+	defer a.creations.mu.Unlock()
+	var all []<-chan struct{}
+	var own []string
+	known := map[chan struct{}]bool{}
+	end := make(chan struct{})
+	for _, name := range names {
+		switch other := a.creations.ends[name]; {
+		case other == nil:
+			a.creations.ends[name] = end
+			own = append(own, name)
+		case other != end && !known[other]:
+			known[other] = true
+			all = append(all, other)
+		}
+	}
+	if len(own) == 0 {
+		return all
+	}
+	go func() {
+		a.createAll(own, who)
+		a.creations.mu.Lock()
+		for _, name := range own {
+			delete(a.creations.ends, name)
+		}
+		a.creations.mu.Unlock()
+		close(end)
+	}()
+	return append(all, end)
+}
+
+// createAll creates topics, several with a command.
+func (a *API) createAll(names []string, who auth.Principal) {
+	var create controller.CreateTopics
+	records := 0
+	for _, name := range names {
+		topic := a.automaticTopic(name)
+		more := 1 + len(topic.Configs) + a.automaticPartitions(topic)
+		if records > 0 && records+more > maxAutomatic {
+			if !a.createTogether(create, who) {
+				return
+			}
+			create.Topics, records = nil, 0
+		}
+		create.Topics = append(create.Topics, topic)
+		records += more
+	}
+	a.createTogether(create, who)
+}
+
+// automaticPartitions is how many partitions a topic will have.
+func (a *API) automaticPartitions(t controller.NewTopic) int {
+	if t.Partitions < 0 {
+		return int(a.Node().Broker().NumPartitions)
+	}
+	return int(t.Partitions)
+}
+
+// createTogether creates topics with one command. It reports false when the broker stops.
+func (a *API) createTogether(create controller.CreateTopics, who auth.Principal) bool {
+	result, err := quorum.Ask[controller.CreateTopicsResult](context.Background(), a.Metadata, create, who)
+	if errors.Is(err, quorum.ErrClosed) {
+		return false
+	}
+	a.logNotCreated(create, result, err)
+	return true
+}
+
+// logNotCreated logs why topics were not created, because no answer contains the reason.
+func (a *API) logNotCreated(create controller.CreateTopics, result controller.CreateTopicsResult, err error) {
+	if err != nil {
+		a.Logger.Warn("topics that clients asked for were not created", "topics", len(create.Topics),
+			"first", create.Topics[0].Name, "error", err)
+	}
+	for _, t := range result.Topics {
+		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) {
+			a.Logger.Warn("topic that a client asked for was not created", "topic", t.Name, "error", t.Err)
+		}
+	}
+}
+
+// automaticTopic is a topic that is created because a client asked for it: the internal ones have configs of their
+// own.
+func (a *API) automaticTopic(name string) controller.NewTopic {
+	b := a.Node().Broker()
+	topic := controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
+	set := func(t config.InternalTopic, configs map[string]string) {
+		topic.Partitions, topic.ReplicationFactor = t.NumPartitions, t.ReplicationFactor
+		configs["segment.bytes"] = strconv.Itoa(int(t.SegmentBytes))
+		if configs["compression.type"] == "" {
+			configs["compression.type"] = "producer"
+		}
+		for _, key := range sortedKeys(configs) {
+			value := configs[key]
+			topic.Configs = append(topic.Configs, controller.ConfigEntry{Key: key, Value: &value})
+		}
+	}
+	switch name {
+	case offsetsTopic:
+		set(b.OffsetsTopic, map[string]string{"cleanup.policy": "compact"})
+	case txnTopic:
+		set(b.TransactionTopic, map[string]string{"cleanup.policy": "compact", "compression.type": "uncompressed",
+			"unclean.leader.election.enable": "false",
+			"min.insync.replicas":            strconv.Itoa(int(b.TransactionTopic.MinInsyncReplicas))})
+	case shareTopic:
+		set(b.ShareStateTopic, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1",
+			"min.insync.replicas": strconv.Itoa(int(b.ShareStateTopic.MinInsyncReplicas))})
+	}
+	return topic
+}

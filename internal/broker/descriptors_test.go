@@ -1,0 +1,70 @@
+package broker
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"tidemark/vfs"
+)
+
+// TestDescriptorsAreShared: whatever the limit, what everybody may have together fits it, there is room for clients and
+// for files, and files give way to clients.
+func TestDescriptorsAreShared(t *testing.T) {
+	for _, limit := range []int{64, 128, 256, 550, 1024, 4096, 20_000, 1 << 20, 1<<31 - 1} {
+		for _, openFiles := range []int{0, 16, 4096} {
+			d := &descriptors{limit: limit}
+			files := d.open(vfs.NewMem(), openFiles)
+			connections := d.mostConnections()
+			alone, least := d.filesBeside(0), d.filesBeside(connections)
+			if connections < limit*3/8 || least < min(limit/8, 16) || least > alone || connections+least > limit {
+				t.Errorf("limit %d: %d connections beside %d to %d files", limit, connections, least, alone)
+			}
+			if openFiles != 0 && alone > openFiles || openFiles == 0 && alone < min(limit/4, mostFiles) {
+				t.Errorf("limit %d, %d files wanted: %d", limit, openFiles, alone)
+			}
+			d.count(int64(connections))
+			if got := files.Stats().Limit; got != least {
+				t.Errorf("limit %d: %d files beside all connections, want %d", limit, got, least)
+			}
+			d.count(-int64(connections))
+			if got := files.Stats().Limit; got != alone {
+				t.Errorf("limit %d: %d files after the connections, want %d", limit, got, alone)
+			}
+		}
+	}
+}
+
+// TestWaitForDescriptor: a broker that serves waits as long as it takes, one that starts or stops does not.
+func TestWaitForDescriptor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		d := &descriptors{limit: 256, log: slog.New(slog.NewTextHandler(&log, nil))}
+		tries := 1
+		for ; d.again(tries); tries++ {
+		}
+		d.serving.Store(true)
+		for range 1000 {
+			if !d.again(tries) {
+				t.Fatal("gave up")
+			}
+		}
+		if lines := strings.Count(log.String(), "ulimit -n"); tries != 100 || lines < 2 || lines > 12 {
+			t.Errorf("gave up after %d tries, %d lines", tries, lines)
+		}
+	})
+}
+
+// TestTooFewDescriptorsForPartitions asks for what Kafka needs.
+func TestTooFewDescriptorsForPartitions(t *testing.T) {
+	var log bytes.Buffer
+	d := &descriptors{limit: 549, log: slog.New(slog.NewTextHandler(&log, nil))}
+	if d.check(399) || log.Len() > 0 {
+		t.Error("warned without need")
+	}
+	if !d.check(400) || !strings.Contains(log.String(), "needed=550") {
+		t.Errorf("%s", log.String())
+	}
+}

@@ -1,0 +1,137 @@
+package broker
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/ledger"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// smallDisk is a disk that can be filled to the last byte. The removal of a deleted partition makes room.
+type smallDisk struct {
+	dir  string
+	fsys vfs.FS
+	fill func(t *testing.T)
+}
+
+// fullByCalls fails what needs room, until a folder of a deleted partition is removed.
+func fullByCalls(t *testing.T) smallDisk {
+	var full atomic.Bool
+	fsys := faultfs.Wrap(vfs.OS(), faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.Remove && strings.HasSuffix(name, "-delete") {
+			full.Store(false)
+		}
+		_, err := os.Stat(name)
+		made := (op == faultfs.Open || op == faultfs.MkdirAll) && errors.Is(err, fs.ErrNotExist) && isWritten(name)
+		if !full.Load() || op != faultfs.WriteAt && !made {
+			return nil
+		}
+		return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+	}))
+	return smallDisk{dir: t.TempDir(), fsys: fsys, fill: func(*testing.T) { full.Store(true) }}
+}
+
+// isWritten tells files that are made from those that are only looked for.
+func isWritten(name string) bool {
+	for _, end := range []string{".tmp", ".part", ".log", ".index", ".timeindex", ".txnindex", ".snapshot", "-0"} {
+		if strings.HasSuffix(name, end) {
+			return true
+		}
+	}
+	return false
+}
+
+// TestFullDisk stops and starts a broker whose disk is full. It serves what is there and takes the deletion of
+// records and of topics; when that has made room, records are taken again, and nothing is lost.
+func TestFullDisk(t *testing.T) {
+	disks := map[string]smallDisk{"calls that fail": fullByCalls(t)}
+	if small, ok := mountSmall(t); ok {
+		disks["a file system of 16 MB"] = small
+	}
+	for name, disk := range disks {
+		t.Run(name, func(t *testing.T) { checkFullDisk(t, disk) })
+	}
+}
+
+func startFull(t *testing.T, d smallDisk) (*Broker, *ledger.Client) {
+	t.Helper()
+	b, err := Start(t.Context(), Options{FS: d.fsys, Properties: map[string]string{
+		"log.dirs": filepath.Join(d.dir, "data"), "listeners": "PLAINTEXT://127.0.0.1:0",
+		"tidemark.admin.listener": "", "log.segment.delete.delay.ms": "0"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b, ledger.Dial(t, b.Addresses()[0])
+}
+
+func checkFullDisk(t *testing.T, d smallDisk) {
+	b, c := startFull(t, d)
+	for _, topic := range []string{"gone", "a"} {
+		c.CreateTopic(t, topic, 1)
+	}
+	for range 3 {
+		if code := produceOne(t, c, 0); code != 0 {
+			t.Fatal(kerr.ErrorForCode(code))
+		}
+	}
+	d.fill(t)
+	stopBroker(t, b)
+	d.fill(t)
+
+	b, c = startFull(t, d)
+	c.WaitLed(t, "a", 1)
+	if got := c.FetchOne(t, "a", 0, 0, 1<<20, 0); got.ErrorCode != 0 || len(got.RecordBatches) == 0 {
+		t.Errorf("fetch on a full disk: %v, %d bytes", kerr.ErrorForCode(got.ErrorCode), len(got.RecordBatches))
+	}
+	if code := produceOne(t, c, 0); code != kerr.KafkaStorageError.Code {
+		t.Errorf("produce on a full disk: %v", kerr.ErrorForCode(code))
+	}
+	deleteRecords(t, c, 2)
+	c.DeleteTopic(t, "gone")
+	code := kerr.KafkaStorageError.Code
+	for deadline := time.Now().Add(time.Minute); code != 0 && time.Now().Before(deadline); {
+		time.Sleep(20 * time.Millisecond) // the broker looks for room every two seconds
+		code = produceOne(t, c, 0)
+	}
+	if code != 0 {
+		t.Errorf("produce when there is room: %v", kerr.ErrorForCode(code))
+	}
+	stopBroker(t, b)
+
+	b, c = startFull(t, d)
+	defer stopBroker(t, b)
+	c.WaitLed(t, "a", 1)
+	start, _ := c.ForTime(t, "a", 0, -2, 0)
+	if end := c.EndOffset(t, "a", 0); end != 4 || start.Offset != 2 {
+		t.Errorf("after a restart the log goes from %d to %d, want 2 to 4", start.Offset, end)
+	}
+	if b.quorum.Image().Topic("gone") != nil {
+		t.Error("the deleted topic is there again")
+	}
+}
+
+func deleteRecords(t *testing.T, c *ledger.Client, before int64) {
+	t.Helper()
+	request := kmsg.NewPtrDeleteRecordsRequest()
+	request.TimeoutMillis = 10_000
+	topic, partition := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
+	partition.Offset = before
+	topic.Topic, topic.Partitions = "a", append(topic.Partitions, partition)
+	request.Topics = append(request.Topics, topic)
+	got := ledger.Ask[*kmsg.DeleteRecordsResponse](t, c, request).Topics[0].Partitions[0]
+	if got.ErrorCode != 0 || got.LowWatermark != before {
+		t.Errorf("delete records on a full disk: %v, low watermark %d", kerr.ErrorForCode(got.ErrorCode), got.LowWatermark)
+	}
+}

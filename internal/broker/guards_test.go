@@ -1,0 +1,192 @@
+package broker
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/config"
+	"tidemark/internal/metadata"
+)
+
+// startsWith starts a broker whose ports are all taken, and returns why it ended. One that gets as far as to open a
+// socket ends with an error of the network.
+func startsWith(t *testing.T, o Options, more map[string]string) (log string, err error) {
+	t.Helper()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	address := taken.Addr().String()
+	_, port, _ := net.SplitHostPort(address)
+	o.Properties = map[string]string{"listeners": "PLAINTEXT://" + address, "tidemark.admin.listener": address}
+	for key, value := range more {
+		o.Properties[key] = strings.ReplaceAll(value, "PORT", port)
+	}
+	var lines bytes.Buffer
+	o.Logger = slog.New(slog.NewTextHandler(&lines, nil))
+	b, err := Start(t.Context(), o)
+	if err == nil {
+		stopBroker(t, b)
+		t.Fatal("started, though its port is taken")
+	}
+	return lines.String(), err
+}
+
+func isRefused(err error) bool { return errors.As(err, new(*config.GuardError)) }
+
+func isNetwork(err error) bool { return errors.As(err, new(*net.OpError)) }
+
+func TestMissingGuardsKeepFromStarting(t *testing.T) {
+	for _, c := range []struct{ key, value string }{
+		{"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+		{"create.topic.policy.class.name", "a.B"},
+		{"listener.name.plaintext.plain.sasl.server.callback.handler.class", "a.B"},
+		{"listeners", "PLAINTEXT://127.0.0.1:PORT,SASL_SSL://127.0.0.1:1"},
+	} {
+		props := map[string]string{"log.dirs": t.TempDir(), c.key: c.value}
+		_, err := startsWith(t, Options{}, props)
+		if !isRefused(err) || !strings.Contains(err.Error(), "tidemark.without.guards="+c.key) {
+			t.Errorf("%s: %v", c.key, err)
+		}
+		props["tidemark.without.guards"] = c.key
+		if log, err := startsWith(t, Options{}, props); !isNetwork(err) || !strings.Contains(log, "key="+c.key) {
+			t.Errorf("%s, named: %v\n%s", c.key, err, log)
+		}
+	}
+}
+
+// A listener that asks for more than PLAINTEXT is never opened as plain text.
+func TestSecureListenersStayClosed(t *testing.T) {
+	b := startBroker(t, t.TempDir(), map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+		"tidemark.without.guards": "listeners"})
+	if got := b.Addresses(); len(got) != 1 || len(b.quorum.Image().Broker(1).Endpoints) != 1 {
+		t.Errorf("open are %v, told are %v", got, b.quorum.Image().Broker(1).Endpoints)
+	}
+	_, err := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), "listeners": "SSL://127.0.0.1:PORT",
+		"inter.broker.listener.name": "SSL", "tidemark.without.guards": "listeners"})
+	if isNetwork(err) || !strings.Contains(err.Error(), "--listen") {
+		t.Errorf("without any other: %v", err)
+	}
+}
+
+// What is stored counts as what is in the file; the directory is not touched then.
+func TestStoredGuardsKeepFromStarting(t *testing.T) {
+	dir := t.TempDir()
+	b := startBroker(t, dir, map[string]string{"tidemark.without.guards": "ssl.client.auth"})
+	admin := kadm.NewClient(client(t, b))
+	required := "required"
+	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "ssl.client.auth", Value: &required}}
+	if r, err := admin.AlterBrokerConfigs(t.Context(), set, 1); err != nil || r[0].Err != nil {
+		t.Fatal(r, err)
+	}
+	if _, err := admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "u", Mechanism: kadm.ScramSha256,
+		Iterations: 4096, Password: "topsecret"}}); err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b)
+	props := map[string]string{"log.dirs": dir}
+	if _, err := startsWith(t, Options{}, props); !isRefused(err) {
+		t.Errorf("a dynamic config: %v", err)
+	}
+	props["tidemark.without.guards"] = "ssl.client.auth"
+	log, err := startsWith(t, Options{}, props)
+	if !isNetwork(err) || !strings.Contains(log, "SCRAM credentials") || strings.Contains(log, "topsecret") {
+		t.Errorf("named: %v\n%s", err, log)
+	}
+	if _, err := startsWith(t, Options{ReadOnly: []string{dir}}, nil); !isNetwork(err) {
+		t.Errorf("read-only, which does not heed how the node was reached: %v", err)
+	}
+}
+
+func TestReadOnlyNeedsNoPolicies(t *testing.T) {
+	o := Options{ReadOnly: []string{kafkaDir(t, true)}}
+	if _, err := startsWith(t, o, map[string]string{"alter.config.policy.class.name": "a.B"}); !isNetwork(err) {
+		t.Errorf("a policy for changes: %v", err)
+	}
+	if _, err := startsWith(t, o, map[string]string{"authorizer.class.name": "a.B"}); !isRefused(err) {
+		t.Errorf("an authorizer: %v", err)
+	}
+}
+
+func TestStoredACLsKeepOthersOut(t *testing.T) {
+	d := metadata.NewDelta(metadata.NewImage())
+	acl := &metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, ResourceType: 2, ResourceName: "orders",
+		PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, PermissionType: 3}
+	if err := d.Replay(metadata.Record{Body: acl}); err != nil {
+		t.Fatal(err)
+	}
+	b := startBroker(t, t.TempDir(), nil)
+	for _, c := range []struct {
+		listeners, without string
+		refused            bool
+	}{
+		{"PLAINTEXT://127.0.0.1:1,B://[::1]:2,C://localhost:3", "", false},
+		{"PLAINTEXT://127.0.0.1:1,B://:2", "", true},
+		{"PLAINTEXT://10.0.0.1:1", "", true},
+		{"PLAINTEXT://:1", "acls", false},
+		{"PLAINTEXT://:1", "authorizer.class.name", false},
+		{"PLAINTEXT://127.0.0.1:1,CONTROLLER://:2", "", false},
+	} {
+		props := maps.Clone(b.opts.Properties)
+		maps.Copy(props, map[string]string{"listeners": c.listeners, "tidemark.without.guards": c.without, "node.id": "1",
+			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,B:PLAINTEXT,C:PLAINTEXT,CONTROLLER:PLAINTEXT"})
+		config.FillStandalone(props)
+		node, err := config.NewNode(props)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.static = node
+		if err := b.checkStoredGuards(d.Image()); isRefused(err) != c.refused {
+			t.Errorf("%s without %q: %v", c.listeners, c.without, err)
+		}
+	}
+}
+
+func TestManyUnknownKeysAreSummedUp(t *testing.T) {
+	props := map[string]string{"log.dirs": t.TempDir(), "num.partition": "1"}
+	for i := range 1000 {
+		props["zz."+strings.Repeat("x", i)] = ""
+	}
+	log, _ := startsWith(t, Options{}, props)
+	lines := strings.Count(log, "config is not known")
+	if lines != maxNamed+1 || !strings.Contains(log, "more_keys=981") ||
+		!strings.Contains(log, "did_you_mean=num.partitions") {
+		t.Errorf("%d lines:\n%s", lines, log)
+	}
+}
+
+// A change that is stored and has no effect is warned of, one that is only checked is not.
+func TestSubscriptionsOfClientMetricsAreWarnedOf(t *testing.T) {
+	var log bytes.Buffer
+	b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{
+		"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := client(t, b)
+	for _, name := range []string{"checked", "stored"} {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.ValidateOnly = name == "checked"
+		interval := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		interval.Name, interval.Value = "interval.ms", kmsg.StringPtr("1000")
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: 16, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{interval}}}
+		r, err := req.RequestWith(t.Context(), c)
+		if err != nil || r.Resources[0].ErrorCode != 0 {
+			t.Fatal(r, err)
+		}
+	}
+	stopBroker(t, b)
+	if text := log.String(); !strings.Contains(text, "name=stored") || strings.Contains(text, "name=checked") {
+		t.Errorf("the log:\n%s", text)
+	}
+}

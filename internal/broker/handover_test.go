@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark"
+)
+
+// startLogged starts a broker on a directory and returns what it has logged up to the end of its start.
+func startLogged(t *testing.T, o Options) (b *Broker, logged string) {
+	t.Helper()
+	var log bytes.Buffer
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	if o.Properties == nil {
+		o.Properties = map[string]string{}
+	}
+	o.Properties["listeners"], o.Properties["tidemark.admin.listener"] = "PLAINTEXT://127.0.0.1:0", ""
+	b, err := Start(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b) // nothing writes to the log any more
+	return b, log.String()
+}
+
+// A start that makes a partition anew says what was there.
+func TestMissingPartitionIsNamed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	b := startBroker(t, dir, nil)
+	c := client(t, b)
+	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "full"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "empty"); err != nil {
+		t.Fatal(err)
+	}
+	produceValues(t, c, "full", 0, 7)
+	stopBroker(t, b)
+	for _, folder := range []string{"full-0", "empty-0"} {
+		if err := os.RemoveAll(filepath.Join(dir, folder)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, log := startLogged(t, Options{Properties: map[string]string{"log.dirs": dir}})
+	lines := regexp.MustCompile(`level=WARN msg="the folder of a partition is missing.*`).FindAllString(log, -1)
+	if len(lines) != 1 || !strings.HasSuffix(lines[0], "partition=full-0 dir="+dir+
+		" expected_records=7 expected_end_offset=7") {
+		t.Errorf("got %q, want one line about full-0", lines)
+	}
+	if _, log = startLogged(t, Options{Properties: map[string]string{"log.dirs": dir}}); strings.Contains(log, "missing") {
+		t.Errorf("the next start warns again:\n%s", log)
+	}
+}
+
+// The copy that Kafka had begun for another log directory is shown as such, and goes when the partition is to stay.
+func TestHalfMovedPartition(t *testing.T) {
+	dirs := usedDirs(t, "d", "e")
+	for i, dir := range dirs {
+		from, to := filepath.Join(dir, "a-0"), filepath.Join(dirs[1-i], "a-0.6f7caada4be843dbaf633b7373e811e9-future")
+		if err := os.CopyFS(to, os.DirFS(from)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			t.Fatal(err)
+		}
+	}
+	b := startBroker(t, strings.Join(dirs, ","), nil)
+	admin := kadm.NewClient(client(t, b))
+	described := func() (home string, copies int) {
+		all, err := admin.DescribeBrokerLogDirs(t.Context(), b.config().NodeID, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.EachPartition(func(p kadm.DescribedLogDirPartition) {
+			if p.IsFuture {
+				copies++
+			} else if p.Topic == "a" && p.Partition == 0 {
+				home = p.Dir
+			}
+		})
+		return home, copies
+	}
+	home, copies := described()
+	if copies != 1 || !slices.Contains(dirs, home) {
+		t.Fatalf("a-0 is in %q, and there are %d copies, want 1", home, copies)
+	}
+	stay := kadm.AlterReplicaLogDirsReq{}
+	stay.Add(home, kadm.TopicsSet{"a": {0: {}}})
+	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.config().NodeID, stay)
+	if err != nil || answer["a"][0].Err != nil {
+		t.Fatalf("a-0 is to stay: %v, %v", err, answer)
+	}
+	if now, copies := described(); copies != 0 || now != home {
+		t.Errorf("a-0 is in %q, and there are %d copies, want none", now, copies)
+	}
+}
+
+// Partitions and metadata behind links are served, partitions by the embedded store too.
+func TestLinkedPartitionIsServed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	b := startBroker(t, dir, nil)
+	produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
+	stopBroker(t, b)
+	for _, name := range []string{"a-0", "__cluster_metadata-0"} {
+		target, folder := filepath.Join(t.TempDir(), "elsewhere"), filepath.Join(dir, name)
+		if err := errors.Join(os.Rename(folder, target), os.Symlink(target, folder)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	store, err := tidemark.OpenReadOnly(dir, tidemark.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	if partitions, err := store.Partitions(); err != nil || !slices.Contains(partitions, tidemark.Partition{Topic: "a"}) {
+		t.Errorf("partitions of the store: %v, %v", partitions, err)
+	}
+	b = startBroker(t, dir, nil)
+	if got := consumeValues(t, b, "a", 3); !slices.Equal(got, []string{"v0", "v1", "v2"}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+// A partition whose disk is not mounted is offline, beside others, and is there again when the disk is.
+func TestPartitionWithoutItsDisk(t *testing.T) {
+	dirs := usedDirs(t, "d", "e")
+	found, err := filepath.Glob(filepath.Join(filepath.Dir(dirs[0]), "*", "a-0"))
+	if err != nil || len(found) != 1 {
+		t.Fatalf("folders of a-0: %v, %v", found, err)
+	}
+	target := filepath.Join(t.TempDir(), "disk")
+	if err := errors.Join(os.Rename(found[0], target+".away"), os.Symlink(target, found[0])); err != nil {
+		t.Fatal(err)
+	}
+	for _, mounted := range []bool{false, true} {
+		if mounted {
+			if err := os.Rename(target+".away", target); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b := startBroker(t, strings.Join(dirs, ","), nil)
+		for id := range int32(4) {
+			p, err := b.replicas.Partition("a", id)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := p.Log(); (err != nil) != (id == 0 && !mounted) {
+				t.Errorf("mounted %v: log of a-%d: %v", mounted, id, err)
+			}
+		}
+		stopBroker(t, b)
+	}
+}

@@ -1,0 +1,81 @@
+package broker
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/test/ledger"
+	"tidemark/vfs"
+)
+
+// TestMalformedFilesOfANode damages the small files that say what node and what cluster this is. The broker starts with
+// all topics and records, knows each partition where it was, keeps the old file, and writes one that the next start can
+// read.
+func TestMalformedFilesOfANode(t *testing.T) {
+	for _, file := range []string{"first/__cluster_metadata-0/quorum-state", "first/bootstrap.checkpoint",
+		"first/meta.properties", "second/meta.properties"} {
+		for content, data := range map[string]string{"zeros": string(make([]byte, 100)), "empty": "", "torn": "{\"clus"} {
+			t.Run(file+" "+content, func(t *testing.T) {
+				d := makeTwoDisks(t)
+				name := filepath.Join(filepath.Dir(d.first), file)
+				write(t, name, data)
+				for start := range int64(2) {
+					b, err := startOn(t, vfs.OS(), false, d.first, d.second)
+					if err != nil {
+						t.Fatalf("start %d: %v", start, err)
+					}
+					ledger.Dial(t, b.Addresses()[0]).WaitLed(t, "a", 4)
+					d.check(t, b, false, 1+start)
+					if len(b.lost) > 0 {
+						t.Errorf("start %d: directories are missing", start)
+					}
+					stopBroker(t, b)
+				}
+				kept, _ := filepath.Glob(filepath.Join(filepath.Dir(name), "cut-*"))
+				if len(kept) != 1 {
+					t.Fatalf("kept: %v", kept)
+				}
+				if got, err := os.ReadFile(kept[0]); err != nil || string(got) != data {
+					t.Errorf("%s has %q, %v", kept[0], got, err)
+				}
+			})
+		}
+	}
+}
+
+// A meta.properties that is gone is written again with the id by which the metadata knows the directory.
+func TestMissingIdentityOfOneDirectory(t *testing.T) {
+	d := makeTwoDisks(t)
+	for _, dir := range []string{d.first, d.second} {
+		name := filepath.Join(dir, checkpoint.MetaPropertiesFile)
+		before, err := checkpoint.ReadMetaProperties(vfs.OS(), name)
+		if err == nil {
+			err = os.Remove(name)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := startOn(t, vfs.OS(), false, d.first, d.second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stopBroker(t, b)
+		if after, err := checkpoint.ReadMetaProperties(vfs.OS(), name); err != nil || after != before {
+			t.Errorf("%s says %v, want %v: %v", name, after, before, err)
+		}
+	}
+}
+
+// The only meta.properties cannot be made up for: the cluster's id is nowhere else.
+func TestOnlyIdentityIsNeeded(t *testing.T) {
+	dirs := usedDirs(t, "d")
+	write(t, filepath.Join(dirs[0], "meta.properties"), "")
+	_, err := startOn(t, vfs.OS(), false, dirs[0])
+	if err == nil || !strings.Contains(err.Error(), "meta.properties") {
+		t.Fatalf("got %v", err)
+	}
+	runNamedCommand(t, err)
+}

@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/metadata"
+)
+
+// warnOfMissing names the partitions that this start makes anew although they were there before: somebody removed their
+// folders, or a disk was replaced.
+func (b *Broker) warnOfMissing(image *metadata.Image) {
+	node, missing := b.config().NodeID, 0
+	for topic := range image.Topics() {
+		for id, p := range topic.Partitions() {
+			directory, here := p.Directory(node)
+			if !here || p.LeaderEpoch == 0 { // no start has led it: it may not have got its folder yet
+				directory = metadata.ZeroUUID
+			}
+			tp := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
+			lost, found := b.dirs.FindMissing(tp, directory)
+			if !found || lost.End == 0 {
+				continue
+			}
+			if missing++; missing > maxNoted {
+				continue
+			}
+			fields := []any{"partition", tp.String(), "dir", lost.Dir}
+			if lost.End > 0 {
+				fields = append(fields, "expected_records", lost.Records, "expected_end_offset", lost.End)
+			} else {
+				fields = append(fields, "expected_records", "unknown")
+			}
+			b.log.Warn("the folder of a partition is missing: the partition begins again, empty; if you have a copy of the "+
+				"folder, stop the broker and put it back", fields...)
+		}
+	}
+	if missing > maxNoted {
+		b.log.Warn("the folders of more partitions are missing", "partitions", missing-maxNoted)
+	}
+}

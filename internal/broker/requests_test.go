@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// sum is the sum of a histogram of an API, in seconds.
+func sum(t *testing.T, b *Broker, histogram, api string) float64 {
+	t.Helper()
+	_, body := get(t, b, "/metrics")
+	prefix := fmt.Sprintf("%s_sum{api=%q} ", histogram, api)
+	for line := range strings.Lines(body) {
+		if text, ok := strings.CutPrefix(line, prefix); ok {
+			var seconds float64
+			if _, err := fmt.Sscan(text, &seconds); err != nil {
+				t.Fatal(err)
+			}
+			return seconds
+		}
+	}
+	t.Fatalf("no %s", prefix)
+	return 0
+}
+
+// The time for which a fetch waits for data counts in one histogram, not in the other.
+func TestWaitingIsNoWork(t *testing.T) {
+	b := startBroker(t, t.TempDir(), nil)
+	createTopic(t, b, "a")
+	r := kmsg.NewPtrFetchRequest()
+	r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, 1000, 1, 1<<20, -1
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes, p.CurrentLeaderEpoch = 1<<20, -1
+	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: [16]byte(b.quorum.Image().Topic("a").ID),
+		Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the fetch is counted", func() bool { return sum(t, b, "tidemark_request_seconds", "Fetch") > 0 })
+	whole, work := sum(t, b, "tidemark_request_seconds", "Fetch"), sum(t, b, "tidemark_request_work_seconds", "Fetch")
+	if whole < 1 || whole-work < 1 || work < 0 {
+		t.Errorf("a fetch that waited for 1 s: %v s in all, %v s of work", whole, work)
+	}
+}
+
+// With a codec for __consumer_offsets, a commit that is too large for a batch uncompressed is taken, and is there after
+// a restart.
+func TestOffsetsAreCompressed(t *testing.T) {
+	dir := t.TempDir()
+	for codec := 0; codec <= 4; codec++ {
+		b := startBroker(t, dir, map[string]string{"offsets.topic.compression.codec": fmt.Sprint(codec),
+			"offset.metadata.max.bytes": "32000", "offsets.topic.num.partitions": "1"})
+		admin := kadm.NewClient(client(t, b))
+		if codec == 0 {
+			if _, err := admin.CreateTopic(t.Context(), 40, 1, nil, "a"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var offsets kadm.Offsets
+		for p := range int32(40) {
+			offsets.Add(kadm.Offset{Topic: "a", Partition: p, At: 7, Metadata: strings.Repeat("x", 32_000)})
+		}
+		group := fmt.Sprint("g", codec)
+		committed, err := admin.CommitOffsets(t.Context(), group, offsets)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := committed.Error(); (err == nil) != (codec > 0) {
+			t.Errorf("codec %d: %v", codec, err)
+		}
+		stopBroker(t, b)
+	}
+	b := startBroker(t, dir, map[string]string{"offsets.topic.num.partitions": "1"})
+	for codec := 1; codec <= 4; codec++ {
+		fetched, err := kadm.NewClient(client(t, b)).FetchOffsets(t.Context(), fmt.Sprint("g", codec))
+		if o, ok := fetched.Lookup("a", 39); err != nil || !ok || o.At != 7 {
+			t.Errorf("codec %d after a restart: %+v, %v", codec, o, err)
+		}
+	}
+}

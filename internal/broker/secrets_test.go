@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// What a broker logs, answers and counts shows none of the secrets in its configs, static and dynamic ones.
+func TestSecretsAreNeverShown(t *testing.T) {
+	const secret = "topsecret"
+	var log bytes.Buffer
+	props := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",
+		"tidemark.admin.listener": "127.0.0.1:0",
+		"tidemark.without.guards": "super.users", "super.users": "User:" + secret}
+	for _, key := range []string{"ssl.key.password", "ssl.keystore.key", "sasl.jaas.config", "delegation.token.secret.key",
+		"listener.name.plaintext.ssl.truststore.password", "listener.name.plaintext.scram-sha-256.sasl.jaas.config",
+		"listener.name.plaintext.sasl.oauthbearer.client.credentials.client.secret", "password.encoder.secret",
+		"config.providers.vault.param.token", "my.own.key"} {
+		props[key] = secret
+	}
+	b, err := Start(t.Context(), Options{Properties: props, Logger: slog.New(slog.NewTextHandler(&log,
+		&slog.HandlerOptions{Level: slog.LevelDebug}))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := client(t, b)
+	var answers strings.Builder
+	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: 4, ResourceName: "1",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "listener.name.plaintext.ssl.key.password", Value: kmsg.StringPtr(secret)},
+			{Name: "another.key", Value: kmsg.StringPtr(secret)}}}}
+	altered, err := alter.RequestWith(t.Context(), c)
+	if err != nil || altered.Resources[0].ErrorCode != 0 {
+		t.Fatal(altered, err)
+	}
+	alter.Resources[0].Configs[0].Name = "ssl.key.password" // refused: it needs the prefix of a listener
+	refused, err := alter.RequestWith(t.Context(), c)
+	if err != nil || refused.Resources[0].ErrorCode == 0 {
+		t.Fatal(refused, err)
+	}
+	answers.WriteString(*refused.Resources[0].ErrorMessage)
+	describe := kmsg.NewPtrDescribeConfigsRequest()
+	describe.IncludeSynonyms, describe.IncludeDocumentation = true, true
+	describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: 4, ResourceName: "1"}}
+	described, err := describe.RequestWith(t.Context(), c)
+	if err != nil || len(described.Resources[0].Configs) < 300 {
+		t.Fatal(described, err)
+	}
+	for _, entry := range described.Resources[0].Configs {
+		fmt.Fprintf(&answers, "%s=%v", entry.Name, text(entry.Value))
+		for _, s := range entry.ConfigSynonyms {
+			fmt.Fprintf(&answers, " %s=%v", s.Name, text(s.Value))
+		}
+		answers.WriteString("\n")
+	}
+	metrics, err := http.Get("http://" + b.AdminAddress() + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := io.ReadAll(metrics.Body)
+	metrics.Body.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b)
+	for _, shown := range []string{log.String(), answers.String(), string(page)} {
+		for line := range strings.Lines(shown) {
+			if strings.Contains(line, secret) {
+				t.Errorf("a secret is shown: %s", line)
+			}
+		}
+	}
+}
+
+func text(s *string) string {
+	if s == nil {
+		return "null"
+	}
+	return *s
+}

@@ -1,0 +1,112 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/controller"
+	"tidemark/internal/quorum"
+)
+
+// answerGrace is how long clients may take for the answers that are on their way when the broker stops. Docker ends a
+// container 10 s after SIGTERM, and the logs have yet to be closed.
+const answerGrace = 2 * time.Second
+
+// stop takes down what has been put up, in order. clean: the broker was started as a whole.
+func (b *Broker) stop(ctx context.Context, clean bool) error {
+	b.ready.Store(false)
+	b.fds.serving.Store(false)
+	var errs []error
+	note := func(what string, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", what, err))
+		}
+	}
+	b.endServing(ctx)
+	for _, l := range b.listeners {
+		if err := l.net.Close(); !errors.Is(err, net.ErrClosed) {
+			note("close listener "+l.name, err)
+		}
+	}
+	if clean {
+		note("leave the cluster", b.leave(ctx))
+	}
+	if b.transactions != nil {
+		b.transactions.Close()
+	}
+	if b.dirs != nil {
+		b.dirs.StopLoading()
+	}
+	if b.scheduler != nil {
+		b.scheduler.stop()
+	}
+	if clean && b.replicas != nil && !b.readOnly() {
+		b.replicas.CheckpointHighWatermarks()
+	}
+	if b.quorum != nil {
+		note("close metadata log", b.quorum.Close())
+	}
+	if b.dirs != nil {
+		note("close log directories", b.dirs.Close(b.epoch))
+	}
+	if b.admin != nil {
+		note("close admin port", b.admin.close())
+	}
+	return errors.Join(errs...)
+}
+
+// endServing takes no more requests and answers those in flight: what waits for data, members or its turn is answered
+// as it stands. A client that does not take its answers is cut off.
+func (b *Broker) endServing(ctx context.Context) {
+	if b.door != nil {
+		b.door.shut()
+	}
+	if b.groups != nil {
+		b.groups.Close()
+	}
+	if b.replicas != nil {
+		b.replicas.EndWaits()
+	}
+	if b.server == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerGrace)
+	defer cancel()
+	if err := b.server.Shutdown(ctx); err != nil {
+		b.log.Warn("connections were closed although not all answers had been sent", "waited", answerGrace)
+	}
+	b.serving.Wait()
+}
+
+// door is the metadata for clients. Once the broker stops it takes no more commands, and refuses those that still wait
+// for their turn; the broker itself uses the cluster.
+type door struct {
+	cluster
+	open context.Context
+	shut context.CancelFunc
+}
+
+func newDoor(c cluster) *door {
+	d := &door{cluster: c}
+	d.open, d.shut = context.WithCancel(context.Background())
+	return d
+}
+
+// Submit implements quorum.Door. Errors: also quorum.ErrClosed.
+func (d *door) Submit(ctx context.Context, cmd controller.Command, who auth.Principal) (any, error) {
+	if d.open.Err() != nil {
+		return nil, quorum.ErrClosed
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(d.open, cancel)()
+	result, err := d.cluster.Submit(ctx, cmd, who)
+	if errors.Is(err, context.Canceled) && d.open.Err() != nil {
+		return nil, quorum.ErrClosed
+	}
+	return result, err
+}

@@ -1,0 +1,91 @@
+package broker
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark"
+	"tidemark/internal/metadata"
+)
+
+// setTopicConfig puts the config of a topic at the end of the metadata log.
+func setTopicConfig(t *testing.T, dir, topic, key, value string) {
+	t.Helper()
+	data, err := metadata.Record{Body: &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic,
+		Name: key, Value: &value}}.AppendTo(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	appendMetadata(t, dir, data)
+}
+
+func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
+	for _, c := range []refusedCase{
+		{"one topic", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
+			setTopicConfig(t, dirs[0], "a", tieredKey, "true")
+			return dirs, nil
+		}, "these topics have tiered storage (remote.storage.enable=true), which is not built: a. "},
+		{"beside a config that is not usable", []string{"d"}, func(t *testing.T, dirs []string) ([]string,
+			map[string]string) {
+			setTopicConfig(t, dirs[0], "a", "retention.ms", "a week")
+			setTopicConfig(t, dirs[0], "a", tieredKey, " TRUE")
+			return dirs, map[string]string{"remote.log.storage.system.enable": "true"}
+		}, "tiered storage"},
+	} {
+		t.Run(c.name, c.check)
+	}
+}
+
+// A topic that was tiered once is none any more: Kafka has deleted what was in remote storage.
+func TestFormerTieredTopicIsServed(t *testing.T) {
+	dirs := usedDirs(t, "d")
+	setTopicConfig(t, dirs[0], "a", tieredKey, "true")
+	setTopicConfig(t, dirs[0], "a", tieredKey, "false")
+	startBroker(t, dirs[0], nil)
+}
+
+// Leader epochs that were cut are named before Kafka starts on the directory and deletes what is in remote storage.
+func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
+	dir := usedDirs(t, "d")[0]
+	setTopicConfig(t, dir, "a", tieredKey, "true")
+	for folder, epochs := range map[string]string{"a-0": "0\n1\n0 62\n", "a-1": "0\n1\n0 0\n"} {
+		for _, kind := range []string{"log", "index", "timeindex"} {
+			path := filepath.Join(dir, folder, "00000000000000000000."+kind)
+			if err := os.Rename(path, strings.Replace(path, "00000.", "00062.", 1)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(t, filepath.Join(dir, folder, "leader-epoch-checkpoint"), epochs)
+	}
+	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
+		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err == nil || !strings.Contains(err.Error(), "has cut the leader epochs of "+
+		filepath.Join(dir, "a-0", "leader-epoch-checkpoint")+", and") {
+		t.Errorf("got %v, want a warning of a-0 alone", err)
+	}
+}
+
+// The embedded store refuses every directory of a node, and with it those that have tiered topics.
+func TestStoreRefusesTieredDirectory(t *testing.T) {
+	dir := usedDirs(t, "d")[0]
+	setTopicConfig(t, dir, "a", tieredKey, "true")
+	before := treeHash(t, dir)
+	if _, err := tidemark.Open(dir, tidemark.Options{}); !errors.Is(err, tidemark.ErrOfNode) {
+		t.Errorf("got %v, want ErrOfNode", err)
+	}
+	if treeHash(t, dir) != before {
+		t.Error("the directory was changed")
+	}
+}
+
+func TestReadOnlyNamesTieredTopics(t *testing.T) {
+	dir := usedDirs(t, "d")[0]
+	setTopicConfig(t, dir, "a", tieredKey, "true")
+	_, log := startLogged(t, Options{ReadOnly: []string{dir}})
+	if !strings.Contains(log, "topics have tiered storage") {
+		t.Errorf("the log does not name tiered topics:\n%s", log)
+	}
+}

@@ -1,0 +1,176 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A guard keeps clients out or checks what they do. A broker does not start when its configs ask for one that is not
+// built: it would be open to those whom the guard shuts out.
+
+// guardKey is a key that asks for a guard which is not built. To build the guard is to delete its row.
+type guardKey struct {
+	key     string                 // with the prefix of a listener too; *.KEY stands for all that end so
+	asks    func(text string) bool // nil: every value but Kafka's default and none
+	lost    string                 // what holds without the guard
+	changes bool                   // it concerns changes alone, which a read-only broker refuses anyway
+}
+
+// guardKeys are all of them but [listenersKey], which asks for a guard when a listener is not PLAINTEXT.
+var guardKeys = []guardKey{
+	{key: authorizerKey, lost: "every client may do everything"},
+	{key: superUsersKey, lost: "every client may do what only these users should"},
+	{key: everyoneKey, asks: isNot("true"), lost: "every client may do everything"},
+	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
+	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
+	{key: "client.quota.callback.class", lost: "no client is slowed down"},
+	{key: "principal.builder.class", lost: "every client is User:ANONYMOUS"},
+	{key: "*.callback.handler.class", lost: "no login is checked"},
+	{key: "sasl.login.class", lost: "no login is checked"},
+	{key: "sasl.oauthbearer.jwt.validator.class", lost: "no token is checked"},
+	{key: "sasl.oauthbearer.expected.audience", lost: "no token is checked"},
+	{key: "sasl.oauthbearer.expected.issuer", lost: "no token is checked"},
+	{key: "connections.max.reauth.ms", asks: isPositive, lost: "no client has to log in again"},
+	{key: interBrokerProtocolKey, lost: "only PLAINTEXT is built"},
+	{key: "security.providers", lost: "what these classes check is not checked"},
+	{key: "ssl.client.auth", lost: "no client has to show a certificate"},
+	{key: "ssl.engine.factory.class", lost: "no certificate is checked"},
+}
+
+const (
+	authorizerKey          = "authorizer.class.name"
+	superUsersKey          = "super.users" // of the authorizer, as the next one
+	everyoneKey            = "allow.everyone.if.no.acl.found"
+	listenersKey           = "listeners"
+	interBrokerProtocolKey = "security.inter.broker.protocol"
+	withoutGuardsKey       = "tidemark.without.guards"
+)
+
+// ACLs stands, in tidemark.without.guards, for the access control entries that the metadata holds.
+const ACLs = "acls"
+
+func isNot(value string) func(string) bool {
+	return func(text string) bool { return !strings.EqualFold(text, value) }
+}
+
+func isPositive(text string) bool {
+	n, err := strconv.ParseInt(text, 10, 64)
+	return err != nil || n > 0
+}
+
+// guardKeyOf returns the row of a key, nil when it asks for no guard, whatever its value.
+func guardKeyOf(name string) *guardKey {
+	for i, g := range guardKeys {
+		ending, open := strings.CutPrefix(g.key, "*.")
+		if name == g.key || (open || strings.HasPrefix(name, listenerPrefix)) && strings.HasSuffix(name, "."+ending) {
+			return &guardKeys[i]
+		}
+	}
+	return nil
+}
+
+func (g *guardKey) askedBy(text string) bool {
+	text = strings.TrimSpace(text)
+	if g.asks != nil {
+		return g.asks(text)
+	}
+	def := brokerDefinitions.Lookup(g.key)
+	return text != "" && (def == nil || def.Null || text != def.Default)
+}
+
+// Guard is a guard that is asked for and not built.
+type Guard struct {
+	Key         string // that asks for it
+	Lost        string // what holds without it
+	ChangesOnly bool   // it concerns changes alone
+}
+
+// Guards returns the guards that the static configs ask for and that are not built, by key.
+func (n *Node) Guards() []Guard { return n.guards(n.static) }
+
+// DynamicGuards returns those that are asked for only with stored dynamic configs over the static ones: cluster of the
+// BROKER resource "", broker of the one named as this node.
+func (n *Node) DynamicGuards(cluster, broker map[string]string) []Guard {
+	next, _ := n.WithDynamic(cluster, broker)
+	return added(n.Guards(), next.guards(override(override(n.static, cluster), broker)))
+}
+
+// added returns the guards of after that are not in before.
+func added(before, after []Guard) []Guard {
+	return slices.DeleteFunc(after, func(g Guard) bool { return slices.Contains(before, g) })
+}
+
+// guards looks at the listeners of n and at props, which may hold what n does not use.
+func (n *Node) guards(props map[string]string) []Guard {
+	var guards []Guard
+	if closed := n.broker.closedListeners(); closed != "" {
+		g := Guard{Key: listenersKey, Lost: "listeners stay closed: " + closed}
+		if len(n.broker.ClientListeners()) == 0 {
+			g.Lost += "; no other is left, so give --listen 127.0.0.1:9092 too, for clients of this machine"
+		}
+		guards = append(guards, g)
+	}
+	for name, text := range props {
+		if g := guardKeyOf(name); g != nil && g.askedBy(text) && !n.isPluginKey(name) {
+			guards = append(guards, Guard{name, g.lost, g.changes})
+		}
+	}
+	slices.SortFunc(guards, func(a, b Guard) int { return strings.Compare(a.Key, b.Key) })
+	return guards
+}
+
+// WithoutGuards returns those of the guards without which tidemark.without.guards lets the broker start. The error is a
+// [*GuardError] about the others.
+func (n *Node) WithoutGuards(asked []Guard) (allowed []Guard, err error) {
+	named := n.list(withoutGuardsKey)
+	var missing []Guard
+	for _, g := range asked {
+		if slices.Contains(named, g.Key) || g.Key == ACLs && slices.Contains(named, authorizerKey) {
+			allowed = append(allowed, g)
+		} else {
+			missing = append(missing, g)
+		}
+	}
+	if missing == nil {
+		return allowed, nil
+	}
+	return allowed, &GuardError{Missing: missing, named: named}
+}
+
+// GuardError refuses to start without guards that are asked for and not built.
+type GuardError struct {
+	Missing []Guard
+	named   []string // in tidemark.without.guards
+}
+
+func (e *GuardError) Error() string {
+	text := "the broker does not start, since these settings ask for protection that is not built:"
+	named := slices.Clone(e.named)
+	for _, g := range e.Missing {
+		text += fmt.Sprintf("\n  %s: without it, %s", g.Key, g.Lost)
+		named = append(named, g.Key)
+	}
+	return text + "\nto start without it, with a warning each time, add to server.properties or give with --set:\n  " +
+		withoutGuardsKey + "=" + strings.Join(named, ",")
+}
+
+// UnknownWithoutGuards returns what tidemark.without.guards names and is no guard that is missing: misspelt, or built.
+func (n *Node) UnknownWithoutGuards() []string {
+	return filter(n.list(withoutGuardsKey), func(name string) bool {
+		return name != ACLs && name != listenersKey && guardKeyOf(name) == nil
+	})
+}
+
+// checkNewGuards refuses a dynamic change that asks for a guard which is not built: the broker would not start again.
+func (n *Node) checkNewGuards(next *Node) error {
+	_, err := n.WithoutGuards(added(n.guards(n.effective), next.guards(next.effective)))
+	var refused *GuardError
+	if errors.As(err, &refused) {
+		g := refused.Missing[0]
+		return invalidConfig("%s asks for protection that is not built: without it, %s", g.Key, g.Lost)
+	}
+	return nil
+}

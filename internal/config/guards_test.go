@@ -1,0 +1,139 @@
+package config
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func keysOf(guards []Guard) []string {
+	var keys []string
+	for _, g := range guards {
+		keys = append(keys, g.Key)
+	}
+	return keys
+}
+
+func TestGuardsAreAskedFor(t *testing.T) {
+	for _, c := range []struct {
+		props string // separated by ;
+		want  string // by ,
+	}{
+		{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer;super.users=User:a",
+			"authorizer.class.name,super.users"},
+		{"authorizer.class.name=;allow.everyone.if.no.acl.found=true", ""},
+		{"allow.everyone.if.no.acl.found=False", "allow.everyone.if.no.acl.found"},
+		{"create.topic.policy.class.name=a.B;alter.config.policy.class.name=a.C",
+			"alter.config.policy.class.name,create.topic.policy.class.name"},
+		{"principal.builder.class=a.B;client.quota.callback.class=a.C",
+			"client.quota.callback.class,principal.builder.class"},
+		{"principal.builder.class=org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", ""},
+		{"sasl.server.callback.handler.class=a.B", "sasl.server.callback.handler.class"},
+		{"listener.name.x.plain.sasl.server.callback.handler.class=a.B",
+			"listener.name.x.plain.sasl.server.callback.handler.class"},
+		{"plain.sasl.server.callback.handler.class=a.B", "plain.sasl.server.callback.handler.class"},
+		{"rsm.config.sasl.login.callback.handler.class=a.B", ""},
+		{"connections.max.reauth.ms=0;ssl.client.auth=none", ""},
+		{"connections.max.reauth.ms=1;listener.name.x.ssl.client.auth=required",
+			"connections.max.reauth.ms,listener.name.x.ssl.client.auth"},
+		{"ssl.keystore.location=/a;sasl.enabled.mechanisms=PLAIN;metric.reporters=a.B;delegation.token.secret.key=x", ""},
+		{"listeners=SSL://:1;inter.broker.listener.name=SSL", "listeners"},
+		{"listeners=SASL_SSL://:1;security.inter.broker.protocol=SASL_SSL", "listeners,security.inter.broker.protocol"},
+		{"listeners=IN://:1,OUT://:2;inter.broker.listener.name=IN;" +
+			"listener.security.protocol.map=IN:PLAINTEXT,OUT:sasl_plaintext", "listeners"},
+		{"listeners=PLAINTEXT://:1,CONTROLLER://:2;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", ""},
+	} {
+		n := alone(t, settings(c.props))
+		if got := strings.Join(keysOf(n.Guards()), ","); got != c.want {
+			t.Errorf("%s:\n\tgot  %s\n\twant %s", c.props, got, c.want)
+		}
+		if got := n.Unknown(); c.want != "" && got != nil {
+			t.Errorf("%s: not known are %v", c.props, got)
+		}
+	}
+}
+
+func settings(text string) map[string]string {
+	props := map[string]string{}
+	for pair := range strings.SplitSeq(text, ";") {
+		key, value, _ := strings.Cut(pair, "=")
+		props[key] = value
+	}
+	return props
+}
+
+func TestWithoutGuards(t *testing.T) {
+	asked := "authorizer.class.name=a.B;super.users=User:secret;ssl.client.auth=required"
+	n := alone(t, settings(asked+";tidemark.without.guards=super.users, authoriser"))
+	allowed, err := n.WithoutGuards(n.Guards())
+	var refused *GuardError
+	if !slices.Equal(keysOf(allowed), []string{"super.users"}) || !errors.As(err, &refused) {
+		t.Fatalf("allowed %v, %v", allowed, err)
+	}
+	if got := n.UnknownWithoutGuards(); !slices.Equal(got, []string{"authoriser"}) {
+		t.Errorf("not known: %v", got)
+	}
+	for _, want := range []string{"\n  authorizer.class.name: ", "\n  ssl.client.auth: ",
+		"tidemark.without.guards=super.users,authoriser,authorizer.class.name,ssl.client.auth"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%q is not in: %v", want, err)
+		}
+	}
+	_, wayOut, _ := strings.Cut(err.Error(), "tidemark.without.guards=")
+	n = alone(t, settings(asked+";tidemark.without.guards="+wayOut))
+	if allowed, err = n.WithoutGuards(append(n.Guards(), Guard{Key: ACLs})); err != nil || len(allowed) != 4 {
+		t.Errorf("with all that the error names: %v, %v", allowed, err)
+	}
+}
+
+func TestDynamicGuards(t *testing.T) {
+	n := alone(t, settings("ssl.client.auth=requested;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
+	got := keysOf(n.DynamicGuards(map[string]string{"log.retention.ms": "1"}, map[string]string{
+		"principal.builder.class": "a.B", "listeners": "PLAINTEXT://127.0.0.1:1,OUT://127.0.0.1:2"}))
+	if want := []string{"listeners", "principal.builder.class"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for _, c := range []Change{{"ssl.client.auth", Set, "required"}, {"listeners", Set, "PLAINTEXT://a:1,OUT://a:2"}} {
+		n := alone(t, settings("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
+		if err := n.CheckBrokerChanges(true, nil, []Change{c}); !errors.Is(err, ErrInvalidRequest) {
+			t.Errorf("%v, with which the broker would not start again: %v", c, err)
+		}
+		n = alone(t, settings("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL;tidemark.without.guards="+c.Name))
+		if err := n.CheckBrokerChanges(true, nil, []Change{c}); err != nil {
+			t.Errorf("%v, without which the broker may start: %v", c, err)
+		}
+	}
+}
+
+func TestListenOn(t *testing.T) {
+	props := settings("listeners=OUT://:9092,CONTROLLER://:9093;advertised.listeners=OUT://h:1;" +
+		"listener.security.protocol.map=OUT:SASL_SSL,CONTROLLER:PLAINTEXT;inter.broker.listener.name=OUT;" +
+		"controller.listener.names=CONTROLLER;controller.quorum.voters=1@h:9093")
+	if lost := keysOf(ListenOn(props, "127.0.0.1:1")); !slices.Equal(lost, []string{"listeners"}) {
+		t.Errorf("lost %v", lost)
+	}
+	b := alone(t, props).Broker()
+	want := []Listener{{"PLAINTEXT", "PLAINTEXT", "127.0.0.1", 1}}
+	if got := b.ClientListeners(); !slices.Equal(got, want) || len(b.Listeners) != 2 {
+		t.Errorf("got %v", b.Listeners)
+	}
+	ListenOn(props, "0.0.0.0:1")
+	if got := alone(t, props).Broker().AdvertisedListeners; len(got) != 1 || got[0].Host != "" || got[0].Port != 1 {
+		t.Errorf("on every address: advertised %v", got)
+	}
+}
+
+func TestSuggest(t *testing.T) {
+	for typed, want := range map[string]string{
+		"num.partition": "num.partitions", "NUM.PARTITIONS": "num.partitions", "num_partitions": "num.partitions",
+		"log.retention.msec": "log.retention.ms", "retention.ms": "log.retention.ms",
+		"authorizer.class": "authorizer.class.name",
+		"super.user":       "super.users", "listener.name.out.ssl.client.aut": "listener.name.out.ssl.client.auth",
+		"zookeeper.connect": "", "x": "", "": "", "broker.id.generation.enable": "",
+	} {
+		if got := Suggest(typed); got != want {
+			t.Errorf("%s: got %q, want %q", typed, got, want)
+		}
+	}
+}

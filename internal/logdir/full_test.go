@@ -1,0 +1,118 @@
+package logdir
+
+import (
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// openSmall opens a directory whose partitions have small segments.
+func openSmall(t *testing.T, fsys vfs.FS) *Set {
+	t.Helper()
+	s, err := Open(testOptions(fsys, &byHand{}, "/one"))
+	if err == nil {
+		err = s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment {
+			return Assignment{Assigned: true, TopicID: [16]byte{9}, Config: smallSegments()}
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func smallSegments() commitlog.Config {
+	c := commitlog.DefaultConfig()
+	c.SegmentBytes = 200
+	return c
+}
+
+// TestRecordsDeletedOnAFullDisk recovers a partition on a full disk. It can be read, and records can be deleted:
+// their segments leave the disk, but for the last one. With room again appends go on behind what was there, and a
+// crash brings nothing back that was deleted.
+func TestRecordsDeletedOnAFullDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openSmall(t, mem)
+	log, err := s.Create(partitionA, [16]byte{9}, smallSegments())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 12 {
+		appendOne(t, log, "a value of some length")
+	}
+	last := log.EndOffset()
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
+	}
+	remove(t, mem, "/one/"+cleanMarker)
+
+	full := true
+	s = openSmall(t, faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if full && op == faultfs.WriteAt {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}
+		return nil
+	})))
+	if log, err = s.Log(partitionA); err != nil || log.EndOffset() != last {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	if _, err := log.AppendAsLeader(oneRecord(t), commitlog.AppendOptions{}); !errors.Is(err, commitlog.ErrDiskFull) {
+		t.Errorf("append on a full disk: %v", err)
+	}
+	log.UpdateHighWatermark(last)
+	if err := log.SetStartOffset(last - 1); err != nil {
+		t.Fatal(err)
+	}
+	before := countSegments(t, mem)
+	s.retain()
+	s.WriteDown()
+	if n := countSegments(t, mem); n != 1 || before < 3 {
+		t.Errorf("%d of %d segments stay on the disk, want 1", n, before)
+	}
+
+	full = false
+	s.WriteDown()
+	if log, err = s.Log(partitionA); err != nil || log.StartOffset() != last-1 {
+		t.Fatalf("the log starts at %d, want %d: %v", log.StartOffset(), last-1, err)
+	}
+	if offset := appendOne(t, log, "when there is room"); offset != last {
+		t.Errorf("appended at %d, want %d", offset, last)
+	}
+	mem.SyncAll()
+	s = openSmall(t, mem.CrashClone(rand.New(rand.NewPCG(1, 1)), 1))
+	if log, err = s.Log(partitionA); err != nil || log.StartOffset() != last-1 || log.EndOffset() != last+1 {
+		t.Errorf("after a crash the log goes from %d to %d: %v", log.StartOffset(), log.EndOffset(), err)
+	}
+}
+
+func oneRecord(t *testing.T) []byte {
+	t.Helper()
+	b := record.NewBuilder(record.DefaultBuilderOptions())
+	if err := b.Append(testNow.UnixMilli(), nil, []byte("v"), nil); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func countSegments(t *testing.T, fsys vfs.FS) (n int) {
+	t.Helper()
+	entries, err := fsys.ReadDir("/one/a-0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".log") {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,185 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"tidemark/internal/checkpoint"
+)
+
+// maxPause is how many looks are left out at most between two attempts to load a directory whose logs cannot be read.
+const maxPause = 64
+
+// errNoIdentity keeps a directory offline that says nothing about itself: the disk may not be mounted yet.
+var errNoIdentity = errors.New("it has no " + checkpoint.MetaPropertiesFile)
+
+// LookAgain takes in the directories that were offline at the start and can be used now.
+func (s *Set) LookAgain() {
+	for _, d := range s.all() {
+		if !s.mayReturn(d) {
+			continue
+		}
+		returned, err := s.openReturned(d)
+		if err != nil {
+			s.stayOffline(d, err)
+			continue
+		}
+		if err := s.loadReturned(d, returned); err != nil {
+			s.stayOffline(d, errors.Join(err, returned.unlock()))
+			d.pause = min(max(1, 2*d.pause), maxPause)
+			d.wait = d.pause
+		}
+	}
+}
+
+// mayReturn tells whether it is time to look at a directory.
+func (s *Set) mayReturn(d *directory) bool {
+	s.mu.RLock()
+	returns := d.failure != nil && d.returns && !s.closed
+	s.mu.RUnlock()
+	if returns && d.wait > 0 {
+		d.wait--
+		return false
+	}
+	return returns
+}
+
+// openReturned opens a directory again that was offline, and proves that it is one of this node's.
+func (s *Set) openReturned(d *directory) (*directory, error) {
+	if _, err := s.opts.FS.Stat(d.path); err != nil {
+		return nil, err
+	}
+	if _, err := s.opts.FS.Stat(d.file(checkpoint.MetaPropertiesFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, errNoIdentity
+	}
+	if err := d.unlock(); err != nil { // it was opened, and failed while its logs were loaded
+		return nil, err
+	}
+	returned, err := openDirectory(s.opts.FS, d.path, false)
+	if err == nil && returned.nameless != nil {
+		err = errors.Join(returned.nameless, returned.unlock())
+	}
+	if err != nil {
+		return nil, err
+	}
+	dirs := slices.Clone(s.all())
+	dirs[slices.Index(dirs, d)] = returned
+	if err := checkIdentities(dirs); err != nil {
+		return nil, errors.Join(err, returned.unlock())
+	}
+	return returned, nil
+}
+
+// stayOffline notes why a directory still cannot be used. It is logged when the reason is another than before.
+func (s *Set) stayOffline(d *directory, cause error) {
+	s.mu.Lock()
+	changed := d.failure.Error() != cause.Error()
+	d.failure = cause
+	s.mu.Unlock()
+	if changed {
+		s.opts.Logger.Warn("log directory stays offline", "dir", d.path, "error", cause)
+	}
+}
+
+// loadReturned opens the logs of a directory that is there again, and takes it in.
+func (s *Set) loadReturned(old, d *directory) error {
+	s.abandon(old)
+	if err := d.begin(s.opts.Logger); err != nil {
+		return fmt.Errorf("read checkpoints: %w", err)
+	}
+	folders, err := s.listDirectory(d)
+	if err == nil {
+		err = s.checkShared(folders)
+	}
+	if err == nil {
+		folders, err = s.withoutReplaced(folders)
+	}
+	if err != nil {
+		return err
+	}
+	partitions, others := s.sortFolders(folders, s.assign)
+	err = s.eachFolder(partitions, func(f found) error { return s.loadFolder(s.loading, f, s.assign) })
+	if err == nil {
+		err = s.eachFolder(others, func(f found) error { return s.loadOther(s.loading, f, s.assign) })
+	}
+	if err = errors.Join(err, s.failureOf(d)); err == nil {
+		err = s.keepRecovered(d)
+	}
+	if err != nil {
+		s.abandon(d)
+		return err
+	}
+	s.takeIn(old, d)
+	return nil
+}
+
+// abandon closes the logs of a directory and takes them out of the set.
+func (s *Set) abandon(d *directory) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {
+		for tp, e := range held {
+			if e.dir == d {
+				_ = e.log.Abandon() // it never fails
+				delete(held, tp)
+			}
+		}
+	}
+	maps.DeleteFunc(s.away, func(_ checkpoint.TopicPartition, a *away) bool { return a.dir == d })
+}
+
+// takeIn puts a directory in the place of itself as it was when it was offline.
+func (s *Set) takeIn(old, d *directory) {
+	s.mu.Lock()
+	dirs := slices.Clone(s.dirs)
+	dirs[slices.Index(dirs, old)] = d
+	s.dirs = dirs
+	in := s.heldBy(d)
+	s.mu.Unlock()
+	s.opts.Logger.Info("log directory is online again", "dir", d.path, "partitions", len(in))
+	if s.opts.Online != nil {
+		s.opts.Online(d.path, in)
+	}
+}
+
+// withoutReplaced marks the folders of partitions as stray that were made again in another directory while this one was
+// offline.
+func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
+	for _, f := range folders {
+		s.mu.RLock()
+		other := s.logs[f.tp]
+		s.mu.RUnlock()
+		if other != nil && f.mark == "" {
+			if f, err = s.strandReplaced(f, other.log.Dir()); err != nil {
+				return nil, err
+			}
+		}
+		left = append(left, f)
+	}
+	return left, nil
+}
+
+// strandReplaced marks a folder as stray whose partition goes on in another directory, and returns it as it is then.
+// Its files stay.
+func (s *Set) strandReplaced(f found, other string) (found, error) {
+	stray := f
+	stray.folder, stray.mark = markedFolder(f.tp, s.opts.NewID(), strayMark), strayMark
+	marked := stray.path()
+	err := s.renameFolder(f.path(), marked)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		return f, err
+	}
+	s.opts.Logger.Warn("partition is in two log directories: the folder that the cluster does not know any more was "+
+		"renamed, nothing was removed", "partition", f.tp.String(), "folder", marked, "used", other)
+	return stray, nil
+}
+
+// StopLoading ends the loading of directories that are there again. [Set.Close] may follow when the scheduler has
+// stopped.
+func (s *Set) StopLoading() { s.stopLoading() }

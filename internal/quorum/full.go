@@ -1,0 +1,190 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"tidemark/internal/commitlog"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// unwritten is what has no room on the disk. While disk is set, Options.FS keeps all changes in memory.
+type unwritten struct {
+	disk    *Options // as the quorum was opened
+	batches []record.Batch
+	state   electionState
+}
+
+// keepInMemory goes on with the metadata log in memory: the disk has no room for what a start writes, or for the
+// deletion of a topic that would make room.
+func (q *Quorum) keepInMemory(cause error) {
+	disk := q.o
+	q.unwritten = unwritten{disk: &disk, state: q.unwritten.state}
+	q.o.FS, q.o.Files, q.o.Pages, q.o.Clean = vfs.Overlay(disk.FS), nil, nil, false
+	q.o.Logger.Error("the disk is full: the metadata log goes on in memory, and takes deletions of topics only, until "+
+		"there is room", "dir", q.dir, "error", cause)
+}
+
+// hasLog tells whether a folder has a metadata log. A new cluster is not begun in memory.
+func hasLog(fsys vfs.FS, dir string) bool {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return false
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.Size() > 0 && strings.HasSuffix(e.Name(), segment.LogSuffix) {
+			return true
+		}
+	}
+	return false
+}
+
+// fitsInMemory reports whether a command is taken while the disk is full: what every start and stop says again, and
+// what makes room.
+func fitsInMemory(cmd controller.Command) bool {
+	switch cmd.(type) {
+	case controller.RegisterBroker, controller.BrokerHeartbeat, controller.AssignReplicasToDirs,
+		controller.DirectoriesOnline, controller.DeleteTopics:
+		return true
+	}
+	return false
+}
+
+// switchToMemory takes the log to memory while the quorum is at work. The caller has the turn.
+func (q *Quorum) switchToMemory(cause error) error {
+	end := q.log.EndOffset()
+	if err := q.log.Abandon(); err != nil {
+		return err
+	}
+	q.keepInMemory(cause)
+	log, err := commitlog.Open(q.logOptions(false))
+	if err != nil {
+		return err
+	}
+	if log.EndOffset() != end {
+		return errors.Join(fmt.Errorf("the metadata log ends at %d, it was at %d", log.EndOffset(), end), log.Abandon())
+	}
+	q.setLog(log)
+	q.loader = metadata.NewLoader(q.Image())
+	return nil
+}
+
+// Settle writes what was kept in memory when there is room for it. It reports whether nothing is left. The scheduler
+// calls it now and then.
+func (q *Quorum) Settle() bool {
+	<-q.turn
+	defer func() { q.turn <- struct{}{} }()
+	return q.settle()
+}
+
+// settle is Settle for one who has the turn.
+func (q *Quorum) settle() bool {
+	if q.unwritten.disk == nil {
+		return true
+	}
+	if q.failure != nil || !q.hasRoom() {
+		return false
+	}
+	memory, kept := q.o, q.unwritten
+	q.o = *kept.disk
+	log, err := q.write(kept)
+	switch {
+	case err == nil:
+		_ = q.log.Abandon() // it is in memory
+		q.setLog(log)
+		q.unwritten = unwritten{state: kept.state}
+		q.o.Logger.Info("the disk has room again: the metadata log is written", "dir", q.dir, "end_offset", log.EndOffset())
+		return true
+	case vfs.IsFull(err):
+		q.o = memory
+	default:
+		q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
+	}
+	return false
+}
+
+// roomWanted is how much must be free on the disk before it is tried to write to it again.
+const roomWanted = 64 << 10
+
+func (q *Quorum) hasRoom() bool {
+	free, known, err := vfs.FreeBytes(q.unwritten.disk.FS, q.o.LogDir)
+	return err != nil || !known || free >= roomWanted
+}
+
+// write opens the log on the disk and appends what it lacks.
+func (q *Quorum) write(kept unwritten) (log *commitlog.Log, err error) {
+	if log, err = commitlog.Open(q.logOptions(false)); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, log.Abandon())
+		}
+	}()
+	if err = kept.state.write(q.o.FS, q.dir); err != nil {
+		return nil, err
+	}
+	if err = log.AssignEpoch(q.epoch); err != nil {
+		return nil, err
+	}
+	for _, batch := range kept.batches {
+		h := batch.Header()
+		if h.BaseOffset < log.EndOffset() {
+			continue // an attempt before got so far
+		}
+		info, err := log.AppendAsLeader(bytes.Clone(batch), commitlog.AppendOptions{LeaderEpoch: h.LeaderEpoch,
+			Origin: commitlog.OriginRaft})
+		if err == nil && info.BaseOffset != h.BaseOffset {
+			err = fmt.Errorf("batch for offset %d was appended at %d", h.BaseOffset, info.BaseOffset)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err = log.Flush(); err != nil {
+		return nil, err
+	}
+	log.UpdateHighWatermark(log.EndOffset())
+	return log, nil
+}
+
+// A deletion waits at most settleTries times settlePause for the room that it makes.
+const (
+	settleTries = 50
+	settlePause = 100 * time.Millisecond
+)
+
+// awaitRoom waits until the deletion of a topic is on the disk. It gives up when the room that it makes is not enough:
+// the topic is gone, and is there again, empty, when the process dies before there is room.
+func (q *Quorum) awaitRoom(ctx context.Context) {
+	for range settleTries {
+		if q.Settle() || q.o.After == nil {
+			return
+		}
+		over := make(chan struct{})
+		q.o.After(settlePause, func() { close(over) })
+		select {
+		case <-over:
+		case <-ctx.Done():
+			return
+		}
+	}
+	q.o.Logger.Warn("a topic was deleted, but the disk is still full: the deletion is not written yet")
+}
+
+// closeFull ends a log that cannot be closed in good order for want of room. The next start recovers it.
+func (q *Quorum) closeFull(err error) error {
+	if !vfs.IsFull(err) {
+		return err
+	}
+	q.o.Logger.Warn("the disk is full: the metadata log is recovered at the next start", "dir", q.dir, "error", err)
+	return nil
+}

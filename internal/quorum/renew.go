@@ -1,0 +1,66 @@
+package quorum
+
+import (
+	"errors"
+
+	"tidemark/internal/commitlog"
+	"tidemark/record"
+)
+
+// renewDamaged begins the log anew behind a snapshot of the present image when a batch is damaged that the snapshot
+// read at the start has replaced. What lies behind that one was read and is whole.
+//
+// Kafka: it recovers the whole log at every start, also after a clean stop, and cuts it at the first bad batch. All
+// metadata written since the older snapshot would be gone.
+func (q *Quorum) renewDamaged() error {
+	n := len(q.snapshots.list)
+	if n == 0 || q.loader.TransactionStart() >= 0 {
+		return nil
+	}
+	damage, err := q.damageBelow(q.snapshots.list[n-1].EndOffset)
+	if err != nil || damage == nil {
+		return err
+	}
+	q.o.Logger.Warn("the metadata log is damaged where a snapshot has replaced it: it begins anew with another snapshot",
+		"error", damage)
+	if _, _, err := q.snapshot(q.o.Clock()); err != nil {
+		return err
+	}
+	if err := q.log.TruncateFully(q.Image().Offset() + 1); err != nil {
+		return err
+	}
+	q.snapshots.list, err = q.dropOldSnapshots(q.snapshots.list)
+	return err
+}
+
+// damageBelow reads the log up to an offset and returns the first damage, nil when there is none.
+func (q *Quorum) damageBelow(end int64) (damage *record.CorruptError, err error) {
+	var buf []byte
+	for offset := q.log.StartOffset(); offset < end; {
+		slice, err := q.log.Read(offset, commitlog.ReadOptions{MaxBytes: readChunkBytes, MinOneBatch: true, UpTo: end})
+		if errors.As(err, &damage) {
+			return damage, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		buf, err = slice.AppendTo(buf[:0])
+		slice.Release()
+		if err != nil {
+			return nil, err
+		}
+		next := offset
+		for rest := buf; len(rest) > 0; {
+			h, _, more, err := record.NextEntry(rest)
+			if err != nil {
+				break // cut by the size of the read
+			}
+			next, rest = h.NextOffset(), more
+		}
+		if next == offset {
+			return nil, nil // the snapshot ends inside a batch
+		}
+		offset = next
+	}
+	return nil, nil
+}
