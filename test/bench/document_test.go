@@ -12,7 +12,13 @@ import (
 	"time"
 )
 
-// document is what is known so far. Its JSON is bench.json; names and meanings of its fields stay, new ones may come.
+// Files that a run writes, relative to the top of the repository.
+const (
+	pageFile    = "doc/bench.md"
+	figuresFile = "test/bench/bench.json"
+)
+
+// document holds all results. bench.json is its JSON: fields may be added, but keep their names and meanings.
 type document struct {
 	Format  int            `json:"format"`  // 1
 	Date    string         `json:"date"`    // when this was written, UTC
@@ -51,7 +57,7 @@ type result struct {
 	Rounds              []round `json:"rounds"`
 }
 
-// round is one turn of both. The names of figures are those of the list in labels, and samples.
+// round is one turn of both brokers.
 type round struct {
 	Kafka    figures `json:"kafka"`
 	Tidemark figures `json:"tidemark"`
@@ -83,7 +89,7 @@ func openDocument() (*document, error) {
 	}
 	d := &document{}
 	if *addFlag && *outFlag != "" {
-		text, err := os.ReadFile(filepath.Join(*outFlag, "bench.json"))
+		text, err := os.ReadFile(filepath.Join(*outFlag, figuresFile))
 		if err == nil {
 			err = json.Unmarshal(text, d)
 		}
@@ -189,7 +195,7 @@ func (d *document) write() error {
 	if err != nil {
 		return err
 	}
-	for name, text := range map[string][]byte{"bench.json": append(text, '\n'), "bench.md": []byte(d.markdown())} {
+	for name, text := range map[string][]byte{figuresFile: append(text, '\n'), pageFile: []byte(d.markdown())} {
 		name = filepath.Join(*outFlag, name)
 		err = errors.Join(err, os.WriteFile(name+".new", text, 0o644), os.Rename(name+".new", name))
 	}

@@ -106,8 +106,8 @@ func TestDocument(t *testing.T) {
 	}
 	page := d.markdown()
 	for _, want := range []string{
-		"| the same: p99 at 4 connections | 10.0 ms | 2.00† ms | **0.2** (0.167–0.25) | ≤ ¼ | yes |  |",
-		"| throughput of produce, broker on one core | 300 MB/s | 450 MB/s | **1.50** (1.50–1.50) | ≥ 2 | **no** | 1.80 |",
+		"| look-up by time, batches of 1 MiB, 4 connections: p99 | 10.0 ms | 2.00† ms | **0.2** (0.167–0.25) |",
+		"| throughput of produce, broker on one core | 300 MB/s | 450 MB/s | **1.50** (1.50–1.50) |",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("no line %q in\n%s", want, page)
@@ -115,10 +115,10 @@ func TestDocument(t *testing.T) {
 	}
 }
 
-// The page in doc is the one of the figures beside it.
+// The page in doc is made from the figures of bench.json.
 func TestPage(t *testing.T) {
-	const dir = "../../doc"
-	text, err := os.ReadFile(filepath.Join(dir, "bench.json"))
+	const top = "../.."
+	text, err := os.ReadFile(filepath.Join(top, figuresFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,12 +127,12 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.judge()
-	page, err := os.ReadFile(filepath.Join(dir, "bench.md"))
+	page, err := os.ReadFile(filepath.Join(top, pageFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(d.markdown(), string(page)); diff != "" {
-		t.Errorf("doc/bench.md is not the page of doc/bench.json; make bench-kafka writes both: %s", diff)
+		t.Errorf("%s does not show the figures of %s; make bench-kafka writes both: %s", pageFile, figuresFile, diff)
 	}
 }
 

@@ -141,37 +141,34 @@ func count(n int, what string) string {
 	return fmt.Sprint(n, " ", what)
 }
 
-// target is a line of what Tidemark is to reach.
+// target is a headline figure and the ratio that the project aims at.
 type target struct {
 	What    string  `json:"what"`
 	Case    string  `json:"case"`
 	Figure  string  `json:"figure"`
 	Limit   float64 `json:"limit"` // of Tidemark ÷ Kafka
 	AtLeast bool    `json:"atLeast"`
-	wanted  string
 	unit    string
 }
 
 var targets = []target{
-	{"produce 1 KiB, acks=all, batches of 1 MiB: broker CPU", produceBig, "cpuSecondsPerGB", 1. / 3, false, "≤ ⅓",
-		"s/GB"},
+	{"produce 1 KiB, acks=all, batches of 1 MiB: broker CPU", produceBig, "cpuSecondsPerGB", 1. / 3, false, "s/GB"},
 	{"produce 100 B, batches of 1 MiB: broker CPU a record", produceSmall, "cpuMicrosPerOperation", 1. / 3, false,
-		"≤ ⅓", "µs"},
-	{"the same, then", produceSmall, "cpuMicrosPerOperation", 1. / 4, false, "≤ ¼", "µs"},
-	{"consume from the page cache: broker CPU", consumeWarm, "cpuSecondsPerGB", 2. / 3, false, "≤ ⅔", "s/GB"},
-	{"throughput of produce, broker on one core", producePinned, "megabytesPerSecond", 2, true, "≥ 2", "MB/s"},
-	{"throughput of consume, broker on one core", consumePinned, "megabytesPerSecond", 2, true, "≥ 2", "MB/s"},
+		"µs"},
+	{"consume from the page cache: broker CPU", consumeWarm, "cpuSecondsPerGB", 2. / 3, false, "s/GB"},
+	{"throughput of produce, broker on one core", producePinned, "megabytesPerSecond", 2, true, "MB/s"},
+	{"throughput of consume, broker on one core", consumePinned, "megabytesPerSecond", 2, true, "MB/s"},
 	{"look-up by time, batches of 1 MiB of 1 KiB records: broker CPU", lookUp4, "cpuMicrosPerOperation", 1. / 4, false,
-		"≤ ¼", "µs"},
-	{"the same: p99 at 4 connections", lookUp4, "p99Millis", 1. / 4, false, "≤ ¼", "ms"},
-	{"end-to-end p99 at 2 000 records/s", endToEnd2000, "p99Millis", 1. / 2, false, "≤ ½", "ms"},
-	{"start until the first acknowledged produce", startClean, "startMillis", 1. / 40, false, "≤ 1⁄40", "ms"},
-	{"the same: CPU", startClean, "startCPUMillis", 1. / 100, false, "≤ 1⁄100", "ms"},
-	{"resident memory, idle", startClean, "idleMiB", 1. / 15, false, "≤ 1⁄15", "MiB"},
-	{"resident memory under produce load", produceBig, "residentMiB", 1. / 8, false, "≤ 1⁄8", "MiB"},
+		"µs"},
+	{"look-up by time, batches of 1 MiB, 4 connections: p99", lookUp4, "p99Millis", 1. / 4, false, "ms"},
+	{"end-to-end p99 at 2 000 records/s", endToEnd2000, "p99Millis", 1. / 2, false, "ms"},
+	{"start until the first acknowledged produce", startClean, "startMillis", 1. / 40, false, "ms"},
+	{"CPU of that start", startClean, "startCPUMillis", 1. / 100, false, "ms"},
+	{"resident memory, idle", startClean, "idleMiB", 1. / 15, false, "MiB"},
+	{"resident memory under produce load", produceBig, "residentMiB", 1. / 8, false, "MiB"},
 }
 
-// isTarget says that a case is one that a target is about.
+// isTarget reports whether a target needs the case.
 func isTarget(name string) bool {
 	for _, t := range targets {
 		if t.Case == name {

@@ -30,8 +30,8 @@ var (
 	roundsFlag  = flag.Int("rounds", 3, "how often both are measured, in turn")
 	pinFlag     = flag.Int("pin", -1, "`core` of the brokers in every case; -1: any, but core 0 for cases of one core")
 	dirFlag     = flag.String("dir", "", "`directory` for the brokers' data; none: the one for temporary files")
-	outFlag     = flag.String("out", "", "`directory` of bench.md and bench.json; none: the output only")
-	addFlag     = flag.Bool("add", false, "what bench.json has of other cases stays")
+	outFlag     = flag.String("out", "", "top `directory` of the repository for page and figures; none: only print")
+	addFlag     = flag.Bool("add", false, "keep the results of other cases in bench.json")
 )
 
 // session is one run.

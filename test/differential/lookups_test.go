@@ -190,16 +190,21 @@ func (w *world) testDeleteRecords(t *testing.T) {
 	w.create(t, "trimmed", 2, "retention.ms", "-1")
 	w.create(t, "trimmed-compacted", 1, "cleanup.policy", "compact")
 	w.create(t, "trimmed-both", 1, "cleanup.policy", "compact,delete", "retention.ms", "-1")
-	w.fill(t, "trimmed")
-	w.fill(t, "trimmed-both")
+	w.create(t, "trimmed-kept", 1, "cleanup.policy", "")
+	for _, topic := range []string{"trimmed", "trimmed-both", "trimmed-compacted", "trimmed-kept"} {
+		w.fill(t, topic)
+	}
 	for v := int16(0); v <= 2; v++ {
 		for _, offset := range []int64{-2, 0, 13, 1 << 40} {
 			w.same(t, fmt.Sprintf("to %d", offset), deleteRecords(v, "trimmed", 0, offset))
 		}
 		w.same(t, "unknown topic", deleteRecords(v, "nope", 0, 1))
 		w.same(t, "unknown partition", deleteRecords(v, "trimmed", 7, 1))
-		w.same(t, "compacted", deleteRecords(v, "trimmed-compacted", 0, 0))
-		w.same(t, "compacted and deleted", deleteRecords(v, "trimmed-both", 0, 4+int64(v)))
+		for _, topic := range []string{"trimmed-compacted", "trimmed-both", "trimmed-kept"} {
+			for _, offset := range []int64{-2, 0, 4 + int64(v), 1 << 40} {
+				w.same(t, fmt.Sprintf("%s to %d", topic, offset), deleteRecords(v, topic, 0, offset))
+			}
+		}
 		w.same(t, "empty partition, all", deleteRecords(v, "trimmed", 1, -1))
 		w.same(t, "forward", deleteRecords(v, "trimmed", 0, 3+int64(v)))
 		w.same(t, "back", deleteRecords(v, "trimmed", 0, 2))

@@ -86,6 +86,11 @@ func produceCases() []produceCase {
 		{name: "timestamp type set, append time", topic: "append-time",
 			records: batch{records: some(1), attributes: 8}.encode()},
 		{name: "valid, append time", topic: "append-time", records: valid},
+		{name: "timestamp -1, recompressed", topic: "recompressed", records: batch{records: []rec{{ts: -1}}}.encode()},
+		{name: "timestamp -2, recompressed", topic: "recompressed",
+			records: batch{records: []rec{{ts: base}, {ts: -2}}}.encode()},
+		{name: "timestamp -2, gzip as the topic", topic: "recompressed",
+			records: batch{records: []rec{{ts: -2}}, gzip: true}.encode()},
 		{name: "unknown topic", topic: "nope", records: valid, versions: []int16{3, 8, 12, 13}},
 	}
 }
@@ -161,6 +166,7 @@ func (w *world) testProduce(t *testing.T) {
 	w.create(t, "produce", 1, "max.message.bytes", "2000", "retention.ms", "-1")
 	w.create(t, "compacted", 1, "cleanup.policy", "compact")
 	w.create(t, "append-time", 1, "message.timestamp.type", "LogAppendTime", "retention.ms", "-1")
+	w.create(t, "recompressed", 1, "compression.type", "gzip", "retention.ms", "-1")
 	for _, c := range produceCases() {
 		if c.topic == "" {
 			c.topic = "produce"

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/oracle"
 )
 
 const minuteMs = 60_000
@@ -98,6 +100,60 @@ func TestRetention(t *testing.T) {
 	w.report.flush(t)
 	t.Run("topic deletion", w.testTopicDeletion)
 	w.checkExplained(t)
+	t.Run("stopped", func(t *testing.T) { w.checkStopped(t, cases) })
+}
+
+// checkStopped stops both and compares all files of the partitions with their sizes; then each starts on the other's
+// directory, and has nothing to complain of.
+func (w *world) checkStopped(t *testing.T, cases []retentionCase) {
+	for round := range 2 {
+		for _, s := range w.sides {
+			s.Process.Stop(t)
+		}
+		for _, c := range cases {
+			if diff := cmp.Diff(w.sides[0].sizes(t, c.name+"-0"), w.sides[1].sizes(t, c.name+"-0")); diff != "" {
+				t.Errorf("%s, stopped %d times (-Kafka +Tidemark):\n%s", c.name, round+1, diff)
+			}
+		}
+		dirs := []string{w.sides[1].Dir, w.sides[0].Dir}
+		for i, s := range w.sides {
+			s.Server = s.Restart(t, dirs[i])
+			s.conn = nil
+			s.learnAddress(t)
+			for _, c := range cases {
+				s.waitLed(t, c.name, 1)
+			}
+			complaints := oracle.Errors(s.Process.Log())
+			for line := range strings.Lines(s.Process.Log()) {
+				if strings.Contains(line, "level=ERROR") || strings.Contains(line, "rebuild indexes") {
+					complaints = append(complaints, line)
+				}
+			}
+			if len(complaints) > 0 {
+				t.Errorf("%s on the other's directory: %q", s.Name, complaints)
+			}
+		}
+	}
+}
+
+// sizes is every file of a partition's folder with its size, but for Tidemark's own.
+func (s *side) sizes(t *testing.T, folder string) map[string]int64 {
+	t.Helper()
+	entries, err := os.ReadDir(filepath.Join(s.Dir, folder))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]int64{}
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Name() != "tidemark.seals" {
+			files[e.Name()] = info.Size()
+		}
+	}
+	return files
 }
 
 // checkRetention waits until both have what the case says and the files of what went are gone, and compares the rest.

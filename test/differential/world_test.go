@@ -44,6 +44,7 @@ func TestDifferential(t *testing.T) {
 	w.run(t, "AlterConfigs", w.testAlterConfigs)
 	w.run(t, "live configs", w.testLiveConfigs)
 	w.run(t, "ACLs", w.testACLs)
+	w.run(t, "logins", w.testLogins)
 	w.run(t, "ElectLeaders", w.testElectLeaders)
 	w.run(t, "reassignments", w.testReassignments)
 	w.run(t, "log directories", w.testLogDirs)
