@@ -59,7 +59,7 @@ bench: ## run the benchmarks; BENCH=regexp selects
 bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (75 min; BENCHFLAGS=-targets: 15 min, -h: all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth' -test.benchtime 1x \
-	  -out $(CURDIR)/doc $(BENCHFLAGS)
+	  -out $(CURDIR) $(BENCHFLAGS)
 
 ci: ## what CI runs
 	.ci/run
