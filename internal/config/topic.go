@@ -67,6 +67,16 @@ func (n *Node) logDefaults() map[string]value {
 	return values
 }
 
+// TopicDefaults returns Kafka's default settings of a log with the topic configs in overrides applied. It serves
+// programs that have no broker settings. Like [Node.Topic], it ignores unknown keys, which [CheckTopicConfigs] refuses.
+func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
+	values, err := parseAll(topicDefinitions, overrides)
+	if err != nil {
+		return commitlog.Config{}, err
+	}
+	return logConfig(values), nil
+}
+
 // topicValues returns the values of all topic keys under overrides. Unknown overrides are ignored. The defaults of the
 // broker are checked like overrides, in the order of the definitions: the first bad value is the error.
 func (n *Node) topicValues(overrides map[string]string) (map[string]value, error) {
@@ -97,6 +107,10 @@ func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
 	if err != nil {
 		return commitlog.Config{}, err
 	}
+	return logConfig(values), nil
+}
+
+func logConfig(values map[string]value) commitlog.Config {
 	long := func(name string) int64 { return values[name].i }
 	int32of := func(name string) int32 { return int32(values[name].i) }
 	c := commitlog.Config{
@@ -132,7 +146,7 @@ func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
 	if v := values["internal.segment.bytes"]; !v.null {
 		c.SegmentBytes = int32(v.i)
 	}
-	return c, nil
+	return c
 }
 
 func cleanupPolicy(names []string) commitlog.CleanupPolicy {
