@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"errors"
@@ -18,26 +18,27 @@ import (
 	"tidemark/internal/segment"
 )
 
-const logListHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.
+const listHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.
 
-Codecs and batch sizes are told from the first 16 KiB of each segment and marked with ~,
-unless --scan reads the headers of all batches. --json gives one object of type
-"partition" a line, with its segments.`
+Codecs and batch sizes are estimated from the first 16 KiB of each segment and shown with
+a ~. For exact numbers, --scan reads the headers of all batches.
 
-const logListExample = `  tidemark log ls /var/lib/kafka
+--json: one object of type "partition" per line, including its segments.`
+
+const listExample = `  tidemark log ls /var/lib/kafka
   tidemark log ls --sort size --topic 'orders*' /var/lib/kafka
   tidemark log ls --segments --scan /var/lib/kafka/orders-0
   tidemark log ls --json /var/lib/kafka | jq -s 'map(.sizeBytes) | add'`
 
-func logListCommand(o *logOptions) *cobra.Command {
+func listCommand(o *options) *cobra.Command {
 	var sortKey string
 	var segments, scan bool
 	c := &cobra.Command{
 		Use: "ls DIR...", Aliases: []string{"list"},
-		Short: "List topics, partitions and segments", Long: logListHelp, Example: logListExample,
+		Short: "List topics, partitions and segments", Long: listHelp, Example: listExample,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if !slices.Contains(inspect.SortKeys, sortKey) {
-				return fmt.Errorf("--sort %s: want one of %s", sortKey, strings.Join(inspect.SortKeys, ", "))
+				return fmt.Errorf("--sort %s: must be one of %s", sortKey, strings.Join(inspect.SortKeys, ", "))
 			}
 			return o.list(args, sortKey, segments, scan)
 		},
@@ -49,41 +50,33 @@ func logListCommand(o *logOptions) *cobra.Command {
 	return c
 }
 
-// lister prints partitions, each as soon as it was looked at, or all in another order at the end.
+// lister prints partitions. Sorted by name, each is printed at once; any other order has to collect them first.
 type lister struct {
-	o        *logOptions
+	o        *options
 	zone     *time.Location
 	sort     string
-	segments bool // print them
+	segments bool // --segments
 	table    *tabwriter.Writer
 	widths   []int // of the columns so far
 	rows     int
-	all      []*inspect.PartitionInfo // for another order
+	all      []*inspect.PartitionInfo // collected for sorting
 	n        int
 	bytes    int64
 	indexes  int64
 }
 
-func (o *logOptions) list(args []string, sortKey string, segments, scan bool) error {
-	zone, err := o.location()
+func (o *options) list(args []string, sortKey string, segments, scan bool) error {
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
-	settings, err := o.settings()
-	if err != nil {
-		return err
-	}
-	targets, err := o.targets(args)
-	if err != nil {
-		return err
-	}
-	inspect.SortTargets(targets)
+	inspect.SortTargets(in.targets)
 	bar := noProgress()
 	if scan {
-		bar = o.startProgress("ls", targets)
+		bar = o.startProgress("ls", in.targets)
 	}
 	defer bar.end()
-	l := &lister{o: o, zone: zone, sort: sortKey, segments: segments}
+	l := &lister{o: o, zone: in.zone, sort: sortKey, segments: segments}
 	if !o.json {
 		l.table = tabwriter.NewWriter(o.env.Stdout, 0, 4, 2, ' ', 0)
 		if err := l.row("PARTITION", "SEGMENT", "START", "END", "LOG", "INDEXES", "FIRST TIME", "LARGEST TIME", "CODECS",
@@ -91,14 +84,14 @@ func (o *logOptions) list(args []string, sortKey string, segments, scan bool) er
 			return err
 		}
 	}
-	err = o.each(targets, func(t inspect.Target) error {
-		cfg, _ := settings.Topic(t)
+	err = o.each(in.targets, func(t inspect.Target) error {
+		cfg, _ := in.settings.Topic(t)
 		return l.add(t, cfg, inspect.ListOptions{Scan: scan, Progress: bar.add})
 	})
 	return errors.Join(err, l.end())
 }
 
-// add looks at a partition. Segments are kept only where something needs them after the last one.
+// add lists a partition. It keeps the segments in memory only if they must be printed after the totals.
 func (l *lister) add(t inspect.Target, cfg commitlog.Config, o inspect.ListOptions) error {
 	line := (*jsonLine)(nil)
 	switch {
@@ -162,8 +155,6 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 	return err
 }
 
-func itoa(n int64) string { return strconv.FormatInt(n, 10) }
-
 func partitionText(p *inspect.PartitionInfo) string {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	if p.Mark != "" {
@@ -172,10 +163,10 @@ func partitionText(p *inspect.PartitionInfo) string {
 	return name
 }
 
-// tableRows is how many rows are in memory, to be written in columns of one width.
+// tableRows limits the rows that are buffered to align their columns.
 const tableRows = 1024
 
-// row adds a row. Its columns are not narrower than those of the rows before, which may be written.
+// row adds a row. Columns never get narrower, so that they line up with rows that were already flushed.
 func (l *lister) row(cells ...string) error {
 	for len(l.widths) < len(cells) {
 		l.widths = append(l.widths, 0)
@@ -193,14 +184,14 @@ func (l *lister) row(cells ...string) error {
 	return l.table.Flush()
 }
 
-// mixText is two columns: the codecs with their share, and the mean and largest batch.
+// mixText returns two columns: the codecs with their shares, and the mean and largest batch size.
 func mixText(m inspect.Mix) []string {
 	if m.Batches == 0 {
 		return []string{"-", "-"}
 	}
-	mark := "~"
+	approx := "~"
 	if m.Whole {
-		mark = ""
+		approx = ""
 	}
 	var parts []string
 	codecs := m.Codecs.ByName()
@@ -212,6 +203,6 @@ func mixText(m inspect.Mix) []string {
 		}
 	}
 	parts = append(parts, slices.Sorted(maps.Keys(m.Magics.ByName()))...)
-	return []string{mark + strings.Join(parts, " "),
-		fmt.Sprintf("%s%s (max %s)", mark, humanBytes(m.Bytes/m.Batches), humanBytes(m.LargestBatch))}
+	return []string{approx + strings.Join(parts, " "),
+		fmt.Sprintf("%s%s (max %s)", approx, humanBytes(m.Bytes/m.Batches), humanBytes(m.LargestBatch))}
 }

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"bufio"
@@ -29,11 +29,11 @@ func TestLogCommandsGolden(t *testing.T) {
 			for _, command := range commands {
 				args := append(append([]string{"log"}, command...), "--zone", "UTC", dir)
 				if !strings.HasPrefix(c.Name, "10-crash") {
-					if out, errs, status := call(t, "", args...); status != 0 || out == "" && command[0] == "ls" {
+					if out, errs, status := call(t, args...); status != 0 || out == "" && command[0] == "ls" {
 						t.Errorf("%s: %q: status %d\n%s", c.Name, command, status, errs)
 					}
 				}
-				out, errs, status := call(t, "", append(args, "--json")...)
+				out, errs, status := call(t, append(args, "--json")...)
 				if status != 0 {
 					t.Errorf("%s: %q --json: status %d\n%s", c.Name, command, status, errs)
 				}
@@ -74,7 +74,7 @@ func TestLogWrongInput(t *testing.T) {
 		{"ls --topic [ " + dir, "["}, {"ls --topic other " + dir, dir}, {"export " + dir, "-o"}, {"report " + dir, "-o"},
 		{"ls " + filepath.Join(dir, "partition.metadata"), "partition.metadata"},
 	} {
-		_, errs, status := call(t, "", append([]string{"log"}, strings.Split(c.args, " ")...)...)
+		_, errs, status := call(t, append([]string{"log"}, strings.Split(c.args, " ")...)...)
 		if status != 2 || !strings.Contains(errs, c.names) {
 			t.Errorf("%s: status %d, %q", c.args, status, errs)
 		}

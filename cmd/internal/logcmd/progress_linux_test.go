@@ -1,7 +1,6 @@
-package main
+package logcmd
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -46,8 +45,7 @@ func onPseudoTerminal(t *testing.T, args []string) string {
 		data, _ := io.ReadAll(terminal) // ends with an error: the other end is closed
 		sent <- string(data)
 	}()
-	run(context.Background(), &cli.Env{Stdin: strings.NewReader(""), Stdout: end, Stderr: end, Now: time.Now},
-		append([]string{"tidemark"}, args...))
+	run(t, &cli.Env{Stdin: strings.NewReader(""), Stdout: end, Stderr: end, Now: time.Now}, args)
 	if err := end.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"encoding/json"
@@ -19,7 +19,7 @@ var (
 // documentedFields are the names in the table of doc/log-tools.md, by command.
 func documentedFields(t *testing.T) map[string]map[string]bool {
 	t.Helper()
-	text, err := os.ReadFile("../../doc/log-tools.md")
+	text, err := os.ReadFile("../../../doc/log-tools.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestLogSchema(t *testing.T) {
 			"verify", "repair", "stats", "txns", "cache", "export -o " + t.TempDir(),
 		} {
 			words := strings.Fields(command)
-			out, errs, _ := call(t, "", slices.Concat([]string{"log"}, words, []string{"--json", dir})...)
+			out, errs, _ := call(t, slices.Concat([]string{"log"}, words, []string{"--json", dir})...)
 			names := written[words[0]]
 			if names == nil {
 				names = make(map[string]bool)

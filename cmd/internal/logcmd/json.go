@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"bufio"
@@ -9,7 +9,7 @@ import (
 )
 
 // emit writes one JSON line.
-func (o *logOptions) emit(v any) error { return writeJSON(o.env.Stdout, v) }
+func (o *options) emit(v any) error { return writeJSON(o.env.Stdout, v) }
 
 func writeJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
@@ -17,8 +17,8 @@ func writeJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// jsonLine writes one JSON object with one long array in it, element by element: the fields of a first object, the
-// array, the fields of a last object. What went wrong first is told by end.
+// jsonLine streams one JSON object that contains a long array, so that the array need not fit in memory. It writes the
+// fields of a head object, then the array, then the fields of a tail object. It keeps the first error.
 type jsonLine struct {
 	w   *bufio.Writer
 	n   int // elements
@@ -40,7 +40,7 @@ func (l *jsonLine) element(v any) error {
 	return l.err
 }
 
-// end writes the fields of the last object.
+// end closes the array and writes the fields of tail.
 func (l *jsonLine) end(tail any) error {
 	l.print("],")
 	l.write(append(bytes.TrimPrefix(l.encode(tail), []byte("{")), '\n'))
@@ -50,7 +50,7 @@ func (l *jsonLine) end(tail any) error {
 	return l.err
 }
 
-// fail ends the object with an error in the place of the last fields, and returns it.
+// fail closes the object with a field "error" instead of the tail, so that the line is valid JSON. It returns err.
 func (l *jsonLine) fail(err error) error {
 	if l.err == nil {
 		_ = l.end(struct {

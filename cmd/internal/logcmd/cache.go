@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"errors"
@@ -12,33 +12,33 @@ import (
 	"tidemark/internal/inspect"
 )
 
-const logCacheHelp = `Cache shows how much of the files is in the system's page cache, by kind and, with --files,
-for each file: a broker that looks something up waits for the disk where an index page is not.
-The files are not read.
+const cacheHelp = `Cache shows how much of the files is in the page cache, by kind of file or, with --files, for
+each file. If an index page is not cached, a look-up has to wait for the disk. Measuring this
+does not read the files.
 
-Below 90 % of the index pages it says which settings would make the indexes smaller, and by how
-much, computed from this directory (which is read for that).
+If less than 90 % of a partition's index pages are cached, the partition is read to work out
+which settings would make its indexes smaller, and by how much.
 
-Linux tells the residency of a file only to its owner and to those who may write to it; for other
-files, and on other systems, it is unknown.
+Linux reports the cached pages of a file only to its owner and to users who may write to it.
+For other files, and on other systems, the result is "unknown".
 
---json: one object of type "residency" a partition.`
+--json: one object of type "residency" per partition.`
 
-const logCacheExample = `  sudo -u kafka tidemark log cache /var/lib/kafka
+const cacheExample = `  sudo -u kafka tidemark log cache /var/lib/kafka
   tidemark log cache --files --topic orders /var/lib/kafka`
 
-func logCacheCommand(o *logOptions) *cobra.Command {
+func cacheCommand(o *options) *cobra.Command {
 	var files bool
 	c := &cobra.Command{
 		Use: "cache DIR...", Short: "Show how much of indexes and logs is in the page cache",
-		Long: logCacheHelp, Example: logCacheExample,
+		Long: cacheHelp, Example: cacheExample,
 		RunE: func(_ *cobra.Command, args []string) error { return o.cache(args, files) },
 	}
 	c.Flags().BoolVar(&files, "files", false, "show each file")
 	return c
 }
 
-func (o *logOptions) cache(args []string, files bool) error {
+func (o *options) cache(args []string, files bool) error {
 	settings, err := o.settings()
 	if err != nil {
 		return err
@@ -67,8 +67,8 @@ func (o *logOptions) cache(args []string, files bool) error {
 	return errors.Join(err, o.printAdvice(cold, settings))
 }
 
-// residency asks for the residency of a partition's files, and prints them as they come: with --json all of them.
-func (o *logOptions) residency(t inspect.Target, files bool) (*inspect.Residency, error) {
+// residency measures a partition's files. With --files or --json it prints each file at once, to save memory.
+func (o *options) residency(t inspect.Target, files bool) (*inspect.Residency, error) {
 	if !o.json {
 		return inspect.CacheResidency(o.fs, t, func(f inspect.FileResidency) error {
 			if !files {
@@ -85,7 +85,7 @@ func (o *logOptions) residency(t inspect.Target, files bool) (*inspect.Residency
 	return r, line.end(residencyTail{r.Kinds})
 }
 
-// residencyHead and residencyTail are an [inspect.Residency] before and behind its files.
+// residencyHead and residencyTail are the fields of an [inspect.Residency] before and after the list of files.
 type residencyHead struct {
 	Type      string `json:"type"`
 	Topic     string `json:"topic"`
@@ -144,7 +144,7 @@ func printFileResidency(w io.Writer, t inspect.Target, f inspect.FileResidency) 
 	return err
 }
 
-// strip draws shares in percent as blocks.
+// strip draws percentages as shaded blocks.
 func strip(parts []int8) string {
 	var b strings.Builder
 	for _, p := range parts {
@@ -153,7 +153,7 @@ func strip(parts []int8) string {
 	return b.String()
 }
 
-func (o *logOptions) printAdvice(cold []inspect.Target, settings *inspect.Settings) error {
+func (o *options) printAdvice(cold []inspect.Target, settings *inspect.Settings) error {
 	if len(cold) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"context"
@@ -16,56 +16,48 @@ import (
 	"tidemark/internal/inspect"
 )
 
-const logReportHelp = `Report writes one HTML page about partitions: findings, offsets against time with disorder and
-outliers, how many bytes look-ups scan, page cache residency, and when retention deletes what.
+const reportHelp = `Report writes an HTML page about partitions. It shows findings, timestamps by offset with disorder
+and outliers, the bytes that look-ups scan, page cache residency, and when retention deletes each
+segment. It reads the logs in full.
 
-The page is a single file that asks nothing of any server; it follows the browser's light or dark
-setting and fits a phone. It reads all of the logs. --json is not available here: use verify, stats
-and cache.`
+The page is a single file and loads nothing from the network. It follows the browser's light or dark
+setting and fits a phone. Report has no --json: use verify, stats and cache instead.`
 
-const logReportExample = `  tidemark log report -o report.html /var/lib/kafka
+const reportExample = `  tidemark log report -o report.html /var/lib/kafka
   tidemark log report --topic 'orders*' --zone UTC -o orders.html /var/lib/kafka`
 
-func logReportCommand(o *logOptions) *cobra.Command {
+func reportCommand(o *options) *cobra.Command {
 	var out string
 	var most int
 	c := &cobra.Command{
-		Use: "report -o FILE DIR...", Short: "Write an HTML page with pictures of partitions",
-		Long: logReportHelp, Example: logReportExample,
+		Use: "report -o FILE DIR...", Short: "Write an HTML page with charts of partitions",
+		Long: reportHelp, Example: reportExample,
 		RunE: func(c *cobra.Command, args []string) error { return o.report(c.Context(), args, out, most) },
 	}
-	c.Flags().StringVarP(&out, "output", "o", "", "file to write, - for the standard output; an older one is replaced")
-	c.Flags().IntVar(&most, "max-partitions", 50, "partitions that are drawn; the others are in the table only")
+	c.Flags().StringVarP(&out, "output", "o", "", "file to create or replace, or - for standard output")
+	c.Flags().IntVar(&most, "max-partitions", 50, "how many partitions get charts; the others are only listed")
 	return c
 }
 
-func (o *logOptions) report(ctx context.Context, args []string, out string, most int) (err error) {
+func (o *options) report(ctx context.Context, args []string, out string, most int) (err error) {
 	if out == "" || o.json {
-		return errors.New("say where to with -o FILE; there is no --json")
+		return errors.New("name the output file with -o FILE; report has no --json")
 	}
-	zone, err := o.location()
-	if err != nil {
-		return err
-	}
-	settings, err := o.settings()
-	if err != nil {
-		return err
-	}
-	targets, err := o.targets(args)
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
 	info, err := os.Stat(out)
 	if err == nil && info.IsDir() {
-		return fmt.Errorf("-o %s: a folder; give the file to write", out)
+		return fmt.Errorf("-o %s is a directory; name the file to write", out)
 	}
-	bar := o.startProgress("report", targets)
+	bar := o.startProgress("report", in.targets)
 	defer bar.end()
 	ro := inspect.ReportOptions{
-		Settings: settings, Now: o.env.Now(), Zone: zone, Title: strings.Join(args, ", "), MaxPartitions: most,
+		Settings: in.settings, Now: o.env.Now(), Zone: in.zone, Title: strings.Join(args, ", "), MaxPartitions: most,
 		Progress: bar.add,
 	}
-	write := func(w io.Writer) error { return inspect.Report(ctx, o.fs, targets, ro, w) }
+	write := func(w io.Writer) error { return inspect.Report(ctx, o.fs, in.targets, ro, w) }
 	switch {
 	case out == "-":
 		err = write(o.env.Stdout)
@@ -75,12 +67,12 @@ func (o *logOptions) report(ctx context.Context, args []string, out string, most
 		err = replaceFile(out, write)
 	}
 	if err == nil {
-		fmt.Fprintf(o.env.Stderr, "%s: %d partitions\n", out, len(targets))
+		fmt.Fprintf(o.env.Stderr, "%s: %d partitions\n", out, len(in.targets))
 	}
 	return err
 }
 
-// writeDevice writes to what is no file that could be replaced: a pipe, a terminal.
+// writeDevice writes to a pipe or terminal, which a rename must not replace.
 func writeDevice(name string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {
@@ -89,7 +81,7 @@ func writeDevice(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// replaceFile writes a file that has its name only when all is written. A link stays one.
+// replaceFile writes a temporary file and renames it when it is complete. If name is a link, its target is replaced.
 func replaceFile(name string, write func(io.Writer) error) (err error) {
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
@@ -110,7 +102,7 @@ func replaceFile(name string, write func(io.Writer) error) (err error) {
 	return os.Rename(f.Name(), name)
 }
 
-// removeOnSignal removes a file when the program is told to end, until the function returned is called.
+// removeOnSignal removes the file and exits on SIGINT or SIGTERM, until stop is called.
 func removeOnSignal(name string) (stop func()) {
 	signals, done := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"slices"
@@ -10,20 +10,19 @@ import (
 	"tidemark/internal/inspect"
 )
 
-// completeTopics lists the topics in the folders that the command line names before the option.
-func (o *logOptions) completeTopics(_ *cobra.Command, args []string, prefix string) ([]string,
+// completeTopics offers the topics in the directories that are already on the command line.
+func (o *options) completeTopics(_ *cobra.Command, args []string, prefix string) ([]string,
 	cobra.ShellCompDirective) {
 	return o.complete(args, prefix, func(t inspect.Target) string { return t.Topic })
 }
 
-// completePartitions lists the numbers of their partitions.
-func (o *logOptions) completePartitions(_ *cobra.Command, args []string, prefix string) ([]string,
+func (o *options) completePartitions(_ *cobra.Command, args []string, prefix string) ([]string,
 	cobra.ShellCompDirective) {
 	return o.complete(args, prefix, func(t inspect.Target) string { return strconv.Itoa(int(t.Partition)) })
 }
 
-// complete lists what the last part of a list that is being typed may become.
-func (o *logOptions) complete(args []string, prefix string, name func(inspect.Target) string) ([]string,
+// complete offers completions for the last element of a comma-separated list.
+func (o *options) complete(args []string, prefix string, name func(inspect.Target) string) ([]string,
 	cobra.ShellCompDirective) {
 	targets, err := inspect.Resolve(o.fs, args)
 	if err != nil {
@@ -39,9 +38,9 @@ func (o *logOptions) complete(args []string, prefix string, name func(inspect.Ta
 	return out, cobra.ShellCompDirectiveNoFileComp
 }
 
-// noFiles says that the values of options are no files.
-func noFiles(c *cobra.Command, options ...string) {
-	for _, name := range options {
+// noFiles stops the shell from offering file names for these flags.
+func noFiles(c *cobra.Command, flags ...string) {
+	for _, name := range flags {
 		_ = c.RegisterFlagCompletionFunc(name, cobra.NoFileCompletions)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"encoding/json"
@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -22,11 +21,6 @@ func logReaders(t *testing.T) []string {
 		"ls", "ls --json", "find --offset 0", "cat", "verify", "repair", "repair --apply", "stats", "txns", "cache",
 		"export -o " + filepath.Join(t.TempDir(), "out"), "report -o " + filepath.Join(t.TempDir(), "page.html"),
 	}
-}
-
-func callLog(t *testing.T, command string, paths ...string) (stdout, stderr string, status int) {
-	t.Helper()
-	return call(t, "", slices.Concat([]string{"log"}, strings.Fields(command), paths)...)
 }
 
 // TestLogRefusesFiles names files that are no segment. None is taken for an empty one.
@@ -170,8 +164,8 @@ func TestVerifyFailOn(t *testing.T) {
 
 // TestFindingsWrap prints a finding for a terminal of 60 columns: no line is longer but for words that are.
 func TestFindingsWrap(t *testing.T) {
-	var text lockedBuffer
-	o := &logOptions{env: &cli.Env{Stdout: &output{Writer: &text, width: 60}}}
+	var text strings.Builder
+	o := &options{env: &cli.Env{Stdout: &output{Writer: &text, width: 60}}}
 	o.printFinding(inspect.Finding{
 		Severity: inspect.Error, Kind: inspect.PartitionMissing, File: "/data/t-a-1", Pos: -1, Offset: -1, Count: 2,
 		What: strings.Repeat("what is wrong ", 9), Breaks: "/" + strings.Repeat("long", 20), Repair: "none",

@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"errors"
@@ -12,33 +12,33 @@ import (
 	"tidemark/internal/inspect"
 )
 
-const logFindHelp = `Find looks a record up by its time or its offset, as a broker does for a client.
+const findHelp = `Find looks a record up by its time or its offset, as a broker does for a client.
 
 --time finds, in each partition, the first record (lowest offset) whose timestamp is at
-or after a time: milliseconds since 1970, RFC 3339, a date in --zone, "2h ago", now,
-today, yesterday; or "max" for the first record with the largest timestamp. The time
-understood is printed on the error output, with a warning when a bare number looks like
-seconds, microseconds or nanoseconds.
+or after a time. Give milliseconds since 1970, RFC 3339, a date in --zone, "2h ago", now,
+today or yesterday. "max" finds the first record with the largest timestamp. The parsed
+time is printed on standard error, with a warning if a number looks like seconds,
+microseconds or nanoseconds.
 
---offset finds the record at an offset, or where compaction left a gap the next one.
+--offset finds the record at an offset. If compaction removed it, the next record is shown.
 
---explain shows the way: the segments and their largest timestamps, the time index entry
-(every record with a later timestamp lies behind its offset), the offset index entry
-(the position where the scan of the log began), and how much was scanned.
+--explain shows each step: the segments and their largest timestamps, the time index entry
+(all records with a later timestamp come after its offset), the offset index entry (the
+position where the scan of the log starts), and how much was scanned.
 
---json: one object a partition, of type "found" or "none".`
+--json: one object per partition, of type "found" or "none".`
 
-const logFindExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /var/lib/kafka/orders-0
+const findExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /var/lib/kafka/orders-0
   tidemark log find --time "2h ago" --topic 'orders*' /var/lib/kafka
   tidemark log find --time "2026-11-30 08:00" --zone Europe/Berlin /backup/orders-0
   tidemark log find --offset 4711 --json /var/lib/kafka/orders-0`
 
-func logFindCommand(o *logOptions) *cobra.Command {
+func findCommand(o *options) *cobra.Command {
 	var at, offset string
 	var explain bool
 	c := &cobra.Command{
-		Use: "find --time T | --offset N DIR...", Short: "Find a record by time or offset, and show the way there",
-		Long: logFindHelp, Example: logFindExample,
+		Use: "find --time T | --offset N DIR...", Short: "Find a record by time or offset, and explain the look-up",
+		Long: findHelp, Example: findExample,
 		RunE: func(_ *cobra.Command, args []string) error {
 			zone, err := o.location()
 			if err != nil {
@@ -48,24 +48,24 @@ func logFindCommand(o *logOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.find(args, q, explain, zone)
+			return o.find(args, q, explain)
 		},
 	}
 	c.Flags().StringVar(&at, "time", "", "the first record at this time or later")
 	c.Flags().StringVar(&offset, "offset", "", "the record at this offset")
 	noFiles(c, "time", "offset")
-	c.Flags().BoolVar(&explain, "explain", false, "show the way through the indexes")
+	c.Flags().BoolVar(&explain, "explain", false, "show each step of the look-up")
 	return c
 }
 
-func (o *logOptions) query(at, offset string, zone *time.Location) (q inspect.Query, err error) {
+func (o *options) query(at, offset string, zone *time.Location) (q inspect.Query, err error) {
 	switch {
 	case (at == "") == (offset == ""):
 		return q, errors.New("give either --time or --offset")
 	case offset != "":
 		n, err := strconv.ParseInt(offset, 10, 64)
 		if err != nil || n < 0 {
-			return q, fmt.Errorf("--offset %s: want a number from 0 on", offset)
+			return q, fmt.Errorf("--offset %s: must be a number, 0 or more", offset)
 		}
 		q.Offset = &n
 	case at == "max", at == "-3":
@@ -80,17 +80,13 @@ func (o *logOptions) query(at, offset string, zone *time.Location) (q inspect.Qu
 	return q, nil
 }
 
-func (o *logOptions) find(args []string, q inspect.Query, explain bool, zone *time.Location) error {
-	settings, err := o.settings()
+func (o *options) find(args []string, q inspect.Query, explain bool) error {
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args)
-	if err != nil {
-		return err
-	}
-	return o.each(targets, func(t inspect.Target) error {
-		cfg, _ := settings.Topic(t)
+	return o.each(in.targets, func(t inspect.Target) error {
+		cfg, _ := in.settings.Topic(t)
 		f, err := inspect.Find(o.fs, t, cfg, q, explain)
 		if err != nil {
 			return err
@@ -98,12 +94,12 @@ func (o *logOptions) find(args []string, q inspect.Query, explain bool, zone *ti
 		if o.json {
 			return o.emit(f)
 		}
-		o.printFound(f, zone)
+		o.printFound(f, in.zone)
 		return nil
 	})
 }
 
-func (o *logOptions) printFound(f *inspect.Found, zone *time.Location) {
+func (o *options) printFound(f *inspect.Found, zone *time.Location) {
 	w := o.env.Stdout
 	fmt.Fprintf(w, "%s-%d  ", f.Topic, f.Partition)
 	switch {
@@ -121,7 +117,7 @@ func (o *logOptions) printFound(f *inspect.Found, zone *time.Location) {
 	case f.Start == f.End:
 		fmt.Fprintf(w, "none  (the log is empty at offset %d)\n", f.End)
 	default:
-		fmt.Fprintf(w, "none  (the log has the offsets %d to %d)\n", f.Start, f.End-1)
+		fmt.Fprintf(w, "none  (the log holds offsets %d to %d)\n", f.Start, f.End-1)
 	}
 	if f.Damage != "" {
 		fmt.Fprintln(w, "  damage:", f.Damage)
@@ -131,7 +127,7 @@ func (o *logOptions) printFound(f *inspect.Found, zone *time.Location) {
 	}
 }
 
-// previewBytes is how much of a key or value find prints.
+// previewBytes limits how much of a key or value find prints.
 const previewBytes = 60
 
 func preview(b inspect.Text) string {
@@ -152,7 +148,7 @@ func preview(b inspect.Text) string {
 	return strconv.Quote(string(b)) + rest
 }
 
-func (o *logOptions) printExplanation(f *inspect.Found, zone *time.Location) {
+func (o *options) printExplanation(f *inspect.Found, zone *time.Location) {
 	e, w := f.Explain, o.env.Stdout
 	if f.Query.Time != nil {
 		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
@@ -170,22 +166,22 @@ func (o *logOptions) printExplanation(f *inspect.Found, zone *time.Location) {
 		if t.Timestamp < 0 {
 			fmt.Fprintf(w, "  2. %020d.timeindex: the time is before its first entry: nothing is ruled out\n", e.SegmentBase)
 		} else {
-			fmt.Fprintf(w, "  2. %020d.timeindex: entry (%s, offset %d): later records lie behind that offset\n", e.SegmentBase,
+			fmt.Fprintf(w, "  2. %020d.timeindex: entry (%s, offset %d): later records come after that offset\n", e.SegmentBase,
 				inspect.FormatTime(t.Timestamp, zone), t.Offset)
 		}
 		step++
 	}
 	fmt.Fprintf(w, "  %d. %020d.index: entry (offset %d, position %d): the scan begins at byte %d\n", step, e.SegmentBase,
 		e.OffsetEntry.Offset, e.OffsetEntry.Pos, e.OffsetEntry.Pos)
-	fmt.Fprintf(w, "  %d. %020d.log: %d batch headers looked at, %d batches decoded, %d bytes read\n",
+	fmt.Fprintf(w, "  %d. %020d.log: %d batch headers scanned, %d batches decoded, %d bytes read\n",
 		step+1, e.SegmentBase,
 		e.BatchesScanned, e.BatchesDecoded, e.BytesScanned)
 }
 
-// shownAround is how many segments before and behind the one searched are listed.
+// shownAround limits the segments listed on each side of the one that was searched.
 const shownAround = 3
 
-func (o *logOptions) printConsidered(f *inspect.Found, zone *time.Location) {
+func (o *options) printConsidered(f *inspect.Found, zone *time.Location) {
 	e, w := f.Explain, o.env.Stdout
 	searched := len(e.Segments) - 1
 	for i, s := range e.Segments {
@@ -198,19 +194,19 @@ func (o *logOptions) printConsidered(f *inspect.Found, zone *time.Location) {
 		fmt.Fprintf(w, "       … %d before\n", from)
 	}
 	for _, s := range e.Segments[from:to] {
-		mark, verdict := " ", ""
+		arrow, verdict := " ", ""
 		switch {
 		case s.Searched:
-			mark, verdict = ">", "searched"
+			arrow, verdict = ">", "searched"
 		case f.Query.Time != nil && s.LargestTimestamp < *f.Query.Time:
-			verdict = "passed over: too old"
+			verdict = "skipped: too old"
 		case f.Query.Time != nil && e.SegmentBase >= 0 && s.BaseOffset < e.SegmentBase:
 			verdict = "searched before, without a hit"
 		}
-		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", mark, s.BaseOffset, s.BaseOffset,
+		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
 			s.NextOffset-1, humanBytes(s.SizeBytes), inspect.FormatTime(s.LargestTimestamp, zone), verdict)
 	}
 	if to < len(e.Segments) {
-		fmt.Fprintf(w, "       … %d behind\n", len(e.Segments)-to)
+		fmt.Fprintf(w, "       … %d after\n", len(e.Segments)-to)
 	}
 }

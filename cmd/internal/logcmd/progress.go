@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"io"
@@ -12,23 +12,22 @@ import (
 	"tidemark/internal/inspect"
 )
 
-// progress shows how many bytes of a long work are done, on the error output when that is a terminal. Every command
-// that reads logs has one.
+// progress shows a bar of the bytes read so far, if standard error is a terminal.
 type progress struct {
 	done atomic.Int64
 	bars *mpb.Progress
 	bar  *mpb.Bar
 	stop chan struct{}
 
-	// What else goes to the terminal meanwhile is written above the bar.
+	// While the bar is shown, other output to the terminal is redirected so that it appears above the bar.
 	env    *cli.Env
 	stderr io.Writer
-	out    *output   // nil: it goes elsewhere
-	behind io.Writer // what out wrote to
+	out    *output   // nil if standard output is not a terminal
+	stdout io.Writer // the original writer of out
 }
 
-// startProgress begins to show work over the logs of targets.
-func (o *logOptions) startProgress(what string, targets []inspect.Target) *progress {
+// startProgress shows a bar whose total is the size of the targets' logs.
+func (o *options) startProgress(what string, targets []inspect.Target) *progress {
 	p := noProgress()
 	if !onTerminal(o.env.Stderr) {
 		return p
@@ -41,13 +40,12 @@ func (o *logOptions) startProgress(what string, targets []inspect.Target) *progr
 			decor.Name(" "), decor.AverageETA(decor.ET_STYLE_GO)))
 	p.env, p.stderr, o.env.Stderr = o.env, o.env.Stderr, p.bars
 	if out, ok := o.env.Stdout.(*output); ok && out.terminal {
-		p.out, p.behind, out.Writer = out, out.Writer, p.bars
+		p.out, p.stdout, out.Writer = out, out.Writer, p.bars
 	}
 	go p.show(total)
 	return p
 }
 
-// noProgress shows nothing.
 func noProgress() *progress { return &progress{stop: make(chan struct{})} }
 
 func (p *progress) show(total int64) {
@@ -66,7 +64,7 @@ func (p *progress) show(total int64) {
 // add may be called by several goroutines.
 func (p *progress) add(bytes int64) { p.done.Add(bytes) }
 
-// end takes the bar away.
+// end removes the bar and restores the streams.
 func (p *progress) end() {
 	close(p.stop)
 	if p.bars == nil {
@@ -76,6 +74,6 @@ func (p *progress) end() {
 	p.bars.Wait()
 	p.env.Stderr = p.stderr
 	if p.out != nil {
-		p.out.Writer = p.behind
+		p.out.Writer = p.stdout
 	}
 }

@@ -1,6 +1,6 @@
 //go:build browser
 
-package main
+package logcmd
 
 import (
 	"image"
@@ -27,7 +27,7 @@ func TestLogReportInBrowser(t *testing.T) {
 		out = t.TempDir()
 	}
 	page := filepath.Join(out, "report.html")
-	_, errs, status := call(t, "", "log", "report", "-o", page,
+	_, errs, status := call(t, "log", "report", "-o", page,
 		golden.Load(t, "03-out-of-order").TreePath(t, golden.Dir0),
 		golden.Load(t, "10-crash-flip-middle-segment").TreePath(t, golden.Before))
 	if status != 0 {

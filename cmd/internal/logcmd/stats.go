@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"fmt"
@@ -11,63 +11,55 @@ import (
 	"tidemark/internal/inspect"
 )
 
-const logStatsHelp = `Stats measures what decides how fast look-ups are and what retention does:
+const statsHelp = `Stats shows why look-ups are fast or slow, and what retention will do:
 
-  indexes     entries, bytes of log between them against index.interval.bytes, size against
-              the log and against segment.index.bytes
-  look-ups    how many bytes of log a look-up scans: over all offsets, and over all times
-              that a look-up can find (those of records newer than all before)
-  timestamps  records out of order (how many, the worst and where), records that move the
-              largest timestamp, times in the future, times that look like seconds or
+  indexes     the number of entries, the bytes of log between them compared with
+              index.interval.bytes, and their size compared with the log and segment.index.bytes
+  look-ups    how many bytes of log a look-up scans, over all offsets and over all records
+              that a look-up by time can find (records newer than all before them)
+  timestamps  records out of order (how many, the worst and where), records that raise the
+              largest timestamp, times in the future, and times that look like seconds or
               microseconds instead of milliseconds
-  retention   what the next pass deletes and why, what goes after that and when, and which
-              segment's newer timestamps hold back older data behind it
+  retention   what the next pass deletes and why, which segment expires next and when, and
+              which segment keeps later segments with older timestamps from being deleted
 
-It reads all of the logs. --json: one object of type "statistics" a partition.`
+It reads the logs in full. --json: one object of type "statistics" per partition.`
 
-const logStatsExample = `  tidemark log stats /var/lib/kafka/orders-0
+const statsExample = `  tidemark log stats /var/lib/kafka/orders-0
   tidemark log stats --segments --topic 'orders*' /var/lib/kafka
   tidemark log stats --json /var/lib/kafka | jq '{topic, partition, p99: .scanBytesByTime.p99}'`
 
-func logStatsCommand(o *logOptions) *cobra.Command {
+func statsCommand(o *options) *cobra.Command {
 	var segments bool
 	c := &cobra.Command{
 		Use: "stats DIR...", Short: "Measure index density, scan lengths, order of timestamps, retention",
-		Long: logStatsHelp, Example: logStatsExample,
+		Long: statsHelp, Example: statsExample,
 		RunE: func(_ *cobra.Command, args []string) error { return o.stats(args, segments) },
 	}
 	c.Flags().BoolVar(&segments, "segments", false, "show each segment too")
 	return c
 }
 
-func (o *logOptions) stats(args []string, segments bool) error {
-	zone, err := o.location()
+func (o *options) stats(args []string, segments bool) error {
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
-	settings, err := o.settings()
-	if err != nil {
-		return err
-	}
-	targets, err := o.targets(args)
-	if err != nil {
-		return err
-	}
-	bar := o.startProgress("stats", targets)
+	bar := o.startProgress("stats", in.targets)
 	defer bar.end()
-	return o.each(targets, func(t inspect.Target) error {
-		s, err := inspect.Compute(o.fs, t, settings, o.env.Now(), bar.add)
+	return o.each(in.targets, func(t inspect.Target) error {
+		s, err := inspect.Compute(o.fs, t, in.settings, o.env.Now(), bar.add)
 		if err != nil {
 			return err
 		}
 		if o.json {
 			return o.emit(s)
 		}
-		printStats(o.env.Stdout, s, zone)
+		printStats(o.env.Stdout, s, in.zone)
 		if !segments {
 			return nil
 		}
-		return printSegmentStats(o.env.Stdout, s, zone)
+		return printSegmentStats(o.env.Stdout, s, in.zone)
 	})
 }
 
@@ -86,7 +78,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	if d := s.BetweenEntries; d.Count > 0 {
 		assumed := ""
 		if !s.IntervalKnown {
-			assumed = " (the default; nothing here tells)"
+			assumed = " (assumed; the topic's value is unknown)"
 		}
 		fmt.Fprintf(w, "  density     an entry every %s on average, %s at most; index.interval.bytes=%d%s\n",
 			humanBytes(d.Mean), humanBytes(d.Max), s.IndexIntervalBytes, assumed)
@@ -97,7 +89,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	fmt.Fprintf(w, "  timestamps  first %s, smallest %s, largest %s\n", inspect.FormatTime(t.First, zone),
 		inspect.FormatTime(t.Smallest, zone), inspect.FormatTime(t.Largest, zone))
 	if s.Records > 0 {
-		fmt.Fprintf(w, "              %d records move the largest timestamp, %d are out of order (%.1f%%)", t.MovesMaximum,
+		fmt.Fprintf(w, "              %d records raise the largest timestamp, %d are out of order (%.1f%%)", t.MovesMaximum,
 			t.OutOfOrder,
 			100*float64(t.OutOfOrder)/float64(s.Records))
 		if t.OutOfOrder > 0 {
@@ -108,7 +100,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	if t.None > 0 {
 		fmt.Fprintf(w, "              %d records have no timestamp: look-ups by time never find them\n", t.None)
 	}
-	printOutlier(w, "lie more than an hour in the future: retention keeps their segments, and all behind them", t.Future,
+	printOutlier(w, "are more than an hour in the future: retention keeps their segments and all later ones", t.Future,
 		zone)
 	printOutlier(w, "look like seconds, not milliseconds", t.Seconds, zone)
 	printOutlier(w, "look like microseconds or nanoseconds", t.Microseconds, zone)
@@ -137,16 +129,16 @@ func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	fmt.Fprintf(w, "  retention   cleanup.policy=%s %sretention.ms=%d %sretention.bytes=%d\n", r.Policy, local,
 		r.RetentionMs, local, r.RetentionBytes)
 	if r.Tiered {
-		fmt.Fprintln(w, "              the topic is tiered: Kafka deletes here what it has in remote storage too")
+		fmt.Fprintln(w, "              the topic is tiered: Kafka deletes a local segment only after uploading it")
 	}
 	if r.Expired > 0 {
 		fmt.Fprintf(w, "              the next pass deletes %d segments (%s)\n", r.Expired, r.ExpiredReason)
 	}
 	if r.NextBase >= 0 {
-		fmt.Fprintf(w, "              then segment %d goes by age on %s\n", r.NextBase, inspect.FormatTime(r.NextDueMs, zone))
+		fmt.Fprintf(w, "              then segment %d expires on %s\n", r.NextBase, inspect.FormatTime(r.NextDueMs, zone))
 	}
 	if r.HeldBy >= 0 {
-		fmt.Fprintf(w, "              segment %d holds back older data behind it\n", r.HeldBy)
+		fmt.Fprintf(w, "              segment %d keeps later segments with older data from being deleted\n", r.HeldBy)
 	}
 }
 

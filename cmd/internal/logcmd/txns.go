@@ -1,4 +1,4 @@
-package main
+package logcmd
 
 import (
 	"fmt"
@@ -11,30 +11,30 @@ import (
 	"tidemark/internal/inspect"
 )
 
-const logTxnsHelp = `Txns lists the transactions of partitions, from the batches and markers in the log: producer,
-offsets of the first record and of the marker, times, and how it ended. Open ones come last;
-readers of committed records get no further than the first of them (the last stable offset).
+const txnsHelp = `Txns lists the transactions in each partition's log: the producer, the offsets of the first
+record and of the marker, the times, and the outcome. Open transactions come last. Consumers
+with read_committed cannot read past the first open one (the last stable offset).
 
-A transaction is printed when its marker is met. In memory are those that are open at that point, and the last batches
-of each producer id in the log.
+Each transaction is printed when its marker is reached. Only the open transactions and the
+last batches of each producer id are kept in memory.
 
---json: objects of type "transaction", and for each partition one of type "transactions".`
+--json: objects of type "transaction", and one of type "transactions" per partition.`
 
-const logTxnsExample = `  tidemark log txns /var/lib/kafka/orders-0
+const txnsExample = `  tidemark log txns /var/lib/kafka/orders-0
   tidemark log txns --state open /var/lib/kafka
   tidemark log txns --json /var/lib/kafka/orders-0 | jq -c 'select(.state == "aborted")'`
 
 var txnStates = []string{"committed", "aborted", "open"}
 
-func logTxnsCommand(o *logOptions) *cobra.Command {
+func txnsCommand(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{
 		Use: "txns DIR...", Short: "List transactions: committed, aborted, open",
-		Long: logTxnsHelp, Example: logTxnsExample,
+		Long: txnsHelp, Example: txnsExample,
 		RunE: func(_ *cobra.Command, args []string) error {
 			for _, s := range states {
 				if !slices.Contains(txnStates, s) {
-					return fmt.Errorf("--state %s: want one of %s", s, strings.Join(txnStates, ", "))
+					return fmt.Errorf("--state %s: must be one of %s", s, strings.Join(txnStates, ", "))
 				}
 			}
 			return o.transactions(args, states)
@@ -45,7 +45,7 @@ func logTxnsCommand(o *logOptions) *cobra.Command {
 	return c
 }
 
-func (o *logOptions) transactions(args, states []string) error {
+func (o *options) transactions(args, states []string) error {
 	zone, err := o.location()
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (o *logOptions) transactions(args, states []string) error {
 	})
 }
 
-func (o *logOptions) printTransaction(x inspect.Transaction, zone *time.Location) error {
+func (o *options) printTransaction(x inspect.Transaction, zone *time.Location) error {
 	if o.json {
 		return o.emit(x)
 	}

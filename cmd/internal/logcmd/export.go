@@ -1,0 +1,71 @@
+package logcmd
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/inspect"
+)
+
+const exportHelp = `Export copies a range of each partition into a new folder. It copies whole batches unchanged,
+with their offsets, and writes indexes, a producer snapshot, leader epochs and the topic id for
+them. Kafka's tools and these tools can read the new folders, and a broker can serve them.
+
+--from and --to work as in "tidemark log cat". The copy starts with the batch that holds the
+first record of the range. Batches with a wrong checksum are skipped and counted. An existing
+folder is never overwritten. Until a new folder is complete, its name ends in .part.
+
+--json: one object of type "export" per partition.`
+
+const exportExample = `  tidemark log export --from "time:2026-11-30 08:00" --to "time:2026-11-30 09:00" ` +
+	`-o /tmp/hour /var/lib/kafka/orders-0
+  tidemark log export --from 4000 --to 5000 -o /tmp/part /backup/orders-0`
+
+func exportCommand(o *options) *cobra.Command {
+	var from, to, out string
+	c := &cobra.Command{
+		Use: "export -o OUT DIR...", Short: "Copy a range into a new, valid partition folder",
+		Long: exportHelp, Example: exportExample,
+		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, from, to, out) },
+	}
+	c.Flags().StringVar(&from, "from", "", "first OFFSET or time:TIME")
+	c.Flags().StringVar(&to, "to", "", "OFFSET or time:TIME to stop before")
+	noFiles(c, "from", "to")
+	c.Flags().StringVarP(&out, "output", "o", "", "directory in which to create the new folders")
+	return c
+}
+
+func (o *options) export(args []string, from, to, out string) error {
+	if out == "" {
+		return errors.New("name the output directory with -o")
+	}
+	in, err := o.openTargets(args)
+	if err != nil {
+		return err
+	}
+	r, err := o.bounds(from, to, in.zone)
+	if err != nil {
+		return err
+	}
+	bar := o.startProgress("export", in.targets)
+	defer bar.end()
+	return o.each(in.targets, func(t inspect.Target) error {
+		cfg, _ := in.settings.Topic(t)
+		s, err := inspect.Export(o.fs, t, cfg, r, out, o.env.Now(), bar.add)
+		if err != nil {
+			return fmt.Errorf("export %s: %w", t.Name(), err)
+		}
+		if o.json {
+			return o.emit(s)
+		}
+		fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
+			humanBytes(s.Bytes))
+		if s.Left > 0 {
+			fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
+		}
+		fmt.Fprintln(o.env.Stdout)
+		return nil
+	})
+}

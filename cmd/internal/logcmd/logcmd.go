@@ -1,0 +1,129 @@
+// Package logcmd is the command line of "tidemark log", with one file for each subcommand. It parses flags and prints
+// results; package inspect does the work.
+package logcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/vfs"
+)
+
+const logHelp = `Log inspects the log directories of Kafka or Tidemark without a broker. The directory may be
+in use or stopped, a copy, a snapshot, or the remains of a broken disk.
+
+DIR is a partition's folder (.../orders-0), a log directory (an entry of log.dirs, with
+all its partitions), or single files of a partition (.../00000000000000000000.log).
+
+Only repair --apply changes DIR. All other commands just read it, take no lock, and are
+safe while a broker is running.
+
+With --json, each line of output is one JSON object with a field "type". Offsets, sizes
+and timestamps are numbers (timestamps in ms since 1970, -1 for none). Later versions may
+add fields but never rename them. Messages for people go to standard error.
+
+Topic configs (index.interval.bytes, retention.ms, …) are read from the metadata log in
+the log directory. If there is no metadata log, give them with --set, or give the broker's
+settings with --config. Otherwise Kafka's defaults apply.
+
+Exit status: 0 success, 1 verify found a problem or repair left one, 2 the command failed.`
+
+// exitPrefix starts the paragraph of a help text that becomes the section EXIT STATUS of the manual page.
+const exitPrefix = "Exit status:"
+
+// options holds the flags and streams that all subcommands share.
+type options struct {
+	env    *cli.Env
+	fs     vfs.FS
+	json   bool
+	zone   string
+	topics []string
+	parts  []int32
+	set    []string
+	config string
+}
+
+// Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
+func Command(env *cli.Env) *cobra.Command {
+	out, own := &output{Writer: env.Stdout, terminal: onTerminal(env.Stdout)}, *env
+	if out.terminal {
+		out.width = terminalWidth(env.Stdout)
+	}
+	own.Stdout = out
+	o := &options{env: &own, fs: vfs.OS()}
+	c := &cobra.Command{
+		Use:   "log COMMAND DIR...",
+		Short: "Inspect, verify and repair log directories without a broker",
+		Long:  logHelp,
+		Args:  cobra.ArbitraryArgs,
+		RunE:  o.printingErrors(unknownCommand),
+	}
+	c.SuggestionsMinimumDistance = 2
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return o.fail(err) })
+	f := c.PersistentFlags()
+	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
+	f.StringVar(&o.zone, "zone", "Local",
+		"`ZONE` of dates in arguments and output: UTC, Local or a name such as Europe/Berlin")
+	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
+	f.Int32SliceVar(&o.parts, "partition", nil, "only partitions with these `NUMBERS`")
+	f.StringArrayVar(&o.set, "set", nil, "`KEY=VALUE`, a topic config that applies to all topics")
+	_ = c.RegisterFlagCompletionFunc("topic", o.completeTopics)
+	_ = c.RegisterFlagCompletionFunc("partition", o.completePartitions)
+	_ = c.RegisterFlagCompletionFunc("set", cobra.NoFileCompletions)
+	_ = c.RegisterFlagCompletionFunc("zone", cobra.FixedCompletions([]string{"UTC", "Local"},
+		cobra.ShellCompDirectiveNoFileComp))
+	f.StringVar(&o.config, "config", "", "`FILE` with the broker's settings (server.properties), as defaults for topics")
+	for _, add := range []func(*options) *cobra.Command{
+		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
+		exportCommand, cacheCommand, reportCommand,
+	} {
+		sub := add(o)
+		if !strings.Contains(sub.Long, exitPrefix) {
+			sub.Long += "\n\n" + exitPrefix + " 0 success, 2 the command failed."
+		}
+		sub.Args, sub.RunE = o.printingErrors(requireDirs), o.printingErrors(sub.RunE)
+		c.AddCommand(sub)
+	}
+	return c
+}
+
+// unknownCommand runs when the subcommand is missing or misspelt.
+func unknownCommand(c *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return c.Help()
+	}
+	hint := ""
+	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
+		hint = ": did you mean " + strings.Join(like, ", ") + "?"
+	}
+	return fmt.Errorf("log %s: no such command%s (tidemark log --help lists them)", args[0], hint)
+}
+
+func requireDirs(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return nil
+	}
+	return fmt.Errorf("give a partition's folder, a log directory or files: tidemark log %s", c.Use)
+}
+
+// printingErrors passes the error of a step to fail. A failed write to standard output takes precedence.
+func (o *options) printingErrors(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		err := step(c, args)
+		return o.fail(cmp.Or(o.env.Stdout.(*output).failed, err))
+	}
+}
+
+// fail prints an error and turns it into exit status 2, because status 1 is reserved for findings.
+func (o *options) fail(err error) error {
+	if err == nil || errors.As(err, new(*cli.Exit)) {
+		return err
+	}
+	fmt.Fprintln(o.env.Stderr, "tidemark:", err)
+	return &cli.Exit{Code: 2}
+}

@@ -1,0 +1,113 @@
+package logcmd
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+)
+
+// input holds the partitions that a subcommand works on, their settings, and the zone for their times.
+type input struct {
+	targets  []inspect.Target
+	settings *inspect.Settings
+	zone     *time.Location
+}
+
+// openTargets evaluates the arguments and the shared flags.
+func (o *options) openTargets(args []string) (in input, err error) {
+	if in.zone, err = o.location(); err != nil {
+		return in, err
+	}
+	if in.settings, err = o.settings(); err != nil {
+		return in, err
+	}
+	in.targets, err = o.targets(args)
+	return in, err
+}
+
+// targets returns the partitions in args that match --topic and --partition.
+func (o *options) targets(args []string) ([]inspect.Target, error) {
+	all, err := inspect.Resolve(o.fs, args)
+	if err != nil {
+		return nil, err
+	}
+	var out []inspect.Target
+	for _, t := range all {
+		ok, err := o.wanted(t)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			out = append(out, t)
+		}
+	}
+	if len(out) == 0 {
+		hint := o.filterText()
+		if hint == "" && len(inspect.LogDirs(o.fs, args)) > 0 {
+			hint = ": tidemark log verify shows whether one is missing"
+		}
+		return nil, noPartitionError{fmt.Errorf("no partition in %s%s", strings.Join(args, ", "), hint)}
+	}
+	return out, nil
+}
+
+// noPartitionError means that the paths are readable but hold no matching partition.
+type noPartitionError struct{ error }
+
+// each calls do for each partition. An error in one partition is printed and the others are still processed. The exit
+// status is then 2.
+func (o *options) each(targets []inspect.Target, do func(t inspect.Target) error) error {
+	var status error
+	for _, t := range targets {
+		err := do(t)
+		if err != nil && t.Lost() != nil {
+			err = t.Lost()
+		}
+		switch lost := o.env.Stdout.(*output).failed; {
+		case err == nil:
+		case len(targets) == 1 || lost != nil:
+			return err
+		default:
+			o.printFailure(t, err)
+			status = &cli.Exit{Code: 2}
+		}
+	}
+	return status
+}
+
+func (o *options) printFailure(t inspect.Target, err error) {
+	fmt.Fprintf(o.env.Stderr, "tidemark: %s: %v\n", t.Name(), err)
+}
+
+func (o *options) filterText() string {
+	if len(o.topics)+len(o.parts) == 0 {
+		return ""
+	}
+	return " matches --topic and --partition"
+}
+
+// wantedPartition is like wanted, but a malformed pattern matches nothing.
+func (o *options) wantedPartition(topic string, partition int32) bool {
+	ok, err := o.wanted(inspect.Target{Topic: topic, Partition: partition})
+	return ok && err == nil
+}
+
+func (o *options) wanted(t inspect.Target) (bool, error) {
+	match := len(o.topics) == 0
+	for _, pattern := range o.topics {
+		ok, err := path.Match(pattern, t.Topic)
+		if err != nil {
+			return false, fmt.Errorf("--topic %s: %w", pattern, err)
+		}
+		match = match || ok
+	}
+	number := len(o.parts) == 0
+	for _, p := range o.parts {
+		number = number || p == t.Partition
+	}
+	return match && number, nil
+}
