@@ -148,12 +148,12 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 	if err != nil || size == 0 {
 		return -1, err
 	}
-	sc := s.scan(0, size)
+	sc := s.scan(0, size, scanOptions{})
 	defer sc.close()
 	if !sc.next() {
 		return -1, sc.Err()
 	}
-	s.firstTs, s.firstTsKnown = sc.h.MaxTimestamp, true
+	s.firstTs, s.firstTsKnown = sc.Header().MaxTimestamp, true
 	return s.firstTs, nil
 }
 
@@ -171,7 +171,7 @@ func (s *Segment) Grow(next int64) error {
 	}
 	s.openSize.Store(size)
 	s.indexedTo, s.nextBatch = size, next
-	s.growing.Store(true)
+	s.active.Store(true)
 	s.provenFrom(size)
 	s.dirty.Store(true)
 	f := s.files()
@@ -185,7 +185,7 @@ func (s *Segment) Grow(next int64) error {
 // Finish ends the appends: the closing time index entry is written, files are cut to their content. A segment that was
 // not appended to in this run stays as it is.
 func (s *Segment) Finish() error {
-	if !s.growing.Load() {
+	if !s.active.Load() {
 		return nil
 	}
 	largest, err := s.largestEntry()
@@ -213,7 +213,7 @@ func (s *Segment) Finish() error {
 	if err := s.trimLog(f); err != nil {
 		return err
 	}
-	s.growing.Store(false)
+	s.active.Store(false)
 	return nil
 }
 

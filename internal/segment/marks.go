@@ -134,11 +134,11 @@ type inBatch struct {
 //
 // Marks are made of a batch whose checksum was verified in this run, and stand for that.
 func (s *Segment) lookInto(sc *scanner, ts int64, want func(offset, timestamp int64) bool) (inBatch, error) {
-	if !s.env.markable(sc.h) {
+	if !s.env.markable(sc.Header()) {
 		return s.readBatch(sc, nil, ts, want)
 	}
 	edition, pos := s.notes.Edition(), sc.Pos()
-	raw, err := sc.RawHeader()
+	raw, err := sc.Scanner().RawHeader()
 	if err != nil {
 		return inBatch{}, err
 	}

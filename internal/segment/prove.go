@@ -22,7 +22,7 @@ func (s *Segment) Prove(pos, upTo, end int64) (int64, error) {
 		}
 		upTo = min(upTo, stop)
 	}
-	return s.damaged().from(pos, upTo), nil
+	return s.knownDamage().from(pos, upTo), nil
 }
 
 // prove returns where the log ends in damage that is not noted; upTo when it does not.
@@ -31,19 +31,18 @@ func (s *Segment) prove(pos, upTo, end int64) (int64, error) {
 	if start >= upTo {
 		return upTo, nil
 	}
-	sc := s.scanWith(start, end, walk{checksums: true, order: true})
+	sc := s.scan(start, end, scanOptions{checksums: true, gaps: true})
 	defer sc.close()
-	for sc.Scanner.End() < upTo && sc.next() { //nolint:revive // next does it
-	}
-	if err := notDamage(sc.Err()); err != nil {
+	sc.readTo(upTo)
+	if err := sc.ioErr(); err != nil {
 		return start, err
 	}
 	if sc.Err() == nil {
 		s.noteProven(start, sc.End())
 		return upTo, nil
 	}
-	s.noteProven(start, sc.stopPos)
-	return max(sc.stopPos, pos), nil
+	s.noteProven(start, sc.End())
+	return max(sc.End(), pos), nil
 }
 
 // provenTo is up to where the log is proven from pos on.
@@ -60,10 +59,10 @@ func (s *Segment) provenTo(pos int64) int64 {
 
 // intact verifies the checksum of the scanner's batch, unless that is known.
 func (s *Segment) intact(sc *scanner) (bool, error) {
-	if s.proven.Load() || s.provenTo(sc.Pos()) >= sc.Scanner.End() {
+	if s.proven.Load() || s.provenTo(sc.Pos()) >= sc.End() {
 		return true, nil
 	}
-	return sc.ValidCRC()
+	return sc.Scanner().ValidCRC()
 }
 
 // noteProven remembers a part as proven.
@@ -102,7 +101,7 @@ func (s *Segment) refreshProvenLocked() {
 		return
 	}
 	to := s.spans[0].to
-	if to == math.MaxInt64 || !s.growing.Load() && s.size.Load() >= 0 && to >= s.size.Load() {
+	if to == math.MaxInt64 || !s.active.Load() && s.size.Load() >= 0 && to >= s.size.Load() {
 		s.proven.Store(true)
 	}
 }

@@ -103,12 +103,12 @@ func (r *Recheck) blameIndex(err error) error {
 
 // scan goes on up to the first batch that ends at or behind a position; ended says that no batch follows.
 func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
-	sc := r.s.scanWith(r.pos, size, walk{checksums: true, order: true})
+	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true})
 	defer sc.close()
-	sc.from, sc.exact = r.next, true
+	sc.Expect(r.next)
 	for sc.next() {
 		if r.wrong == "" {
-			wrong, err := r.held.batch(sc.h, sc.Pos())
+			wrong, err := r.held.batch(sc.Header(), sc.Pos())
 			if err = r.blameIndex(err); err != nil {
 				return false, err
 			}
@@ -119,11 +119,11 @@ func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
 		if err := r.txns.batch(&sc); err != nil {
 			return false, err
 		}
-		if r.pos, r.next = sc.End(), sc.from; r.pos >= upTo && r.pos < size {
+		if r.pos, r.next = sc.End(), sc.Header().NextOffset(); r.pos >= upTo && r.pos < size {
 			return false, nil
 		}
 	}
-	return true, notDamage(sc.Err())
+	return true, sc.ioErr()
 }
 
 func (r *Recheck) finish(size int64) error {

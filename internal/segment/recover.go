@@ -53,16 +53,16 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 			return r, err
 		}
 	}
-	w := walk{checksums: strict, order: strict, stop: !strict, noIndex: true, tail: true}
+	w := scanOptions{checksums: strict, gaps: strict, stopAtDamage: !strict, noIndex: true, mayBeTorn: true}
 	s.limit.Store(limit)
-	sc := s.scanWith(0, size, w)
+	sc := s.scan(0, size, w)
 	defer sc.close()
 	for sc.next() {
 		if err := s.recoverBatch(&sc, &r, b, each); err != nil {
 			return r, err
 		}
 	}
-	if err := notDamage(sc.Err()); err != nil {
+	if err := sc.ioErr(); err != nil {
 		return r, err
 	}
 	r.Damage, r.CutBytes = sc.Err(), size-r.SizeBytes
@@ -77,19 +77,19 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 }
 
 func (s *Segment) recoverBatch(sc *scanner, r *Recovered, b *build, each Each) error {
-	err := each(sc.h, sc.Batch)
+	err := each(sc.Header(), sc.Batch)
 	var damaged *record.CorruptError
 	if errors.As(err, &damaged) {
-		sc.refuse(damaged.Reason)
+		sc.Reject(damaged.Reason)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := b.add(BatchOf(sc.h, sc.Pos())); err != nil {
+	if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {
 		return err
 	}
-	r.NextOffset, r.SizeBytes = sc.h.NextOffset(), sc.Pos()+int64(sc.h.SizeBytes)
+	r.NextOffset, r.SizeBytes = sc.Header().NextOffset(), sc.Pos()+int64(sc.Header().SizeBytes)
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (s *Segment) KeepTail(r Recovered, next int64) {
 	if r.CutBytes == 0 || !errors.As(r.Damage, &cause) {
 		return
 	}
-	s.noteDamage(Damage{Pos: r.SizeBytes, End: r.SizeBytes + r.CutBytes, From: r.NextOffset, To: next, Err: cause})
+	s.recordDamage(Damage{Pos: r.SizeBytes, End: r.SizeBytes + r.CutBytes, From: r.NextOffset, To: next, Err: cause})
 	s.noteProven(r.SizeBytes, r.SizeBytes+r.CutBytes)
 }
 

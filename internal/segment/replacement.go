@@ -4,8 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"time"
-
-	"tidemark/record"
 )
 
 // CreateCleaned makes the files of a segment that is to take the place of others. Their names end in .cleaned until
@@ -129,9 +127,9 @@ func (s *Segment) FirstBatchTimestamp() (int64, error) {
 	if err != nil || size == 0 {
 		return -1, err
 	}
-	h, err := s.headerAt(0, size)
-	if errors.Is(err, record.ErrShort) || notDamage(err) == nil && err != nil {
-		return -1, nil
+	h, ok, err := s.headerAt(0, size)
+	if !ok {
+		return -1, err
 	}
-	return h.MaxTimestamp, err
+	return h.MaxTimestamp, nil
 }

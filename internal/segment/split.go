@@ -25,15 +25,15 @@ func (s *Segment) Parts() ([]Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc := s.scanWith(0, size, walk{order: true, noIndex: true, tail: true})
+	sc := s.scan(0, size, scanOptions{gaps: true, noIndex: true, mayBeTorn: true})
 	defer sc.close()
 	var parts []Part
-	for least := s.base; sc.next(); least = sc.h.NextOffset() {
+	for least := s.base; sc.next(); least = sc.Header().NextOffset() {
 		n := len(parts)
-		if n > 0 && sc.h.LastOffset-parts[n-1].Base <= math.MaxInt32 {
+		if n > 0 && sc.Header().LastOffset-parts[n-1].Base <= math.MaxInt32 {
 			continue
 		}
-		part := Part{Base: s.firstOffset(sc.h, sc.Pos(), least), Pos: sc.Pos()}
+		part := Part{Base: s.firstOffset(sc.Header(), sc.Pos(), least), Pos: sc.Pos()}
 		switch {
 		case n > 0:
 			parts[n-1].End = part.Pos
@@ -42,7 +42,7 @@ func (s *Segment) Parts() ([]Part, error) {
 		}
 		parts = append(parts, part)
 	}
-	if err := notDamage(sc.Err()); err != nil || len(parts) == 0 {
+	if err := sc.ioErr(); err != nil || len(parts) == 0 {
 		return nil, err
 	}
 	parts[len(parts)-1].End = size

@@ -21,7 +21,7 @@ func (s *Segment) rebuildTxns(reason string) error {
 	if err != nil {
 		return err
 	}
-	if s.growing.Load() {
+	if s.active.Load() {
 		size = s.indexedTo
 	}
 	txns := s.files().txns

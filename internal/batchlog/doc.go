@@ -1,0 +1,14 @@
+// Package batchlog reads the batches of a .log file that may be damaged.
+//
+// A [record.Scanner] follows the length fields of a file and checks nothing else. This package adds two things, so
+// that the broker, the cleaner and the offline tools agree on what is damaged:
+//
+//   - A [Reader] decides whether a batch may stand where it does: its offsets must rise and stay inside the segment,
+//     and on request its checksum must be right.
+//   - A [Search] finds the next good batch after damage, in bounded time and memory.
+//
+// The checksum of a batch covers neither its length nor its base offset. A wrong length therefore shows only at the
+// position where the next batch should begin, and a wrong base offset only by comparison with the neighbours.
+//
+// Damage is reported as a *record.CorruptError. Every other error comes from the file.
+package batchlog

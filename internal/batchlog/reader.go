@@ -1,0 +1,207 @@
+package batchlog
+
+import (
+	"fmt"
+	"io"
+
+	"tidemark/record"
+)
+
+// Options configures a [Reader].
+type Options struct {
+	Name  string // of the file, for errors
+	Base  int64  // the base offset of the segment
+	Limit int64  // the base offset of the next segment, or NoLimit
+	// Checksums verifies each batch, which reads the whole file instead of the headers. A caller that loads every
+	// batch anyway saves a read by verifying the loaded bytes itself and calling [Reader.Reject].
+	Checksums bool
+	// Gaps checks each gap in the offsets against the following batch, at the cost of one small read for each gap.
+	// Without it, a base offset that is too high makes the batches after it look damaged instead.
+	Gaps bool
+	// MaxBatchBytes limits the size that [Reader.Batch] loads; 0 means [record.DefaultMaxBatch].
+	MaxBatchBytes int
+}
+
+// Reader reads the good batches of a file in order. It stops at damage, and [Reader.SkipDamage] continues after it.
+// The zero Reader is ready for [Reader.Reset].
+type Reader struct {
+	sc   record.Scanner
+	log  io.ReaderAt
+	end  int64
+	opts Options
+
+	now, previous progress // after and before the current batch
+	pos           int64    // of the current batch
+	rejectable    bool     // there is a current batch, and previous is valid
+
+	err       error
+	errPos    int64
+	bytesRead int64 // before the last Resume
+}
+
+// progress is the part of a Reader's state that Reject takes back.
+type progress struct {
+	header  record.Header
+	batches int
+	from    int64 // the lowest offset that the next batch may have
+	exact   bool  // see NextOffset
+}
+
+// Reset starts to read the bytes [pos, end) of log, keeping the buffer. A batch must begin at pos.
+func (r *Reader) Reset(log io.ReaderAt, pos, end int64, o Options) {
+	r.sc.File, r.sc.MaxBatchBytes = o.Name, o.MaxBatchBytes
+	r.sc.Reset(log, pos, end)
+	r.log, r.end, r.opts = log, end, o
+	r.now, r.pos, r.rejectable = progress{from: o.Base, exact: pos == 0}, pos, false
+	r.err, r.bytesRead = nil, 0
+}
+
+// Next moves to the next batch. It returns false at the end, at damage and after an I/O error; see [Reader.Err].
+func (r *Reader) Next() bool {
+	if r.err != nil {
+		return false
+	}
+	pos := r.sc.End()
+	if !r.sc.Next() {
+		r.err, r.errPos = r.sc.Err(), pos
+		return false
+	}
+	h := r.sc.Header()
+	if err := r.check(&h, pos); err != nil {
+		r.err, r.errPos = err, pos
+		return false
+	}
+	r.previous, r.pos, r.rejectable = r.now, pos, true
+	r.now.header, r.now.from, r.now.exact = h, h.NextOffset(), true
+	r.now.batches++
+	return true
+}
+
+// check returns an error if the batch that the scanner has just reached may not stand there.
+func (r *Reader) check(h *record.Header, pos int64) error {
+	if offsets := (Offsets{From: r.now.from, Limit: r.opts.Limit}); !offsets.Holds(h) {
+		return r.damage(pos, h, offsets.misfit(h))
+	}
+	if r.opts.Checksums {
+		good, err := r.sc.ValidCRC()
+		if err != nil {
+			return err
+		}
+		if !good {
+			return r.damage(pos, h, WrongChecksum)
+		}
+	}
+	if r.opts.Gaps && h.BaseOffset > r.now.from && falseGap(r.log, h, r.now.from, r.sc.End(), r.end) {
+		return r.damage(pos, h, fmt.Sprintf("offsets %d to %d do not fit those around", h.BaseOffset, h.LastOffset))
+	}
+	return nil
+}
+
+func (r *Reader) damage(pos int64, h *record.Header, reason string) error {
+	return &record.CorruptError{File: r.opts.Name, Pos: pos, Offset: h.BaseOffset, Reason: reason}
+}
+
+// Reject declares the current batch damaged. The reader is then in the same state as if Next had stopped there.
+func (r *Reader) Reject(reason string) {
+	if !r.rejectable {
+		panic("batchlog: Reject without a current batch in " + r.opts.Name)
+	}
+	r.err, r.errPos = r.damage(r.pos, &r.now.header, reason), r.pos
+	r.now, r.rejectable = r.previous, false
+}
+
+// VerifyLast verifies the checksum of the last batch that Next accepted, and rejects the batch if it is wrong.
+func (r *Reader) VerifyLast() (rejected bool, err error) {
+	if r.opts.Checksums || !r.rejectable {
+		return false, nil
+	}
+	var sc record.Scanner
+	sc.Reset(r.log, r.pos, r.pos+int64(r.now.header.SizeBytes))
+	if !sc.Next() {
+		return false, IgnoreDamage(sc.Err())
+	}
+	if good, err := sc.ValidCRC(); err != nil || good {
+		return false, err
+	}
+	r.Reject(WrongChecksum)
+	return true, nil
+}
+
+// LocateDamage finds the true start of the damage at which Next stopped, and updates Err and End. If the length of the
+// previous batch is wrong, Next has looked for a header in the wrong place, and the damage begins with that batch.
+func (r *Reader) LocateDamage() error {
+	if r.pos+int64(r.now.header.SizeBytes) != r.errPos {
+		return nil
+	}
+	_, err := r.VerifyLast()
+	return err
+}
+
+// SkipDamage moves past the damage at which Next stopped, so that Next returns the first good batch after it. It
+// returns false if Next did not stop at damage, if no good batch follows, or after an I/O error; see [Reader.Err].
+func (r *Reader) SkipDamage() bool {
+	if AsDamage(r.err) == nil {
+		return false
+	}
+	if err := r.LocateDamage(); err != nil {
+		r.err = err
+		return false
+	}
+	next, found, err := r.Search().After(r.errPos)
+	if err != nil {
+		r.err = err
+		return false
+	}
+	if found {
+		r.Resume(next.Pos, r.end)
+	}
+	return found
+}
+
+// Search returns a search for a batch that may follow the batches read so far.
+func (r *Reader) Search() Search {
+	return Search{Log: r.log, End: r.end, Base: r.opts.Base, Offsets: Offsets{From: r.now.from, Limit: r.opts.Limit}}
+}
+
+// Resume clears Err and continues with the bytes [pos, end). Unlike Reset, it remembers the batches read so far.
+func (r *Reader) Resume(pos, end int64) {
+	r.bytesRead += r.sc.BytesRead()
+	r.sc.Reset(r.log, min(pos, end), end)
+	r.end, r.err = end, nil
+}
+
+// Expect declares that the offsets below from belong to earlier batches, which the reader has not seen.
+func (r *Reader) Expect(from int64) { r.now.from, r.now.exact = max(r.now.from, from), true }
+
+// NextOffset returns the lowest offset that the next batch may have. If the reader began in the middle of the file
+// and has seen no batch yet, that is merely the base offset of the segment, and exact is false.
+func (r *Reader) NextOffset() (offset int64, exact bool) { return r.now.from, r.now.exact }
+
+// Err returns why Next stopped: nil at the end, a *record.CorruptError at damage, or an I/O error.
+func (r *Reader) Err() error { return r.err }
+
+// End returns the position of the next batch to read or, if Next stopped at damage, of the damage.
+func (r *Reader) End() int64 {
+	if r.err != nil {
+		return r.errPos
+	}
+	return r.sc.End()
+}
+
+// Header returns the header of the current batch or, after Next returned false, of the last good one.
+func (r *Reader) Header() record.Header { return r.now.header }
+
+// Pos returns the position of the current batch.
+func (r *Reader) Pos() int64 { return r.pos }
+
+// Batch loads the current batch; see [record.Scanner.Batch].
+func (r *Reader) Batch() ([]byte, error) { return r.sc.Batch() }
+
+// Scanner gives access to the bytes of the current batch without loading all of them. The caller must not move it.
+func (r *Reader) Scanner() *record.Scanner { return &r.sc }
+
+// Batches returns the number of good batches since Reset.
+func (r *Reader) Batches() int { return r.now.batches }
+
+// BytesRead returns the number of bytes read since Reset, not counting the reads that examine gaps and damage.
+func (r *Reader) BytesRead() int64 { return r.bytesRead + r.sc.BytesRead() }

@@ -1,0 +1,82 @@
+package batchlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"tidemark/record"
+)
+
+// NoLimit is the limit of the last segment of a log.
+const NoLimit = math.MaxInt64
+
+// WrongChecksum is the reason given for a batch whose bytes do not match its checksum.
+const WrongChecksum = "wrong checksum"
+
+// Offsets is the range [From, Limit) in which the offsets of a batch must lie.
+type Offsets struct {
+	From  int64 // the offset after the previous batch, or the base offset of the segment
+	Limit int64 // the base offset of the next segment, or NoLimit
+}
+
+// Holds reports whether a batch lies in the range.
+//
+// Kafka does not check that offsets rise. It keeps a batch that repeats offsets, and moves the log end back.
+func (o Offsets) Holds(h *record.Header) bool {
+	return o.From <= h.BaseOffset && h.BaseOffset <= h.LastOffset && h.LastOffset < o.Limit
+}
+
+// misfit explains why the range does not hold a batch.
+func (o Offsets) misfit(h *record.Header) string {
+	switch {
+	case h.LastOffset < h.BaseOffset:
+		return fmt.Sprintf("last offset %d lies below base offset %d", h.LastOffset, h.BaseOffset)
+	case h.BaseOffset < o.From:
+		return fmt.Sprintf("base offset %d lies below the end offset %d of the batch before", h.BaseOffset, o.From)
+	default:
+		return fmt.Sprintf("last offset %d reaches into the next segment, from %d", h.LastOffset, o.Limit)
+	}
+}
+
+// falseGap reports whether the gap between the offset from and the batch h comes from a corrupt base offset.
+// Compaction leaves gaps too, so the following batch, at the position next, decides: if it fits after from but not
+// after h, then h is wrong.
+func falseGap(log io.ReaderAt, h *record.Header, from, next, end int64) bool {
+	after, err := HeaderAt(log, next, end)
+	return err == nil && from <= after.BaseOffset && after.BaseOffset <= min(after.LastOffset, h.LastOffset)
+}
+
+// HeaderAt reads the header at pos, and no byte from end on. If the bytes are not a header, the error is a
+// *record.CorruptError or record.ErrShort. If the file ends before pos, it is io.EOF.
+func HeaderAt(log io.ReaderAt, pos, end int64) (record.Header, error) {
+	var buf [record.HeaderSize]byte
+	n, err := log.ReadAt(buf[:max(min(int64(len(buf)), end-pos), 0)], pos)
+	if n == 0 && err != nil {
+		return record.Header{}, err
+	}
+	h, err := record.ParseHeader(buf[:n])
+	if err != nil {
+		return record.Header{}, err
+	}
+	return h, nil
+}
+
+// AsDamage returns the damage that err reports, or nil if err is nil or an I/O error.
+func AsDamage(err error) *record.CorruptError {
+	if err == nil {
+		return nil // spares the common case the allocation that errors.As causes
+	}
+	var damage *record.CorruptError
+	errors.As(err, &damage)
+	return damage
+}
+
+// IgnoreDamage returns nil if err reports damage, and err otherwise.
+func IgnoreDamage(err error) error {
+	if AsDamage(err) != nil {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,167 @@
+package batchlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+
+	"tidemark/record"
+)
+
+const (
+	// searchWindow is the number of positions that a search tries with one read.
+	searchWindow = 64 << 10
+
+	// A search computes checksums over at most budgetFactor times the rest of the file, plus budgetSlack bytes.
+	// Otherwise a file full of false headers, each with a large length, would take quadratic time.
+	budgetFactor = 8
+	budgetSlack  = 1 << 20
+
+	// All message formats begin with the offset, the length and, four bytes later, the magic.
+	lengthAt  = 8
+	magicAt   = 16
+	minLength = 14 // of a message of magic 0 without key and value
+)
+
+// Search looks for a good batch: one that is complete, has the right checksum, and lies in Offsets. Its methods return
+// only I/O errors.
+type Search struct {
+	Log     io.ReaderAt
+	End     int64 // no batch may reach past this position
+	Base    int64 // the base offset of the segment
+	Offsets Offsets
+	// Index, if not nil, returns the first offset index entry after a position. The entry need not be right.
+	Index func(after int64) (pos, lastOffset int64, ok bool)
+
+	budget int64 // bytes left for checksums
+}
+
+// Match is a batch that a [Search] found.
+type Match struct {
+	Pos    int64
+	Header record.Header
+}
+
+// After returns the batch with which the log continues after the damage that begins at pos.
+//
+// The value of a record may itself contain a valid batch, so trying every position can give a false match. After
+// therefore first looks for an anchor: a good batch that the damaged header's length or the index points at. A match
+// before the anchor counts only if its offsets also come before the anchor's.
+func (s Search) After(pos int64) (Match, bool, error) {
+	s.setBudget(pos)
+	anchor, anchored, err := s.anchor(pos)
+	switch {
+	case err != nil:
+		return Match{}, false, err
+	case !anchored:
+		return s.tryRange(pos+1, s.End)
+	case anchor.adjacent:
+		return anchor.Match, true, nil
+	}
+	s.Offsets.Limit = anchor.Header.BaseOffset
+	if m, found, err := s.tryRange(pos+1, anchor.Pos); found || err != nil {
+		return m, found, err
+	}
+	return anchor.Match, true, nil
+}
+
+// Between returns the first good batch that begins at a position in [from, until).
+func (s Search) Between(from, until int64) (Match, bool, error) {
+	s.setBudget(from)
+	return s.tryRange(from, min(until, s.End))
+}
+
+func (s *Search) setBudget(pos int64) { s.budget = budgetFactor*(s.End-pos) + budgetSlack }
+
+type anchor struct {
+	Match
+	adjacent bool // the damaged header accounts for all offsets before the anchor, so no batch can lie between them
+}
+
+func (s *Search) anchor(pos int64) (anchor, bool, error) {
+	if a, found, err := s.anchorByLength(pos); found || err != nil || s.Index == nil {
+		return a, found, err
+	}
+	at, lastOffset, ok := s.Index(pos)
+	if !ok || at >= s.End {
+		return anchor{}, false, nil
+	}
+	m, found, err := s.try(at)
+	return anchor{Match: m}, found && m.Header.LastOffset <= lastOffset, err
+}
+
+func (s *Search) anchorByLength(pos int64) (anchor, bool, error) {
+	h, err := HeaderAt(s.Log, pos, s.End)
+	if errors.Is(err, record.ErrShort) || errors.Is(err, io.EOF) {
+		return anchor{}, false, nil
+	}
+	if err != nil {
+		return anchor{}, false, IgnoreDamage(err)
+	}
+	m, found, err := s.try(pos + int64(h.SizeBytes))
+	return anchor{m, h.BaseOffset == s.Offsets.From && m.Header.BaseOffset == h.NextOffset()}, found, err
+}
+
+// tryRange tries every position in [pos, until).
+func (s *Search) tryRange(pos, until int64) (Match, bool, error) {
+	// Windows overlap by one header, so that each position is tried with a whole header in memory.
+	buf := make([]byte, min(searchWindow, max(until-pos, 0))+record.HeaderSize)
+	for pos < until {
+		n, err := s.Log.ReadAt(buf[:min(int64(len(buf)), s.End-pos)], pos)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return Match{}, false, err
+		}
+		if n == 0 {
+			break
+		}
+		positions := min(int64(n), searchWindow, until-pos)
+		for i := range positions {
+			if !s.plausible(buf[i:n], s.End-pos-i) {
+				continue
+			}
+			if m, found, err := s.try(pos + i); found || err != nil {
+				return m, found, err
+			}
+		}
+		pos += positions
+	}
+	return Match{}, false, nil
+}
+
+// plausible reports whether b begins with the header of a batch that fits. It runs for every byte of the damage, so it
+// rules out most positions before it parses anything.
+func (s *Search) plausible(b []byte, room int64) bool {
+	if len(b) <= magicAt || b[magicAt] > 2 {
+		return false
+	}
+	offset, length := int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[lengthAt:]))
+	if length < minLength || offset < s.Offsets.From || offset >= s.Offsets.Limit {
+		return false
+	}
+	h, err := record.ParseHeader(b[:min(len(b), record.HeaderSize)])
+	return err == nil && int64(h.SizeBytes) <= room && s.Offsets.Holds(&h)
+}
+
+// try reports whether a good batch begins at pos.
+func (s *Search) try(pos int64) (Match, bool, error) {
+	var sc record.Scanner
+	sc.Reset(s.Log, pos, s.End)
+	if !sc.Next() {
+		return Match{}, false, IgnoreDamage(sc.Err())
+	}
+	h := sc.Header()
+	if !s.Offsets.Holds(&h) || s.budget < int64(h.SizeBytes) {
+		return Match{}, false, nil
+	}
+	s.budget -= int64(h.SizeBytes)
+	if good, err := sc.ValidCRC(); err != nil || !good {
+		return Match{}, false, err
+	}
+	// The damage may end inside the base offset of this batch. An offset that is too large for the indexes is a sign
+	// of that, but old brokers did write such segments.
+	if h.LastOffset-s.Base > math.MaxInt32 && falseGap(s.Log, &h, s.Offsets.From, sc.End(), s.End) {
+		return Match{}, false, nil
+	}
+	return Match{Pos: pos, Header: h}, true, nil
+}
