@@ -3,6 +3,7 @@ package index
 import (
 	"testing"
 
+	"tidemark/internal/filecache"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -48,7 +49,7 @@ func TestFailuresLeaveEntries(t *testing.T) {
 		return disk
 	}
 	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
-		o := Options{Files: NewFileCache(fsys, 2), Pages: NewCache(1 << 16), MaxSizeBytes: 240}
+		o := Options{Files: filecache.New(fsys, 2), Pages: NewCache(1 << 16), MaxSizeBytes: 240}
 		named := func(name string) Options { o.Name = "/p/0." + name; return o }
 		x, y, z := OpenOffsetIndex(named("index")), OpenTimeIndex(named("timeindex")), OpenTxnIndex(named("txnindex"))
 		want, err := indexScript(x, y, z)
@@ -60,7 +61,7 @@ func TestFailuresLeaveEntries(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		o.Files = NewFileCache(disk, 2)
+		o.Files = filecache.New(disk, 2)
 		x, y, z = OpenOffsetIndex(named("index")), OpenTimeIndex(named("timeindex")), OpenTxnIndex(named("txnindex"))
 		for i, length := range []func() (int, error){x.Len, y.Len, z.Len} {
 			if got, err := length(); err != nil || got != want[i] {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/filecache"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
@@ -37,7 +38,7 @@ func goldenOptions(t *testing.T, name string) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Options{Files: NewFileCache(vfs.OS(), 3), Pages: NewCache(1 << 16), Name: name, BaseOffset: base,
+	return Options{Files: filecache.New(vfs.OS(), 3), Pages: NewCache(1 << 16), Name: name, BaseOffset: base,
 		MaxSizeBytes: 10 << 20, ReadOnly: true}
 }
 

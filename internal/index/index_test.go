@@ -9,12 +9,13 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/internal/filecache"
 	"tidemark/vfs"
 )
 
 func testOptions(t testing.TB, name string, base, maxSize int64) Options {
 	t.Helper()
-	return Options{Files: NewFileCache(vfs.OS(), 4), Pages: NewCache(1 << 20), Name: filepath.Join(t.TempDir(), name),
+	return Options{Files: filecache.New(vfs.OS(), 4), Pages: NewCache(1 << 20), Name: filepath.Join(t.TempDir(), name),
 		BaseOffset: base, MaxSizeBytes: maxSize}
 }
 
@@ -25,6 +26,14 @@ func fileSize(t *testing.T, name string) int64 {
 		t.Fatal(err)
 	}
 	return info.Size()
+}
+
+func (t *table[E]) exists() (bool, error) {
+	_, err := t.o.Files.FS().Stat(t.Name())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 func must(t testing.TB, err error) {
@@ -61,7 +70,7 @@ func TestLazyPreallocation(t *testing.T) {
 	for maxSize, sizes := range map[int64][2]int64{10485760: {10485760, 10485756}, 60: {56, 60}, 7: {0, 0}} {
 		x := OpenOffsetIndex(testOptions(t, "x.index", 5, maxSize))
 		y := OpenTimeIndex(testOptions(t, "x.timeindex", 5, maxSize))
-		for _, exists := range []func() (bool, error){x.Exists, y.Exists} {
+		for _, exists := range []func() (bool, error){x.exists, y.exists} {
 			if ok, err := exists(); ok || err != nil {
 				t.Fatal("created by opening", err)
 			}
@@ -185,7 +194,7 @@ func TestTxnCollect(t *testing.T) {
 	if txns, done, err := x.Collect(0, 9); txns != nil || done || err != nil {
 		t.Error(txns, done, err)
 	}
-	if ok, _ := x.Exists(); ok {
+	if ok, _ := x.exists(); ok {
 		t.Error("created by a look-up")
 	}
 	first, second := AbortedTxn{0, 0, 5, 1}, AbortedTxn{0, 7, 8, 9}
@@ -297,7 +306,7 @@ func TestReset(t *testing.T) {
 		t.Errorf("% x", data)
 	}
 	must(t, x.Remove())
-	if ok, _ := x.Exists(); ok {
+	if ok, _ := x.exists(); ok {
 		t.Error("not removed")
 	}
 	must(t, x.Remove())

@@ -88,7 +88,8 @@ func (c *Cache) Stats() CacheStats {
 // too, since readers notice removed entries by them.
 var lastGeneration atomic.Uint64
 
-func (c *Cache) newGeneration() uint64 {
+// NewGeneration returns a number that no earlier call returned. It is never 0.
+func (c *Cache) NewGeneration() uint64 {
 	if c == nil {
 		return lastGeneration.Add(1)
 	}
@@ -98,6 +99,21 @@ func (c *Cache) newGeneration() uint64 {
 func (c *Cache) shard(k pageKey) *shard {
 	h := (k.generation ^ uint64(k.page)*0x9e3779b97f4a7c15) * 0x9e3779b97f4a7c15
 	return &c.shards[(h>>32)&uint64(len(c.shards)-1)]
+}
+
+// Note returns the bytes that PutNote stored, or nil if there are none or they were evicted. They must not be changed.
+func (c *Cache) Note(generation uint64, pos int64) []byte {
+	if c == nil {
+		return nil
+	}
+	data, _ := c.find(pageKey{generation, pos}, 0)
+	return data
+}
+
+// PutNote stores bytes that the caller derived from a position in a file, so that they share the memory limit of the
+// pages. A note replaces only a shorter one. The caller must not change data afterwards.
+func (c *Cache) PutNote(generation uint64, pos int64, data []byte) {
+	c.put(pageKey{generation, pos}, data)
 }
 
 // get returns a page of at least need bytes. Its bytes must not be changed.

@@ -7,11 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+
+	"tidemark/internal/filecache"
 )
 
 // Options name an index and say how to open it.
 type Options struct {
-	Files        *FileCache
+	Files        *filecache.Cache
 	Pages        *Cache // nil: read without a cache
 	Name         string // path
 	BaseOffset   int64  // of the segment
@@ -30,7 +32,7 @@ type table[E entry[E]] struct {
 	o           Options
 	entrySize   int64
 	preallocate bool // create with full size and zeros; else create at the first append
-	file        *File
+	file        *filecache.File
 
 	wmu sync.Mutex // held by writers, and while loading
 
@@ -58,15 +60,6 @@ func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
 
 // Name is the path at present.
 func (t *table[E]) Name() string { return t.file.Name() }
-
-// Exists asks the disk whether the file is there.
-func (t *table[E]) Exists() (bool, error) {
-	_, err := t.o.Files.FS().Stat(t.Name())
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
 
 // Rename moves the file on disk; an absent file gets the name when it is created.
 func (t *table[E]) Rename(newName string) error {
@@ -165,17 +158,17 @@ func (t *table[E]) open() (state[E], error) {
 	case !t.preallocate:
 		return state[E]{}, nil // generation 0: no file
 	}
-	t.file.createOnNextUse()
+	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(t.fullSize()); err != nil {
 		return state[E]{}, err
 	}
-	return state[E]{generation: t.o.Pages.newGeneration(), sizeBytes: t.fullSize()}, nil
+	return state[E]{generation: t.o.Pages.NewGeneration(), sizeBytes: t.fullSize()}, nil
 }
 
 // openExisting takes a file for full of entries, as nothing in it tells how many
 // were written. Bytes behind the last whole entry do not count.
 func (t *table[E]) openExisting(size int64) (state[E], error) {
-	s := state[E]{generation: t.o.Pages.newGeneration(), n: size / t.entrySize, sizeBytes: size}
+	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
 	if s.n == 0 {
 		return s, nil
 	}
@@ -297,7 +290,7 @@ func (t *table[E]) keep(s state[E], n int64) error {
 	if n >= s.n {
 		return nil
 	}
-	s.generation = t.o.Pages.newGeneration()
+	s.generation = t.o.Pages.NewGeneration()
 	s.n = n
 	var zero E
 	s.last = zero
@@ -357,11 +350,11 @@ func (t *preallocated[E]) Trim() error {
 func (t *preallocated[E]) Reset() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
-	t.file.createOnNextUse()
+	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(0); err != nil {
 		return fmt.Errorf("reset index: %w", err)
 	}
-	s := state[E]{loaded: true, generation: t.o.Pages.newGeneration()}
+	s := state[E]{loaded: true, generation: t.o.Pages.NewGeneration()}
 	t.setState(s)
 	return t.resize(s, t.fullSize())
 }

@@ -72,8 +72,8 @@ func (x *TxnIndex) Append(a AbortedTxn) error {
 			return &OrderError{Name: x.Name(), What: "offset", Got: a.LastOffset, Last: s.last.LastOffset}
 		}
 		if s.generation == 0 {
-			x.file.createOnNextUse()
-			s.generation = x.o.Pages.newGeneration()
+			x.file.CreateOnNextUse()
+			s.generation = x.o.Pages.NewGeneration()
 		}
 		return x.append(s, txnEntry{AbortedTxn: a, version: txnVersion}, 0)
 	})

@@ -157,11 +157,11 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 	return s.firstTs, nil
 }
 
-// Grow makes the indexes of an opened segment fit for appends: full size on disk. next is the log end offset. accBytes
+// Activate makes the indexes of an opened segment fit for appends: full size on disk. next is the log end offset. accBytes
 // starts at 0.
 //
 // Kafka: the bytes since the last index entry are not kept over a restart.
-func (s *Segment) Grow(next int64) error {
+func (s *Segment) Activate(next int64) error {
 	if _, err := s.Largest(); err != nil {
 		return err
 	}

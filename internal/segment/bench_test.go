@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -13,7 +14,7 @@ import (
 // BenchmarkFirstUse is what the checks of a segment of 64 MiB cost that nothing vouches for, and with a seal.
 func BenchmarkFirstUse(b *testing.B) {
 	env := &Env{
-		Files: index.NewFileCache(vfs.OS(), 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
+		Files: filecache.New(vfs.OS(), 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
 		Clock: time.Now, Metrics: new(Metrics),
 	}
 	env.SetDir(b.TempDir())

@@ -8,16 +8,17 @@ import (
 	"sync"
 
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// claimBytes is how much of the end of an index Claim reads.
+// claimBytes is how much of the end of an index PeekLargest reads.
 const claimBytes = 4096
 
 var claimBuffers = sync.Pool{New: func() any { return new([claimBytes]byte) }}
 
-// Claim is the largest timestamp of a segment that takes no more appends, as the end of its time index tells and the
+// PeekLargest is the largest timestamp of a segment that takes no more appends, as the end of its time index tells and the
 // last batch of its log confirms: three small reads, where [Segment.Largest] checks both indexes. next is the base
 // offset of the segment behind it.
 //
@@ -25,7 +26,7 @@ var claimBuffers = sync.Pool{New: func() any { return new([claimBytes]byte) }}
 // rise, the very last one is of the last offset before next, and the batch of that offset has its timestamp. Such an
 // index was not cut short, has no zeros at its end, and a changed last timestamp would not be that of the batch. A
 // claim of least or more is not confirmed. Errors are the disk's.
-func (s *Segment) Claim(next, least int64) (ts int64, plain bool, err error) {
+func (s *Segment) PeekLargest(next, least int64) (ts int64, plain bool, err error) {
 	s.maxMu.Lock()
 	e, known := s.max, s.maxKnown
 	s.maxMu.Unlock()
@@ -37,7 +38,7 @@ func (s *Segment) Claim(next, least int64) (ts int64, plain bool, err error) {
 	}
 	buf := claimBuffers.Get().(*[claimBytes]byte)
 	defer claimBuffers.Put(buf)
-	data, err := s.lastOf(TimeSuffix, buf[:claimBytes/index.TimeEntrySize*index.TimeEntrySize], index.TimeEntrySize)
+	data, err := s.lastOf(layout.TimeIndex, buf[:claimBytes/index.TimeEntrySize*index.TimeEntrySize], index.TimeEntrySize)
 	if err != nil || len(data) == 0 {
 		return 0, false, err
 	}
@@ -54,7 +55,7 @@ func (s *Segment) Claim(next, least int64) (ts int64, plain bool, err error) {
 
 // confirm looks whether the batch of a time index entry, which is the last one of the log, has its timestamp.
 func (s *Segment) confirm(last index.TimeEntry, buf []byte) (bool, error) {
-	data, err := s.lastOf(IndexSuffix, buf, index.OffsetEntrySize)
+	data, err := s.lastOf(layout.OffsetIndex, buf, index.OffsetEntrySize)
 	if err != nil {
 		return false, err
 	}
@@ -62,7 +63,7 @@ func (s *Segment) confirm(last index.TimeEntry, buf []byte) (bool, error) {
 	if n := len(data) - index.OffsetEntrySize; n >= 0 {
 		pos = int64(binary.BigEndian.Uint32(data[n+4:]))
 	}
-	fsys, name := s.env.Files.FS(), s.path(LogSuffix)
+	fsys, name := s.env.Files.FS(), s.path(layout.Log)
 	for range confirmBatches {
 		n, err := vfs.ReadPart(fsys, name, buf[:record.HeaderSize], pos)
 		if err != nil {

@@ -21,7 +21,7 @@
 // every scan, kept in a list, and reported once. See damage.go.
 //
 // Concurrency: one writer (the owner of the log's append lock) calls Write,
-// Index, Finish, Truncate, Recover and Grow; any number of readers call
+// Index, Finish, Truncate, Recover and Activate; any number of readers call
 // the rest at the same time. A reader passes the position up to which it may
 // look, so it never sees half a write. Lock order: checkMu of a segment, that of
 // an earlier one, writeMu, damageMu, mu, then the locks of package index.

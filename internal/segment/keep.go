@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
@@ -17,7 +18,9 @@ const keepChunk = 256 << 10
 
 // CutName is the name of the file that keeps bytes of the segment base from a position on. Kafka passes over such a
 // file: its name does not begin with a number and has no suffix that it knows.
-func CutName(base, pos int64) string { return fmt.Sprintf("cut-%s.%d", Name(base, LogSuffix), pos) }
+func CutName(base, pos int64) string {
+	return fmt.Sprintf("cut-%s.%d", layout.FileName(base, layout.Log), pos)
+}
 
 // Keep copies the bytes [from, to) of a log into a file of their own, whole to the last byte, and makes it durable.
 // Zeros take no room in it. A file of the name that holds the same bytes already is left as it is; beside one that
@@ -49,6 +52,14 @@ func Keep(fsys vfs.FS, log io.ReaderAt, name string, from, to int64) (kept strin
 		return "", err
 	}
 	return kept, fsys.SyncDir(filepath.Dir(kept))
+}
+
+// CopyRange copies the bytes [from, to) of in to the start of out.
+func CopyRange(out io.WriterAt, in io.ReaderAt, from, to int64) error {
+	return eachChunk(in, from, to, func(at int64, chunk []byte) error {
+		_, err := out.WriteAt(chunk, at)
+		return err
+	})
 }
 
 // copySparse copies the bytes [from, to) of in to the start of an empty file, but for chunks of zeros: the file has

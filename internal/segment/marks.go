@@ -39,7 +39,7 @@ const (
 
 // markable tells whether marks are kept for a batch.
 func (e *Env) markable(h record.Header) bool {
-	least := e.MarkedBytes
+	least := max(e.TimeStepsMinBytes, e.MarkedBytes)
 	if least == 0 {
 		least = defaultMarkedBytes
 	}
@@ -137,13 +137,13 @@ func (s *Segment) lookInto(sc *scanner, ts int64, want func(offset, timestamp in
 	if !s.env.markable(sc.Header()) {
 		return s.readBatch(sc, nil, ts, want)
 	}
-	edition, pos := s.notes.Edition(), sc.Pos()
+	edition, pos := s.stepsGeneration.Load(), sc.Pos()
 	raw, err := sc.Scanner().RawHeader()
 	if err != nil {
 		return inBatch{}, err
 	}
 	header := [record.HeaderSize]byte(raw)
-	m := marks(s.notes.Get(edition, pos))
+	m := marks(s.env.Pages.Note(edition, pos))
 	known := bytes.HasPrefix(m, header[:])
 	if known && m.complete() {
 		timestamp, offset, ok := m.first(ts)
@@ -155,12 +155,12 @@ func (s *Segment) lookInto(sc *scanner, ts int64, want func(offset, timestamp in
 	}
 	note := marker{}
 	if !known {
-		s.notes.Put(edition, pos, bytes.Clone(header[:]))
+		s.env.Pages.PutNote(edition, pos, bytes.Clone(header[:]))
 		return s.readBatch(sc, nil, ts, want)
 	}
 	b, err := s.readBatch(sc, &note, ts, want)
 	if err == nil && note.whole {
-		s.notes.Put(edition, pos, note.marks(header[:]))
+		s.env.Pages.PutNote(edition, pos, note.marks(header[:]))
 	}
 	return b, err
 }
@@ -177,3 +177,5 @@ func (s *Segment) readBatch(sc *scanner, note *marker, ts int64, want func(offse
 	})
 	return inBatch{found: f, ok: ok, decoded: true}, err
 }
+
+func (s *Segment) dropTimeSteps() { s.stepsGeneration.Store(s.env.Pages.NewGeneration()) }

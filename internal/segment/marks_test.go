@@ -52,7 +52,7 @@ func first(list []rec, wanted func(rec) bool) (rec, bool) {
 func TestMarksAnswerAsRecordsDo(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		env := testEnv(t)
-		env.MarkedBytes = 1
+		env.TimeStepsMinBytes = 1
 		s, err := Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
 		if err != nil {
 			rt.Fatal(err)
@@ -140,7 +140,7 @@ func TestMarksSaveReading(t *testing.T) {
 	for _, codec := range []record.Codec{record.None, record.Gzip, record.Zstd} {
 		s := newMarked(t, codec)
 		size, _ := s.Size()
-		var way Way
+		var way Trace
 		if _, ok, err := s.OffsetForTime(999, 0, size, &way); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
@@ -163,7 +163,7 @@ func TestMarksGoWithTheBatch(t *testing.T) {
 			return nil
 		},
 		"undone": func(s *Segment) error {
-			if err := s.Undo(Mark{}, 0); err != nil {
+			if err := s.Undo(Savepoint{}, 0); err != nil {
 				return err
 			}
 			add(t, s, other)
@@ -176,11 +176,11 @@ func TestMarksGoWithTheBatch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newMarked(t, record.None)
-			edition := s.notes.Edition()
+			edition := s.stepsGeneration.Load()
 			if err := change(s); err != nil {
 				t.Fatal(err)
 			}
-			if name != "overwritten" && s.notes.Edition() == edition {
+			if name != "overwritten" && s.stepsGeneration.Load() == edition {
 				t.Error("the notes were not cleared")
 			}
 			for range 3 {

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 )
 
 // Recheck reads a segment that takes no more appends as if nothing was known of it: every batch, and every entry of the
@@ -64,7 +65,7 @@ func (r *Recheck) openIndexes() (closeAll func(), err error) {
 	options := func(suffix string) index.Options {
 		return index.Options{Files: r.s.env.Files, Pages: pages, Name: r.s.path(suffix), BaseOffset: r.s.base, ReadOnly: true}
 	}
-	offsets, times := index.OpenOffsetIndex(options(IndexSuffix)), index.OpenTimeIndex(options(TimeSuffix))
+	offsets, times := index.OpenOffsetIndex(options(layout.OffsetIndex)), index.OpenTimeIndex(options(layout.TimeIndex))
 	closeAll = func() {
 		_ = offsets.Close() // nothing was written
 		_ = times.Close()

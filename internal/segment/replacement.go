@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"time"
+
+	"tidemark/internal/layout"
 )
 
 // CreateCleaned makes the files of a segment that is to take the place of others. Their names end in .cleaned until
@@ -71,8 +73,8 @@ func (f *files) each(do func(kind string, rename func(string) error) error) erro
 		kind   string
 		rename func(string) error
 	}{
-		{LogSuffix, f.log.Rename}, {IndexSuffix, f.offsets.Rename},
-		{TimeSuffix, f.times.Rename}, {TxnSuffix, f.txns.Rename},
+		{layout.Log, f.log.Rename}, {layout.OffsetIndex, f.offsets.Rename},
+		{layout.TimeIndex, f.times.Rename}, {layout.TxnIndex, f.txns.Rename},
 	} {
 		if err := do(one.kind, one.rename); err != nil {
 			return err
@@ -87,7 +89,7 @@ func (s *Segment) SetLastModified(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fsys := s.env.Files.FS()
-	for _, kind := range []string{LogSuffix, IndexSuffix, TimeSuffix} {
+	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 		if err := fsys.Chtimes(s.pathLocked(kind), t); err != nil {
 			return err
 		}
@@ -95,8 +97,8 @@ func (s *Segment) SetLastModified(t time.Time) error {
 	return nil
 }
 
-// Doomed reports whether the segment is on its way out.
-func (s *Segment) Doomed() bool {
+// Deleted reports whether the segment is on its way out.
+func (s *Segment) Deleted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.doomed
@@ -105,7 +107,7 @@ func (s *Segment) Doomed() bool {
 // IndexSizes are the lengths of the offset and the time index in bytes, 0 where there is none.
 func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 	s.mu.Lock()
-	names := [2]string{s.pathLocked(IndexSuffix), s.pathLocked(TimeSuffix)}
+	names := [2]string{s.pathLocked(layout.OffsetIndex), s.pathLocked(layout.TimeIndex)}
 	s.mu.Unlock()
 	var sizes [2]int64
 	for i, name := range names {

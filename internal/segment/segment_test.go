@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -20,7 +22,7 @@ func testEnv(t testing.TB) *Env {
 		t.Fatal(err)
 	}
 	e := &Env{
-		Files: index.NewFileCache(mem, 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
+		Files: filecache.New(mem, 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
 		Clock: func() time.Time { return time.UnixMilli(1_700_000_000_000) }, Metrics: new(Metrics),
 	}
 	e.SetDir("/d")
@@ -181,7 +183,7 @@ func TestSmallIndexesRoll(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]int64{".index": 32, ".timeindex": 48, ".log": 500} {
-		info, err := s.env.Files.FS().Stat("/d/" + Name(0, name))
+		info, err := s.env.Files.FS().Stat("/d/" + layout.FileName(0, name))
 		if err != nil || info.Size() != want {
 			t.Errorf("%s: %v bytes, %v, want %d", name, info.Size(), err, want)
 		}
@@ -232,7 +234,7 @@ func TestReferences(t *testing.T) {
 	if !s.Acquire() || !s.Shared() {
 		t.Fatal("no reference")
 	}
-	if err := s.Doom(); err != nil {
+	if err := s.Delete(); err != nil {
 		t.Fatal(err)
 	}
 	s.Release()

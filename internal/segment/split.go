@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
@@ -68,7 +69,7 @@ func (s *Segment) Wide(next int64) (bool, error) {
 // of last change of the whole, and makes its bytes durable. Errors are the disk's; they leave no file behind, where
 // that can be helped.
 func (s *Segment) CopyPart(p Part) error {
-	fsys, name := s.env.Files.FS(), s.env.join(Name(p.Base, LogSuffix)+CleanedSuffix)
+	fsys, name := s.env.Files.FS(), s.env.join(layout.FileName(p.Base, layout.Log)+CleanedSuffix)
 	modified, err := s.LastModified()
 	if err != nil {
 		return err

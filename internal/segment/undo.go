@@ -7,22 +7,22 @@ import (
 	"tidemark/internal/index"
 )
 
-// Mark is the state of a segment before a write, for [Segment.Undo].
-type Mark struct {
+// Savepoint is the state of a segment before a write, for [Segment.Undo].
+type Savepoint struct {
 	size, indexedTo, nextBatch, accBytes int64
 	max                                  index.TimeEntry
 	maxKnown, firstTsKnown               bool
 }
 
-// Mark remembers the state of the segment. The writer's.
-func (s *Segment) Mark() (Mark, error) {
+// Savepoint remembers the state of the segment. The writer's.
+func (s *Segment) Savepoint() (Savepoint, error) {
 	size, err := s.Size()
 	if err != nil {
-		return Mark{}, err
+		return Savepoint{}, err
 	}
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	m := Mark{
+	m := Savepoint{
 		size: size, indexedTo: s.indexedTo, nextBatch: s.nextBatch, accBytes: s.accBytes, firstTsKnown: s.firstTsKnown,
 	}
 	s.maxMu.Lock()
@@ -32,10 +32,10 @@ func (s *Segment) Mark() (Mark, error) {
 }
 
 // Undo takes back the writes since a mark, whole or not: batches from offset from on. Nobody has been told of them.
-func (s *Segment) Undo(m Mark, from int64) error {
+func (s *Segment) Undo(m Savepoint, from int64) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	defer s.notes.Clear()
+	defer s.dropTimeSteps()
 	f := s.files()
 	err := f.log.Truncate(m.size)
 	if err == nil && s.prealloc {
