@@ -1,0 +1,86 @@
+// Package released checks that programs written for an earlier release keep working.
+//
+// Each folder in testdata belongs to one release. It holds the release's example programs, unchanged, and lists of the
+// names that the release offered. The current tree may add names, but it must keep every listed one.
+//
+// To add a release, copy its examples to testdata/NAME/examples and record the lists from its source and its binary:
+//
+//	TIDEMARK_BINARY=BINARY go test ./test/released -record NAME -source CHECKOUT
+package released
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/test/proc"
+)
+
+var (
+	recordAs = flag.String("record", "", "write the lists of the release with this name")
+	source   = flag.String("source", "../..", "the source tree to read the Go API and the metric names from")
+)
+
+func TestMain(m *testing.M) {
+	defer proc.RemoveTidemark()
+	m.Run()
+}
+
+// names is a set of lines for one list.
+type names map[string]bool
+
+func (n names) add(words ...string) { n[strings.Join(words, " ")] = true }
+
+// ofReleases returns the paths that match the pattern in the folders of all releases.
+func ofReleases(t *testing.T, pattern string) []string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join("testdata", "*", pattern))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no release has %s (error: %v)", pattern, err)
+	}
+	return paths
+}
+
+// checkKept reports each line of a release's list that is missing from current.
+func checkKept(t *testing.T, list string, current names) {
+	t.Helper()
+	if len(current) == 0 {
+		t.Fatalf("found no names for %s", list)
+	}
+	if *recordAs != "" {
+		text := strings.Join(slices.Sorted(maps.Keys(current)), "\n") + "\n"
+		if err := os.WriteFile(filepath.Join("testdata", *recordAs, list), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, path := range ofReleases(t, list) {
+		for line := range strings.SplitSeq(strings.TrimSpace(readFile(t, path)), "\n") {
+			if !current[line] {
+				t.Errorf("%s: removed or changed: %s", path, line)
+			}
+		}
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// mustRun runs a program that has to succeed and returns its standard output.
+func mustRun(t *testing.T, path string, args ...string) string {
+	t.Helper()
+	r := proc.Run(t, "", path, args...)
+	if r.Exit != 0 {
+		t.Fatalf("%s %q: exit status %d\n%s%s", path, args, r.Exit, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
+}
