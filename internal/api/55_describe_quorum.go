@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 )
 
@@ -20,8 +21,6 @@ type Quorum struct {
 	DirectoryID metadata.UUID
 }
 
-const metadataTopic = "__cluster_metadata"
-
 func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.Response {
 	response := answerTo[*kmsg.DescribeQuorumResponse](request)
 	response.ErrorMessage = kmsg.StringPtr("")
@@ -30,7 +29,7 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
 		return response
 	}
-	if t := request.Topics; len(t) != 1 || t[0].Topic != metadataTopic ||
+	if t := request.Topics; len(t) != 1 || t[0].Topic != layout.MetadataTopic ||
 		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		return a.refuseQuorum(c, request, response)
 	}
@@ -43,7 +42,7 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 	self.LastFetchTimestamp, self.LastCaughtUpTimestamp = now, now
 	out.CurrentVoters = append(out.CurrentVoters, self)
 	topic := kmsg.NewDescribeQuorumResponseTopic()
-	topic.Topic, topic.Partitions = metadataTopic, append(topic.Partitions, out)
+	topic.Topic, topic.Partitions = layout.MetadataTopic, append(topic.Partitions, out)
 	response.Topics = append(response.Topics, topic)
 	node := kmsg.NewDescribeQuorumResponseNode()
 	node.NodeID = a.NodeID

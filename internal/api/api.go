@@ -56,7 +56,7 @@ type Options struct {
 	Loggers Loggers
 	// Memory is where conversions to and from old message formats take their memory; nil: not bounded together.
 	Memory record.Memory
-	// SlowLookup is the time from which on a look-up by time is logged with the way it took; 0: never.
+	// A look-up by time that takes at least SlowLookup is logged with its trace. A negative value turns this off.
 	SlowLookup time.Duration
 }
 

@@ -22,13 +22,12 @@ type admin struct {
 	server   *http.Server
 }
 
-// adminKey is the config with the address of the admin port.
 const adminKey = "tidemark.admin.listener"
 
-// adminTimeout bounds how long a client may take to send its request.
+// adminTimeout limits how long a client may take to send its request.
 const adminTimeout = 10 * time.Second
 
-// adminIdle is how long a connection without a request is kept.
+// adminIdle limits how long an idle connection stays open.
 const adminIdle = time.Minute
 
 // startAdmin opens the admin port before the partitions are loaded, so that a long recovery can be watched.
@@ -40,11 +39,13 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", address)
 	if err != nil && b.opts.Properties[adminKey] == "" {
-		b.log.Warn("the default admin port is taken: there is none", "config", adminKey, "error", err)
+		b.log.Warn("the default admin port is taken, so the broker runs without one; set another address",
+			"config", adminKey, "error", err)
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("open admin port (%s, empty for none): %w", adminKey, err)
+		return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
+			adminKey, err)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
@@ -55,31 +56,31 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	})
 	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadHeaderTimeout: adminTimeout,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
-	few := &fewClients{Listener: listener, spare: b.fds.spare}
+	limited := &limitedListener{Listener: listener, spare: b.fds.spare}
 	go func() {
-		if err := b.admin.server.Serve(few); !errors.Is(err, http.ErrServerClosed) {
+		if err := b.admin.server.Serve(limited); !errors.Is(err, http.ErrServerClosed) {
 			b.log.Error("admin port failed", "error", err)
 		}
 	}()
 	return nil
 }
 
-// adminClients is how many connections the admin port has at most: they come out of the broker's own descriptors.
+// adminClients limits the connections of the admin port, because they count against ownDescriptors.
 const adminClients = 16
 
-// fewClients is a listener that closes connections above adminClients at once.
-type fewClients struct {
+// limitedListener closes a new connection at once if adminClients are already open.
+type limitedListener struct {
 	net.Listener
-	spare func() bool // closes some file when there is no descriptor to accept with
+	spare func() bool // closes idle log files when Accept runs out of descriptors
 	open  atomic.Int64
 }
 
-func (l *fewClients) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		switch {
 		case err == nil && l.open.Add(1) <= adminClients:
-			return &fewClient{Conn: c, leave: sync.OnceFunc(func() { l.open.Add(-1) })}, nil
+			return &limitedConn{Conn: c, leave: sync.OnceFunc(func() { l.open.Add(-1) })}, nil
 		case err == nil:
 			l.open.Add(-1)
 			_ = c.Close()
@@ -89,18 +90,18 @@ func (l *fewClients) Accept() (net.Conn, error) {
 	}
 }
 
-type fewClient struct {
+type limitedConn struct {
 	net.Conn
 	leave func()
 }
 
-func (c *fewClient) Close() error {
+func (c *limitedConn) Close() error {
 	c.leave()
 	return c.Conn.Close()
 }
 
-// answerReady answers 200 when clients are served, and names the log directories that are offline. It answers 503 while
-// no directory is online, and at the start, with how far loading is.
+// answerReady answers 200 while the broker serves clients, and lists any offline log directories. It answers 503 if no
+// log directory is online, and during the start, when it also reports the progress of loading.
 func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 	if b.ready.Load() {
 		online, offline := b.directoryStates()
@@ -132,7 +133,7 @@ func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 
 func (a *admin) close() error { return a.server.Close() }
 
-// AdminAddress is the address of the admin port; "" when there is none.
+// AdminAddress returns the address of the admin port, or "" if there is none.
 func (b *Broker) AdminAddress() string {
 	if b.admin == nil {
 		return ""

@@ -15,33 +15,40 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/index"
 	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
+	"tidemark/internal/protocol"
 	"tidemark/internal/replica"
 	"tidemark/internal/server"
 	"tidemark/vfs"
 )
 
-// Options say what broker to start. Properties are required.
+// Options configure a broker. Properties is required.
 type Options struct {
-	// Properties are the node's static configs, as in a server.properties file. What a node that stands alone
-	// needs and Properties lack is filled in (config.FillStandalone).
+	// Properties are the node's static configs, as in a server.properties file. config.FillStandalone adds the missing
+	// keys that a single node needs.
 	Properties map[string]string
 	Logger     *slog.Logger // nil: silent
-	// LogLevel is the level of all loggers at the start, which can be changed while the broker runs as far down as
-	// Logger's own; nil: Logger's own.
+	// LogLevel is the initial level of all loggers; nil means the level of Logger. An operator can change the levels at
+	// run time, but not to below that of Logger.
 	LogLevel slog.Leveler
 	FS       vfs.FS // nil: the operating system's
-	// Version is told on the admin port.
+	// Version is the version of the program.
 	Version string
-	// ReadOnly are log directories, folders of partitions' folders, or partitions' folders to serve without changing
-	// anything on disk, metadata and log.dirs left alone. nil: log.dirs are led, as brokers do.
+	// ReadOnly lists paths to serve without changing anything on disk: log directories, other directories that contain
+	// partition folders, or single folders. If it is set, log.dirs is ignored.
 	ReadOnly []string
-	// LostGuards are those that settings asked for which Properties have no more: see config.ListenOn.
+	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.
 	LostGuards []config.Guard
-	// AcceptStrays allows folders that the metadata does not know to be renamed -stray in the first start on a
-	// directory that another program has led.
+	// AcceptStrays lets the first start after another program rename folders that the metadata does not know to
+	// *-stray.
 	AcceptStrays bool
-	// AcceptLostLogs makes partitions again, empty, whose log directory is not online at the start.
+	// AcceptLostLogs recreates partitions as empty if their log directory is not online at the start.
 	AcceptLostLogs bool
+	// ClusterID is the cluster id for new log directories; if it is empty, a random one is chosen. Log directories
+	// that already have an id keep it.
+	ClusterID string
+	// Intercept, if set, wraps the handler of all requests. image returns the current metadata.
+	Intercept func(next protocol.Handler, image func() *metadata.Image) protocol.Handler
 }
 
 // Broker is a running broker.
@@ -58,9 +65,9 @@ type Broker struct {
 	fds       *descriptors
 	logs      commitlog.Metrics
 	dirs      *logdir.Set
-	lost      []*lostDirectory // at the start
+	lost      []*lostDirectory // as found at the start
 	quorum    cluster
-	door      *door            // to quorum, for clients
+	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
 	replicas  *replica.Manager
 
@@ -68,9 +75,9 @@ type Broker struct {
 	markers      *coordinator.LocalMarkers
 	transactions *coordinator.Transactions
 	groups       *coordinator.Groups
-	// groupSettings are those of the configs that were in force when they were asked for last.
+	// groupSettings caches the result of groupConfig.
 	groupSettings atomic.Pointer[groupSettings]
-	// flushWarned has the topics that warnOfFlushMs has named, and "" for the broker's own config.
+	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.
 	flushWarned map[string]bool
 
 	api       *api.API
@@ -78,22 +85,22 @@ type Broker struct {
 	metrics   *brokerMetrics
 	admin     *admin
 	listeners []boundListener
-	opened    []config.Listener // the config by which they were opened
-	limiting  sync.Mutex        // held while limits of connections are put in force
+	opened    []config.Listener // the config that listeners were opened with
+	limiting  sync.Mutex        // serializes limitConnections
 	serving   sync.WaitGroup
 
 	decompression *decompression
 
 	ready     atomic.Bool
 	startTook atomic.Int64 // ns
-	epoch     int64        // of this start's registration; -1 before
+	epoch     int64        // broker epoch of this start; -1 until registered
 	stopping  sync.Once
 }
 
-// Start starts a broker and returns when it serves. Stop it with [Broker.Stop].
+// Start starts a broker and returns once it serves clients. Stop it with [Broker.Stop].
 //
-// Errors: one that wraps vfs.ErrLocked when another process has a log directory; a *config.Error; those of the
-// disk and of the network.
+// If another process holds a log directory, the error wraps vfs.ErrLocked. Other errors are a *config.Error, a
+// *RefusedError, or come from the disk or the network.
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -118,28 +125,28 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b.ready.Store(true)
 	b.fds.serving.Store(true)
 	b.watchDescriptors()
-	b.reconfigure() // for changes since the listeners were opened
+	b.reconfigure() // configs may have changed since the listeners were opened
 	if len(b.dirs.Directories()) > 1 && !b.readOnly() {
-		b.scheduler.Soon(b.tellOnline) // of one that came back while the broker was registered
+		b.scheduler.Soon(b.announceOnline) // a log directory may have come back during registration
 	}
 	b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID(),
 		"partitions", len(b.replicas.Partitions()), "took", time.Since(b.started).Round(time.Millisecond))
 	return b, nil
 }
 
-// steps are what a start does, in order.
+// steps returns the steps of a start, in order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
 		return []func(context.Context) error{b.findPartitions, b.configure, b.checkFound, b.openReadOnly, b.startAdmin,
 			b.loadReadOnly, b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
 	}
-	return []func(context.Context) error{b.configure, b.openDirectories, b.prove, b.identify, b.openMetadata,
+	return []func(context.Context) error{b.configure, b.openDirectories, b.checkOwnership, b.identify, b.openMetadata,
 		b.warnOfUsers, b.makeCoordinators, b.makeReplicas, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }
 
-// configure resolves the configs and makes what every part shares.
+// configure resolves the configs and creates the scheduler, caches and metrics that all parts share.
 func (b *Broker) configure(context.Context) error {
 	props, err := b.fillProperties()
 	if err != nil {
@@ -167,17 +174,17 @@ func (b *Broker) configure(context.Context) error {
 	return nil
 }
 
-// schedulerThreads is how many background tasks run at once (Kafka: background.threads, 10).
+// schedulerThreads limits how many background tasks run at once. It is Kafka's default for background.threads.
 const schedulerThreads = 10
 
-// abort takes down what a failed start had put up.
+// abort releases everything that a failed start has acquired.
 func (b *Broker) abort() error {
 	return b.stop(context.Background(), false)
 }
 
-// Stop stops the broker in good order: no new requests, those in flight are answered, the broker is fenced, logs
-// are flushed and closed, the clean markers are written. Clients that do not take their answers are cut off soon, or
-// when ctx ends. Further calls do nothing.
+// Stop shuts the broker down cleanly: it stops reading requests, answers those in flight, fences the broker, flushes
+// and closes the logs, and writes the clean markers. A client that does not read its responses is disconnected after
+// answerGrace, or when ctx ends. Further calls do nothing.
 func (b *Broker) Stop(ctx context.Context) (err error) {
 	b.stopping.Do(func() {
 		b.log.Info("stopping")

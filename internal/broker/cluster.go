@@ -15,16 +15,16 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// follow takes on a new image: configs first, since partitions are opened with them.
+// follow applies a new image. Configs come first, because new partitions are opened with them.
 func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 	if len(d.Configs()) > 0 {
 		b.applyConfigs(image)
 	}
 	b.warnOfFlushMs(image, d.Configs())
 	if err := b.replicas.Apply(d); err != nil {
-		b.log.Error("partitions do not follow the metadata", "error", err)
+		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
-	b.tellGroups(d, image)
+	b.notifyGroups(d, image)
 	if d.QuotasChanged() && b.ready.Load() {
 		b.scheduler.Soon(b.limitConnections)
 	}
@@ -33,22 +33,22 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 	}
 }
 
-// applyConfigs puts the dynamic broker configs over the static ones.
+// applyConfigs overrides the static broker configs with the dynamic ones.
 func (b *Broker) applyConfigs(image *metadata.Image) {
 	cluster := image.Config(metadata.ClusterConfigs).Map()
 	own := image.Config(metadata.ConfigResource{Type: metadata.ResourceBroker,
 		Name: strconv.Itoa(int(b.config().NodeID))}).Map()
 	node, unusable := b.static.WithDynamic(cluster, own)
 	for _, err := range unusable {
-		b.log.Warn("dynamic config is not usable and left out", "error", err)
+		b.log.Warn("ignoring an invalid dynamic config", "error", err)
 	}
 	b.node.Store(node)
 	b.configureCleaner()
 	b.reconfigure()
 }
 
-// builtFeatures are the features that this broker can follow, with the range of levels. Levels above what is
-// built are not offered, so that clients do not choose protocols that nobody answers.
+// builtFeatures are the features and levels that this broker implements. Higher levels are not advertised, so that
+// clients do not choose a protocol that the broker cannot answer.
 var builtFeatures = map[string]metadata.FeatureRange{
 	metadata.MetadataVersionFeature: {Name: metadata.MetadataVersionFeature, Min: 7, Max: 30},
 	transactionVersionFeature:       {Name: transactionVersionFeature, Min: 0, Max: 2},
@@ -56,7 +56,7 @@ var builtFeatures = map[string]metadata.FeatureRange{
 	"kraft.version":                 {Name: "kraft.version", Min: 0, Max: 1},
 }
 
-// features is what ApiVersions tells: the ranges that are built, and the finalized levels cut to them.
+// features returns the features for ApiVersions: the implemented ranges, and the finalized levels capped to them.
 func (b *Broker) features() protocol.Features {
 	image := b.quorum.Image()
 	f := protocol.Features{FinalizedEpoch: image.Offset()}
@@ -81,8 +81,8 @@ func (b *Broker) features() protocol.Features {
 	return f
 }
 
-// register makes this process known to the cluster as a new incarnation of its broker, and then unfences it: the
-// leader epochs of its partitions rise.
+// register registers this process as a new incarnation of its broker and then unfences it, which raises the leader
+// epochs of its partitions.
 func (b *Broker) register(ctx context.Context) error {
 	c := b.config()
 	_, previous := b.dirs.CleanShutdown()
@@ -100,7 +100,7 @@ func (b *Broker) register(ctx context.Context) error {
 		return fmt.Errorf("register broker: %w", err)
 	}
 	b.epoch = registered.Epoch
-	// First, since a partition has no leader while the cluster knows it in a directory that is not online.
+	// This comes first, because a partition has no leader while the metadata places it in an offline log directory.
 	if err := b.assignDirectories(ctx); err != nil {
 		return err
 	}
@@ -122,10 +122,10 @@ func (b *Broker) leave(ctx context.Context) error {
 	if b.quorum == nil || b.epoch < 0 {
 		return nil
 	}
-	if err := b.assignDirectories(ctx); err != nil { // of partitions made a moment ago
+	if err := b.assignDirectories(ctx); err != nil { // partitions may have been created a moment ago
 		return err
 	}
-	for range 3 { // in shutdown, then fenced
+	for range 3 { // one heartbeat begins the shutdown, a later one fences the broker
 		reply, err := b.heartbeat(ctx, true)
 		if err != nil || reply.ShouldShutDown {
 			return err

@@ -11,7 +11,6 @@ import (
 	"tidemark/internal/config"
 )
 
-// cleanerConfig is what the broker configs say of compaction.
 func cleanerConfig(c *config.Broker) cleaner.Config {
 	out := cleaner.Config{Threads: int(c.LogCleanerThreads), DedupeBufferBytes: c.LogCleanerDedupeBufferSize,
 		LoadFactor: c.LogCleanerLoadFactor, IOBufferBytes: int(c.LogCleanerIOBufferSize),
@@ -22,16 +21,15 @@ func cleanerConfig(c *config.Broker) cleaner.Config {
 	return out
 }
 
-// configureCleaner puts changed configs in force.
 func (b *Broker) configureCleaner() {
 	if b.dirs != nil {
 		b.dirs.Cleaner().Configure(cleanerConfig(b.config()))
 	}
 }
 
-// watchCleaner registers what is told of compaction. Kafka's names of the same: uncleanable-partitions-count,
+// watchCleaner registers the compaction metrics. They correspond to Kafka's uncleanable-partitions-count,
 // uncleanable-bytes, max-dirty-percent, max-compaction-delay-secs, max-buffer-utilization-percent,
-// cleaner-recopy-percent, max-clean-time-secs, time-since-last-run-ms.
+// cleaner-recopy-percent, max-clean-time-secs and time-since-last-run-ms.
 func (m *brokerMetrics) watchCleaner(b *Broker) {
 	count := func(of func(*cleaner.Metrics) *atomic.Int64) func(*cleaner.Cleaner) float64 {
 		return func(c *cleaner.Cleaner) float64 { return float64(of(c.Metrics()).Load()) }
@@ -73,7 +71,7 @@ func (m *brokerMetrics) watchCleaner(b *Broker) {
 	}
 }
 
-// idleSeconds is the time since a thread last looked for work; NaN before the first time.
+// idleSeconds returns the time since a cleaner thread last looked for work, or NaN if none has yet.
 func idleSeconds(c *cleaner.Cleaner) float64 {
 	last := c.Metrics().LastPass()
 	if last.IsZero() {

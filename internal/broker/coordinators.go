@@ -9,10 +9,10 @@ import (
 	"tidemark/internal/txn"
 )
 
-// markerRetryAfter is the time after which a marker, or the record that closes a transaction, is tried again.
+// markerRetryAfter is the pause before retrying a failed write of a marker or of the record that ends a transaction.
 const markerRetryAfter = 100 * time.Millisecond
 
-// makeCoordinators makes the coordinators; partitions come to them when this broker leads them.
+// makeCoordinators creates the coordinators. They load a partition when this broker becomes its leader.
 func (b *Broker) makeCoordinators(context.Context) error {
 	c := b.config()
 	b.producerIDs = &coordinator.ProducerIDs{Door: b.quorum, Image: b.quorum.Image, NodeID: c.NodeID}
@@ -31,17 +31,17 @@ func (b *Broker) makeCoordinators(context.Context) error {
 	return nil
 }
 
-// transactionVersion is the finalized level of transaction.version, as far as it is built.
+// transactionVersion returns the finalized level of transaction.version, capped to the highest implemented level.
 func (b *Broker) transactionVersion() int16 {
 	return min(b.quorum.Image().FeatureLevel(transactionVersionFeature), builtFeatures[transactionVersionFeature].Max)
 }
 
-// transactionVersionFeature tells by which protocol transactions end (KIP-890).
+// transactionVersionFeature selects the protocol that ends transactions (KIP-890).
 const transactionVersionFeature = "transaction.version"
 
-// leadership tells the coordinators of the partitions that this broker begins or ceases to lead.
+// leadership notifies the coordinators when this broker gains or loses the leadership of a partition.
 func (b *Broker) leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
-	if !b.readOnly() { // it would end transactions that were left open
+	if !b.readOnly() { // the coordinator would abort transactions that were left open
 		b.transactions.Leadership(p, leaderEpoch, leads)
 	}
 	b.groups.Leadership(p, leaderEpoch, leads)

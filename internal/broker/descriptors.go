@@ -10,39 +10,38 @@ import (
 	"tidemark/vfs"
 )
 
-// The descriptors that the process may have (RLIMIT_NOFILE; Go raises the soft limit to the hard one) are parted
-// between the broker itself, log files and connections. Log files can be closed and opened again, so they give way:
-// connections may take all but a small share of the files, and further ones are closed at once.
+// The broker itself, log files and connections share the descriptors of the process (RLIMIT_NOFILE; Go raises the soft
+// limit to the hard one). Connections have priority, because log files can be closed and reopened. They may use all but
+// a small reserve for files; further connections are closed at once.
 const (
-	// ownDescriptors are for what is neither: standard streams, locks, listeners, clients of the admin port, and files
-	// and folders that are open for a moment.
+	// ownDescriptors are reserved for standard streams, locks, listeners, clients of the admin port, and files that are
+	// open only briefly.
 	ownDescriptors = 64
-	// pipeDescriptors is one part in so many, for pipes between files and sockets (package server).
+	// The pipes that package server uses between files and sockets get 1/pipeDescriptors of the limit, up to mostPipes.
 	pipeDescriptors = 16
 	mostPipes       = 64
-	// leastFiles is the share of files that connections cannot take: one part in so many, at most mostLeastFiles.
+	// The reserve for log files is 1/leastFiles of the shared descriptors, up to mostLeastFiles.
 	leastFiles     = 4
 	mostLeastFiles = 256
-	// mostFiles bounds the files that are kept open where tidemark.open.files is not set: each holds memory of the
-	// kernel.
+	// mostFiles limits the open log files if tidemark.open.files is not set, because each one holds kernel memory.
 	mostFiles = 32 << 10
-	// besidePartitions is how many descriptors there should be besides one for each partition. Kafka needs as many.
+	// The limit should allow one descriptor per partition plus besidePartitions. Kafka needs as many.
 	besidePartitions = 150
 )
 
-// descriptors are those that the process may have.
+// descriptors divides the file descriptors of the process between log files and connections.
 type descriptors struct {
 	limit  int
-	wanted int // log files kept open as long as there is room
+	wanted int // log files to keep open if connections leave enough descriptors
 	log    *slog.Logger
 
 	files       atomic.Pointer[index.FileCache] // nil before the configs are known
 	connections atomic.Int64
 	serving     atomic.Bool
-	told        atomic.Int64 // when it was last logged that there are none, in seconds since 1970
+	warnedAt    atomic.Int64 // Unix time of the last warning that descriptors ran out
 }
 
-// open makes the cache of log files. openFiles is tidemark.open.files, 0 when it is not set.
+// open creates the cache of log files. openFiles is tidemark.open.files, or 0 if that is not set.
 func (d *descriptors) open(fsys vfs.FS, openFiles int) *index.FileCache {
 	if d.wanted = openFiles; openFiles == 0 {
 		d.wanted = min(d.limit/2, mostFiles)
@@ -52,29 +51,28 @@ func (d *descriptors) open(fsys vfs.FS, openFiles int) *index.FileCache {
 	return files
 }
 
-// shared is what files and connections have together.
+// shared returns the number of descriptors for log files and connections together.
 func (d *descriptors) shared() int {
 	return max(d.limit-ownDescriptors-min(d.limit/pipeDescriptors, mostPipes), d.limit/2)
 }
 
-// mostConnections is how many connections there may be.
 func (d *descriptors) mostConnections() int {
 	return d.shared() - min(d.shared()/leastFiles, mostLeastFiles)
 }
 
-// filesBeside is how many log files may be open beside so many connections.
+// filesBeside returns how many log files may be open while the given number of connections is.
 func (d *descriptors) filesBeside(connections int) int {
 	return min(d.wanted, d.shared()-min(connections, d.mostConnections()))
 }
 
-// again is asked by the file system when there is no descriptor. It closes log files that are not in use, or waits
-// until a descriptor is given back. Before the broker serves and after, when none will be, it does not wait for long.
+// again reports whether the file system should retry a call that ran out of descriptors. It closes idle log files, or
+// else pauses. During start and stop it gives up after a while, because no connection will free a descriptor then.
 func (d *descriptors) again(tries int) bool {
 	if d.spare() {
 		return true
 	}
 	now := time.Now().Unix()
-	if last := d.told.Load(); now-last >= 10 && d.told.CompareAndSwap(last, now) {
+	if last := d.warnedAt.Load(); now-last >= 10 && d.warnedAt.CompareAndSwap(last, now) {
 		d.log.Warn("no file descriptor is left: waiting for one; raise the limit of open files (ulimit -n)",
 			"limit", d.limit, "connections", d.connections.Load())
 	}
@@ -82,32 +80,32 @@ func (d *descriptors) again(tries int) bool {
 	return tries < 100 || d.serving.Load()
 }
 
-// spare closes some log files that are not in use, if there are any.
+// spare closes some idle log files and reports whether there were any.
 func (d *descriptors) spare() bool {
 	files := d.files.Load()
 	return files != nil && files.Spare(16) > 0
 }
 
-// check warns once of a limit that is too small for the partitions.
+// check logs a warning if the limit is too small for the number of partitions.
 func (d *descriptors) check(partitions int) (warned bool) {
 	need := partitions + besidePartitions
 	if d.limit >= need {
 		return false
 	}
-	d.log.Warn("the limit of open files is too small for the partitions: log files are closed and opened again all the "+
-		"time; raise it (ulimit -n, LimitNOFILE= of systemd, --ulimit nofile= of docker)",
+	d.log.Warn("the limit of open files is too small for the partitions, so log files are constantly closed and "+
+		"reopened; raise it (ulimit -n, LimitNOFILE= in systemd, --ulimit nofile= in Docker)",
 		"limit", d.limit, "needed", need, "partitions", partitions, "connections_at_most", d.mostConnections())
 	return true
 }
 
-// watchDescriptors warns once, now or when partitions were added.
+// watchDescriptors repeats the check until it has warned once, because partitions may be added later.
 func (b *Broker) watchDescriptors() {
 	if !b.fds.check(len(b.replicas.Partitions())) {
 		b.scheduler.After(time.Minute, b.watchDescriptors)
 	}
 }
 
-// countedConnections makes log files give way to connections.
+// countedConnections shrinks the cache of log files as connections open, and grows it as they close.
 type countedConnections struct {
 	server.Metrics
 	descriptors *descriptors

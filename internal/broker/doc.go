@@ -1,10 +1,10 @@
-// Package broker puts the parts of a broker together: it opens the log directories and the metadata log, loads the
-// partitions, registers the broker, and opens the listeners when every partition answers. It owns the order of
-// start and stop, the one scheduler, the real clock and the admin port.
+// Package broker assembles a broker from its parts. It opens the log directories and the metadata log, loads the
+// partitions, registers the broker, and accepts clients once every partition can answer. It owns the order of start and
+// stop, the scheduler, the real clock and the admin port.
 //
-// Start, in order: lock the log directories → replay the metadata log → load and recover the partitions → take on
-// the roles of the newest image → register and unfence the broker (leader epochs rise) → serve. Stop is the reverse;
-// the clean markers are written last.
+// A start locks the log directories, replays the metadata log, loads and recovers the partitions, gives them the roles
+// of the newest image, registers and unfences the broker (which raises the leader epochs), and then serves. A stop runs
+// in reverse and writes the clean markers last.
 //
-// Concurrency: a [Broker] is started once and stopped once; its other methods may be called by any goroutine.
+// Concurrency: a [Broker] is started once and stopped once. Its other methods are safe for concurrent use.
 package broker

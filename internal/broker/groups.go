@@ -15,7 +15,7 @@ import (
 	"tidemark/record"
 )
 
-// makeGroups makes the group coordinator; partitions come to it when this broker leads them.
+// makeGroups creates the group coordinator. It loads a partition when this broker becomes its leader.
 func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
@@ -28,12 +28,12 @@ func (b *Broker) makeGroups(c *config.Broker) {
 	b.markers.Offsets = b.groups.EndTransaction
 	if configured, offered := c.Groups.ConsumerAssignors, assignorNames(c.Groups.ConsumerAssignors); len(offered) <
 		len(configured) {
-		b.log.Warn("assignors of consumer groups other than uniform and range cannot be used", "configured", configured,
+		b.log.Warn("only the uniform and range assignors are supported for consumer groups", "configured", configured,
 			"offered", offered)
 	}
 }
 
-// expireGroupsEvery is how often committed offsets that are too old are removed; never where nothing is to change.
+// expireGroupsEvery returns the interval for removing expired offsets. A read-only broker never removes them.
 func (b *Broker) expireGroupsEvery(c *config.Broker) time.Duration {
 	if b.readOnly() {
 		return 100 * 365 * 24 * time.Hour
@@ -41,13 +41,13 @@ func (b *Broker) expireGroupsEvery(c *config.Broker) time.Duration {
 	return c.Groups.OffsetsRetentionCheck
 }
 
-// groupSettings are what configs of the broker set for groups.
+// groupSettings pairs a group.Config with the broker configs that it was derived from.
 type groupSettings struct {
 	configs *config.Broker
 	group.Config
 }
 
-// groupConfig is what is set for groups now. Each commit of an offset asks for it.
+// groupConfig returns the current settings for groups. The result is cached, because every offset commit needs it.
 func (b *Broker) groupConfig() group.Config {
 	c := b.config()
 	s := b.groupSettings.Load()
@@ -73,8 +73,8 @@ func groupConfigOf(c *config.GroupCoordinator) group.Config {
 	}
 }
 
-// assignorNames are the names of the assignors that are offered: those of ours that are configured by name or as
-// Kafka's classes. Others cannot be had; without any there is the uniform one.
+// assignorNames returns the built-in assignors that are configured by name or by Kafka's class name. Other classes
+// cannot be loaded. If no assignor remains, it returns the uniform assignor.
 func assignorNames(configured []string) []string {
 	var names []string
 	for _, name := range configured {
@@ -96,7 +96,7 @@ const (
 	rangeClass   = "org.apache.kafka.coordinator.group.assignor.RangeAssignor"
 )
 
-// consumerConfig is what is set for a consumer group, or else for all.
+// consumerConfig returns the settings of one consumer group, with the broker's as defaults.
 func (b *Broker) consumerConfig(id string) group.ConsumerConfig {
 	c := b.config().Groups
 	own := b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
@@ -113,22 +113,23 @@ func (b *Broker) consumerConfig(id string) group.ConsumerConfig {
 	}
 }
 
-// consumerGroups tells whether consumer groups are to be served.
+// consumerGroups reports whether the consumer group protocol (KIP-848) is enabled.
 func (b *Broker) consumerGroups() bool {
 	return slices.ContainsFunc(b.config().Groups.Protocols, func(name string) bool {
 		return strings.EqualFold(name, "consumer")
 	})
 }
 
-// randomUUID draws a random id and writes it as UUIDs (version 4) are usually written.
+// randomUUID returns a random UUID (version 4) in the usual text form.
 func randomUUID() string {
 	id := newID()
 	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
-// tellGroups tells the groups of topics that are new or gone: offsets that were committed for those are removed.
-func (b *Broker) tellGroups(d *metadata.Delta, image *metadata.Image) {
+// notifyGroups passes created and deleted topics to the group coordinator, which removes the committed offsets of
+// deleted topics.
+func (b *Broker) notifyGroups(d *metadata.Delta, image *metadata.Image) {
 	var deleted []group.DeletedTopic
 	for _, change := range d.Topics() {
 		switch {

@@ -11,19 +11,20 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// maxNamed is how many keys of one kind a start warns of one by one.
+// maxNamed limits how many keys get a warning of their own for the same problem.
 const maxNamed = 20
 
-// warnOfConfigs names the static configs that have no effect.
+// warnOfConfigs logs the static configs that have no effect.
 func (b *Broker) warnOfConfigs() {
 	b.warnOfKeys("config is not known and has no effect", b.static.Unknown(), config.Suggest)
 	none := func(string) string { return "" }
-	b.warnOfKeys("config has no effect: what it is about is not built", b.static.WithoutEffect(), none)
-	b.warnOfKeys("tidemark.without.guards names what is no missing protection: it is misspelt, or built",
+	b.warnOfKeys("config has no effect: the feature is not supported", b.static.WithoutEffect(), none)
+	b.warnOfKeys("tidemark.without.guards lists a key that needs no waiver: it is misspelled, or the protection is "+
+		"supported",
 		b.static.UnknownWithoutGuards(), none)
 }
 
-// warnOfKeys says the same of each key, and of many how many there are.
+// warnOfKeys logs message for each of the first maxNamed keys, and then the number of remaining keys.
 func (b *Broker) warnOfKeys(message string, keys []string, meant func(key string) string) {
 	for _, key := range keys[:min(len(keys), maxNamed)] {
 		if other := meant(key); other != "" {
@@ -37,27 +38,29 @@ func (b *Broker) warnOfKeys(message string, keys []string, meant func(key string
 	}
 }
 
-// checkGuards refuses to start without protection that the configs ask for and that is not built. It warns of that
-// which tidemark.without.guards gives up.
+// checkGuards refuses to start if the configs ask for a protection that Tidemark lacks. If tidemark.without.guards
+// waives the protection, it only warns.
 func (b *Broker) checkGuards(asked []config.Guard) error {
 	if b.readOnly() {
 		asked = slices.DeleteFunc(asked, func(g config.Guard) bool { return g.ChangesOnly })
 	}
 	given, err := b.static.WithoutGuards(asked)
 	for _, g := range given {
-		b.log.Warn("protection is asked for and missing, as tidemark.without.guards allows", "key", g.Key, "without_it",
+		b.log.Warn("running without a configured protection, as tidemark.without.guards allows",
+			"key", g.Key, "without_it",
 			g.Lost)
 	}
 	return err
 }
 
-// checkStoredGuards does so for what the metadata log asks for, before anything is written or opened.
+// checkStoredGuards runs checkGuards for the configs and ACLs in the metadata log, before anything is written or a
+// listener is opened.
 func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 	cluster := image.Config(metadata.ClusterConfigs).Map()
 	own := image.Config(metadata.ConfigResource{Type: metadata.ResourceBroker,
 		Name: strconv.Itoa(int(b.config().NodeID))}).Map()
 	node, asked := b.static, []config.Guard(nil)
-	if !b.readOnly() { // which does not heed how the node was reached
+	if !b.readOnly() { // a read-only broker ignores stored listener settings
 		node, _ = b.static.WithDynamic(cluster, own)
 		asked = b.static.DynamicGuards(cluster, own)
 	}
@@ -76,10 +79,10 @@ func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 	return checkListeners(node)
 }
 
-// checkFound does so for the metadata log among what is served read-only.
+// checkFound runs checkStoredGuards for the metadata log of a read-only broker.
 func (b *Broker) checkFound(context.Context) error { return b.checkStoredGuards(b.found.stored) }
 
-// warnOfUsers names what the metadata holds of users and has no effect yet.
+// warnOfUsers logs credentials and quotas that the metadata holds but the broker does not enforce.
 func (b *Broker) warnOfUsers(context.Context) error {
 	image := b.quorum.Image()
 	quotas := 0
@@ -93,19 +96,19 @@ func (b *Broker) warnOfUsers(context.Context) error {
 			b.log.Warn(what, "number", number)
 		}
 	}
-	warn("SCRAM credentials are stored, and nobody has to log in", count(image.ScramCredentials()))
-	warn("delegation tokens are stored, and nobody has to log in", count(image.DelegationTokens()))
-	warn("quotas of users and clients are stored, and no request is throttled", quotas)
+	warn("SCRAM credentials are stored, but clients do not have to log in", count(image.ScramCredentials()))
+	warn("delegation tokens are stored, but clients do not have to log in", count(image.DelegationTokens()))
+	warn("quotas of users and clients are stored, but no request is throttled", quotas)
 	return nil
 }
 
-// checkListeners refuses configs by which no listener would be opened.
+// checkListeners refuses configs that leave no listener to open.
 func checkListeners(node *config.Node) error {
 	if len(node.Broker().ClientListeners()) > 0 {
 		return nil
 	}
-	return errors.New("every listener asks for SSL or SASL, which is not built, and stays closed: to open a plain one " +
-		"for this machine, give --listen 127.0.0.1:9092")
+	return errors.New("no listener can be opened, because all of them need SSL or SASL, which are not supported; to " +
+		"open a plaintext listener for this machine only, pass --listen 127.0.0.1:9092")
 }
 
 func count[T any](all func(yield func(T) bool)) (n int) {

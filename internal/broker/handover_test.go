@@ -159,3 +159,15 @@ func TestPartitionWithoutItsDisk(t *testing.T) {
 		stopBroker(t, b)
 	}
 }
+
+func TestClusterIDAppliesOnlyToNewDirectories(t *testing.T) {
+	const first, second = "MkU3OEVBNTcwNTJENDM2Qk", "5L6g3nShT-eMCtK--X86sw"
+	dir := t.TempDir()
+	for _, id := range []string{first, first, "", second} {
+		b, log := startLogged(t, Options{ClusterID: id, Properties: map[string]string{"log.dirs": dir}})
+		warned := strings.Contains(log, "configured="+id+" stored="+first)
+		if b.clusterID() != first || warned != (id == second) {
+			t.Errorf("started with %q: cluster id %s, log:\n%s", id, b.clusterID(), log)
+		}
+	}
+}

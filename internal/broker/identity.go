@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"maps"
@@ -13,11 +14,11 @@ import (
 	"tidemark/internal/controller"
 )
 
-// firstNodeID is the node of a directory that is made new and given no number.
+// firstNodeID is the node id for new log directories if none is configured.
 const firstNodeID = 1
 
-// fillProperties adds to the properties what a node that stands alone needs: its number comes from the
-// meta.properties of its log directories.
+// fillProperties adds the properties that a single node needs. If no node id is configured, it comes from the
+// meta.properties of the log directories.
 func (b *Broker) fillProperties() (map[string]string, error) {
 	props := maps.Clone(b.opts.Properties)
 	config.FillStandalone(props)
@@ -31,7 +32,7 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	}
 	props["node.id"] = strconv.Itoa(firstNodeID)
 	for _, dir := range LogDirs(props) {
-		// What cannot be read is told when the directories are opened.
+		// An unreadable file is reported later, when the log directories are opened.
 		m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))
 		if err == nil && m.NodeID >= 0 {
 			props["node.id"] = strconv.Itoa(int(m.NodeID))
@@ -40,7 +41,7 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	return props, nil
 }
 
-// LogDirs are the log directories that properties name.
+// LogDirs returns the log directories that props name.
 func LogDirs(props map[string]string) []string {
 	list := props["log.dirs"]
 	if list == "" {
@@ -55,7 +56,7 @@ func LogDirs(props map[string]string) []string {
 	return dirs
 }
 
-// newID draws a random id.
+// newID returns a random id.
 func newID() [16]byte {
 	id, err := controller.NewUUID(rand.Reader)
 	if err != nil {
@@ -64,12 +65,15 @@ func newID() [16]byte {
 	return id
 }
 
-// identify makes directories that are new this node's.
+// identify formats new log directories for this node.
 func (b *Broker) identify(context.Context) error {
-	b.tellLost()
+	b.handleLost()
 	m, found := b.dirs.Identity()
 	if !found {
-		m.ClusterID = checkpoint.FormatID(newID())
+		m.ClusterID = cmp.Or(b.opts.ClusterID, checkpoint.FormatID(newID()))
+	} else if b.opts.ClusterID != "" && b.opts.ClusterID != m.ClusterID {
+		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
+			"configured", b.opts.ClusterID, "stored", m.ClusterID)
 	}
 	return b.dirs.Format(m.ClusterID, b.config().NodeID)
 }

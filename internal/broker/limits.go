@@ -12,21 +12,22 @@ import (
 	"tidemark/internal/server"
 )
 
-// The quota entity that is about addresses, and its only quota.
+// The quota entity type for IP addresses, and its only quota.
 const (
 	ipQuotas          = "ip"
 	creationRateQuota = "connection_creation_rate"
 )
 
-// limitConnections puts the limits of configs and quotas in force, the latest ones: looking up names takes time.
+// limitConnections applies the connection limits from configs and quotas. Resolving host names takes time, so it reads
+// the configs under the lock; otherwise a slow call could overwrite newer limits.
 func (b *Broker) limitConnections() {
 	b.limiting.Lock()
 	defer b.limiting.Unlock()
 	b.server.SetLimits(connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()))
 }
 
-// connectionLimits are the limits of the listeners, with descriptors for so many connections. Names of hosts are looked
-// up.
+// connectionLimits returns the limits for the server and resolves the host names in them. descriptors is the number of
+// connections that the limit of open files allows.
 func connectionLimits(n *config.Node, image *metadata.Image, descriptors int) server.Limits {
 	c := n.Broker()
 	l := server.Limits{
@@ -51,7 +52,7 @@ func connectionLimits(n *config.Node, image *metadata.Image, descriptors int) se
 	return l
 }
 
-// limitAddress takes over the quota of an address, or of all that have none of their own, if it is one.
+// limitAddress adds q to l if it is the quota of an IP address or the default for all addresses.
 func limitAddress(l *server.Limits, q *metadata.ClientQuota) {
 	rate, ok := q.Get(creationRateQuota)
 	if !ok || len(q.Entity) != 1 || q.Entity[0].Type != ipQuotas {
@@ -65,7 +66,7 @@ func limitAddress(l *server.Limits, q *metadata.ClientQuota) {
 	}
 }
 
-// bound is a limit as the server has it: no limit is 0, and a limit of 0 is negative.
+// bound converts a limit to the convention of package server, where 0 means unlimited and a negative value means 0.
 func bound(n int) int {
 	switch n {
 	case 0:
@@ -84,7 +85,7 @@ func bounds(perListener map[string]int) map[string]int {
 	return perListener
 }
 
-// addresses are those of a host; none when its name is not known.
+// addresses resolves a host. It returns nil for an unknown name.
 func addresses(host string) []netip.Addr {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr.Unmap()}
@@ -96,7 +97,7 @@ func addresses(host string) []netip.Addr {
 	return found
 }
 
-// clientListeners is how many listeners there are without those of controllers.
+// clientListeners counts the listeners that are not controller listeners.
 func clientListeners(c *config.Broker) (n int) {
 	for _, l := range c.Listeners {
 		if !slices.Contains(c.ControllerListenerNames, l.Name) {

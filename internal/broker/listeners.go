@@ -58,8 +58,9 @@ func isLoopback(a net.Addr) bool {
 	return ok && tcp.IP.IsLoopback()
 }
 
-// advertised is the address that clients are told: the advertised listener of the name, else the listener's own.
-// A port 0 becomes the one that the system chose; no host becomes this machine's name, as Kafka does it.
+// advertised returns the address that clients should use: the advertised listener of the same name, or else the
+// listener's own address. As in Kafka, port 0 becomes the port that the system chose, and an empty host becomes this
+// machine's name.
 func (b *Broker) advertised(l config.Listener, port int) metadata.Endpoint {
 	e := metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(port)}
 	for _, a := range b.config().AdvertisedListeners {
@@ -90,10 +91,14 @@ func (b *Broker) serve(context.Context) error {
 		Authorizer: b.authorizer(), Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.api(),
 		Features: b.features, ConsumerGroups: b.consumerGroups,
-		SlowLookup: max(0, c.LookupSlow), Memory: b.decompression,
+		SlowLookup: c.LookupSlow, Memory: b.decompression,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Groups: b.groups})
-	b.server, err = server.New(server.Options{Handler: b.api, Versions: b.api.Versions(), Now: time.Now,
+	var handler protocol.Handler = b.api
+	if b.opts.Intercept != nil {
+		handler = b.opts.Intercept(handler, b.quorum.Image)
+	}
+	b.server, err = server.New(server.Options{Handler: handler, Versions: b.api.Versions(), Now: time.Now,
 		Logger:  b.loggers.logger(serverLogger),
 		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
 		MaxRequestBytes: c.SocketRequestMaxBytes,
@@ -114,19 +119,17 @@ func (b *Broker) serve(context.Context) error {
 	return nil
 }
 
-// lookupHost tells whether a name has an address.
 func lookupHost(ctx context.Context, host string) error {
 	_, err := net.DefaultResolver.LookupHost(ctx, host)
 	return err
 }
 
-// quorumState is what the metadata quorum tells of itself.
 func (b *Broker) quorumState() api.Quorum {
 	return api.Quorum{LeaderEpoch: b.quorum.LeaderEpoch(), EndOffset: b.quorum.EndOffset(),
 		DirectoryID: b.quorum.VoterDirectory()}
 }
 
-// Addresses are the addresses of the listeners, by order of the config.
+// Addresses returns the addresses of the listeners, in the order of the config.
 func (b *Broker) Addresses() []string {
 	out := make([]string, len(b.listeners))
 	for i, l := range b.listeners {

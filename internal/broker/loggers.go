@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 )
 
-// The loggers whose levels can be told and changed while the broker runs (Kafka's BROKER_LOGGER resource, KIP-412).
-// The root logger is the broker's own; the others log what their component sees, from root's level on as long as they
-// have none of their own. Levels are not stored: the next start begins with root's alone.
+// An operator can read and change the levels of these loggers at run time (Kafka's BROKER_LOGGER resource, KIP-412).
+// The root logger is the broker's own. Each other logger belongs to a component and inherits the root's level until it
+// gets its own. Levels are not stored, so a restart resets them.
 const (
 	rootLogger        = "root"
 	apiLogger         = "tidemark.api"
@@ -32,7 +32,7 @@ var levelNames = []struct {
 }{{"TRACE", levelTrace}, {"DEBUG", slog.LevelDebug}, {"INFO", slog.LevelInfo}, {"WARN", slog.LevelWarn},
 	{"ERROR", slog.LevelError}, {"FATAL", levelFatal}}
 
-// levelName is the name of the highest level that is not above l.
+// levelName returns the name of the highest level that is not above l.
 func levelName(l slog.Level) string {
 	name := levelNames[0].name
 	for _, n := range levelNames {
@@ -49,7 +49,7 @@ type loggers struct {
 	all  map[string]*logLevel
 }
 
-// logLevel is the level of one logger, root's while it has none of its own.
+// logLevel is the level of one logger. Until it is set, the root's level applies.
 type logLevel struct {
 	own  slog.LevelVar
 	set  atomic.Bool
@@ -64,8 +64,8 @@ func (l *logLevel) Level() slog.Level {
 	return l.own.Level()
 }
 
-// newLoggers makes the loggers over a logger that takes at least what they let through. start is root's level; nil:
-// the lowest that base takes.
+// newLoggers creates loggers that write to base, whose own level still applies. start is the root's level; if it is
+// nil, the root gets the lowest level that base accepts.
 func newLoggers(base *slog.Logger, start slog.Leveler) *loggers {
 	root := &logLevel{}
 	root.own.Set(startLevel(base, start))
@@ -88,7 +88,6 @@ func startLevel(base *slog.Logger, start slog.Leveler) slog.Level {
 	return slog.LevelInfo
 }
 
-// logger is the logger of a component.
 func (l *loggers) logger(name string) *slog.Logger {
 	return slog.New(leveledHandler{l.base, l.all[name]})
 }
@@ -115,7 +114,7 @@ func (l *loggers) SetLevel(name, level string) {
 // UnsetLevel implements [api.Loggers].
 func (l *loggers) UnsetLevel(name string) { l.all[name].set.Store(false) }
 
-// leveledHandler lets through what is not below a level.
+// leveledHandler drops records below a level.
 type leveledHandler struct {
 	slog.Handler
 	level slog.Leveler

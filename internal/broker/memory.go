@@ -9,16 +9,16 @@ import (
 	"tidemark/internal/config"
 )
 
-// One budget, tidemark.memory.bytes, is parted between what grows with load: half of it for requests that wait or are
-// worked on (queued.max.request.bytes, if set, goes before), a quarter for decompression, an eighth for pages of
-// indexes and marks in large batches. The last eighth is what connections and fetch sessions take.
+// Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests that are queued or in
+// progress (queued.max.request.bytes overrides this), a quarter for decompression, and an eighth for index pages and
+// time steps. The last eighth is left for connections and fetch sessions.
 const (
-	requestShare    = 2 // one part in so many
+	requestShare    = 2 // each value divides the budget
 	decompressShare = 4
 	pageShare       = 8
 )
 
-// queuedBytes bounds the bytes of requests in memory.
+// queuedBytes returns the limit on the bytes of requests in memory.
 func queuedBytes(c *config.Broker) int64 {
 	if c.QueuedMaxRequestBytes > 0 {
 		return c.QueuedMaxRequestBytes
@@ -26,13 +26,13 @@ func queuedBytes(c *config.Broker) int64 {
 	return c.MemoryBytes / requestShare
 }
 
-// decompression is the budget of bytes for decompression. It implements record.Memory. A batch that alone takes more
-// than the budget (a large record that has to be put together, or a window of zstd) does not hold up the others: it
-// waits for the one before of its kind only.
+// decompression is the memory budget for decompression. It implements record.Memory. A single batch may need more than
+// the whole budget, for a large record or a zstd window. Such batches run one at a time outside the budget, so that
+// they do not block the others.
 type decompression struct {
 	size  int64
 	free  *semaphore.Weighted
-	large chan struct{} // has room for the one that takes more than size
+	large chan struct{} // held by the one batch that needs more than size
 	most  int64
 }
 
@@ -42,21 +42,21 @@ func newDecompression(c *config.Broker) *decompression {
 		most: c.MemoryBytes}
 }
 
-// Most is the largest record that is put together in memory.
+// Most returns the size of the largest record that may be assembled in memory.
 func (d *decompression) Most() int64 { return d.most }
 
-// Acquire takes n bytes, waiting for them.
+// Acquire waits until n bytes are free and takes them.
 func (d *decompression) Acquire(n int64) {
 	if n > d.size {
 		d.large <- struct{}{}
 		return
 	}
-	// Without a deadline, and for no more than there is, Acquire does not fail.
+	// Acquire cannot fail, because there is no deadline and n fits the budget.
 	_ = d.free.Acquire(context.Background(), n)
 }
 
-// Release gives n bytes back. Those of a large batch go back to the system before the next one takes as many: the
-// garbage collector alone would let both of them be.
+// Release frees n bytes. After an oversized batch it returns the memory to the system at once; otherwise the garbage
+// collector could keep it while the next such batch allocates as much again.
 func (d *decompression) Release(n int64) {
 	if n > d.size {
 		debug.FreeOSMemory()

@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/server"
 )
 
-// brokerMetrics are what the admin port shows, in the text format of Prometheus. It implements server.Metrics; what
-// is counted per request is looked up once.
+// brokerMetrics holds the metrics that the admin port serves in the Prometheus text format. It implements
+// server.Metrics. Metrics that every request updates are kept in fields to avoid a look-up by name.
 type brokerMetrics struct {
 	set *metrics.Set
 
@@ -28,10 +28,10 @@ type brokerMetrics struct {
 	lookupSegments *metrics.PrometheusHistogram
 	lookupBytes    *metrics.PrometheusHistogram
 	lookupSeconds  *metrics.PrometheusHistogram
-	uncleanable    func(io.Writer) // prints the partitions that are not compacted any more
+	uncleanable    func(io.Writer) // prints the partitions that can no longer be compacted
 }
 
-// maxKey is above the largest API key that is counted on its own.
+// maxKey is a power of two above the largest API key.
 const maxKey = 128
 
 func newMetrics(b *Broker) *brokerMetrics {
@@ -43,7 +43,7 @@ func newMetrics(b *Broker) *brokerMetrics {
 		requestBytes:  set.NewCounter("tidemark_request_bytes_total"),
 		responseBytes: set.NewCounter("tidemark_response_bytes_total"),
 		panics:        set.NewCounter("tidemark_handler_panics_total"),
-		// Of look-ups by time: segments considered, bytes of log scanned, and how long they took.
+		// These three describe look-ups by time.
 		lookupSegments: histogram("tidemark_lookup_segments", 1, 2, 12),
 		lookupBytes:    histogram("tidemark_lookup_scanned_bytes", 64, 4, 12),
 		lookupSeconds:  histogram("tidemark_lookup_seconds", 1e-5, 4, 10),
@@ -61,7 +61,7 @@ func newMetrics(b *Broker) *brokerMetrics {
 	return m
 }
 
-// watch registers what is read from the parts of the broker when the metrics are asked for.
+// watch registers the gauges, which read their values from the parts of the broker at each scrape.
 func (m *brokerMetrics) watch(b *Broker) {
 	for name, read := range map[string]func() int64{
 		"tidemark_index_cache_hits_total":   func() int64 { return b.pages.Stats().Hits },
@@ -86,12 +86,12 @@ func (m *brokerMetrics) watch(b *Broker) {
 	} {
 		m.set.NewGauge(name, func() float64 { return float64(read()) })
 	}
-	m.watchProof(b)
+	m.watchIntegrity(b)
 	m.watchCleaner(b)
 }
 
-// watchProof registers what is known of the soundness of what is stored.
-func (m *brokerMetrics) watchProof(b *Broker) {
+// watchIntegrity registers the metrics about checks and damage of stored data.
+func (m *brokerMetrics) watchIntegrity(b *Broker) {
 	for name, read := range map[string]func() int64{
 		"tidemark_segments_proven":           func() int64 { n, _ := b.provenSegments(); return n },
 		"tidemark_segments_unproven":         func() int64 { _, n := b.provenSegments(); return n },
@@ -134,14 +134,14 @@ func (b *Broker) scrubState() scrubbed {
 	return scrubbed{b.dirs.Scrubbed()}
 }
 
-// write prints all metrics, those of the process included.
+// write prints all metrics, including those of the process.
 func (m *brokerMetrics) write(w io.Writer) {
 	m.set.WritePrometheus(w)
 	m.uncleanable(w)
 	metrics.WriteProcessMetrics(w)
 }
 
-// api is what the handlers count.
+// api returns the callbacks through which the handlers count.
 func (m *brokerMetrics) api() api.Metrics {
 	return api.Metrics{
 		Error: func(key, code int16) {
@@ -159,7 +159,7 @@ func (m *brokerMetrics) api() api.Metrics {
 	}
 }
 
-// count adds to a counter whose labels are few; it is not for what happens with every request.
+// count increments a counter with few label values. It formats the name, so it is too slow to call for every request.
 func (m *brokerMetrics) count(name string, labels ...any) {
 	m.set.GetOrCreateCounter(fmt.Sprintf(name, labels...)).Inc()
 }
@@ -207,7 +207,7 @@ func (b *Broker) partitionCount() int64 {
 	return int64(len(b.replicas.Partitions()))
 }
 
-// loadProgress is how many partitions have been loaded, of how many found.
+// loadProgress returns how many partitions have been loaded and how many were found.
 func (b *Broker) loadProgress() (done, total int64) {
 	if b.dirs == nil {
 		return 0, 0

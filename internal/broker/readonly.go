@@ -13,32 +13,32 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
 	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/vfs"
 )
 
-// Serving read-only: partitions that are lying about (a copy, a snapshot or a mounted disk of a broker, single
-// folders) are opened over a file system that keeps every change in memory. An image is made of what the folders say,
-// and of what a metadata log in one of the directories says about them; it never changes.
+// A read-only broker serves partitions from a copy, a snapshot, a mounted disk or single folders. It opens them on a
+// file system that keeps every change in memory. It builds a fixed image from the folders and, if one of the log
+// directories has a metadata log, from that log.
 
-// foundPartitions is what was found below Options.ReadOnly.
+// foundPartitions describes the contents of the paths in Options.ReadOnly.
 type foundPartitions struct {
-	dirs    []string                   // log directories, in the order in which they were met
-	folders map[string][]logdir.Folder // by log directory
-	places  map[checkpoint.TopicPartition]string
-	ids     map[string][16]byte // of topics, as the folders say it
-	idFrom  map[string]string   // which folder said it
-	nodeID  int32               // of the first directory that tells one; firstNodeID without
-	cluster string              // its cluster; "" when none tells
-	clustOf string              // the directory that tells
-	stored  *metadata.Image     // of the metadata log; empty without one
+	dirs        []string                   // log directories, in the order they were found
+	folders     map[string][]logdir.Folder // by log directory
+	places      map[checkpoint.TopicPartition]string
+	ids         map[string][16]byte // topic ids from the folders
+	idFrom      map[string]string   // the folder that each id came from
+	nodeID      int32               // from the first usable meta.properties, or -1
+	cluster     string              // from the same file, or ""
+	clusterFrom string              // the log directory with that file
+	stored      *metadata.Image     // from the metadata log; empty if there is none
 }
 
-// readOnly tells whether this broker changes nothing.
 func (b *Broker) readOnly() bool { return len(b.opts.ReadOnly) > 0 }
 
-// findPartitions looks for partitions in what was given, before anything else is done: configs depend on them.
+// findPartitions looks for partitions in Options.ReadOnly. It runs first, because the configs depend on the result.
 func (b *Broker) findPartitions(context.Context) error {
 	b.opts.FS = vfs.Overlay(b.opts.FS)
 	f := &foundPartitions{folders: map[string][]logdir.Folder{}, places: map[checkpoint.TopicPartition]string{},
@@ -53,7 +53,7 @@ func (b *Broker) findPartitions(context.Context) error {
 			return fmt.Errorf("serve read-only: %w", err)
 		}
 		if len(targets) == 0 {
-			b.log.Warn("no partition is in this directory", "dir", path)
+			b.log.Warn("this directory contains no partitions", "dir", path)
 			err = b.addDir(f, path)
 		}
 		for _, target := range targets {
@@ -71,7 +71,7 @@ func (b *Broker) findPartitions(context.Context) error {
 	return f.checkTopicIDs()
 }
 
-// addDir takes in a log directory and reads whose it is. Nodes may differ, clusters may not.
+// addDir adds a log directory and reads its identity. Directories may come from several nodes, but only of one cluster.
 func (b *Broker) addDir(f *foundPartitions, dir string) error {
 	if slices.Contains(f.dirs, dir) {
 		return nil
@@ -82,20 +82,21 @@ func (b *Broker) addDir(f *foundPartitions, dir string) error {
 		return nil
 	}
 	if err != nil || m.ClusterID == "" {
-		b.log.Warn("meta.properties does not tell whose the directory is", "dir", dir, "error", err)
+		b.log.Warn("cannot read a cluster id from meta.properties", "dir", dir, "error", err)
 		return nil
 	}
 	if f.cluster != "" && m.ClusterID != f.cluster {
-		return fmt.Errorf("serve read-only: %s is of cluster %s, %s of cluster %s: serve them one by one", f.clustOf,
+		return fmt.Errorf("serve read-only: %s belongs to cluster %s, but %s to cluster %s: serve them one by one",
+			f.clusterFrom,
 			f.cluster, dir, m.ClusterID)
 	}
 	if f.cluster == "" {
-		f.cluster, f.clustOf, f.nodeID = m.ClusterID, dir, m.NodeID
+		f.cluster, f.clusterFrom, f.nodeID = m.ClusterID, dir, m.NodeID
 	}
 	return nil
 }
 
-// addFolder takes in one folder that the path given leads to.
+// addFolder adds one folder that was found at or below path.
 func (b *Broker) addFolder(f *foundPartitions, path string, target inspect.Target) error {
 	folder := target.Dir
 	if target.Segments != nil {
@@ -105,18 +106,20 @@ func (b *Broker) addFolder(f *foundPartitions, path string, target inspect.Targe
 	if err := b.addDir(f, dir); err != nil {
 		return err
 	}
-	if name == logdir.MetadataFolder {
+	if name == layout.MetadataFolder {
 		return nil
 	}
 	if config.CheckTopicName(target.Topic) != nil {
-		return fmt.Errorf("serve read-only: %s: %q is no name of a topic: rename the copy, as in events-0", folder,
+		return fmt.Errorf("serve read-only: %s: %q is not a valid topic name: rename the copy, for example to "+
+			"events-0", folder,
 			target.Topic)
 	}
 	if target.Mark == "" && name != target.Name() {
 		b.log.Warn("the folder's name is not TOPIC-PARTITION", "folder", folder, "served_as", target.Name())
 	}
 	if target.Mark != "" && folder != path {
-		b.log.Warn("folder left out: its name says that it is not in use; to read it, name it itself", "folder", folder)
+		b.log.Warn("skipping a folder whose name shows that it is not in use; to read it, pass its own path",
+			"folder", folder)
 		return nil
 	}
 	tp := checkpoint.TopicPartition{Topic: target.Topic, Partition: target.Partition}
@@ -131,7 +134,7 @@ func (b *Broker) addFolder(f *foundPartitions, path string, target inspect.Targe
 	return b.noteTopicID(f, tp.Topic, folder)
 }
 
-// noteTopicID reads the topic's id from a folder. All partitions of a topic must agree on it.
+// noteTopicID reads the topic id from a folder. All partitions of a topic must agree on it.
 func (b *Broker) noteTopicID(f *foundPartitions, topic, folder string) error {
 	name := filepath.Join(folder, checkpoint.PartitionMetadataFile)
 	id, err := checkpoint.ReadPartitionMetadata(b.opts.FS, name)
@@ -139,19 +142,19 @@ func (b *Broker) noteTopicID(f *foundPartitions, topic, folder string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		b.log.Warn("topic id cannot be read; another is taken", "error", err)
-		return b.opts.FS.Remove(name) // in memory
+		b.log.Warn("topic id cannot be read; using another one", "error", err)
+		return b.opts.FS.Remove(name) // only in the overlay
 	}
 	if other, known := f.ids[topic]; known && other != id {
-		return fmt.Errorf("serve read-only: topic %s has the id %s in %s and %s in %s: these are partitions of two topics "+
-			"of that name, give only those of one", topic, checkpoint.FormatID(other), f.idFrom[topic],
+		return fmt.Errorf("serve read-only: topic %s has the id %s in %s and %s in %s: the folders belong to two "+
+			"topics of that name; pass the folders of only one", topic, checkpoint.FormatID(other), f.idFrom[topic],
 			checkpoint.FormatID(id), folder)
 	}
 	f.ids[topic], f.idFrom[topic] = id, folder
 	return nil
 }
 
-// checkTopicIDs proves that no two topics have the same id.
+// checkTopicIDs refuses two topics with the same id.
 func (f *foundPartitions) checkTopicIDs() error {
 	topics := map[[16]byte]string{}
 	for topic, id := range f.ids {
@@ -164,7 +167,7 @@ func (f *foundPartitions) checkTopicIDs() error {
 	return nil
 }
 
-// readOnlyProperties are the configs of a broker that only reads: where it is in the cluster is of no concern.
+// readOnlyProperties replaces the configs that place a node in a cluster, because a read-only broker stands alone.
 func (b *Broker) readOnlyProperties(props map[string]string) {
 	for key := range props {
 		if slices.Contains([]string{"process.roles", "broker.id", "node.id", "log.dir", "metadata.log.dir"}, key) ||
@@ -180,7 +183,7 @@ func (b *Broker) readOnlyProperties(props map[string]string) {
 	props["auto.create.topics.enable"] = "false"
 }
 
-// openReadOnly opens the directories and loads what was found.
+// openReadOnly opens the log directories, limited to the folders that were found.
 func (b *Broker) openReadOnly(context.Context) error {
 	o := b.dirOptions(b.found.dirs)
 	o.ReadOnly = b.found.folders
@@ -192,11 +195,11 @@ func (b *Broker) openReadOnly(context.Context) error {
 	return nil
 }
 
-// loadReadOnly loads the logs, all of which are wanted, with the configs that the metadata log has for them.
+// loadReadOnly loads every log that was found, with its configs from the metadata log.
 func (b *Broker) loadReadOnly(ctx context.Context) error {
 	return b.dirs.Load(ctx, func(tp checkpoint.TopicPartition, _ [16]byte) logdir.Assignment {
 		log, err := b.node.Load().Topic(b.found.topicConfigs(tp.Topic))
-		if err != nil { // told when the partition gets its role
+		if err != nil { // logged later, when the partition gets its role
 			log, _ = b.node.Load().Topic(nil)
 		}
 		return logdir.Assignment{Assigned: true, TopicID: b.found.topicID(tp.Topic), Config: log}

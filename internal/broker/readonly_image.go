@@ -15,11 +15,10 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// maxGap is how far partition numbers are filled up with partitions that are not here.
+// maxGap is the largest partition count up to which gaps in the numbering are filled.
 const maxGap = 100_000
 
-// topicID is the id of a topic: what its folders say, else what the metadata log says, else one made of its name,
-// always the same.
+// topicID returns the id from the topic's folders, or else from the metadata log, or else one derived from its name.
 func (f *foundPartitions) topicID(topic string) metadata.UUID {
 	if id, ok := f.ids[topic]; ok {
 		return id
@@ -30,7 +29,8 @@ func (f *foundPartitions) topicID(topic string) metadata.UUID {
 	return derivedID("topic " + topic)
 }
 
-// derivedID makes a random-looking id of a text. Its first bit is 0: Kafka's ids do not begin with a dash in print.
+// derivedID hashes text to an id. It clears the first bit, because the text form of Kafka's ids never begins with a
+// dash.
 func derivedID(text string) metadata.UUID {
 	sum := sha256.Sum256([]byte("tidemark " + text))
 	id := metadata.UUID(sum[:16])
@@ -39,7 +39,7 @@ func derivedID(text string) metadata.UUID {
 	return id
 }
 
-// freeze makes the image of what was loaded. It is all the metadata there will be.
+// freeze builds the image of the loaded partitions. It never changes afterwards.
 func (b *Broker) freeze(context.Context) error {
 	if b.found.cluster == "" {
 		b.found.cluster = checkpoint.FormatID(derivedID("cluster " + strings.Join(b.found.dirs, "\n")))
@@ -76,13 +76,14 @@ func (b *Broker) readOnlyRecords() []metadata.Record {
 	return records
 }
 
-// readOnlyTopic is a topic of which partitions were found.
+// readOnlyTopic is a topic that a read-only broker serves.
 type readOnlyTopic struct {
 	name  string
 	found []int32 // ascending
-	// fill makes up to so many partitions in memory of those that were not found.
+	// A missing partition with a number below fill is created in memory.
 	fill int32
-	// count is how many the metadata log knows; those that were not found and not made have no leader.
+	// count is the number of partitions in the metadata log. A partition that is neither found nor created has no
+	// leader.
 	count int32
 }
 
@@ -103,8 +104,9 @@ func (b *Broker) readOnlyTopics() []readOnlyTopic {
 	return topics
 }
 
-// completeGroups lets consumers work in groups: their topic is there, in memory where it was not found. Which partition
-// a group is in depends on how many there are: without a gap those found are taken for all.
+// completeGroups creates missing partitions of the offsets topic in memory, so that consumers can join groups. A
+// group's partition depends on the partition count. If the partitions that were found have no gap, they are assumed to
+// be the whole topic.
 func (b *Broker) completeGroups(topics map[string]*readOnlyTopic) {
 	topic := topics[coordinator.OffsetsTopic]
 	if topic == nil {
@@ -114,19 +116,19 @@ func (b *Broker) completeGroups(topics map[string]*readOnlyTopic) {
 	slices.Sort(topic.found)
 	last := topic.found[len(topic.found)-1]
 	if int(last) == len(topic.found)-1 && last+1 >= topic.count {
-		return // the whole topic, or so it seems
+		return // the topic appears to be complete
 	}
 	topic.fill = max(topic.count, last+1)
 	if topic.count == 0 {
 		topic.fill = max(b.config().OffsetsTopic.NumPartitions, last+1)
 	}
 	if missing := int(topic.fill) - len(topic.found); missing > 0 {
-		b.log.Warn("not all partitions of the groups' offsets are here: the others begin empty, in memory: groups in "+
-			"them have no offsets committed", "topic", topic.name, "found", len(topic.found), "empty", missing)
+		b.log.Warn("some partitions of the offsets topic are missing and start empty in memory; their groups have no "+
+			"committed offsets", "topic", topic.name, "found", len(topic.found), "empty", missing)
 	}
 }
 
-// partitions yields the numbers of the topic's partitions: all up to the largest, since clients expect no gaps.
+// partitions yields every partition number up to the largest, because clients expect no gaps.
 func (t readOnlyTopic) partitions() func(yield func(int32) bool) {
 	n := max(t.fill, t.count)
 	if len(t.found) > 0 {
@@ -144,7 +146,7 @@ func (t readOnlyTopic) partitions() func(yield func(int32) bool) {
 	}
 }
 
-// partitionRecord gives a partition that is here to this broker; one that is not has no leader.
+// partitionRecord makes this broker the leader of a partition that is present. A missing partition gets no leader.
 func (b *Broker) partitionRecord(tp checkpoint.TopicPartition, topic readOnlyTopic) *metadata.PartitionRecord {
 	node := b.config().NodeID
 	body := &metadata.PartitionRecord{PartitionID: tp.Partition, Replicas: []int32{node}, ISR: []int32{node}, Leader: node}
@@ -162,7 +164,7 @@ func (b *Broker) partitionRecord(tp checkpoint.TopicPartition, topic readOnlyTop
 	return body
 }
 
-// leadReadOnly gives the partitions their role and says where the high watermark is not the one that the broker knew.
+// leadReadOnly gives the partitions their role. It logs each partition that is served past its stored high watermark.
 func (b *Broker) leadReadOnly(context.Context) error {
 	image := b.quorum.Image()
 	if err := b.replicas.Apply(metadata.FullDelta(image)); err != nil {
@@ -170,13 +172,13 @@ func (b *Broker) leadReadOnly(context.Context) error {
 	}
 	above := 0
 	for _, p := range b.replicas.Partitions() {
-		mark, known := b.dirs.CheckpointedHighWatermark(p.Name())
-		if !known || mark >= p.HighWatermark() {
+		stored, known := b.dirs.CheckpointedHighWatermark(p.Name())
+		if !known || stored >= p.HighWatermark() {
 			continue
 		}
 		if above++; above <= maxNoted {
 			b.log.Info("records above the last known high watermark are served: they may not have been on all replicas",
-				"partition", p.Name().String(), "high_watermark_checkpoint", mark, "served_to", p.HighWatermark())
+				"partition", p.Name().String(), "high_watermark_checkpoint", stored, "served_to", p.HighWatermark())
 		}
 	}
 	if above > maxNoted {
@@ -185,10 +187,10 @@ func (b *Broker) leadReadOnly(context.Context) error {
 	return nil
 }
 
-// maxNoted is of how many partitions a line of their own tells.
+// maxNoted limits how many partitions or names are listed individually in logs and errors.
 const maxNoted = 20
 
-// cluster is where the metadata comes from and where changes go to.
+// cluster provides the metadata and accepts changes to it.
 type cluster interface {
 	Submit(ctx context.Context, cmd controller.Command, principal auth.Principal) (any, error)
 	Image() *metadata.Image
@@ -199,10 +201,10 @@ type cluster interface {
 	Close() error
 }
 
-// frozen is metadata that never change.
+// frozen is a cluster whose metadata never changes.
 type frozen struct{ image *metadata.Image }
 
-// Submit refuses every change. The authorizer does so before.
+// Submit refuses every change. Normally the authorizer has already refused it.
 func (frozen) Submit(context.Context, controller.Command, auth.Principal) (any, error) {
 	return nil, &controller.Error{Reason: controller.ErrPolicyViolation, Message: "this broker serves read-only"}
 }
@@ -222,7 +224,8 @@ func (frozen) VoterDirectory() metadata.UUID { return metadata.UUID{} }
 
 func (frozen) Close() error { return nil }
 
-// readers allows what changes nothing. Members of groups may come and go, in memory; offsets cannot be committed.
+// readers allows only operations that change nothing on disk. Members may join and leave groups in memory, but cannot
+// commit offsets.
 type readers struct{}
 
 // Allowed implements auth.Authorizer.
@@ -237,7 +240,6 @@ func (readers) Allowed(c *auth.Context, op auth.Operation, r auth.Resource) bool
 	}
 }
 
-// offsetCommitKey is the API key of OffsetCommit.
 const offsetCommitKey = 8
 
 func (b *Broker) authorizer() auth.Authorizer {

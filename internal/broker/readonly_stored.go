@@ -13,9 +13,9 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// readStoredMetadata reads the metadata logs of the directories, and takes the one that reaches farthest. What it knows
-// of the partitions that were found is served: ids, configs and how many partitions a topic has. A directory without
-// one, as that of a node which is no controller may be, is served with the configs that the broker was started with.
+// readStoredMetadata reads the metadata logs of all log directories and keeps the most recent one. It supplies the ids,
+// configs and partition counts of the topics that were found. If there is no metadata log, topics get the configs that
+// the broker was started with.
 func (b *Broker) readStoredMetadata(f *foundPartitions) {
 	f.stored = metadata.NewImage()
 	from := ""
@@ -25,7 +25,8 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 			continue
 		}
 		if err != nil {
-			b.log.Warn("not all of the metadata log can be used: what it tells last may be missing", "dir", dir, "error", err)
+			b.log.Warn("part of the metadata log cannot be read, so the latest changes may be missing",
+				"dir", dir, "error", err)
 		}
 		if from == "" || cmp.Or(cmp.Compare(image.Epoch(), f.stored.Epoch()),
 			cmp.Compare(image.Offset(), f.stored.Offset())) > 0 {
@@ -33,25 +34,27 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 		}
 	}
 	if from == "" {
-		b.log.Info("there is no metadata log: topics have the default configs, and as many partitions as are here")
+		b.log.Info("there is no metadata log: topics get the default configs, and their folders decide the number of " +
+			"partitions")
 		return
 	}
-	b.log.Info("configs of topics are those of the metadata log", "dir", from, "offset", f.stored.Offset(),
+	b.log.Info("using the topic configs from the metadata log", "dir", from, "offset", f.stored.Offset(),
 		"topics", f.stored.NumTopics())
 	tiered := slices.DeleteFunc(tieredTopics(f.stored), func(name string) bool { return !f.has(name) })
 	if len(tiered) > 0 {
-		b.log.Warn("topics have tiered storage: what Kafka has only in remote storage is not served, they begin with the "+
-			"first record in their folders", "topics", list(tiered))
+		b.log.Warn("topics have tiered storage: records that are only in remote storage are not served, so each "+
+			"partition begins with the first record in its folder", "topics", list(tiered))
 	}
 	for _, topic := range slices.Sorted(maps.Keys(f.ids)) {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
-			b.log.Warn("the folders are of an older topic of that name than the metadata log knows: its configs are not known",
+			b.log.Warn("the folders belong to an older topic of that name than the one in the metadata log, so its "+
+				"configs are unknown",
 				"topic", topic, "id", metadata.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
 		}
 	}
 }
 
-// has tells whether partitions of a topic that the metadata log knows were found.
+// has reports whether the metadata log knows the topic and one of its partitions was found.
 func (f *foundPartitions) has(topic string) bool {
 	for tp := range f.places {
 		if tp.Topic == topic {
@@ -61,8 +64,8 @@ func (f *foundPartitions) has(topic string) bool {
 	return false
 }
 
-// storedTopic is a topic as the metadata log has it, unless the folders are of another one of that name; nil: not
-// known.
+// storedTopic returns a topic from the metadata log. It returns nil if the topic is unknown, or if the folders belong
+// to another topic of the same name.
 func (f *foundPartitions) storedTopic(topic string) *metadata.Topic {
 	stored := f.stored.Topic(topic)
 	if id, known := f.ids[topic]; stored != nil && known && stored.ID != id {
@@ -71,7 +74,7 @@ func (f *foundPartitions) storedTopic(topic string) *metadata.Topic {
 	return stored
 }
 
-// storedPartitions is how many partitions a topic has by the metadata log, 0 when that does not know it.
+// storedPartitions returns a topic's partition count from the metadata log, or 0 if the topic is unknown.
 func (f *foundPartitions) storedPartitions(topic string) int32 {
 	stored := f.storedTopic(topic)
 	if stored == nil {
@@ -80,7 +83,7 @@ func (f *foundPartitions) storedPartitions(topic string) int32 {
 	return int32(stored.NumPartitions())
 }
 
-// topicConfigs is what the metadata log has set for a topic.
+// topicConfigs returns a topic's configs from the metadata log.
 func (f *foundPartitions) topicConfigs(topic string) map[string]string {
 	if f.storedTopic(topic) == nil {
 		return nil
@@ -88,9 +91,9 @@ func (f *foundPartitions) topicConfigs(topic string) map[string]string {
 	return f.stored.Config(metadata.TopicConfigs(topic)).Map()
 }
 
-// storedConfigs are the configs in the metadata log that say something of what is served: those of the topics that were
-// found and of groups, and of the broker's those that topics take their defaults from. How the node itself was reached
-// and kept in bounds is no concern here.
+// storedConfigs returns the configs in the metadata log that affect the served data: configs of the topics that were
+// found, group configs, and broker configs that are defaults for topics. The node's listeners and limits do not apply
+// to a read-only broker.
 func (b *Broker) storedConfigs() []metadata.Record {
 	var records []metadata.Record
 	add := func(r metadata.ConfigResource, key, value string) {

@@ -294,7 +294,7 @@ func TestReadOnlyRefusesConflicts(t *testing.T) {
 		"one topic twice":  {[]string{in(first, "a-0"), rename(in(first, "a-1"), "b-1")}, "have the same id"},
 		"not there":        {[]string{filepath.Join(odd, "no")}, "no such file"},
 		"nothing in it":    {[]string{rename(t.TempDir(), "empty")}, "neither a partition's folder nor a log directory"},
-		"no name":          {[]string{rename(filepath.Join(first, "a-0"), "a b")}, "no name of a topic"},
+		"no name":          {[]string{rename(filepath.Join(first, "a-0"), "a b")}, "not a valid topic name"},
 		"a file":           {[]string{filepath.Join(first, "a-0", "00000000000000000000.log")}, "give the folder"},
 		"an unusable port": {[]string{first}, "listen"},
 	} {

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// reconfigure hands the configs in force to those who do not ask for them anew each time.
+// reconfigure passes the current configs to the parts that keep their own copy.
 func (b *Broker) reconfigure() {
 	c := b.config()
 	b.dirs.Configure(logdir.Dynamic{
@@ -22,14 +22,14 @@ func (b *Broker) reconfigure() {
 		Cordoned:                  cordonedPaths(c),
 	})
 	if !b.ready.Load() {
-		return // what follows begins with the configs as they are
+		return // the remaining parts read the current configs when they start
 	}
 	if !slices.Equal(c.Listeners, b.opened) {
 		b.log.Warn("listeners were changed dynamically: the change takes effect at the next start")
 	}
 	b.scheduler.Soon(func() {
 		b.limitConnections()
-		b.tellCordoned()
+		b.announceCordoned()
 	})
 }
 
@@ -43,8 +43,8 @@ func cordonedPaths(c *config.Broker) []string {
 	return out
 }
 
-// cordonedIDs are the ids of the log directories that take no new partitions; nil when the cluster knows of none and
-// there is none.
+// cordonedIDs returns the ids of the log directories that take no new partitions. It returns nil if neither the config
+// nor the metadata lists any.
 func (b *Broker) cordonedIDs() []metadata.UUID {
 	paths := cordonedPaths(b.config())
 	self := b.quorum.Image().Broker(b.config().NodeID)
@@ -61,13 +61,13 @@ func (b *Broker) cordonedIDs() []metadata.UUID {
 	return ids
 }
 
-// tellCordoned tells the cluster which log directories take no new partitions (KIP-1066).
-func (b *Broker) tellCordoned() {
+// announceCordoned records in the metadata which log directories take no new partitions (KIP-1066).
+func (b *Broker) announceCordoned() {
 	self := b.quorum.Image().Broker(b.config().NodeID)
 	if self == nil || slices.Equal(self.CordonedLogDirs, b.cordonedIDs()) {
 		return
 	}
 	if _, err := b.heartbeat(context.Background(), false); err != nil && !quorum.IsFailure(err) {
-		b.log.Warn("cordoned log directories were not told to the cluster", "error", err)
+		b.log.Warn("cannot record the cordoned log directories in the metadata", "error", err)
 	}
 }

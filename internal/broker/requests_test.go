@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -79,6 +80,24 @@ func TestOffsetsAreCompressed(t *testing.T) {
 		fetched, err := kadm.NewClient(client(t, b)).FetchOffsets(t.Context(), fmt.Sprint("g", codec))
 		if o, ok := fetched.Lookup("a", 39); err != nil || !ok || o.At != 7 {
 			t.Errorf("codec %d after a restart: %+v, %v", codec, o, err)
+		}
+	}
+}
+
+func TestSlowLookupThreshold(t *testing.T) {
+	for ms, want := range map[string]int{"0": 1, "-1": 0, "3600000": 0} {
+		var log strings.Builder
+		b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Properties: map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",
+				"tidemark.admin.listener": "", "tidemark.lookup.slow.ms": ms}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		createTopic(t, b, "a")
+		_, err = kadm.NewClient(client(t, b)).ListOffsetsAfterMilli(t.Context(), 1, "a")
+		stopBroker(t, b)
+		if got := strings.Count(log.String(), "slow look-up by time"); got != want || err != nil {
+			t.Errorf("tidemark.lookup.slow.ms=%s: %d look-ups logged, want %d (error: %v)", ms, got, want, err)
 		}
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// scheduler runs all work that happens later or again and again. It implements logdir.Scheduler.
+// scheduler runs all delayed and periodic work. It implements logdir.Scheduler.
 type scheduler struct {
-	slots chan struct{} // bounds how many tasks run at once
-	disk  chan struct{} // the same for what logs have done in the background
+	slots chan struct{} // limits how many tasks run at once
+	disk  chan struct{} // a separate limit for the tasks of Background
 
 	mu      sync.Mutex
 	stopped bool
@@ -16,15 +16,14 @@ type scheduler struct {
 	running sync.WaitGroup
 }
 
-// newScheduler makes a scheduler that runs at most threads tasks at once (background.threads), and as many of those
-// that wait for the disk.
+// newScheduler returns a scheduler that runs up to threads ordinary tasks and as many disk tasks at once.
 func newScheduler(threads int) *scheduler {
 	return &scheduler{slots: make(chan struct{}, max(1, threads)), disk: make(chan struct{}, max(1, threads)),
 		timers: map[*time.Timer]struct{}{}}
 }
 
-// Background runs a task soon, on another goroutine; after stop it is dropped. It is for what takes its time on the
-// disk, such as flushes and removals: however much there is of it, it does not hold up the tasks of the other methods.
+// Background runs slow disk work, such as a flush or a removal, on another goroutine. It has its own slots, so that a
+// backlog does not delay other tasks. After stop, the task is dropped.
 func (s *scheduler) Background(task func()) { s.run(s.disk, task) }
 
 // Soon runs a task soon, on another goroutine; after stop it is dropped.
@@ -68,7 +67,7 @@ func (s *scheduler) After(delay time.Duration, task func()) {
 	s.timers[t] = struct{}{}
 }
 
-// Every runs a task again and again, the first time after delay, then period after the end of the run before.
+// Every runs a task after delay and then repeatedly, with a pause of period after each run.
 func (s *scheduler) Every(delay, period time.Duration, task func()) {
 	s.After(delay, func() {
 		task()
@@ -76,7 +75,7 @@ func (s *scheduler) Every(delay, period time.Duration, task func()) {
 	})
 }
 
-// stop drops what has not begun and waits for what has.
+// stop drops the tasks that have not begun and waits for the running ones.
 func (s *scheduler) stop() {
 	s.mu.Lock()
 	s.stopped = true

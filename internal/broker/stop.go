@@ -12,11 +12,11 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// answerGrace is how long clients may take for the answers that are on their way when the broker stops. Docker ends a
-// container 10 s after SIGTERM, and the logs have yet to be closed.
+// answerGrace limits how long a stop waits for clients to read their responses. It is short because Docker kills a
+// container 10 s after SIGTERM, and the logs still have to be closed.
 const answerGrace = 2 * time.Second
 
-// stop takes down what has been put up, in order. clean: the broker was started as a whole.
+// stop shuts down the parts that were started. clean is false after a failed start.
 func (b *Broker) stop(ctx context.Context, clean bool) error {
 	b.ready.Store(false)
 	b.fds.serving.Store(false)
@@ -59,8 +59,8 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	return errors.Join(errs...)
 }
 
-// endServing takes no more requests and answers those in flight: what waits for data, members or its turn is answered
-// as it stands. A client that does not take its answers is cut off.
+// endServing stops reading requests and answers those in flight. A request that waits for data, for group members or
+// for its turn is answered at once. A client that does not read its responses is disconnected.
 func (b *Broker) endServing(ctx context.Context) {
 	if b.door != nil {
 		b.door.shut()
@@ -77,13 +77,13 @@ func (b *Broker) endServing(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerGrace)
 	defer cancel()
 	if err := b.server.Shutdown(ctx); err != nil {
-		b.log.Warn("connections were closed although not all answers had been sent", "waited", answerGrace)
+		b.log.Warn("connections were closed before all responses were sent", "waited", answerGrace)
 	}
 	b.serving.Wait()
 }
 
-// door is the metadata for clients. Once the broker stops it takes no more commands, and refuses those that still wait
-// for their turn; the broker itself uses the cluster.
+// door passes the commands of clients to the cluster. Once the broker begins to stop, it refuses new and waiting
+// commands. The broker itself bypasses the door, because it still has to leave the cluster.
 type door struct {
 	cluster
 	open context.Context
@@ -96,7 +96,7 @@ func newDoor(c cluster) *door {
 	return d
 }
 
-// Submit implements quorum.Door. Errors: also quorum.ErrClosed.
+// Submit implements quorum.Door. It returns quorum.ErrClosed once the broker is stopping.
 func (d *door) Submit(ctx context.Context, cmd controller.Command, who auth.Principal) (any, error) {
 	if d.open.Err() != nil {
 		return nil, quorum.ErrClosed

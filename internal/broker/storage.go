@@ -13,13 +13,14 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
+	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/internal/replica"
 )
 
-// openDirectories locks the log directories and reads whose they are.
+// openDirectories locks the log directories and reads their identity.
 func (b *Broker) openDirectories(context.Context) error {
 	dirs, err := logdir.Open(b.dirOptions(b.config().LogDirs))
 	var foreign *logdir.IdentityError
@@ -33,7 +34,6 @@ func (b *Broker) openDirectories(context.Context) error {
 	return nil
 }
 
-// dirOptions are those of log directories.
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
@@ -63,15 +63,15 @@ func dirSettings(b *Broker) logdir.Settings {
 	}
 }
 
-// directoryFailed is told by logdir; it may be while partitions are still being loaded. It returns at once: the append
-// that met the failure holds its partition's lock.
+// directoryFailed is called by logdir, possibly while partitions are still loading. It must not block, because the
+// append that hit the failure holds its partition's lock.
 func (b *Broker) directoryFailed(dir string, partitions []checkpoint.TopicPartition, err error) {
 	if b.replicas != nil {
 		b.scheduler.Soon(func() { b.replicas.Offline(dir, partitions, err) })
 	}
 }
 
-// openMetadata replays the metadata log, or makes a new one in directories that hold nothing yet.
+// openMetadata replays the metadata log, or creates one if the log directories are new.
 func (b *Broker) openMetadata(context.Context) error {
 	home, err := b.metadataDirectory()
 	if err != nil {
@@ -92,19 +92,19 @@ func (b *Broker) openMetadata(context.Context) error {
 	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
 	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
-			b.log.Error("snapshot of the metadata", "error", err)
+			b.log.Error("cannot write a snapshot of the metadata", "error", err)
 		}
 	})
 	return nil
 }
 
-// roomCheck is how often it is tried to write what is kept in memory for want of room on the disk.
+// roomCheck is the interval for retrying metadata writes that wait in memory because the disk was full.
 const roomCheck = time.Second
 
-// snapshotCheck is how often it is looked at whether a snapshot of the metadata is due.
+// snapshotCheck is the interval for checking whether a metadata snapshot is due.
 const snapshotCheck = 10 * time.Second
 
-// neverIfZero: Kafka's 0 means no snapshots by time, the quorum's any negative interval.
+// neverIfZero converts the snapshot interval: "never" is 0 in Kafka's config, but negative in package quorum.
 func neverIfZero(c *config.Broker) time.Duration {
 	if c.MetadataLogMaxSnapshotInterval == 0 {
 		return -1
@@ -122,7 +122,7 @@ func controllerEndpoints(c *config.Broker) []metadata.Endpoint {
 	return out
 }
 
-// metadataDirectory is the log directory that holds, or will hold, the metadata log.
+// metadataDirectory returns the log directory that holds, or will hold, the metadata log.
 func (b *Broker) metadataDirectory() (logdir.Directory, error) {
 	want, err := filepath.Abs(b.config().MetadataLogDir)
 	if err != nil {
@@ -133,14 +133,14 @@ func (b *Broker) metadataDirectory() (logdir.Directory, error) {
 			return d, nil
 		}
 	}
-	return logdir.Directory{}, fmt.Errorf("metadata.log.dir %s is not one of log.dirs: a directory of its own for the "+
-		"metadata log is not built yet", want)
+	return logdir.Directory{}, fmt.Errorf("metadata.log.dir %s is not one of log.dirs: a separate directory for the "+
+		"metadata log is not supported", want)
 }
 
-// writeBootstrap writes the records that a new cluster begins with, as formatting does, unless there is a metadata
-// log already.
+// writeBootstrap writes the first records of a new cluster, as "kafka-storage format" does. If a metadata log exists,
+// it does nothing.
 func (b *Broker) writeBootstrap(home logdir.Directory) error {
-	_, err := b.opts.FS.Stat(filepath.Join(home.Path, logdir.MetadataFolder))
+	_, err := b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -155,7 +155,6 @@ func (b *Broker) writeBootstrap(home logdir.Directory) error {
 	return nil
 }
 
-// makeReplicas makes what will hold the partitions.
 func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
@@ -180,7 +179,7 @@ func (b *Broker) loadPartitions(ctx context.Context) error {
 	return nil
 }
 
-// assignment tells whether the cluster wants a partition here that was found in a log directory.
+// assignment returns the metadata's view of a partition that was found in a log directory.
 func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
 	topic := image.Topic(tp.Topic)
 	if topic == nil || id != [16]byte{} && topic.ID != metadata.UUID(id) {
@@ -195,7 +194,8 @@ func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition,
 	return a
 }
 
-// isAssigned tells whether the cluster has a replica of the partition here. id is what its folder says of the topic's.
+// isAssigned reports whether the metadata places a replica of the partition on this node. id is the topic id from the
+// folder, or zero if the folder has none.
 func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) bool {
 	topic := image.Topic(tp.Topic)
 	if topic == nil || id != [16]byte{} && topic.ID != metadata.UUID(id) {
@@ -205,14 +205,14 @@ func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition,
 	return p != nil && slices.Contains(p.Replicas, b.config().NodeID)
 }
 
-// topicConfig resolves a topic's configs. Stored overrides were checked when they were set; what an older or newer
-// Kafka stored and this one cannot use is left out, with a warning.
+// topicConfig resolves a topic's configs. Overrides were checked when they were set, but another Kafka version may have
+// stored values that are invalid here. The topic then gets the broker's defaults, with a warning.
 func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicConfig {
 	node := b.node.Load()
 	overrides := image.Config(metadata.TopicConfigs(topic)).Map()
 	log, err := node.Topic(overrides)
 	if err != nil {
-		b.log.Warn("configs of topic are not usable: the broker's defaults apply", "topic", topic, "error", err)
+		b.log.Warn("topic has invalid configs; using the broker's defaults", "topic", topic, "error", err)
 		log, _ = node.Topic(nil)
 	}
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}

@@ -13,8 +13,8 @@ import (
 
 const tieredKey = "remote.storage.enable"
 
-// tieredTopics names the topics with tiered storage, in order. The raw value decides: a topic whose other configs are
-// not usable here has records in remote storage all the same.
+// tieredTopics returns the topics with tiered storage, in order. It reads the raw value, because a topic has records in
+// remote storage even if its other configs are invalid here.
 func tieredTopics(image *metadata.Image) []string {
 	var names []string
 	for topic := range image.Topics() {
@@ -26,9 +26,8 @@ func tieredTopics(image *metadata.Image) []string {
 	return names
 }
 
-// refuseTiered refuses a directory with tiered topics. Kafka finds what it keeps of them in remote storage by the
-// leader epochs in the partition's folder: retention here would cut those, and Kafka would then delete the remote
-// records.
+// refuseTiered refuses log directories with tiered topics. Kafka finds their remote records through the leader epochs
+// in the partition's folder. Retention would remove the old epochs, and Kafka would then delete the remote records.
 func (b *Broker) refuseTiered(image *metadata.Image) error {
 	names := tieredTopics(image)
 	if len(names) == 0 {
@@ -40,17 +39,18 @@ func (b *Broker) refuseTiered(image *metadata.Image) error {
 	}
 	warning := ""
 	if len(cut) > 0 {
-		warning = fmt.Sprintf("\nbefore Kafka starts on this directory again: an earlier version of this program has cut "+
-			"the leader epochs of %s, and Kafka will delete the records in remote storage that are older: put back the files "+
+		warning = fmt.Sprintf("\nbefore Kafka starts on this directory again: an earlier version of Tidemark has cut "+
+			"the leader epochs of %s, so Kafka will delete the older records in remote storage. Restore the files "+
 			"from a backup, or from the newest segment in remote storage, which has a copy", list(cut))
 	}
-	return b.refuse("these topics have tiered storage (%s=true), which is not built: %s. A part of their records is in "+
-		"remote storage, and retention here would make Kafka delete it there. Go on with Kafka; or copy the topics to "+
-		"others without tiered storage, with Kafka, and delete them%s", tieredKey, list(names), warning)
+	return b.refuse("these topics have tiered storage (%s=true), which is not supported: %s. Some of their records "+
+		"are in remote storage, and Tidemark's retention would make Kafka delete them. Keep using Kafka, or use "+
+		"Kafka to copy the records to topics without tiered storage and then delete the tiered topics%s",
+		tieredKey, list(names), warning)
 }
 
-// cutTiered lists the leader epochs of tiered partitions that begin with the first segment on this disk, in a directory
-// that this program has led last: older ones were cut.
+// cutTiered returns the leader epoch files of tiered partitions that have lost their older epochs: Tidemark ran last,
+// and the first epoch begins no earlier than the first local segment.
 func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, error) {
 	last := image.Broker(b.config().NodeID)
 	if last == nil || !isOwnIncarnation(last.IncarnationID) {
@@ -68,7 +68,7 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 		name := filepath.Join(f.Path, checkpoint.LeaderEpochFile)
 		epochs, err := checkpoint.OpenLeaderEpochs(b.opts.FS, name)
 		if err != nil {
-			continue // Kafka says what is wrong with it
+			continue // Kafka will report the broken file
 		}
 		log, err := commitlog.OpenTolerant(commitlog.Options{FS: b.opts.FS, Dir: f.Path, Topic: f.Partition.Topic,
 			Partition: f.Partition.Partition, Config: commitlog.DefaultConfig()})
@@ -86,7 +86,7 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 	return cut, nil
 }
 
-// list names the first of many.
+// list joins the first maxNoted names and counts the rest.
 func list(names []string) string {
 	named := names[:min(len(names), maxNoted)]
 	return strings.Join(named, ", ") + andMore(len(names)-len(named))

@@ -27,7 +27,7 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 		{"one topic", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
 			setTopicConfig(t, dirs[0], "a", tieredKey, "true")
 			return dirs, nil
-		}, "these topics have tiered storage (remote.storage.enable=true), which is not built: a. "},
+		}, "these topics have tiered storage (remote.storage.enable=true), which is not supported: a. "},
 		{"beside a config that is not usable", []string{"d"}, func(t *testing.T, dirs []string) ([]string,
 			map[string]string) {
 			setTopicConfig(t, dirs[0], "a", "retention.ms", "a week")
@@ -63,7 +63,7 @@ func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
 	if err == nil || !strings.Contains(err.Error(), "has cut the leader epochs of "+
-		filepath.Join(dir, "a-0", "leader-epoch-checkpoint")+", and") {
+		filepath.Join(dir, "a-0", "leader-epoch-checkpoint")+", so") {
 		t.Errorf("got %v, want a warning of a-0 alone", err)
 	}
 }

@@ -3,13 +3,11 @@ package controller
 import (
 	"strings"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 )
 
-const (
-	metadataTopic      = "__cluster_metadata"
-	maxTopicNameLength = 249
-)
+const maxTopicNameLength = 249
 
 // MaxNewPartitions is how many partitions one CreateTopics may create.
 const MaxNewPartitions = 10000
@@ -86,9 +84,9 @@ func (c CreateTopics) separate() (topics []NewTopic, refused []CreatedTopic) {
 		case n > 1:
 			count[t.Name] = -1
 			refused = append(refused, CreatedTopic{Name: t.Name, Err: refuse(ErrInvalidRequest, "Duplicate topic name.")})
-		case t.Name == metadataTopic:
+		case t.Name == layout.MetadataTopic:
 			refused = append(refused, CreatedTopic{Name: t.Name,
-				Err: refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", metadataTopic)})
+				Err: refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", layout.MetadataTopic)})
 		default:
 			topics = append(topics, t)
 		}

@@ -12,17 +12,17 @@ import (
 
 // memLog is a log in memory whose high watermark and errors the test decides.
 type memLog struct {
-	mu       sync.Mutex
-	start    int64
-	batches  [][]byte
-	end      int64
-	mark     int64
-	behind   bool  // appends do not move the high watermark
-	refuse   error // of appends
-	watchers map[int]func()
-	nextW    int
-	before   func() // called before an append
-	after    func() // called after an append
+	mu            sync.Mutex
+	start         int64
+	batches       [][]byte
+	end           int64
+	highWatermark int64
+	behind        bool  // appends do not move the high watermark
+	refuse        error // of appends
+	watchers      map[int]func()
+	nextW         int
+	before        func() // called before an append
+	after         func() // called after an append
 }
 
 func newMemLog() *memLog { return &memLog{watchers: map[int]func(){}} }
@@ -80,7 +80,7 @@ func (l *memLog) Append(batch []byte, _ AppendOptions) (base, last int64, err er
 // commit moves the high watermark to the end.
 func (l *memLog) commit() {
 	l.mu.Lock()
-	l.mark = l.end
+	l.highWatermark = l.end
 	var moved []func()
 	for _, w := range l.watchers {
 		moved = append(moved, w)
@@ -94,7 +94,7 @@ func (l *memLog) commit() {
 func (l *memLog) HighWatermark() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mark
+	return l.highWatermark
 }
 
 func (l *memLog) Watch(moved func()) (stop func()) {

@@ -178,9 +178,9 @@ func (p *partition[S]) replayOwn(w *Write, base int64) {
 
 // advance tells of the writes that are below the high watermark.
 func (p *partition[S]) advance() {
-	mark := p.log.HighWatermark()
+	highWatermark := p.log.HighWatermark()
 	n := 0
-	for n < len(p.waiting) && p.waiting[n].last < mark {
+	for n < len(p.waiting) && p.waiting[n].last < highWatermark {
 		w := p.waiting[n]
 		n++
 		if w.committed != nil {

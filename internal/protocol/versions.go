@@ -208,7 +208,3 @@ func (t *Table) Accepts(key, version int16) bool {
 	i, ok := slices.BinarySearchFunc(t.accepted, key, func(r Range, k int16) int { return int(r.Key) - int(k) })
 	return ok && t.accepted[i].Min <= version && version <= t.accepted[i].Max
 }
-
-// Advertised lists what ApiVersions shows, ascending by key. The caller may
-// not change it.
-func (t *Table) Advertised() []Range { return t.advertised }

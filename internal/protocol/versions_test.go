@@ -30,7 +30,7 @@ var advertised43 = []Range{
 	{90, 0, 1}, {91, 0, 0}, {92, 0, 0},
 }
 
-func TestStrictTableIsKafkas(t *testing.T) {
+func TestKafkaTable(t *testing.T) {
 	var built []Range
 	for _, r := range everything() {
 		if r.Key != 71 && r.Key != 72 {
@@ -38,7 +38,7 @@ func TestStrictTableIsKafkas(t *testing.T) {
 		}
 	}
 	table := NewTable(Kafka, built)
-	if d := cmp.Diff(advertised43, table.Advertised()); d != "" {
+	if d := cmp.Diff(advertised43, table.advertised); d != "" {
 		t.Error(d)
 	}
 	for _, refused := range []Range{{0, 0, 2}, {1, 0, 3}, {2, 0, 0}, {63, 0, 2}, {3, 14, 14}} {
@@ -53,7 +53,7 @@ func TestStrictTableIsKafkas(t *testing.T) {
 	}
 }
 
-func TestFullTable(t *testing.T) {
+func TestWideTable(t *testing.T) {
 	table := NewTable(Wide, everything())
 	lows := map[int16]int16{0: 0, 1: 0, 2: 0, 8: 0, 9: 0, 19: 0, 20: 0, 23: 0, 29: 0, 32: 0, 35: 0, 27: 1, 76: 1}
 	for key, low := range lows {
@@ -61,13 +61,13 @@ func TestFullTable(t *testing.T) {
 			t.Errorf("key %d does not begin at version %d", key, low)
 		}
 	}
-	full, strict := table.Advertised(), NewTable(Kafka, everything()).Advertised()
-	if len(full) != len(strict) {
-		t.Fatalf("%d and %d keys", len(full), len(strict))
+	wide, kafka := table.advertised, NewTable(Kafka, everything()).advertised
+	if len(wide) != len(kafka) {
+		t.Fatalf("%d and %d keys", len(wide), len(kafka))
 	}
-	for i := range full {
-		if full[i].Max != strict[i].Max || full[i].Min > strict[i].Min {
-			t.Errorf("key %d: %v, Kafka has %v", full[i].Key, full[i], strict[i])
+	for i := range wide {
+		if wide[i].Max != kafka[i].Max || wide[i].Min > kafka[i].Min {
+			t.Errorf("key %d: %v, Kafka has %v", wide[i].Key, wide[i], kafka[i])
 		}
 	}
 }
@@ -76,11 +76,11 @@ func TestFullTable(t *testing.T) {
 func TestTableOfBuilt(t *testing.T) {
 	built := []Range{{Key: 18, Max: 4}, {Key: 2, Max: 5}, {Key: 0, Min: 3, Max: 99}, {Key: 63, Max: 2}, {Key: 93, Max: 1}}
 	want := []Range{{0, 0, 13}, {2, 0, 5}, {18, 0, 4}} // Produce from 0, as Kafka does
-	if d := cmp.Diff(want, NewTable(Wide, built).Advertised()); d != "" {
+	if d := cmp.Diff(want, NewTable(Wide, built).advertised); d != "" {
 		t.Error(d)
 	}
 	want = []Range{{0, 0, 13}, {2, 1, 5}, {18, 0, 4}}
-	if d := cmp.Diff(want, NewTable(Kafka, built).Advertised()); d != "" {
+	if d := cmp.Diff(want, NewTable(Kafka, built).advertised); d != "" {
 		t.Error(d)
 	}
 }

@@ -7,24 +7,24 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// flushSchedulerKey says how often logs are looked at whose flush.ms may have passed.
+// flushSchedulerKey sets how often the broker looks for logs whose flush.ms has passed.
 const flushSchedulerKey = "log.flush.scheduler.interval.ms"
 
-// warnOfFlushMs names, once each, the topics and the broker config whose flush.ms has no effect: by Kafka's default no
-// log is ever looked at for it.
+// warnOfFlushMs warns once for each topic, and once for the broker, if flush.ms is set but has no effect. With Kafka's
+// default for flushSchedulerKey the check never runs.
 func (b *Broker) warnOfFlushMs(image *metadata.Image, changed []metadata.ConfigResource) {
 	if b.flushWarned == nil {
 		b.flushWarned = map[string]bool{}
 	} else if len(changed) == 0 {
 		return
 	}
-	// Kafka: the interval is that of the start, whatever is changed dynamically.
+	// Kafka: the interval is fixed at the start and ignores dynamic changes.
 	if b.static.Broker().LogFlushSchedulerInterval < math.MaxInt64 {
 		return
 	}
 	warn := func(key string, fields ...any) {
-		b.log.Warn(key+" has no effect, because "+flushSchedulerKey+" is not set: set it in the broker's properties to "+
-			"the time in ms between two looks for logs to flush, and restart", fields...)
+		b.log.Warn(key+" has no effect, because "+flushSchedulerKey+" is not set: in the broker's properties, set it "+
+			"to the interval in ms at which to check for logs to flush, and restart", fields...)
 	}
 	if log, err := b.node.Load().Topic(nil); err == nil && log.FlushMs < math.MaxInt64 && !b.flushWarned[""] {
 		b.flushWarned[""] = true
@@ -50,5 +50,5 @@ func (b *Broker) warnOfFlushMs(image *metadata.Image, changed []metadata.ConfigR
 	}
 }
 
-// warnedTopics is how many topics one warning names.
+// warnedTopics limits how many topics one warning lists.
 const warnedTopics = 10

@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// assignDirectories tells the cluster in which log directory each partition is, where the metadata says otherwise
-// (KIP-858). With one directory the controller knows by itself.
+// assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single
+// log directory the controller assigns it without being asked.
 func (b *Broker) assignDirectories(ctx context.Context) error {
 	image := b.quorum.Image()
 	command := controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch}
@@ -39,14 +39,15 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 	return err
 }
 
-// assignDirectoriesSoon does so in the background: the caller follows an image and must not wait for the next one.
+// assignDirectoriesSoon works in the background, because the caller is applying an image and must not wait for the next
+// one.
 func (b *Broker) assignDirectoriesSoon() {
 	b.scheduler.Soon(func() {
 		if !b.ready.Load() {
 			return
 		}
 		if err := b.assignDirectories(context.Background()); err != nil && !quorum.IsFailure(err) {
-			b.log.Warn("log directories of partitions were not told to the cluster", "error", err)
+			b.log.Warn("cannot record the log directories of partitions in the metadata", "error", err)
 		}
 	})
 }

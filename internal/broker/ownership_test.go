@@ -222,7 +222,7 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 				t.Fatal(err)
 			}
 			return dirs, nil
-		}, "says whose it is"},
+		}, "identifies its node"},
 	} {
 		t.Run(c.name, c.check)
 	}
@@ -307,7 +307,7 @@ func TestReplicasElsewhereAreRefused(t *testing.T) {
 			}
 		}
 		var refused *RefusedError
-		if err := b.proveAlone(d.Image()); errors.As(err, &refused) != c.refused {
+		if err := b.checkSingleNode(d.Image()); errors.As(err, &refused) != c.refused {
 			t.Errorf("%s: got %v, refused should be %v", c.name, err, c.refused)
 		}
 	}

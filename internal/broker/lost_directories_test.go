@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/logdir"
+	"tidemark/internal/layout"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -326,15 +326,15 @@ func TestLostMetadataDirectoryIsRefused(t *testing.T) {
 		dirs func(d twoDisks) []string
 		want string
 	}{
-		{"missing", func(*testing.T, string) {}, nil, "has no " + logdir.MetadataFolder},
+		{"missing", func(*testing.T, string) {}, nil, "has no " + layout.MetadataFolder},
 		{"below a plain file", func(t *testing.T, dir string) { write(t, dir, "") }, nil, "cannot be used"},
 		{"new and empty", func(t *testing.T, dir string) {
 			if err := os.Mkdir(dir, 0o755); err != nil {
 				t.Fatal(err)
 			}
-		}, nil, "has no " + logdir.MetadataFolder},
+		}, nil, "has no " + layout.MetadataFolder},
 		{"left out", func(*testing.T, string) {}, func(d twoDisks) []string { return []string{d.second} },
-			"has no " + logdir.MetadataFolder},
+			"has no " + layout.MetadataFolder},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := makeTwoDisks(t)

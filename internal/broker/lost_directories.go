@@ -10,19 +10,20 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 )
 
-// lostDirectory is a log directory that the metadata knows of this node and that is not online.
+// lostDirectory is a log directory that the metadata lists for this node but that is not online.
 type lostDirectory struct {
 	id         metadata.UUID
-	path       string // "": no directory of log.dirs has this id
+	path       string // "" if no directory in log.dirs has this id
 	partitions []checkpoint.TopicPartition
 }
 
-// name is the path, or the id where no path is known.
+// name returns the path, or the id if the path is unknown.
 func (l *lostDirectory) name() string {
 	if l.path != "" {
 		return l.path
@@ -30,8 +31,8 @@ func (l *lostDirectory) name() string {
 	return "with directory.id " + l.id.String()
 }
 
-// findLost finds the log directories that an image names and that are not online, with the partitions in them that no
-// other directory has.
+// findLost returns the log directories of the image that are not online. Each lists its partitions, except for those
+// that have a folder in another log directory.
 func (b *Broker) findLost(image *metadata.Image) ([]*lostDirectory, error) {
 	node := b.config().NodeID
 	folders, err := b.dirs.Folders()
@@ -79,22 +80,23 @@ func (b *Broker) findLost(image *metadata.Image) ([]*lostDirectory, error) {
 	return out, nil
 }
 
-// errNotMounted is why a new directory is not used while another one is missing.
+// errNotMounted explains why an empty log directory is not used while another one is missing.
 var errNotMounted = errors.New("it is empty, and a log directory of this node is missing: its disk may not be mounted")
 
-// tellLost warns of the log directories that are missing, and leaves empty ones alone while one is: they may be the
-// places of disks that are not mounted.
-func (b *Broker) tellLost() {
+// handleLost logs the missing log directories. While one is missing, it keeps empty directories out of use, because
+// they may be the mount points of disks that are not mounted.
+func (b *Broker) handleLost() {
 	ids := make([][16]byte, len(b.lost))
 	for i, l := range b.lost {
 		ids[i] = l.id
 		named := l.partitions[:min(len(l.partitions), maxNoted)]
 		if b.opts.AcceptLostLogs {
-			b.log.Warn("log directory is given up", "dir", l.name(), "partitions", len(l.partitions))
+			b.log.Warn("giving up a lost log directory", "dir", l.name(), "partitions", len(l.partitions))
 			continue
 		}
-		b.log.Error("log directory is missing, its partitions are offline: mount its disk, or name it in log.dirs; if it "+
-			"is lost for good, start once with --accept-lost-logs, which makes its partitions again, empty", "dir", l.name(),
+		b.log.Error("log directory is missing, its partitions are offline: mount its disk or add it to log.dirs; if "+
+			"it is lost for good, start once with --accept-lost-logs to recreate its partitions as empty",
+			"dir", l.name(),
 			"partitions", len(l.partitions), "among_them", fmt.Sprint(named))
 	}
 	b.dirs.Miss(ids...)
@@ -103,7 +105,7 @@ func (b *Broker) tellLost() {
 	}
 }
 
-// directoryStates counts the log directories that are online, and has a line for each that is not.
+// directoryStates counts the online log directories and returns a line of text for each of the others.
 func (b *Broker) directoryStates() (online int, offline []string) {
 	there := map[metadata.UUID]bool{}
 	for _, d := range b.dirs.Directories() {
@@ -123,27 +125,27 @@ func (b *Broker) directoryStates() (online int, offline []string) {
 	return online, offline
 }
 
-// directoryOnline is told by logdir when a directory has come back.
+// directoryOnline is called by logdir when a log directory has come back.
 func (b *Broker) directoryOnline(_ string, partitions []checkpoint.TopicPartition) {
 	b.scheduler.Soon(func() {
 		b.replicas.Online(partitions)
 		if b.ready.Load() {
-			b.tellOnline()
+			b.announceOnline()
 		}
 	})
 }
 
-// tellOnline tells the cluster of log directories that have come back since the broker was registered.
-func (b *Broker) tellOnline() {
+// announceOnline records in the metadata which log directories have come back since the broker registered.
+func (b *Broker) announceOnline() {
 	command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.onlineIDs()}
 	_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
 	if err != nil && !quorum.IsFailure(err) {
-		b.log.Warn("the cluster was not told of a log directory that is online again", "error", err)
+		b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
 	}
 	b.assignDirectoriesSoon()
 }
 
-// onlineIDs are the ids of the log directories that are online, in order.
+// onlineIDs returns the sorted ids of the online log directories.
 func (b *Broker) onlineIDs() []metadata.UUID {
 	var ids []metadata.UUID
 	for _, d := range b.dirs.Directories() {
@@ -155,10 +157,10 @@ func (b *Broker) onlineIDs() []metadata.UUID {
 	return ids
 }
 
-// refuseWithoutMetadata refuses directories of a node whose metadata log is missing.
+// refuseWithoutMetadata returns the refusal for a missing metadata log, with advice on where to find it.
 func (b *Broker) refuseWithoutMetadata(home logdir.Directory, why string) error {
 	for _, d := range b.dirs.Directories() {
-		_, err := b.opts.FS.Stat(filepath.Join(d.Path, logdir.MetadataFolder))
+		_, err := b.opts.FS.Stat(filepath.Join(d.Path, layout.MetadataFolder))
 		if d.Path != home.Path && err == nil {
 			return b.refuse("%s; %s has a metadata log: if it is this node's, start with --set metadata.log.dir=%s", why,
 				d.Path, shellWord(d.Path))

@@ -13,30 +13,31 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/vfs"
 )
 
-// RefusedError is a data directory that this program must not lead: it belongs to more than this node, or holds what
-// this program does not know. Nothing was written to it.
+// RefusedError means that the broker must not write to the log directories, because they belong to a larger cluster or
+// hold data that Tidemark does not understand. Nothing was written to them.
 type RefusedError struct {
 	Reason string
 	Dirs   []string // the log directories that can be read together
-	Cause  error    // nil when Reason is all there is
+	Cause  error    // nil if there is no underlying error
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *RefusedError) Unwrap() error { return e.Cause }
 
-// Error says why, and what can be done instead.
+// Error returns the reason, and a command that serves the data read-only instead.
 func (e *RefusedError) Error() string {
-	return "this program must not lead this directory, nothing was changed: " + e.Reason +
-		"\nto read what is in it without changing anything: " + ReadOnlyCommand(e.Dirs)
+	return "cannot start on these log directories, nothing was changed: " + e.Reason +
+		"\nto read the data without changing anything: " + ReadOnlyCommand(e.Dirs)
 }
 
-// ReadOnlyCommand is the command line that serves directories without changing them.
+// ReadOnlyCommand returns the command line that serves dirs without changing them.
 func ReadOnlyCommand(dirs []string) string {
 	command := "tidemark serve --read-only"
 	for _, dir := range dirs {
@@ -45,7 +46,7 @@ func ReadOnlyCommand(dirs []string) string {
 	return command
 }
 
-// shellWord writes a word so that a shell takes it as it is.
+// shellWord quotes s if a shell would otherwise interpret it.
 func shellWord(s string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+,:@%=", r)
@@ -67,16 +68,17 @@ func (b *Broker) refuse(format string, args ...any) error {
 	return e
 }
 
-// prove shows, before the first byte is written, that the directories are this node's to lead: the metadata log, if
-// there is one, names it as the only voter, and no partition has a replica elsewhere. The metadata is replayed once
-// over a file system that keeps changes in memory.
-func (b *Broker) prove(context.Context) error {
+// checkOwnership makes sure that the log directories belong to this node alone: the metadata log, if there is one,
+// names it as the only voter, and no partition has a replica elsewhere. It runs before the first write, so it replays
+// the metadata on a file system that keeps changes in memory.
+func (b *Broker) checkOwnership(context.Context) error {
 	if !slices.Contains(b.config().ProcessRoles, "controller") {
 		return b.refuse("process.roles is %v: a broker without the controller role is part of a larger cluster",
 			b.config().ProcessRoles)
 	}
 	if !slices.Contains(b.config().ProcessRoles, "broker") {
-		return b.refuse("process.roles is %v: a controller without the broker role serves other brokers, which is not built",
+		return b.refuse("process.roles is %v: a controller without the broker role serves other brokers, which is "+
+			"not supported",
 			b.config().ProcessRoles)
 	}
 	if err := b.checkNodeID(); err != nil {
@@ -93,21 +95,21 @@ func (b *Broker) prove(context.Context) error {
 		return b.refuseWithoutMetadata(home, fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v",
 			home.Path, home.Err))
 	}
-	_, err = b.opts.FS.Stat(filepath.Join(home.Path, logdir.MetadataFolder))
+	_, err = b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder))
 	if errors.Is(err, fs.ErrNotExist) {
-		return b.proveEmpty(home)
+		return b.checkUnused(home)
 	}
 	if err != nil {
 		return err
 	}
 	if _, found := b.dirs.Identity(); !found {
-		return b.refuse("%s has a metadata log but no meta.properties that says whose it is", home.Path)
+		return b.refuse("%s has a metadata log but no meta.properties that identifies its node", home.Path)
 	}
 	image, err := b.previewMetadata(home)
 	if err != nil {
 		return err
 	}
-	if err := b.proveAlone(image); err != nil {
+	if err := b.checkSingleNode(image); err != nil {
 		return err
 	}
 	if err := b.refuseTiered(image); err != nil {
@@ -116,16 +118,16 @@ func (b *Broker) prove(context.Context) error {
 	if err := b.checkStoredGuards(image); err != nil {
 		return err
 	}
-	if err := b.proveNoStrays(image); err != nil {
+	if err := b.checkNoStrays(image); err != nil {
 		return err
 	}
 	b.lost, err = b.findLost(image)
 	return err
 }
 
-// proveNoStrays refuses, in the first start after another program led the directory, partitions that the metadata does
-// not know: they would be renamed -stray.
-func (b *Broker) proveNoStrays(image *metadata.Image) error {
+// checkNoStrays refuses folders that the metadata does not know, because the start would rename them to *-stray. It
+// applies only to the first start after another program used the log directories.
+func (b *Broker) checkNoStrays(image *metadata.Image) error {
 	last := image.Broker(b.config().NodeID)
 	if b.opts.AcceptStrays || last != nil && isOwnIncarnation(last.IncarnationID) {
 		return nil
@@ -137,7 +139,7 @@ func (b *Broker) proveNoStrays(image *metadata.Image) error {
 	var strays []string
 	for _, f := range folders {
 		if f.Err != nil {
-			continue // it is left alone
+			continue // the start does not touch such a folder
 		}
 		id, err := checkpoint.ReadPartitionMetadata(b.opts.FS, filepath.Join(f.Path, checkpoint.PartitionMetadataFile))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*checkpoint.MalformedError)) {
@@ -150,9 +152,10 @@ func (b *Broker) proveNoStrays(image *metadata.Image) error {
 	if len(strays) == 0 {
 		return nil
 	}
-	return b.refuse("%d folders are of partitions that the metadata does not know (deleted and made anew, of another "+
-		"cluster, or the metadata is older than they are); as Kafka does, the start would rename them -stray, and nobody "+
-		"could read them: start once with --accept-strays to have that, or move them away: %s", len(strays),
+	return b.refuse("%d folders belong to partitions that the metadata does not know (the topic was deleted and "+
+		"recreated, they come from another cluster, or the metadata is older than they are). Like Kafka, the broker "+
+		"would rename them to *-stray and stop serving them. Start once with --accept-strays to allow that, or move "+
+		"them away: %s", len(strays),
 		list(strays))
 }
 
@@ -163,18 +166,17 @@ func andMore(n int) string {
 	return fmt.Sprintf(" and %d more", n)
 }
 
-// ownIncarnation draws an incarnation id that tells that this program made it: a UUID of version 8, which random ones
-// are not.
+// ownIncarnation returns a new incarnation id by which a later start recognises that Tidemark ran last. The id is a
+// UUID of version 8, whereas Kafka's random ids have version 4.
 func ownIncarnation() metadata.UUID {
 	id := metadata.UUID(newID())
 	id[6] = id[6]&0x0f | 0x80
 	return id
 }
 
-// isOwnIncarnation tells whether this program made an incarnation id.
 func isOwnIncarnation(id metadata.UUID) bool { return id[6]>>4 == 8 }
 
-// checkNodeID proves that the configured number is that of the directories.
+// checkNodeID compares the configured node id with the one in meta.properties.
 func (b *Broker) checkNodeID() error {
 	node := b.config().NodeID
 	if m, found := b.dirs.Identity(); found && m.NodeID != node {
@@ -184,27 +186,28 @@ func (b *Broker) checkNodeID() error {
 	return nil
 }
 
-// proveEmpty refuses what a node has used without its metadata log: starting would make a new, empty cluster beside it.
-func (b *Broker) proveEmpty(home logdir.Directory) error {
+// checkUnused refuses log directories that a node has used but that lack its metadata log, because the start would
+// create a new, empty cluster next to the old data.
+func (b *Broker) checkUnused(home logdir.Directory) error {
 	folders, err := b.dirs.Folders()
 	if err != nil {
 		return err
 	}
 	if len(folders) > 0 {
-		return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is a partition, but %s has no %s: starting would make a new, "+
-			"empty cluster beside it", folders[0].Path, home.Path, logdir.MetadataFolder))
+		return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is a partition, but %s has no %s: starting would create "+
+			"a new, empty cluster next to it", folders[0].Path, home.Path, layout.MetadataFolder))
 	}
 	for _, d := range b.dirs.Directories() {
 		_, err := b.opts.FS.Stat(filepath.Join(d.Path, checkpoint.RecoveryPointFile))
 		if home.ID == [16]byte{} && d.ID != [16]byte{} && err == nil {
-			return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is new, but a node has used %s: starting would make a new, "+
-				"empty cluster", home.Path, d.Path))
+			return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is new, but a node has used %s: starting would "+
+				"create a new, empty cluster", home.Path, d.Path))
 		}
 	}
 	return nil
 }
 
-// previewMetadata replays the metadata as opening it would, in memory.
+// previewMetadata replays the metadata log without changing anything on disk.
 func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error) {
 	o, err := b.quorumOptions(home)
 	if err != nil {
@@ -219,12 +222,12 @@ func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error)
 	return q.Image(), q.Close()
 }
 
-// proveAlone refuses an image in which another node has a part.
-func (b *Broker) proveAlone(image *metadata.Image) error {
+// checkSingleNode refuses an image with another controller or with a replica on another node.
+func (b *Broker) checkSingleNode(image *metadata.Image) error {
 	node := b.config().NodeID
 	for c := range image.Controllers() {
 		if c.ID != node {
-			return b.refuse("the metadata knows another controller, node %d", c.ID)
+			return b.refuse("the metadata lists another controller, node %d", c.ID)
 		}
 	}
 	for topic := range image.Topics() {
@@ -237,7 +240,6 @@ func (b *Broker) proveAlone(image *metadata.Image) error {
 	return nil
 }
 
-// quorumOptions are how the metadata log is opened.
 func (b *Broker) quorumOptions(home logdir.Directory) (quorum.Options, error) {
 	c := b.config()
 	decides, err := controller.NodeOptions(b.clusterID(), b.static, b.node.Load)

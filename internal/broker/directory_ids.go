@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// nameDirectories finds the ids of log directories whose meta.properties is damaged or missing, beside others that have
-// theirs: the metadata log knows the ids of all, and which partitions are in each.
+// nameDirectories restores the id of each log directory whose meta.properties is damaged or missing while other log
+// directories still have theirs. The metadata log lists all ids, and the partitions in each directory.
 func (b *Broker) nameDirectories() error {
 	for _, d := range b.dirs.Directories() {
 		if d.Nameless == nil {
@@ -19,7 +19,7 @@ func (b *Broker) nameDirectories() error {
 		if err != nil {
 			return err
 		}
-		// What cannot be read of it is told when it is opened.
+		// An unreadable metadata log is reported later, when it is opened.
 		image, _ := quorum.ReadImage(b.opts.FS, home)
 		id, err := b.idOf(d, image)
 		if err != nil {
@@ -30,15 +30,15 @@ func (b *Broker) nameDirectories() error {
 	return nil
 }
 
-// idOf is the id of a log directory by the partitions in it, or the only one that no other directory has. Where the
-// metadata knows none it is new.
+// idOf infers the id of a log directory from the partitions in it, or takes the only id that no other directory has. If
+// the metadata offers no id, it returns a new one.
 func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID, error) {
 	node := b.config().NodeID
 	taken := map[metadata.UUID]bool{}
 	for _, other := range b.dirs.Directories() {
 		taken[other.ID] = true
 	}
-	found := map[metadata.UUID]int{} // folders of partitions that the metadata knows there
+	found := map[metadata.UUID]int{} // by id, how many folders of d the metadata places there
 	if last := image.Broker(node); last != nil {
 		for _, id := range last.LogDirs {
 			found[id] = 0
@@ -68,7 +68,7 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID,
 			best, most = id, n
 		}
 	}
-	if equal { // of several disks nothing tells which it is
+	if equal { // several ids fit equally well
 		return newID(), nil
 	}
 	return best, nil

@@ -5,14 +5,14 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// warnOfMissing names the partitions that this start makes anew although they were there before: somebody removed their
-// folders, or a disk was replaced.
+// warnOfMissing logs the partitions that existed before but that this start has to recreate, because their folders were
+// removed or a disk was replaced.
 func (b *Broker) warnOfMissing(image *metadata.Image) {
 	node, missing := b.config().NodeID, 0
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			directory, here := p.Directory(node)
-			if !here || p.LeaderEpoch == 0 { // no start has led it: it may not have got its folder yet
+			if !here || p.LeaderEpoch == 0 { // at epoch 0 the folder may not have been created yet
 				directory = metadata.ZeroUUID
 			}
 			tp := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
@@ -29,8 +29,8 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 			} else {
 				fields = append(fields, "expected_records", "unknown")
 			}
-			b.log.Warn("the folder of a partition is missing: the partition begins again, empty; if you have a copy of the "+
-				"folder, stop the broker and put it back", fields...)
+			b.log.Warn("the folder of a partition is missing, so the partition is recreated as empty; if you have a "+
+				"copy of the folder, stop the broker and put it back", fields...)
 		}
 	}
 	if missing > maxNoted {
