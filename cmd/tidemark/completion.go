@@ -8,8 +8,8 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// toolCommand lists a tool under the root command, for help and shell completion; run
-// starts tools itself, past cobra, because their options are not cobra's.
+// toolCommand makes a tool appear in the help and in shell completion. It never runs: cobra cannot parse the options
+// of Kafka's tools, so run starts them directly.
 func toolCommand(t cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use:                t.Name,

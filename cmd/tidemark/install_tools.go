@@ -12,14 +12,13 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// installToolsCommand makes links with the names of Kafka's tools to this binary.
 func installToolsCommand(env *cli.Env) *cobra.Command {
 	var force bool
 	command := &cobra.Command{
 		Use:   "install-tools DIR",
-		Short: "Make links to this binary with the names of Kafka's tools",
-		Long: "Makes two links to this binary in DIR for each of Kafka's tools, with and without \".sh\".\n" +
-			"A file that is not such a link already is left alone, and the command fails, unless --force is given.",
+		Short: "Create links to this binary that are named after Kafka's tools",
+		Long: "For each of Kafka's tools, creates two links to this binary in DIR, with and without \".sh\".\n" +
+			"If another file already has one of the names, the command fails and changes nothing, unless you give --force.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			binary, err := os.Executable()
@@ -29,12 +28,12 @@ func installToolsCommand(env *cli.Env) *cobra.Command {
 			return installTools(env, binary, args[0], force)
 		},
 	}
-	command.Flags().BoolVar(&force, "force", false, "replace files of the same name that are something else")
+	command.Flags().BoolVar(&force, "force", false, "replace existing files")
 	return command
 }
 
-// installTools links every name in dir to binary. Nothing is changed when a foreign
-// file is in the way and force is not set.
+// installTools links every name in dir to binary. If another file is in the way and force is not set, it changes
+// nothing.
 func installTools(env *cli.Env, binary, dir string, force bool) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -61,7 +60,7 @@ func installTools(env *cli.Env, binary, dir string, force bool) error {
 	return err
 }
 
-// isForeign reports whether path is there and is anything but a link to binary.
+// isForeign reports whether path exists and is not a link to binary.
 func isForeign(path, binary string) (bool, error) {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -72,7 +71,7 @@ func isForeign(path, binary string) (bool, error) {
 	return err != nil || target != binary, nil
 }
 
-// link puts a symbolic link at path, in one step also when something is there.
+// link creates a symbolic link at path, replacing any existing file atomically.
 func link(binary, path string) error {
 	next := path + ".new"
 	if err := os.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,16 +13,15 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-const manHelp = `Man writes one manual page for each command, made from the help texts, into DIR:
+const manHelp = `Writes a manual page for each command to DIR:
 tidemark.1, tidemark-log.1, tidemark-log-find.1, …, kafka-topics.1, …
 
-DIR is made when it is not there; pages of an older version are replaced. A DIR named
-man1 in a folder that MANPATH names is where man looks for them.`
+DIR is created if necessary, and existing pages are replaced. For man to find the pages,
+DIR must be the man1 subdirectory of a directory in MANPATH.`
 
 const manExample = `  tidemark man ~/.local/share/man/man1
   tidemark man /tmp/pages && man /tmp/pages/tidemark-log-find.1`
 
-// manCommand writes the manual pages of all commands.
 func manCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "man DIR", Short: "Write the manual pages of all commands", Long: manHelp, Example: manExample,
@@ -44,7 +42,7 @@ func manCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// manPages are the pages of a command and all below it, by file name.
+// manPages returns the pages of a command and its subcommands, by file name.
 func manPages(c *cobra.Command) map[string]string {
 	pages := map[string]string{manName(c) + ".1": manPage(c)}
 	for _, sub := range c.Commands() {
@@ -58,7 +56,7 @@ func manPages(c *cobra.Command) map[string]string {
 	return pages
 }
 
-// manName is the name of a command's page; that of one of Kafka's tools is the tool's own.
+// manName returns the name of a command's page. Kafka's tools keep their own names, without a prefix.
 func manName(c *cobra.Command) string {
 	if toolNamed(c.Name()) != nil {
 		return c.Name()
@@ -66,14 +64,10 @@ func manName(c *cobra.Command) string {
 	return strings.ReplaceAll(c.CommandPath(), " ", "-")
 }
 
-// manPage is the page of one command in the man macros of roff.
+// manPage renders one command's page with roff's man macros.
 func manPage(c *cobra.Command) string {
 	var p roff
-	version := "(devel)"
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		version = info.Main.Version
-	}
-	p.macro("TH", strings.ToUpper(manName(c)), "1", "", "tidemark "+version, "Tidemark")
+	p.macro("TH", strings.ToUpper(manName(c)), "1", "", "tidemark "+releaseVersion(buildInfo()), "Tidemark")
 	p.macro("SH", "NAME")
 	p.text(manName(c) + " - " + c.Short)
 	p.macro("SH", "SYNOPSIS")
@@ -98,7 +92,7 @@ func manPage(c *cobra.Command) string {
 		p.commands(c)
 	}
 	if t != nil {
-		p.paragraphs("The options, the output and the exit status are those of Kafka's tool of that name.")
+		p.paragraphs("The options, the output and the exit status match Kafka's tool of the same name.")
 		p.macro("SH", "OPTIONS")
 		p.toolOptions(t.Options())
 	} else {
@@ -121,7 +115,7 @@ func argsOf(c *cobra.Command) string {
 
 // splitExit takes the paragraph on the exit status out of a help text.
 func splitExit(long string) (description, exit string) {
-	exit = "0 done, 1 it failed."
+	exit = "0 on success, 1 on failure."
 	var rest []string
 	for paragraph := range strings.SplitSeq(long, "\n\n") {
 		if status, ok := strings.CutPrefix(paragraph, exitPrefix); ok {
@@ -133,7 +127,7 @@ func splitExit(long string) (description, exit string) {
 	return strings.Join(rest, "\n\n"), exit
 }
 
-// exitPrefix begins the paragraph of a help text that tells the exit status.
+// exitPrefix begins the paragraph of a help text that describes the exit status.
 const exitPrefix = "Exit status:"
 
 // roff writes a page.
@@ -148,12 +142,12 @@ func (p *roff) macro(name string, args ...string) {
 	p.WriteByte('\n')
 }
 
-// escape keeps roff from reading anything into a text.
+// escape protects the characters that roff would interpret.
 func escape(s string) string {
 	return strings.NewReplacer(`\`, `\e`, "-", `\-`, "…", "...").Replace(s)
 }
 
-// text writes lines of text.
+// text writes lines so that roff takes none of them for a request.
 func (p *roff) text(s string) {
 	for line := range strings.SplitSeq(strings.TrimRight(s, "\n"), "\n") {
 		line = escape(line)
@@ -172,10 +166,10 @@ func (p *roff) verbatim(s string) {
 	p.macro("fi")
 }
 
-// table recognises a line whose breaks and blanks mean something.
+// table matches a line that is indented or aligned in columns.
 var table = cli.Pattern(`^ |\S {2,}\S`)
 
-// paragraphs writes a help text: tables as they are, other text filled.
+// paragraphs writes a help text. Tables keep their layout, and roff wraps the rest.
 func (p *roff) paragraphs(s string) {
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(s), "\n\n") {
 		p.macro("PP")
@@ -211,7 +205,7 @@ func (p *roff) option(name, help string) {
 	p.text(help)
 }
 
-// flags lists a command's own options and those that it shares.
+// flags lists a command's own and inherited options.
 func (p *roff) flags(c *cobra.Command) {
 	p.macro("SH", "OPTIONS")
 	c.InitDefaultHelpFlag()
@@ -254,7 +248,7 @@ func (p *roff) toolOptions(options *cli.Parser) {
 	}
 }
 
-// seeAlso names the pages around a command's.
+// seeAlso refers to a command's parent and to its subcommands or siblings.
 func (p *roff) seeAlso(c *cobra.Command) {
 	var names []string
 	if c.HasParent() {

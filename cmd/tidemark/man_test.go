@@ -21,8 +21,8 @@ func everyCommand(c *cobra.Command, each func(*cobra.Command)) {
 	}
 }
 
-// TestManPages writes the pages and checks each: the parts that a page has, in their order, every option, and nothing
-// that roff would take for a request.
+// TestManPages writes the pages and checks that each has its sections in order, lists every option, and contains
+// no accidental roff request.
 func TestManPages(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "man1")
 	out, errs, status := call(t, "", "man", dir)
@@ -65,7 +65,7 @@ func TestManPages(t *testing.T) {
 	})
 }
 
-// roffLine is what a line may be: a macro that the pages use, or text that begins with neither of roff's two marks.
+// roffLine matches a valid line: a known macro, or text that does not begin with a control character of roff.
 var roffLine = regexp.MustCompile(`^(\.(TH|SH|PP|TP|nf|fi|br)( "[^"]*")*|[^.'].*|)$`)
 
 func checkRoff(t *testing.T, name, page string) {
@@ -87,7 +87,7 @@ func checkRoff(t *testing.T, name, page string) {
 	}
 }
 
-// TestLogCompletion asks for what a shell asks for.
+// TestLogCompletion requests completions the way a shell does.
 func TestLogCompletion(t *testing.T) {
 	for args, want := range map[string]string{
 		"log ":                       "verify\t",

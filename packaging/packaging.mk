@@ -1,0 +1,14 @@
+# The verbs for releases. The Makefile includes this file.
+.PHONY: dist rename test-dist
+
+GO ?= go
+
+dist: ## build archives, deb, rpm and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
+	CGO_ENABLED=0 $(GO) -C tools/dist build -trimpath -buildvcs=false -o ../../bin/dist .
+	bin/dist -go '$(GO)' -version '$(VERSION)' $(DISTFLAGS)
+
+test-dist: dist ## test the packages and the image: needs Linux, root, dpkg, rpm, skopeo and systemd-analyze
+	$(GO) test -tags dist -count=1 -timeout 30m $(TESTFLAGS) ./test/dist ./test/image
+
+rename: ## change the Go module path: MODULE=example.org/team/tidemark
+	$(GO) run tools/rename/main.go '$(MODULE)'

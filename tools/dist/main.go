@@ -1,0 +1,118 @@
+// Command dist builds a release: archives, deb and rpm packages, a container image, SBOMs and checksums.
+// "make dist" runs it at the top of the checkout.
+//
+// The output depends only on the sources, the commit and the version of Go. Times, modes and owners are therefore
+// always set explicitly and never taken from the machine.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+type platform struct{ os, arch string }
+
+func (p platform) String() string { return p.os + "-" + p.arch }
+
+var allPlatforms = []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
+
+// steps has one entry for each kind of artefact.
+var steps = map[string]func(*release) error{
+	"archive": (*release).buildArchives,
+	"deb":     func(r *release) error { return r.buildPackages("deb") },
+	"rpm":     func(r *release) error { return r.buildPackages("rpm") },
+	"image":   (*release).buildImage,
+	"sbom":    (*release).buildSBOMs,
+}
+
+const allKinds = "archive,deb,rpm,image,sbom"
+
+type options struct {
+	goCommand, out, only, wantedVersion, imageName string
+	host                                           bool
+}
+
+// release holds the inputs that the steps share and the artefacts that they produce.
+type release struct {
+	options
+	stamp
+	manual
+	scratch   string
+	binaries  []binary
+	licenses  tree
+	artefacts map[string][]byte // by file name
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.goCommand, "go", "go", "the go `command`")
+	flag.StringVar(&o.out, "out", "dist", "output `directory`")
+	flag.StringVar(&o.only, "only", allKinds, "build only these `kinds` of artefact")
+	flag.StringVar(&o.wantedVersion, "version", "", "`version` of the release (default: derived from git)")
+	flag.StringVar(&o.imageName, "image-name", "tidemark:latest", "`name` of the image once it is loaded")
+	flag.BoolVar(&o.host, "host", false, "build only for Linux on this machine's architecture")
+	flag.Parse()
+	if err := run(o); err != nil {
+		fmt.Fprintln(os.Stderr, "dist:", err)
+		os.Exit(1)
+	}
+}
+
+func run(o options) (err error) {
+	if flag.NArg() > 0 {
+		return fmt.Errorf("unexpected argument %q; -h lists the options", flag.Arg(0))
+	}
+	kinds := strings.Split(o.only, ",")
+	for _, kind := range kinds {
+		if steps[kind] == nil {
+			return fmt.Errorf("-only: unknown kind %q; choose from %s", kind, allKinds)
+		}
+	}
+	r := &release{options: o, artefacts: map[string][]byte{}}
+	if r.stamp, err = readStamp(o.wantedVersion); err != nil {
+		return err
+	}
+	if r.scratch, err = os.MkdirTemp("", "tidemark-dist"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(r.scratch)) }()
+	if err := r.prepare(o.platforms(kinds)); err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if err := steps[kind](r); err != nil {
+			return fmt.Errorf("%s: %w", kind, err)
+		}
+	}
+	return r.writeOutput()
+}
+
+func (o options) platforms(kinds []string) []platform {
+	if o.host {
+		return []platform{{"linux", runtime.GOARCH}}
+	}
+	if slices.Contains(kinds, "archive") || slices.Contains(kinds, "sbom") {
+		return allPlatforms
+	}
+	return slices.DeleteFunc(slices.Clone(allPlatforms), func(p platform) bool { return p.os != "linux" })
+}
+
+func (r *release) prepare(platforms []platform) (err error) {
+	for _, p := range platforms {
+		b, err := r.compile(p)
+		if err != nil {
+			return err
+		}
+		r.binaries = append(r.binaries, b)
+	}
+	if r.manual, err = r.readManual(); err != nil {
+		return err
+	}
+	r.licenses, err = r.readLicenses()
+	return err
+}
