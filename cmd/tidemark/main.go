@@ -20,6 +20,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/dumplog"
 	"tidemark/cmd/internal/kafkatools/groups"
 	"tidemark/cmd/internal/kafkatools/producer"
+	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
 )
@@ -28,7 +29,7 @@ import (
 var tools = []cli.Tool{
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
-	producer.PerfTool, consumer.PerfTool,
+	producer.PerfTool, consumer.PerfTool, admin.APIVersionsTool, admin.ClusterTool, storage.Tool,
 }
 
 func main() {

@@ -21,7 +21,23 @@ func WriteBootstrap(fsys vfs.FS, logDir string, now time.Time) error {
 	if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return writeSnapshot(fsys, name, 0, 0, now, voters{}, slices.Values(controller.BootstrapFeatures()))
+	return WriteBootstrapRecords(fsys, logDir, now, controller.BootstrapFeatures())
+}
+
+// WriteBootstrapRecords writes the bootstrap file with the given records, replacing an existing file.
+func WriteBootstrapRecords(fsys vfs.FS, logDir string, now time.Time, records []metadata.Record) error {
+	return writeSnapshot(fsys, filepath.Join(logDir, BootstrapFile), 0, 0, now, voters{}, slices.Values(records))
+}
+
+// WriteSoleVoter writes the first snapshot of a dynamic quorum (KIP-853) that has one voter.
+func WriteSoleVoter(fsys vfs.FS, logDir string, now time.Time, voter record.Voter, endpoints []record.Endpoint) error {
+	dir := filepath.Join(logDir, folder)
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	list := []record.VoterInfo{{Voter: voter, Endpoints: endpoints, MaxKRaftVersion: maxKRaftVersion}}
+	return writeSnapshot(fsys, filepath.Join(dir, SnapshotID{}.FileName()), 0, now.UnixMilli(), now,
+		voters{kraftVersion: 1, list: &record.Voters{Voters: list}}, slices.Values([]metadata.Record(nil)))
 }
 
 // readBootstrap returns the records of the file, or Kafka's defaults without

@@ -58,6 +58,7 @@ func (p *Parser) HelpOrVersion(env *Env, intro string) error {
 // code, a UsageError prints its text and the usage. Anything else goes to other, and
 // the status is 1.
 func (p *Parser) Finish(env *Env, err error, other func(*Failure)) int {
+	defer p.SuggestReplacement(env, p.unknown)
 	var exit *Exit
 	var usage *UsageError
 	switch {

@@ -24,11 +24,13 @@ const (
 // Kind is the sort of Kafka client that a tool would have made; log lines name it.
 type Kind struct{ name, failed string }
 
-// The three kinds of client.
+// The kinds of client.
 var (
 	AdminClient = Kind{"AdminClient", "Failed to create new KafkaAdminClient"}
 	Producer    = Kind{"Producer", "Failed to construct kafka producer"}
 	Consumer    = Kind{"Consumer", "Failed to construct kafka consumer"}
+	// LegacyAdminClient is the client of kafka-broker-api-versions, which does not wrap errors in its settings.
+	LegacyAdminClient = Kind{name: "LegacyAdminClient"}
 )
 
 // NewClient makes a client from Kafka client settings (bootstrap.servers or, of an
@@ -37,10 +39,10 @@ var (
 // setting makes no sense. The caller closes the client.
 func NewClient(env *Env, kind Kind, settings Properties, more ...kgo.Opt) (*kgo.Client, error) {
 	client, err := newClient(env, kind, settings, more)
-	if err != nil {
+	if err != nil && kind.failed != "" {
 		return nil, &Failure{Class: classKafka, Message: kind.failed, Cause: AsFailure(err)}
 	}
-	return client, nil
+	return client, err
 }
 
 func newClient(env *Env, kind Kind, settings Properties, more []kgo.Opt) (*kgo.Client, error) {
@@ -283,4 +285,9 @@ func unsupported(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, "unsupported") || strings.Contains(text, "too old") ||
 		strings.Contains(text, "request key is unknown")
+}
+
+// LogError logs an error in the name of Kafka's admin client.
+func (a *Admin) LogError(text string) {
+	a.env.Log("ERROR", "org.apache.kafka.clients.admin.KafkaAdminClient", logPrefix(AdminClient, a.settings)+" "+text)
 }

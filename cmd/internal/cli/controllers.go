@@ -26,7 +26,7 @@ const endpointOfController = 2
 // controllerCalls are the calls that Kafka's admin client sends to controllers.
 var controllerCalls = []string{
 	"describeConfigs", "incrementalAlterConfigs", "listNodes", "describeMetadataQuorum", "describeFeatures",
-	"updateFeatures",
+	"updateFeatures", "unregisterBroker",
 }
 
 // ask sends a request to the controller that it is for.

@@ -54,6 +54,7 @@ type Parser struct {
 	options []*Option
 	order   []*Option // as given, one per occurrence
 	args    []string
+	unknown string // the option that Parse did not recognize
 }
 
 // Add declares an option and returns it for the questions below.
@@ -118,6 +119,7 @@ func (p *Parser) take(text, token string, rest []string) (int, error) {
 	name, value, hasValue := strings.Cut(text, "=")
 	o := p.find(name)
 	if o == nil {
+		p.unknown = name
 		if !strings.HasPrefix(token, "--") {
 			name = string([]rune(text)[:1]) // a cluster of one-letter options, of which there are none
 		}
@@ -228,4 +230,22 @@ func (o *Option) bits() int {
 		return 32
 	}
 	return 64
+}
+
+// replacements maps options that Kafka has removed to their successors.
+var replacements = map[string]string{
+	"zookeeper": "bootstrap-server", "broker-list": "bootstrap-server", "whitelist": "include",
+}
+
+// SuggestReplacement prints a line of advice if Kafka has removed the option and this tool has its successor. Old
+// scripts still use such options, and Kafka's own error does not say what to do.
+func (p *Parser) SuggestReplacement(env *Env, option string) {
+	successor := replacements[option]
+	if p.find(successor) == nil {
+		return
+	}
+	if option == "zookeeper" {
+		successor += " with the address of a broker (such as localhost:9092)"
+	}
+	fmt.Fprintf(env.Stderr, "tidemark: Kafka has removed --%s. Use --%s instead.\n", option, successor)
 }

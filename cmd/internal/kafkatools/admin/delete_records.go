@@ -93,29 +93,6 @@ func deleteRecords(ctx context.Context, env *cli.Env, o *deleteRecordsOptions, a
 	return nil
 }
 
-// newAdmin connects to the brokers of an option with the settings of another one's file.
-func newAdmin(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string) (*cli.Admin, error) {
-	settings := cli.Properties{}
-	if commandFile.Has() {
-		file, err := commandFile.Value()
-		if err != nil {
-			return nil, err
-		}
-		if settings, err = cli.LoadProperties(file); err != nil {
-			return nil, err
-		}
-	}
-	servers, err := bootstrap.Value()
-	if err != nil {
-		return nil, err
-	}
-	settings["bootstrap.servers"] = servers
-	if clientID != "" && settings["client.id"] == "" {
-		settings["client.id"] = clientID
-	}
-	return cli.NewAdmin(env, settings)
-}
-
 // readJSONFile reads the file that an option names.
 func readJSONFile(option *cli.Option) (string, error) {
 	name, err := option.Value()

@@ -43,12 +43,7 @@ func newLogDirsOptions() *logDirsOptions {
 
 func runLogDirs(ctx context.Context, env *cli.Env, args []string) int {
 	o := newLogDirsOptions()
-	return o.parser.Finish(env, logDirs(ctx, env, o, args), func(f *cli.Failure) {
-		fmt.Fprintln(env.Stderr, f.Message)
-		if f.Class != classTerse {
-			fmt.Fprintln(env.Stderr, f.Trace())
-		}
-	})
+	return o.parser.Finish(env, logDirs(ctx, env, o, args), func(f *cli.Failure) { printFailure(env, f) })
 }
 
 func logDirs(ctx context.Context, env *cli.Env, o *logDirsOptions, args []string) error {

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,40 +20,26 @@ var QuorumTool = cli.Tool{
 	Name:    "kafka-metadata-quorum",
 	Short:   "State of the metadata quorum",
 	Run:     runQuorum,
-	Options: quorumCompletion,
+	Options: quorumParser.Options,
 }
 
-const (
-	quorumUsage = "usage: kafka-metadata-quorum [-h] [--command-config COMMAND_CONFIG]\n" +
-		"                             (--bootstrap-server BOOTSTRAP_SERVER |\n" +
-		"                             --bootstrap-controller BOOTSTRAP_CONTROLLER)\n" +
-		"                             {describe,add-controller,remove-controller}\n" +
-		"                             ...\n"
-	quorumDescribeUsage = "usage: kafka-metadata-quorum (--bootstrap-server BOOTSTRAP_SERVER |\n" +
-		"                             --bootstrap-controller BOOTSTRAP_CONTROLLER)\n" +
-		"                             describe [-h] [--status] [--replication]\n" +
-		"                             [--human-readable]\n"
-	quorumHelp = "\nThis tool describes kraft metadata quorum status.\n\npositional arguments:\n" +
-		"  {describe,add-controller,remove-controller}\n    describe             Show the quorum.\n\n" +
-		"optional arguments:\n  -h, --help             Show this text.\n" +
-		"  --bootstrap-server BOOTSTRAP_SERVER\n                         Brokers to ask first.\n" +
-		"  --bootstrap-controller BOOTSTRAP_CONTROLLER\n                         Controllers to ask first.\n" +
-		"  --command-config COMMAND_CONFIG\n                         File with settings for the client.\n"
-	quorumDescribeHelp = "\noptional arguments:\n  -h, --help             Show this text.\n" +
-		"  --status               The state of the quorum in short.\n" +
-		"  --replication          How far each voter and observer is.\n" +
-		"  --human-readable       With --replication: times as they are from now.\n"
-)
-
-func quorumCompletion() *cli.Parser {
-	p := &cli.Parser{}
-	p.Text("bootstrap-server", "BOOTSTRAP_SERVER", "Brokers to ask first.")
-	p.Text("bootstrap-controller", "BOOTSTRAP_CONTROLLER", "Controllers to ask first.")
-	p.Text("command-config", "COMMAND_CONFIG", "File with settings for the client.")
-	for _, name := range []string{"status", "replication", "human-readable", "help"} {
-		p.Flag(name, "See the command describe.")
-	}
-	return p
+var quorumParser = argparse.Parser{
+	Program: "kafka-metadata-quorum",
+	About:   "This tool describes kraft metadata quorum status.",
+	Args: []argparse.Option{
+		{Name: "--bootstrap-server", Exclusive: true, Required: true, Help: "Brokers to connect to."},
+		{Name: "--bootstrap-controller", Exclusive: true, Required: true, Help: "Controllers to connect to."},
+		{Name: "--command-config", Help: "File with settings for the client."},
+	},
+	Commands: []argparse.Command{
+		{Name: "describe", Help: "Show the quorum.", Args: []argparse.Option{
+			{Name: "--status", Flag: true, Help: "Show a summary of the quorum's state."},
+			{Name: "--replication", Flag: true, Help: "Show the progress of each voter and observer."},
+			{Name: "--human-readable", Flag: true, Help: "With --replication: show times relative to now."},
+		}},
+		{Name: "add-controller", Unsupported: "the quorum has one voter"},
+		{Name: "remove-controller", Unsupported: "the quorum has one voter"},
+	},
 }
 
 // quorumLine is what a command line asks for.
@@ -64,102 +49,15 @@ type quorumLine struct {
 	status, replication, human bool
 }
 
-// quorumStop ends the reading of a command line.
-type quorumStop struct {
-	usage, text string // usage, and then the error, or with help all of it
-	help        bool
-}
-
-func (s *quorumStop) Error() string { return s.text }
-
 func runQuorum(ctx context.Context, env *cli.Env, args []string) int {
-	line, err := readQuorumLine(args)
-	if err == nil {
-		err = line.run(ctx, env)
+	command, values, status := quorumParser.Parse(env, args)
+	if command == nil {
+		return status
 	}
-	var stop *quorumStop
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &stop) && stop.help:
-		fmt.Fprint(env.Stdout, stop.usage+stop.text)
-		return 0
-	case errors.As(err, &stop):
-		fmt.Fprint(env.Stderr, stop.usage+argparse.Justify("kafka-metadata-quorum: error: "+stop.text, 0, "")+"\n")
-		return 1
-	}
-	f := cli.AsFailure(err)
-	fmt.Fprintln(env.Stderr, f.Message)
-	if f.Class != classTerse {
-		fmt.Fprintln(env.Stderr, f.Trace())
-	}
-	return 1
-}
-
-// readQuorumLine reads options, the command, and the command's options.
-func readQuorumLine(args []string) (line quorumLine, err error) {
-	mainStop := func(format string, a ...any) error {
-		return &quorumStop{usage: quorumUsage, text: fmt.Sprintf(format, a...)}
-	}
-	var given []string
-	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
-		name, value, hasValue := strings.Cut(args[0], "=")
-		args = args[1:]
-		if name == "-h" || name == "--help" {
-			return line, &quorumStop{usage: quorumUsage, text: quorumHelp, help: true}
-		}
-		if name != "--bootstrap-server" && name != "--bootstrap-controller" && name != "--command-config" {
-			return line, mainStop("unrecognized arguments: '%s'", name)
-		}
-		if !hasValue {
-			if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-				return line, mainStop("argument %s: expected one argument", name)
-			}
-			value, args = args[0], args[1:]
-		}
-		if name == "--command-config" {
-			line.commandFile = value
-			continue
-		}
-		if len(given) > 0 && given[0] != name {
-			return line, mainStop("argument %s: not allowed with argument %s", name, given[0])
-		}
-		given, line.servers = append(given, name), value
-		line.serversKey = strings.Replace(strings.TrimPrefix(name, "--")+"s", "-", ".", 1)
-	}
-	switch {
-	case len(args) == 0:
-		return line, mainStop("too few arguments")
-	case !slices.Contains([]string{"describe", "add-controller", "remove-controller"}, args[0]):
-		return line, mainStop("invalid choice: '%s' (choose from 'describe', 'add-controller', 'remove-controller')", args[0])
-	case args[0] != "describe":
-		return line, cli.Fail(classTerse, "%s is not built: the quorum has one voter", args[0])
-	}
-	if err := line.readDescribe(args[1:]); err != nil {
-		return line, err
-	}
-	if given == nil {
-		return line, mainStop("one of the arguments --bootstrap-server --bootstrap-controller is required")
-	}
-	return line, nil
-}
-
-func (l *quorumLine) readDescribe(args []string) error {
-	for _, a := range args {
-		switch a {
-		case "-h", "--help":
-			return &quorumStop{usage: quorumDescribeUsage, text: quorumDescribeHelp, help: true}
-		case "--status":
-			l.status = true
-		case "--replication":
-			l.replication = true
-		case "--human-readable":
-			l.human = true
-		default:
-			return &quorumStop{usage: quorumDescribeUsage, text: fmt.Sprintf("unrecognized arguments: '%s'", a)}
-		}
-	}
-	return nil
+	line := quorumLine{commandFile: values["--command-config"], status: values.Has("--status"),
+		replication: values.Has("--replication"), human: values.Has("--human-readable")}
+	line.serversKey, line.servers = bootstrapSetting(values)
+	return finish(env, line.run(ctx, env))
 }
 
 func (l *quorumLine) run(ctx context.Context, env *cli.Env) error {

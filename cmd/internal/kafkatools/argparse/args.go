@@ -4,6 +4,7 @@ package argparse
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,11 +22,23 @@ const (
 	Short     Kind = "Short"
 )
 
-// Option is an option of a parser that takes commands. Its name begins with "--".
+// Option is an option of a Parser or of one of its commands.
 type Option struct {
-	Name, Metavar, Help, Group, Default string
-	Kind                                Kind
-	Required                            bool
+	Name                          string // begins with "--"
+	Letter                        string // the short form, such as "-c"; may be empty
+	Metavar, Help, Group, Default string
+	Kind                          Kind
+	Flag                          bool // takes no value
+	// Exclusive options of a command cannot be combined. If they are Required, one of them must be given.
+	Exclusive, Required bool
+}
+
+// label returns the name that errors use for the option.
+func (o *Option) label() string {
+	if o.Letter == "" {
+		return o.Name
+	}
+	return o.Name + "/" + o.Letter
 }
 
 // Placeholder returns the word for the value in help texts.
@@ -36,11 +49,12 @@ func (o *Option) Placeholder() string {
 	return strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(o.Name, "--"), "-", "_"))
 }
 
-func (o *Option) usage() string {
-	if o.Required {
-		return o.Name + " " + o.Placeholder()
+// syntax returns one of the option's names, followed by the placeholder of its value.
+func (o *Option) syntax(name string) string {
+	if o.Flag {
+		return name
 	}
-	return "[" + o.Name + " " + o.Placeholder() + "]"
+	return name + " " + o.Placeholder()
 }
 
 // Check returns why a value is not of the option's type, or "".
@@ -56,7 +70,7 @@ func (o *Option) Check(value string) string {
 	if _, err := strconv.ParseInt(value, 10, 32); err == nil {
 		why = fmt.Sprintf("Value out of range. Value:%q Radix:10", value)
 	}
-	return fmt.Sprintf("argument %s: could not convert '%s' to %s (%s)", o.Name, value, o.Kind, why)
+	return fmt.Sprintf("argument %s: could not convert '%s' to %s (%s)", o.label(), value, o.Kind, why)
 }
 
 // Values has the values given, by the option's name.
@@ -66,6 +80,12 @@ type Values map[string]string
 func (v Values) Text(name string) (string, bool) {
 	value, ok := v[name]
 	return value, ok
+}
+
+// Has reports whether an option was given.
+func (v Values) Has(name string) bool {
+	_, ok := v[name]
+	return ok
 }
 
 // Number returns the value of an option whose text was checked.
@@ -83,24 +103,32 @@ type Parser struct {
 	Program, About string
 	Args           []Option
 	Commands       []Command
+	Version        bool   // accept -v and --version
+	Metavar        string // stands for the command in the usage; if empty, the commands are listed
+	HelpStatus     int    // exit status after --help, which differs among Kafka's tools
 }
 
 // Stop ends the reading of a command line: text follows the usage on the error output, or help and version are
 // printed on standard output.
 type Stop struct {
-	text, more    string
+	text          string
+	unknown       string // the option that was not recognized
 	help, version bool
 }
 
 // Parse reads a command line. Without a command there is nothing more to do than to end with the status.
 func (p *Parser) Parse(env *cli.Env, args []string) (command *Command, values Values, status int) {
 	values = Values{}
-	rest, stop := p.take(p.Args, args, values, true)
+	rest, stop := p.take(p.Args, args, values, p.Version)
 	if stop == nil && len(rest) == 0 {
 		stop = &Stop{text: "too few arguments"}
 	}
 	if stop == nil {
 		if command, stop = p.command(rest[0]); command != nil {
+			if command.Unsupported != "" {
+				fmt.Fprintf(env.Stderr, "%s is not built: %s\n", command.Name, command.Unsupported)
+				return nil, nil, 1
+			}
 			stop = p.readCommand(command, rest[1:], values)
 		}
 	}
@@ -135,52 +163,89 @@ func (p *Parser) readCommand(command *Command, args []string, values Values) *St
 }
 
 func missingOption(options []Option, values Values) string {
+	var oneOf []string
 	for _, o := range options {
-		if _, ok := values[o.Name]; o.Required && !ok {
-			return "argument " + o.Name + " is required"
+		switch {
+		case o.Required && o.Exclusive:
+			oneOf = append(oneOf, o.label())
+		case o.Required && !values.Has(o.Name):
+			return "argument " + o.label() + " is required"
 		}
+	}
+	if len(oneOf) > 0 && givenExclusive(options, values) == nil {
+		return "one of the arguments " + strings.Join(oneOf, " ") + " is required"
 	}
 	return ""
 }
 
-// take reads options into values, up to the first word that is none.
-func (p *Parser) take(options []Option, args []string, values Values, main bool) ([]string, *Stop) {
+// givenExclusive returns the exclusive option that was given, or nil.
+func givenExclusive(options []Option, values Values) *Option {
+	for i, o := range options {
+		if o.Exclusive && values.Has(o.Name) {
+			return &options[i]
+		}
+	}
+	return nil
+}
+
+// take reads options into values and returns the words from the first one that is not an option.
+func (p *Parser) take(options []Option, args []string, values Values, version bool) ([]string, *Stop) {
 	for len(args) > 0 && IsFlag(args[0]) {
-		name, value, hasValue := strings.Cut(args[0], "=")
-		switch {
-		case name == "-h" || name == "--help":
-			return nil, &Stop{help: true}
-		case main && (name == "-v" || name == "--version"):
-			return nil, &Stop{version: true}
-		}
-		found := OptionsNamed(options, name, main)
-		if len(found) > 1 {
-			return nil, &Stop{text: fmt.Sprintf("ambiguous option: %s could match %s", name, strings.Join(found, ", "))}
-		}
-		if len(found) == 0 {
-			return nil, &Stop{text: "unrecognized arguments: '" + args[0] + "'"}
-		}
-		switch found[0] {
-		case "--help":
-			return nil, &Stop{help: true}
-		case "--version":
-			return nil, &Stop{version: true}
+		word := longForm(options, args[0])
+		o, stop := lookUp(options, word, version)
+		if stop != nil {
+			return nil, stop
 		}
 		args = args[1:]
-		if !hasValue {
-			if len(args) == 0 || IsFlag(args[0]) {
-				return nil, &Stop{text: "argument " + found[0] + ": expected one argument"}
-			}
+		if other := givenExclusive(options, values); o.Exclusive && other != nil && other != o {
+			return nil, &Stop{text: "argument " + o.label() + ": not allowed with argument " + other.label()}
+		}
+		_, value, hasValue := strings.Cut(word, "=")
+		switch {
+		case o.Flag && hasValue:
+			return nil, &Stop{text: "argument " + o.label() + ": ignore implicit argument '" + value + "'"}
+		case o.Flag || hasValue:
+		case len(args) == 0 || IsFlag(args[0]):
+			return nil, &Stop{text: "argument " + o.label() + ": expected one argument"}
+		default:
 			value, args = args[0], args[1:]
 		}
-		for i := range options {
-			if why := options[i].Check(value); options[i].Name == found[0] && why != "" {
-				return nil, &Stop{text: why}
-			}
+		if why := o.Check(value); why != "" {
+			return nil, &Stop{text: why}
 		}
-		values[found[0]] = value
+		values[o.Name] = value
 	}
 	return args, nil
+}
+
+// longForm turns "-c" into "--config", and "-cFILE" or "-c=FILE" into "--config=FILE".
+func longForm(options []Option, word string) string {
+	for _, o := range options {
+		switch o.Letter {
+		case word:
+			return o.Name
+		case word[:2]:
+			return o.Name + "=" + strings.TrimPrefix(word[2:], "=")
+		}
+	}
+	return word
+}
+
+// lookUp returns the option that a word names or abbreviates.
+func lookUp(options []Option, word string, version bool) (*Option, *Stop) {
+	name, _, _ := strings.Cut(word, "=")
+	found := OptionsNamed(options, name, version)
+	switch {
+	case len(found) > 1:
+		return nil, &Stop{text: fmt.Sprintf("ambiguous option: %s could match %s", name, strings.Join(found, ", "))}
+	case name == "-h" || slices.Contains(found, "--help"):
+		return nil, &Stop{help: true}
+	case version && name == "-v" || slices.Contains(found, "--version"):
+		return nil, &Stop{version: true}
+	case len(found) == 0:
+		return nil, &Stop{text: "unrecognized arguments: '" + word + "'", unknown: strings.TrimLeft(name, "-")}
+	}
+	return &options[slices.IndexFunc(options, func(o Option) bool { return o.Name == found[0] })], nil
 }
 
 // IsFlag reports whether a word of the command line is an option and not a value.
@@ -193,9 +258,9 @@ func IsFlag(word string) bool {
 }
 
 // OptionsNamed are the options of a name, or, when there is none, those that begin with it.
-func OptionsNamed(options []Option, name string, main bool) (found []string) {
+func OptionsNamed(options []Option, name string, version bool) (found []string) {
 	names := []string{"--help"}
-	if main {
+	if version {
 		names = append(names, "--version")
 	}
 	for _, o := range options {
@@ -238,4 +303,24 @@ func (p *Parser) command(word string) (*Command, *Stop) {
 	}
 	stop := &Stop{text: fmt.Sprintf("invalid choice: '%s' (choose from %s)", word, strings.Join(names, ", "))}
 	return nil, stop
+}
+
+// Options returns the options of the parser and of all its commands, for shell completion and man pages.
+func (p *Parser) Options() *cli.Parser {
+	all := slices.Clone(p.Args)
+	for _, c := range p.Commands {
+		all = append(all, c.Args...)
+	}
+	flat, seen := &cli.Parser{}, map[string]bool{}
+	for _, o := range all {
+		switch name := strings.TrimPrefix(o.Name, "--"); {
+		case seen[o.Name]:
+		case o.Flag:
+			flat.Flag(name, o.Help)
+		default:
+			flat.Text(name, o.Placeholder(), o.Help)
+		}
+		seen[o.Name] = true
+	}
+	return flat
 }

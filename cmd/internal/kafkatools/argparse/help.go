@@ -1,7 +1,9 @@
 package argparse
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -12,6 +14,7 @@ import (
 type Command struct {
 	Name, Help, About string
 	Args              []Option
+	Unsupported       string // if not empty, the command is refused for this reason
 }
 
 const (
@@ -29,30 +32,23 @@ func (p *Parser) end(env *cli.Env, command *Command, stop *Stop) int {
 		return 0
 	case stop.help:
 		fmt.Fprint(env.Stdout, p.usage(command)+p.help(command))
-		return 1
+		return p.HelpStatus
 	}
-	fmt.Fprint(env.Stderr, p.usage(command)+Justify(p.Program+": error: "+stop.text+"\n", 0, "")+stop.more)
+	fmt.Fprint(env.Stderr, p.usage(command)+Justify(p.Program+": error: "+stop.text+"\n", 0, ""))
+	p.Options().SuggestReplacement(env, stop.unknown)
 	return 1
 }
 
 // usage is the form of the command line of a command, or of the program when command is nil.
 func (p *Parser) usage(command *Command) string {
-	parts := []string{"[-h]", "[-v]"}
-	options := p.Args
+	parts := []string{"[-h]"}
+	if p.Version {
+		parts = append(parts, "[-v]")
+	}
+	parts = slices.Concat(parts, usageParts(p.Args), []string{p.commandPlaceholder(), "..."})
 	if command != nil {
-		parts, options = nil, command.Args
-		for _, o := range p.Args {
-			if o.Required {
-				parts = append(parts, o.usage())
-			}
-		}
-		parts = append(parts, command.Name, "[-h]")
-	}
-	for _, o := range options {
-		parts = append(parts, o.usage())
-	}
-	if command == nil {
-		parts = append(parts, "COMMAND ...")
+		required := slices.DeleteFunc(slices.Clone(p.Args), func(o Option) bool { return !o.Required })
+		parts = slices.Concat(usageParts(required), []string{command.Name, "[-h]"}, usageParts(command.Args))
 	}
 	line := "usage: " + p.Program
 	indent := strings.Repeat(" ", len(line)+1)
@@ -68,6 +64,41 @@ func (p *Parser) usage(command *Command) string {
 	return text.String() + line + "\n"
 }
 
+// usageParts returns the pieces of a usage line for the options. The exclusive options come last, as one group.
+func usageParts(options []Option) []string {
+	var parts, group []string
+	open, end := "[", "]"
+	for _, o := range options {
+		switch {
+		case o.Exclusive:
+			group = append(group, o.syntax(o.Name)+" |")
+			if o.Required {
+				open, end = "(", ")"
+			}
+		case o.Required:
+			parts = append(parts, o.syntax(o.Name))
+		default:
+			parts = append(parts, "["+o.syntax(o.Name)+"]")
+		}
+	}
+	if last := len(group) - 1; last >= 0 {
+		group[0] = open + group[0]
+		group[last] = strings.TrimSuffix(group[last], " |") + end
+	}
+	return append(parts, group...)
+}
+
+func (p *Parser) commandPlaceholder() string {
+	if p.Metavar != "" {
+		return p.Metavar
+	}
+	var names []string
+	for _, c := range p.Commands {
+		names = append(names, c.Name)
+	}
+	return "{" + strings.Join(names, ",") + "}"
+}
+
 func (p *Parser) help(command *Command) string {
 	var text strings.Builder
 	about, options := p.About, p.Args
@@ -78,7 +109,7 @@ func (p *Parser) help(command *Command) string {
 		text.WriteString("\n" + Justify(about, 0, "") + "\n")
 	}
 	text.WriteString("\noptional arguments:\n" + HelpRow("-h, --help", "Print this help."))
-	if command == nil {
+	if command == nil && p.Version {
 		text.WriteString(HelpRow("-v, --version", "Print the version."))
 	}
 	group := ""
@@ -87,12 +118,16 @@ func (p *Parser) help(command *Command) string {
 			group = o.Group
 			text.WriteString("\n" + group + ":\n")
 		}
-		text.WriteString(HelpRow(o.Name+" "+o.Placeholder(), o.Help))
+		names := o.syntax(o.Name)
+		if o.Letter != "" {
+			names += ", " + o.syntax(o.Letter)
+		}
+		text.WriteString(HelpRow(names, o.Help))
 	}
 	if command == nil {
-		text.WriteString("\ncommands:\n  COMMAND\n")
+		text.WriteString("\ncommands:\n  " + p.commandPlaceholder() + "\n")
 		for _, c := range p.Commands {
-			text.WriteString(HelpRow("  "+c.Name, c.Help))
+			text.WriteString(HelpRow("  "+c.Name, cmp.Or(c.Help, "Not built: "+c.Unsupported+".")))
 		}
 	}
 	return text.String()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
@@ -16,7 +15,7 @@ var Tool = cli.Tool{
 	Name:    "kafka-transactions",
 	Short:   "Transactions: list, describe, find hanging ones, abort",
 	Run:     runTransactions,
-	Options: transactionsOptions,
+	Options: transactionsParser.Options,
 }
 
 // transactionsCommands are the commands of the tool in the order of its help.
@@ -81,7 +80,10 @@ var transactionsParser = argparse.Parser{
 		{Name: "--bootstrap-server", Metavar: "host:port", Required: true,
 			Help: "Brokers to ask first, as host:port, several with commas between them."},
 	},
-	Commands: transactionsCommands,
+	Commands:   transactionsCommands,
+	Version:    true,
+	Metavar:    "COMMAND",
+	HelpStatus: 1,
 }
 
 // transactionsRuns has the function of each command.
@@ -92,24 +94,6 @@ var transactionsRuns = map[string]func(context.Context, *transactionsCall) error
 	"abort":                     abortTransaction,
 	"find-hanging":              findHanging,
 	"forceTerminateTransaction": forceTerminate,
-}
-
-// transactionsOptions are the options of all commands, for completion.
-func transactionsOptions() *cli.Parser {
-	p, known := &cli.Parser{}, map[string]bool{}
-	add := func(list []argparse.Option) {
-		for _, o := range list {
-			if !known[o.Name] {
-				known[o.Name] = true
-				p.Text(strings.TrimPrefix(o.Name, "--"), o.Placeholder(), o.Help)
-			}
-		}
-	}
-	add(transactionsParser.Args)
-	for _, c := range transactionsCommands {
-		add(c.Args)
-	}
-	return p
 }
 
 // transactionsCall is one run of the tool.

@@ -1,0 +1,161 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/argparse"
+)
+
+// ClusterTool is Kafka's ClusterTool.
+var ClusterTool = cli.Tool{
+	Name:    "kafka-cluster",
+	Short:   "Show the id and the nodes of a cluster",
+	Run:     runCluster,
+	Options: clusterParser.Options,
+}
+
+var clusterParser = argparse.Parser{
+	Program:    "kafka-cluster",
+	About:      "The Kafka cluster tool.",
+	HelpStatus: 1,
+	Commands: []argparse.Command{
+		{Name: "cluster-id", Help: "Print the id of the cluster.", Args: clusterOptions()},
+		{Name: "unregister", Help: "Remove a broker from the cluster.", Args: clusterOptions(
+			argparse.Option{Name: "--id", Letter: "-i", Kind: argparse.Integer, Required: true, Help: "The broker to remove."})},
+		{Name: "list-endpoints", Help: "List the addresses of the brokers or controllers.", Args: clusterOptions(
+			argparse.Option{Name: "--include-fenced-brokers", Flag: true, Help: "List fenced brokers too."})},
+	},
+}
+
+func clusterOptions(more ...argparse.Option) []argparse.Option {
+	return slices.Concat([]argparse.Option{
+		{Name: "--bootstrap-server", Letter: "-b", Exclusive: true, Required: true, Help: "Brokers to connect to."},
+		{Name: "--bootstrap-controller", Letter: "-C", Exclusive: true, Required: true, Help: "Controllers to connect to."},
+		{Name: "--config", Help: "Deprecated name of --command-config."},
+		{Name: "--command-config", Letter: "-c", Help: "File with settings for the client."},
+	}, more)
+}
+
+func runCluster(ctx context.Context, env *cli.Env, args []string) int {
+	command, values, status := clusterParser.Parse(env, args)
+	if command == nil {
+		return status
+	}
+	return finish(env, cluster(ctx, env, command.Name, values))
+}
+
+func cluster(ctx context.Context, env *cli.Env, command string, values argparse.Values) error {
+	settings, err := clusterSettings(env, values)
+	if err != nil {
+		return err
+	}
+	admin, err := cli.NewAdmin(env, settings)
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	if command == "unregister" {
+		id, _ := values.Number("--id")
+		return unregister(ctx, env, admin, int32(id))
+	}
+	request := kmsg.NewPtrDescribeClusterRequest()
+	request.IncludeFencedBrokers = values.Has("--include-fenced-brokers")
+	controllers := values.Has("--bootstrap-controller")
+	if controllers && request.IncludeFencedBrokers {
+		return cli.BadArgument("The option --include-fenced-brokers is only supported with --bootstrap-server option")
+	}
+	response, err := cli.Ask[*kmsg.DescribeClusterResponse](ctx, admin, "listNodes", request)
+	if err != nil {
+		return cli.Execution(err)
+	}
+	if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
+		return cli.Execution(f)
+	}
+	if command == "cluster-id" {
+		fmt.Fprintln(env.Stdout, "Cluster ID: "+response.ClusterID)
+	} else {
+		printEndpoints(env, response.Brokers, controllers)
+	}
+	return nil
+}
+
+func clusterSettings(env *cli.Env, values argparse.Values) (settings cli.Properties, err error) {
+	file, given := values.Text("--command-config")
+	if values.Has("--config") {
+		if given {
+			return nil, cli.Fail("net.sourceforge.argparse4j.inf.ArgumentParserException",
+				"--config and --command-config cannot be specified together.")
+		}
+		fmt.Fprintln(env.Stdout, "Option --config has been deprecated and will be removed in a future version. "+
+			"Use --command-config instead.")
+		file, given = values.Text("--config")
+	}
+	settings = cli.Properties{}
+	if given {
+		if settings, err = cli.LoadProperties(file); err != nil {
+			return nil, err
+		}
+	}
+	delete(settings, "bootstrap.servers")
+	delete(settings, "bootstrap.controllers")
+	key, servers := bootstrapSetting(values)
+	settings[key] = servers
+	return settings, nil
+}
+
+func printEndpoints(env *cli.Env, nodes []kmsg.DescribeClusterResponseBroker, controllers bool) {
+	cli.HashOrderBy(nodes, 0, func(n kmsg.DescribeClusterResponseBroker) uint32 { return uint32(n.NodeID) })
+	hostWidth, rackWidth := 0, 0
+	for _, n := range nodes {
+		hostWidth = max(hostWidth, len(n.Host))
+		if n.Rack != nil {
+			rackWidth = max(rackWidth, len(*n.Rack))
+		}
+	}
+	if rackWidth == 0 {
+		rackWidth = 10
+	}
+	row := func(id, host, port, rack any, state, kind string) {
+		fmt.Fprintf(env.Stdout, "%-10v %-*v %-10v %-*v ", id, hostWidth, host, port, rackWidth, rack)
+		if !controllers {
+			fmt.Fprintf(env.Stdout, "%-10s ", state)
+		}
+		fmt.Fprintf(env.Stdout, "%-15s\n", kind)
+	}
+	row("ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE")
+	for _, n := range nodes {
+		state, kind := "unfenced", "broker"
+		if n.IsFenced {
+			state = "fenced"
+		}
+		if controllers {
+			kind = "controller"
+		}
+		row(n.NodeID, n.Host, n.Port, cli.OrNull(n.Rack), state, kind)
+	}
+}
+
+func unregister(ctx context.Context, env *cli.Env, admin *cli.Admin, id int32) error {
+	request := kmsg.NewPtrUnregisterBrokerRequest()
+	request.BrokerID = id
+	response, err := cli.Ask[*kmsg.UnregisterBrokerResponse](ctx, admin, "unregisterBroker", request)
+	if err != nil && strings.HasSuffix(cli.AsFailure(err).Class, ".UnsupportedVersionException") {
+		fmt.Fprintln(env.Stdout, "The target cluster does not support the broker unregistration API.")
+		return nil
+	}
+	if err != nil {
+		return cli.Execution(err)
+	}
+	if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
+		admin.LogError(fmt.Sprintf("Unregister broker request for broker ID %d failed: %s", id, f.Message))
+		return cli.Execution(f)
+	}
+	fmt.Fprintf(env.Stdout, "Broker %d is no longer registered.\n", id)
+	return nil
+}
