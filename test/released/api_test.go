@@ -11,9 +11,7 @@ import (
 	"testing"
 )
 
-var publicPackages = []string{
-	"tidemark", "tidemark/record", "tidemark/tidemarktest", "tidemark/vfs", "tidemark/vfs/faultfs",
-}
+var publicPackages = []string{".", "./record", "./tidemarktest", "./vfs", "./vfs/faultfs"}
 
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
@@ -27,7 +25,7 @@ func TestGoAPI(t *testing.T) {
 		return os.Open(exports[path])
 	})
 	api := make(names)
-	for _, path := range publicPackages {
+	for path := range exports {
 		pkg, err := compiled.Import(path)
 		if err != nil {
 			t.Fatal(err)

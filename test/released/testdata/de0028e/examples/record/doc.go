@@ -1,0 +1,2 @@
+// Package record holds the examples as they were released. Do not edit them.
+package record

@@ -1,0 +1,2 @@
+// Package tidemarktest holds the examples as they were released. Do not edit them.
+package tidemarktest

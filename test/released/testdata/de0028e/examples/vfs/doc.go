@@ -1,0 +1,2 @@
+// Package vfs holds the examples as they were released. Do not edit them.
+package vfs
