@@ -1,11 +1,12 @@
-// Command tidemark is the broker and its command lines in one binary: one file per
-// subcommand. The kafka-* subcommands are copies of Kafka's own tools, with the same
-// options, output and exit status; a link to the binary with the name of such a tool,
-// with or without ".sh", behaves as that tool.
+// Command tidemark is the broker and its tools in one binary. The kafka-* subcommands have the options, output and exit
+// status of Kafka's tools. If the binary is called through a link named after such a tool, with or without ".sh", it
+// runs that tool.
 package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/container"
 	"tidemark/cmd/internal/kafkatools/admin"
 	"tidemark/cmd/internal/kafkatools/configs"
 	"tidemark/cmd/internal/kafkatools/consumer"
@@ -23,10 +25,12 @@ import (
 	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
+	"tidemark/cmd/internal/logcmd"
 )
 
 // tools are all of Kafka's command lines that the binary knows.
 var tools = []cli.Tool{
+	serverStartTool,
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
 	producer.PerfTool, consumer.PerfTool, admin.APIVersionsTool, admin.ClusterTool, storage.Tool,
@@ -37,7 +41,7 @@ func main() {
 	os.Exit(run(context.Background(), env, os.Args))
 }
 
-// run is the program without the process around it; args[0] is the name it was called by.
+// run runs the program and returns its exit status. args[0] is the name by which it was called.
 func run(ctx context.Context, env *cli.Env, args []string) int {
 	if t := toolNamed(strings.TrimSuffix(filepath.Base(args[0]), ".sh")); t != nil {
 		return t.Run(ctx, env, args[1:])
@@ -61,7 +65,7 @@ func toolNamed(name string) *cli.Tool {
 	return nil
 }
 
-// rootCommand lists every subcommand. The broker's own (serve, log) are added here.
+// rootCommand lists every subcommand.
 func rootCommand(env *cli.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "tidemark",
@@ -73,9 +77,23 @@ func rootCommand(env *cli.Env) *cobra.Command {
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
-	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), logCommand(env))
+	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), logcmd.Command(env))
+	root.AddCommand(container.Command(env, runBroker))
 	for _, t := range tools {
 		root.AddCommand(toolCommand(t))
 	}
 	return root
+}
+
+// exitStatus returns the status of the process. It prints err, unless the command has chosen a status itself.
+func exitStatus(env *cli.Env, err error) int {
+	var exit *cli.Exit
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &exit):
+		return exit.Code
+	}
+	fmt.Fprintln(env.Stderr, "tidemark:", err)
+	return 1
 }

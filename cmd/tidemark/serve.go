@@ -21,47 +21,45 @@ import (
 	"tidemark/vfs"
 )
 
-// What serve uses when neither an option nor the properties say otherwise.
 const (
 	defaultData   = "./tidemark-data"
 	defaultListen = "127.0.0.1:9092"
-	// stopTimeout is how long requests in flight may take at a stop.
+	// stopTimeout is how long requests in flight may delay a shutdown.
 	stopTimeout = 30 * time.Second
 )
 
-const serveHelp = `Serve starts a broker in this process and runs until SIGTERM, SIGINT or SIGHUP, which
-stop it in good order. A second signal ends it at once; the next start recovers.
+const serveHelp = `Serve runs a broker until it receives SIGTERM, SIGINT or SIGHUP, and then shuts it down
+cleanly. A second signal ends the process at once, and the next start recovers the logs.
 
-The data directory is a Kafka log directory (log.dirs). One that is empty is made
-ready without a separate format step; one that another process holds is refused.
+The data directory is a Kafka log directory (log.dirs). An empty directory is formatted
+automatically. If another process is using the directory, the broker does not start.
 
-Configuration is Kafka's: the keys of a server.properties file are honoured, unknown
-ones are named in a warning. --set wins over --data and --listen, these over --config.
+The broker reads Kafka's server.properties and warns about keys that it does not know.
+--set overrides --data and --listen, which override --config.
 
-One of several log directories that cannot be used (a dead disk, one that is not
-mounted) is offline, and the others are served. It is taken in when it can be used
-again. One that is gone for good takes its partitions along: start once with
---accept-lost-logs, and they are there again, empty.
+If one of several log directories is unusable (its disk is dead or not mounted), it goes
+offline and the broker serves the others. It comes back online when it works again. If
+it is gone for good, start once with --accept-lost-logs to recreate its partitions empty.
 
-With --read-only the DIRs (without any, those of --data or log.dirs) are only read:
-log directories, folders that hold partitions' folders, or partitions' folders, of a
-copy, a snapshot or a mounted disk. Topics have the configs, ids and numbers of partitions
-that a metadata log in one of the DIRs knows; without one, the defaults. All clients can
-read and look up by time; whatever would change something is refused as not authorized,
-commits of offsets too. What must be mended to be read is mended in memory.
+With --read-only, the broker serves a copy, a snapshot or a mounted disk without writing
+to it. Each DIR is a log directory, a partition's folder, or a folder that contains such
+folders; the default is --data or log.dirs. If a DIR has a metadata log, topics get their
+configs, ids and partition counts from it; otherwise defaults apply. Clients can fetch and
+look up offsets by time. Every change, including an offset commit, is refused as not
+authorized. If a log needs repair before it can be read, the repair happens in memory.
 
 Tidemark's own keys:
-  tidemark.admin.listener   HOST:PORT of /metrics, /ready and /live (empty: none)
-  tidemark.api.versions     wide (old clients too) or kafka (as Kafka 4.3.1)
-  tidemark.lookup.slow.ms   log look-ups by time that take this long (-1: never)
+  tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
+  tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
+  tidemark.lookup.slow.ms   log every look-up by time that takes this long (-1: never)
   tidemark.memory.bytes     memory for requests and caches
-  tidemark.open.files       open log and index files at most (half of ulimit -n)
+  tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
   tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
-                            how often and how fast all segments are read and checked
-  tidemark.without.guards   keys that ask for protection which is not built (an authorizer,
-                            SSL, SASL, …); without them here the broker does not start
+                            how often and how fast segments are checked in the background
+  tidemark.without.guards   start even though the listed keys ask for protection that is
+                            not supported, such as an authorizer, SSL or SASL
 
-Exit status: 0 after a stop by a signal, 1 on an error.`
+Exit status: 0 after a clean shutdown, 1 on an error.`
 
 const serveExample = `  tidemark serve
   tidemark serve --data /var/lib/kafka --listen 0.0.0.0:9092
@@ -72,13 +70,13 @@ const serveExample = `  tidemark serve
 // everyLevel lets everything through: the broker's loggers have levels of their own.
 const everyLevel = slog.Level(math.MinInt32)
 
-// serveOptions are the options of serve.
 type serveOptions struct {
 	config, data, listen, level string
 	set                         []string
 	readOnly, acceptStrays      bool
 	acceptLostLogs              bool
 	dirs                        []string // with readOnly
+	kafkaDefaults               bool     // use Kafka's default log directory and listener
 }
 
 func serveCommand(env *cli.Env) *cobra.Command {
@@ -87,8 +85,8 @@ func serveCommand(env *cli.Env) *cobra.Command {
 		Use: "serve [--read-only DIR...]", Short: "Start the broker", Long: serveHelp, Example: serveExample,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && !o.readOnly {
-				return errors.New("directories are given with --data, or with --read-only, and --set takes key=value without " +
-					"blanks around =") // the argument is not quoted: it may be a password
+				return errors.New("unexpected argument: pass directories with --data or --read-only, and write --set " +
+					"key=value without spaces around =") // the argument is not quoted because it may be a password
 			}
 			o.dirs = args
 			return serve(cmd.Context(), env, o)
@@ -100,16 +98,15 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&o.config, "config", "", "server.properties `file` to start from")
-	f.StringVar(&o.data, "data", "", "log `directory` (log.dirs); several with commas (default "+defaultData+")")
+	f.StringVar(&o.data, "data", "", "log `directory` (log.dirs), or a comma-separated list (default "+defaultData+")")
 	f.StringVar(&o.listen, "listen", "", "`HOST:PORT` to listen on (default "+defaultListen+")")
 	f.StringArrayVar(&o.set, "set", nil, "set a config, as in `key=value`; may be repeated")
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
-		"in the first start on a directory that Kafka used: let folders of partitions that its metadata does not know be "+
-			"renamed -stray")
+		"on the first start in a directory from Kafka, add -stray to partition folders that its metadata does not list")
 	f.BoolVar(&o.acceptLostLogs, "accept-lost-logs", false,
-		"start once without log directories that are gone for good: their partitions are made again, empty")
-	f.StringVar(&o.level, "log-level", "info", "what is logged to stderr: debug, info, warn or error")
+		"start once without log directories that are gone for good, and recreate their partitions empty")
+	f.StringVar(&o.level, "log-level", "info", "lowest level to log to stderr: debug, info, warn or error")
 	return cmd
 }
 
@@ -120,42 +117,57 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 	}
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(o.level)); err != nil {
-		return fmt.Errorf("--log-level %q: want debug, info, warn or error", o.level)
+		return fmt.Errorf("--log-level %q is not valid: use debug, info, warn or error", o.level)
 	}
-	logger := slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: everyLevel}))
 	if level <= slog.LevelWarn {
-		from.warn(logger, o.config)
+		from.warn(newLogger(env), o.config)
 	}
+	options := broker.Options{Properties: from.properties, LostGuards: from.lost, LogLevel: level,
+		AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs}
+	if o.readOnly {
+		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
+			options.ReadOnly = broker.LogDirs(from.properties)
+		}
+	}
+	started := false
+	err = runBroker(ctx, env, options, func(*broker.Broker) { started = true })
+	if started {
+		return err
+	}
+	return explainStart(err, o.readOnly, broker.LogDirs(from.properties))
+}
+
+func newLogger(env *cli.Env) *slog.Logger {
+	return slog.New(slog.NewTextHandler(env.Stderr, &slog.HandlerOptions{Level: everyLevel}))
+}
+
+// runBroker runs a broker until a signal arrives or ctx ends. It calls ready once the broker accepts clients.
+func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready func(*broker.Broker)) error {
+	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
 	defer signal.Stop(signals)
 
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	options := broker.Options{Properties: from.properties, LostGuards: from.lost, Logger: logger, LogLevel: level,
-		Version: versionText(buildInfo()), AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs}
-	if o.readOnly {
-		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
-			options.ReadOnly = broker.LogDirs(from.properties)
-		}
-	}
 	b, err := startUnlessSignalled(starting, cancel, signals, options)
 	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
 		_, _ = fmt.Fprintln(env.Stdout, "tidemark was stopped before it was ready")
 		return nil
 	}
 	if err != nil {
-		return explainStart(err, o.readOnly, broker.LogDirs(from.properties))
+		return err
 	}
 	_, _ = fmt.Fprintf(env.Stdout, "tidemark is ready on %s\n", strings.Join(b.Addresses(), ", "))
+	ready(b)
 	select {
 	case <-signals:
-	case <-starting.Done(): // a signal came at the end of the start
+	case <-starting.Done(): // ctx ended, or a signal arrived just as the start finished
 	}
 	return stopBroker(ctx, b, signals)
 }
 
-// stopSignals are the signals that stop the broker. With nohup a terminal that is closed does not.
+// stopSignals leaves out SIGHUP under nohup, so that closing the terminal does not stop the broker.
 func stopSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -164,7 +176,7 @@ func stopSignals() []os.Signal {
 	return signals
 }
 
-// startUnlessSignalled starts the broker; a signal meanwhile gives up, a second one ends the process.
+// startUnlessSignalled starts the broker. One signal cancels the start, and a second one ends the process.
 func startUnlessSignalled(ctx context.Context, cancel func(), signals <-chan os.Signal, o broker.Options) (
 	*broker.Broker, error) {
 	started := make(chan struct{})
@@ -195,25 +207,26 @@ func stopBroker(ctx context.Context, b *broker.Broker, signals <-chan os.Signal)
 		<-signals
 		os.Exit(1)
 	}()
-	stopping, cancel := context.WithTimeout(ctx, stopTimeout)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return b.Stop(stopping)
 }
 
-// explainStart adds to an error of the start what to do about it.
+// explainStart adds advice to an error from starting the broker.
 func explainStart(err error, readOnly bool, dirs []string) error {
 	var locked *vfs.LockedError
 	switch {
-	case errors.As(err, new(*broker.RefusedError)): // it says so itself
+	case errors.As(err, new(*broker.RefusedError)): // it already includes advice
 	case errors.As(err, &locked) && readOnly:
-		return fmt.Errorf("%w\nanother broker runs on this directory (process %d): stop it, or serve a copy", err, locked.PID)
+		return fmt.Errorf("%w\nanother broker is using this directory (process %d): stop it, or serve a copy",
+			err, locked.PID)
 	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission) && !readOnly:
 		return fmt.Errorf("%w\nto read it without writing: %s", err, broker.ReadOnlyCommand(dirs))
 	case errors.As(err, &locked) && locked.PID != 0:
-		return fmt.Errorf("%w\nanother broker runs on this directory (process %d): stop it, or give another --data",
+		return fmt.Errorf("%w\nanother broker is using this directory (process %d): stop it, or choose another --data",
 			err, locked.PID)
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%w\nanother program listens there: stop it, or give another --listen", err)
+		return fmt.Errorf("%w\nanother program is listening on this address: stop it, or choose another --listen", err)
 	}
 	return err
 }

@@ -5,16 +5,16 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"strings"
 
+	"tidemark/cmd/internal/logcmd"
 	"tidemark/internal/config"
 )
 
-// settings are what the options and the file that they name add up to.
+// settings are the result of merging the options with the config file.
 type settings struct {
 	properties map[string]string
-	remarks    []string       // on the file, for the log
-	lost       []config.Guard // with the listeners that --listen replaced
+	remarks    []string       // warnings about the file
+	lost       []config.Guard // the protection of the listeners that --listen replaced
 }
 
 // maxRemarks is how many remarks on a file are logged one by one.
@@ -25,11 +25,11 @@ func (s settings) warn(logger *slog.Logger, file string) {
 		logger.Warn(remark, "file", file)
 	}
 	if more := len(s.remarks) - maxRemarks; more > 0 {
-		logger.Warn("more lines of the file are left out or set a key again", "file", file, "lines", more)
+		logger.Warn("further lines of the file are ignored or repeat a key", "file", file, "lines", more)
 	}
 }
 
-// settings puts the options together: the file, then --data and --listen, then --set.
+// settings applies the file, then --data and --listen, then --set.
 func (o serveOptions) settings() (s settings, err error) {
 	props := map[string]string{}
 	if o.config != "" {
@@ -41,35 +41,26 @@ func (o serveOptions) settings() (s settings, err error) {
 			return s, fmt.Errorf("%s: %w", o.config, err)
 		}
 	}
-	set, err := parseSet(o.set)
+	set, err := logcmd.ParseSet(o.set)
 	if err != nil {
 		return s, err
+	}
+	data, listen := defaultData, defaultListen
+	if o.kafkaDefaults {
+		data, listen = "/tmp/kafka-logs", ":9092"
 	}
 	if o.data != "" {
 		delete(props, "log.dir")
 		props["log.dirs"] = o.data
 	} else if props["log.dirs"] == "" && props["log.dir"] == "" {
-		props["log.dirs"] = defaultData
+		props["log.dirs"] = data
 	}
 	if o.listen != "" {
 		s.lost = config.ListenOn(props, o.listen)
 	} else if props["listeners"] == "" {
-		props["listeners"] = "PLAINTEXT://" + defaultListen
+		props["listeners"] = "PLAINTEXT://" + listen
 	}
 	maps.Copy(props, set)
 	s.properties = props
 	return s, nil
-}
-
-// parseSet reads the arguments of --set. No error quotes them: they may hold a password.
-func parseSet(pairs []string) (map[string]string, error) {
-	set := make(map[string]string, len(pairs))
-	for i, pair := range pairs {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok || key == "" {
-			return nil, fmt.Errorf("--set number %d of the command line: want key=value, without blanks around =", i+1)
-		}
-		set[key] = value
-	}
-	return set, nil
 }

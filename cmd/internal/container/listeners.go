@@ -1,0 +1,105 @@
+package container
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+)
+
+const (
+	listenersKey  = "listeners"
+	advertisedKey = "advertised.listeners"
+	protocolsKey  = "listener.security.protocol.map"
+
+	// defaultProtocols is Kafka's default, plus the name that confluent-local adds.
+	defaultProtocols = "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL," +
+		"PLAINTEXT_HOST:PLAINTEXT"
+)
+
+// fillListeners supplies the listener settings that the other images derive or have defaults for.
+func (p *plan) fillListeners() {
+	for _, key := range []string{listenersKey, advertisedKey, protocolsKey} {
+		if _, set := p.properties[key]; set { // Testcontainers for .NET ends a list with a comma
+			p.properties[key] = strings.Join(p.list(key), ",")
+		}
+	}
+	p.convertHostAndPort()
+	if p.properties[listenersKey] == "" {
+		p.deriveListeners()
+	}
+	p.setDefault(advertisedKey, strings.ReplaceAll(p.properties[listenersKey], "://0.0.0.0:", "://:"))
+	p.setDefault(protocolsKey, defaultProtocols)
+	p.setDefault("controller.listener.names", "CONTROLLER")
+	controllers := p.list("controller.listener.names")
+	if len(controllers) > 0 {
+		p.fillController(controllers[0])
+	}
+	names := slices.DeleteFunc(p.listenerNames(advertisedKey), func(n string) bool {
+		return slices.Contains(controllers, n)
+	})
+	if len(names) > 0 && !slices.Contains(names, "PLAINTEXT") && p.properties["security.inter.broker.protocol"] == "" {
+		p.setDefault("inter.broker.listener.name", names[0])
+	}
+}
+
+// convertHostAndPort replaces the keys that Kafka dropped in 3.0. As before 3.0, a list of listeners overrides them.
+func (p *plan) convertHostAndPort() {
+	take := func(listKey, prefix string) (host, port string) {
+		if p.properties[listKey] != "" {
+			p.ignore(prefix+"host.name", p.name(listKey)+" overrides it")
+			p.ignore(prefix+"port", p.name(listKey)+" overrides it")
+		}
+		return p.take(prefix + "host.name"), p.take(prefix + "port")
+	}
+	host, port := take(listenersKey, "")
+	publicHost, publicPort := take(advertisedKey, "advertised.")
+	if host+port+publicHost+publicPort == "" {
+		return
+	}
+	port = cmp.Or(port, "9092")
+	p.setDefault(listenersKey, "PLAINTEXT://"+net.JoinHostPort(host, port))
+	if publicHost+publicPort != "" {
+		p.properties[advertisedKey] = "PLAINTEXT://" + net.JoinHostPort(cmp.Or(publicHost, host), cmp.Or(publicPort, port))
+	}
+}
+
+// deriveListeners listens on the advertised ports. Bitnami's image listens on 9092 whatever port it advertises, and by
+// default it advertises the container's name rather than localhost.
+func (p *plan) deriveListeners() {
+	if !p.bitnami && p.zooKeeper == "" {
+		p.setDefault(advertisedKey, "PLAINTEXT://localhost:9092")
+	}
+	names := p.listenerNames(advertisedKey)
+	if len(names) == 0 || p.bitnami && slices.Equal(names, []string{"PLAINTEXT"}) {
+		p.properties[listenersKey] = "PLAINTEXT://:9092"
+		return
+	}
+	listeners := p.list(advertisedKey)
+	for i, advertised := range listeners {
+		listeners[i] = names[i] + "://:" + portOf(advertised)
+	}
+	p.properties[listenersKey], p.origin[listenersKey] = strings.Join(listeners, ","), p.origin[advertisedKey]
+}
+
+// fillController adds the controller's listener if the quorum needs one, and the listener's protocol.
+func (p *plan) fillController(name string) {
+	quorum := append(p.list(votersKey), p.list(controllersKey)...)
+	if len(quorum) > 0 && !slices.Contains(p.listenerNames(listenersKey), strings.ToUpper(name)) {
+		p.properties[listenersKey] += "," + name + "://:" + portOf(quorum[0])
+	}
+	if !slices.Contains(p.listenerNames(protocolsKey), strings.ToUpper(name)) {
+		p.properties[protocolsKey] += "," + name + ":PLAINTEXT"
+	}
+}
+
+func (p *plan) listenerNames(key string) []string {
+	names := p.list(key)
+	for i, entry := range names {
+		name, _, _ := strings.Cut(entry, ":")
+		names[i] = strings.ToUpper(strings.TrimSpace(name))
+	}
+	return names
+}
+
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

@@ -1,0 +1,169 @@
+// Package container lets the image take the place of apache/kafka, confluentinc/cp-kafka, bitnami/kafka and
+// wurstmeister/kafka. It translates their environment variables into broker settings, starts the broker with them, and
+// provides the small programs that health checks and test libraries expect to find.
+//
+// The translation is pure: everything that it knows about the container comes from an input.
+package container
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// input describes the container.
+type input struct {
+	variables map[string]string
+	mounts    []string          // mount points
+	mounted   map[string]string // a mounted server.properties; variables override it
+	edited    map[string]string // the file that "configure" wrote and a script may have edited; it overrides variables
+	shell     func(command string) (output string, err error)
+}
+
+// plan is what the variables ask for.
+type plan struct {
+	properties map[string]string
+	origin     map[string]string // the variable that set each key
+	ignored    map[string]string // the reason for each variable that has no effect
+	clusterID  string
+	logLevel   slog.Level
+	topics     []topic
+	zooKeeper  string // the value of zookeeper.connect
+	bitnami    bool   // the variables were written for bitnami/kafka, which has different defaults
+
+	// These two come from the validated settings.
+	nodeID              int32
+	controllerAddresses []string
+}
+
+// translate turns the variables into a plan. An error names the variables that caused it.
+func translate(in input) (*plan, error) {
+	p := &plan{properties: map[string]string{}, origin: map[string]string{}, ignored: map[string]string{}}
+	maps.Copy(p.properties, in.mounted)
+	variables := relevant(in.variables)
+	if err := p.runCommands(variables, in.shell); err != nil {
+		return nil, err
+	}
+	p.readVariables(variables)
+	if err := p.takeImageSettings(); err != nil {
+		return nil, err
+	}
+	p.fillNodeID()
+	p.fillListeners()
+	if p.properties["log.dir"] == "" {
+		p.setDefault("log.dirs", dataDirectory(in.mounts))
+	}
+	p.setDefault("tidemark.admin.listener", ":9464")
+	maps.Copy(p.properties, in.edited)
+	if err := p.refuseCluster(); err != nil {
+		return nil, err
+	}
+	return p, p.validate()
+}
+
+// takeImageSettings removes the settings that are meant for the image rather than the broker.
+func (p *plan) takeImageSettings() (err error) {
+	p.clusterID = p.take("cluster.id")
+	p.zooKeeper = p.properties["zookeeper.connect"]
+	p.ignore("zookeeper.connect", "ZooKeeper is not used: this broker is a cluster of its own and joins no other brokers")
+	if name, set := p.properties[logLevelKey]; set {
+		level, known := logLevels[strings.ToUpper(name)]
+		if !known {
+			p.ignore(logLevelKey, "the level must be TRACE, DEBUG, INFO, WARN, ERROR, FATAL or OFF")
+		}
+		p.logLevel = level
+		delete(p.properties, logLevelKey)
+	}
+	p.topics, err = parseTopics(p.take(createTopicsKey), cmp.Or(p.take(separatorKey), ","))
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.name(createTopicsKey), err)
+	}
+	return nil
+}
+
+const (
+	logLevelKey     = "log4j.root.loglevel"
+	createTopicsKey = "create.topics"
+	separatorKey    = "create.topics.separator"
+	votersKey       = "controller.quorum.voters"
+	controllersKey  = "controller.quorum.bootstrap.servers"
+)
+
+var logLevels = map[string]slog.Level{
+	"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn,
+	"ERROR": slog.LevelError, "FATAL": slog.LevelError, "OFF": slog.LevelError,
+}
+
+// fillNodeID settles on one id. If there is none, the broker takes the id from its log directory.
+func (p *plan) fillNodeID() {
+	nodeID, brokerID := p.properties["node.id"], p.properties["broker.id"]
+	switch {
+	case brokerID == "-1": // asked ZooKeeper to choose
+		delete(p.properties, "broker.id")
+	case nodeID == "" && brokerID != "":
+		p.properties["node.id"] = brokerID
+	case nodeID != brokerID:
+		p.ignore("broker.id", p.name("node.id")+" overrides it")
+	}
+	if id, _, found := strings.Cut(p.properties[votersKey], "@"); found {
+		p.setDefault("node.id", id)
+	}
+}
+
+// dataVolumes are the places where other images expect a volume, each with the log directory to use there.
+var dataVolumes = []struct{ mount, dir string }{
+	{"/bitnami", "/bitnami/kafka/data"},
+	{"/bitnami/kafka", "/bitnami/kafka/data"},
+	{"/bitnami/kafka/data", "/bitnami/kafka/data"},
+	{"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
+	{"/tmp/kafka-logs", "/tmp/kafka-logs"},
+	{"/kafka", "/kafka/kafka-logs"},
+}
+
+func dataDirectory(mounts []string) string {
+	for _, v := range dataVolumes {
+		if slices.Contains(mounts, v.mount) {
+			return v.dir
+		}
+	}
+	return "/var/lib/kafka/data"
+}
+
+// name returns what the user called a key: its variable, or the key itself if it came from a file.
+func (p *plan) name(key string) string { return cmp.Or(p.origin[key], key) }
+
+func (p *plan) take(key string) string {
+	value := p.properties[key]
+	delete(p.properties, key)
+	return value
+}
+
+// ignore removes a key, if it is set, and records why.
+func (p *plan) ignore(key, reason string) {
+	if _, set := p.properties[key]; set {
+		p.ignored[p.name(key)] = reason
+		delete(p.properties, key)
+	}
+}
+
+func (p *plan) setDefault(key, value string) {
+	if _, set := p.properties[key]; !set {
+		p.properties[key] = value
+	}
+}
+
+// list splits the value of a key at commas and drops empty elements.
+func (p *plan) list(key string) []string { return split(p.properties[key], ",") }
+
+func split(text, separators string) []string {
+	var elements []string
+	for e := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
+		if e = strings.TrimSpace(e); e != "" {
+			elements = append(elements, e)
+		}
+	}
+	return elements
+}

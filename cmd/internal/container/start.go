@@ -1,0 +1,85 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker"
+)
+
+func (c *commands) start(ctx context.Context, edited string) error {
+	p, err := c.load(ctx, edited)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.ignored)) {
+		c.log.Warn("setting has no effect", "name", name, "reason", p.ignored[name])
+	}
+	if err := c.runInitScripts(ctx); err != nil {
+		return err
+	}
+	if os.Getpid() == 1 {
+		go reapOrphans()
+	}
+	ready := func(b *broker.Broker) {
+		if err := createTopics(ctx, b.Addresses()[0], p.topics); err != nil {
+			c.log.Error("could not create every topic in "+p.name(createTopicsKey), "error", err)
+		}
+		for _, address := range p.controllerAddresses { // some health checks probe the controller's port
+			if err := holdPort(address); err != nil {
+				c.log.Warn("the controller's port stays closed", "error", err)
+			}
+		}
+		Announce(c.env, p.nodeID)
+	}
+	if strings.HasPrefix(p.zooKeeper, "localhost:") {
+		return c.serveWithLocalZooKeeper(ctx, p, ready)
+	}
+	return c.serve(ctx, p, ready)
+}
+
+func (c *commands) serve(ctx context.Context, p *plan, ready func(*broker.Broker)) error {
+	err := c.run(ctx, c.env, broker.Options{Properties: p.properties, ClusterID: p.clusterID, LogLevel: p.logLevel}, ready)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("%w\nuser %d must be able to write to %s: mount a volume there that belongs to this user, or run "+
+			"the container as the volume's owner (user 1001 if bitnami/kafka wrote it)", err, os.Getuid(),
+			strings.Join(broker.LogDirs(p.properties), ", "))
+	}
+	return err
+}
+
+// Announce prints the lines of Kafka's log that test libraries and scripts wait for.
+func Announce(env *cli.Env, nodeID int32) {
+	for _, line := range []struct{ class, text string }{
+		{"BrokerLifecycleManager", "The broker has been unfenced. Transitioning from RECOVERY to RUNNING."},
+		{"KafkaServer", "started"},
+	} {
+		logLine(env, "kafka.server."+line.class, fmt.Sprintf("[%s id=%d] %s", line.class, nodeID, line.text))
+	}
+	logLine(env, "kafka.server.KafkaRaftServer", fmt.Sprintf("[KafkaRaftServer nodeId=%d] Kafka Server started", nodeID))
+}
+
+func logLine(env *cli.Env, source, text string) { cli.Log(env.Stdout, env.Now(), "INFO", source, text) }
+
+// holdPort keeps a port open until the process ends, and closes every connection to it at once.
+func holdPort(address string) error {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	return nil
+}

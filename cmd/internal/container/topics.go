@@ -1,0 +1,79 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// topic is one entry of KAFKA_CREATE_TOPICS.
+type topic struct {
+	name       string
+	partitions int32
+	replicas   int16
+	configs    map[string]*string
+}
+
+// parseTopics splits text at each of the characters in separators.
+func parseTopics(text, separators string) ([]topic, error) {
+	var topics []topic
+	for i, entry := range split(text, separators) {
+		t, ok := parseTopic(entry)
+		if !ok {
+			return nil, fmt.Errorf("entry %d must have the form NAME:PARTITIONS:REPLICAS[:CLEANUP_POLICY]", i+1)
+		}
+		topics = append(topics, t)
+	}
+	return topics, nil
+}
+
+// parseTopic also accepts "--config key=value" after the entry. That works in wurstmeister/kafka, which pastes the
+// entry into a command line.
+func parseTopic(entry string) (topic, bool) {
+	parts := strings.Split(entry, " --config")
+	fields := []string{"", "-1", "-1", ""} // -1 stands for the broker's default
+	given := strings.Split(strings.TrimSpace(parts[0]), ":")
+	copy(fields, given)
+	partitions, errPartitions := strconv.ParseInt(fields[1], 10, 32)
+	replicas, errReplicas := strconv.ParseInt(fields[2], 10, 16)
+	t := topic{fields[0], int32(partitions), int16(replicas), map[string]*string{}}
+	if fields[3] != "" {
+		t.configs["cleanup.policy"] = &fields[3]
+	}
+	for _, option := range parts[1:] {
+		key, value, _ := strings.Cut(strings.Trim(option, "= "), "=")
+		t.configs[key] = &value
+	}
+	return t, errPartitions == nil && errReplicas == nil && len(given) <= len(fields)
+}
+
+// createTopics creates the topics that do not exist yet.
+func createTopics(ctx context.Context, address string, topics []topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	// The advertised address often works only from outside the container.
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	client, err := kadm.NewOptClient(kgo.SeedBrokers(address), kgo.Dialer(dial))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var failures []error
+	for _, t := range topics {
+		_, err := client.CreateTopic(ctx, t.partitions, t.replicas, t.configs, t.name)
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			failures = append(failures, fmt.Errorf("topic %q: %w", t.name, err))
+		}
+	}
+	return errors.Join(failures...)
+}

@@ -1,0 +1,111 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+// refuseCluster refuses settings for a cluster of several nodes. Each container would otherwise start a cluster of its
+// own, and clients would see different data depending on the one they reach.
+func (p *plan) refuseCluster() error {
+	var signs []string
+	for _, key := range []string{votersKey, controllersKey, "initial.controllers"} {
+		if n := len(p.list(key)); n > 1 {
+			signs = append(signs, fmt.Sprintf("%s lists %d controllers", p.name(key), n))
+		}
+	}
+	if role := p.properties["process.roles"]; role == "broker" || role == "controller" {
+		signs = append(signs, p.name("process.roles")+" has only the role "+role)
+	}
+	// In ZooKeeper mode, the number of replicas is the only sign of other brokers.
+	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor"} {
+		if n, _ := strconv.Atoi(p.properties[key]); n > 1 && p.zooKeeper != "" {
+			signs = append(signs, fmt.Sprintf("%s asks for %d replicas", p.name(key), n))
+		}
+	}
+	if slices.ContainsFunc(p.topics, func(t topic) bool { return t.replicas > 1 }) {
+		signs = append(signs, p.name(createTopicsKey)+" asks for more than one replica")
+	}
+	if signs == nil {
+		return nil
+	}
+	return fmt.Errorf("clusters of several nodes are not supported:\n  %s\nrun one container with the roles "+
+		"broker,controller, itself as the only voter, and replication factor 1", strings.Join(signs, "\n  "))
+}
+
+// validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the
+// keys that have no effect, or the broker would warn about them a second time.
+func (p *plan) validate() error {
+	config.FillStandalone(p.properties)
+	properties := map[string]string{"node.id": "1"}
+	maps.Copy(properties, p.properties)
+	node, err := config.NewNode(properties)
+	if err != nil {
+		return p.nameVariables(err)
+	}
+	if err := p.refuseGuards(node); err != nil {
+		return err
+	}
+	for _, key := range node.Unknown() {
+		p.ignore(key, p.whyUnknown(key))
+	}
+	for _, key := range node.WithoutEffect() {
+		p.ignore(key, "it configures a feature that is not supported")
+	}
+	b := node.Broker()
+	p.nodeID, p.controllerAddresses = b.NodeID, nil
+	for _, l := range b.Listeners {
+		if slices.Contains(b.ControllerListenerNames, l.Name) {
+			p.controllerAddresses = append(p.controllerAddresses, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
+		}
+	}
+	return nil
+}
+
+// nameVariables adds the variables for the keys that an error mentions.
+func (p *plan) nameVariables(err error) error {
+	var names []string
+	for _, word := range split(err.Error(), " \n:,=()'\"`") {
+		if name := p.origin[strings.TrimSuffix(word, ".")]; name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if slices.Contains(names, p.origin[listenersKey]) { // Kafka's texts also say "listeners" for these two
+		for _, name := range []string{p.origin[advertisedKey], p.origin[protocolsKey]} {
+			if name != "" && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	if names == nil {
+		return err
+	}
+	return fmt.Errorf("%w\ncheck %s", err, strings.Join(names, ", "))
+}
+
+func (p *plan) refuseGuards(node *config.Node) error {
+	const withoutKey = "tidemark.without.guards"
+	if len(node.Broker().ClientListeners()) == 0 {
+		return fmt.Errorf("every listener in %s uses SSL or SASL, which are not supported: use a PLAINTEXT listener",
+			p.name(listenersKey))
+	}
+	_, err := node.WithoutGuards(node.Guards())
+	var refused *config.GuardError
+	if !errors.As(err, &refused) {
+		return err
+	}
+	var lines []string
+	keys := p.list(withoutKey)
+	for _, g := range refused.Missing {
+		lines, keys = append(lines, p.name(g.Key)+": without it, "+g.Lost), append(keys, g.Key)
+	}
+	return fmt.Errorf("these settings ask for protection that is not supported:\n  %s\nto start without it, set\n  %s=%s",
+		strings.Join(lines, "\n  "), p.variableFor(withoutKey), strings.Join(keys, ","))
+}

@@ -1,0 +1,183 @@
+package container
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+)
+
+const bitnamiPrefix = "KAFKA_CFG_"
+
+// settingVariables match the variables whose names spell a key.
+const settingVariables = "KAFKA_* TIDEMARK_* CLUSTER_ID"
+
+// unsupported explains variables that other images know and that are not broker settings here. The first match counts.
+var unsupported = []struct{ patterns, reason string }{
+	{"KAFKA_OPTS KAFKA_*_OPTS KAFKA_DEBUG JAVA_* _JAVA_OPTIONS EXTRA_ARGS", "there is no JVM"},
+	{"KAFKA_JMX_* JMX_*", "there is no JMX; the admin port serves /metrics"},
+	{"KAFKA_*LOG4J* LOG4J_* BITNAMI_DEBUG", "there is no Log4j; only the root log level can be set"},
+	{"KAFKA_*ZOOKEEPER_* ZOOKEEPER_* KAFKA_*ENABLE_KRAFT KAFKA_KRAFT_*", "the broker always runs in KRaft mode"},
+	{"KAFKA_CONFLUENT_* CONFLUENT_* KAFKA_REST_*", "Confluent's additions to Kafka are not included"},
+	{"ALLOW_PLAINTEXT_LISTENER", "plaintext listeners are always allowed"},
+	{"KAFKA_*SSL_* KAFKA_TLS_* KAFKA_*SASL_* KAFKA_CLIENT_* KAFKA_*_USER KAFKA_*_PASSWORD",
+		"TLS and SASL are not supported, so clients connect without logging in"},
+	{"KAFKA_PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
+	{"KAFKA_VERSION KAFKA_INITIAL_CONTROLLERS CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},
+}
+
+const fromKubernetes = "Kubernetes sets it to describe a service"
+
+// aliases are the variables whose names do not spell their keys. bitnamiAliases count only in a Bitnami configuration.
+var (
+	aliases        = map[string]string{"KAFKA_KRAFT_CLUSTER_ID": "cluster.id"}
+	bitnamiAliases = map[string]string{
+		"KAFKA_LOGS_DIRS": "log.dirs", "KAFKA_SEGMENT_BYTES": "log.segment.bytes", "KAFKA_PORT_NUMBER": "port",
+		"KAFKA_MAX_MESSAGE_BYTES": "message.max.bytes",
+	}
+)
+
+// commandKeys lists the variables that hold a shell command, each with the key that gets the command's output.
+var commandKeys = map[string]string{
+	"HOSTNAME_COMMAND": "advertised.host.name", "PORT_COMMAND": "advertised.port", "RACK_COMMAND": "broker.rack",
+	"BROKER_ID_COMMAND": "broker.id", "KAFKA_BROKER_ID_COMMAND": "broker.id", "KAFKA_NODE_ID_COMMAND": "node.id",
+	"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND": votersKey,
+}
+
+func matches(patterns, name string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		found, _ := path.Match(pattern, name) // the patterns are constants
+		return found
+	})
+}
+
+func whyUnsupported(name string) string {
+	for _, u := range unsupported {
+		if matches(u.patterns, name) {
+			return u.reason
+		}
+	}
+	return ""
+}
+
+// relevant returns the variables that are meant for a Kafka image.
+func relevant(all map[string]string) map[string]string {
+	variables := map[string]string{}
+	for name, value := range all {
+		name = strings.TrimSpace(strings.TrimPrefix(name, "\ufeff"))
+		if matches(settingVariables, name) || commandKeys[name] != "" || whyUnsupported(name) != "" {
+			variables[name] = value
+		}
+	}
+	delete(variables, "KAFKA_HOME") // the image sets it
+	return variables
+}
+
+// runCommands runs the commands in variables. The output replaces _{NAME} in other variables, or else sets a key.
+func (p *plan) runCommands(variables map[string]string, shell func(string) (string, error)) error {
+	for _, name := range slices.Sorted(maps.Keys(commandKeys)) {
+		command := variables[name]
+		if command == "" {
+			continue
+		}
+		delete(variables, name)
+		output, err := shell(command)
+		if output = strings.TrimSpace(output); err != nil || output == "" {
+			return fmt.Errorf("the command in %s failed or printed nothing; this image has bash and busybox, but no docker "+
+				"or curl: set the value directly", name)
+		}
+		replaced := false
+		for other, value := range variables {
+			variables[other] = strings.ReplaceAll(value, "_{"+name+"}", output)
+			replaced = replaced || variables[other] != value
+		}
+		if !replaced {
+			p.set(commandKeys[name], output, name)
+		}
+	}
+	return nil
+}
+
+// readVariables sets a key for each variable. If two variables set the same key, the one with KAFKA_CFG_ wins.
+func (p *plan) readVariables(variables map[string]string) {
+	var plain, prefixed []string
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		if strings.HasPrefix(name, bitnamiPrefix) {
+			prefixed = append(prefixed, name)
+		} else {
+			plain = append(plain, name)
+		}
+	}
+	p.bitnami = len(prefixed) > 0 || variables["ALLOW_PLAINTEXT_LISTENER"] != ""
+	for _, name := range append(plain, prefixed...) {
+		key, value := p.keyOf(name), unquote(variables[name])
+		switch {
+		case key == separatorKey: // often a newline, or bash's way to write one
+			p.set(key, strings.ReplaceAll(cmp.Or(value, variables[name]), `$'\n'`, "\n"), name)
+		case value == "" && !strings.HasPrefix(key, "tidemark."): // Compose turns an unset ${NAME} into ""
+			p.ignored[name] = "it is empty"
+		case !matches(settingVariables, name):
+			p.ignored[name] = whyUnsupported(name)
+		case strings.HasSuffix(key, "port") && strings.HasPrefix(value, "tcp://"):
+			p.ignored[name] = fromKubernetes
+		default:
+			p.set(key, value, name)
+		}
+	}
+}
+
+func (p *plan) set(key, value, variable string) {
+	if earlier := p.origin[key]; earlier != "" {
+		p.ignored[earlier] = "another variable overrides " + key
+	}
+	p.properties[key], p.origin[key] = value, variable
+}
+
+var (
+	apacheSpelling  = strings.NewReplacer("___", "-", "__", "_", "_", ".")
+	bitnamiSpelling = strings.NewReplacer("sasl.ssl", "sasl_ssl", "sasl.plaintext", "sasl_plaintext")
+	keySpelling     = strings.NewReplacer("-", "___", "_", "__", ".", "_")
+)
+
+func (p *plan) keyOf(name string) string {
+	if rest, found := strings.CutPrefix(name, bitnamiPrefix); found {
+		return bitnamiSpelling.Replace(apacheSpelling.Replace(strings.ToLower(rest)))
+	}
+	if key := bitnamiAliases[name]; key != "" && p.bitnami {
+		return key
+	}
+	return cmp.Or(aliases[name], apacheSpelling.Replace(strings.ToLower(strings.TrimPrefix(name, "KAFKA_"))))
+}
+
+// variableFor spells a key in the style of the user's other variables.
+func (p *plan) variableFor(key string) string {
+	prefix := "KAFKA_"
+	if p.bitnami {
+		prefix = bitnamiPrefix
+	}
+	return prefix + strings.ToUpper(keySpelling.Replace(key))
+}
+
+// whyUnknown explains why a key that the broker does not know has no effect.
+func (p *plan) whyUnknown(key string) string {
+	if reason := whyUnsupported(p.name(key)); reason != "" {
+		return reason
+	}
+	if meant := config.Suggest(key); meant != "" {
+		return "there is no such broker setting; did you mean " + p.variableFor(meant) + "?"
+	}
+	return "there is no such broker setting"
+}
+
+// unquote removes the quotes and the carriage return that env files and Compose's list syntax leave in a value.
+func unquote(value string) string {
+	value = strings.TrimSpace(value)
+	if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+		return value[1 : n-1]
+	}
+	return value
+}

@@ -1,0 +1,126 @@
+package container
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"os"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker"
+	"tidemark/internal/properties"
+)
+
+// Several Testcontainers modules start ZooKeeper and a broker in one container. Their users only talk to the broker,
+// but the modules depend on the side effects that this file provides.
+
+const (
+	// advertiseSocket connects "tidemark container advertise" to the running broker.
+	advertiseSocket = "/run/tidemark/advertise"
+	advertised      = "Completed updating config for broker"
+)
+
+// holdZooKeeperPort stands in for ZooKeeper. The module for Node waits until every exposed port is open.
+func (c *commands) holdZooKeeperPort(ctx context.Context, file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	entries, err := properties.Parse(text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	port := cmp.Or(properties.Map(entries)["clientPort"], "2181")
+	if err := holdPort(":" + port); err != nil {
+		return err
+	}
+	c.log.Warn("this image has no ZooKeeper and the broker needs none; the port is open but serves nothing", "port", port)
+	ctx, finish := cli.Interruptible(ctx)
+	<-ctx.Done()
+	return &cli.Exit{Code: finish(0)}
+}
+
+// serveWithLocalZooKeeper supports the module for Rust. That module waits for a line of ZooKeeper's log, changes
+// advertised.listeners with kafka-configs, and waits for a line of the controller's log. Kafka 4 cannot change this key
+// while it runs, and neither can Tidemark, so the broker restarts within the process.
+func (c *commands) serveWithLocalZooKeeper(ctx context.Context, p *plan, ready func(*broker.Broker)) error {
+	_ = os.Remove(advertiseSocket) // a killed container leaves it
+	listener, err := net.Listen("unix", advertiseSocket)
+	if err != nil {
+		c.log.Warn("kafka-configs will not be able to change advertised.listeners", "error", err)
+		return c.serve(ctx, p, ready)
+	}
+	defer listener.Close()
+	announce := func(b *broker.Broker) {
+		ready(b)
+		logLine(c.env, "tidemark", "for Testcontainers: Creating new log file")
+	}
+	for {
+		running, stop := context.WithCancel(ctx)
+		changes := make(chan change, 1)
+		err := c.serve(running, p, func(b *broker.Broker) {
+			announce(b)
+			go func() {
+				if next, err := awaitChange(listener, *p); err == nil {
+					changes <- next
+					stop()
+				}
+			}()
+		})
+		stop()
+		if err != nil || len(changes) == 0 {
+			return err
+		}
+		next := <-changes
+		p, announce = &next.plan, func(*broker.Broker) {
+			logLine(c.env, "tidemark", "for Testcontainers: Checking need to trigger auto leader balancing")
+			fmt.Fprintf(next.client, "%s %d.\n", advertised, next.plan.nodeID)
+			_ = next.client.Close()
+		}
+	}
+}
+
+// change is a plan with new advertised listeners, and the client that waits for them to take effect.
+type change struct {
+	plan   plan
+	client net.Conn
+}
+
+// awaitChange returns the first valid request. It answers invalid requests itself.
+func awaitChange(listener net.Listener, p plan) (change, error) {
+	p.properties, p.origin = maps.Clone(p.properties), nil
+	for {
+		client, err := listener.Accept()
+		if err != nil {
+			return change{}, err
+		}
+		line, err := bufio.NewReader(client).ReadString('\n')
+		p.properties[advertisedKey] = strings.TrimSpace(line)
+		if err = errors.Join(err, p.validate()); err == nil {
+			return change{p, client}, nil
+		}
+		fmt.Fprint(client, err)
+		_ = client.Close()
+	}
+}
+
+func (c *commands) advertise(ctx context.Context, listeners string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", advertiseSocket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	fmt.Fprintln(conn, listeners)
+	answer, err := io.ReadAll(conn)
+	if err != nil || !strings.HasPrefix(string(answer), advertised) {
+		return fmt.Errorf("advertised.listeners was not changed: %s", cmp.Or(string(answer), "see the broker's log"))
+	}
+	_, err = c.env.Stdout.Write(answer)
+	return err
+}
