@@ -83,17 +83,11 @@ func (l *Log) abortedIn(s *segment.Segment, each func(segment.Each) error) ([]in
 	if err != nil {
 		return nil, err
 	}
-	var before []*segment.Segment
-	defer func() {
-		for _, one := range before {
-			one.Release()
-		}
-	}()
-	for _, one := range l.segmentsNow() {
-		if one.BaseOffset() < s.BaseOffset() && one.Acquire() {
-			before = append(before, one)
-		}
+	before, err := l.acquireBefore(s)
+	if err != nil {
+		return nil, err
 	}
+	defer release(before)
 	replay := replayer{log: l, producers: l.newProducers(vfs.Overlay(l.o.FS), found.snapshots)}
 	if err := replay.load(before, 0, s.BaseOffset()); err != nil {
 		return nil, err
@@ -117,4 +111,24 @@ func (l *Log) segmentsNow() []*segment.Segment {
 		return v.segments
 	}
 	return l.opened
+}
+
+// acquireBefore takes a reference on each segment that precedes s. Like acquire, it checks the view afterwards.
+func (l *Log) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
+	for {
+		v := l.view.Load() // nil while the log is being opened
+		if v != nil && s.BaseOffset() > v.active().BaseOffset() {
+			return nil, errGone // a truncation removed s and may still be cutting the active segment
+		}
+		var before []*segment.Segment
+		for _, one := range l.segmentsNow() {
+			if one.BaseOffset() < s.BaseOffset() && one.Acquire() {
+				before = append(before, one)
+			}
+		}
+		if v == nil || l.view.Load().cuts == v.cuts {
+			return before, nil
+		}
+		release(before)
+	}
 }

@@ -141,7 +141,7 @@ func (l *Log) doubtKept(v *view, i int, t retainTimes) (*Doubt, error) {
 func (l *Log) doubt(kind DoubtKind, v *view, i int) (*Doubt, error) {
 	s := v.segments[i]
 	d := &Doubt{Kind: kind, Segment: s.BaseOffset(), Offset: s.BaseOffset()}
-	if !s.Acquire() {
+	if !l.acquire(v, s) {
 		return nil, nil // it went meanwhile
 	}
 	defer s.Release()

@@ -39,7 +39,8 @@ type Log struct {
 	seals                seals
 	skipped              sync.Map // base offsets of segments that a scrub could not read
 
-	flushMu sync.Mutex // one flush at a time
+	restartScrub atomic.Bool // a truncation made the position of seals.reread meaningless
+	flushMu      sync.Mutex  // one flush at a time
 
 	dropMu sync.Mutex // guards taken; held while files are renamed whose segments are off the list
 	taken  []taken

@@ -136,7 +136,7 @@ func (l *Log) firstFor(v *view, ts int64, trace *Trace) (int, error) {
 
 func (l *Log) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Found, bool, error) {
 	s := v.segments[i]
-	if !s.Acquire() {
+	if !l.acquire(v, s) {
 		return Found{}, false, errGone
 	}
 	defer s.Release()
@@ -187,7 +187,7 @@ func (l *Log) searchMax(v *view) (Found, bool, error) {
 		i = sort.Search(n, func(i int) bool { return running[i] >= running[n-1] })
 	}
 	s := v.segments[i]
-	if !s.Acquire() {
+	if !l.acquire(v, s) {
 		return Found{}, false, errGone
 	}
 	defer s.Release()
@@ -197,4 +197,20 @@ func (l *Log) searchMax(v *view) (Found, bool, error) {
 	}
 	f, ok, err := s.MaxTimestamp(end)
 	return Found(f), ok, err
+}
+
+// acquire takes a reference on a segment of view v. It returns false if the segment is gone or the view is out of date.
+//
+// The order matters. A truncation first publishes its view and then cuts the file in place if no reader holds it. A
+// reader first takes its reference and then checks the view, so at least one of the two sees the other. Without the
+// check, the reader would scan up to an end that no longer exists and record the missing bytes as damage.
+func (l *Log) acquire(v *view, s *segment.Segment) bool {
+	if !s.Acquire() {
+		return false
+	}
+	if l.view.Load().cuts != v.cuts {
+		s.Release()
+		return false
+	}
+	return true
 }

@@ -100,7 +100,7 @@ func (l *Log) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 func (l *Log) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (out Slice, found bool, err error) {
 	s := v.segments[i]
 	out = Slice{SegmentBase: s.BaseOffset()}
-	if !s.Acquire() {
+	if !l.acquire(v, s) {
 		return out, false, errGone // deleted: the log start offset has moved past it
 	}
 	defer func() {

@@ -34,7 +34,7 @@ func (l *Log) Hold() (*Held, error) {
 			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, released: len(v.segments),
 		}
 		for i, s := range slices.Backward(v.segments) {
-			if !s.Acquire() {
+			if !l.acquire(v, s) {
 				break
 			}
 			h.released = i

@@ -60,8 +60,14 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	}
 	v := l.view.Load()
 	for _, s := range v.segments[:len(v.segments)-1] {
-		if l.unreadable(s) || s.Sealed() && !l.due(s) || !s.Acquire() {
+		if l.unreadable(s) || s.Sealed() && !l.due(s) {
 			continue
+		}
+		if !l.acquire(v, s) {
+			if l.outdated(v, errGone) {
+				return read, false, nil
+			}
+			continue // the log was closed
 		}
 		n, whole, err := l.scrubSegment(s, max(budget-read, 1))
 		s.Release()
@@ -92,7 +98,7 @@ func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole 
 			return read, true, nil
 		}
 	}
-	if l.seals.reread == nil || l.seals.reread.Segment() != s {
+	if l.restartScrub.Swap(false) || l.seals.reread == nil || l.seals.reread.Segment() != s {
 		l.seals.reread = s.Recheck()
 	}
 	n, whole, err := l.seals.reread.Step(max(budget-read, 1))

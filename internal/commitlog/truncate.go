@@ -63,6 +63,7 @@ func (l *Log) truncateTo(offset int64) error {
 	defer l.truncating.Store(false)
 	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, cuts: v.cuts + 1}
 	l.view.Store(&next)
+	l.restartScrub.Store(true)
 	if last.Shared() {
 		fresh, err := last.Replace(offset, pos)
 		if err != nil {

@@ -1,0 +1,91 @@
+package commitlog
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"tidemark/record"
+)
+
+// appendValues appends n batches of one record each, with values of the given size and rising timestamps.
+func appendValues(t *testing.T, w *world, n, size int) {
+	t.Helper()
+	for range n {
+		_, err := w.append(record.None, -1, []row{{ts: t0 + w.log.EndOffset(), value: strings.Repeat("v", size)}})
+		must(t, err)
+	}
+}
+
+func wantNoDamage(t *testing.T, w *world) {
+	t.Helper()
+	if n := w.log.o.Metrics.Segment.Damages.Load(); n != 0 {
+		t.Errorf("damage was recorded %d times in an intact log", n)
+	}
+	must(t, w.check())
+}
+
+// A reader can be descheduled between loading the view and acquiring a segment. If the segment is truncated in that
+// time, the end position in the view lies past the end of the file, or in the middle of a new batch.
+func TestStaleViewRecordsNoDamage(t *testing.T) {
+	uses := map[string]func(l *Log, v *view) error{
+		"read": func(l *Log, v *view) error {
+			s, err := l.readView(v, 2, ReadOptions{MaxBytes: 1000, UpTo: v.end})
+			s.Release()
+			return err
+		},
+		"look-up by time": func(l *Log, v *view) error {
+			_, _, err := l.searchSegment(v, 0, t0+2, 0, new(Trace))
+			return err
+		},
+		"largest timestamp": func(l *Log, v *view) error {
+			_, _, err := l.searchMax(v)
+			return err
+		},
+		"retention warning": func(l *Log, v *view) error {
+			_, err := l.doubt(FutureTimestamp, v, 0)
+			return err
+		},
+	}
+	for name, use := range uses {
+		for after, appended := range map[string]int{"shorter": 0, "written again": 2} {
+			t.Run(name+"/"+after, func(t *testing.T) {
+				w := newWorld(smallConfig())
+				must(t, w.open())
+				appendValues(t, w, 3, 10)
+				stale := w.log.view.Load()
+				must(t, w.log.TruncateTo(0))
+				w.truncated(0)
+				appendValues(t, w, appended, 70)
+				if err := use(w.log, stale); err != nil && !errors.Is(err, errGone) {
+					t.Error(err)
+				}
+				appendValues(t, w, 3, 10)
+				wantNoDamage(t, w)
+			})
+		}
+	}
+}
+
+// A scrub keeps its position between calls. After a truncation that position may lie in the middle of a new batch.
+func TestScrubStartsOverAfterTruncation(t *testing.T) {
+	w := newWorld(smallConfig())
+	must(t, w.open())
+	w.log.o.RereadAfter = month
+	appendValues(t, w, 3, 10)
+	must(t, w.log.Roll())
+	appendValues(t, w, 1, 10)
+	w.nowMs += 2 * month.Milliseconds()
+	if _, done, err := w.log.Scrub(1); done || err != nil {
+		t.Fatalf("the first step: done %v, error %v", done, err)
+	}
+	must(t, w.log.TruncateTo(0))
+	w.truncated(0)
+	appendValues(t, w, 3, 70)
+	must(t, w.log.Roll())
+	w.nowMs += 2 * month.Milliseconds()
+	if _, done, err := w.log.Scrub(1 << 20); !done || err != nil {
+		t.Fatalf("the second step: done %v, error %v", done, err)
+	}
+	wantNoDamage(t, w)
+}
