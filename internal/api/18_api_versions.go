@@ -18,9 +18,8 @@ func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Respon
 		return response
 	}
 	if !protocol.ValidSoftware(request.ClientSoftwareName) || !protocol.ValidSoftware(request.ClientSoftwareVersion) {
-		refused := answerTo[*kmsg.ApiVersionsResponse](request)
-		refused.ErrorCode = a.failed(c, kerr.InvalidRequest)
-		return refused
+		a.failed(c, kerr.InvalidRequest) // counts the error
+		return protocol.InvalidApiVersions(request.Version)
 	}
 	c.request.Conn.SetSoftware(protocol.Software{Name: request.ClientSoftwareName,
 		Version: request.ClientSoftwareVersion})

@@ -125,11 +125,8 @@ func (a *API) checkAlteration(c *call, x *alteration, whole bool) error {
 
 func (a *API) checkBrokerAlteration(c *call, x *alteration, whole bool) error {
 	perBroker := x.resource.Name != ""
-	if perBroker {
-		const unexpected = "Unexpected broker id, expected %d, but received %s"
-		if err := a.checkOwnID(x.resource.Name, "Node", unexpected); err != nil {
-			return err
-		}
+	if err := a.Node().CheckBrokerName(x.resource.Name); err != nil {
+		return err
 	}
 	if !a.allowed(c, auth.AlterConfigs, auth.Cluster) {
 		return kerr.ClusterAuthorizationFailed

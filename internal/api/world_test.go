@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
@@ -65,7 +66,7 @@ func newWorld(t testing.TB) *world {
 	fsys := vfs.NewMem()
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: clock, NewID: func() [16]byte { return [16]byte{9} }, Scheduler: idle{},
-		Files: index.NewFileCache(fsys, 1000), Pages: index.NewCache(1 << 20)})
+		Files: filecache.New(fsys, 1000), Pages: index.NewCache(1 << 20)})
 	w.must(err)
 	w.must(dirs.Format("cluster", self))
 	w.must(dirs.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -132,18 +131,3 @@ func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *admin) close() error { return a.server.Close() }
-
-// AdminAddress returns the address of the admin port, or "" if there is none.
-func (b *Broker) AdminAddress() string {
-	if b.admin == nil {
-		return ""
-	}
-	return b.admin.listener.Addr().String()
-}
-
-func hostName() string {
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return "localhost"
-}

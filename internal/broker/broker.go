@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinator"
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
@@ -60,7 +61,7 @@ type Broker struct {
 	node      atomic.Pointer[config.Node]
 	static    *config.Node
 	scheduler *scheduler
-	files     *index.FileCache
+	files     *filecache.Cache
 	pages     *index.Cache
 	fds       *descriptors
 	logs      commitlog.Metrics

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/index"
+	"tidemark/internal/filecache"
 	"tidemark/internal/server"
 	"tidemark/vfs"
 )
@@ -35,18 +35,18 @@ type descriptors struct {
 	wanted int // log files to keep open if connections leave enough descriptors
 	log    *slog.Logger
 
-	files       atomic.Pointer[index.FileCache] // nil before the configs are known
+	files       atomic.Pointer[filecache.Cache] // nil before the configs are known
 	connections atomic.Int64
 	serving     atomic.Bool
 	warnedAt    atomic.Int64 // Unix time of the last warning that descriptors ran out
 }
 
 // open creates the cache of log files. openFiles is tidemark.open.files, or 0 if that is not set.
-func (d *descriptors) open(fsys vfs.FS, openFiles int) *index.FileCache {
+func (d *descriptors) open(fsys vfs.FS, openFiles int) *filecache.Cache {
 	if d.wanted = openFiles; openFiles == 0 {
 		d.wanted = min(d.limit/2, mostFiles)
 	}
-	files := index.NewFileCache(fsys, d.filesBeside(0))
+	files := filecache.New(fsys, d.filesBeside(0))
 	d.files.Store(files)
 	return files
 }

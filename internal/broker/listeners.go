@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
@@ -136,4 +137,11 @@ func (b *Broker) Addresses() []string {
 		out[i] = l.net.Addr().String()
 	}
 	return out
+}
+
+func hostName() string {
+	if name, err := os.Hostname(); err == nil {
+		return name
+	}
+	return "localhost"
 }

@@ -7,7 +7,8 @@ import (
 )
 
 func TestDefinitionsHold(t *testing.T) {
-	counts := map[*Definitions]int{Topics(): 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3, Own(): 9}
+	counts := map[*Definitions]int{topicDefinitions: 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3,
+		ownDefinitions: 9}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {
 			t.Errorf("%d keys, %d names, want %d", d.Len(), len(d.Names()), want)
@@ -38,7 +39,7 @@ func checkDefinition(t *testing.T, d *Definition) {
 
 func TestSetsNameKnownKeys(t *testing.T) {
 	for topic, broker := range topicSynonyms {
-		if Topics().Lookup(topic).Type != Brokers().Lookup(broker).Type {
+		if topicDefinitions.Lookup(topic).Type != Brokers().Lookup(broker).Type {
 			t.Errorf("%s and %s differ in type", topic, broker)
 		}
 	}
@@ -48,7 +49,7 @@ func TestSetsNameKnownKeys(t *testing.T) {
 		}
 	}
 	for _, name := range listsWithDuplicates {
-		if Topics().Lookup(name) == nil && Brokers().Lookup(name) == nil {
+		if topicDefinitions.Lookup(name) == nil && Brokers().Lookup(name) == nil {
 			t.Errorf("no key %s", name)
 		}
 	}

@@ -12,9 +12,6 @@ var (
 	ownDefinitions           = define(ownKeys)
 )
 
-// Topics returns the definitions of topic configs.
-func Topics() *Definitions { return topicDefinitions }
-
 // Brokers returns the definitions of Kafka's broker configs that server.properties may hold.
 func Brokers() *Definitions { return brokerDefinitions }
 
@@ -23,9 +20,6 @@ func Groups() *Definitions { return groupDefinitions }
 
 // ClientMetrics returns the definitions of the configs of client metrics subscriptions.
 func ClientMetrics() *Definitions { return clientMetricsDefinitions }
-
-// Own returns the definitions of Tidemark's own keys, all read-only.
-func Own() *Definitions { return ownDefinitions }
 
 // perBrokerKeys and clusterWideKeys are the broker keys that can be changed while the broker runs.
 var perBrokerKeys = []string{

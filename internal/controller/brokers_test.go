@@ -171,7 +171,7 @@ func TestRegistrationRefusals(t *testing.T) {
 			"Expected cluster ID 4L6g3nShT-eMCtK--X86sw, but got cluster ID x"},
 		{"no dirs", func(r *RegisterBroker) { r.LogDirs = nil }, ErrInvalidRegistration,
 			"No directories specified in request"},
-		{"reserved dir", func(r *RegisterBroker) { r.LogDirs = []metadata.UUID{metadata.DirLost} }, ErrInvalidRegistration,
+		{"reserved dir", func(r *RegisterBroker) { r.LogDirs = []metadata.UUID{{15: 2}} }, ErrInvalidRegistration,
 			"Reserved directory ID in request"},
 		{"same dir twice", func(r *RegisterBroker) { r.LogDirs = append(r.LogDirs, r.LogDirs[0]) }, ErrInvalidRegistration,
 			"Duplicate directory ID in request"},

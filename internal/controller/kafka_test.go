@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"tidemark/internal/metadata"
-	"tidemark/internal/wire"
 	"tidemark/record"
 )
 
@@ -35,21 +34,21 @@ func readKafkaLog(t *testing.T) *kafkaLog {
 		if h.IsControl() {
 			continue
 		}
-		r := wire.NewReader(entry[record.HeaderSize:])
-		for i := range h.Count {
-			r.Varint()
-			r.Int8()
-			r.Varlong()
-			r.Varint()
-			r.VarintBytes()
-			value := r.VarintBytes()
-			r.Varint()
+		it, err := record.NewIterator(entry, record.IterOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for it.Next() {
+			value := it.Record().Value
 			rec, err := metadata.DecodeRecord(value)
 			if err != nil {
 				t.Fatal(err)
 			}
-			offset := h.BaseOffset + int64(i)
+			offset := it.Record().Offset
 			log.records[offset], log.values[offset] = rec, value
+		}
+		if it.Err() != nil {
+			t.Fatal(it.Err())
 		}
 	}
 	return log

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/filecache"
 	"tidemark/internal/group"
 	"tidemark/internal/index"
 	"tidemark/internal/logdir"
@@ -65,7 +66,7 @@ func groupsOnDisk(b *testing.B) *Groups {
 	image := testImage(b, map[string]int{OffsetsTopic: 1})
 	set, err := logdir.Open(logdir.Options{FS: vfs.OS(), Dirs: []string{b.TempDir()},
 		Settings: logdir.DefaultSettings(), Clock: time.Now, NewID: func() [16]byte { return [16]byte{15: 1} },
-		Scheduler: idle{}, Files: index.NewFileCache(vfs.OS(), 64), Pages: index.NewCache(1 << 20)})
+		Scheduler: idle{}, Files: filecache.New(vfs.OS(), 64), Pages: index.NewCache(1 << 20)})
 	check(err)
 	check(set.Format("test", 1))
 	check(set.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/filecache"
 	"tidemark/internal/group"
 	"tidemark/internal/index"
 	"tidemark/internal/logdir"
@@ -85,7 +86,7 @@ func (d *disk) start() {
 	guarded := dyingFS{d.fs, func() { d.write() }}
 	set, err := logdir.Open(logdir.Options{FS: guarded, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: d.clock, NewID: func() [16]byte { return [16]byte{15: 1} }, Scheduler: idle{},
-		Files: index.NewFileCache(guarded, 64), Pages: index.NewCache(1 << 20)})
+		Files: filecache.New(guarded, 64), Pages: index.NewCache(1 << 20)})
 	d.check(err)
 	if _, found := set.Identity(); !found {
 		d.check(set.Format("test", 1))

@@ -204,9 +204,6 @@ func (m *Machine) Unloaded(err error) {
 	}
 }
 
-// Len is the number of groups.
-func (m *Machine) Len() int { return len(m.groups) }
-
 // classicGroup finds a classic group; nil when there is none.
 func (m *Machine) classicGroup(id string) *classic {
 	c, _ := m.groups[id].(*classic)

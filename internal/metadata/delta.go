@@ -18,7 +18,6 @@ type Delta struct {
 	features bool
 	security bool // ACLs, SCRAM credentials, delegation tokens
 	quotas   bool
-	producer bool
 }
 
 // NewDelta returns a Delta that changes nothing yet.
@@ -35,7 +34,7 @@ func NewDelta(base *Image) *Delta {
 func FullDelta(image *Image) *Delta {
 	d := NewDelta(NewImage())
 	d.next = *image
-	d.features, d.security, d.quotas, d.producer = true, true, true, true
+	d.features, d.security, d.quotas = true, true, true
 	for t := range image.Topics() {
 		d.topics[t.ID] = struct{}{}
 	}
@@ -47,9 +46,6 @@ func FullDelta(image *Image) *Delta {
 	}
 	return d
 }
-
-// Base is the image that the delta began with.
-func (d *Delta) Base() *Image { return d.base }
 
 // Image is the image after the records replayed so far. Later calls of Replay
 // do not change it.
@@ -122,9 +118,6 @@ func (d *Delta) SecurityChanged() bool { return d.security }
 
 // QuotasChanged reports whether a client quota was touched.
 func (d *Delta) QuotasChanged() bool { return d.quotas }
-
-// ProducerIDsChanged reports whether a block of producer ids was given out.
-func (d *Delta) ProducerIDsChanged() bool { return d.producer }
 
 // LocalPartition is one partition that a broker has, or had, a replica of.
 type LocalPartition struct {
@@ -199,5 +192,4 @@ func (d *Delta) absorb(child *Delta) {
 	d.features = d.features || child.features
 	d.security = d.security || child.security
 	d.quotas = d.quotas || child.quotas
-	d.producer = d.producer || child.producer
 }

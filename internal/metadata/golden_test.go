@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/wire"
 	"tidemark/record"
 	"tidemark/test/golden"
 )
@@ -46,32 +45,24 @@ func readBatches(t testing.TB, file string) (batches []Batch, raw [][]byte) {
 			continue
 		}
 		b := Batch{BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Epoch: h.LeaderEpoch, TimestampMs: h.MaxTimestamp}
-		r := wire.NewReader(entry[record.HeaderSize:])
-		for range h.Count {
-			value := recordValue(r)
+		it, err := record.NewIterator(entry, record.IterOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for it.Next() {
+			value := it.Record().Value
 			rec, err := DecodeRecord(value)
 			if err != nil {
 				t.Fatalf("%s: batch %d: %v", file, h.BaseOffset, err)
 			}
 			b.Records, raw = append(b.Records, rec), append(raw, value)
 		}
-		if r.Err() != nil || r.Len() != 0 {
-			t.Fatalf("%s: batch %d: %v", file, h.BaseOffset, r.Err())
+		if it.Err() != nil {
+			t.Fatalf("%s: batch %d: %v", file, h.BaseOffset, it.Err())
 		}
 		batches = append(batches, b)
 	}
 	return batches, raw
-}
-
-func recordValue(r *wire.Reader) []byte {
-	r.Varint()  // length
-	r.Int8()    // attributes
-	r.Varlong() // timestamp delta
-	r.Varint()  // offset delta
-	r.VarintBytes()
-	value := r.VarintBytes()
-	r.Varint() // headers
-	return value
 }
 
 // TestKafkaRecordsRoundTrip decodes and encodes every record that Kafka wrote.

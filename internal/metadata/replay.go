@@ -67,7 +67,6 @@ func (d *Delta) replay(body Body) error {
 	case *FeatureLevelRecord:
 		return d.replayFeature(r)
 	case *ProducerIDsRecord:
-		d.producer = true
 		d.next.nextProducerID = r.NextProducerID
 	case *NoOpRecord, *ZkMigrationStateRecord:
 	case *BeginTransactionRecord, *EndTransactionRecord, *AbortTransactionRecord:

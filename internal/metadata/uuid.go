@@ -15,15 +15,10 @@ var (
 	ZeroUUID = UUID{}
 	// DirUnassigned means that the broker has yet to choose a directory.
 	DirUnassigned = UUID{15: 1}
-	// DirLost means that the replica is in a directory that was lost.
-	DirLost = UUID{15: 2}
 )
 
 // String is the URL-safe base64 form without padding, 22 characters.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
-
-// IsZero reports whether u stands for "none".
-func (u UUID) IsZero() bool { return u == ZeroUUID }
 
 // Compare orders ids by their bytes.
 func (u UUID) Compare(v UUID) int { return bytes.Compare(u[:], v[:]) }

@@ -31,7 +31,7 @@ func FuzzRequest(f *testing.F) {
 	table := NewTable(Wide, everything())
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		within(t, len(frame), func() {
-			h, body, err := ParseRequestHeader(frame)
+			h, body, err := ParseRequestHeaderNames(frame, nil)
 			if err != nil {
 				if !isMalformed(err) {
 					t.Fatal(err)

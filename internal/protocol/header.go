@@ -18,18 +18,12 @@ type RequestHeader struct {
 	ClientID *string
 }
 
-// ParseRequestHeader splits a frame, without its 4 bytes of size, into header
-// and body; the body aliases the frame. Errors: *MalformedError, also for a
-// key that Kafka 4.3.1 does not know.
+// ParseRequestHeaderNames splits a frame, without its 4 bytes of size, into header and body. The body aliases the
+// frame. If names is not nil, it caches the client id, so that a connection that repeats the id does not allocate.
+// The error is a *MalformedError, also for a key that Kafka 4.3.1 does not know.
 //
 // Kafka: the client id is never a compact string, so that an old broker can
 // read the header of a newer ApiVersions request.
-func ParseRequestHeader(frame []byte) (RequestHeader, []byte, error) {
-	return ParseRequestHeaderNames(frame, nil)
-}
-
-// ParseRequestHeaderNames is [ParseRequestHeader] with the client id kept in
-// names, so that a connection which repeats it does not allocate.
 func ParseRequestHeaderNames(frame []byte, names *Names) (RequestHeader, []byte, error) {
 	h := RequestHeader{Key: -1, Version: -1}
 	r := newReader(frame, false)

@@ -118,7 +118,7 @@ func TestRequestHeaders(t *testing.T) {
 					f = kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))
 				}
 				frame := f.AppendRequest(nil, req, 77)[4:]
-				h, body, err := ParseRequestHeader(frame)
+				h, body, err := ParseRequestHeaderNames(frame, nil)
 				want := RequestHeader{Key: a.key, Version: v, CorrelationID: 77, ClientID: clientID}
 				if d := cmp.Diff(want, h); err != nil || d != "" {
 					t.Fatalf("key %d version %d: %v %s", a.key, v, err, d)

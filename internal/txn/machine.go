@@ -92,9 +92,6 @@ func New(o Options) *Machine {
 	return &Machine{o: o, byID: map[string]*txn{}}
 }
 
-// Len is the number of transactional ids.
-func (m *Machine) Len() int { return len(m.byID) }
-
 // Replay takes in one record of the log while it is loaded; a nil value is a tombstone.
 //
 // Errors: ErrUnknownKey and those of a malformed record; the machine has not changed then, and the caller may go on.

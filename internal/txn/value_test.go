@@ -100,8 +100,8 @@ func TestGoldenPartitionLoads(t *testing.T) {
 			t.Error(diff)
 		}
 	}
-	if m.Len() != len(want) {
-		t.Errorf("%d ids, want %d", m.Len(), len(want))
+	if len(m.byID) != len(want) {
+		t.Errorf("%d ids, want %d", len(m.byID), len(want))
 	}
 }
 
@@ -168,8 +168,8 @@ func TestMalformedRecords(t *testing.T) {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	if m.Len() != 0 {
-		t.Errorf("%d ids", m.Len())
+	if len(m.byID) != 0 {
+		t.Errorf("%d ids", len(m.byID))
 	}
 }
 

@@ -25,9 +25,6 @@ func AppendUint16(b []byte, v uint16) []byte { return binary.BigEndian.AppendUin
 // AppendInt32 appends four bytes.
 func AppendInt32(b []byte, v int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(v)) }
 
-// AppendUint32 appends four bytes.
-func AppendUint32(b []byte, v uint32) []byte { return binary.BigEndian.AppendUint32(b, v) }
-
 // AppendInt64 appends eight bytes.
 func AppendInt64(b []byte, v int64) []byte { return binary.BigEndian.AppendUint64(b, uint64(v)) }
 

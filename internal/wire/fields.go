@@ -21,10 +21,6 @@ func (r *Reader) Bytes() []byte { return r.bytesOrNil(int(r.Int32())) }
 // CompactBytes takes COMPACT_BYTES or COMPACT_NULLABLE_BYTES, as [Reader.Bytes].
 func (r *Reader) CompactBytes() []byte { return r.bytesOrNil(r.compactLen()) }
 
-// VarintBytes takes the byte field of a record: varint length, negative for
-// nil.
-func (r *Reader) VarintBytes() []byte { return r.bytesOrNil(max(int(r.Varint()), -1)) }
-
 // ArrayLen takes the length of an ARRAY: int32, -1 for null. minSize is the
 // least number of bytes an element takes (at least 1); more elements than the
 // rest of the input can hold is ErrLength, so the result is safe to allocate by.

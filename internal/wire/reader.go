@@ -32,9 +32,6 @@ func (r *Reader) Pos() int { return r.pos }
 // Len is the number of bytes left.
 func (r *Reader) Len() int { return len(r.b) - r.pos }
 
-// Rest takes all that is left; it aliases the input.
-func (r *Reader) Rest() []byte { return r.Raw(r.Len()) }
-
 // Raw takes n bytes, which alias the input. A negative n is ErrLength.
 func (r *Reader) Raw(n int) []byte {
 	if r.err != nil {
@@ -129,30 +126,6 @@ func (r *Reader) Uvarint() uint32 {
 func (r *Reader) Varint() int32 {
 	u := r.Uvarint()
 	return int32(u>>1) ^ -int32(u&1)
-}
-
-// Varlong takes a zig-zag variable-length int64.
-func (r *Reader) Varlong() int64 {
-	if r.err != nil {
-		return 0
-	}
-	v, n := Varlong(r.b[r.pos:])
-	if !r.took(n) {
-		return 0
-	}
-	return v
-}
-
-// Uvarlong takes an unsigned variable-length integer of up to 64 bits.
-func (r *Reader) Uvarlong() uint64 {
-	if r.err != nil {
-		return 0
-	}
-	v, n := Uvarlong(r.b[r.pos:])
-	if !r.took(n) {
-		return 0
-	}
-	return v
 }
 
 func (r *Reader) took(n int) bool {
