@@ -83,7 +83,7 @@ func (w *waits) Most() int64     { return w.bound }
 // a large one that is put together. Small bodies with much in them are no exception.
 func TestMemoryGrowsWithRecords(t *testing.T) {
 	const large = 24 << 20
-	for codec := Gzip; codec <= Zstd; codec++ {
+	for _, codec := range codecsFrom(Gzip) {
 		o := DefaultBuilderOptions()
 		o.Codec = codec
 		b := NewBuilder(o)

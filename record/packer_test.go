@@ -11,7 +11,7 @@ import (
 func TestLargeBatches(t *testing.T) {
 	noise := make([]byte, 3*packAt)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
-	for codec := None; codec <= Zstd; codec++ {
+	for _, codec := range codecsFrom(None) {
 		for _, sizes := range [][]int{
 			{packAt - 100, 200, 5}, {3 * packAt}, {10, 2*packAt + 7, 100, packAt}, make([]int, 300_000),
 		} {
@@ -61,7 +61,7 @@ func checkLarge(t *testing.T, what string, batch []byte, sizes []int, noise []by
 func TestBatchAboveItsBound(t *testing.T) {
 	noise := make([]byte, 12*packAt)
 	_, _ = rand.NewChaCha8([32]byte{2}).Read(noise)
-	for codec := None; codec <= Zstd; codec++ {
+	for _, codec := range codecsFrom(None) {
 		o := DefaultBuilderOptions()
 		o.Codec = codec
 		build := func(most int) ([]byte, int64, uint64) {
@@ -83,4 +83,12 @@ func TestBatchAboveItsBound(t *testing.T) {
 			t.Errorf("%v: a batch above the bound has %d bytes, measured %d of %d, allocated %d", codec, len(got), n, size, took)
 		}
 	}
+}
+
+// codecsFrom returns the codecs from first on for a test with megabytes of data. With -short it returns one fast codec.
+func codecsFrom(first Codec) []Codec {
+	if testing.Short() {
+		return []Codec{Snappy}
+	}
+	return []Codec{None, Gzip, Snappy, LZ4, Zstd}[first:]
 }

@@ -22,7 +22,7 @@ func oneRecord(t testing.TB, codec Codec, size int) []byte {
 // value is left out.
 func TestLargeRecordsCostTheirSize(t *testing.T) {
 	const size = 2 << 20
-	for codec := None; codec <= Zstd; codec++ {
+	for _, codec := range codecsFrom(None) {
 		for _, skip := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%v/%v", codec, skip), func(t *testing.T) {
 				moved := func(size int) int64 {

@@ -80,6 +80,7 @@ func consumeValues(t *testing.T, b *Broker, topic string, n int) []string {
 }
 
 func TestRecordsSurviveACleanRestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, dir, nil)
 	admin := kadm.NewClient(client(t, b))
@@ -105,6 +106,7 @@ func TestRecordsSurviveACleanRestart(t *testing.T) {
 }
 
 func TestAdminPort(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	for path, want := range map[string]string{"/live": "live", "/ready": "ready",
 		"/metrics": "tidemark_start_milliseconds"} {
@@ -137,6 +139,7 @@ func get(t *testing.T, b *Broker, path string) (status int, body string) {
 
 // TestScrubProves has a broker look through segments that have no seals, and tell so.
 func TestScrubProves(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, dir, nil)
 	c := client(t, b, kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -166,6 +169,7 @@ func TestScrubProves(t *testing.T) {
 }
 
 func TestASecondBrokerOnTheDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	startBroker(t, dir, nil)
 	_, err := Start(t.Context(), Options{Properties: map[string]string{"log.dirs": dir,
@@ -176,6 +180,7 @@ func TestASecondBrokerOnTheDirectoryIsRefused(t *testing.T) {
 }
 
 func TestNoNewClusterBesidePartitions(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "a-0"), 0o755); err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 
 // TestCompactionByConfigs compacts topics of a running broker when configs say so: of a topic, and of the broker.
 func TestCompactionByConfigs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, dir, map[string]string{"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": "1"})
 	cl := client(t, b)

@@ -13,6 +13,7 @@ import (
 // TestFlushMsWithoutEffectIsNamed: flush.ms does nothing as long as no log is looked at for it, which is the default. A
 // warning says so once for each setting, and names the one that is missing.
 func TestFlushMsWithoutEffectIsNamed(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		more map[string]string

@@ -56,12 +56,16 @@ func isWritten(name string) bool {
 // TestFullDisk stops and starts a broker whose disk is full. It serves what is there and takes the deletion of
 // records and of topics; when that has made room, records are taken again, and nothing is lost.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	disks := map[string]smallDisk{"calls that fail": fullByCalls(t)}
 	if small, ok := mountSmall(t); ok {
 		disks["a file system of 16 MB"] = small
 	}
 	for name, disk := range disks {
-		t.Run(name, func(t *testing.T) { checkFullDisk(t, disk) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkFullDisk(t, disk)
+		})
 	}
 }
 

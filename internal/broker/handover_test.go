@@ -36,6 +36,7 @@ func startLogged(t *testing.T, o Options) (b *Broker, logged string) {
 
 // A start that makes a partition anew says what was there.
 func TestMissingPartitionIsNamed(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	b := startBroker(t, dir, nil)
 	c := client(t, b)
@@ -65,6 +66,7 @@ func TestMissingPartitionIsNamed(t *testing.T) {
 
 // The copy that Kafka had begun for another log directory is shown as such, and goes when the partition is to stay.
 func TestHalfMovedPartition(t *testing.T) {
+	t.Parallel()
 	dirs := usedDirs(t, "d", "e")
 	for i, dir := range dirs {
 		from, to := filepath.Join(dir, "a-0"), filepath.Join(dirs[1-i], "a-0.6f7caada4be843dbaf633b7373e811e9-future")
@@ -105,6 +107,7 @@ func TestHalfMovedPartition(t *testing.T) {
 
 // Partitions and metadata behind links are served, partitions by the embedded store too.
 func TestLinkedPartitionIsServed(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	b := startBroker(t, dir, nil)
 	produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
@@ -131,6 +134,7 @@ func TestLinkedPartitionIsServed(t *testing.T) {
 
 // A partition whose disk is not mounted is offline, beside others, and is there again when the disk is.
 func TestPartitionWithoutItsDisk(t *testing.T) {
+	t.Parallel()
 	dirs := usedDirs(t, "d", "e")
 	found, err := filepath.Glob(filepath.Join(filepath.Dir(dirs[0]), "*", "a-0"))
 	if err != nil || len(found) != 1 {
@@ -161,6 +165,7 @@ func TestPartitionWithoutItsDisk(t *testing.T) {
 }
 
 func TestClusterIDAppliesOnlyToNewDirectories(t *testing.T) {
+	t.Parallel()
 	const first, second = "MkU3OEVBNTcwNTJENDM2Qk", "5L6g3nShT-eMCtK--X86sw"
 	dir := t.TempDir()
 	for _, id := range []string{first, first, "", second} {

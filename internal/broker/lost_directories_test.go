@@ -134,6 +134,7 @@ type lossCase struct {
 
 // One of two disks is lost: the broker serves the other, makes nothing again, and takes the disk in when it is back.
 func TestOneDiskOfTwoIsLost(t *testing.T) {
+	t.Parallel()
 	for _, c := range []lossCase{
 		{name: "below a plain file", lose: func(t *testing.T, dir string) { write(t, dir, "") }},
 		{name: "missing", lose: func(*testing.T, string) {}},
@@ -218,6 +219,7 @@ func ask(t *testing.T, b *Broker, path string) (code int, body string) {
 
 // A broker all of whose disks fail while it runs is alive and not ready.
 func TestNotReadyWithoutADisk(t *testing.T) {
+	t.Parallel()
 	d := makeTwoDisks(t)
 	disk := &brokenDisk{below: filepath.Dir(d.first), err: syscall.EIO,
 		only: func(op faultfs.Op) bool { return op == faultfs.WriteAt }}
@@ -257,6 +259,7 @@ func (d twoDisks) checkNotMade(t *testing.T) {
 // A disk that is gone for good: its partitions stay offline until the loss is accepted, then they are empty. The old
 // disk may come back later.
 func TestLostLogsAreAccepted(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		replace func(t *testing.T, d twoDisks) []string
@@ -320,6 +323,7 @@ func TestLostLogsAreAccepted(t *testing.T) {
 // Without the directory of the metadata log there is no start, not even when losses are accepted. The refusal names the
 // command that serves the rest for reading.
 func TestLostMetadataDirectoryIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		lose func(t *testing.T, dir string)
@@ -355,6 +359,7 @@ func TestLostMetadataDirectoryIsRefused(t *testing.T) {
 
 // Log directories in another order: the refusal says where the metadata log is, and with that the broker starts.
 func TestMetadataLogInAnotherDirectory(t *testing.T) {
+	t.Parallel()
 	d := makeTwoDisks(t)
 	_, err := startOn(t, vfs.OS(), false, d.second, d.first)
 	if want := "--set metadata.log.dir=" + d.first; err == nil || !strings.Contains(err.Error(), want) {

@@ -15,10 +15,12 @@ import (
 // all topics and records, knows each partition where it was, keeps the old file, and writes one that the next start can
 // read.
 func TestMalformedFilesOfANode(t *testing.T) {
+	t.Parallel()
 	for _, file := range []string{"first/__cluster_metadata-0/quorum-state", "first/bootstrap.checkpoint",
 		"first/meta.properties", "second/meta.properties"} {
 		for content, data := range map[string]string{"zeros": string(make([]byte, 100)), "empty": "", "torn": "{\"clus"} {
 			t.Run(file+" "+content, func(t *testing.T) {
+				t.Parallel()
 				d := makeTwoDisks(t)
 				name := filepath.Join(filepath.Dir(d.first), file)
 				write(t, name, data)
@@ -48,6 +50,7 @@ func TestMalformedFilesOfANode(t *testing.T) {
 
 // A meta.properties that is gone is written again with the id by which the metadata knows the directory.
 func TestMissingIdentityOfOneDirectory(t *testing.T) {
+	t.Parallel()
 	d := makeTwoDisks(t)
 	for _, dir := range []string{d.first, d.second} {
 		name := filepath.Join(dir, checkpoint.MetaPropertiesFile)
@@ -71,6 +74,7 @@ func TestMissingIdentityOfOneDirectory(t *testing.T) {
 
 // The only meta.properties cannot be made up for: the cluster's id is nowhere else.
 func TestOnlyIdentityIsNeeded(t *testing.T) {
+	t.Parallel()
 	dirs := usedDirs(t, "d")
 	write(t, filepath.Join(dirs[0], "meta.properties"), "")
 	_, err := startOn(t, vfs.OS(), false, dirs[0])

@@ -154,6 +154,7 @@ func (c refusedCase) check(t *testing.T) {
 
 // What a newer Kafka may have written is not led.
 func TestUnknownMetadataIsRefusedUntouched(t *testing.T) {
+	t.Parallel()
 	level := func(name string, level int16) func(t *testing.T) []byte {
 		return func(t *testing.T) []byte { return featureLevel(t, name, level) }
 	}
@@ -179,6 +180,7 @@ func TestUnknownMetadataIsRefusedUntouched(t *testing.T) {
 
 // A directory that is not this node's alone is not led.
 func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
+	t.Parallel()
 	for _, c := range []refusedCase{
 		{"strays at the adoption", nil, func(t *testing.T, _ []string) ([]string, map[string]string) {
 			return []string{kafkaDir(t, true)}, nil
@@ -249,6 +251,7 @@ func runNamedCommand(t *testing.T, err error) {
 // Folders of partitions that the metadata does not know are renamed at the first start after another program's only
 // when that is wanted; a directory of this program's needs no word for it.
 func TestStraysAfterAdoption(t *testing.T) {
+	t.Parallel()
 	dir := kafkaDir(t, true)
 	strays := func() (n int) {
 		for _, e := range must(os.ReadDir(dir)) {
@@ -290,6 +293,7 @@ func must[T any](v T, err error) T {
 }
 
 func TestReplicasElsewhereAreRefused(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	for _, c := range []struct {
 		name     string
@@ -314,6 +318,7 @@ func TestReplicasElsewhereAreRefused(t *testing.T) {
 }
 
 func TestPartitionsTellTheirLogDirectory(t *testing.T) {
+	t.Parallel()
 	dirs := []string{filepath.Join(t.TempDir(), "d"), filepath.Join(t.TempDir(), "e")}
 	b := startBroker(t, strings.Join(dirs, ","), nil)
 	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 4, 1, nil, "a"); err != nil {

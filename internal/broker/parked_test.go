@@ -30,6 +30,7 @@ func waitingFetch() []byte {
 // A consumer that waits costs nothing until something happens: in 5 seconds with 1 000 of them no goroutine of a
 // connection runs and no parked fetch is looked at. One record then answers them all.
 func TestThousandWaitingConsumersCostNothing(t *testing.T) {
+	t.Parallel()
 	quiet := 5 * time.Second
 	if testing.Short() {
 		quiet = time.Second / 2

@@ -176,6 +176,7 @@ func checkRead(t *testing.T, b *Broker, topic string, n int) {
 }
 
 func TestReadOnlyServesWholeDirectories(t *testing.T) {
+	t.Parallel()
 	for _, kill := range []bool{false, true} {
 		t.Run(fmt.Sprintf("killed %v", kill), func(t *testing.T) {
 			b := startReadOnly(t, writtenDirs(t, 20, kill, "d", "e")...)
@@ -193,6 +194,7 @@ func TestReadOnlyServesWholeDirectories(t *testing.T) {
 
 // A partition's folder alone is enough: its id is made of its name, and gaps have no leader.
 func TestReadOnlyServesBareFolders(t *testing.T) {
+	t.Parallel()
 	from, to := writtenDirs(t, 20, false, "d")[0], t.TempDir()
 	for _, name := range []string{"a-1", "a-3"} {
 		if err := os.CopyFS(filepath.Join(to, name), os.DirFS(filepath.Join(from, name))); err != nil {
@@ -230,6 +232,7 @@ func TestReadOnlyServesBareFolders(t *testing.T) {
 }
 
 func TestReadOnlyRefusesChanges(t *testing.T) {
+	t.Parallel()
 	b := startReadOnly(t, writtenDirs(t, 3, false, "d")...)
 	c := client(t, b)
 	admin := kadm.NewClient(c)
@@ -270,6 +273,7 @@ func TestReadOnlyRefusesChanges(t *testing.T) {
 }
 
 func TestReadOnlyRefusesConflicts(t *testing.T) {
+	t.Parallel()
 	first, second := writtenDirs(t, 20, false, "d")[0], writtenDirs(t, 20, false, "d")[0]
 	copied := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(copied, os.DirFS(first)); err != nil {
@@ -319,6 +323,7 @@ func TestReadOnlyRefusesConflicts(t *testing.T) {
 
 // Small files that cannot be read are mended. A partition that cannot be read leaves the others served.
 func TestReadOnlyGoesOnWithoutWhatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	dir := writtenDirs(t, 20, false, "d")[0]
 	for _, name := range []string{"meta.properties", "recovery-point-offset-checkpoint", "log-start-offset-checkpoint",
 		"replication-offset-checkpoint", "a-1/partition.metadata", "a-3/leader-epoch-checkpoint"} {
@@ -334,6 +339,7 @@ func TestReadOnlyGoesOnWithoutWhatCannotBeRead(t *testing.T) {
 
 // Records above the high watermark that the broker knew last are served, and a line of the log says so.
 func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
+	t.Parallel()
 	dir := writtenDirs(t, 20, false, "d")[0]
 	write(t, filepath.Join(dir, "replication-offset-checkpoint"), "0\n2\na 0 7\na 1 20\n")
 	var logged bytes.Buffer
@@ -355,6 +361,7 @@ func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
 
 // The directories of a broker of ZooKeeper's time say whose they are in another way.
 func TestReadOnlyServesZooKeeperDirectories(t *testing.T) {
+	t.Parallel()
 	dir := writtenDirs(t, 20, false, "d")[0]
 	write(t, filepath.Join(dir, "meta.properties"), "version=0\nbroker.id=7\ncluster.id=x\n")
 	b := startReadOnly(t, dir)
@@ -365,6 +372,7 @@ func TestReadOnlyServesZooKeeperDirectories(t *testing.T) {
 }
 
 func TestDerivedIDs(t *testing.T) {
+	t.Parallel()
 	seen := map[metadata.UUID]bool{}
 	for i := range 1000 {
 		id := derivedID(fmt.Sprint("topic t", i))
@@ -397,6 +405,7 @@ func describeTopic(t *testing.T, b *Broker, topic string) []string {
 // The metadata log of the directory tells what is configured, how many partitions there are, and the id of a topic
 // whose folders do not.
 func TestReadOnlyReadsTheMetadataLog(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "d")
 	b := startBroker(t, dir, map[string]string{"log.index.size.max.bytes": "4096"})
 	admin := kadm.NewClient(client(t, b))
@@ -454,6 +463,7 @@ func TestReadOnlyReadsTheMetadataLog(t *testing.T) {
 
 // Without a metadata log, or with that of another topic of the same name, a line of the log says what is not known.
 func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
+	t.Parallel()
 	start := func(dir string) (*Broker, string) {
 		var logged bytes.Buffer
 		b, err := Start(t.Context(), Options{ReadOnly: []string{dir}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
@@ -488,6 +498,7 @@ func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
 
 // A directory of Kafka's is served with the ids, partitions, configs and committed offsets that Kafka told of it.
 func TestReadOnlyTellsWhatKafkaTold(t *testing.T) {
+	t.Parallel()
 	c := golden.Load(t, "13-data")
 	b := startReadOnly(t, c.TreePath(t, golden.Data))
 	admin := kadm.NewClient(client(t, b))

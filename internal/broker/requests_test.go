@@ -30,6 +30,7 @@ func sum(t *testing.T, b *Broker, histogram, api string) float64 {
 
 // The time for which a fetch waits for data counts in one histogram, not in the other.
 func TestWaitingIsNoWork(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	createTopic(t, b, "a")
 	r := kmsg.NewPtrFetchRequest()
@@ -51,6 +52,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 // With a codec for __consumer_offsets, a commit that is too large for a batch uncompressed is taken, and is there after
 // a restart.
 func TestOffsetsAreCompressed(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for codec := 0; codec <= 4; codec++ {
 		b := startBroker(t, dir, map[string]string{"offsets.topic.compression.codec": fmt.Sprint(codec),
@@ -85,6 +87,7 @@ func TestOffsetsAreCompressed(t *testing.T) {
 }
 
 func TestSlowLookupThreshold(t *testing.T) {
+	t.Parallel()
 	for ms, want := range map[string]int{"0": 1, "-1": 0, "3600000": 0} {
 		var log strings.Builder
 		b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),

@@ -14,6 +14,7 @@ import (
 
 // What a broker logs, answers and counts shows none of the secrets in its configs, static and dynamic ones.
 func TestSecretsAreNeverShown(t *testing.T) {
+	t.Parallel()
 	const secret = "topsecret"
 	var log bytes.Buffer
 	props := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",

@@ -53,6 +53,7 @@ func waitFor(t *testing.T, what string, happened func() bool) {
 
 // A fetch that waits for a minute is answered when the broker stops, and does not hold it up.
 func TestStopAnswersAWaitingFetch(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	createTopic(t, b, "a")
 	c := dial(t, b)
@@ -74,6 +75,7 @@ func TestStopAnswersAWaitingFetch(t *testing.T) {
 
 // A client that does not read its answers does not hold up the stop, which is in good order all the same.
 func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	createTopic(t, b, "a")
 	producer := client(t, b, kgo.DefaultProduceTopic("a"), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -98,6 +100,7 @@ func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 
 // A member that waits for the others of its group is answered when the broker stops.
 func TestStopAnswersAMemberThatJoins(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), map[string]string{"group.initial.rebalance.delay.ms": "600000"})
 	c := client(t, b)
 	find := kmsg.NewPtrFindCoordinatorRequest()
@@ -129,6 +132,7 @@ func TestStopAnswersAMemberThatJoins(t *testing.T) {
 
 // While a request's topics are being created, the metadata can be changed and the broker stopped.
 func TestStopWhileTopicsAreCreated(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	b := startBroker(t, dir, nil)
 	m := kmsg.NewPtrMetadataRequest()
@@ -151,6 +155,7 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 
 // The first answer for a topic that it creates names the leader, which takes records at once.
 func TestMetadataNamesTheLeaderOfANewTopic(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
 	c := client(t, b)
 	m := kmsg.NewPtrMetadataRequest()
@@ -167,6 +172,7 @@ func TestMetadataNamesTheLeaderOfANewTopic(t *testing.T) {
 
 // A request that asks for more new partitions than one CreateTopics may create gets none, as in Kafka.
 func TestMetadataDoesNotCreateTooManyTopics(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, t.TempDir(), map[string]string{"num.partitions": "5001"})
 	c := client(t, b)
 	m := kmsg.NewPtrMetadataRequest()

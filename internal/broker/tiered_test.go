@@ -23,6 +23,7 @@ func setTopicConfig(t *testing.T, dir, topic, key, value string) {
 }
 
 func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
+	t.Parallel()
 	for _, c := range []refusedCase{
 		{"one topic", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
 			setTopicConfig(t, dirs[0], "a", tieredKey, "true")
@@ -41,6 +42,7 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 
 // A topic that was tiered once is none any more: Kafka has deleted what was in remote storage.
 func TestFormerTieredTopicIsServed(t *testing.T) {
+	t.Parallel()
 	dirs := usedDirs(t, "d")
 	setTopicConfig(t, dirs[0], "a", tieredKey, "true")
 	setTopicConfig(t, dirs[0], "a", tieredKey, "false")
@@ -49,6 +51,7 @@ func TestFormerTieredTopicIsServed(t *testing.T) {
 
 // Leader epochs that were cut are named before Kafka starts on the directory and deletes what is in remote storage.
 func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
+	t.Parallel()
 	dir := usedDirs(t, "d")[0]
 	setTopicConfig(t, dir, "a", tieredKey, "true")
 	for folder, epochs := range map[string]string{"a-0": "0\n1\n0 62\n", "a-1": "0\n1\n0 0\n"} {
@@ -70,6 +73,7 @@ func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 
 // The embedded store refuses every directory of a node, and with it those that have tiered topics.
 func TestStoreRefusesTieredDirectory(t *testing.T) {
+	t.Parallel()
 	dir := usedDirs(t, "d")[0]
 	setTopicConfig(t, dir, "a", tieredKey, "true")
 	before := treeHash(t, dir)
@@ -82,6 +86,7 @@ func TestStoreRefusesTieredDirectory(t *testing.T) {
 }
 
 func TestReadOnlyNamesTieredTopics(t *testing.T) {
+	t.Parallel()
 	dir := usedDirs(t, "d")[0]
 	setTopicConfig(t, dir, "a", tieredKey, "true")
 	_, log := startLogged(t, Options{ReadOnly: []string{dir}})

@@ -12,7 +12,7 @@ import (
 // log that takes its time, a coordinator that changes, members that die and begin anew, and a topic that is deleted.
 // Members commit offsets all the time: none that was fenced may. When the network is good again, the group must settle.
 func TestSimulation(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range seeds(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, simulatedMembers, badMs) })
 	}
 }
@@ -354,4 +354,12 @@ func (c *client) again(err error) {
 		c.memberID, c.generation = "", NoGeneration
 	}
 	c.s.after(100, c.join)
+}
+
+// seeds returns how many seeds a simulation runs: n, or a tenth of n with -short.
+func seeds(n uint64) uint64 {
+	if testing.Short() {
+		return n / 10
+	}
+	return n
 }

@@ -1,0 +1,16 @@
+package broker
+
+import (
+	"flag"
+	"os"
+	"testing"
+)
+
+// TestMain runs more tests at once than there are cores, because they mostly wait for timers and syncs. The flag
+// -parallel overrides this.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "16"); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
