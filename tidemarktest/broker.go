@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,46 +15,53 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/metadata"
+	"tidemark/internal/protocol"
 	"tidemark/vfs"
 )
 
 // memoryDir is the log directory of a broker in memory.
 const memoryDir = "/tidemark"
 
-// stopTimeout is how long requests in flight may take at a stop.
+// stopTimeout limits how long a stop waits for requests in flight.
 const stopTimeout = 10 * time.Second
 
-// Options say what broker to start. The zero value is a broker in memory.
+// Options configure a broker. With the zero value, the broker keeps its data in memory.
 type Options struct {
-	// Dir is the log directory (log.dirs), made when it is absent; "": in memory, gone with the Broker.
+	// Dir is the log directory (log.dirs), which is created if needed. If Dir is empty, the data stays in memory.
 	Dir string
-	// Config are broker configs, as in a server.properties file.
+	// Config holds broker configs, as in a server.properties file.
 	Config map[string]string
-	// Logger is told what the broker does; nil: nobody.
+	// Logger receives the broker's log. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// Broker is a running broker.
+// Broker is a broker inside the test process. Its methods are safe for concurrent use.
 type Broker struct {
 	options Options
 	files   vfs.FS
-	addr    string
-	running *broker.Broker
+	faults  faults
+
+	mu        sync.Mutex   // held during a start or stop
+	addr      atomic.Value // a string; readable without mu, because a stop waits for Fault.Match
+	running   *broker.Broker
+	endFaults context.CancelFunc // ends the delays and hooks of the running broker
 }
 
 // New starts a broker on a free port of the loopback interface and returns when it answers. Stop it with
 // [Broker.Close].
 //
-// Errors: a config that is refused, a log directory that is in use or not this broker's own to lead, the disk.
+// New fails if a config is invalid, or if the log directory is in use, unreadable or part of a larger cluster.
 func New(o Options) (*Broker, error) {
-	b := &Broker{options: o, files: vfs.OS(), addr: "127.0.0.1:0"}
+	b := &Broker{options: o, files: vfs.OS()}
+	b.addr.Store("127.0.0.1:0")
 	if o.Dir == "" {
 		b.files = vfs.NewMem()
 	}
 	return b, b.start()
 }
 
-// Start starts a broker that ends with the test. What [New] would return as an error ends the test.
+// Start starts a broker like [New] and stops it when the test ends. If it cannot start, the test fails.
 func Start(tb testing.TB, o Options) *Broker {
 	tb.Helper()
 	b, err := New(o)
@@ -74,27 +83,34 @@ func (b *Broker) start() error {
 		dir = memoryDir
 	}
 	config := map[string]string{
-		"log.dirs": dir, "listeners": "PLAINTEXT://" + b.addr, "tidemark.admin.listener": "",
+		"log.dirs": dir, "listeners": "PLAINTEXT://" + b.Addr(), "tidemark.admin.listener": "",
 		"group.initial.rebalance.delay.ms": "0",
 	}
 	maps.Copy(config, b.options.Config)
+	serving, endFaults := context.WithCancel(context.Background())
+	intercept := func(next protocol.Handler, image func() *metadata.Image) protocol.Handler {
+		return &interceptor{next: next, image: image, faults: &b.faults, serving: serving}
+	}
 	running, err := broker.Start(context.Background(), broker.Options{
-		Properties: config, Logger: b.options.Logger, FS: b.files})
+		Properties: config, Logger: b.options.Logger, FS: b.files, Intercept: intercept})
 	if err != nil {
+		endFaults()
 		return err
 	}
-	b.running, b.addr = running, running.Addresses()[0]
+	b.running, b.endFaults = running, endFaults
+	b.addr.Store(running.Addresses()[0])
 	return nil
 }
 
-// Addr is HOST:PORT of the broker: what clients take as bootstrap.servers. It stays through [Broker.Restart].
-func (b *Broker) Addr() string { return b.addr }
+// Addr returns the HOST:PORT to use as bootstrap.servers. It stays the same after [Broker.Restart].
+func (b *Broker) Addr() string { return b.addr.Load().(string) }
 
-// CreateTopic makes a topic. configs are topic configs, and may be nil.
+// CreateTopic creates a topic with the given topic configs, which may be nil. It uses an ordinary client, so injected
+// faults apply to it.
 //
-// Errors: those of Kafka, as *kerr.Error; TOPIC_ALREADY_EXISTS among them.
+// If the broker refuses, the error wraps a *kerr.Error, such as kerr.TopicAlreadyExists.
 func (b *Broker) CreateTopic(ctx context.Context, name string, partitions int32, configs map[string]string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
 	if err != nil {
 		return err
 	}
@@ -110,17 +126,27 @@ func (b *Broker) CreateTopic(ctx context.Context, name string, partitions int32,
 	return nil
 }
 
-// Restart stops the broker in good order and starts it again on what it stored, at the same address. After an error
-// the broker is stopped.
+// Restart starts the broker again with the same address, data and injected faults. If the broker is running, Restart
+// first stops it cleanly. To keep the broker down for a while, call [Broker.Close] and later Restart.
 func (b *Broker) Restart() error {
-	return errors.Join(b.Close(), b.start())
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return errors.Join(b.stop(), b.start())
 }
 
-// Close stops the broker in good order. Further calls do nothing.
+// Close stops the broker cleanly and disconnects all clients. Requests that a [Fault] holds up get no response. If the
+// broker is already stopped, Close does nothing.
 func (b *Broker) Close() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.stop()
+}
+
+func (b *Broker) stop() error {
 	if b.running == nil {
 		return nil
 	}
+	b.endFaults()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	running := b.running

@@ -8,8 +8,9 @@
 //		…
 //	}
 //
-// Topics are made on first use unless the config auto.create.topics.enable says otherwise. Consumer groups do not wait
-// for more members (group.initial.rebalance.delay.ms is 0), so tests need not either.
+// Topics are created on first use unless auto.create.topics.enable is false. A new consumer group does not wait for
+// more members (group.initial.rebalance.delay.ms is 0), which keeps tests fast.
 //
-// Concurrency: a Broker's methods but Restart and Close may be called by any goroutine.
+// To test how a program copes with failures, use [Broker.Inject] for error codes, delays and dropped connections, and
+// [Broker.Close] and [Broker.Restart] for an outage.
 package tidemarktest
