@@ -1,3 +1,5 @@
+//go:build long
+
 // Package bank moves money between accounts in transactions while brokers and clients are killed, and checks that no
 // reader of committed records ever sees a transfer by half.
 package bank
@@ -91,7 +93,7 @@ func TestBank(t *testing.T) {
 	b.audit()
 }
 
-// enough tells whether there is something to audit.
+// enough reports whether there is something to audit.
 func (b *bank) enough() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -157,7 +159,7 @@ func (b *bank) transfer(ctx context.Context, client *kgo.Client, name string, rn
 	}
 	commit := rng.IntN(4) > 0
 	if err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
-		return false // nobody knows the outcome
+		return false // the outcome is unknown
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

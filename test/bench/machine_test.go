@@ -18,7 +18,7 @@ import (
 	"tidemark/test/proc"
 )
 
-// machine is what a reader needs to know of where the figures come from.
+// machine describes where the figures were measured.
 type machine struct {
 	CPU          string `json:"cpu"` // as the kernel names it
 	Cores        int    `json:"cores"`
@@ -62,7 +62,7 @@ func thisMachine() (m machine, err error) {
 	return m, err
 }
 
-// procLine is what follows a name and a colon in a file of /proc.
+// procLine returns the text after a name and a colon in a file of /proc.
 func procLine(file, name string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuTime is what a process has used of all cores so far, by the kernel's clock of that process.
+// cpuTime returns the time that a process has used on all cores so far, by the kernel's clock of that process.
 func cpuTime(pid int) (time.Duration, error) {
 	const ofAllThreads = 2
 	var t unix.Timespec
@@ -121,7 +121,7 @@ type meter struct {
 	err    error
 }
 
-// outcome is what a load did in a time.
+// outcome holds the work that a load did while it was measured.
 type outcome struct {
 	ops, bytes int64
 	wall, cpu  time.Duration

@@ -75,7 +75,8 @@ var vocabulary = []string{
 	"updated", "cancelled", "returned", "north", "south", "invoice", "address", "street", "delivery",
 }
 
-// usage is what a process took. Linux counts into peakBytes what the test had when it started the process.
+// usage holds the resources that a process used. Linux counts into peakBytes what the test had when it started the
+// process.
 type usage struct {
 	wall, cpu time.Duration
 	peakBytes int64

@@ -65,7 +65,7 @@ func BenchmarkStartSealed(b *testing.B) {
 		if err := writeSegments(dir, n); err != nil {
 			b.Fatal(err)
 		}
-		for _, who := range []contender{both[1], both[0]} { // Kafka last: it may write indexes anew
+		for _, who := range []contender{both[1], both[0]} { // Kafka last: it may rewrite indexes
 			if who.name == "Kafka" && n > *besideKafka {
 				continue
 			}
@@ -85,8 +85,8 @@ func BenchmarkStartSealed(b *testing.B) {
 	}
 }
 
-// writeSegments makes segments of one record each, behind those of tinySegments that topic t has in a directory that
-// was closed in good order, until there are n.
+// writeSegments makes segments of one record each, after those of tinySegments that topic t has in a directory that was
+// closed in good order, until there are n.
 func writeSegments(dir string, n int) error {
 	logs, err := filepath.Glob(filepath.Join(dir, startTopic+"-0", "*.log"))
 	if err != nil || len(logs) == 0 {
@@ -145,7 +145,7 @@ func reportProcess(b *testing.B, pid int) {
 }
 
 // BenchmarkRecovery starts over a log of which nothing was flushed, after SIGKILL: the time until the first
-// acknowledged record. The figure beside it is what reading the log and its checksums cost, in one go.
+// acknowledged record. The figure beside it shows the cost of one pass over the log and its checksums.
 func BenchmarkRecovery(b *testing.B) {
 	both := contenders(b, nil)
 	dir := filepath.Join(b.TempDir(), "data")

@@ -16,8 +16,8 @@ import (
 var expiredSegments = flag.Int("expired", 10_000, "segments that BenchmarkRetention has deleted")
 
 // BenchmarkRetention has a partition of many segments, each with one old record, lets them expire at once, and appends
-// to the partition all the while: the time from the change of retention.ms until the first offset has moved behind
-// them, and the longest time that an append was waited for, then and before.
+// to the partition all the while: the time from the change of retention.ms until the first offset has moved past them,
+// and the longest time that an append was waited for, then and before.
 func BenchmarkRetention(b *testing.B) {
 	for _, c := range contenders(b, map[string]string{"log.retention.check.interval.ms": "100",
 		"log.initial.task.delay.ms": "100"}) {

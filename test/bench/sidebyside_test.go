@@ -71,7 +71,7 @@ func BenchmarkSideBySide(b *testing.B) {
 	}
 }
 
-// interrupt ends the first time that the process is told to; the second time kills it.
+// interrupt ends at the first signal; a second signal kills the process.
 var interrupt = sync.OnceValue(func() context.Context {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)

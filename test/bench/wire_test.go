@@ -111,7 +111,7 @@ func appendFrame(dst []byte, r kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(dst, r, 1)
 }
 
-// question is the frame of a request in which one number is set anew each time.
+// question is the frame of a request in which one number changes each time.
 type question struct {
 	frame []byte
 	at    int // where the number is

@@ -51,7 +51,7 @@ type answer struct {
 	Version  string
 	Topics   []string
 	Records  []seen
-	Assigned []string // "topic-partition"; nil: the client does not tell
+	Assigned []string // "topic-partition"; nil: the client does not report them
 	Offset   int64
 }
 

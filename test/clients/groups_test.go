@@ -66,7 +66,7 @@ func (m *members) shared(t *testing.T, each int) {
 		all := make(map[string]bool)
 		for _, partitions := range m.assigned {
 			if partitions == nil && m.r.client.silent {
-				return true // its client does not tell; the values that are read do
+				return true // its client reports no assignment; the values that it reads show it
 			}
 			if len(partitions) != each {
 				return false
@@ -108,7 +108,7 @@ func (r *run) newMembers(t *testing.T, name string) *members {
 	return m
 }
 
-// group lets a second member join and leave: the partitions are shared anew each time, and everything is read.
+// group lets a second member join and leave: the partitions are reassigned each time, and everything is read.
 func (r *run) group(t *testing.T, a assignor) {
 	m := r.newMembers(t, "group-"+a.String())
 	one, two := m.topic+"-one", m.topic+"-two"

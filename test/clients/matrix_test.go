@@ -40,7 +40,7 @@ type client struct {
 	transactions bool
 	static       []string // protocols with static members
 	pattern      []string // protocols with patterns of topics
-	silent       bool     // it does not tell which partitions a member has
+	silent       bool     // it does not report which partitions a member has
 }
 
 var (

@@ -158,7 +158,7 @@ func (r *run) byTime(t *testing.T) {
 		}
 	}
 	got := r.call(t, request{Do: "time", Topic: topic, Time: base + 9001}).Offset
-	if got != -1 && got != 10 { // some clients tell the end where there is none
+	if got != -1 && got != 10 { // some clients return the log end if no record matches
 		t.Errorf("the offset after the last record is %d", got)
 	}
 }
@@ -272,7 +272,7 @@ func (r *run) afterKill(t *testing.T) {
 			t.Errorf("the member reads %q at %d", short(rec.Value), rec.Offset)
 		}
 	}
-	for i := 0; ; i++ { // some clients tell of a coordinator that is not ready yet instead of trying again
+	for i := 0; ; i++ { // some clients report a coordinator that is not ready yet instead of trying again
 		if _, err := r.try(t, request{Do: "commit", ID: "member"}); err == nil {
 			break
 		} else if i == 100 {

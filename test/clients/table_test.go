@@ -41,7 +41,7 @@ const (
 	end      = "<!-- clients:end -->\n"
 )
 
-// table is what the runs have seen: one row a client.
+// table formats the results, one row per client.
 func table(runs []*run) string {
 	var b strings.Builder
 	b.WriteString("| client | version |")

@@ -21,7 +21,7 @@ import (
 const keysEnv = "TIDEMARK_CLEANER_KEYS"
 
 // BenchmarkBeside lets both brokers, one after the other, compact the same topic, in which each key has two records of
-// 100 bytes, and tells how fast they were by the clock and what it cost:
+// 100 bytes, and reports how fast they were by the clock and what it cost:
 //
 //	go test -tags oracle -run '^$' -bench Beside -benchtime 1x ./test/compaction
 func BenchmarkBeside(b *testing.B) {
@@ -93,7 +93,7 @@ func compactBeside(b *testing.B, p *proc.Process, addr, dir string, keys int) {
 	b.ReportMetric(peak(b, p), "MB-RSS-peak")
 }
 
-// cpu is what a process has used so far, by the clock tick of 10 ms.
+// cpu returns the CPU time that a process has used so far, by the clock tick of 10 ms.
 func cpu(b *testing.B, p *proc.Process) time.Duration {
 	b.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))

@@ -136,7 +136,7 @@ func (s *subject) round(t *testing.T, kafka *oracle.Node, client *conn) {
 	}
 	send(t, client, s.topic, s.traffic.filler(int(s.config().SegmentBytes)/2+100))
 	send(t, client, s.topic, s.traffic.filler(int(s.config().SegmentBytes)/2+100))
-	time.Sleep(2 * time.Millisecond) // a horizon of the round before is past by now
+	time.Sleep(2 * time.Millisecond) // lets the delete horizons of the previous round pass
 
 	folder := s.topic + "-0"
 	before := t.TempDir()
@@ -194,7 +194,7 @@ func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	}
 }
 
-// cleanedAt is when Kafka compacted, told by a delete horizon that it wrote; now when it wrote none.
+// cleanedAt derives the time of Kafka's compaction from a delete horizon. Without one it returns the present.
 func cleanedAt(t *testing.T, before, after, folder string, retentionMs int64) time.Time {
 	t.Helper()
 	had := horizons(t, filepath.Join(before, folder))

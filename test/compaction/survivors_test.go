@@ -55,7 +55,7 @@ func sameSurvivors(t *testing.T, kafka *oracle.Node) {
 	}
 }
 
-// history is what one seed does to one topic.
+// history holds the operations that one seed draws for one topic.
 type history struct {
 	t       *testing.T
 	sides   []side

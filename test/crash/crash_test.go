@@ -1,3 +1,5 @@
+//go:build long
+
 // Package crash kills the real process under load, again and again, and proves after each restart that every
 // acknowledged record is there, in its place, once, and that every look-up answers.
 //
@@ -252,8 +254,8 @@ func (w *world) checkDuplicates() {
 	}
 }
 
-// expected is what a start after a kill may warn of: a batch of which a part was written, a producer snapshot that was
-// just being written.
+// expected matches the warnings that are normal after a kill: a batch of which a part was written, a producer snapshot
+// that was just being written.
 var expected = regexp.MustCompile(`msg="(cut a log at its first bad batch|` +
 	`producer snapshot is not usable, trying the one before)"|` + stray)
 

@@ -1,3 +1,5 @@
+//go:build long
+
 package crash
 
 import (
@@ -164,7 +166,7 @@ func wantCode(failed bool) int16 {
 	return 0
 }
 
-// checkOffline asks a partition on a failed disk until it answers so: who failed may be told a moment later.
+// checkOffline asks a partition on a failed disk until it is offline, because the failure takes a moment to spread.
 func checkOffline(t *testing.T, n node, p *ledger.Partition) {
 	t.Helper()
 	want := kerr.KafkaStorageError.Code

@@ -1,3 +1,5 @@
+//go:build long
+
 package crash
 
 import (
@@ -19,10 +21,10 @@ import (
 	"tidemark/test/proc"
 )
 
-// mostResident is what a broker with default settings may take.
+// mostResident limits the memory of a broker with default settings.
 const mostResident = 512 << 20
 
-// peakBytes is the most memory that a process has had resident; 0 where the system does not tell.
+// peakBytes is the most memory that a process has had resident; 0 where the system does not report it.
 func peakBytes(t *testing.T, p *proc.Process) int64 {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
@@ -68,7 +70,7 @@ func produce(ctx context.Context, c *kgo.Client, topic string, batch []byte) (in
 }
 
 // TestSmallBatchesThatOpenToMuch has ten clients at once send 22 kB of zstd that hold one record of 200 MiB, to a topic
-// that keeps batches as they come and to one for which they are compressed anew.
+// that keeps batches as they come and to one for which they are compressed again.
 func TestSmallBatchesThatOpenToMuch(t *testing.T) {
 	l := startLimited(t, 1024, t.TempDir())
 	batch := swollen(t, record.Zstd, 200<<20, 200<<20)

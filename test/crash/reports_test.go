@@ -1,3 +1,5 @@
+//go:build long
+
 package crash
 
 import (
@@ -98,7 +100,7 @@ func stopWell(t *testing.T, n node) {
 	}
 }
 
-// A failure of the transaction index, behind the append of the marker, must not give an offset twice (KAFKA-7866).
+// A failure of the transaction index, after the append of the marker, must not give an offset twice (KAFKA-7866).
 func TestTransactionIndexFails(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	d := &disk{below: filepath.Join(dir, "reported-0"), err: syscall.EIO}

@@ -1,7 +1,9 @@
+//go:build long
+
 // Package damage serves every golden folder that was damaged, and judges the answers of Kafka 4.3.1, which the case
 // holds, and of Tidemark against what the intact batches of the folder say. The table of both is in doc/compat.md:
 //
-//	go test ./test/damage -update
+//	go test -tags long ./test/damage -update
 //
 // writes it.
 package damage

@@ -1,3 +1,5 @@
+//go:build long
+
 package damage
 
 import (
@@ -24,7 +26,7 @@ func (v verdict) cells() []string {
 	return out
 }
 
-// yes tells whether every column says yes.
+// yes reports whether every column says yes.
 func (v verdict) yes() bool { return v == verdict{} }
 
 // refused is the verdict on a server that did not start.
@@ -105,8 +107,8 @@ func judgeCommitted(tr *truth, got map[int64]bool) string {
 		share("lost", lost, len(tr.committed)))
 }
 
-// answers tells whether a look-up by time, at an isolation level, is true: 0 looks up to the log end, 1 up to the last
-// stable offset.
+// answers reports whether a look-up by time, at an isolation level, is right: 0 looks up to the log end, 1 up to the
+// last stable offset.
 func (tr *truth) answers(ts int64, isolation int8, got ledger.Found) bool {
 	found := tr.book.ForTime(ts)
 	if ts == -3 {

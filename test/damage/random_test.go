@@ -1,3 +1,5 @@
+//go:build long
+
 package damage
 
 import (
@@ -187,7 +189,7 @@ func (s *spoiler) dataBatch(log []byte) (pos, size int) {
 	return pick[0], pick[1]
 }
 
-// flip flips a bit behind the size field of a batch.
+// flip flips a bit after the size field of a batch.
 func (s *spoiler) flip(base int64) {
 	s.edit(logName(base), "a bit flipped", func(b []byte) []byte {
 		if pos, size := s.dataBatch(b); size > 0 {

@@ -1,3 +1,5 @@
+//go:build long
+
 package damage
 
 import (
@@ -135,7 +137,7 @@ func (r *reader) read(isolation int8) map[int64]ledger.Record {
 	}
 }
 
-// batches takes the whole batches of an answer and returns the offset behind them.
+// batches takes the whole batches of an answer and returns the offset after them.
 func (r *reader) batches(got kmsg.FetchResponseTopicPartition, offset int64, isolation int8,
 	aborted map[int64][]int64, out map[int64]ledger.Record) (next int64) {
 	for _, a := range got.AbortedTransactions {
@@ -286,7 +288,7 @@ func (tr *truth) times() []int64 {
 // marker is the value of the record that is appended to every damaged log.
 const marker = "appended behind the damage"
 
-// appendOne appends a record, which must land behind everything intact.
+// appendOne appends a record, which must land after everything intact.
 func appendOne(t *testing.T, b *broker.Broker, tr *truth) string {
 	t.Helper()
 	batch := ledger.Batch{ProducerID: -1, Records: []ledger.Record{{Timestamp: 1, Value: []byte(marker)}}}
@@ -302,7 +304,7 @@ func appendOne(t *testing.T, b *broker.Broker, tr *truth) string {
 	return ""
 }
 
-// readable tells whether the appended record can be read.
+// readable reports whether the appended record can be read.
 func readable(t *testing.T, b *broker.Broker, tr *truth) string {
 	t.Helper()
 	r := &reader{t: t, client: ledger.Dial(t, b.Addresses()[0])}
@@ -326,8 +328,8 @@ func folderBytes(t *testing.T, dir string) map[string][]byte {
 	return out
 }
 
-// destroyed tells which logs' bytes are nowhere any more, but for zeros at their end and for what a completed
-// replacement replaced.
+// destroyed names the logs whose bytes are lost, except for zeros at their end and for what a completed replacement
+// replaced.
 func destroyed(before, after map[string][]byte) string {
 	var gone []string
 	for name, was := range before {

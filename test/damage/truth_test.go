@@ -1,3 +1,5 @@
+//go:build long
+
 package damage
 
 import (
@@ -80,7 +82,7 @@ func logNames(t *testing.T, dir string) []string {
 	return out
 }
 
-// truth is what a server that finds every intact batch of a folder answers.
+// truth holds the answers of a server that finds every intact batch of a folder.
 type truth struct {
 	book      *ledger.Partition // the records of intact batches; Aborted is set
 	stable    int64             // last stable offset by the intact batches
@@ -120,8 +122,8 @@ func findTruth(t *testing.T, dir string, whole []batch) *truth {
 }
 
 // effective is the content of the folder's logs, one after the other, with a completed replacement (.swap) in the place
-// of what it replaces. A .swap at or behind a .cleaned file is not complete (storage of Kafka 4.3.1, loading a log).
-// swapped tells whether an offset lies in the range of such a replacement.
+// of what it replaces. A .swap at or after a .cleaned file is not complete (storage of Kafka 4.3.1, loading a log).
+// swapped reports whether an offset lies in the range of such a replacement.
 func effective(t *testing.T, dir string) (all []byte, swapped func(offset int64) bool) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -242,7 +244,7 @@ func decide(log []batch) (committed, aborted map[int64]bool, stable int64) {
 	return committed, aborted, stable
 }
 
-// isAbort tells what a marker decided: its key is version and type, 0 for abort.
+// isAbort reads the key of a marker: version and type, 0 for abort.
 func isAbort(b batch) bool {
 	return len(b.records) == 1 && cmp.Compare(string(b.records[0].Key), "\x00\x00\x00\x00") == 0
 }

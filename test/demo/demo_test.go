@@ -401,7 +401,7 @@ func (w *world) compareStep(t *testing.T, what string, step []string) {
 	}
 }
 
-// stepDifference runs one step and tells how the combinations differ.
+// stepDifference runs one step and describes how the combinations differ.
 func (w *world) stepDifference(t *testing.T, step []string) string {
 	t.Helper()
 	var want output

@@ -76,7 +76,7 @@ func normalise(s *pair.Server, text string) []string {
 	return slices.DeleteFunc(strings.Split(text, "\n"), dropped.MatchString)
 }
 
-// output is what a command printed and how it ended, without what must differ.
+// output holds what a command printed and how it ended, without what must differ.
 type output struct {
 	Stdout, Stderr []string
 	Exit           int

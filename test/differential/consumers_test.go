@@ -33,7 +33,7 @@ func TestConsumerGroups(t *testing.T) {
 	w.stop(t)
 }
 
-// beatSpec is a ConsumerGroupHeartbeat request. Owned is "t:0,1 u:2", "" for nothing; "-" is not told.
+// beatSpec is a ConsumerGroupHeartbeat request. Owned is "t:0,1 u:2", "" for nothing; "-" leaves the field null.
 type beatSpec struct {
 	version  int16
 	group    string
@@ -115,7 +115,7 @@ func (w *groupWorld) describeConsumers(t *testing.T, name string, groups ...stri
 	}
 }
 
-// described sorts what Kafka tells in the order of its hash tables.
+// described sorts the lists that Kafka returns in the order of its hash tables.
 func described(s *side, tree any) any {
 	switch v := tree.(type) {
 	case map[string]any:

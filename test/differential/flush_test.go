@@ -68,8 +68,8 @@ func (w *world) flushEach(t *testing.T, messages string) {
 	w.sameSoon(t, "config in force", describeConfigs(4, kmsg.ConfigResourceTypeTopic, "probe"))
 }
 
-// fillAndCompare appends records and waits for the recovery points: those that want tells, and no others when a flush
-// that comes later has been written down.
+// fillAndCompare appends records and waits for the recovery points: those in want, and no others when a flush that
+// comes later has been written down.
 func (w *world) fillAndCompare(t *testing.T, topics map[string][]string, n int, want string) {
 	t.Helper()
 	for topic := range topics {

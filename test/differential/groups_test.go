@@ -107,7 +107,7 @@ func (w *groupWorld) group(t *testing.T, name string, ask request) kmsg.Response
 	return w.same(t, name, ask, w.names, ordered)
 }
 
-// ordered sorts what Kafka tells in the order of its hash tables.
+// ordered sorts the lists that Kafka returns in the order of its hash tables.
 func ordered(s *side, tree any) any {
 	switch v := tree.(type) {
 	case map[string]any:

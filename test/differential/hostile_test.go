@@ -81,7 +81,7 @@ func metadataAll(version int16) kmsg.Request {
 	return req
 }
 
-// hostileOutcome sends bytes on a connection of their own and tells what came of it.
+// hostileOutcome sends bytes on a connection of their own and describes the result.
 func (s *side) hostileOutcome(t *testing.T, data []byte, wait time.Duration) string {
 	t.Helper()
 	c := dial(t, s.Addr)

@@ -19,7 +19,7 @@ func inTransaction(topic string, partition int32, id string, p producer, sequenc
 	}
 }
 
-// testIsolation is what readers see of transactions that are open, aborted and committed.
+// testIsolation compares what readers see of transactions that are open, aborted and committed.
 func (w *txnWorld) testIsolation(t *testing.T) {
 	w.create(t, "isolated", 2, "retention.ms", "-1")
 	p := w.init(t, "isolation")
@@ -89,7 +89,7 @@ func (w *txnWorld) hideMarkerTime(_ *side, tree any) any {
 	return tree
 }
 
-// large tells whether a time is later than those of all records of these tests.
+// large reports whether a time is later than those of all records of these tests.
 func large(v any) bool {
 	var n int64
 	_, err := fmt.Sscan(fmt.Sprint(v), &n)

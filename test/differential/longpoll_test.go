@@ -71,7 +71,7 @@ type longPoll struct {
 }
 
 const (
-	shortWait = 600    // ms; long enough to tell a wait from a quick answer on a busy machine
+	shortWait = 600    // ms; long enough to distinguish a wait from a quick answer on a busy machine
 	longWait  = 20_000 // ms; nothing here waits that long
 )
 
@@ -140,7 +140,7 @@ func (w *world) longPoll(t *testing.T, c longPoll) {
 	}
 }
 
-// longPollOnce runs a case on both sides at once and tells the difference.
+// longPollOnce runs a case on both sides at once and returns the difference.
 func (w *world) longPollOnce(t *testing.T, c longPoll) string {
 	t.Helper()
 	var trees [2]any

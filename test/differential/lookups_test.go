@@ -217,7 +217,7 @@ func (w *world) testDeleteRecords(t *testing.T) {
 	w.same(t, "produce after that", produce(8, "trimmed", 0, -1, batch{records: some(1)}.encode()))
 }
 
-// testReports are fields of a client's batch that a broker must not believe, and frames that clients send.
+// testReports tries fields of a client's batch that a broker must check, and frames that clients send.
 func (w *world) testReports(t *testing.T) {
 	w.create(t, "reports", 1, "retention.ms", "-1")
 	w.create(t, "reports-large", 1, "retention.ms", "-1")

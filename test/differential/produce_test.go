@@ -95,7 +95,7 @@ func produceCases() []produceCase {
 	}
 }
 
-// sameAppend compares the answers to a Produce for partition 0. The base offset is told from the end before it, so that
+// sameAppend compares the answers to a Produce for partition 0. The base offset counts from the end before it, so that
 // one append that only one side took does not make all later answers differ.
 func (w *world) sameAppend(t *testing.T, name, topic string, ask request) {
 	t.Helper()

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// report collects differences. The same one in several requests is told once, with all of them.
+// report collects differences. The same one in several requests is printed once, with all of them.
 type report struct {
 	order []string
 	cases map[string][]string // message and difference → the requests
@@ -34,10 +34,10 @@ func (r *report) flush(t *testing.T) {
 	r.order, r.cases = nil, nil
 }
 
-// maxLines bounds what is told of one difference.
+// maxLines limits the output for one difference.
 const maxLines = 8
 
-// difference tells the fields in which two answers differ, empty when in none.
+// difference lists the fields in which two answers differ.
 func difference(kafka, tidemark any) string {
 	a, b := make(map[string]string), make(map[string]string)
 	flatten("", kafka, a)

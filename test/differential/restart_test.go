@@ -25,7 +25,7 @@ func (w *world) testBeforeRestart(t *testing.T) {
 	w.fill(t, "again")
 }
 
-// testAfterRestart is what clients see of leader epochs, which a restart raises, and that all else is as before.
+// testAfterRestart compares the leader epochs, which a restart raises, and checks that all else is as before.
 func (w *world) testAfterRestart(t *testing.T) {
 	for _, s := range w.sides {
 		s.waitLed(t, "again", 2)

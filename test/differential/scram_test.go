@@ -106,7 +106,7 @@ func (w *world) testScramCredentials(t *testing.T) {
 
 // scramAfterRestart compares what is there after a restart. Kafka has lost a credential, whatever its user is called:
 // its ScramDelta, which has read the whole log, drops all of a mechanism when it comes upon the removed one of another
-// user first, and what it adds then is in a table that nobody has any more. Tidemark must have it still.
+// user first, and what it adds then goes into a table that is no longer used. Tidemark must have it still.
 func (w *world) scramAfterRestart(t *testing.T) {
 	t.Helper()
 	w.same(t, "SCRAM credentials", describeScram("a", "b", "c", "no-salt", oddUser), scramOrder)

@@ -47,7 +47,7 @@ type producer struct {
 
 func (p producer) plus(n int16) producer { return producer{id: p.id, epoch: p.epoch + n} }
 
-// stranger is a producer id that nobody has.
+// stranger is a producer id that was never given out.
 var stranger = producer{epoch: 0}
 
 func (p producer) on(s *side) int64 {

@@ -363,7 +363,7 @@ func (r *randomRun) neutralSnapshot(s *side, data []byte) []byte {
 	return append(data[:header:header], strings.Join(entries, "")...)
 }
 
-// firstDifference tells where two files differ first.
+// firstDifference describes where two files differ first.
 func firstDifference(a, b []byte) string {
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {

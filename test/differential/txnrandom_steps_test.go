@@ -70,7 +70,7 @@ func (r *randomRun) producerOf(id string, timeoutMs int32) *handle {
 		switch code {
 		case 0:
 			return &handle{id: id, p: p, raising: r.rng.IntN(2) == 0, next: map[int32]int32{}}
-		case concurrentTransactions: // the transaction of the producer before is aborted by now
+		case concurrentTransactions: // the transaction of the previous producer is already aborted
 		default:
 			r.t.Fatalf("InitProducerId of %s: error %d", id, code)
 		}
@@ -90,7 +90,7 @@ func (r *randomRun) initialized(answers [2]kmsg.Response) (producer, int16) {
 	return p, code
 }
 
-// resume is a client that asks for a new epoch, with what it believes to have.
+// resume is a client that asks for a new epoch, with the last id and epoch that it knows.
 func (r *randomRun) resume(h *handle) {
 	r.t.Helper()
 	version := 3 + int16(r.rng.IntN(3))

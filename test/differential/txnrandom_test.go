@@ -95,7 +95,7 @@ func (w *txnWorld) killAndRestart(t *testing.T) {
 	}
 }
 
-// randomRun is what one seed draws, on topics and ids of its own.
+// randomRun holds the steps that one seed draws, on topics and ids of its own.
 type randomRun struct {
 	*txnWorld
 	t      *testing.T // of the phase
@@ -158,7 +158,7 @@ func newRandomRun(t *testing.T, w *txnWorld, seed int) *randomRun {
 	return r
 }
 
-// bySize tells whether segments are rolled when they are full, otherwise by markers.
+// bySize reports whether segments are rolled when they are full, otherwise by markers.
 func (r *randomRun) bySize() bool { return r.seed%2 == 0 }
 
 // phase makes steps until their number is reached.
@@ -198,7 +198,7 @@ const (
 	transactionalIDNotFound = 105
 )
 
-// maxTrail is how many of the last steps a failure tells.
+// maxTrail limits the steps that a failure prints.
 const maxTrail = 25
 
 // ask sends a request to both sides and fails when the answers differ. It returns them, Kafka's first.

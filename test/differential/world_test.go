@@ -92,7 +92,7 @@ type side struct {
 	conn  *conn
 	names map[string]string // an id of this server, as JSON shows it → what it stands for
 	ids   map[string][16]byte
-	// outcome is what came instead of the last answer, empty when one came.
+	// outcome describes what came instead of the last answer, empty when one came.
 	outcome string
 }
 

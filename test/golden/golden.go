@@ -1,4 +1,4 @@
-// Package golden reads the directories and answers of real Kafka 4.3.1 kept in data/ (see data/README.md).
+// Package golden reads the directories and answers of real Kafka 4.3.1 kept in data/ (see test/golden/data/README.md).
 //
 // A case is one directory: what was done (case.json), the partition's folder (dir, dir-before, dir-after, or the whole
 // log.dirs in data), and what Kafka answered about it (expect). Nothing in expect was computed by this project.
@@ -26,7 +26,7 @@ type Case struct {
 	Info Info   // case.json
 }
 
-// Info is what case.json says. A pointer is nil where the case does not have the field.
+// Info holds the content of case.json. A pointer is nil where the case does not have the field.
 type Info struct {
 	Case           string            `json:"case"`
 	Topic          string            `json:"topic"` // empty for a whole data directory (13)
@@ -112,7 +112,7 @@ func Load(t testing.TB, name string) Case {
 	return c
 }
 
-// Refused tells whether Kafka refused to start over this folder; only AfterStart has an answer then.
+// Refused reports whether Kafka refused to start over this folder; only AfterStart has an answer then.
 func (c Case) Refused() bool { return strings.HasPrefix(c.Info.Broker, "REFUSED") }
 
 // PartitionName is the folder's name, as "01-seed-demo-0".
@@ -130,7 +130,7 @@ const (
 	Final  Tree = "final"
 )
 
-// Has tells whether the case holds the tree.
+// Has reports whether the case holds the tree.
 func (c Case) Has(tree Tree) bool {
 	_, err := os.Stat(c.treePath(tree))
 	return err == nil

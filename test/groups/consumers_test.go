@@ -1,3 +1,5 @@
+//go:build long || oracle
+
 // Package groups runs consumers as applications do, with a stock client, against the program: they share topics, come
 // and go, die, and outlive the broker.
 package groups
@@ -193,7 +195,7 @@ func (w *world) wait(group string) {
 	w.t.Fatalf("group %s: %d records not read, lag %d; broker:\n%s", group, missing, lag, proc.Tail(w.process.Log(), 30))
 }
 
-// lag is how many records are not committed; -1 when that cannot be told now.
+// lag returns the number of uncommitted records, or -1 if it is unknown.
 func (w *world) lag(group string) int64 {
 	ctx := context.Background()
 	committed, err := w.admin.FetchOffsets(ctx, group)

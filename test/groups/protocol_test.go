@@ -1,3 +1,5 @@
+//go:build long || oracle
+
 package groups
 
 import (

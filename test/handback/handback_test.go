@@ -48,7 +48,7 @@ func one(t *testing.T, ts int64, value string) []byte {
 	return bytes.Clone(data)
 }
 
-// damage is what is done to the only segment of a topic, whose six batches have the same size.
+// damage changes the only segment of a topic, whose six batches have the same size.
 type damage struct {
 	topic string
 	clean bool // after a clean stop, else after a kill
@@ -79,7 +79,7 @@ var damages = []damage{
 	{"clean-garbage", true, func(log []byte, size int) []byte { return append(log, "garbage"...) }, nil},
 }
 
-// TestKafkaKeepsWhatFollowsDamage appends behind damage and kills the broker. Every append is flushed, and the recovery
+// TestKafkaKeepsWhatFollowsDamage appends after damage and kills the broker. Every append is flushed, and the recovery
 // point has passed the damage.
 func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")

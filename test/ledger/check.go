@@ -129,7 +129,7 @@ func Consume(t testing.TB, addr string, partitions []*Partition, committed bool)
 	return got
 }
 
-// checkTimes asks for times at, between, before and behind the records'.
+// checkTimes asks for times at, between, before and after the records'.
 func (l *Ledger) checkTimes(t testing.TB, c *Client) {
 	t.Helper()
 	const rounds = 24
@@ -246,7 +246,7 @@ func (c *Client) FetchOne(t testing.TB, topic string, partition int32, offset in
 	return answer.Topics[0].Partitions[0]
 }
 
-// checkEpochs asks for the end of every epoch from 0 to one behind the last.
+// checkEpochs asks for the end of every epoch from 0 to one past the last.
 func (l *Ledger) checkEpochs(t testing.TB, c *Client) {
 	t.Helper()
 	var last int32

@@ -41,7 +41,7 @@ func Dial(t testing.TB, addr string) *Client {
 	return c
 }
 
-// Serves tells whether the server answers all of the request kinds.
+// Serves reports whether the server answers all of the request kinds.
 func (c *Client) Serves(keys ...int16) bool {
 	for _, k := range keys {
 		if !c.serves[k] {

@@ -28,7 +28,7 @@ type Record struct {
 }
 
 // equal compares all but Aborted, which no client says. It is for the many that are equal: it is quicker than a
-// comparison that tells the difference.
+// comparison that describes the difference.
 func (r Record) equal(o Record) bool {
 	return r.Offset == o.Offset && r.Timestamp == o.Timestamp && r.Epoch == o.Epoch && r.Control == o.Control &&
 		(r.Key == nil) == (o.Key == nil) && bytes.Equal(r.Key, o.Key) &&
@@ -44,7 +44,7 @@ type EpochStart struct {
 	Start int64
 }
 
-// Partition is what one partition must hold.
+// Partition lists the records that one partition must hold.
 type Partition struct {
 	Topic   string
 	ID      int32
@@ -118,7 +118,7 @@ func (p *Partition) Epoch() int32 {
 	return p.Epochs[len(p.Epochs)-1].Epoch
 }
 
-// Add appends a record that lies at or behind the end.
+// Add appends a record that lies at or after the end.
 func (p *Partition) Add(r Record) {
 	p.Records = append(p.Records, r)
 	p.End = r.Offset + 1

@@ -15,7 +15,7 @@ import (
 	"tidemark/test/proc"
 )
 
-// classes are the main classes behind Kafka's scripts, the present name first.
+// classes are the main classes of Kafka's scripts, the present name first.
 var classes = map[string][]string{
 	"kafka-acls":                 {"org.apache.kafka.tools.AclCommand", "kafka.admin.AclCommand"},
 	"kafka-broker-api-versions":  {"org.apache.kafka.tools.BrokerApiVersionsCommand"},

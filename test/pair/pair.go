@@ -14,7 +14,7 @@ import (
 // Kafkas must pass every comparison.
 const TwinEnv = "TIDEMARK_TWIN"
 
-// Twin tells whether Kafka plays both parts.
+// Twin reports whether Kafka plays both parts.
 func Twin() bool { return os.Getenv(TwinEnv) != "" }
 
 // Server is one of the two servers.

@@ -1,7 +1,7 @@
 // Package proc starts, stops and kills the child processes of tests: servers and command lines.
 //
 // A process never outlives its test: the test's cleanup kills what still runs, and a pipe held as its standard input
-// tells those that watch it that the test process has gone.
+// closes when the test process has gone.
 package proc
 
 import (
@@ -22,7 +22,7 @@ import (
 	"time"
 )
 
-// Result is what a command line printed and how it ended.
+// Result holds what a command line printed and how it ended.
 type Result struct {
 	Stdout, Stderr string
 	Exit           int // −1 when it was killed
@@ -58,8 +58,8 @@ const (
 	lastPort  = 32_767
 )
 
-// FreePorts returns n loopback TCP ports that nobody listens on. They are the test's until its end: a UDP socket on the
-// same number keeps other tests, of other processes too, from taking them.
+// FreePorts returns n unused loopback TCP ports. They are the test's until its end: a UDP socket on the same number
+// keeps other tests, of other processes too, from taking them.
 func FreePorts(t testing.TB, n int) []int {
 	t.Helper()
 	var ports []int
@@ -95,8 +95,8 @@ type Process struct {
 	ended   chan struct{}
 }
 
-// Start starts a program whose output goes to a file name.log of the test's temporary directory. A data race that the
-// output tells of fails the test.
+// Start starts a program whose output goes to a file name.log of the test's temporary directory. A data race reported
+// in the output fails the test.
 func Start(t testing.TB, name, path string, args ...string) *Process {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), name+".log"))

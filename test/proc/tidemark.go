@@ -5,7 +5,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"sync"
 	"testing"
@@ -38,10 +40,12 @@ func Tidemark(t testing.TB) string {
 		if raceDetector {
 			args, cgo = append(args, "-race"), "CGO_ENABLED=1"
 		}
-		cmd := exec.Command("go", append(args, "tidemark/cmd/tidemark")...)
+		// The module's path comes from this package's, because "make rename" can change it.
+		program := path.Join(reflect.TypeFor[Process]().PkgPath(), "../../cmd/tidemark")
+		cmd := exec.Command("go", append(args, program)...)
 		cmd.Env = append(os.Environ(), cgo)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			build.err = fmt.Errorf("go build tidemark/cmd/tidemark: %w\n%s", err, out)
+			build.err = fmt.Errorf("go build %s: %w\n%s", program, err, out)
 		}
 	})
 	if build.err != nil {

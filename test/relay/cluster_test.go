@@ -311,7 +311,7 @@ func (w *world) awaitCoordinator(s *server, group string) {
 	w.t.Fatalf("no coordinator of group %s: %v", group, last)
 }
 
-// loaded tells whether the group's coordinator has read its log.
+// loaded reports whether the group's coordinator has read its log.
 func (w *world) loaded(s *server, group string) bool {
 	w.t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()

@@ -23,7 +23,7 @@ import (
 	"tidemark/vfs"
 )
 
-// compactedTopic is a topic that every leg's server compacts, with what it must tell of each key.
+// compactedTopic is a topic that every leg's server compacts, with the expected value of each key.
 type compactedTopic struct {
 	w       *world
 	rng     *rand.Rand

@@ -121,7 +121,8 @@ var (
 	ourComplaint = regexp.MustCompile(`level=(ERROR|WARN) `)
 )
 
-// checkComplaints reads the server's log. The line behind a complaint, of a Java error its first one, tells more.
+// checkComplaints reads the server's log. The line after a complaint has the details, such as the first line of a Java
+// error.
 func (w *world) checkComplaints(s *server) {
 	w.t.Helper()
 	lines := strings.Split(s.Log(), "\n")
@@ -197,10 +198,10 @@ func decoder(folder string) string {
 var bad = regexp.MustCompile(`(?i)isvalid: false|mismatch|error|exception|not found|corrupt|could not|skipping|` +
 	`non.?consecutive|unknown|invalid`)
 
-// firstOffset is what the tool says of every segment that does not begin at offset 0.
+// firstOffset matches the tool's remark on every segment that does not begin at offset 0.
 var firstOffset = regexp.MustCompile(`Non-consecutive offsets in .*\n  -1 is followed by \d+\n`)
 
-// gaps is what the tool says of a segment in which compaction left offsets out, or a batch without records.
+// gaps matches the tool's remarks on a segment in which compaction left offsets out, or a batch without records.
 var gaps = regexp.MustCompile(`Non-consecutive offsets in .*\n(?:  -?\d+ is followed by \d+\n)+|` +
 	`Found timestamp mismatch in .*\n(?:  Index timestamp: \d+, log timestamp: -1\n)+`)
 

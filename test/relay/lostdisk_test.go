@@ -48,7 +48,7 @@ func startTidemark(t *testing.T, dirs string, args ...string) (*proc.Process, *l
 	return p, ledger.Dial(t, addr)
 }
 
-// ends tells of each partition where its log ends, -1 without a leader.
+// ends lists the log end of each partition, -1 without a leader.
 func ends(t *testing.T, c *ledger.Client) string {
 	t.Helper()
 	out := make([]int64, 4)
@@ -76,8 +76,8 @@ func produceAll(t *testing.T, c *ledger.Client) {
 }
 
 // TestLostDisk takes one of two disks from both brokers. Where it cannot be opened they serve the same partitions.
-// Where it is left out of log.dirs Tidemark makes its partitions again, empty, when it is told to, and Kafka goes on
-// with what that leaves.
+// Where it is left out of log.dirs Tidemark makes its partitions again, empty, with --accept-lost-logs, and Kafka goes
+// on with what that leaves.
 func TestLostDisk(t *testing.T) {
 	l := lostDisk{kafka: oracle.Get(t, oracle.Version), base: t.TempDir()}
 	first, second := filepath.Join(l.base, "first"), filepath.Join(l.base, "second")

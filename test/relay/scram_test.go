@@ -8,7 +8,7 @@ import (
 	"tidemark/test/ledger"
 )
 
-// credentials compares the iterations of the SCRAM credential that the leg before set, and sets it anew.
+// credentials compares the iterations of the SCRAM credential that the leg before set, and sets it again.
 func (w *world) credentials(s *server) {
 	w.t.Helper()
 	if !s.Serves(50, 51) {

@@ -18,7 +18,7 @@ import (
 	"tidemark/test/ledger"
 )
 
-// topic is what the test does with one topic.
+// topic describes what the test does with one topic.
 type topic struct {
 	name       string
 	partitions int32
@@ -220,8 +220,8 @@ func (w *world) write(s *server) {
 	}
 }
 
-// continueProducers proves that the producers' state came across: the last batch again is a duplicate, one behind a
-// gap is refused, and the next sequence is taken.
+// continueProducers checks that the producers' state came across: the last batch again is a duplicate, one after a gap
+// is refused, and the next sequence is taken.
 func (w *world) continueProducers(s *server) {
 	w.t.Helper()
 	for _, tp := range w.topics {

@@ -138,7 +138,7 @@ func (w *world) end(s *server) {
 	} else if exit := s.Stop(w.t); exit != 0 && !(s.kafka && exit == 143) { // a JVM that SIGTERM ended says 143
 		w.t.Errorf("exit status %d", exit)
 	}
-	w.checkComplaints(s) // w.clean still tells of the leg before
+	w.checkComplaints(s) // w.clean still describes the previous leg
 	w.clean = !s.kill
 	w.files = w.listFiles()
 	w.dump()

@@ -203,7 +203,7 @@ func (f *franz) copy(r request) error {
 		}
 		n := fetches.NumRecords()
 		for from := range fetches.RecordsAll() {
-			s.Produce(ctx, &kgo.Record{Topic: r.Topic, Value: from.Value}, nil) // End tells of errors
+			s.Produce(ctx, &kgo.Record{Topic: r.Topic, Value: from.Value}, nil) // End returns the errors
 		}
 		committed, err := s.End(ctx, kgo.TryCommit)
 		if err != nil {

@@ -44,7 +44,7 @@ func (l *kafkaGo) remove(topic string) error {
 }
 
 func (l *kafkaGo) list() (topics []string, err error) {
-	// The client keeps what it knows of the cluster for some seconds: ask anew with one of its own.
+	// The client caches metadata for some seconds, so a fresh transport has to ask.
 	transport := &kafka.Transport{}
 	defer transport.CloseIdleConnections()
 	ctx, cancel := within()

@@ -44,7 +44,7 @@ type answer struct {
 	Version  string   `json:"version,omitempty"`
 	Topics   []string `json:"topics,omitempty"`
 	Records  []read   `json:"records,omitempty"`
-	Assigned []string `json:"assigned"` // "topic-partition"; null: the library does not tell
+	Assigned []string `json:"assigned"` // "topic-partition"; null: the library does not report them
 	Offset   int64    `json:"offset"`
 }
 
@@ -134,7 +134,7 @@ func version(module string) string {
 	return "?"
 }
 
-// session is what has been opened.
+// session holds the open clients.
 type session struct {
 	library
 	version   string
