@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [oracle, browser]
+  build-tags: [oracle, browser, long, dist]
 
 linters:
   default: none

@@ -1,6 +1,6 @@
 # The verbs of this project; .ci/run calls the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-kafka build ci clean cross fuzz help lint race run test test-oracle
+.PHONY: bench bench-kafka build ci clean cross fuzz help lint race run test test-long test-oracle
 
 GO        ?= go
 FUZZTIME  ?= 30s
@@ -9,8 +9,11 @@ TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 
+# Tests and the binary share compiled packages only if they agree on this.
+export CGO_ENABLED = 0
+
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# No HTTP/2: the admin port does without it, and 350 KB are saved.
+# The admin port needs no HTTP/2, which would add 350 KB.
 STRIPPED  := -trimpath -tags nethttpomithttp2 -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
@@ -22,20 +25,23 @@ run: build ## start a broker: data in ./tidemark-data, clients on 127.0.0.1:9092
 	bin/tidemark serve $(ARGS)
 
 build: ## build bin/tidemark, static and stripped
-	CGO_ENABLED=0 $(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
+	$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
 
-test: ## run the tests that need nothing but Go
-	$(GO) test $(TESTFLAGS) ./...
+test: ## run the quick tests of every package (under a minute; needs only Go)
+	$(GO) test -short $(TESTFLAGS) ./...
 
-race: ## the same with the race detector, long tests shortened (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 20m $(TESTFLAGS) ./...
+test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
+	$(GO) test -tags long -timeout 30m $(TESTFLAGS) ./...
+
+race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) ./...
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Python 3 with venv, Node.js with npm, and Maven
 	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 lint: bin/golangci-lint ## go.mod is tidy, go vet, and golangci-lint in the version that tools/go.mod pins
 	$(GO) mod tidy -diff
-	$(GO) vet -tags oracle,browser ./...
+	$(GO) vet -tags oracle,browser,long,dist ./...
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
 	bin/golangci-lint run ./...
 	cd test/clients/go && $(GO) mod tidy -diff && $(GO) vet ./... && ../../../bin/golangci-lint run ./...
@@ -46,7 +52,7 @@ bin/golangci-lint: tools/go.mod tools/go.sum
 cross: ## build for every platform
 	@for p in $(PLATFORMS); do \
 	  echo "bin/tidemark-$${p%/*}-$${p#*/}"; \
-	  CGO_ENABLED=0 GOOS=$${p%/*} GOARCH=$${p#*/} \
+	  GOOS=$${p%/*} GOARCH=$${p#*/} \
 	    $(GO) build $(STRIPPED) -o bin/tidemark-$${p%/*}-$${p#*/} ./cmd/tidemark || exit 1; \
 	done
 
@@ -61,8 +67,10 @@ bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (75 min; BENC
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth' -test.benchtime 1x \
 	  -out $(CURDIR) $(BENCHFLAGS)
 
+-include packaging/packaging.mk
+
 ci: ## what CI runs
 	.ci/run
 
 clean: ## remove what was built
-	rm -rf bin
+	rm -rf bin dist
