@@ -46,7 +46,7 @@ func curves() []curve {
 	}
 }
 
-const sealedCurve = "clean start against sealed segments"
+const inactiveCurve = "clean start against inactive segments"
 
 // BenchmarkGrowth shows what grows with what, for Kafka and Tidemark: look-ups with segments and with entries, appends
 // and memory with partitions, a start with sealed segments. Two rounds at most are counted for a point.
@@ -58,7 +58,7 @@ func BenchmarkGrowth(b *testing.B) {
 	defer s.end()
 	all := growthGroups(s.wants)
 	s.plan(all)
-	sealed := s.wants(sealedCurve)
+	sealed := s.wants(inactiveCurve)
 	if sealed {
 		s.planned += sealedTime
 		s.steps++
@@ -71,7 +71,7 @@ func BenchmarkGrowth(b *testing.B) {
 	if sealed && s.ctx.Err() == nil {
 		s.step++
 		if err := s.startsOverSegments(); err != nil && s.ctx.Err() == nil {
-			b.Errorf("%s: %v", sealedCurve, err)
+			b.Errorf("%s: %v", inactiveCurve, err)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (s *session) startsOverSegments() error {
 		return err
 	}
 	defer os.RemoveAll(parent)
-	c := &curve{name: sealedCurve, figure: "startMillis", sizes: []int{1, 100, 1000, 10_000}}
+	c := &curve{name: inactiveCurve, figure: "startMillis", sizes: []int{1, 100, 1000, 10_000}}
 	for i, size := range c.sizes {
 		var both [2]figures
 		for k, who := range s.both {

@@ -13,7 +13,7 @@ import (
 	"tidemark/test/pair"
 )
 
-var update = flag.Bool("update", false, "write the table into doc/compat.md")
+var update = flag.Bool("update", false, "write the table into doc/clients.md")
 
 // column is a column of the table.
 type column int
@@ -36,7 +36,7 @@ var titles = [columns]string{"topics made, listed, deleted", "codecs", "idempote
 	"assignors, classic", "assignors, consumer protocol", "static members", "patterns of topics", "offsets resumed"}
 
 const (
-	document = "../../doc/compat.md"
+	document = "../../doc/clients.md"
 	begin    = "<!-- clients:begin -->\n"
 	end      = "<!-- clients:end -->\n"
 )
