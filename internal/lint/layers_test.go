@@ -5,11 +5,13 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"reflect"
 	"strings"
 	"testing"
 )
 
-const module = "tidemark"
+// module is the module's path, which "make rename" can change.
+var module = strings.TrimSuffix(reflect.TypeFor[listed]().PkgPath(), "/internal/lint")
 
 // rows reads doc/layers.txt: package path below the module ("." is the module itself) → its row, from 0.
 func rows(t *testing.T) map[string]int {
@@ -35,11 +37,15 @@ type listed struct {
 	ImportPath string
 	Deps       []string
 	Imports    []string
+	Dir        string
+	GoFiles    []string
+	Export     string
 }
 
-func list(t *testing.T) []listed {
+func list(t *testing.T, args ...string) []listed {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Deps,Imports", "./...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Deps,Imports,Dir,GoFiles,Export")
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
@@ -67,7 +73,7 @@ func below(importPath string) (path string, ok bool) {
 
 func TestLayers(t *testing.T) {
 	row := rows(t)
-	for _, p := range list(t) {
+	for _, p := range list(t, "./...") {
 		name, _ := below(p.ImportPath)
 		if strings.HasPrefix(name, "test/") || name == "internal/lint" {
 			continue
@@ -85,16 +91,16 @@ func TestLayers(t *testing.T) {
 			if strings.HasPrefix(other, "test/") {
 				t.Errorf("%s imports %s, which is for tests", name, other)
 			} else if row[other] >= own {
-				t.Errorf("%s (row %d) imports %s (row %d): arrows point down only", name, own, other, row[other])
+				t.Errorf("%s (row %d) imports %s (row %d): a package may import lower rows only", name, own, other, row[other])
 			}
 		}
 	}
 }
 
-// The storage must be usable without what speaks the wire: nothing below the protocol depends on it even indirectly.
+// A program that embeds the storage must not have to link a Kafka client, not even indirectly.
 func TestStorageKnowsNoWire(t *testing.T) {
 	row := rows(t)
-	for _, p := range list(t) {
+	for _, p := range list(t, "./...") {
 		name, _ := below(p.ImportPath)
 		if own, known := row[name]; !known || own >= row["internal/protocol"] {
 			continue

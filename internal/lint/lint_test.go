@@ -1,5 +1,5 @@
 // Package lint tests the source tree itself: the order of layers (doc/layers.txt), the sizes of functions, files and
-// lines, what may touch the clock, the disk and chance, documented names, words that have no place here, and links.
+// lines, access to clock, disk and randomness, exported names, wording, and references to files and headings.
 package lint
 
 import (
@@ -13,14 +13,13 @@ import (
 // root is the top of the tree, relative to this package.
 const root = "../.."
 
-// goldenData holds files of Kafka's making, which are compared, never edited.
+// goldenData holds files that Kafka wrote. They are never edited, so no rule applies to them.
 const goldenData = "test/golden/data"
 
-// files returns the files of the tree that a suffix ends, relative to the top, without golden data and what git
-// ignores at the top.
+// files returns the paths, relative to the top, that end in one of the suffixes. It skips golden data and build output.
 func files(t *testing.T, suffixes ...string) []string {
 	t.Helper()
-	skipped := map[string]bool{".git": true, "bin": true, "tidemark-data": true, goldenData: true}
+	skipped := map[string]bool{".git": true, "bin": true, "dist": true, "tidemark-data": true, goldenData: true}
 	var out []string
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

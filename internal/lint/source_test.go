@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"unicode/utf8"
 )
@@ -32,8 +33,19 @@ func (s source) isTest() bool {
 
 func (s source) line(p token.Pos) int { return s.set.Position(p).Line }
 
-// sources parses every Go file that is written by hand.
+var parsed struct {
+	once    sync.Once
+	sources []source
+}
+
+// sources returns every Go file that is not generated. The tests share the result and must not change it.
 func sources(t *testing.T) []source {
+	t.Helper()
+	parsed.once.Do(func() { parsed.sources = parseSources(t) })
+	return parsed.sources
+}
+
+func parseSources(t *testing.T) []source {
 	t.Helper()
 	var out []source
 	for _, name := range files(t, ".go") {
@@ -71,7 +83,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// forbidden are the calls that go round what is injected below the composition root.
+// forbidden lists the calls that bypass the injected clock, disk and randomness, which tests must control.
 var forbidden = map[string][]string{
 	"time": {"Now", "Since", "Until", "Sleep", "Tick"},
 	"os": {"Open", "OpenFile", "Create", "CreateTemp", "ReadFile", "WriteFile", "ReadDir", "Stat", "Lstat", "Remove",
@@ -81,10 +93,9 @@ var forbidden = map[string][]string{
 		"Shuffle"},
 }
 
-// free are the places at or above a composition root (a program that embeds a store is one), and the one that wraps the
-// operating system's files.
+// free reports whether a file may make forbidden calls: its package injects the real clock and disk, or wraps them.
 func free(name string) bool {
-	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "internal/lint/"} {
+	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "internal/lint/", "tools/", "packaging/"} {
 		if strings.HasPrefix(name, dir) {
 			return true
 		}
@@ -117,7 +128,7 @@ func TestClockDiskAndChanceAreInjected(t *testing.T) {
 	}
 }
 
-// isProgram tells a generator that is run by hand from the code of a package.
+// isProgram recognizes generators, which run outside the broker.
 func isProgram(f *ast.File) bool { return f.Name.Name == "main" }
 
 // importNames maps the name by which a file knows a package to its path.
