@@ -22,8 +22,8 @@ var gone = map[string]int{
 	"10-crash-leftover-swap": 120,
 }
 
-// TestKafkaStartsOnRepaired puts every damaged folder into a Kafka node's stopped log directory, repairs that, and
-// starts Kafka: it must have nothing to complain of, and give every record whose bytes were there.
+// TestKafkaStartsOnRepaired puts every damaged folder into the log directory of a stopped Kafka node, repairs it, and
+// starts Kafka. Kafka must log no error and serve every record that still had its bytes.
 func TestKafkaStartsOnRepaired(t *testing.T) {
 	k := oracle.Get(t, oracle.Version)
 	node := k.Start(t, oracle.NodeOptions{Properties: map[string]string{"log.retention.ms": "-1"}})
@@ -78,11 +78,11 @@ func TestKafkaStartsOnRepaired(t *testing.T) {
 	dumpWhole(t, k, indexes, "--verify-index-only")
 }
 
-// written is a line of a repair about a file that it wrote.
+// written matches the output of repair for a file that it wrote.
 var written = regexp.MustCompile(
 	`(?m)^do: (\S+\.(log|index|timeindex|txnindex|snapshot)): (rebuild|write|end|restore|take)`)
 
-// dumpWritten has Kafka's tool read what a repair wrote, before Kafka itself has had a look at it.
+// dumpWritten checks the repaired files with Kafka's tool, before a Kafka broker can change them.
 func dumpWritten(t *testing.T, k *oracle.Kafka, output string) {
 	t.Helper()
 	files := map[string][]string{}
@@ -96,7 +96,7 @@ func dumpWritten(t *testing.T, k *oracle.Kafka, output string) {
 	dumpWhole(t, k, append(files["txnindex"], files["snapshot"]...))
 }
 
-// spoilNode makes a log directory one that Kafka does not start over, and a folder one that it takes for a stray.
+// spoilNode corrupts the checkpoints, which stops Kafka from starting, and removes the topic id of one folder.
 func spoilNode(t *testing.T, dir, folder string) {
 	t.Helper()
 	for _, name := range []string{"replication-offset-checkpoint", "recovery-point-offset-checkpoint",
@@ -153,10 +153,10 @@ func glob(t *testing.T, dir, pattern string) []string {
 	return found
 }
 
-// complaint is what Kafka's tool says of something wrong; it exits with 0 whatever it finds.
+// complaint matches the problems in the output of Kafka's tool, which always exits with 0.
 var complaint = regexp.MustCompile(`(?i)isvalid: false|mismatch|exception|corrupt|not found|out of order`)
 
-// dumpWhole has Kafka's tool read files in which nothing is wrong.
+// dumpWhole checks that Kafka's tool reads the files without complaint.
 func dumpWhole(t *testing.T, k *oracle.Kafka, files []string, options ...string) {
 	t.Helper()
 	if len(files) == 0 {

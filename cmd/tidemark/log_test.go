@@ -11,7 +11,7 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestLogExportCommand exports on disk what kafka-dump-log reads.
+// TestLogExportCommand checks that kafka-dump-log can read an export.
 func TestLogExportCommand(t *testing.T) {
 	from := golden.Load(t, "01-seed-demo").TreePath(t, golden.Dir0)
 	out := t.TempDir()
@@ -26,7 +26,7 @@ func TestLogExportCommand(t *testing.T) {
 	}
 }
 
-// TestLogHelp holds every subcommand to a help text with examples that parse.
+// TestLogHelp checks that every subcommand has a help text, and that its examples parse.
 func TestLogHelp(t *testing.T) {
 	env := &cli.Env{Stdin: strings.NewReader(""), Stdout: new(lockedBuffer), Stderr: new(lockedBuffer)}
 	commands := logcmd.Command(env).Commands()

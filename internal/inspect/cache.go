@@ -4,33 +4,33 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
-// Residency tells how much of files the system has in its page cache.
+// Residency describes how much of a partition's files is in the page cache.
 type Residency struct {
 	Type      string          `json:"type"` // "residency"
 	Topic     string          `json:"topic"`
 	Partition int32           `json:"partition"`
 	Dir       string          `json:"dir"`
-	Files     []FileResidency `json:"files"` // unless a function gets them
+	Files     []FileResidency `json:"files"` // empty if the caller passed a callback
 	Kinds     []KindResidency `json:"kinds"`
 }
 
-// FileResidency is one file.
+// FileResidency describes how much of one file is in the page cache.
 type FileResidency struct {
 	File     string `json:"file"`
 	Kind     string `json:"kind"` // "index", "timeindex", "txnindex" or "log"
 	Bytes    int64  `json:"bytes"`
 	Pages    int64  `json:"pages"`
-	Resident int64  `json:"residentPages"` // -1: the system does not tell
+	Resident int64  `json:"residentPages"` // -1 if unknown
 	Why      string `json:"unknownBecause,omitempty"`
-	// Strip is the share of resident pages, in percent, of each of up to 64 equal parts of the file.
+	// Strip divides the file into up to 64 equal parts and holds the percentage of resident pages for each.
 	Strip []int8 `json:"strip,omitempty"`
 }
 
-// KindResidency sums up the files of a kind. Files of which nothing is known are not in the other numbers.
+// KindResidency sums up the files of one kind. Pages and Resident exclude files with unknown residency.
 type KindResidency struct {
 	Kind     string `json:"kind"`
 	Files    int64  `json:"files"`
@@ -40,7 +40,7 @@ type KindResidency struct {
 	Unknown  int64  `json:"unknownFiles"`
 }
 
-// Percent is the share of pages that are resident, -1 when nothing is known.
+// Percent returns the share of resident pages, or -1 if it is unknown.
 func (k KindResidency) Percent() float64 {
 	if k.Pages == 0 {
 		return -1
@@ -48,7 +48,6 @@ func (k KindResidency) Percent() float64 {
 	return 100 * float64(k.Resident) / float64(k.Pages)
 }
 
-// stripParts is how many parts of a file are told apart.
 const stripParts = 64
 
 // ResidencyGoal is the share of index pages, in percent, below which look-ups are likely to wait for the disk.
@@ -56,8 +55,8 @@ const ResidencyGoal = 90
 
 var residencyKinds = []string{"index", "timeindex", "txnindex", "log"}
 
-// CacheResidency asks the system which pages of a partition's files are in its page cache. It reads none of them. each,
-// which may be nil, gets the files, which are then not in the answer. Errors are the disk's and the function's.
+// CacheResidency asks the kernel which pages of a partition's files are cached, without reading them. If each is not
+// nil, it receives the files instead of Residency.Files. Errors come from the disk or from each.
 func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Residency, error) {
 	f, err := readFolder(fsys, t.Dir)
 	if err != nil {
@@ -74,7 +73,7 @@ func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Res
 			if !f.files[base].has("."+kind) || !t.wants(base) {
 				continue
 			}
-			file, err := fileResidency(fsys, filepath.Join(t.Dir, segment.Name(base, "."+kind)), kind)
+			file, err := fileResidency(fsys, filepath.Join(t.Dir, layout.FileName(base, "."+kind)), kind)
 			if isAbsent(err) {
 				continue
 			}
@@ -121,7 +120,7 @@ func fileResidency(fsys vfs.FS, name, kind string) (FileResidency, error) {
 		out.Resident = 0
 		return out, nil
 	case !ok:
-		out.Why = "not a file of the system"
+		out.Why = "the file has no descriptor"
 		return out, nil
 	}
 	if out.Why = hidden(name, info); out.Why != "" {
@@ -142,7 +141,7 @@ type stripCounter struct {
 	parts              [stripParts]int64
 }
 
-// add takes in one byte for each of the next pages; its lowest bit says that the page is resident.
+// add takes one byte per page, as mincore returns them: the lowest bit is set if the page is resident.
 func (c *stripCounter) add(pages []byte) {
 	for _, p := range pages {
 		if p&1 != 0 {
@@ -168,13 +167,13 @@ func (c *stripCounter) strip() []int8 {
 // Advice is one setting that would make the indexes smaller.
 type Advice struct {
 	Setting    string `json:"setting"`
-	IndexBytes int64  `json:"indexBytesOnDisk"` // with it, in whole pages
+	IndexBytes int64  `json:"indexBytesOnDisk"` // with this setting, rounded up to whole pages
 	Now        int64  `json:"indexBytesNow"`
 	Cost       string `json:"cost"`
 }
 
-// CacheAdvice computes from a partition's statistics what other settings would make of its indexes, which take whole
-// pages of the cache, one at least for each file.
+// CacheAdvice estimates the size of a partition's indexes under other settings. Each file is rounded up to whole pages,
+// because the cache holds nothing smaller.
 func CacheAdvice(s *Statistics) []Advice {
 	now := int64(0)
 	for _, g := range s.Segments {
@@ -192,7 +191,7 @@ func CacheAdvice(s *Statistics) []Advice {
 		}
 		out = append(out, Advice{
 			Setting: "index.interval.bytes=" + strconv.FormatInt(interval*factor, 10), IndexBytes: bytes, Now: now,
-			Cost: "look-ups scan up to " + strconv.FormatInt(factor, 10) + " times as much of the log; holds for new segments",
+			Cost: "look-ups scan up to " + strconv.FormatInt(factor, 10) + " times as much of the log; new segments only",
 		})
 	}
 	if len(s.Segments) > 4 {
@@ -206,7 +205,7 @@ func CacheAdvice(s *Statistics) []Advice {
 		}
 		out = append(out, Advice{
 			Setting: "segment.bytes and segment.ms 4 times as large (fewer segments)", IndexBytes: bytes, Now: now,
-			Cost: "retention deletes in larger steps; holds for new segments",
+			Cost: "retention deletes in larger steps; new segments only",
 		})
 	}
 	return out

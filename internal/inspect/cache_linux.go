@@ -5,17 +5,18 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 var pageSize = int64(os.Getpagesize())
 
-// mapChunk is how much of a file is mapped at a time; mapping reads nothing.
+// mapChunk limits how much of a file is mapped at a time. Mapping does not read the file.
 const mapChunk = 1 << 30
 
-// hidden says why the system does not tell the truth about a file: since Linux 5.2 a file looks wholly resident to
-// those who neither own it nor may write to it. "" when it does.
+// hidden returns why mincore cannot be used for a file, or "". Since Linux 5.2, mincore reports every page as resident
+// unless the caller owns the file or may write to it.
 func hidden(name string, info fs.FileInfo) string {
 	if os.Geteuid() == 0 {
 		return ""
@@ -26,10 +27,10 @@ func hidden(name string, info fs.FileInfo) string {
 	if unix.Access(name, unix.W_OK) == nil {
 		return ""
 	}
-	return "the kernel tells only the file's owner and those who may write to it"
+	return "the kernel reports this only to the file's owner and to users who may write to it"
 }
 
-// resident calls a function with mincore's answer, a byte a page, part by part.
+// resident passes the result of mincore to each, in chunks, with one byte per page.
 func resident(fd uintptr, size int64, each func(pages []byte)) error {
 	vec := make([]byte, (min(mapChunk, size)+pageSize-1)/pageSize)
 	for pos := int64(0); pos < size; pos += mapChunk {
@@ -47,6 +48,16 @@ func resident(fd uintptr, size int64, each func(pages []byte)) error {
 			return fmt.Errorf("mincore: %w", err)
 		}
 		each(part)
+	}
+	return nil
+}
+
+// mincore asks which pages of a mapping are resident; vec has a byte for each.
+func mincore(data, vec []byte) error {
+	_, _, errno := syscall.Syscall(syscall.SYS_MINCORE, uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)),
+		uintptr(unsafe.Pointer(&vec[0])))
+	if errno != 0 {
+		return errno
 	}
 	return nil
 }

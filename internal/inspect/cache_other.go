@@ -10,7 +10,6 @@ import (
 
 var pageSize = int64(os.Getpagesize())
 
-// hidden says that this system is not asked.
-func hidden(string, fs.FileInfo) string { return "not asked on this system" }
+func hidden(string, fs.FileInfo) string { return "only supported on Linux" }
 
 func resident(uintptr, int64, func([]byte)) error { return errors.ErrUnsupported }

@@ -3,46 +3,42 @@ package inspect
 import (
 	"cmp"
 	"errors"
-	"math"
 	"path/filepath"
 	"regexp"
 	"slices"
 
+	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// Range is a part of a partition. Offsets and times may be mixed; what is not set is the end of the log on that side.
+// Range selects a part of a partition. Offsets and times may be mixed. A side without a bound is open.
 type Range struct {
 	FromOffset, ToOffset *int64 // [from, to)
-	FromTime, ToTime     *int64 // ms: from the first record at that time or later up to, exclusive, the first at the other
+	FromTime, ToTime     *int64 // ms; each stands for the first record at or after that time
 }
 
-// CatOptions say which records [Cat] gives.
+// CatOptions selects the records for [Cat].
 type CatOptions struct {
 	Range
-	Keys      *regexp.Regexp // of the key; nil: all
-	Grep      *regexp.Regexp // of key, value or a header; nil: all
-	Committed bool           // leave out what readers of committed records do not see, and control records
-	Control   bool           // give control records too
-	Limit     int64          // 0: none
-	// Warn is told of what cannot be read; may be nil.
+	Keys      *regexp.Regexp // must match the key; may be nil
+	Grep      *regexp.Regexp // must match the key, the value or a header; may be nil
+	Committed bool           // return only the records that a read_committed consumer sees
+	Control   bool           // include control records
+	Limit     int64          // 0 means no limit
+	// Warn receives a message for each part that cannot be read. It may be nil.
 	Warn     func(text string)
-	Progress func(bytes int64) // of batches read; may be nil
+	Progress func(bytes int64) // receives the bytes read; may be nil
 }
 
-// ErrStop is returned by a function that wants no more.
-var ErrStop = errors.New("stop")
-
-// readChunk is how much is read at a time.
 const readChunk = 1 << 20
 
-// Cat calls a function for the records of a range, in order; it may return ErrStop. Errors are the disk's, and those of
-// the function; damage is told to Warn and passed over.
+// Cat calls each for the records of a range, in order. It reports damage to Warn and skips it. Errors come from the
+// disk or from each.
 func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Record) error) error {
-	log, err := Open(fsys, t, cfg)
+	log, err := openLog(fsys, t, cfg)
 	if err != nil {
 		return err
 	}
@@ -61,14 +57,14 @@ func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Re
 			return err
 		}
 	}
-	err = c.run()
-	if errors.Is(err, ErrStop) {
+	err = c.run(c.batches)
+	if errors.Is(err, errStop) {
 		return nil
 	}
 	return err
 }
 
-// bounds are the offsets [from, to) of a range.
+// bounds resolves a range to the offsets [from, to).
 func bounds(log *commitlog.Log, r Range) (from, to int64, err error) {
 	from, to = log.StartOffset(), log.EndOffset()
 	if r.FromOffset != nil {
@@ -110,16 +106,16 @@ type catter struct {
 	from, to int64
 	given    int64
 	it       record.Iterator
-	txns     []abortedTxn   // those that touch the range and are still to come, by first offset
-	aborted  map[int64]bool // producers inside of an aborted transaction
-	bases    []int64        // of the segments; nil: not asked for yet
+	txns     []abortedTxn   // overlap the range and are not reached yet; sorted by first offset
+	aborted  map[int64]bool // producers that are inside an aborted transaction
+	bases    []int64        // of the segments; loaded on first use
 	reading  int64          // base of the segment that was read last
 }
 
-// abortedTxn is a transaction that was aborted.
 type abortedTxn struct{ first, producer int64 }
 
-// prepareCommitted finds the aborted transactions of the range from the batches, and where stable records end.
+// prepareCommitted collects the aborted transactions of the range and ends the range at the last stable offset. It
+// reads the batches rather than the transaction index, which may be damaged.
 func (c *catter) prepareCommitted() error {
 	s, err := Transactions(c.fs, c.target, c.o.Progress, func(t Transaction) error {
 		if t.State == "aborted" && t.MarkerOffset >= c.from && t.FirstOffset < c.to {
@@ -135,7 +131,8 @@ func (c *catter) prepareCommitted() error {
 	return nil
 }
 
-func (c *catter) run() error {
+// run passes the range to consume in chunks of whole batches. consume returns the offset at which to continue.
+func (c *catter) run(consume func(data []byte, at int64) (next int64, err error)) error {
 	for at := c.from; at < c.to; {
 		slice, err := c.log.Read(at, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true, UpTo: c.log.EndOffset()})
 		if err != nil {
@@ -143,7 +140,7 @@ func (c *catter) run() error {
 				return err
 			}
 			c.o.Warn(err.Error())
-			if at = c.behindDamage(at, err); at < 0 {
+			if at = c.afterDamage(at, err); at < 0 {
 				return nil
 			}
 			continue
@@ -152,12 +149,12 @@ func (c *catter) run() error {
 		if err != nil {
 			return err
 		}
-		next, err := c.batches(data, at)
+		next, err := consume(data, at)
 		if err != nil {
 			return err
 		}
 		if next <= at {
-			if next = c.behindSegment(at); next < 0 {
+			if next = c.nextSegment(at); next < 0 {
 				return nil
 			}
 		}
@@ -166,7 +163,7 @@ func (c *catter) run() error {
 	return nil
 }
 
-// bytes reads a slice. What was kept of the segment before is given up.
+// bytes reads a slice. When it enters a new segment it releases the previous one, which keeps memory bounded.
 func (c *catter) bytes(slice *commitlog.Slice) ([]byte, error) {
 	defer slice.Release()
 	if c.reading != slice.SegmentBase {
@@ -182,10 +179,10 @@ func (c *catter) bytes(slice *commitlog.Slice) ([]byte, error) {
 	return data, err
 }
 
-// behindDamage is where to go on after an error that tells of damage at an offset: at the next good batch of the
-// segment, else at the next segment; -1: there is none.
-func (c *catter) behindDamage(at int64, err error) int64 {
-	next := c.behindSegment(at)
+// afterDamage returns the offset at which to continue after a read hit damage: the next good batch of the segment, or
+// else the next segment. It returns -1 if neither exists.
+func (c *catter) afterDamage(at int64, err error) int64 {
+	next := c.nextSegment(at)
 	var damage *record.CorruptError
 	if !errors.As(err, &damage) || damage.Pos < 0 {
 		return next
@@ -199,20 +196,17 @@ func (c *catter) behindDamage(at int64, err error) int64 {
 	if err != nil {
 		return next
 	}
-	most := int64(math.MaxInt64)
-	if next >= 0 {
-		most = next - 1
-	}
-	pos, ok := resync(f, damage.Pos+1, size, size, at+1, most)
-	sc := record.NewScanner(f, pos, size)
-	if !ok || !sc.Next() {
+	search := batchlog.Search{Log: f, End: size, Base: c.baseOf(at)}
+	search.Offsets = batchlog.Offsets{From: at + 1, Limit: offsetLimit(next)}
+	match, ok, err := search.After(damage.Pos)
+	if err != nil || !ok {
 		return next
 	}
-	return sc.Header().BaseOffset
+	return match.Header.BaseOffset
 }
 
-// behindSegment is the base of the segment behind the one that holds an offset; -1: there is none.
-func (c *catter) behindSegment(at int64) int64 {
+// nextSegment returns the base offset of the first segment that starts after at, or -1.
+func (c *catter) nextSegment(at int64) int64 {
 	bases := c.segments()
 	if i, _ := slices.BinarySearch(bases, at+1); i < len(bases) {
 		return bases[i]
@@ -220,7 +214,7 @@ func (c *catter) behindSegment(at int64) int64 {
 	return -1
 }
 
-// segments are the bases of the segments, as far as the folder can be read.
+// segments returns the base offsets, or none if the folder cannot be listed.
 func (c *catter) segments() []int64 {
 	if c.bases == nil {
 		c.bases = []int64{}
@@ -231,7 +225,7 @@ func (c *catter) segments() []int64 {
 	return c.bases
 }
 
-// batches goes over whole batches; next is the offset behind the last.
+// batches processes the whole batches in data and returns the offset after the last one.
 func (c *catter) batches(data []byte, at int64) (next int64, err error) {
 	next = at
 	for len(data) > 0 {
@@ -246,7 +240,7 @@ func (c *catter) batches(data []byte, at int64) (next int64, err error) {
 			return next, err
 		}
 		if h.NextOffset() <= next {
-			return next, nil // going back: damage
+			return next, nil // offsets that go backwards are damage
 		}
 		next, data = h.NextOffset(), rest
 		if next >= c.to {
@@ -278,7 +272,7 @@ func (c *catter) batch(h record.Header, entry []byte) error {
 			return err
 		}
 		if c.given++; c.given == c.o.Limit {
-			return ErrStop
+			return errStop
 		}
 	}
 	if err := c.it.Err(); err != nil {
@@ -287,15 +281,20 @@ func (c *catter) batch(h record.Header, entry []byte) error {
 	return nil
 }
 
-func (c *catter) file(offset int64) string {
-	base, bases := int64(math.MaxInt64), c.segments()
+// baseOf returns the base offset of the segment that holds an offset.
+func (c *catter) baseOf(offset int64) int64 {
+	bases := c.segments()
 	if i, _ := slices.BinarySearch(bases, offset+1); i > 0 {
-		base = bases[i-1]
+		return bases[i-1]
 	}
-	return filepath.Join(c.target.Dir, segment.Name(base, segment.LogSuffix))
+	return offset
 }
 
-// hidden reports whether a reader of committed records does not see a batch.
+func (c *catter) file(offset int64) string {
+	return filepath.Join(c.target.Dir, layout.FileName(c.baseOf(offset), layout.Log))
+}
+
+// hidden reports whether a read_committed consumer skips the batch. It must be called for every batch, in order.
 func (c *catter) hidden(h record.Header) bool {
 	for len(c.txns) > 0 && c.txns[0].first <= h.LastOffset {
 		c.aborted[c.txns[0].producer] = true

@@ -6,23 +6,24 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
-// dirState holds the content of the files of a log directory itself.
+// dirState holds the content of the files at the top level of a log directory.
 type dirState struct {
 	path     string
-	clean    bool                       // .kafka_cleanshutdown is there
-	node     *checkpoint.MetaProperties // whose directory it is; nil: no node's, or not known
+	clean    bool                       // the clean marker exists
+	node     *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
 	recovery checkpoint.Offsets
 	start    checkpoint.Offsets
 	high     checkpoint.Offsets
 	cleaner  checkpoint.Offsets
-	// cleanerKnown says that there is a checkpoint of the cleaner: what it does not name was never compacted.
+	// cleanerKnown is true if the cleaner's checkpoint exists. A partition that it does not list was never compacted.
 	cleanerKnown bool
 }
 
-// offsetFiles are the offset checkpoints. The one that knows the end of a log best comes first.
+// offsetFiles returns the offset checkpoints, starting with the most reliable source for the end of a log.
 func (s *dirState) offsetFiles() []offsetFile {
 	return []offsetFile{
 		{checkpoint.RecoveryPointFile, &s.recovery}, {checkpoint.HighWatermarkFile, &s.high},
@@ -35,8 +36,7 @@ type offsetFile struct {
 	lines *checkpoint.Offsets
 }
 
-// readDirState reads the files of a log directory itself. It passes each malformed one to a function, and
-// goes on as if that one were empty.
+// readDirState reports each malformed file to the callback and treats that file as empty.
 func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *checkpoint.MalformedError)) (*dirState,
 	error) {
 	s := &dirState{path: dir}
@@ -70,18 +70,46 @@ func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *chec
 	return s, nil
 }
 
-// trace shows how far the log of a partition went.
-type trace struct {
-	file string // that shows it; "": none does
-	end  int64  // records below this offset were there
+// evidence names a file that shows how far a log once reached.
+type evidence struct {
+	file string // "" if there is no evidence
+	end  int64  // the log reached this offset
 }
 
-// trace finds what the checkpoints say of a partition. Of several the one that saw the log at its longest counts.
-func (s *dirState) trace(tp checkpoint.TopicPartition) (t trace) {
+// evidence returns the highest offset that any checkpoint has for a partition.
+func (s *dirState) evidence(tp checkpoint.TopicPartition) (t evidence) {
 	for _, f := range s.offsetFiles() {
 		if offset, ok := (*f.lines)[tp]; ok && (t.file == "" || offset > t.end) {
-			t = trace{f.name, offset}
+			t = evidence{f.name, offset}
 		}
 	}
 	return t
+}
+
+func readOffsets(fsys vfs.FS, dir, file string) (checkpoint.Offsets, error) {
+	return checkpoint.ReadOffsets(fsys, filepath.Join(dir, file))
+}
+
+// checkpointOffset returns the partition's entry in an offset checkpoint, or 0 if it is missing or unreadable.
+func checkpointOffset(fsys vfs.FS, t Target, file string) int64 {
+	if t.LogDir == "" || t.State != layout.Live {
+		return 0
+	}
+	offsets, err := readOffsets(fsys, t.LogDir, file)
+	if err != nil {
+		return 0
+	}
+	return offsets[t.key()]
+}
+
+// lockHolder reports whether a process holds the lock of a target's log directory. pid is 0 if it is unknown.
+func lockHolder(fsys vfs.FS, t Target) (held bool, pid int, err error) {
+	if t.LogDir == "" {
+		return false, 0, nil
+	}
+	l, err := vfs.Locked(fsys, filepath.Join(t.LogDir, layout.LockFile))
+	if err != nil || l == nil {
+		return false, 0, err
+	}
+	return true, l.PID, nil
 }

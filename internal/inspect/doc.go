@@ -1,18 +1,20 @@
-// Package inspect looks into, checks, explains and mends log directories without a broker: those of Kafka and of
-// Tidemark alike, live ones, copies, snapshots and what is left on a broken disk.
+// Package inspect reads, verifies and repairs the log directories of Kafka and Tidemark without a broker. A directory
+// may be in use, a copy, or the remains of a broken disk.
 //
-// A [Target] is what a command line names: a partition's folder, a whole log directory (an entry of log.dirs), or
-// single files of a partition. The operations are List, Find, Cat, Verify, Repair, Statistics, Transactions, Export,
-// CacheResidency and Report; each gives plain values with JSON names that are part of the documented output.
+// [Resolve] turns paths into [Target] values, one per partition. Each operation takes targets and returns plain values.
+// Their JSON names are the documented output of "tidemark log" and must not change.
 //
-// Files owned: none. Only Repair (told to apply) and Export write; Repair keeps what it cuts or replaces in files
-// named cut-*, which Kafka ignores. Everything else reads, takes no lock, and is safe beside a running broker.
+//   - [Find], [Cat], [Export] and [List] read through package commitlog, so they answer as the broker would.
+//   - [Compute] and [Transactions] read the good batches through package batchlog.
+//   - [Verify] checks the files itself, segment by segment; doc/adr/0003-two-index-checks.md explains why. The files
+//     check_*.go examine the data that exists, and missing_*.go look for evidence of data that is gone.
+//   - [Repair] turns the findings of Verify into steps (repair_*.go). It keeps the bytes that it removes from a log in
+//     cut-* files, which Kafka ignores.
 //
-// Look-ups go through commitlog.OpenTolerant: the code that answers a broker's clients answers here. Checks read the
-// bytes themselves, segment by segment, in memory that does not grow with the directory.
+// Only Repair changes its targets. The other operations take no lock and are safe while a broker is running. Logs are
+// read in pieces, so memory does not grow with their size.
 //
-// Concurrency: functions may be called by several goroutines; Verify works on several segments side by side and calls
-// back one at a time.
+// All operations are safe for concurrent use. Verify checks segments in parallel but reports one finding at a time.
 //
 // Source: Kafka 4.3.1 LogSegment, OffsetIndex, TimeIndex, TransactionIndex, ProducerStateManager, LeaderEpochFileCache,
 // UnifiedLog, DumpLogSegments.

@@ -13,27 +13,27 @@ import (
 	"tidemark/vfs"
 )
 
-// ExportSummary is what [Export] wrote.
+// ExportSummary describes the result of [Export].
 type ExportSummary struct {
 	Type      string `json:"type"` // "export"
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Dir       string `json:"dir"`         // the folder that was written
-	From      int64  `json:"startOffset"` // of the first batch: the range may begin inside of it
+	From      int64  `json:"startOffset"` // of the first batch, which may start before the range
 	To        int64  `json:"endOffset"`
 	Batches   int64  `json:"batches"`
 	Bytes     int64  `json:"bytes"`
-	Left      int64  `json:"damagedBatches"` // in the range, and left out
+	Left      int64  `json:"damagedBatches"` // damaged parts of the range that were skipped
 }
 
-// Export copies the batches of a range into a new partition's folder under out: whole batches with their offsets, as
-// they are, with indexes, producer snapshot and leader epochs of their own. Batches with a wrong checksum are left out.
-// progress, which may be nil, is called with numbers of bytes written. The folder has a name that ends in [PartSuffix]
-// until all is written; an error removes it.
-// An error wraps os.ErrExist when the folder is there and not empty; others are the disk's.
+// Export copies the batches of a range, unchanged, into a new folder under out, and writes indexes, a producer snapshot
+// and leader epochs for them. It skips batches with a wrong checksum. progress, if not nil, receives the bytes written.
+//
+// The folder's name ends in ".part" until the copy is complete, and a failed copy is removed. If the folder already
+// exists and is not empty, the error wraps os.ErrExist.
 func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, now time.Time,
 	progress func(bytes int64)) (*ExportSummary, error) {
-	log, err := Open(fsys, t, cfg)
+	log, err := openLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 	if entries, err := fsys.ReadDir(s.Dir); err == nil && len(entries) > 0 {
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
-	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + PartSuffix, progress: progress}
+	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress}
 	if err := x.makeDir(); err != nil {
 		return nil, err
 	}
@@ -59,10 +59,9 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 	return s, nil
 }
 
-// PartSuffix ends the name of the folder of an export that is not complete.
-const PartSuffix = ".part"
+const partSuffix = ".part"
 
-// makeDir makes the folder, in the place of one that was left by an export that was broken off.
+// makeDir creates the temporary folder, replacing one that an interrupted export left.
 func (x *exporter) makeDir() error {
 	if err := x.fs.RemoveAll(x.dir); err != nil {
 		return err
@@ -70,9 +69,9 @@ func (x *exporter) makeDir() error {
 	return x.fs.MkdirAll(x.dir, 0o755)
 }
 
-// copy does the work, and gives the folder its name at the end.
+// copy fills the temporary folder and then gives it its final name.
 func (x *exporter) copy() error {
-	err := x.run()
+	err := x.read.run(x.batches)
 	if x.to != nil {
 		err = errors.Join(err, x.to.Close())
 	} else if err == nil {
@@ -81,7 +80,7 @@ func (x *exporter) copy() error {
 	if err != nil {
 		return err
 	}
-	if err := x.fs.RemoveAll(x.summary.Dir); err != nil { // it may be there, empty
+	if err := x.fs.RemoveAll(x.summary.Dir); err != nil { // an empty folder may exist
 		return err
 	}
 	if err := x.fs.Rename(x.dir, x.summary.Dir); err != nil {
@@ -95,43 +94,11 @@ type exporter struct {
 	target   Target
 	cfg      commitlog.Config
 	now      time.Time
-	dir      string // that is written to
+	dir      string // the temporary folder
 	progress func(bytes int64)
 	read     *catter
 	to       *commitlog.Log
 	summary  *ExportSummary
-}
-
-func (x *exporter) run() error {
-	for at := x.read.from; at < x.read.to; {
-		slice, err := x.read.log.Read(at, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true,
-			UpTo: x.read.log.EndOffset()})
-		var next int64
-		switch {
-		case isDamage(err):
-			x.summary.Left++
-			if next = x.read.behindDamage(at, err); next < 0 {
-				return nil
-			}
-		case err != nil:
-			return err
-		default:
-			data, readErr := x.read.bytes(&slice)
-			if readErr != nil {
-				return readErr
-			}
-			if next, err = x.batches(data, at); err != nil {
-				return err
-			}
-		}
-		if next <= at {
-			if next = x.read.behindSegment(at); next < 0 {
-				return nil
-			}
-		}
-		at = next
-	}
-	return nil
 }
 
 func (x *exporter) batches(data []byte, at int64) (next int64, err error) {
@@ -153,7 +120,7 @@ func (x *exporter) batches(data []byte, at int64) (next int64, err error) {
 	return next, nil
 }
 
-// write appends a batch as a follower would.
+// write appends a batch as a follower would, so that it keeps its offsets and leader epoch.
 func (x *exporter) write(h record.Header, entry []byte) error {
 	s := x.summary
 	if x.to == nil {

@@ -7,15 +7,15 @@ import (
 	"tidemark/vfs"
 )
 
-// Query is what [Find] looks for: exactly one field is set.
+// Query describes a look-up for [Find]. Exactly one field is set.
 type Query struct {
 	Time   *int64 `json:"time,omitempty"`   // ms: the first record at that time or later
 	Offset *int64 `json:"offset,omitempty"` // the record at that offset, or the next one
 	Max    bool   `json:"max,omitempty"`    // the first record with the largest timestamp
 }
 
-// Found is the answer of a look-up in one partition.
-type Found struct {
+// FindResult is the result of a look-up in one partition, in the form of the JSON output.
+type FindResult struct {
 	Type      string       `json:"type"` // "found" or "none"
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
@@ -24,29 +24,29 @@ type Found struct {
 	Record    *Record      `json:"record,omitempty"`
 	Start     int64        `json:"startOffset"` // of the log
 	End       int64        `json:"endOffset"`
-	Damage    string       `json:"damage,omitempty"` // why the record found cannot be shown
+	Damage    string       `json:"damage,omitempty"` // why the record cannot be read
 	Explain   *Explanation `json:"explain,omitempty"`
 }
 
-// Explanation is the way of a look-up through the indexes.
+// Explanation is the trace of a look-up in the form of the JSON output, together with the list of segments.
 type Explanation struct {
 	Segments           []ConsideredSegment `json:"segments"`
 	SegmentsConsidered int                 `json:"segmentsConsidered"` // largest timestamps compared
 	SegmentBase        int64               `json:"segmentBase"`        // the segment searched last; -1: none
 	TimeEntry          *TimeEntry          `json:"timeIndexEntry,omitempty"`
 	OffsetEntry        OffsetEntry         `json:"offsetIndexEntry"`
-	BatchesScanned     int                 `json:"batchesScanned"` // headers looked at
+	BatchesScanned     int                 `json:"batchesScanned"` // headers read
 	BatchesDecoded     int                 `json:"batchesDecoded"`
 	BytesScanned       int64               `json:"bytesScanned"`
 }
 
-// TimeEntry is an entry of a time index; Timestamp -1: before the first.
+// TimeEntry is an entry of a time index. In a trace, Timestamp is -1 if the time is before the first entry.
 type TimeEntry struct {
 	Timestamp int64 `json:"timestamp"`
 	Offset    int64 `json:"offset"`
 }
 
-// OffsetEntry is an entry of an offset index: where the scan of the log began.
+// OffsetEntry is an entry of an offset index.
 type OffsetEntry struct {
 	Offset int64 `json:"offset"`
 	Pos    int64 `json:"position"`
@@ -61,14 +61,14 @@ type ConsideredSegment struct {
 	Searched         bool  `json:"searched"`
 }
 
-// Find looks a record up in one partition, the way a broker would. Errors are the disk's; damage is passed over.
-func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*Found, error) {
-	log, err := Open(fsys, t, cfg)
+// Find looks up a record in one partition as a broker would. It skips damage and returns only I/O errors.
+func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
+	log, err := openLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Abandon() //nolint:errcheck // nothing was written
-	f := &Found{
+	f := &FindResult{
 		Type: "none", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Query: q,
 		Start: log.StartOffset(), End: log.EndOffset(),
 	}
@@ -78,7 +78,7 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 	return f, f.byTime(log, explain)
 }
 
-func (f *Found) byTime(log *commitlog.Log, explain bool) error {
+func (f *FindResult) byTime(log *commitlog.Log, explain bool) error {
 	var trace commitlog.Trace
 	var found commitlog.Found
 	var ok bool
@@ -109,7 +109,7 @@ func (f *Found) byTime(log *commitlog.Log, explain bool) error {
 	return f.listSegments(log)
 }
 
-func (f *Found) byOffset(log *commitlog.Log, explain bool) error {
+func (f *FindResult) byOffset(log *commitlog.Log, explain bool) error {
 	offset := *f.Query.Offset
 	if offset >= f.Start && offset < f.End {
 		f.show(log, offset, Record{Offset: -1, Timestamp: -1})
@@ -131,8 +131,8 @@ func (f *Found) byOffset(log *commitlog.Log, explain bool) error {
 	return f.listSegments(log)
 }
 
-// show reads the record found. One that cannot be read is shown as the look-up knows it.
-func (f *Found) show(log *commitlog.Log, offset int64, known Record) {
+// show reads the record that was found. If it is unreadable, the result holds only the fields in known.
+func (f *FindResult) show(log *commitlog.Log, offset int64, known Record) {
 	r, ok, err := recordAt(log, offset)
 	var outside *commitlog.OffsetOutOfRangeError
 	switch {
@@ -149,7 +149,7 @@ func (f *Found) show(log *commitlog.Log, offset int64, known Record) {
 	}
 }
 
-func (f *Found) listSegments(log *commitlog.Log) error {
+func (f *FindResult) listSegments(log *commitlog.Log) error {
 	segments, err := log.Segments()
 	if err != nil {
 		return err

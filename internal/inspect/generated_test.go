@@ -9,14 +9,15 @@ import (
 	"time"
 
 	"tidemark/internal/commitlog"
+	"tidemark/internal/htmlreport"
 	"tidemark/internal/inspect"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
 
-// TestReadGenerated uses every operation that reads on folders with changes of every kind. None fails. As long as the
-// logs are what they were, all answers are, whatever happened to the files beside them; else a look-up gives a record
-// that fits.
+// TestReadGenerated runs every reading operation on folders with generated damage. None may fail. If the logs are
+// intact, the results must not change, whatever happened to the other files. Otherwise a look-up must still return a
+// matching record.
 func TestReadGenerated(t *testing.T) {
 	for name, tree := range map[string]golden.Tree{
 		"10-clean-intact": golden.Before, "06-transactions-all-decided": golden.Dir0, "11-legacy-v1": golden.Dir0,
@@ -44,13 +45,13 @@ func firstDifference(got, want string) string {
 	return fmt.Sprintf("%d lines, not %d", len(a), len(b))
 }
 
-// everything is what the operations answered.
+// everything holds the results of all operations.
 type everything struct {
 	text  string
 	times []int64 // of the records
 }
 
-// readEverything uses every operation that reads; times are looked up, or those of the records when there are none.
+// readEverything runs every reading operation. It looks up times or, if times is nil, the records' timestamps.
 func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everything {
 	t.Helper()
 	at, cfg, out := target(t, fsys, dir), commitlog.DefaultConfig(), everything{times: times}
@@ -99,7 +100,7 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 	check("transactions", err)
 	out.text += hash(txns.Bytes()) + "\n"
 	s := settings(t, fsys, nil)
-	check("report", inspect.Report(context.Background(), fsys, []inspect.Target{at}, inspect.ReportOptions{
+	check("report", htmlreport.Write(context.Background(), fsys, []inspect.Target{at}, htmlreport.Options{
 		Settings: s, Zone: time.UTC, Now: time.UnixMilli(1_796_000_000_000),
 	}, new(bytes.Buffer)))
 	copied, err := inspect.Export(fsys, at, cfg, inspect.Range{}, "/out", time.UnixMilli(1_796_000_000_000), nil)
@@ -112,7 +113,7 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 	return out
 }
 
-func (e *everything) found(t *testing.T, f *inspect.Found) {
+func (e *everything) found(t *testing.T, f *inspect.FindResult) {
 	t.Helper()
 	if (f.Record != nil) != (f.Type == "found") {
 		t.Errorf("%s with %+v", f.Type, f.Record)

@@ -2,15 +2,15 @@ package inspect
 
 import "math/bits"
 
-// Histogram counts numbers of bytes in buckets: four to each power of two, so that a quantile is right within a fifth.
-type Histogram struct {
+// histogram counts byte sizes. It has four buckets per power of two, so a quantile is accurate to within a fifth.
+type histogram struct {
 	counts [256]int64
 	n, sum int64
 	max    int64
 }
 
 // Add counts a value n times.
-func (h *Histogram) Add(value, n int64) {
+func (h *histogram) Add(value, n int64) {
 	if n <= 0 {
 		return
 	}
@@ -21,7 +21,7 @@ func (h *Histogram) Add(value, n int64) {
 }
 
 // Merge adds the counts of another histogram.
-func (h *Histogram) Merge(o *Histogram) {
+func (h *histogram) Merge(o *histogram) {
 	for i, n := range o.counts {
 		h.counts[i] += n
 	}
@@ -30,7 +30,7 @@ func (h *Histogram) Merge(o *Histogram) {
 	h.max = max(h.max, o.max)
 }
 
-// bucket numbers the buckets: values below 4 have their own.
+// bucket returns the index of a value's bucket. Small values each have their own.
 func bucket(value int64) int {
 	if value < 4 {
 		return int(max(value, 0))
@@ -39,7 +39,7 @@ func bucket(value int64) int {
 	return 4*e + int(value>>e)
 }
 
-// limit is the largest value of a bucket.
+// limit returns the largest value in bucket i.
 func limit(i int) int64 {
 	if i < 8 {
 		return int64(i)
@@ -48,7 +48,7 @@ func limit(i int) int64 {
 	return int64(i-4*e+1)<<e - 1
 }
 
-// Distribution is a histogram for the output.
+// Distribution is the summary of a histogram.
 type Distribution struct {
 	Count   int64    `json:"count"`
 	Mean    int64    `json:"mean"`
@@ -59,14 +59,14 @@ type Distribution struct {
 	Buckets []Bucket `json:"buckets,omitempty"`
 }
 
-// Bucket counts the values above the bucket before, up to UpTo.
+// Bucket counts the values that are above the previous bucket and at most UpTo.
 type Bucket struct {
 	UpTo  int64 `json:"upTo"`
 	Count int64 `json:"count"`
 }
 
-// Distribution describes the counts.
-func (h *Histogram) Distribution() Distribution {
+// Distribution summarises the histogram.
+func (h *histogram) Distribution() Distribution {
 	d := Distribution{Count: h.n, Max: h.max, P50: h.quantile(0.5), P90: h.quantile(0.9), P99: h.quantile(0.99)}
 	if h.n > 0 {
 		d.Mean = h.sum / h.n
@@ -79,7 +79,7 @@ func (h *Histogram) Distribution() Distribution {
 	return d
 }
 
-func (h *Histogram) quantile(q float64) int64 {
+func (h *histogram) quantile(q float64) int64 {
 	want, seen := int64(q*float64(h.n)), int64(0)
 	for i, n := range h.counts {
 		if seen += n; n > 0 && seen >= want {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/commitlog"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -17,30 +17,30 @@ import (
 type PartitionInfo struct {
 	PartitionName
 	PartitionTotals
-	Segments []SegmentInfo `json:"segments"` // unless a function gets them
+	Segments []SegmentInfo `json:"segments"` // empty if ListOptions.Segment is set
 }
 
-// PartitionName is what is known of a partition without a look into its folder.
+// PartitionName holds the fields that are known without reading the folder.
 type PartitionName struct {
-	Type      string `json:"type"` // "partition"
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Dir       string `json:"dir"`
-	Mark      string `json:"mark,omitempty"`
+	Type      string       `json:"type"` // "partition"
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Dir       string       `json:"dir"`
+	State     layout.State `json:"mark,omitempty"`
 }
 
-// NameOf is the name of a target.
+// NameOf returns the name of a target.
 func NameOf(t Target) PartitionName {
-	return PartitionName{Type: "partition", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Mark: t.Mark}
+	return PartitionName{Type: "partition", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, State: t.State}
 }
 
-// PartitionTotals are what the segments of a partition are together.
+// PartitionTotals sums up the segments of a partition.
 type PartitionTotals struct {
 	StartOffset      int64 `json:"startOffset"`
 	EndOffset        int64 `json:"endOffset"`
 	SegmentCount     int   `json:"segmentCount"`
 	SizeBytes        int64 `json:"sizeBytes"`      // of the .log files
-	IndexBytes       int64 `json:"indexSizeBytes"` // of the index files, as stated, holes included
+	IndexBytes       int64 `json:"indexSizeBytes"` // apparent size of the index files, including holes
 	FirstTimestamp   int64 `json:"firstTimestamp"` // of the first batch, ms; -1: none
 	LargestTimestamp int64 `json:"largestTimestamp"`
 	Mix              Mix   `json:"mix"`
@@ -64,17 +64,17 @@ type SegmentInfo struct {
 	SizeBytes        int64 `json:"sizeBytes"`
 	IndexBytes       int64 `json:"indexSizeBytes"`
 	FirstTimestamp   int64 `json:"firstTimestamp"`
-	LargestTimestamp int64 `json:"largestTimestamp"` // the file's time of change if no record has a timestamp
+	LargestTimestamp int64 `json:"largestTimestamp"` // the modification time if no record has a timestamp
 	ModifiedMs       int64 `json:"modifiedMs"`
 	Active           bool  `json:"active,omitempty"` // the last one
 	Mix              Mix   `json:"mix"`
 }
 
-// Mix is what batches are like. Without Whole it is told from the first batches of each segment only.
+// Mix summarises batch headers. Unless Whole is true, it covers only the first batches of each segment.
 type Mix struct {
 	Whole         bool        `json:"whole"`
 	Batches       int64       `json:"batches"`
-	Records       int64       `json:"records"` // -1 in a count of old magic: compressed messages do not tell
+	Records       int64       `json:"records"` // excludes compressed messages of magic 0 and 1, which carry no count
 	Bytes         int64       `json:"bytes"`
 	LargestBatch  int64       `json:"largestBatchBytes"`
 	Codecs        CodecCounts `json:"codecs"` // batches by codec
@@ -83,7 +83,7 @@ type Mix struct {
 	Transactional int64       `json:"transactionalBatches,omitempty"`
 }
 
-// sampleBytes is how much of each segment List looks at when it does not scan.
+// sampleBytes limits how much of each segment List reads without Scan.
 const sampleBytes = 16 << 10
 
 func (m *Mix) add(h record.Header) {
@@ -125,23 +125,23 @@ func (m *Mix) merge(o Mix) {
 // CodecCounts counts batches by codec.
 type CodecCounts [8]int64 // the header has three bits
 
-// ByName has the codecs that there are.
+// ByName returns the non-zero counts by codec name.
 func (c CodecCounts) ByName() map[string]int64 {
 	return named(c[:], func(i int) string { return record.Codec(i).String() })
 }
 
-// MarshalJSON writes an object: names and numbers of batches.
+// MarshalJSON encodes the result of ByName.
 func (c CodecCounts) MarshalJSON() ([]byte, error) { return json.Marshal(c.ByName()) }
 
 // MagicCounts counts batches of the old formats, v0 and v1.
 type MagicCounts [2]int64
 
-// ByName has the formats that there are.
+// ByName returns the non-zero counts by format name.
 func (c MagicCounts) ByName() map[string]int64 {
 	return named(c[:], func(i int) string { return "v" + strconv.Itoa(i) })
 }
 
-// MarshalJSON writes an object: names and numbers of batches.
+// MarshalJSON encodes the result of ByName.
 func (c MagicCounts) MarshalJSON() ([]byte, error) { return json.Marshal(c.ByName()) }
 
 func named(counts []int64, name func(int) string) map[string]int64 {
@@ -154,18 +154,17 @@ func named(counts []int64, name func(int) string) map[string]int64 {
 	return out
 }
 
-// ListOptions say how [List] works.
+// ListOptions configures [List].
 type ListOptions struct {
-	// Scan reads every batch header, for exact counts; otherwise only the indexes and the start of each segment are
-	// looked at.
+	// Scan reads every batch header, for exact counts. Otherwise List reads only the indexes and the start of each
+	// segment.
 	Scan bool
-	// Segment gets each segment, and the answer of List has none. nil: it has them.
+	// Segment, if not nil, receives the segments instead of PartitionInfo.Segments, so that they need no memory.
 	Segment  func(SegmentInfo) error
-	Progress func(bytes int64) // of the logs; may be nil
+	Progress func(bytes int64) // receives the bytes scanned; may be nil
 }
 
-// List describes a partition and its segments, one after the other. Errors are the disk's and those of the function;
-// damage is passed over.
+// List describes a partition and its segments. Damage is not an error; errors come from the disk or the callback.
 func List(fsys vfs.FS, t Target, cfg commitlog.Config, o ListOptions) (*PartitionInfo, error) {
 	p := &PartitionInfo{
 		PartitionName:   NameOf(t),
@@ -174,7 +173,7 @@ func List(fsys vfs.FS, t Target, cfg commitlog.Config, o ListOptions) (*Partitio
 	}
 	start, end, err := commitlog.EachSegment(options(fsys, t, cfg), func(s commitlog.SegmentInfo) error {
 		if s.LastModified.IsZero() {
-			return nil // there is no file: a log that is opened has a segment at least
+			return nil // commitlog adds a segment without a file to an empty folder
 		}
 		info, err := describeSegment(fsys, t.Dir, s, o)
 		if err != nil {
@@ -199,14 +198,14 @@ func describeSegment(fsys vfs.FS, dir string, s commitlog.SegmentInfo, o ListOpt
 		BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes, FirstTimestamp: -1,
 		LargestTimestamp: s.LargestTimestamp, ModifiedMs: s.LastModified.UnixMilli(), Active: s.Active,
 	}
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix} {
-		size, err := fileSize(fsys, filepath.Join(dir, segment.Name(s.BaseOffset, suffix)))
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+		size, err := fileSize(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)))
 		if err != nil {
 			return info, err
 		}
 		info.IndexBytes += max(size, 0)
 	}
-	name := filepath.Join(dir, segment.Name(s.BaseOffset, segment.LogSuffix))
+	name := filepath.Join(dir, layout.FileName(s.BaseOffset, layout.Log))
 	size, err := fileSize(fsys, name)
 	if err != nil || size <= 0 {
 		info.Mix.Whole = err == nil
@@ -239,7 +238,8 @@ func describeSegment(fsys vfs.FS, dir string, s commitlog.SegmentInfo, o ListOpt
 	return info, sc.Err()
 }
 
-// firstTimestamp is that of a batch's first record, as far as its header tells.
+// firstTimestamp returns the timestamp of a batch's first record. If the header does not hold it, the largest timestamp
+// stands in.
 func firstTimestamp(h record.Header) int64 {
 	if h.TimestampType() == record.LogAppendTime || h.HasDeleteHorizon() || h.BaseTimestamp < 0 {
 		return h.MaxTimestamp
@@ -247,10 +247,10 @@ func firstTimestamp(h record.Header) int64 {
 	return h.BaseTimestamp
 }
 
-// SortKeys are the orders that [Sort] knows.
+// SortKeys lists the keys that [Sort] accepts.
 var SortKeys = []string{"name", "size", "offsets", "segments", "time"}
 
-// Sort puts partitions into the order of a key of SortKeys: by name ascending, else the greatest first.
+// Sort orders partitions by one of SortKeys: ascending by name, or descending by any other key.
 func Sort(all []*PartitionInfo, key string) {
 	by := func(p *PartitionInfo) int64 { return 0 }
 	switch key {
@@ -268,7 +268,7 @@ func Sort(all []*PartitionInfo, key string) {
 	})
 }
 
-// SortTargets puts targets into the order of [Sort] by name.
+// SortTargets orders targets by topic and partition.
 func SortTargets(all []Target) {
 	slices.SortStableFunc(all, func(a, b Target) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

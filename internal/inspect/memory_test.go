@@ -1,3 +1,5 @@
+//go:build long
+
 package inspect_test
 
 import (
@@ -14,14 +16,15 @@ import (
 
 	"tidemark"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/htmlreport"
 	"tidemark/internal/inspect"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )
 
-// The log is this much larger than what an operation may take for it.
+// The log is four times as large as the memory that an operation may use.
 const (
 	bigLogBytes = 96 << 20
 	mostMemory  = 24 << 20
@@ -45,15 +48,15 @@ func TestConstantMemory(t *testing.T) {
 	}
 }
 
-// The most memory that a segment more may take: its base offset and its files' names, what verify and stats tell of it,
-// or a segment that is open for look-ups. Garbage counts too.
+// mostPerSegment limits the memory for each additional segment: its base offset and file names, its results in verify
+// and stats, or its state for look-ups. Garbage counts too.
 const (
 	fewSegments    = 500
 	manySegments   = 2500
 	mostPerSegment = 1 << 10
 )
 
-// TestMemoryOfSegments compares what operations take for few and for many segments.
+// TestMemoryOfSegments compares the memory of each operation for few and for many segments.
 func TestMemoryOfSegments(t *testing.T) {
 	few, many := manySegmentsLog(t, fewSegments), manySegmentsLog(t, manySegments)
 	each := func(inspect.Record) error { return nil }
@@ -69,14 +72,15 @@ func TestMemoryOfSegments(t *testing.T) {
 	}
 }
 
-// A log with an index entry for each of its small batches: a third of its size once they are made.
+// This log has an index entry for each of its small batches, so the indexes are a third of its size.
 const (
 	entriesLogBytes = 24 << 20
 	entriesSegment  = 2 << 20
 	mostForEntries  = 5 << 20
 )
 
-// TestMemoryOfMendedIndexes reads a log without indexes: each is made in memory, for as long as its segment is read.
+// TestMemoryOfMendedIndexes reads a log without indexes. Rebuilt indexes may stay in memory only while their segment is
+// read.
 func TestMemoryOfMendedIndexes(t *testing.T) {
 	segments := entriesLogBytes / entriesSegment
 	if testing.Short() {
@@ -132,14 +136,14 @@ func entriesLog(t *testing.T, segments int) string {
 			}
 			data = append(data, b.Bytes()...)
 		}
-		if err := os.WriteFile(filepath.Join(dir, segment.Name(base, segment.LogSuffix)), data, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, layout.FileName(base, layout.Log)), data, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return dir
 }
 
-// operations are all operations that read, over the log in a folder; each gets the records of cat.
+// operations returns all reading operations for a folder. each receives the records from Cat.
 func operations(t *testing.T, dir string, each func(inspect.Record) error) map[string]func() error {
 	fsys, cfg, now := vfs.OS(), commitlog.DefaultConfig(), time.UnixMilli(1_796_000_000_000)
 	set, at := settings(t, fsys, nil), target(t, fsys, dir)
@@ -179,8 +183,8 @@ func operations(t *testing.T, dir string, each func(inspect.Record) error) map[s
 			return err
 		},
 		"report": func() error {
-			return inspect.Report(context.Background(), fsys, all,
-				inspect.ReportOptions{Settings: set, Now: now, Zone: time.UTC, MaxPartitions: 1}, io.Discard)
+			return htmlreport.Write(context.Background(), fsys, all,
+				htmlreport.Options{Settings: set, Now: now, Zone: time.UTC, MaxPartitions: 1}, io.Discard)
 		},
 		"export": func() error {
 			_, err := inspect.Export(fsys, at, cfg, inspect.Range{}, filepath.Join(t.TempDir(), "out"), now, nil)
@@ -189,7 +193,7 @@ func operations(t *testing.T, dir string, each func(inspect.Record) error) map[s
 	}
 }
 
-// manySegmentsLog writes a log of so many segments of one record, as Kafka would, and returns its folder.
+// manySegmentsLog writes n segments of one record each, as Kafka would, and returns the folder.
 func manySegmentsLog(t *testing.T, n int) string {
 	t.Helper()
 	dir, b := filepath.Join(t.TempDir(), "many-0"), new(record.Builder)
@@ -206,9 +210,9 @@ func manySegmentsLog(t *testing.T, n int) string {
 		}
 		times := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(at)), 0)
 		for suffix, data := range map[string][]byte{
-			segment.LogSuffix: b.Bytes(), segment.IndexSuffix: nil, segment.TimeSuffix: times,
+			layout.Log: b.Bytes(), layout.OffsetIndex: nil, layout.TimeIndex: times,
 		} {
-			if err := os.WriteFile(filepath.Join(dir, segment.Name(offset, suffix)), data, 0o644); err != nil {
+			if err := os.WriteFile(filepath.Join(dir, layout.FileName(offset, suffix)), data, 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -244,7 +248,7 @@ func bigLog(t *testing.T) string {
 	return filepath.Join(data, "big-0")
 }
 
-// peakOf is the most memory that there was beyond what is there before, garbage of at most a tenth included.
+// peakOf returns the peak of the additional memory during run, including up to a tenth of garbage.
 func peakOf(t *testing.T, run func() error) (bytes int64) {
 	t.Helper()
 	defer debug.SetGCPercent(debug.SetGCPercent(10))

@@ -1,3 +1,5 @@
+//go:build long
+
 package inspect_test
 
 import (
@@ -46,7 +48,8 @@ func startNode(t *testing.T, n int) *node {
 	return &node{b, dirs, kadm.NewClient(client)}
 }
 
-// topic makes a topic and writes batches of ten records to it, with a client that knows no earlier topic of the name.
+// topic creates a topic and writes batches of ten records. It uses a new client, which cannot have cached an earlier
+// topic with the same name.
 func (n *node) topic(name string, partitions int32, batches int, configs map[string]string) error {
 	ctx := context.Background()
 	if err := n.CreateTopic(ctx, name, partitions, configs); err != nil {
@@ -70,7 +73,7 @@ func (n *node) topic(name string, partitions int32, batches int, configs map[str
 	return nil
 }
 
-// look checks log directories as a whole, and returns what is wrong.
+// look verifies whole log directories.
 func look(t *testing.T, dirs ...string) (*inspect.Summary, []inspect.Finding) {
 	t.Helper()
 	fsys := vfs.OS()
@@ -112,9 +115,9 @@ func copyDir(t *testing.T, dir string) string {
 
 var partitionFolder = regexp.MustCompile(`^[a-z_]+-\d+$`)
 
-// TestSeveralLogDirs checks a node's two log directories, alone and together, where they are and copied away, after a
-// stop and as a kill leaves them. They are whole; and each partition that is taken away is missed, by the metadata log
-// in the other directory or by the checkpoints in its own.
+// TestSeveralLogDirs verifies a node's two log directories: alone and together, in place and copied, after a stop and
+// after a kill. They must be whole. Each removed partition must be detected, through the metadata log in the other
+// directory or through the checkpoints in its own.
 func TestSeveralLogDirs(t *testing.T) {
 	n := startNode(t, 2)
 	for name, partitions := range map[string]int32{"many": 5, "one": 1, "other": 1, "deleted": 3} {
@@ -167,8 +170,8 @@ func TestSeveralLogDirs(t *testing.T) {
 	}
 }
 
-// TestVerifyBesideWork checks directories again and again while their broker makes, fills, rolls, compacts, retains and
-// deletes.
+// TestVerifyBesideWork verifies directories repeatedly while the broker creates, fills, rolls, compacts and deletes
+// logs.
 func TestVerifyBesideWork(t *testing.T) {
 	n := startNode(t, 2)
 	if err := n.topic("stays", 4, 20, map[string]string{"internal.segment.bytes": "4000"}); err != nil {
@@ -211,7 +214,7 @@ func TestVerifyBesideWork(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "stays-0")); err != nil {
 			continue
 		}
-		for !inCheckpoint(t, dir, checkpoint.TopicPartition{Topic: "stays"}) { // what a broker has just made is not missed
+		for !inCheckpoint(t, dir, checkpoint.TopicPartition{Topic: "stays"}) { // verify ignores a brand-new partition
 			expectWhole(t, "a directory in use", dir)
 		}
 		if err := os.Rename(filepath.Join(dir, "stays-0"), away); err == nil {
@@ -225,7 +228,7 @@ func TestVerifyBesideWork(t *testing.T) {
 	}
 }
 
-// inCheckpoint reports whether the broker has written down how far a partition goes.
+// inCheckpoint reports whether the high watermark checkpoint lists a partition.
 func inCheckpoint(t *testing.T, dir string, tp checkpoint.TopicPartition) bool {
 	t.Helper()
 	lines, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.HighWatermarkFile))

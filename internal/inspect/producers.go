@@ -3,7 +3,6 @@ package inspect
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"path/filepath"
 
@@ -19,8 +18,8 @@ type replay struct {
 	m *producerstate.Manager
 }
 
-// newReplay begins with the state of the snapshot at an offset, of which the caller knows that it can be read, or
-// with none when there is no such snapshot.
+// newReplay starts a replay at an offset. If snapshot is true, it loads the snapshot at that offset, which must be
+// readable. Otherwise it starts without producers.
 func newReplay(fsys vfs.FS, t Target, at int64, snapshot bool) (*replay, error) {
 	var snapshots []int64
 	if snapshot {
@@ -38,7 +37,8 @@ func newReplay(fsys vfs.FS, t Target, at int64, snapshot bool) (*replay, error) 
 	return &replay{m}, nil
 }
 
-// batch takes a batch in. When it ends a transaction, done tells which; aborted is its entry in the transaction index.
+// batch replays one batch. If the batch ends a transaction, done describes it. If done.Aborted, aborted is the entry
+// for the transaction index.
 func (r *replay) batch(h record.Header, entry []byte) (done *producerstate.CompletedTxn, aborted index.AbortedTxn,
 	err error) {
 	if !h.HasProducerID() || h.Magic < 2 {
@@ -63,7 +63,7 @@ func (r *replay) batch(h record.Header, entry []byte) (done *producerstate.Compl
 	return done, aborted, nil
 }
 
-// readSnapshot reads a producer snapshot. The error is the disk's, fs.ErrNotExist or *CorruptSnapshotError.
+// readSnapshot reads a producer snapshot. It returns an I/O error, fs.ErrNotExist or a *CorruptSnapshotError.
 func readSnapshot(fsys vfs.FS, dir string, at int64) ([]producerstate.Entry, error) {
 	name := filepath.Join(dir, producerstate.SnapshotName(at))
 	data, err := vfs.ReadFile(fsys, name)
@@ -78,25 +78,50 @@ func readSnapshot(fsys vfs.FS, dir string, at int64) ([]producerstate.Entry, err
 	return entries, err
 }
 
-// sameProducer compares what two states know of one producer; what they differ in, "" when in nothing.
-func sameProducer(a, b *producerstate.Entry) string {
+// producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".
+func producerDifference(a, b *producerstate.Entry) string {
 	la, _ := a.LastBatch()
 	lb, _ := b.LastBatch()
 	switch {
 	case a.ProducerEpoch != b.ProducerEpoch:
-		return fmt.Sprintf("epoch %d, by the log %d", a.ProducerEpoch, b.ProducerEpoch)
+		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)
 	case la.LastSequence != lb.LastSequence:
-		return fmt.Sprintf("last sequence %d, by the log %d", la.LastSequence, lb.LastSequence)
+		return fmt.Sprintf("last sequence %d, but the log has %d", la.LastSequence, lb.LastSequence)
 	case la.LastOffset != lb.LastOffset || la.OffsetDelta != lb.OffsetDelta:
-		return fmt.Sprintf("last batch %d to %d, by the log %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
+		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
 			lb.LastOffset)
 	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset:
-		return fmt.Sprintf("open transaction from %d, by the log %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
+		return fmt.Sprintf("open transaction from %d, but the log has %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
 	case a.CoordinatorEpoch != b.CoordinatorEpoch:
-		return fmt.Sprintf("coordinator epoch %d, by the log %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
+		return fmt.Sprintf("coordinator epoch %d, but the log has %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
 	}
 	return ""
 }
 
-// isAbsent reports whether an error says that a file is not there.
-func isAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+// replayTo returns the producer state at end, replayed from the snapshot at start or from offset 0.
+func replayTo(fsys vfs.FS, t Target, start, end int64) (*replay, error) {
+	_, err := readSnapshot(fsys, t.Dir, start)
+	r, newErr := newReplay(fsys, t, start, err == nil)
+	if newErr != nil {
+		return nil, newErr
+	}
+	err = eachHeader(fsys, t, start, func(h record.Header, entry func() ([]byte, error)) error {
+		if h.BaseOffset >= end {
+			return errStop
+		}
+		if h.LastOffset < start || h.Magic < 2 {
+			return nil
+		}
+		var data []byte
+		if h.IsControl() {
+			var err error
+			if data, err = entry(); err != nil {
+				return err
+			}
+		}
+		_, _, err := r.batch(h, data)
+		return err
+	})
+	r.m.SetEndOffset(end)
+	return r, err
+}

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/inspect"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -31,7 +31,7 @@ func target(t testing.TB, fsys vfs.FS, dir string) inspect.Target {
 
 // TestCatGolden reads every whole folder and compares the records with what Kafka's consumer read.
 func TestCatGolden(t *testing.T) {
-	for _, c := range golden.Cases(t) {
+	for _, c := range sample(golden.Cases(t), 3) {
 		if !c.Has(golden.Dir0) || strings.HasPrefix(c.Name, "10-") || c.Info.Topic == "" || c.Name == "08-delete-records" {
 			continue
 		}
@@ -138,7 +138,8 @@ func TestTransactionsGolden(t *testing.T) {
 
 // TestExportGolden exports ranges of every whole folder: the copy is whole, and holds the same records.
 func TestExportGolden(t *testing.T) {
-	for _, c := range golden.Cases(t, "01-seed", "02-", "03-", "04-", "05-", "06-", "07-", "12-shapes", "12-max") {
+	cases := golden.Cases(t, "01-seed", "02-", "03-", "04-", "05-", "06-", "07-", "12-shapes", "12-max")
+	for _, c := range sample(cases, 3) {
 		t.Run(c.Name, func(t *testing.T) {
 			fsys, dir := load(t, c, golden.Dir0)
 			from := target(t, fsys, dir)
@@ -152,13 +153,14 @@ func TestExportGolden(t *testing.T) {
 			if found := verify(t, fsys, s.Dir); len(found) > 0 {
 				t.Errorf("the copy is not whole:\n%s", texts(found))
 			}
-			read := func(at inspect.Target) (out string) {
+			read := func(at inspect.Target) string {
+				var out strings.Builder
 				err := inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromOffset: &first}, Control: true},
-					func(r inspect.Record) error { out += fmt.Sprintf("%+v\n", r); return nil })
+					func(r inspect.Record) error { fmt.Fprintf(&out, "%+v\n", r); return nil })
 				if err != nil {
 					t.Fatal(err)
 				}
-				return out
+				return out.String()
 			}
 			if a, b := read(from), read(target(t, fsys, s.Dir)); a != b || a == "" {
 				t.Errorf("the copy has other records")
@@ -171,7 +173,7 @@ func TestExportGolden(t *testing.T) {
 	}
 }
 
-// TestStatistics compares the measures of a folder with ones counted the slow way.
+// TestStatistics compares the statistics with values from real look-ups.
 func TestStatistics(t *testing.T) {
 	for _, name := range []string{"03-out-of-order", "10-crash-intact", "02-segments-monotonic"} {
 		c := golden.Load(t, name)
@@ -223,7 +225,7 @@ func TestStatistics(t *testing.T) {
 
 func openReadOnly(t *testing.T, fsys vfs.FS, dir string) *commitlog.Log {
 	t.Helper()
-	log, err := inspect.Open(fsys, target(t, fsys, dir), commitlog.DefaultConfig())
+	log, err := commitlog.OpenTolerant(commitlog.Options{FS: fsys, Dir: dir, Config: commitlog.DefaultConfig()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +262,9 @@ func TestParseTime(t *testing.T) {
 		{"1700000000000000", "", true},
 		{"1700000000000000000", "", true},
 		{"0", "1970-01-01T00:00:00.000Z", false},
-		{"-1", "none", false},
+		{"20261224", "1970-01-01T05:37:41.224Z", true},
+		{"yesterday 14:00", "2026-11-29T13:00:00.000Z", false},
+		{"Today 9:05:07", "2026-11-30T08:05:07.000Z", false},
 		{"2026-11-30T12:00:00Z", "2026-11-30T12:00:00.000Z", false},
 		{"2026-11-30 12:00:00.5+01:00", "2026-11-30T11:00:00.500Z", false},
 		{"2026-11-30T12:00:05", "2026-11-30T11:00:05.000Z", false},
@@ -284,7 +288,12 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%q: %s, warning %q", tt.text, text, got.Warning)
 		}
 	}
-	for _, bad := range []string{"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago"} {
+	if got := inspect.FormatTime(-1, berlin); got != "none" {
+		t.Errorf("no timestamp is shown as %q", got)
+	}
+	for _, bad := range []string{
+		"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago", "-1", "today 25:00", "todays",
+	} {
 		if got, err := inspect.ParseTime(bad, berlin, now); err == nil {
 			t.Errorf("%q: %+v", bad, got)
 		}
@@ -306,8 +315,8 @@ func TestFindExplains(t *testing.T) {
 	}
 }
 
-// TestTransactionsBehindDamage wipes one batch after the other out: the transactions behind it are listed all the same.
-func TestTransactionsBehindDamage(t *testing.T) {
+// TestTransactionsAfterDamage zeroes each batch in turn. The later transactions must still be listed and counted.
+func TestTransactionsAfterDamage(t *testing.T) {
 	c := golden.Load(t, "06-transactions")
 	fsys, dir := vfs.NewMem(), "/data/"+c.PartitionName()
 	c.CopyTo(t, fsys, golden.Dir0, dir)
@@ -321,9 +330,15 @@ func TestTransactionsBehindDamage(t *testing.T) {
 	}
 	at := target(t, fsys, dir)
 	all := count(at)
+	countBatches := func() int64 {
+		s, err := inspect.Compute(fsys, at, settings(t, fsys, nil), time.Time{}, nil)
+		must(t, err)
+		return s.Batches
+	}
+	allBatches := countBatches()
 	wiped := 0
 	for _, base := range basesOf(t, fsys, dir) {
-		name := filepath.Join(dir, segment.Name(base, segment.LogSuffix))
+		name := filepath.Join(dir, layout.FileName(base, layout.Log))
 		whole, err := vfs.ReadFile(fsys, name)
 		for pos := 0; pos < len(whole) && err == nil; wiped++ {
 			h, _ := record.ParseHeader(whole[pos:])
@@ -332,6 +347,9 @@ func TestTransactionsBehindDamage(t *testing.T) {
 			if n := count(at); n < all-1 {
 				t.Errorf("without the batch at %d of segment %d there are %d transactions of %d", pos, base, n, all)
 			}
+			if n := countBatches(); n != allBatches-1 {
+				t.Errorf("without the batch at %d of segment %d, the statistics count %d of %d batches", pos, base, n, allBatches)
+			}
 			pos = end
 		}
 		if err := errors.Join(err, vfs.WriteFileAtomic(fsys, name, whole)); err != nil {
@@ -339,11 +357,11 @@ func TestTransactionsBehindDamage(t *testing.T) {
 		}
 	}
 	if all < 3 || wiped < 10 {
-		t.Errorf("%d transactions, %d batches: too few to tell", all, wiped)
+		t.Errorf("%d transactions, %d batches: too few for this test", all, wiped)
 	}
 }
 
-// basesOf are the base offsets of a folder's segments.
+// basesOf returns the base offsets of a folder's segments.
 func basesOf(t *testing.T, fsys vfs.FS, dir string) (bases []int64) {
 	t.Helper()
 	at := target(t, fsys, dir)

@@ -1,17 +1,17 @@
 package inspect
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"unicode/utf8"
 
 	"tidemark/internal/commitlog"
 	"tidemark/record"
 )
 
-// Text is bytes of a key, value or header: JSON shows valid UTF-8 as a string, other bytes as {"base64": "…"}, and nil
-// as null.
+// Text holds a key, value or header. In JSON, valid UTF-8 becomes a string, other bytes become {"base64": "…"}, and nil
+// becomes null.
 type Text []byte
 
 // MarshalJSON writes a string, an object or null.
@@ -31,7 +31,7 @@ type Header struct {
 	Value Text `json:"value"`
 }
 
-// Record is one record, with what its batch says.
+// Record is one record, together with the relevant fields of its batch.
 type Record struct {
 	Offset        int64    `json:"offset"`
 	Timestamp     int64    `json:"timestamp"` // ms, -1: none
@@ -49,11 +49,11 @@ type Record struct {
 func viewRecord(h record.Header, r *record.Record) Record {
 	v := Record{
 		Offset: r.Offset, Timestamp: r.Timestamp, TimestampType: h.TimestampType().String(),
-		Key: cloneBytes(r.Key), Value: cloneBytes(r.Value), LeaderEpoch: h.LeaderEpoch,
+		Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), LeaderEpoch: h.LeaderEpoch,
 		Transactional: h.IsTransactional(), ProducerID: h.ProducerID,
 	}
 	for _, header := range r.Headers {
-		v.Headers = append(v.Headers, Header{Key: cloneBytes(header.Key), Value: cloneBytes(header.Value)})
+		v.Headers = append(v.Headers, Header{Key: bytes.Clone(header.Key), Value: bytes.Clone(header.Value)})
 	}
 	if h.IsControl() {
 		v.Control = "unknown"
@@ -64,14 +64,7 @@ func viewRecord(h record.Header, r *record.Record) Record {
 	return v
 }
 
-func cloneBytes(b []byte) Text {
-	if b == nil {
-		return nil
-	}
-	return append(make(Text, 0, len(b)), b...)
-}
-
-// recordAt reads the first record of a log whose offset is at least the one given; false when there is none.
+// recordAt returns the first record at or after an offset, and false if there is none.
 func recordAt(log *commitlog.Log, offset int64) (Record, bool, error) {
 	for offset < log.EndOffset() {
 		r, next, ok, err := recordInBatch(log, offset)
@@ -86,7 +79,7 @@ func recordAt(log *commitlog.Log, offset int64) (Record, bool, error) {
 	return Record{}, false, nil
 }
 
-// recordInBatch looks in the one batch that a read from offset begins with; next is the offset behind it.
+// recordInBatch searches only the first batch at or after offset. next is the offset after that batch.
 func recordInBatch(log *commitlog.Log, offset int64) (r Record, next int64, ok bool, err error) {
 	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
 	if err != nil {
@@ -112,10 +105,4 @@ func recordInBatch(log *commitlog.Log, offset int64) (r Record, next int64, ok b
 		}
 	}
 	return r, h.NextOffset(), false, it.Err()
-}
-
-// isDamage reports whether an error tells of the content of a file, not of the disk.
-func isDamage(err error) bool {
-	return errors.As(err, new(*record.CorruptError)) || errors.As(err, new(*record.InvalidRecordError)) ||
-		errors.As(err, new(*record.CodecError)) || errors.Is(err, record.ErrTooLarge) || errors.Is(err, record.ErrShort)
 }

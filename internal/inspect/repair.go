@@ -9,21 +9,22 @@ import (
 	"slices"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
-// RepairOptions say how [Repair] works.
+// RepairOptions configures [Repair].
 type RepairOptions struct {
 	Settings *Settings // required
-	// Apply makes the changes; without it they are only told.
+	// Apply makes the changes. Without it, they are only reported.
 	Apply bool
 	// Report is called with each change, before it is made; may be nil.
 	Report func(Action)
-	// Left is called with what is still found afterwards, or without Apply with what no change would mend; may be nil.
+	// Left receives the findings that remain or, without Apply, that no change would fix. It may be nil.
 	Left func(Finding)
-	Jobs int // as of VerifyOptions
-	// Progress is called with numbers of bytes checked, from several goroutines, first before and with Apply again after
-	// the changes; may be nil.
+	Jobs int // see VerifyOptions
+	// Progress receives the bytes checked, from several goroutines. With Apply, the logs are checked more than once. It
+	// may be nil.
 	Progress func(bytes int64)
 }
 
@@ -34,45 +35,44 @@ type Action struct {
 	Partition int32  `json:"partition"`
 	File      string `json:"file"`
 	What      string `json:"what"`
-	// Kept is the file in which the old bytes stay, "" when nothing is lost.
+	// Kept names the file that keeps the old bytes, if any are kept.
 	Kept string `json:"kept,omitempty"`
-	// WriteBytes is how much is written.
+	// WriteBytes estimates the disk space that the change needs.
 	WriteBytes int64 `json:"writeBytes"`
 	Applied    bool  `json:"applied"`
 }
 
-// RepairSummary is what came of a repair.
+// RepairSummary describes the result of a repair.
 type RepairSummary struct {
 	Type    string `json:"type"` // "summary"
 	Applied bool   `json:"applied"`
 	Actions int    `json:"actions"`
-	Found   int64  `json:"found"` // findings before
-	Left    int64  `json:"left"`  // errors and warnings that no action answers, or that are still found after applying
+	Found   int64  `json:"found"` // findings before the repair
+	Left    int64  `json:"left"`  // errors and warnings that remain, or would remain
 }
 
-// ErrInUse is wrapped by the error of a repair of a directory that a broker has in use.
+// ErrInUse means that a broker holds the lock of the directory to repair.
 var ErrInUse = errors.New("the log directory is in use")
 
-// SpaceError is a repair that does not fit on the disk.
+// SpaceError means that the disk has too little room for the repair.
 type SpaceError struct {
 	Dir        string
 	Need, Free int64 // bytes
 }
 
-// Error tells the numbers.
+// Error states the needed and the free space.
 func (e *SpaceError) Error() string {
-	return fmt.Sprintf("%s: the repair writes %d bytes, the disk has %d free; nothing was changed", e.Dir, e.Need, e.Free)
+	return fmt.Sprintf("%s: the repair needs %d bytes, but only %d are free; nothing was changed", e.Dir, e.Need, e.Free)
 }
 
-// spareBytes stay free on the disk.
+// spareBytes is the space that a repair must leave free.
 const spareBytes = 16 << 20
 
-// Repair mends what [Verify] finds, as far as the bytes allow: it restores a flipped bit where the checksum proves it,
-// takes bytes that are no batch out of logs (keeping them in cut-* files), rebuilds indexes and transaction indexes as
-// Kafka would, and writes producer snapshots and leader epochs anew from the batches. What it cannot improve it leaves
-// alone. Every step leaves a directory that a broker can open, also when the next one does not happen.
+// Repair fixes the findings of [Verify] as far as the data allows. It restores a flipped bit if the checksum confirms
+// it, moves other damaged bytes to cut-* files, and rebuilds indexes, producer snapshots and leader epochs as Kafka
+// would write them. A broker can open the directory after every step, even if the next step never happens.
 //
-// Errors: one that wraps ErrInUse, *SpaceError, both before anything was changed; those of the disk.
+// Repair checks for [ErrInUse] and [SpaceError] before it changes anything. Other errors come from the disk.
 func Repair(ctx context.Context, fsys vfs.FS, targets []Target, o RepairOptions) (*RepairSummary, error) {
 	r := &repairer{fs: fsys, o: o, summary: RepairSummary{Type: "summary", Applied: o.Apply}}
 	locks, err := r.lock(targets)
@@ -94,7 +94,7 @@ func Repair(ctx context.Context, fsys vfs.FS, targets []Target, o RepairOptions)
 			steps += len(p.steps)
 		}
 		if pass > 0 && (steps == 0 || pass == maxPasses) {
-			r.tellLeft()
+			r.reportLeft()
 			return &r.summary, nil
 		}
 		if err := r.checkSpace(plans); err != nil {
@@ -106,45 +106,46 @@ func Repair(ctx context.Context, fsys vfs.FS, targets []Target, o RepairOptions)
 			}
 		}
 		if !o.Apply {
-			r.tellLeft()
+			r.reportLeft()
 			return &r.summary, nil
 		}
 	}
 }
 
-// maxPasses is how often it is looked for more to repair: what is mended may bring to light what it hid, as behind
-// bytes that are no batch a wrong offset.
+// maxPasses limits the rounds of verifying and repairing. One round is not enough, because a repair can uncover another
+// problem, such as a wrong offset right after damaged bytes.
 const maxPasses = 4
 
 type repairer struct {
 	fs      vfs.FS
 	o       RepairOptions
 	summary RepairSummary
-	found   []Finding // by the last look
+	found   []Finding // from the latest pass
 }
 
 // heldLock is the lock of a log directory.
 type heldLock struct {
 	io.Closer
 	name string
-	made bool // the file was not there before
+	made bool // the repair created the lock file
 }
 
-// release gives the lock back. When nothing was changed no file is left behind either.
+// release unlocks the directory. If the repair changed nothing, it also removes a lock file that it created.
 func (l heldLock) release(fsys vfs.FS, unchanged bool) {
 	if l.made && unchanged {
-		_ = fsys.Remove(l.name) // it is empty, and harmless where it stays
+		_ = fsys.Remove(l.name) // a leftover lock file is harmless
 	}
 	_ = l.Close() // nothing was written to it
 }
 
-// step is one change: what is told of it, and what makes it.
+// step pairs the description of a change with the function that makes it.
 type step struct {
 	action Action
 	do     func(fsys vfs.FS) error
 }
 
-// lock refuses directories in use; those that are to be changed it locks against brokers.
+// lock keeps brokers out of the log directories during the repair, and fails if one is running. A dry run takes no
+// locks.
 func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
 	seen := make(map[string]bool)
 	for _, t := range targets {
@@ -152,12 +153,13 @@ func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
 			continue
 		}
 		seen[t.LogDir] = true
-		held, pid, err := InUse(r.fs, t)
+		held, pid, err := lockHolder(r.fs, t)
 		if err == nil && held && r.o.Apply {
-			err = fmt.Errorf("%s: %w (%s is held by process %d); stop the broker first", t.LogDir, ErrInUse, lockFile, pid)
+			err = fmt.Errorf("%s: %w (%s is held by process %d); stop the broker first",
+				t.LogDir, ErrInUse, layout.LockFile, pid)
 		}
 		if err == nil && r.o.Apply {
-			l := heldLock{name: filepath.Join(t.LogDir, lockFile)}
+			l := heldLock{name: filepath.Join(t.LogDir, layout.LockFile)}
 			_, statErr := r.fs.Stat(l.name)
 			l.made = isAbsent(statErr)
 			if l.Closer, err = r.fs.Lock(l.name); err == nil {
@@ -176,7 +178,7 @@ func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
 	return locks, nil
 }
 
-// plan finds what is wrong and what to do about it, without changing anything.
+// plan verifies the targets and decides on the steps, without changing anything.
 func (r *repairer) plan(ctx context.Context, targets []Target, first bool) ([]*partitionPlan, error) {
 	r.found = r.found[:0]
 	byDir, reports := make(map[string][]Finding), make(map[string][]segmentReport)
@@ -224,7 +226,7 @@ func (r *repairer) plan(ctx context.Context, targets []Target, first bool) ([]*p
 	return plans, nil
 }
 
-// checkSpace compares what will be written with what the disks have free.
+// checkSpace fails if the planned writes do not fit on their disks.
 func (r *repairer) checkSpace(plans []*partitionPlan) error {
 	if !r.o.Apply {
 		return nil
@@ -273,8 +275,8 @@ func (r *repairer) run(p *partitionPlan, s step) error {
 	return s.do(r.fs)
 }
 
-// tellLeft tells what is left after the repair. Notes are not counted.
-func (r *repairer) tellLeft() {
+// reportLeft reports the remaining findings. Notes do not count in the summary.
+func (r *repairer) reportLeft() {
 	for _, f := range r.found {
 		if f.Severity != Note {
 			r.summary.Left++

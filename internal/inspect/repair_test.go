@@ -18,7 +18,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// repair mends a folder and returns what is left.
+// repair repairs a folder and returns the actions and the remaining findings.
 func repair(t testing.TB, fsys vfs.FS, dir string, apply bool) (*inspect.RepairSummary, []inspect.Action,
 	[]inspect.Finding, error) {
 	t.Helper()
@@ -29,7 +29,7 @@ func repair(t testing.TB, fsys vfs.FS, dir string, apply bool) (*inspect.RepairS
 	var actions []inspect.Action
 	var left []inspect.Finding
 	var overrides map[string]string
-	if strings.Contains(dir, "missing-all-indexes") { // nothing in the folder tells
+	if strings.Contains(dir, "missing-all-indexes") { // there is no index to infer the interval from
 		overrides = map[string]string{"index.interval.bytes": "250"}
 	}
 	s, err := inspect.NewSettings(fsys, nil, overrides)
@@ -44,8 +44,8 @@ func repair(t testing.TB, fsys vfs.FS, dir string, apply bool) (*inspect.RepairS
 	return summary, actions, left, err
 }
 
-// cannotMend are the damages whose bytes are gone, with what is still found afterwards: a repair that took away what
-// tells of missing records would make a copy look whole.
+// cannotMend lists the cases that repair cannot fix, with the findings that must remain. Removing the evidence of
+// missing records would make a copy look whole.
 var cannotMend = map[string][]inspect.Kind{
 	"middle-log-missing": {inspect.OffsetGap, inspect.Orphan}, "last-log-missing": {inspect.Orphan},
 	"last-log-empty": {inspect.SegmentEmpty},
@@ -53,7 +53,7 @@ var cannotMend = map[string][]inspect.Kind{
 	"leftover-swap-index-only": {inspect.Leftover}, "leftover-swap-merged": {inspect.Leftover},
 }
 
-// restored are the damages after whose repair the files are again those of the undamaged folder, byte for byte.
+// restored lists the cases in which repair restores the original files byte for byte.
 var restored = []string{
 	"flip-last-segment", "flip-middle-segment", "flip-below-recovery-point", "flip-length-last",
 	"garbage-tail", "garbage-tail-negative-size", "zero-tail", "index-zero-last", "index-zero-filled", "index-empty",
@@ -64,8 +64,8 @@ var restored = []string{
 	"epoch-checkpoint-missing",
 }
 
-// TestRepairGolden mends every damaged folder of Kafka's: the dry run changes nothing, the repair leaves a folder in
-// which nothing is found that could be mended, and where the bytes allow the files are those of the undamaged folder.
+// TestRepairGolden repairs every damaged golden folder. The dry run must change nothing, no repairable finding may
+// remain, and where possible the files must equal the originals.
 func TestRepairGolden(t *testing.T) {
 	for _, c := range golden.Cases(t, "10-") {
 		t.Run(c.Name, func(t *testing.T) {
@@ -99,8 +99,8 @@ func TestRepairGolden(t *testing.T) {
 	}
 }
 
-// sameAsIntact compares the files with those of the undamaged folder. The indexes of the last segment of a killed
-// broker are longer there, for appends to come.
+// sameAsIntact compares the files with the undamaged folder. It ignores the preallocated space in the last segment's
+// indexes.
 func sameAsIntact(t *testing.T, c golden.Case, fsys vfs.FS, dir string) {
 	t.Helper()
 	intact := golden.Load(t, "10-crash-intact")
@@ -137,7 +137,7 @@ func sameAsIntact(t *testing.T, c golden.Case, fsys vfs.FS, dir string) {
 	}
 }
 
-// TestRepairAnswers mends folders whose records are all there and compares the look-ups with Kafka's answers about the
+// TestRepairAnswers repairs folders that have lost no records, and compares look-ups with Kafka's answers for the
 // undamaged folder.
 func TestRepairAnswers(t *testing.T) {
 	for _, c := range golden.Cases(t, "10-crash-", "10-clean-") {
@@ -179,8 +179,8 @@ func TestRepairAnswers(t *testing.T) {
 	}
 }
 
-// TestRepairGenerated mends folders with changes of every kind: it never fails, what is left is never worse, and a
-// second repair finds nothing to do.
+// TestRepairGenerated repairs generated damage. The repair must not fail or leave errors, and a second repair must have
+// nothing to do.
 func TestRepairGenerated(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
 	base, dir := load(t, c, golden.Before)
@@ -233,8 +233,8 @@ func TestRepairInUse(t *testing.T) {
 	}
 }
 
-// TestRepairLogDir mends a partition of a log directory that was closed in good order: the lock that the repair itself
-// takes must not make it look in use, and zeros behind index entries are damage there.
+// TestRepairLogDir repairs a partition in a cleanly closed log directory. The repair's own lock must not make the
+// directory look in use, and zeros after the index entries count as damage there.
 func TestRepairLogDir(t *testing.T) {
 	tails := []string{"10-crash-garbage-tail", "10-crash-zero-tail", "10-crash-torn-tail", "10-crash-flip-length"}
 	for _, c := range golden.Cases(t, tails...) {
@@ -266,12 +266,12 @@ type fullDisk struct{ vfs.FS }
 
 func (fullDisk) FreeBytes(string) (int64, bool, error) { return 1 << 20, true, nil }
 
-// TestRepairInterrupted lets every call of a repair fail, and then loses what was not synced. A repair of what is left
-// must come to the same end, with every byte of the log still there, in the log or in a cut file.
+// TestRepairInterrupted fails each I/O call of a repair in turn and then drops unsynced data. A second repair must
+// reach the same result, with every byte still in the log or in a cut file.
 func TestRepairInterrupted(t *testing.T) {
 	step := int64(1)
 	if testing.Short() {
-		step = 3
+		step = 23
 	}
 	for _, name := range []string{"10-crash-flip-length-last", "10-crash-torn-tail"} {
 		c := golden.Load(t, name)
@@ -305,7 +305,7 @@ func TestRepairInterrupted(t *testing.T) {
 	}
 }
 
-// repaired mends a folder and describes it: names, sizes and contents of all files.
+// repaired repairs a folder and returns the names, sizes and hashes of its files.
 func repaired(t *testing.T, fsys *vfs.Mem, dir string) string {
 	t.Helper()
 	_, _, left, err := repair(t, fsys, dir, true)

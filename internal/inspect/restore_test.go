@@ -15,13 +15,10 @@ import (
 	"tidemark/vfs"
 )
 
-// TestRepairRestores mends folders with changes of every kind in one file. No batch that is still there is lost or
-// moved, a file beside the logs gets back the bytes that Kafka gave it, and a second repair finds nothing to do.
+// TestRepairRestores damages one file at a time. Repair must keep every intact batch and restore the other files as
+// Kafka wrote them, and a second repair must have nothing to do.
 func TestRepairRestores(t *testing.T) {
-	step := 18
-	if testing.Short() {
-		step = 54
-	}
+	const step = 18
 	for name, tree := range map[string]golden.Tree{
 		"10-crash-intact": golden.Before, "10-clean-intact": golden.Before, "06-transactions-all-decided": golden.Dir0,
 		"07-compacted": golden.Dir0,
@@ -43,7 +40,7 @@ func TestRepairRestores(t *testing.T) {
 				if _, again, _, err := repair(t, fsys, dir, true); err != nil || len(again) > 0 {
 					t.Errorf("%s, %s: again %v, %v", file, what, again, err)
 				}
-				c := restored1{file: file, what: what, found: found, compacted: name == "07-compacted"}
+				c := fileVersions{file: file, what: what, found: found, compacted: name == "07-compacted"}
 				c.old, c.now = read(t, base, dir, file), read(t, fsys, dir, file)
 				c.changed = changed
 				c.check(t)
@@ -61,29 +58,29 @@ func read(t *testing.T, fsys vfs.FS, dir, file string) []byte {
 	return data
 }
 
-// restored1 is one file before it was changed, changed, and mended.
-type restored1 struct {
+// fileVersions holds a file before the damage, after it, and after the repair.
+type fileVersions struct {
 	file, what        string
 	old, changed, now []byte
 	found             []inspect.Finding
 	compacted         bool
 }
 
-func (c *restored1) check(t *testing.T) {
+func (c *fileVersions) check(t *testing.T) {
 	t.Helper()
 	switch {
 	case strings.HasSuffix(c.file, ".log"):
 		c.checkLog(t)
 	case len(c.found) == 0: // harmless: TestVerifyGeneratedDamage
 	case c.compacted && !strings.HasSuffix(c.file, ".index") && !strings.HasSuffix(c.file, ".timeindex"):
-		// made from records that are gone
+		// The file was built from records that compaction has removed.
 	case c.file == "leader-epoch-checkpoint" && !bytes.HasSuffix(c.changed, []byte("\n5 166\n")):
-		// an epoch in which nothing was written stands nowhere else
+		// An epoch without batches cannot be recovered from the log.
 	default:
 		old, now := c.old, c.now
-		if strings.HasSuffix(c.file, "index") { // the last segment's have room for more in the folder of a killed broker
+		if strings.HasSuffix(c.file, "index") { // a killed broker leaves preallocated space
 			old, now = bytes.TrimRight(old, "\x00"), bytes.TrimRight(now, "\x00")
-			old = old[:min(len(old), len(now))] // and get a last entry when they are closed
+			old = old[:min(len(old), len(now))] // closing adds a last entry
 			now = now[:len(old)]
 		}
 		if !bytes.Equal(old, now) {
@@ -92,15 +89,15 @@ func (c *restored1) check(t *testing.T) {
 	}
 }
 
-// checkLog looks for the batches that the change left whole.
-func (c *restored1) checkLog(t *testing.T) {
+// checkLog checks that every undamaged batch survived.
+func (c *fileVersions) checkLog(t *testing.T) {
 	t.Helper()
 	for rest := c.old; len(rest) > 0; {
-		_, entry, behind, err := record.NextEntry(rest)
+		_, entry, after, err := record.NextEntry(rest)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rest = behind
+		rest = after
 		if bytes.Contains(c.changed, entry) && !bytes.Contains(c.now, entry) {
 			t.Errorf("%s, %s: a whole batch is lost\n%s", c.file, c.what, texts(c.found))
 			return
@@ -108,8 +105,8 @@ func (c *restored1) checkLog(t *testing.T) {
 	}
 }
 
-// TestRepairKeepsWhatALengthHides spoils a batch so that it seems to reach over the next ones: those stay, and a wrong
-// length is restored.
+// TestRepairKeepsWhatALengthHides makes a batch overlap the following batches. They must survive, and a wrong length
+// must be restored.
 func TestRepairKeepsWhatALengthHides(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
 	for what, spoil := range map[string]func(b []byte, pos, size int) []byte{
@@ -138,8 +135,8 @@ func TestRepairKeepsWhatALengthHides(t *testing.T) {
 	}
 }
 
-// TestRepairPutsOffsetsRight spoils base offsets, which no checksum covers: where only one can have been there it is
-// there again, and one that may be right is not touched.
+// TestRepairPutsOffsetsRight corrupts base offsets, which the checksum does not cover. Repair must restore an offset if
+// only one value fits.
 func TestRepairPutsOffsetsRight(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
 	file := "00000000000000000078.log"
@@ -166,8 +163,8 @@ func TestRepairPutsOffsetsRight(t *testing.T) {
 	}
 }
 
-// TestCatGoesOnBehindDamage takes bytes out of a batch: all records but its own are printed, and exported.
-func TestCatGoesOnBehindDamage(t *testing.T) {
+// TestCatContinuesAfterDamage removes bytes from a batch. All other batches must still be printed and exported.
+func TestCatContinuesAfterDamage(t *testing.T) {
 	fsys, dir := load(t, golden.Load(t, "10-clean-intact"), golden.Before)
 	cfg := commitlog.DefaultConfig()
 	offsets := func(dir string) (out []int64) {

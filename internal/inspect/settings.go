@@ -1,34 +1,32 @@
 package inspect
 
 import (
-	"fmt"
-	"io/fs"
 	"maps"
-	"path/filepath"
-	"slices"
+	"strings"
 	"sync"
 
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/metadata"
 	"tidemark/vfs"
 )
 
-// Settings are the topic configs that a directory is looked at with. What a topic sets is taken from the metadata log
-// in the log directory, where there is one; the rest from the settings given, and else from Kafka's defaults.
+// Settings provides topic configs. In order of precedence they come from the overrides, the metadata log, the broker's
+// properties, and Kafka's defaults.
 type Settings struct {
 	node       *config.Node
 	properties map[string]string // as given
 	overrides  map[string]string
-	near       []string // log directories that may be of one node
+	near       []string // log directories to search for the metadata log
 	fsys       vfs.FS
 
 	mu     sync.Mutex
 	stored map[string]*storedMetadata // by log directory
 }
 
-// NewSettings takes settings of a server.properties (nil: none) and topic configs that hold for every topic, whatever
-// the metadata says. The error names a key or value that is not allowed.
+// NewSettings takes the content of a server.properties and topic configs that apply to every topic. Both may be nil.
+// The error names the invalid key or value.
 func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Settings, error) {
 	static := maps.Clone(properties)
 	if static == nil {
@@ -50,7 +48,7 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 	}, nil
 }
 
-// Topic is the config of a target's topic, and the keys that were set for it, by the metadata or by hand.
+// Topic returns the config of a target's topic, and the keys that the metadata log or the overrides set.
 func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 	set := make(map[string]string)
 	if t.LogDir != "" {
@@ -58,7 +56,7 @@ func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 	}
 	maps.Copy(set, s.overrides)
 	cfg, err := s.node.Topic(set)
-	if err != nil { // a config of a later Kafka: go on without it
+	if err != nil { // probably written by a newer Kafka: ignore the stored configs
 		set = maps.Clone(s.overrides)
 		if cfg, err = s.node.Topic(set); err != nil {
 			cfg = commitlog.DefaultConfig()
@@ -67,7 +65,7 @@ func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 	return cfg, set
 }
 
-// topicID is the id of a topic, when the metadata log in the log directory knows it.
+// topicID looks up the topic's id in the metadata log.
 func (s *Settings) topicID(t Target) (id [16]byte, ok bool) {
 	if t.LogDir == "" {
 		return id, false
@@ -79,7 +77,7 @@ func (s *Settings) topicID(t Target) (id [16]byte, ok bool) {
 	return topic.ID, true
 }
 
-// onlyReplica reports whether the metadata log knows a partition, and no other node that has it.
+// onlyReplica reports whether the metadata log lists exactly one replica of the partition.
 func (s *Settings) onlyReplica(t Target) bool {
 	topic := s.metadata(t.LogDir).image.Topic(t.Topic)
 	if topic == nil {
@@ -89,56 +87,21 @@ func (s *Settings) onlyReplica(t Target) bool {
 	return p != nil && len(p.Replicas) == 1
 }
 
-// checkpointOffset is this partition's line of an offset checkpoint of the log directory, 0 when there is none or the
-// file cannot be read.
-func checkpointOffset(fsys vfs.FS, t Target, file string) int64 {
-	if t.LogDir == "" || t.Mark != "" {
-		return 0
-	}
-	offsets, err := readOffsets(fsys, t.LogDir, file)
-	if err != nil {
-		return 0
-	}
-	return offsets[t.key()]
+// isTiered reports whether a topic's configs enable remote storage.
+func isTiered(set map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(set["remote.storage.enable"]), "true")
 }
 
-// Open opens the log of a target for look-ups; see [commitlog.OpenTolerant].
-func Open(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Log, error) {
-	log, err := commitlog.OpenTolerant(options(fsys, t, cfg))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", t.Dir, err)
-	}
-	return log, nil
+// perhapsTiered reports whether a log with unknown configs may be tiered. Kafka lists every tiered log in the
+// checkpoint of log start offsets, but other logs only if their first segment starts before the log start.
+func (s *Settings) perhapsTiered(t Target, starts checkpoint.Offsets) bool {
+	_, listed := starts[t.key()]
+	return listed && !s.metadata(t.LogDir).whole
 }
 
-func options(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
-	return commitlog.Options{
-		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
-		StartOffset: checkpointOffset(fsys, t, logStartFile),
-	}
-}
-
-// segmentsOnly hides the segments that a target does not mean.
-func segmentsOnly(fsys vfs.FS, t Target) vfs.FS {
-	if t.Segments == nil {
-		return fsys
-	}
-	return &filteredFS{FS: fsys, target: t}
-}
-
-type filteredFS struct {
-	vfs.FS
-	target Target
-}
-
-// ReadDir leaves out the files of other segments.
-func (f *filteredFS) ReadDir(name string) ([]fs.DirEntry, error) {
-	entries, err := f.FS.ReadDir(name)
-	if filepath.Clean(name) != filepath.Clean(f.target.Dir) {
-		return entries, err
-	}
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		base, _, ok := splitName(e.Name())
-		return ok && !f.target.wants(base)
-	}), err
+// severalDirs reports whether the broker's settings name more than one log directory. If they name none, known is
+// false.
+func (s *Settings) severalDirs() (several, known bool) {
+	dirs := s.properties["log.dirs"] + s.properties["log.dir"]
+	return strings.Contains(dirs, ",") || s.properties["metadata.log.dir"] != "", dirs != ""
 }

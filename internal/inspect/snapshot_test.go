@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
 	"tidemark/internal/producerstate"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
 
-// TestOnlySnapshot takes the one producer snapshot of a log of one segment away: after a stop in good order nothing
-// else tells Kafka of the producers. A killed broker's log may be without.
+// TestOnlySnapshot removes the only producer snapshot. After a clean stop that is a finding, because Kafka then learns
+// of producers only from the snapshot. After a kill it is normal.
 func TestOnlySnapshot(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		fsys, dir := loadData(t), "/data/t-a-2"
@@ -30,7 +31,7 @@ func TestOnlySnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			if at, ok := producerstate.ParseSnapshotName(e.Name()); ok && at > 0 {
+			if at, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Snapshot && at > 0 {
 				name = filepath.Join(dir, e.Name())
 				old = read(t, fsys, dir, e.Name())
 				if err := fsys.Remove(name); err != nil {
@@ -51,7 +52,7 @@ func TestOnlySnapshot(t *testing.T) {
 	}
 }
 
-// TestLateSnapshot has a snapshot of a state that the log does not reach: records are missing.
+// TestLateSnapshot adds a snapshot past the end of the log, which means that records are missing.
 func TestLateSnapshot(t *testing.T) {
 	fsys, dir := load(t, golden.Load(t, "10-clean-intact"), golden.Before)
 	late := filepath.Join(dir, producerstate.SnapshotName(5000))

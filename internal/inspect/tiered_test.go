@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// tieredSettings are those of a topic that keeps records in remote storage, or does not.
+// tieredSettings returns settings with remote storage on or off.
 func tieredSettings(t *testing.T, fsys vfs.FS, tiered string) *inspect.Settings {
 	t.Helper()
 	s, err := inspect.NewSettings(fsys, nil, map[string]string{"remote.storage.enable": tiered, "retention.ms": "-1",
@@ -22,7 +22,7 @@ func tieredSettings(t *testing.T, fsys vfs.FS, tiered string) *inspect.Settings 
 	return s
 }
 
-// Kafka deletes from remote storage what the leader epochs do not name: those of the batches on disk are not all.
+// The local batches do not show all epochs, and Kafka deletes remote segments with unlisted epochs.
 func TestRepairLeavesTheEpochsOfTieredTopics(t *testing.T) {
 	for tiered, written := range map[string]bool{"true": false, "false": true} {
 		fsys := loadData(t)
@@ -43,7 +43,7 @@ func TestRepairLeavesTheEpochsOfTieredTopics(t *testing.T) {
 	}
 }
 
-// What is due on the disk of a tiered topic goes by local.retention.ms.
+// The local segments of a tiered topic expire by local.retention.ms.
 func TestRetentionOfTieredTopics(t *testing.T) {
 	fsys := loadData(t)
 	targets, err := inspect.Resolve(fsys, []string{"/data/t-a-0"})

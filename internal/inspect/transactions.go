@@ -2,17 +2,17 @@ package inspect
 
 import (
 	"cmp"
-	"math"
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/batchlog"
+	"tidemark/internal/layout"
 	"tidemark/internal/producerstate"
-	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// Transaction is one transaction's part in a partition.
+// Transaction describes the part of a transaction that is in one partition.
 type Transaction struct {
 	Type          string `json:"type"` // "transaction"
 	Topic         string `json:"topic"`
@@ -22,14 +22,14 @@ type Transaction struct {
 	State         string `json:"state"`          // "committed", "aborted" or "open"
 	FirstOffset   int64  `json:"firstOffset"`    // of its first record
 	MarkerOffset  int64  `json:"markerOffset"`   // -1: open
-	FirstTime     int64  `json:"firstTimestamp"` // ms; -1: not seen, it began in deleted segments
-	EndTime       int64  `json:"endTimestamp"`   // of the marker; for an open one of its last batch
-	Batches       int64  `json:"batches"`        // those that are still in the log
+	FirstTime     int64  `json:"firstTimestamp"` // ms; -1 if it began in a deleted segment
+	EndTime       int64  `json:"endTimestamp"`   // of the marker or, if open, of the last batch
+	Batches       int64  `json:"batches"`        // only batches that are still in the log
 	Records       int64  `json:"records"`
 	Bytes         int64  `json:"bytes"`
 }
 
-// TransactionSummary is what readers of committed records see.
+// TransactionSummary counts the transactions of a partition.
 type TransactionSummary struct {
 	Type             string `json:"type"` // "transactions"
 	Topic            string `json:"topic"`
@@ -38,13 +38,12 @@ type TransactionSummary struct {
 	Aborted          int64  `json:"aborted"`
 	Open             int64  `json:"open"`
 	EndOffset        int64  `json:"endOffset"`
-	LastStableOffset int64  `json:"lastStableOffset"` // readers of committed records get no further
+	LastStableOffset int64  `json:"lastStableOffset"` // read_committed consumers stop here
 }
 
-// Transactions calls a function for each transaction, in the order of their ends, the open ones last. In memory are the
-// open transactions and an entry for each producer id in the log, none for transactions that have ended. progress,
-// which may be nil, is called with numbers of bytes passed. Errors are the disk's and the function's; damaged parts are
-// left out.
+// Transactions calls each for every transaction in the order of their markers, and then for the open ones. It keeps
+// only the open transactions and one entry per producer id in memory. progress, if not nil, receives the bytes read.
+// Damage is skipped; errors come from the disk or from each.
 func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
 	each func(Transaction) error) (*TransactionSummary, error) {
 	f, err := readFolder(fsys, t.Dir)
@@ -63,7 +62,7 @@ func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
 		return nil, err
 	}
 	w := &txnWalk{target: t, state: state, open: make(map[int64]*Transaction), summary: s, each: each, passed: progress}
-	w.known()
+	w.addOpenFromSnapshot()
 	for i, base := range f.logs {
 		if !t.wants(base) {
 			continue
@@ -75,9 +74,8 @@ func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
 	return s, w.finish()
 }
 
-// segment goes over the batches of a segment. Behind bytes that are no batch it goes on with the next good one.
 func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
-	name := filepath.Join(w.target.Dir, segment.Name(base, segment.LogSuffix))
+	name := filepath.Join(w.target.Dir, layout.FileName(base, layout.Log))
 	f, err := fsys.Open(name)
 	if isAbsent(err) {
 		return nil // a broker deleted it meanwhile
@@ -90,27 +88,9 @@ func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
 	if err != nil {
 		return err
 	}
-	most := base + math.MaxInt32
-	if next >= 0 {
-		most = min(most, next-1)
-	}
-	sc := record.NewScanner(f, 0, info.Size())
-	sc.MaxBatchBytes = maxDecoded
-	for {
-		for sc.Next() {
-			if err := w.batch(sc.Header(), sc.Batch); err != nil {
-				return err
-			}
-		}
-		if err := sc.Err(); err == nil || !isDamage(err) {
-			return err
-		}
-		from, ok := resync(f, sc.Pos()+1, info.Size(), info.Size(), max(base, w.summary.EndOffset), most)
-		if !ok {
-			return nil
-		}
-		sc.Reset(f, from, info.Size())
-	}
+	return eachGoodBatch(f, info.Size(), base, next, func(r *batchlog.Reader) error {
+		return w.batch(r.Header(), r.Batch)
+	})
 }
 
 type txnWalk struct {
@@ -122,8 +102,8 @@ type txnWalk struct {
 	passed  func(bytes int64) // may be nil
 }
 
-// known begins with the transactions that were open before the first segment.
-func (w *txnWalk) known() {
+// addOpenFromSnapshot adds the transactions that were already open at the start of the first segment.
+func (w *txnWalk) addOpenFromSnapshot() {
 	for _, e := range w.state.m.ActiveProducers() {
 		if e.CurrentTxnFirstOffset >= 0 {
 			w.open[e.ProducerID] = w.begin(e.ProducerID, e.ProducerEpoch, e.CurrentTxnFirstOffset, -1)
@@ -150,7 +130,7 @@ func (w *txnWalk) batch(h record.Header, entry func() ([]byte, error)) error {
 	if h.IsControl() {
 		var err error
 		if data, err = entry(); err != nil {
-			return nil // damaged: told by verify
+			return nil // Verify reports the damage
 		}
 	}
 	done, _, err := w.state.batch(h, data)

@@ -2,44 +2,46 @@ package inspect
 
 import (
 	"context"
+	"path/filepath"
 	"runtime"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
-	"tidemark/internal/commitlog"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
-// VerifyOptions say how [Verify] works.
+// VerifyOptions configures [Verify].
 type VerifyOptions struct {
 	Settings *Settings // required
-	Jobs     int       // segments checked side by side; 0: one for each processor
+	Jobs     int       // segments to check in parallel; 0 means one per processor
 	// Report is called with each finding, one call at a time, partition by partition in the order of the targets.
 	Report func(Finding)
-	// Progress is called with numbers of bytes checked, from several goroutines; may be nil.
+	// Progress receives the bytes checked, from several goroutines. It may be nil.
 	Progress func(bytes int64)
-	// Unreadable is called, in turn with Report, with the disk's error for each file or folder that cannot be read; the
-	// others are checked all the same. nil: the first such error ends all.
+	// Unreadable receives the I/O error of each file or folder that cannot be read, and the check continues. It is
+	// never called at the same time as Report. If it is nil, the first I/O error ends the check.
 	Unreadable func(t Target, err error)
 
-	// LogDirs are log directories that are meant as a whole, also when no partition is left in them: what belongs there
-	// and is missing is told. Those of targets that [Resolve] found in a log directory need not be named.
+	// LogDirs lists further log directories to check for missing partitions. It is needed only for directories in which
+	// [Resolve] found no target.
 	LogDirs []string
-	// Wanted picks the partitions that are looked for in them; nil: all.
+	// Wanted filters the partitions that are reported as missing; nil accepts all.
 	Wanted func(topic string, partition int32) bool
-	// Pause waits a moment between two looks at a directory in use, in which files come and go; nil: no wait.
+	// Pause waits before a directory in use is checked again, so that the broker can finish a change. It may be nil.
 	Pause func(ctx context.Context) error
 
-	// keep gets what the segments of a partition told, where something was found.
+	// keep receives the segment reports of each partition that has findings.
 	keep func(t Target, reports []segmentReport)
-	// ends gets where the log of each partition ends that was checked as a whole.
+	// ends receives the log end of each partition that was checked in full.
 	ends func(t Target, end int64)
-	// locked says that the locks of the log directories are the caller's own: nobody else is at work.
+	// locked is true if the caller holds the locks of the log directories, so they do not indicate a running broker.
 	locked bool
 }
 
-// Summary is what [Verify] looked at.
+// Summary holds the totals of [Verify].
 type Summary struct {
 	Type       string             `json:"type"` // "summary"
 	Partitions int                `json:"partitions"`
@@ -50,21 +52,20 @@ type Summary struct {
 	Findings   map[Severity]int64 `json:"findings"`
 	InUse      bool               `json:"inUse"`      // a process held the lock of a log directory
 	Unreadable int                `json:"unreadable"` // files and folders that could not be read
-	// Unproven is how many segments that take no more appends have no seal: a broker of this program reads such a segment
-	// once, in the background or when it is first used. Kafka makes no seals.
+	// Unproven counts the inactive segments without a seal. Tidemark reads such a segment once, in the background or on
+	// first use. Kafka writes no seals.
 	Unproven int `json:"unproven"`
-	// Whole says that no error was found and nothing was unreadable.
+	// Whole is true if everything was readable and no finding is an error.
 	Whole bool `json:"whole"`
-	// MissingPartitions and MissingRecords are what is known to have been there and is not; the records as far as the
-	// files beside them tell.
+	// MissingPartitions and MissingRecords count the losses for which other files hold evidence.
 	MissingPartitions int   `json:"missingPartitions"`
 	MissingRecords    int64 `json:"missingRecords"`
-	// MetadataElsewhere says that a node's metadata log is in none of the log directories looked at, and seems to be in
-	// another: partitions of the same topics are elsewhere too.
+	// MetadataElsewhere is true if a node's metadata log was not found, but the node seems to have more log directories
+	// than were checked.
 	MetadataElsewhere bool `json:"metadataElsewhere"`
 }
 
-// Found is the number of findings of all kinds.
+// Found returns the total number of findings.
 func (s *Summary) Found() (n int64) {
 	for _, count := range s.Findings {
 		n += count
@@ -72,8 +73,9 @@ func (s *Summary) Found() (n int64) {
 	return n
 }
 
-// Verify checks every batch, index and small file of the targets, and the log directories that were named as a whole.
-// It reads only. Memory does not grow with the size of the logs. Errors are the disk's.
+// Verify checks every file of the targets, and the log directories that were named as a whole. It only reads, and its
+// memory does not grow with the size of the logs. Problems in the data are findings; errors come from the disk or from
+// ctx.
 func Verify(ctx context.Context, fsys vfs.FS, targets []Target, o VerifyOptions) (*Summary, error) {
 	v := &verifier{fs: fsys, o: o, dirs: make(map[string]*dirState), found: make(map[string][]Finding),
 		summary: Summary{Type: "summary", Findings: map[Severity]int64{}}}
@@ -100,45 +102,45 @@ func Verify(ctx context.Context, fsys vfs.FS, targets []Target, o VerifyOptions)
 		err = v.failed
 	}
 	if err == nil {
-		err = v.whatIsMissing(targets)
+		err = v.findMissing(targets)
 	}
 	v.summary.Whole = err == nil && v.summary.Findings[Error] == 0 && v.summary.Unreadable == 0
 	return &v.summary, err
 }
 
 type verifier struct {
-	fs      vfs.FS
-	o       VerifyOptions
-	caller  context.Context
-	ctx     context.Context // of the group
-	group   *errgroup.Group
-	failed  error // the first one of the collector
-	dirs    map[string]*dirState
-	found   map[string][]Finding // of the log directories, to be told with the first partition of each
-	hollow  []*partitionCheck    // without a segment
-	newer   []outlived           // than the metadata log, by its log directory
-	summary Summary
+	fs              vfs.FS
+	o               VerifyOptions
+	caller          context.Context
+	ctx             context.Context // of the group
+	group           *errgroup.Group
+	failed          error // the collector's first error
+	dirs            map[string]*dirState
+	found           map[string][]Finding // by log directory; reported with its first partition
+	withoutSegments []*partitionCheck
+	ahead           []epochsAhead // one for each metadata log
+	summary         Summary
 }
 
 // partitionCheck is one partition whose segments are being checked.
 type partitionCheck struct {
 	target   Target
 	folder   *folderCheck
-	before   []Finding // of the log directory
+	before   []Finding // about the log directory; reported first
 	dir      *dirState
 	around   surroundings
 	reports  []segmentReport
 	left     chan struct{} // gets a token for each segment done
 	interval int64
-	failed   []error // of the segments; of the folder alone when there is no folder
+	failed   []error // by segment or, if folder is nil, the folder's error
 }
 
-// closed tells whether the clean marker says that the partition was closed. Kafka leaves the files of deleted and stray
-// partitions as they are.
+// closed reports whether the clean marker applies to this partition. Kafka does not close deleted and stray partitions.
 //
-// Kafka: 4.4 does not close its metadata log when it stops in good order; its indexes keep their full size.
+// Kafka: 4.4 does not close its metadata log either, so those indexes keep their preallocated size.
 func (p *partitionCheck) closed() bool {
-	return p.dir != nil && p.dir.clean && !p.target.isMetadata() && (p.target.Mark == "" || p.target.Mark == "future")
+	return p.dir != nil && p.dir.clean && !p.target.IsMetadata() &&
+		(p.target.State == layout.Live || p.target.State == layout.Future)
 }
 
 // plan starts the checks of all segments, in order.
@@ -165,11 +167,11 @@ func (v *verifier) plan(targets []Target, ordered chan<- *partitionCheck) error 
 	return nil
 }
 
-// begin looks at the folder of a partition; nil when it is gone from a directory in use. With an error too it returns
-// what it has.
+// begin checks a partition's folder. It returns nil if a running broker has removed the folder. After an error, it
+// still returns the partial result.
 func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	p := &partitionCheck{target: t}
-	inUse, _, err := InUse(v.fs, t)
+	inUse, _, err := lockHolder(v.fs, t)
 	if err != nil {
 		return p, err
 	}
@@ -199,9 +201,9 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 		return p, err
 	}
 	p.folder.pause = v.pause
-	p.around = surround(t, p.dir, v.o.Settings, inUse)
+	p.around = readSurroundings(t, p.dir, v.o.Settings, inUse)
 	if !inUse && t.Segments == nil {
-		v.noteNewer(v.o.Settings.outlives(t, p.folder.epochs))
+		v.noteEpochAhead(v.o.Settings.epochAhead(t, p.folder.epochs))
 	}
 	cfg, set := v.o.Settings.Topic(t)
 	if _, known := set["index.interval.bytes"]; known {
@@ -209,7 +211,7 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	} else if !slices.ContainsFunc(f.logs, func(base int64) bool { return hasEntries(v.fs, t.Dir, base) }) {
 		p.interval = int64(cfg.IndexIntervalBytes)
 	}
-	if t.isMetadata() {
+	if t.IsMetadata() {
 		if err := p.folder.checkMetadata(); err != nil {
 			return p, err
 		}
@@ -217,19 +219,7 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	return p, nil
 }
 
-func (v *verifier) noteNewer(home, what string) {
-	if home == "" {
-		return
-	}
-	i := slices.IndexFunc(v.newer, func(o outlived) bool { return o.home == home })
-	if i < 0 {
-		i = len(v.newer)
-		v.newer = append(v.newer, outlived{home: home, what: what})
-	}
-	v.newer[i].count++
-}
-
-// dir checks a log directory itself, once.
+// dir checks the top-level files of a log directory. The result is cached.
 func (v *verifier) dir(path string) (*dirState, error) {
 	if v.dirs[path] == nil {
 		state, found, err := checkDir(v.fs, path)
@@ -241,7 +231,7 @@ func (v *verifier) dir(path string) (*dirState, error) {
 	return v.dirs[path], nil
 }
 
-// segments numbers the segments of a partition that are to be checked.
+// segments returns the indexes of the selected segments and allocates their results.
 func (v *verifier) segments(p *partitionCheck) (wanted []int) {
 	if p.folder == nil {
 		return nil
@@ -257,7 +247,7 @@ func (v *verifier) segments(p *partitionCheck) (wanted []int) {
 	return wanted
 }
 
-// start has the segments checked; it blocks while all workers are busy.
+// start hands the segments to the workers. It blocks while all of them are busy.
 func (v *verifier) start(p *partitionCheck, wanted []int) {
 	if p.folder == nil {
 		return
@@ -265,7 +255,7 @@ func (v *verifier) start(p *partitionCheck, wanted []int) {
 	f := p.folder.folder
 	for i, at := range wanted {
 		plan := &segmentPlan{
-			fs: v.fs, target: p.target, base: f.logs[at], nextBase: f.nextBase(at), first: at == 0,
+			fs: v.fs, target: p.target, base: f.logs[at], nextBase: f.nextBase(at),
 			inUse: p.folder.inUse, clean: p.closed(), epochs: p.folder.epochs, snapshots: f.snapshots,
 			progress: v.o.Progress,
 		}
@@ -284,110 +274,59 @@ func (v *verifier) start(p *partitionCheck, wanted []int) {
 	}
 }
 
-// collect waits for the partitions in order and reports their findings. Every segment of a partition that it is given
-// comes to its end.
-func (v *verifier) collect(ordered <-chan *partitionCheck) {
-	for p := range ordered {
-		for range cap(p.left) {
-			<-p.left
-		}
-		v.finish(p)
+func (v *verifier) pause() error {
+	if v.o.Pause == nil {
+		return v.caller.Err()
 	}
+	return v.o.Pause(v.caller)
 }
 
-// unproven counts the segments without a seal, of a partition that was checked as a whole.
-func (v *verifier) unproven(p *partitionCheck) (n int) {
-	if p.target.Segments != nil || len(p.reports) == 0 {
-		return 0
-	}
-	seals, err := commitlog.ReadSeals(v.fs, p.target.Dir)
-	for _, r := range p.reports[:len(p.reports)-1] {
-		if seal, ok := seals[r.base]; err != nil || !ok || seal.SizeBytes < r.bytes {
-			n++
+// findMissing looks for missing partitions and metadata logs. It runs after all existing folders were checked.
+func (v *verifier) findMissing(targets []Target) error {
+	for _, p := range v.withoutSegments {
+		if err := v.noSegment(p); err != nil {
+			return err
 		}
 	}
-	return n
-}
-
-// tellUnreadable tells what of a partition could not be read, and whether there was any.
-func (v *verifier) tellUnreadable(p *partitionCheck) (any bool) {
-	for _, err := range p.failed {
+	for _, o := range v.ahead {
+		v.report([]Finding{o.finding()})
+	}
+	var seen []*inventory
+	for _, dir := range v.wholeDirs(targets) {
+		if _, err := v.dir(dir); err != nil {
+			v.unreadable(Target{Dir: dir, Topic: dir, LogDir: dir, Partition: -1}, err)
+			continue
+		}
+		v.report(v.found[dir])
+		delete(v.found, dir)
+		now, err := v.missingFrom(dir)
 		if err != nil {
-			any = true
-			v.summary.Unreadable++
-			v.o.Unreadable(p.target, err)
+			return err
 		}
+		seen = append(seen, now)
 	}
-	return any
+	v.metadataLogs(seen)
+	return v.failed
 }
 
-// unreadable tells an error of the disk, or keeps it as the one that ends all.
-func (v *verifier) unreadable(t Target, err error) {
-	if v.o.Unreadable != nil && v.caller.Err() == nil {
-		v.summary.Unreadable++
-		v.o.Unreadable(t, err)
-	} else if v.failed == nil {
-		v.failed = err
+// wholeDirs returns the log directories that were named as a whole, in order.
+func (v *verifier) wholeDirs(targets []Target) (out []string) {
+	add := func(dir string) {
+		if dir = filepath.Clean(dir); !slices.Contains(out, dir) {
+			out = append(out, dir)
+		}
 	}
+	for _, t := range targets {
+		if t.whole && (len(out) == 0 || out[len(out)-1] != t.LogDir) {
+			add(t.LogDir)
+		}
+	}
+	for _, dir := range v.o.LogDirs {
+		add(dir)
+	}
+	return out
 }
 
-func (v *verifier) finish(p *partitionCheck) {
-	unreadable := v.tellUnreadable(p)
-	if p.folder == nil {
-		v.report(p.before)
-		return
-	}
-	v.summary.Partitions++
-	end := int64(0)
-	for i := range p.reports {
-		r := &p.reports[i]
-		v.summary.Segments++
-		v.summary.Batches += r.batches
-		v.summary.Records += r.records
-		v.summary.Bytes += r.bytes
-		end = max(end, r.next)
-	}
-	v.summary.Unproven += v.unproven(p)
-	if !unreadable {
-		if err := p.folder.wholeLog(p.reports, p.around, p.closed(), p.interval); err != nil {
-			v.unreadable(p.target, err)
-		}
-	}
-	complete := len(p.reports) > 0 && p.target.Segments == nil && !unreadable
-	if complete && p.target.isMetadata() {
-		p.folder.metadataRange(end)
-	}
-	all := slices.Concat(p.before, p.folder.finds.sorted())
-	for i := range p.reports {
-		all = append(all, p.reports[i].findings...)
-	}
-	if p.target.Mark == "delete" { // its files are removed one by one: what is there counts
-		all = slices.DeleteFunc(all, func(f Finding) bool { return !slices.Contains(changedBytes, f.Kind) })
-	}
-	if complete && p.dir != nil && !p.folder.inUse {
-		all = append(all, p.dir.checkOffsets(p.target, end, func() bool { return v.ofAnother(p) })...)
-	}
-	if len(p.reports) == 0 && p.target.Segments == nil {
-		v.hollow = append(v.hollow, p)
-	}
-	if v.o.ends != nil && !unreadable && p.target.Segments == nil && p.target.Mark == "" {
-		v.o.ends(p.target, end)
-	}
-	if len(all) > 0 && v.o.keep != nil {
-		v.o.keep(p.target, p.reports)
-	}
-	v.report(all)
-}
-
-func (v *verifier) report(all []Finding) {
-	for _, f := range all {
-		v.summary.Findings[f.Severity]++
-		v.summary.MissingRecords += f.missing
-		if f.Kind == PartitionMissing {
-			v.summary.MissingPartitions++
-		}
-		if v.o.Report != nil {
-			v.o.Report(f)
-		}
-	}
+func (v *verifier) wanted(tp checkpoint.TopicPartition) bool {
+	return v.o.Wanted == nil || v.o.Wanted(tp.Topic, tp.Partition)
 }

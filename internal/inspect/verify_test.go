@@ -20,6 +20,16 @@ import (
 	"tidemark/vfs"
 )
 
+// sample returns all elements or, with -short, every n-th.
+func sample[T any](all []T, n int) (out []T) {
+	for i, v := range all {
+		if !testing.Short() || i%n == 0 {
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
 // load copies a tree of a golden case into memory and returns the folder.
 func load(t testing.TB, c golden.Case, tree golden.Tree) (*vfs.Mem, string) {
 	t.Helper()
@@ -101,7 +111,7 @@ func TestVerifyLogDir(t *testing.T) {
 	}
 }
 
-// named is the kind of finding that tells of each kind of damage, by the case's name without its first words.
+// named maps each damageName to the expected kind of finding.
 var named = map[string]inspect.Kind{
 	"flip-last-segment": inspect.BadChecksum, "flip-middle-segment": inspect.BadChecksum,
 	"flip-below-recovery-point": inspect.BadChecksum, "flip-length-last": inspect.BadBatch,
@@ -129,7 +139,7 @@ func damageName(c golden.Case) string {
 	return strings.TrimPrefix(strings.TrimPrefix(c.Name, "10-crash-"), "10-clean-")
 }
 
-// TestVerifyFindsDamage checks that every damage is found and called by its name.
+// TestVerifyFindsDamage checks that each damaged golden folder gets the right kind of finding.
 func TestVerifyFindsDamage(t *testing.T) {
 	for _, c := range golden.Cases(t, "10-") {
 		want, ok := named[damageName(c)]
@@ -154,7 +164,7 @@ func TestVerifyFindsDamage(t *testing.T) {
 	}
 }
 
-// TestVerifyInUse holds the lock of the log directory: an append under way is no finding.
+// TestVerifyInUse holds the lock of the log directory. An append in progress must not be a finding.
 func TestVerifyInUse(t *testing.T) {
 	for _, name := range []string{"10-crash-torn-tail", "10-crash-zero-tail", "10-crash-torn-header"} {
 		c := golden.Load(t, name)
@@ -181,27 +191,26 @@ type change struct {
 	data func(old []byte) []byte
 }
 
-// TestVerifyGeneratedDamage changes files of a small folder in every kind of way: each change is found, or is one that
-// harms nobody.
+// TestVerifyGeneratedDamage damages each file of a small folder. Every change must be found or be harmless.
 func TestVerifyGeneratedDamage(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
 	base, dir := load(t, c, golden.Before)
-	tried, step := 0, 1
+	tried, least := 0, 500
 	if testing.Short() {
-		step = 4
+		least = 125
 	}
-	eachChange(t, base, dir, 8, step, func(fsys vfs.FS, file, what string, changed []byte) {
+	eachChange(t, base, dir, 8, 1, func(fsys vfs.FS, file, what string, changed []byte) {
 		tried++
 		if found := verify(t, fsys, dir); len(found) == 0 && !harmless(t, fsys, dir, file, changed) {
 			t.Errorf("%s, %s: not found", file, what)
 		}
 	})
-	if tried < 500/step {
+	if tried < least {
 		t.Errorf("only %d changes tried", tried)
 	}
 }
 
-// eachChange calls a function with a file system for every step-th change of every file in a folder.
+// eachChange calls do for every step-th change of every file in a folder. With -short it runs one in eleven of these.
 func eachChange(t *testing.T, base vfs.FS, dir string, seed uint64, step int,
 	do func(fsys vfs.FS, file, what string, changed []byte)) {
 	t.Helper()
@@ -210,6 +219,7 @@ func eachChange(t *testing.T, base vfs.FS, dir string, seed uint64, step int,
 	if err != nil {
 		t.Fatal(err)
 	}
+	n := 0
 	for _, e := range entries {
 		name := filepath.Join(dir, e.Name())
 		if e.IsDir() {
@@ -224,6 +234,9 @@ func eachChange(t *testing.T, base vfs.FS, dir string, seed uint64, step int,
 			if i%step != 0 || string(changed) == string(old) {
 				continue
 			}
+			if n++; testing.Short() && n%11 != 1 {
+				continue
+			}
 			fsys := vfs.Overlay(base)
 			replace(t, fsys, name, changed)
 			do(fsys, e.Name(), ch.what, changed)
@@ -231,7 +244,7 @@ func eachChange(t *testing.T, base vfs.FS, dir string, seed uint64, step int,
 	}
 }
 
-// changes are bit flips, cuts, swaps, zeros and insertions spread over n bytes.
+// changes returns bit flips, truncations, deletions, zeros and insertions spread over n bytes.
 func changes(rng *rand.Rand, n int) (out []change) {
 	if n == 0 {
 		return nil
@@ -256,7 +269,7 @@ func changes(rng *rand.Rand, n int) (out []change) {
 	return out
 }
 
-// harmless reports whether a changed file still leads every look-up right, or says what nobody can check.
+// harmless reports whether a changed file still gives correct look-ups, or cannot be checked offline.
 func harmless(t *testing.T, fsys vfs.FS, dir, name string, data []byte) bool {
 	log, err := vfs.ReadFile(fsys, filepath.Join(dir, strings.Split(name, ".")[0]+".log"))
 	base, _ := strconv.ParseInt(strings.Split(name, ".")[0], 10, 64)
@@ -275,8 +288,7 @@ func harmless(t *testing.T, fsys vfs.FS, dir, name string, data []byte) bool {
 	return false
 }
 
-// goodOffsets holds an index against what a look-up needs: entries rise, and the batch at each position ends at or
-// before the entry's offset.
+// goodOffsets checks that the entries rise, and that the batch at each position ends at or before the entry's offset.
 func goodOffsets(data, log []byte, base int64) bool {
 	last := map[int64]int64{}
 	for _, b := range batches(log) {
@@ -294,8 +306,8 @@ func goodOffsets(data, log []byte, base int64) bool {
 	return len(data) == 0
 }
 
-// goodTimes holds a time index against what a look-up needs: no record before the batch of an entry is as new as it,
-// the batch itself is, and the last entry has the largest timestamp.
+// goodTimes checks that each entry names the first batch with its timestamp, and that the last entry has the largest
+// timestamp.
 func goodTimes(data, log []byte, base int64) bool {
 	all, prev := batches(log), int64(-1)
 	for ; len(data) >= 12; data = data[12:] {
@@ -351,11 +363,11 @@ func replace(t *testing.T, fsys vfs.FS, name string, data []byte) {
 
 func hash(data []byte) string { return fmt.Sprintf("%d %x", len(data), sha256.Sum256(data)) }
 
-// cutLate is a file system of a running broker that cuts an index at a roll: who opened it before sees the old length.
+// cutLate simulates a broker that trims an index at a roll: Stat still returns the old length.
 type cutLate struct {
 	vfs.FS
 	name string
-	left int // how often
+	left int // how many opens are affected
 }
 
 func (c *cutLate) Open(name string) (vfs.File, error) {
@@ -378,7 +390,7 @@ type longerInfo struct{ fs.FileInfo }
 
 func (l longerInfo) Size() int64 { return l.FileInfo.Size() + 800 }
 
-// TestVerifyBesideRoll has an index cut between the look at its length and the reading.
+// TestVerifyBesideRoll trims an index between Stat and the read.
 func TestVerifyBesideRoll(t *testing.T) {
 	base, dir := load(t, golden.Load(t, "10-clean-intact"), golden.Before)
 	fsys := &cutLate{FS: base, name: filepath.Join(dir, "00000000000000000078.index"), left: 1}

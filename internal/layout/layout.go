@@ -4,6 +4,7 @@ package layout
 import (
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -100,4 +101,32 @@ func ParseFile(name string) (base int64, suffix string, ok bool) {
 	}
 	base, err := strconv.ParseInt(digits, 10, 64)
 	return base, name[len(digits):], err == nil
+}
+
+// Files with fixed names.
+const (
+	LockFile              = ".lock"                            // in a log directory; locked by a running broker
+	BootstrapFile         = "bootstrap.checkpoint"             // in a log directory
+	MetaPropertiesFile    = "meta.properties"                  // in a log directory
+	RecoveryPointFile     = "recovery-point-offset-checkpoint" // in a log directory
+	LeaderEpochFile       = "leader-epoch-checkpoint"          // in a partition's folder
+	PartitionMetadataFile = "partition.metadata"               // in a partition's folder
+	QuorumStateFile       = "quorum-state"                     // in MetadataFolder
+)
+
+var metadataSnapshot = regexp.MustCompile(`^(\d{20})-(\d{10})\.checkpoint(.*)$`)
+
+// ParseMetadataSnapshot splits the name of a snapshot in MetadataFolder. suffix is the rest after ".checkpoint": empty
+// for a usable snapshot, otherwise for example ".part" or ".deleted".
+func ParseMetadataSnapshot(name string) (end int64, epoch int32, suffix string, ok bool) {
+	m := metadataSnapshot.FindStringSubmatch(name)
+	if m == nil {
+		return 0, 0, "", false
+	}
+	end, endErr := strconv.ParseInt(m[1], 10, 64)
+	e, epochErr := strconv.ParseInt(m[2], 10, 32)
+	if endErr != nil || epochErr != nil {
+		return 0, 0, "", false
+	}
+	return end, int32(e), m[3], true
 }

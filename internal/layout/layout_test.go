@@ -61,3 +61,20 @@ func TestParseFile(t *testing.T) {
 		}
 	}
 }
+
+func TestParseMetadataSnapshot(t *testing.T) {
+	for _, want := range []string{"", ".part", ".deleted"} {
+		end, epoch, suffix, ok := ParseMetadataSnapshot("00000000000000000042-0000000007.checkpoint" + want)
+		if end != 42 || epoch != 7 || suffix != want || !ok {
+			t.Errorf("%q: %d, %d, %q, %v", want, end, epoch, suffix, ok)
+		}
+	}
+	for _, name := range []string{
+		"bootstrap.checkpoint", "42-7.checkpoint", "00000000000000000042-0000000007.log",
+		"99999999999999999999-0000000007.checkpoint", "00000000000000000042-9999999999.checkpoint",
+	} {
+		if _, _, _, ok := ParseMetadataSnapshot(name); ok {
+			t.Errorf("%s is accepted", name)
+		}
+	}
+}

@@ -61,7 +61,7 @@ func (o *options) export(args []string, from, to, out string) error {
 			return o.emit(s)
 		}
 		fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
-			humanBytes(s.Bytes))
+			inspect.FormatBytes(s.Bytes))
 		if s.Left > 0 {
 			fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
 		}

@@ -16,8 +16,8 @@ const findHelp = `Find looks a record up by its time or its offset, as a broker 
 
 --time finds, in each partition, the first record (lowest offset) whose timestamp is at
 or after a time. Give milliseconds since 1970, RFC 3339, a date in --zone, "2h ago", now,
-today or yesterday. "max" finds the first record with the largest timestamp. The parsed
-time is printed on standard error, with a warning if a number looks like seconds,
+today or "yesterday 14:00". "max" finds the first record with the largest timestamp. The
+parsed time is printed on standard error, with a warning if a number looks like seconds,
 microseconds or nanoseconds.
 
 --offset finds the record at an offset. If compaction removed it, the next record is shown.
@@ -91,6 +91,7 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		if err != nil {
 			return err
 		}
+		o.warnOfFuture(f)
 		if o.json {
 			return o.emit(f)
 		}
@@ -99,7 +100,19 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	})
 }
 
-func (o *options) printFound(f *inspect.Found, zone *time.Location) {
+// warnOfFuture warns if a look-up of a past time finds a record from the future. The result is right by Kafka's rule,
+// but one such record is the result for every time up to its own, and so hides the records after it.
+func (o *options) warnOfFuture(f *inspect.FindResult) {
+	now := o.env.Now().UnixMilli()
+	if f.Query.Time == nil || *f.Query.Time > now || f.Record == nil || !inspect.InFuture(f.Record.Timestamp, now) {
+		return
+	}
+	fmt.Fprintf(o.env.Stderr, "warning: %s-%d: offset %d has a timestamp in the future, which hides later records from "+
+		"look-ups by time; check the producer's clock, and read on with tidemark log cat --from %d\n",
+		f.Topic, f.Partition, f.Record.Offset, f.Record.Offset+1)
+}
+
+func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 	w := o.env.Stdout
 	fmt.Fprintf(w, "%s-%d  ", f.Topic, f.Partition)
 	switch {
@@ -148,7 +161,7 @@ func preview(b inspect.Text) string {
 	return strconv.Quote(string(b)) + rest
 }
 
-func (o *options) printExplanation(f *inspect.Found, zone *time.Location) {
+func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location) {
 	e, w := f.Explain, o.env.Stdout
 	if f.Query.Time != nil {
 		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
@@ -181,7 +194,7 @@ func (o *options) printExplanation(f *inspect.Found, zone *time.Location) {
 // shownAround limits the segments listed on each side of the one that was searched.
 const shownAround = 3
 
-func (o *options) printConsidered(f *inspect.Found, zone *time.Location) {
+func (o *options) printConsidered(f *inspect.FindResult, zone *time.Location) {
 	e, w := f.Explain, o.env.Stdout
 	searched := len(e.Segments) - 1
 	for i, s := range e.Segments {
@@ -204,7 +217,7 @@ func (o *options) printConsidered(f *inspect.Found, zone *time.Location) {
 			verdict = "searched before, without a hit"
 		}
 		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
-			s.NextOffset-1, humanBytes(s.SizeBytes), inspect.FormatTime(s.LargestTimestamp, zone), verdict)
+			s.NextOffset-1, inspect.FormatBytes(s.SizeBytes), inspect.FormatTime(s.LargestTimestamp, zone), verdict)
 	}
 	if to < len(e.Segments) {
 		fmt.Fprintf(w, "       … %d after\n", len(e.Segments)-to)

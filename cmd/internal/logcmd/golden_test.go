@@ -10,9 +10,8 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestLogCommandsGolden runs every log command that reads, with --json and as text, over the golden directories, the
-// damaged ones (those of a crash with --json only) and those of old message formats too. Each must end well, and each
-// line of JSON must be an object with a type.
+// TestLogCommandsGolden runs every reading command on the golden directories, including damaged ones and old message
+// formats. Each must succeed, and each line of JSON must be an object with a type.
 func TestLogCommandsGolden(t *testing.T) {
 	commands := [][]string{
 		{"ls", "--segments"}, {"ls", "--scan"}, {"find", "--time", "0", "--explain"}, {"find", "--time", "max"},
@@ -20,9 +19,9 @@ func TestLogCommandsGolden(t *testing.T) {
 		{"cat", "--isolation", "read_committed", "--limit", "2"},
 		{"cat", "--format", "hex", "--limit", "2"}, {"stats", "--segments"}, {"txns"}, {"cache", "--files"},
 	}
-	for _, c := range golden.Cases(t) {
+	for i, c := range golden.Cases(t) {
 		for _, tree := range []golden.Tree{golden.Dir0, golden.Before, golden.Data} {
-			if !c.Has(tree) || testing.Short() && !strings.HasPrefix(c.Name, "1") {
+			if !c.Has(tree) || testing.Short() && i%8 != 0 {
 				continue
 			}
 			dir := c.TreePath(t, tree)
@@ -59,7 +58,7 @@ func checkJSONLines(t *testing.T, what, out string) {
 	}
 }
 
-// TestLogWrongInput gives what is no directory of logs: each is refused with status 2 and a message that names it.
+// TestLogWrongInput checks that each bad argument gives status 2 and a message that names it.
 func TestLogWrongInput(t *testing.T) {
 	dir := golden.Load(t, "01-seed-demo").TreePath(t, golden.Dir0)
 	empty, missing := t.TempDir(), filepath.Join(t.TempDir(), "missing")
@@ -67,6 +66,7 @@ func TestLogWrongInput(t *testing.T) {
 		{"ls " + missing, missing}, {"ls " + empty, empty}, {"verify " + missing, missing},
 		{"find --time 1 --offset 1 " + dir, "--offset"}, {"find " + dir, "--time"},
 		{"find --time yesteryear " + dir, "yesteryear"},
+		{"find --time -1 " + dir, "end of the log"},
 		{"find --offset -1 " + dir, "-1"}, {"cat --from x " + dir, "x"}, {"cat --format xml " + dir, "--format"},
 		{"cat --grep ( " + dir, "--grep"}, {"ls --sort age " + dir, "age"}, {"txns --state maybe " + dir, "maybe"},
 		{"ls --zone Mars " + dir, "Mars"}, {"ls --set nothing " + dir, "--set number 1"},

@@ -14,7 +14,7 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestLogRepairCommand mends a folder on disk, and serves as the documented example.
+// TestLogRepairCommand repairs a folder on disk: first the dry run, then with --apply.
 func TestLogRepairCommand(t *testing.T) {
 	dir := golden.Load(t, "10-crash-flip-middle-segment").CopyDir(t, golden.Before)
 	if out, errs, status := call(t, "log", "repair", dir); status != 1 || !strings.Contains(out, "would: ") {
@@ -32,7 +32,7 @@ func TestLogRepairCommand(t *testing.T) {
 	}
 }
 
-// TestLogCacheCommand asks for the residency of files that were just read. What the system does not tell is unknown.
+// TestLogCacheCommand measures files that were just written. Their residency may be unknown on some systems.
 func TestLogCacheCommand(t *testing.T) {
 	dir := golden.Load(t, "10-crash-intact").CopyDir(t, golden.After)
 	out, errs, status := call(t, "log", "cache", "--json", dir)
@@ -64,7 +64,7 @@ func TestLogCacheCommand(t *testing.T) {
 
 var outside = regexp.MustCompile(`(?i)(src|href)="?(https?:)?//|url\(|@import|<script|<link`)
 
-// TestLogReportCommand writes a page of healthy and damaged folders: it is whole and asks for nothing outside.
+// TestLogReportCommand reports on intact and damaged folders. The page must be complete and load nothing.
 func TestLogReportCommand(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "report.html")
 	_, errs, status := call(t, "log", "report", "--zone", "UTC", "-o", page,
@@ -97,7 +97,7 @@ func TestLogReportCommand(t *testing.T) {
 	}
 }
 
-// TestLogReportToPipe writes the page to the standard output and to a named pipe, which stays one.
+// TestLogReportToPipe writes the page to standard output and to a named pipe, which must not be replaced.
 func TestLogReportToPipe(t *testing.T) {
 	dir := golden.Load(t, "01-empty").TreePath(t, golden.Dir0)
 	out, errs, status := call(t, "log", "report", "-o", "-", dir)
@@ -124,8 +124,7 @@ func TestLogReportToPipe(t *testing.T) {
 	}
 }
 
-// TestLogUnreadable looks at a log directory of which one log cannot be read: all else is looked at, and the status
-// tells.
+// TestLogUnreadable makes one log unreadable. Each command must process the other partitions and exit with status 2.
 func TestLogUnreadable(t *testing.T) {
 	dir := golden.Load(t, "13-data").CopyDir(t, golden.Data)
 	if _, err := os.Stat(filepath.Join(dir, "t-a-1")); err != nil {

@@ -15,7 +15,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/inspect"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 )
 
 const listHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.
@@ -127,8 +127,8 @@ func (l *lister) end() error {
 		return nil
 	}
 	if l.n > 1 {
-		if err := l.row(fmt.Sprintf("%d partitions", l.n), "", "", "", humanBytes(l.bytes),
-			humanBytes(l.indexes)); err != nil {
+		if err := l.row(fmt.Sprintf("%d partitions", l.n), "", "", "", inspect.FormatBytes(l.bytes),
+			inspect.FormatBytes(l.indexes)); err != nil {
 			return err
 		}
 	}
@@ -141,15 +141,15 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 	}
 	l.n, l.bytes, l.indexes = l.n+1, l.bytes+p.SizeBytes, l.indexes+p.IndexBytes
 	err := l.row(append([]string{partitionText(p), strconv.Itoa(p.SegmentCount), itoa(p.StartOffset), itoa(p.EndOffset),
-		humanBytes(p.SizeBytes), humanBytes(p.IndexBytes), inspect.FormatTime(p.FirstTimestamp, l.zone),
+		inspect.FormatBytes(p.SizeBytes), inspect.FormatBytes(p.IndexBytes), inspect.FormatTime(p.FirstTimestamp, l.zone),
 		inspect.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
 	if !l.segments {
 		return err
 	}
 	for i := 0; i < len(p.Segments) && err == nil; i++ {
 		s := &p.Segments[i]
-		err = l.row(append([]string{"", segment.Name(s.BaseOffset, ""), itoa(s.BaseOffset), itoa(s.NextOffset),
-			humanBytes(s.SizeBytes), humanBytes(s.IndexBytes), inspect.FormatTime(s.FirstTimestamp, l.zone),
+		err = l.row(append([]string{"", layout.FileName(s.BaseOffset, ""), itoa(s.BaseOffset), itoa(s.NextOffset),
+			inspect.FormatBytes(s.SizeBytes), inspect.FormatBytes(s.IndexBytes), inspect.FormatTime(s.FirstTimestamp, l.zone),
 			inspect.FormatTime(s.LargestTimestamp, l.zone)}, mixText(s.Mix)...)...)
 	}
 	return err
@@ -157,8 +157,8 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 
 func partitionText(p *inspect.PartitionInfo) string {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
-	if p.Mark != "" {
-		return name + " (" + p.Mark + ")"
+	if p.State != layout.Live {
+		return name + " (" + string(p.State) + ")"
 	}
 	return name
 }
@@ -204,5 +204,5 @@ func mixText(m inspect.Mix) []string {
 	}
 	parts = append(parts, slices.Sorted(maps.Keys(m.Magics.ByName()))...)
 	return []string{approx + strings.Join(parts, " "),
-		fmt.Sprintf("%s%s (max %s)", approx, humanBytes(m.Bytes/m.Batches), humanBytes(m.LargestBatch))}
+		fmt.Sprintf("%s%s (max %s)", approx, inspect.FormatBytes(m.Bytes/m.Batches), inspect.FormatBytes(m.LargestBatch))}
 }

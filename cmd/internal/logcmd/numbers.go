@@ -1,22 +1,8 @@
 package logcmd
 
 import (
-	"fmt"
 	"strconv"
 )
-
-// humanBytes is a size for people.
-func humanBytes(n int64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", n)
-	}
-	size, letter := float64(n)/unit, 0
-	for size >= unit && letter < 4 {
-		size, letter = size/unit, letter+1
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTP"[letter])
-}
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 

@@ -14,10 +14,10 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestLogProgress runs commands on a terminal: each shows how far it is and takes that away, its output is whole.
+// TestLogProgress runs commands on a terminal. Each must show a progress bar and still print its output.
 func TestLogProgress(t *testing.T) {
 	t.Setenv("TERM", "xterm")
-	t.Setenv("NO_COLOR", "1") // of colours it speaks, not of progress
+	t.Setenv("NO_COLOR", "1") // must turn off colours but not the bar
 	dir := golden.Load(t, "10-crash-flip-middle-segment").TreePath(t, golden.Before)
 	for command, want := range map[string]string{
 		"cat":    "\t2026-", // a record's time
@@ -36,7 +36,7 @@ func TestLogProgress(t *testing.T) {
 	}
 }
 
-// onPseudoTerminal runs a command whose outputs are a terminal, and returns what that was sent.
+// onPseudoTerminal runs a command on a pseudo-terminal and returns all that it wrote.
 func onPseudoTerminal(t *testing.T, args []string) string {
 	t.Helper()
 	terminal, end := pseudoTerminal(t)

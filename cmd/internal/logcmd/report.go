@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/spf13/cobra"
+	"tidemark/internal/htmlreport"
 
-	"tidemark/internal/inspect"
+	"github.com/spf13/cobra"
 )
 
 const reportHelp = `Report writes an HTML page about partitions. It shows findings, timestamps by offset with disorder
@@ -53,11 +53,11 @@ func (o *options) report(ctx context.Context, args []string, out string, most in
 	}
 	bar := o.startProgress("report", in.targets)
 	defer bar.end()
-	ro := inspect.ReportOptions{
+	ro := htmlreport.Options{
 		Settings: in.settings, Now: o.env.Now(), Zone: in.zone, Title: strings.Join(args, ", "), MaxPartitions: most,
 		Progress: bar.add,
 	}
-	write := func(w io.Writer) error { return inspect.Report(ctx, o.fs, in.targets, ro, w) }
+	write := func(w io.Writer) error { return htmlreport.Write(ctx, o.fs, in.targets, ro, w) }
 	switch {
 	case out == "-":
 		err = write(o.env.Stdout)

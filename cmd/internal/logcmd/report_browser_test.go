@@ -14,9 +14,8 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestLogReportInBrowser opens a report in headless Chromium as on a desktop and on a phone, light and dark: each
-// picture must have something on it, and dark must be darker. TIDEMARK_PICTURES names a folder that gets the pictures,
-// for a person to look at.
+// TestLogReportInBrowser opens a report in headless Chromium at desktop and phone width, in light and dark mode. No
+// screenshot may be blank, and dark must be darker. If TIDEMARK_PICTURES names a directory, the screenshots stay there.
 func TestLogReportInBrowser(t *testing.T) {
 	browser, err := exec.LookPath("chromium")
 	if err != nil {
@@ -68,7 +67,7 @@ func shot(t *testing.T, browser, page, out string, width int, mode string) image
 	return picture
 }
 
-// brightness is the mean over the picture, from 0 to 1. A picture of few colours fails the test: it shows nothing.
+// brightness returns the mean brightness, from 0 to 1. It fails the test if the picture is nearly blank.
 func brightness(t *testing.T, picture image.Image) float64 {
 	t.Helper()
 	colours, sum, n := map[[3]uint32]bool{}, 0.0, 0.0

@@ -16,7 +16,7 @@ var (
 	fieldName = regexp.MustCompile(`[A-Za-z][A-Za-z0-9]*`)
 )
 
-// documentedFields are the names in the table of doc/log-tools.md, by command.
+// documentedFields returns the names in the table "Output with --json" in doc/log-tools.md, by command.
 func documentedFields(t *testing.T) map[string]map[string]bool {
 	t.Helper()
 	text, err := os.ReadFile("../../../doc/log-tools.md")
@@ -43,7 +43,7 @@ func documentedFields(t *testing.T) map[string]map[string]bool {
 	return fields
 }
 
-// namedByData are the fields whose members are named by what was found, not by the format.
+// namedByData lists the objects with keys that depend on the data.
 var namedByData = []string{"codecs", "magics", "findings"}
 
 // namesIn adds the names of all fields in a value.
@@ -63,12 +63,11 @@ func namesIn(v any, names map[string]bool) {
 	}
 }
 
-// rarelySeen are documented fields that no command here writes: of files that nobody may see, of other faults.
+// rarelySeen lists documented fields that the directories in this test do not produce.
 var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
 	"tiered"}
 
-// TestLogSchema holds the fields that the commands write, over directories of every kind, against those that the
-// documentation names: none is missing there, and each that it names is written.
+// TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
 	documented, written := documentedFields(t), make(map[string]map[string]bool)
 	for _, name := range []string{

@@ -56,6 +56,9 @@ func (o *options) stats(args []string, segments bool) error {
 			return o.emit(s)
 		}
 		printStats(o.env.Stdout, s, in.zone)
+		if !t.IsMetadata() {
+			printRetention(o.env.Stdout, s, in.zone)
+		}
 		if !segments {
 			return nil
 		}
@@ -69,8 +72,8 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		offsets, times = offsets+g.OffsetEntries, times+g.TimeEntries
 	}
 	fmt.Fprintf(w, "%s-%d: %d segments, %d batches, %d records, %s\n", s.Topic, s.Partition, len(s.Segments), s.Batches,
-		s.Records, humanBytes(s.LogBytes))
-	fmt.Fprintf(w, "  indexes     %d offset and %d time entries, %s", offsets, times, humanBytes(s.IndexBytes))
+		s.Records, inspect.FormatBytes(s.LogBytes))
+	fmt.Fprintf(w, "  indexes     %d offset and %d time entries, %s", offsets, times, inspect.FormatBytes(s.IndexBytes))
 	if s.LogBytes > 0 {
 		fmt.Fprintf(w, " (%.3f%% of the log)", 100*float64(s.IndexBytes)/float64(s.LogBytes))
 	}
@@ -81,7 +84,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 			assumed = " (assumed; the topic's value is unknown)"
 		}
 		fmt.Fprintf(w, "  density     an entry every %s on average, %s at most; index.interval.bytes=%d%s\n",
-			humanBytes(d.Mean), humanBytes(d.Max), s.IndexIntervalBytes, assumed)
+			inspect.FormatBytes(d.Mean), inspect.FormatBytes(d.Max), s.IndexIntervalBytes, assumed)
 	}
 	printScan(w, "by offset", s.ScanByOffset)
 	printScan(w, "by time", s.ScanByTime)
@@ -104,13 +107,13 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		zone)
 	printOutlier(w, "look like seconds, not milliseconds", t.Seconds, zone)
 	printOutlier(w, "look like microseconds or nanoseconds", t.Microseconds, zone)
-	printRetention(w, s, zone)
 }
 
 func printScan(w io.Writer, what string, d inspect.Distribution) {
 	if d.Count > 0 {
 		fmt.Fprintf(w, "  look-ups    %s scan %s on average, half of them up to %s, 90%% %s, 99%% %s, at most %s\n", what,
-			humanBytes(d.Mean), humanBytes(d.P50), humanBytes(d.P90), humanBytes(d.P99), humanBytes(d.Max))
+			inspect.FormatBytes(d.Mean), inspect.FormatBytes(d.P50), inspect.FormatBytes(d.P90),
+			inspect.FormatBytes(d.P99), inspect.FormatBytes(d.Max))
 	}
 }
 
@@ -131,6 +134,9 @@ func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	if r.Tiered {
 		fmt.Fprintln(w, "              the topic is tiered: Kafka deletes a local segment only after uploading it")
 	}
+	if r.Assumed {
+		fmt.Fprintln(w, "              this assumes the defaults; give other settings with --set or --config")
+	}
 	if r.Expired > 0 {
 		fmt.Fprintf(w, "              the next pass deletes %d segments (%s)\n", r.Expired, r.ExpiredReason)
 	}
@@ -150,9 +156,9 @@ func printSegmentStats(out io.Writer, s *inspect.Statistics, zone *time.Location
 		if g.DueMs >= 0 {
 			due = inspect.FormatTime(g.DueMs, zone)
 		}
-		fmt.Fprintf(w, "  %020d\t%s\t%d\t%d\t%s\t%s\t%s\n", g.BaseOffset, humanBytes(g.SizeBytes), g.OffsetEntries,
+		fmt.Fprintf(w, "  %020d\t%s\t%d\t%d\t%s\t%s\t%s\n", g.BaseOffset, inspect.FormatBytes(g.SizeBytes), g.OffsetEntries,
 			g.TimeEntries,
-			humanBytes(g.ScanP99), inspect.FormatTime(g.LargestTimestamp, zone), due)
+			inspect.FormatBytes(g.ScanP99), inspect.FormatTime(g.LargestTimestamp, zone), due)
 	}
 	return w.Flush()
 }

@@ -15,7 +15,7 @@ import (
 	"tidemark/test/golden"
 )
 
-// logReaders are the log subcommands, each with what it needs.
+// logReaders returns every subcommand with its required flags.
 func logReaders(t *testing.T) []string {
 	return []string{
 		"ls", "ls --json", "find --offset 0", "cat", "verify", "repair", "repair --apply", "stats", "txns", "cache",
@@ -23,7 +23,7 @@ func logReaders(t *testing.T) []string {
 	}
 }
 
-// TestLogRefusesFiles names files that are no segment. None is taken for an empty one.
+// TestLogRefusesFiles names files that are not segments. No command may treat one as an empty segment.
 func TestLogRefusesFiles(t *testing.T) {
 	dir := golden.Load(t, "10-clean-intact").CopyDir(t, golden.Before)
 	segment := filepath.Join(dir, "00000000000000000000.log")
@@ -63,7 +63,7 @@ func TestLogRefusesFiles(t *testing.T) {
 	}
 }
 
-// TestLogWithoutSegments looks at folders that hold no segment: verify says so, and ls has no time for them.
+// TestLogWithoutSegments uses folders without a segment. Verify must report them, and ls must show no timestamps.
 func TestLogWithoutSegments(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "orders-1")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -96,8 +96,7 @@ func TestLogWithoutSegments(t *testing.T) {
 	}
 }
 
-// TestLogFollowsLinks has a partition's folder on another disk, behind a link, as Kafka allows it, and then takes the
-// disk away.
+// TestLogFollowsLinks links a partition's folder to another disk, as Kafka allows, and then removes that disk.
 func TestLogFollowsLinks(t *testing.T) {
 	dir := golden.Load(t, "13-data").CopyDir(t, golden.Data)
 	disk, link := filepath.Join(t.TempDir(), "moved"), filepath.Join(dir, "t-a-1")
@@ -132,7 +131,7 @@ func TestLogFollowsLinks(t *testing.T) {
 	}
 }
 
-// TestVerifyFailOn has a note only: it makes the exit status 1, unless something worse is asked for.
+// TestVerifyFailOn checks that a note gives exit status 1 unless --fail-on names a higher severity.
 func TestVerifyFailOn(t *testing.T) {
 	dir := golden.Load(t, "13-data").CopyDir(t, golden.Data)
 	if out, _, status := callLog(t, "verify", dir); status != 0 || out != "whole: 8 partitions, 449 records checked\n" {
@@ -162,7 +161,7 @@ func TestVerifyFailOn(t *testing.T) {
 	}
 }
 
-// TestFindingsWrap prints a finding for a terminal of 60 columns: no line is longer but for words that are.
+// TestFindingsWrap prints a finding for 60 columns. Only a single long word may exceed that width.
 func TestFindingsWrap(t *testing.T) {
 	var text strings.Builder
 	o := &options{env: &cli.Env{Stdout: &output{Writer: &text, width: 60}}}

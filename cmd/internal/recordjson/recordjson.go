@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// ErrVersion means that a message says a version that Kafka 4.3.1 does not know.
+// ErrVersion means that a message has a version that Kafka 4.3.1 does not know.
 var ErrVersion = errors.New("unknown version")
 
 // message is one kind of message of the schema.
@@ -103,7 +103,7 @@ func (d *decoder) object(dst []byte, fields []*field) []byte {
 	return append(dst, '}')
 }
 
-// taggedValue is the text of a tagged field, nil for the default.
+// taggedValue returns the text of a tagged field, or nil if it has the default value.
 func (d *decoder) taggedValue(f *field, data []byte) []byte {
 	inner := decoder{r: wire.NewReader(data), version: d.version, flexible: d.flexible}
 	text := inner.value(nil, f)
@@ -136,7 +136,7 @@ func (f *field) defaultText() string {
 	return "0"
 }
 
-// appendDouble writes a number, or, as a string, what JSON has no number for.
+// appendDouble appends a number. NaN and infinities become strings, because JSON has no numbers for them.
 func appendDouble(dst []byte, v float64) []byte {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return strconv.AppendQuote(dst, cli.JavaDouble(v))
@@ -201,7 +201,7 @@ func (d *decoder) single(dst []byte, f *field) []byte {
 	return d.object(dst, f.fields)
 }
 
-// isNull reads the mark before a struct that may be null.
+// isNull reads the flag before a struct that may be null.
 //
 // Kafka: a byte, −1 for null; in a tagged field a varint, 0 for null.
 func (d *decoder) isNull(f *field) bool {

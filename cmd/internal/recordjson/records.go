@@ -38,7 +38,7 @@ func Metadata(value []byte) (string, error) {
 	return redact(m.name, string(append(text, '}'))), err
 }
 
-// redact hides what must not be shown of a metadata record. Kafka's tool shows it.
+// redact hides the secrets in a metadata record. Kafka's tool prints them.
 func redact(kind, text string) string {
 	switch kind {
 	case "ConfigRecord":
@@ -58,7 +58,8 @@ func between(text, before, after string) string {
 	return text
 }
 
-// redactField hides the string value of a field of a JSON object. Inside a value no quote stands without a backslash.
+// redactField hides the string value of a field in a JSON object. A text search is safe, because every quote inside a
+// value is escaped.
 func redactField(text, name string) string {
 	before, value, found := strings.Cut(text, `,"`+name+`":"`)
 	if !found {
@@ -148,8 +149,8 @@ func Coordinator(topic Topic, key, value []byte) (Record, error) {
 // groupMetadata is the type of the records that hold a classic group.
 const groupMetadata = 2
 
-// OpenProtocol shows what the members of a classic consumer group wrote into its record,
-// in the place of their bytes. Other records, and bytes that are something else, stay.
+// OpenProtocol replaces the opaque bytes of the members of a classic consumer group with their decoded form. It does
+// not change other records, or bytes in another format.
 func OpenProtocol(rec *Record) {
 	if rec.Type != groupMetadata || !strings.HasPrefix(rec.Value, `{"protocolType":"consumer"`) {
 		return

@@ -21,7 +21,7 @@ var schema = sync.OnceValue(func() []*message {
 	return messages
 })
 
-// find is the message of a kind and record type, nil when there is none.
+// find returns the message for a kind and record type, or nil.
 func find(kind string, key int16) *message {
 	for _, m := range schema() {
 		if m.kind == kind && m.key == key {
@@ -31,7 +31,7 @@ func find(kind string, key int16) *message {
 	return nil
 }
 
-// named is the message with a name, nil when there is none.
+// named returns the message with a name, or nil.
 func named(name string) *message {
 	for _, m := range schema() {
 		if m.name == name {

@@ -1,0 +1,110 @@
+// Package htmlreport renders the results of package inspect as one self-contained HTML page.
+package htmlreport
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"tidemark/internal/inspect"
+	"tidemark/vfs"
+)
+
+// Options configures [Write].
+type Options struct {
+	Settings *inspect.Settings // required
+	Now      time.Time
+	Zone     *time.Location
+	Title    string // the paths that the report covers
+	// MaxPartitions limits the partitions that get charts. The others appear only in the table.
+	MaxPartitions int
+	Progress      func(bytes int64) // may be nil
+}
+
+// report holds the data of the page.
+type report struct {
+	Title      string
+	Made       string
+	Summary    *inspect.Summary
+	LogBytes   int64
+	IndexBytes int64
+	Partitions []*partitionReport
+	Drawn      []*partitionReport
+	Findings   []inspect.Finding
+	More       int64 // findings that are not listed
+	zone       *time.Location
+	nowMs      int64
+}
+
+func (r *report) time(ms int64) string { return inspect.FormatTime(ms, r.zone) }
+
+type partitionReport struct {
+	Target    inspect.Target
+	Stats     *inspect.Statistics
+	Residency *inspect.Residency
+	Findings  int
+	report    *report
+}
+
+// maxListed limits the findings on the page and the segments listed for a partition.
+const maxListed = 500
+
+// Write verifies and measures the targets and writes the page. The page has no scripts and loads nothing. Errors come
+// from the disk or from w.
+func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options, w io.Writer) error {
+	r := &report{
+		Title: o.Title, Made: inspect.FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli(),
+	}
+	for _, t := range targets {
+		if t.Lost() != nil {
+			return t.Lost()
+		}
+	}
+	found := make(map[string]int)
+	summary, err := inspect.Verify(ctx, fsys, targets,
+		inspect.VerifyOptions{Settings: o.Settings, Progress: o.Progress, Report: func(f inspect.Finding) {
+			found[f.Topic+" "+itoa(int64(f.Partition))]++
+			if len(r.Findings) < maxListed {
+				r.Findings = append(r.Findings, f)
+			} else {
+				r.More++
+			}
+		}})
+	if err != nil {
+		return err
+	}
+	r.Summary = summary
+	for _, t := range targets {
+		p := &partitionReport{Target: t, report: r, Findings: found[t.Topic+" "+itoa(int64(t.Partition))]}
+		if p.Stats, err = inspect.Compute(fsys, t, o.Settings, o.Now, nil); err != nil {
+			return err
+		}
+		r.LogBytes += p.Stats.LogBytes
+		r.IndexBytes += p.Stats.IndexBytes
+		r.Partitions = append(r.Partitions, p)
+	}
+	r.Drawn = slices.Clone(r.Partitions)
+	slices.SortStableFunc(r.Drawn, func(a, b *partitionReport) int {
+		return cmp.Or(cmp.Compare(b.Findings, a.Findings), cmp.Compare(b.Stats.LogBytes, a.Stats.LogBytes))
+	})
+	r.Drawn = r.Drawn[:min(len(r.Drawn), o.MaxPartitions)]
+	for _, p := range r.Drawn {
+		var files fileSample
+		if p.Residency, err = inspect.CacheResidency(fsys, p.Target, files.add); err != nil {
+			return err
+		}
+		p.Residency.Files = files.kept
+	}
+	return r.write(w)
+}
+
+// thousands formats a number with narrow spaces between groups of digits.
+func thousands(n int64) string {
+	text := itoa(n)
+	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
+		text = text[:i] + "\u202f" + text[i:]
+	}
+	return text
+}

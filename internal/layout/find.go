@@ -1,0 +1,100 @@
+package layout
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// FS is the part of a file system that [FindFolders] needs.
+type FS interface {
+	Stat(name string) (fs.FileInfo, error)
+	ReadDir(name string) ([]fs.DirEntry, error)
+}
+
+// Location is a partition's folder on disk.
+type Location struct {
+	Folder
+	Path string
+	Lost error // set if Path is a broken link
+}
+
+// FindFolders returns the partitions at a path that a user gave. If path is a partition's folder, the result is that
+// folder. If it is a log directory, the result holds its folders except the deleted ones, and may be empty. Any other
+// path is an error.
+func FindFolders(fsys FS, path string) ([]Location, error) {
+	folder, named := FolderAt(path)
+	itself := []Location{{Folder: folder, Path: path}}
+	if _, err := fsys.Stat(filepath.Join(path, LeaderEpochFile)); err == nil {
+		return itself, nil // avoids listing a folder with many segments
+	}
+	entries, err := fsys.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	if IsPartition(entries) {
+		return itself, nil
+	}
+	if found := foldersAmong(fsys, path, entries); len(found) > 0 || IsLogDir(entries) {
+		return found, nil
+	}
+	if named {
+		return itself, nil
+	}
+	return nil, fmt.Errorf("%s: neither a partition's folder nor a log directory (no .log file, no folder TOPIC-N)", path)
+}
+
+func foldersAmong(fsys FS, dir string, entries []fs.DirEntry) (found []Location) {
+	for _, e := range entries {
+		folder, ok := ParseFolder(e.Name())
+		if !ok || folder.State == Deleted {
+			continue
+		}
+		l, isDir := Location{Folder: folder, Path: filepath.Join(dir, e.Name())}, e.IsDir()
+		if e.Type()&fs.ModeSymlink != 0 {
+			info, err := fsys.Stat(l.Path)
+			isDir, l.Lost = err != nil || info.IsDir(), err
+		}
+		if isDir {
+			found = append(found, l)
+		}
+	}
+	return found
+}
+
+// FolderAt parses the last element of a path. A copy may have any name: if the name is not a partition's, named is
+// false and the result is partition 0 of a topic with that name.
+func FolderAt(path string) (f Folder, named bool) {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	if f, named = ParseFolder(filepath.Base(path)); named {
+		return f, true
+	}
+	return Folder{Topic: filepath.Base(path)}, false
+}
+
+// IsPartition recognises a partition's folder by its files.
+func IsPartition(entries []fs.DirEntry) bool {
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, suffix, numbered := ParseFile(e.Name())
+		return !e.IsDir() &&
+			(numbered && KnownSuffix(suffix) || e.Name() == PartitionMetadataFile || e.Name() == LeaderEpochFile)
+	})
+}
+
+// IsLogDir recognises a log directory by its files.
+func IsLogDir(entries []fs.DirEntry) bool {
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() == MetaPropertiesFile || e.Name() == RecoveryPointFile || e.Name() == LockFile
+	})
+}
+
+// KnownSuffix reports whether a suffix from [ParseFile] belongs to a producer snapshot or to a segment's file. The
+// suffix of a segment's file may continue, as in ".log.swap".
+func KnownSuffix(suffix string) bool {
+	return suffix == Snapshot || slices.ContainsFunc([]string{Log, OffsetIndex, TimeIndex, TxnIndex},
+		func(known string) bool { return strings.HasPrefix(suffix, known) })
+}
