@@ -1,0 +1,65 @@
+//go:build dist && linux
+
+package dist
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"testing"
+)
+
+// The second build runs later, and has another path, user id, host name, umask, time zone and Go settings.
+func TestSecondMachineBuildsTheSameBytes(t *testing.T) {
+	t.Parallel()
+	second := place{copyCheckout(t), []string{"TZ=Pacific/Chatham", "USER=other", "TMPDIR=" + t.TempDir(),
+		"GOFLAGS=-tags=other", "GOAMD64=v2", "CGO_ENABLED=1"}}
+	const script = `hostname second && umask 077 && exec unshare --map-user=4321 --map-group=4321 "$@"`
+	second.run(t, "unshare", "--uts", "sh", "-c", script, "sh", top(t, "bin/dist"), "-version", releasedVersion(t))
+	equal(t, "SHA256SUMS", read(t, second.dir+"/dist/SHA256SUMS"), read(t, artefact(t, "SHA256SUMS")))
+}
+
+func imageBuild(t *testing.T) []string {
+	return []string{top(t, "bin/dist"), "-host", "-only", "image", "-out", t.TempDir()}
+}
+
+func TestOversizedImageIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := copyCheckout(t)
+	noise := make([]byte, 12_000_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	write(t, dir+"/packaging/image/files/noise", string(noise), 0o644)
+	write(t, dir+"/packaging/image/contents.txt", "file 0644 /noise noise\n", 0o644)
+	contains(t, place{dir: dir}.fail(t, imageBuild(t)...), "over the limit of 12.00 MB")
+}
+
+func TestDebianPackagesFromElsewhere(t *testing.T) {
+	t.Parallel()
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	mux := http.NewServeMux()
+	mux.HandleFunc("/good/pool/main/b/{source}/{file}", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, path.Join(cache, "tidemark-dist", r.PathValue("file")))
+	})
+	mux.HandleFunc("/changed/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("other bytes")) })
+	mirror := httptest.NewServer(mux)
+	defer mirror.Close()
+	from := func(source string) place {
+		return place{top(t, "."), []string{"DEBS_FROM=" + source, "XDG_CACHE_HOME=" + t.TempDir(),
+			"GOCACHE=" + run(t, "go", "env", "GOCACHE")}}
+	}
+	contains(t, from(mirror.URL+"/good").run(t, imageBuild(t)...), "fetching busybox-static")
+	contains(t, from(cache+"/tidemark-dist").run(t, imageBuild(t)...), "fetching busybox-static")
+	contains(t, from(mirror.URL+"/changed").fail(t, imageBuild(t)...), "the pinned checksum is")
+	contains(t, from(mirror.URL+"/gone").fail(t, imageBuild(t)...), "404", "move the pin in tools/dist/debian.go")
+}
+
+func TestBadOptionsAreNamed(t *testing.T) {
+	t.Parallel()
+	checkout := place{dir: top(t, ".")}
+	contains(t, checkout.fail(t, "bin/dist", "-only", "zip"), `unknown kind "zip"`)
+	contains(t, checkout.fail(t, "bin/dist", "-version", "1 2"), `"1 2" is not a valid version`)
+	contains(t, place{dir: t.TempDir()}.fail(t, top(t, "bin/dist")), "set VERSION and SOURCE_DATE_EPOCH")
+}

@@ -1,0 +1,68 @@
+//go:build dist && linux
+
+package dist
+
+import (
+	"strings"
+	"testing"
+)
+
+// gitURL never reaches the network: git maps it to a local repository and may use no other protocol.
+const gitURL = "git.example.invalid/team/tidemark.git"
+
+// publish commits a copy of the checkout, with a tag unless tag is empty. It returns a new module outside the checkout
+// that contains testdata/user and can fetch the copy from gitURL.
+func publish(t *testing.T, repository place, tag string) place {
+	t.Helper()
+	repository.run(t, "go", "mod", "tidy") // fills the module cache, which is the user's only proxy
+	config := t.TempDir() + "/gitconfig"
+	write(t, config, "[user]\nname = Test\nemail = test@example.invalid\n"+
+		"[url \"file://"+repository.dir+"\"]\ninsteadOf = https://"+gitURL+"\n"+
+		"insteadOf = https://"+strings.TrimSuffix(gitURL, ".git")+"\n", 0o644)
+	repository.env = []string{"GIT_CONFIG_GLOBAL=" + config}
+	repository.run(t, "sh", "-c", "git checkout -B main && git add --all && git commit --allow-empty -m Publish")
+	if tag != "" {
+		repository.run(t, "git", "tag", "--force", tag)
+	}
+
+	dir := t.TempDir()
+	user := place{dir, []string{"GIT_CONFIG_GLOBAL=" + config, "GIT_ALLOW_PROTOCOL=file", "GOPRIVATE=" + gitURL,
+		"GONOPROXY=" + gitURL, "GOPROXY=file://" + run(t, "go", "env", "GOMODCACHE") + "/cache/download", "GOSUMDB=off",
+		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw"}}
+	user.run(t, "cp", repository.dir+"/test/dist/testdata/user/user_test.go", ".")
+	user.run(t, "go", "mod", "init", "user")
+	return user
+}
+
+// TestReplaceRecipe follows the instructions for Go users in README.md and doc/install.md.
+func TestReplaceRecipe(t *testing.T) {
+	t.Parallel()
+	module := run(t, "go", "list", "-m")
+	user := publish(t, place{dir: copyCheckout(t)}, "")
+	user.run(t, "go", "mod", "edit", "-require", module+"@v0.0.0", "-replace", module+"="+gitURL+"@main")
+	user.run(t, "go", "mod", "tidy")
+	contains(t, user.run(t, "go", "test", "-v", "-vet=off"), "--- PASS: TestProduceThenLookUp")
+	user.run(t, "go", "get", "-tool", module+"/cmd/tidemark@v0.0.0")
+	user.run(t, "go", "install", module+"/cmd/tidemark")
+	version := user.run(t, "go", "list", "-m", "-f", "{{.Replace.Version}}", module)
+	contains(t, user.run(t, "./tidemark", "--version"), "tidemark "+version+" ")
+}
+
+func TestRename(t *testing.T) {
+	t.Parallel()
+	repository := place{dir: copyCheckout(t), env: []string{"GOFLAGS=-trimpath"}}
+	before := repository.run(t, "git", "diff")
+	contains(t, repository.fail(t, "make", "rename"), "MODULE=")
+	contains(t, repository.fail(t, "make", "rename", "MODULE=https://"+gitURL), "nothing was changed")
+	equal(t, "changes after refused paths", repository.run(t, "git", "diff"), before)
+
+	repository.run(t, "make", "rename", "MODULE="+gitURL)
+	equal(t, "unformatted files", repository.run(t, "gofmt", "-l", "."), "")
+	user := publish(t, repository, "v1.999.0")
+	user.run(t, "go", "install", gitURL+"/cmd/tidemark@latest")
+	contains(t, user.run(t, "./tidemark", "--version"), "tidemark v1.999.0 ")
+	user.run(t, "go", "get", gitURL+"@latest")
+	user.run(t, "go", "mod", "tidy")
+	contains(t, user.run(t, "go", "test", "-v", "-vet=off"), "--- PASS: TestProduceThenLookUp")
+	repository.run(t, "go", "test", "-vet=off", "./internal/lint")
+}

@@ -1,0 +1,39 @@
+//go:build dist && linux
+
+package dist
+
+import "testing"
+
+// oldestCommit is the oldest version that doc/upgrade.md promises to share a log directory with.
+const oldestCommit = "de0028ec7561"
+
+func TestUpgradeAndDowngrade(t *testing.T) {
+	t.Parallel()
+	archive := t.TempDir() + "/old.tar"
+	if out, err := (place{dir: top(t, ".")}).command("git", "archive", "-o", archive, oldestCommit).
+		CombinedOutput(); err != nil {
+		t.Fatalf("this test needs the full history (git fetch --unshallow): %v\n%s", err, out)
+	}
+	source := place{untar(t, archive), []string{"CGO_ENABLED=0"}}
+	source.run(t, "go", "build", "-trimpath", "-tags=nethttpomithttp2", "-ldflags=-s -w", "-o", "old", "./cmd/tidemark")
+	old, current := source.dir+"/old", releasedBinary(t)
+
+	for name, binaries := range map[string][]string{"old first": {old, current}, "current first": {current, old}} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			// Each version takes over once after a clean stop and once after a kill.
+			for round, kill := range []bool{false, false, true, true, false} {
+				b := serve(t, binaries[round%2], dir)
+				b.round(t, round)
+				if kill {
+					b.Kill(t)
+					continue
+				}
+				b.stop(t)
+				for _, binary := range binaries {
+					run(t, binary, "log", "verify", "--fail-on", "warning", dir)
+				}
+			}
+		})
+	}
+}
