@@ -12,6 +12,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"tidemark/internal/broker"
 )
 
 // input describes the container.
@@ -20,6 +22,7 @@ type input struct {
 	mounts    []string          // mount points
 	mounted   map[string]string // a mounted server.properties; variables override it
 	edited    map[string]string // the file that "configure" wrote and a script may have edited; it overrides variables
+	exists    func(path string) bool
 	shell     func(command string) (output string, err error)
 }
 
@@ -53,9 +56,7 @@ func translate(in input) (*plan, error) {
 	}
 	p.fillNodeID()
 	p.fillListeners()
-	if p.properties["log.dir"] == "" {
-		p.setDefault("log.dirs", dataDirectory(in.mounts))
-	}
+	p.fillDirectories(in)
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
 	if err := p.refuseCluster(); err != nil {
@@ -121,6 +122,18 @@ var dataVolumes = []struct{ mount, dir string }{
 	{"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
 	{"/tmp/kafka-logs", "/tmp/kafka-logs"},
 	{"/kafka", "/kafka/kafka-logs"},
+}
+
+// fillDirectories chooses the log directory. The broker cannot keep the metadata log in a separate directory. That
+// makes no difference to a new node; if the directory is already in use, the key stays and the broker refuses to start.
+func (p *plan) fillDirectories(in input) {
+	if p.properties["log.dir"] == "" {
+		p.setDefault("log.dirs", dataDirectory(in.mounts))
+	}
+	dir := p.properties["metadata.log.dir"]
+	if dir != "" && !slices.Contains(broker.LogDirs(p.properties), dir) && !in.exists(dir+"/meta.properties") {
+		p.ignore("metadata.log.dir", "the metadata log is kept in the first log directory")
+	}
 }
 
 func dataDirectory(mounts []string) string {

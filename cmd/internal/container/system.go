@@ -20,7 +20,7 @@ import (
 
 // load makes the plan for this container. edited is the file that "configure" wrote, or "".
 func (c *commands) load(ctx context.Context, edited string) (p *plan, err error) {
-	in := input{variables: map[string]string{}, mounts: mountPoints()}
+	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists}
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		in.variables[name] = value
@@ -38,6 +38,12 @@ func (c *commands) load(ctx context.Context, edited string) (p *plan, err error)
 		return nil, err
 	}
 	return translate(in)
+}
+
+// exists also returns true for a file that it is not allowed to look for.
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // configFiles returns the places where users mount a server.properties.
@@ -111,7 +117,7 @@ func escape(text, special string) []byte {
 func (c *commands) runInitScripts(ctx context.Context) error {
 	const done = "/bitnami/kafka/.user_scripts_initialized"
 	scripts, _ := filepath.Glob("/docker-entrypoint-initdb.d/*.sh") // the pattern is a constant
-	if _, err := os.Stat(done); err == nil || len(scripts) == 0 {
+	if len(scripts) == 0 || exists(done) {
 		return nil
 	}
 	for _, script := range scripts {

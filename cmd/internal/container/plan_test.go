@@ -1,0 +1,96 @@
+package container
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+
+	"tidemark/internal/properties"
+)
+
+// TestTranslate prints the settings that differ from those of a container without variables. An input line is a
+// variable, or starts with "mount", "exists", "mounted" or "edited". The shell knows only echo.
+func TestTranslate(t *testing.T) {
+	bare, err := translate(input{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	datadriven.RunTest(t, "testdata/translate", func(t *testing.T, d *datadriven.TestData) string {
+		p, err := translate(parseInput(d.Input))
+		if err != nil {
+			return "error: " + err.Error()
+		}
+		if d.Input != "" {
+			maps.DeleteFunc(p.properties, func(key, value string) bool { return bare.properties[key] == value })
+		}
+		return describe(p)
+	})
+}
+
+func parseInput(text string) input {
+	lines := map[string]map[string]string{"": {}, "mount": {}, "exists": {}, "mounted": {}, "edited": {}}
+	for _, line := range split(text, "\n") {
+		kind, rest, _ := strings.Cut(line, " ")
+		if lines[kind] == nil {
+			kind, rest = "", line
+		}
+		name, value, _ := strings.Cut(rest, "=")
+		lines[kind][name] = value
+	}
+	return input{variables: lines[""], mounts: slices.Collect(maps.Keys(lines["mount"])), mounted: lines["mounted"],
+		edited: lines["edited"],
+		exists: func(path string) bool { _, found := lines["exists"][path]; return found },
+		shell: func(command string) (string, error) {
+			if output, found := strings.CutPrefix(command, "echo "); found {
+				return output + "\n", nil
+			}
+			return "", errors.New("not found")
+		}}
+}
+
+func describe(p *plan) string {
+	out := formatProperties(p.properties)
+	if p.clusterID != "" || p.logLevel != 0 {
+		out = fmt.Appendf(out, "cluster %q, level %v\n", p.clusterID, p.logLevel)
+	}
+	for _, t := range p.topics {
+		out = fmt.Appendf(out, "topic %s, %d partitions\n", t.name, t.partitions)
+		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
+			out = fmt.Appendf(out, "  %s=%s\n", key, *t.configs[key])
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.ignored)) {
+		out = fmt.Appendf(out, "ignored %s: %s\n", name, p.ignored[name])
+	}
+	return string(out)
+}
+
+func TestEnvFileSavedOnWindows(t *testing.T) {
+	p, err := translate(input{variables: map[string]string{"\ufeffKAFKA_NUM_PARTITIONS": "\"3\"\r"}})
+	if err != nil || p.properties["num.partitions"] != "3" {
+		t.Errorf("got %+v, %v", p, err)
+	}
+}
+
+func TestOneTopicPerLine(t *testing.T) {
+	for _, separator := range []string{"\n", `$'\n'`} {
+		p, err := translate(input{variables: map[string]string{"KAFKA_CREATE_TOPICS_SEPARATOR": separator,
+			"KAFKA_CREATE_TOPICS": "a:1:1:compact,delete\nnews:2:1\n"}})
+		if err != nil || len(p.topics) != 2 || p.topics[1].name != "news" {
+			t.Errorf("%q: got %+v, %v", separator, p, err)
+		}
+	}
+}
+
+func TestFormattedPropertiesReadBack(t *testing.T) {
+	want := map[string]string{"#a b=c:": " x\nlog.dirs=/y\\", "rack": "Zürich 🌊", "empty": ""}
+	entries, err := properties.Parse(formatProperties(want))
+	if got := properties.Map(entries); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

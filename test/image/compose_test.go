@@ -1,0 +1,130 @@
+//go:build dist && linux
+
+package image
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var projectsFile = flag.String("projects", "testdata/compose.json", "the compose projects to run")
+
+// project holds facts about the first broker in the compose file of a public repository. Compose's ${NAME} is resolved
+// and passwords are replaced. Scripts are reduced to their calls of Kafka's tools, and volumes to their mount points.
+type project struct {
+	spec
+	Repository, Path, Image string
+	Files                   map[string][]string // the lines of mounted files
+	Health                  []string
+	Setup                   []string // command lines that a second container runs
+	Refused                 string   // the broker does not start, and its message contains this text
+	SetupRefused            string   // the same for the set-up commands
+}
+
+func projects(t *testing.T) (all []project) {
+	data, err := os.ReadFile(*projectsFile)
+	must(t, err, json.Unmarshal(data, &all))
+	return all
+}
+
+func TestProjectsCoverEveryImage(t *testing.T) {
+	all, repositories := projects(t), map[string]bool{}
+	for _, p := range all {
+		repositories[p.Repository] = true
+	}
+	full := slices.DeleteFunc(all, func(p project) bool { return p.Refused+p.SetupRefused != "" })
+	if len(repositories) < 40 || len(full) < 30 {
+		t.Errorf("%d repositories, of which %d run fully", len(repositories), len(full))
+	}
+	for _, family := range []string{"apache/kafka:", "apache/kafka-native", "cp-kafka", "confluent-local", "bitnami/",
+		"bitnamilegacy/", "soldevelo/", "wurstmeister/"} {
+		if !slices.ContainsFunc(full, func(p project) bool { return strings.Contains(p.Image, family) }) {
+			t.Errorf("no project with %s runs fully", family)
+		}
+	}
+}
+
+func TestCompose(t *testing.T) {
+	t.Parallel()
+	for _, p := range projects(t) {
+		t.Run(p.Repository, func(t *testing.T) {
+			t.Parallel()
+			c := p.create(t, p.spec).start()
+			if p.Refused != "" {
+				expectRefusal(c, p.Refused)
+				return
+			}
+			client := c.network.client(t, c.ready())
+			if p.Health != nil {
+				if output, err := c.exec(p.Health...); err != nil {
+					t.Errorf("health check: %v\n%s", err, output)
+				}
+			}
+			if p.Setup != nil {
+				p.setUp(t, c.network)
+			}
+			produce(t, client)
+			consume(t, client)
+			p.checkVariables(t, client, c.output())
+		})
+	}
+}
+
+func (p project) create(t *testing.T, s spec) *container {
+	c := create(t, s)
+	for path, lines := range p.Files {
+		c.copyIn(path, strings.Join(lines, "\n")+"\n")
+	}
+	return c
+}
+
+func (p project) setUp(t *testing.T, n *network) {
+	c := p.create(t, spec{Names: p.Names, Command: []string{"sh", "-ec", strings.Join(p.Setup, "\n")}})
+	c.network = n
+	if c.start(); p.SetupRefused != "" {
+		expectRefusal(c, p.SetupRefused)
+	} else if status := c.wait(); status != 0 {
+		t.Errorf("set-up: exit status %d", status)
+	}
+}
+
+func expectRefusal(c *container, text string) {
+	if status := c.wait(); status != 1 || !strings.Contains(c.output(), text) {
+		c.t.Errorf("exit status %d, want 1 and a message with %q", status, text)
+	}
+	if strings.Contains(c.output(), "replaced-secret") {
+		c.t.Error("the message shows a secret")
+	}
+}
+
+// translated matches the variables that do not show up as a config with the same name and value.
+var translated = regexp.MustCompile(
+	`(CLUSTER_ID|LISTENERS|PROTOCOL_MAP|HOST_NAME|ADVERTISED_PORT|KAFKA_PORT|CREATE_TOPICS|ROOT_LOGLEVEL)$`)
+
+// checkVariables expects each variable either to be in force or to be named once in a warning.
+func (p project) checkVariables(t *testing.T, client *kgo.Client, output string) {
+	admin := kadm.NewClient(client)
+	brokers, err := admin.ListBrokers(patient(t))
+	must(t, err)
+	described, err := admin.DescribeBrokerConfigs(patient(t), brokers.NodeIDs()...)
+	must(t, err)
+	inForce := map[string]bool{}
+	for _, c := range described[0].Configs {
+		inForce[strings.ToUpper("KAFKA_"+strings.ReplaceAll(c.Key, ".", "_")+"="+c.MaybeValue())] = true
+	}
+	for _, pair := range p.Env {
+		name, _, _ := strings.Cut(pair, "=")
+		used := inForce[strings.ToUpper(strings.Replace(pair, "_CFG_", "_", 1))] || translated.MatchString(name)
+		if warnings := strings.Count(output, " name="+name+" "); warnings > 1 || warnings == 0 && !used {
+			t.Errorf("%s: in force: %v, warnings: %d", name, used, warnings)
+		}
+	}
+}
