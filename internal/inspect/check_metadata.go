@@ -15,7 +15,7 @@ import (
 // checkMetadata checks the files that only the metadata log has: its snapshots and the quorum state.
 func (c *folderCheck) checkMetadata() error {
 	for _, name := range c.folder.others {
-		if strings.HasSuffix(name, ".checkpoint") {
+		if strings.HasSuffix(name, layout.MetadataSnapshot) {
 			if err := c.checkBatches(name); err != nil {
 				return err
 			}

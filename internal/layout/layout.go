@@ -114,6 +114,9 @@ const (
 	QuorumStateFile       = "quorum-state"                     // in MetadataFolder
 )
 
+// MetadataSnapshot is the suffix of a snapshot of the metadata log.
+const MetadataSnapshot = ".checkpoint"
+
 var metadataSnapshot = regexp.MustCompile(`^(\d{20})-(\d{10})\.checkpoint(.*)$`)
 
 // ParseMetadataSnapshot splits the name of a snapshot in MetadataFolder. suffix is the rest after ".checkpoint": empty
@@ -129,4 +132,10 @@ func ParseMetadataSnapshot(name string) (end int64, epoch int32, suffix string, 
 		return 0, 0, "", false
 	}
 	return end, int32(e), m[3], true
+}
+
+// MetadataSnapshotName returns the name of the snapshot that holds the records before end. epoch is the leader epoch
+// of the last of them.
+func MetadataSnapshotName(end int64, epoch int32) string {
+	return fmt.Sprintf("%020d-%010d%s", end, epoch, MetadataSnapshot)
 }
