@@ -11,11 +11,10 @@ import (
 	"tidemark/vfs"
 )
 
-// Cache bounds the number of descriptors that log segments keep open. It
-// replaces by the clock rule: a file used since the hand last passed is spared.
+// Cache limits the number of descriptors that its files keep open. It evicts with the clock algorithm, which spares a
+// file that was used since the hand last passed it.
 //
-// Files in use (between [File.Acquire] and [File.Release]) are never closed, so
-// the limit is exceeded while more than that many are in use at once.
+// A file in use (between [File.Acquire] and [File.Release]) is never closed, so the limit can be exceeded for a while.
 type Cache struct {
 	fsys vfs.FS
 
@@ -27,31 +26,31 @@ type Cache struct {
 	inUse, opens, evictions atomic.Int64
 }
 
-// Stats counts what a [Cache] did.
+// Stats holds the counters of a [Cache].
 type Stats struct {
 	Open      int   // descriptors open now
-	InUse     int   // those of them that cannot be closed now
-	Limit     int   // descriptors wanted at most
+	InUse     int   // open descriptors that are acquired
+	Limit     int   // see SetLimit
 	Opens     int64 // files opened since the start
 	Evictions int64 // descriptors closed to make room
 }
 
-// New makes a cache of at most limit descriptors on fsys; a limit below
-// 1 counts as 1.
+// New returns a cache of at most limit descriptors on fsys. A limit below 1 counts as 1.
 func New(fsys vfs.FS, limit int) *Cache {
 	c := &Cache{limit: max(limit, 1)}
 	c.fsys = vfs.Patient(fsys, func(int) bool { return c.Spare(spareAtOnce) > 0 })
 	return c
 }
 
-// spareAtOnce is how many files are closed when there is no descriptor: more than one, for others lack them too.
+// spareAtOnce is the number of files to close when the process runs out of descriptors. It is more than one because
+// other goroutines are probably short of descriptors too.
 const spareAtOnce = 16
 
-// FS is the file system that the files are opened on. When there is no descriptor
-// for a call, it closes files of the cache that are not in use.
+// FS returns the file system of the cache. If a call on it fails for lack of descriptors, it closes idle files of the
+// cache and tries again.
 func (c *Cache) FS() vfs.FS { return c.fsys }
 
-// Stats reads the counters.
+// Stats returns the current counters.
 func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +58,7 @@ func (c *Cache) Stats() Stats {
 		Evictions: c.evictions.Load()}
 }
 
-// SetLimit changes how many descriptors are wanted at most, and closes what is above.
+// SetLimit changes the limit, and closes idle files above it.
 func (c *Cache) SetLimit(n int) {
 	c.mu.Lock()
 	c.limit = max(n, 1)
@@ -68,7 +67,7 @@ func (c *Cache) SetLimit(n int) {
 	c.close(victims)
 }
 
-// Spare closes up to n descriptors that are not in use, for others to have them, and returns how many.
+// Spare closes up to n idle files to free their descriptors, and returns how many it closed.
 func (c *Cache) Spare(n int) int {
 	c.mu.Lock()
 	victims := c.victims(max(len(c.ring)-n, 0))
@@ -77,8 +76,8 @@ func (c *Cache) Spare(n int) int {
 	return len(victims)
 }
 
-// Crowded says that so many files are in use that another one should be given back at once: half of the limit is left
-// to those who hold a few files for a moment.
+// Crowded reports whether half of the limit is in use. Callers should then not keep a file acquired for long, because
+// the other half is reserved for short operations.
 func (c *Cache) Crowded() bool {
 	inUse := c.inUse.Load()
 	if inUse < crowdedFrom {
@@ -89,17 +88,17 @@ func (c *Cache) Crowded() bool {
 	return inUse >= int64(c.limit/2)
 }
 
-// crowdedFrom is a number of files in use that is none too many for any limit.
+// With fewer than crowdedFrom files in use, the cache is not crowded, however low its limit is.
 const crowdedFrom = 8
 
-// File names a file without touching the disk. flag is os.O_RDONLY or os.O_RDWR,
-// with os.O_CREATE when the first use shall create an absent file.
+// File returns a handle without touching the disk. flag is os.O_RDONLY or os.O_RDWR. With os.O_CREATE, the first use
+// creates a missing file.
 func (c *Cache) File(name string, flag int) *File {
 	return &File{cache: c, name: name, flag: flag}
 }
 
-// add takes in a file that was just opened and closes others above the limit.
-// The caller holds f.mu, which protects f from being chosen.
+// add registers a file that was just opened, and closes others above the limit. The caller holds f.mu, which keeps f
+// itself from being evicted.
 func (c *Cache) add(f *File) {
 	c.opens.Add(1)
 	c.mu.Lock()
@@ -112,15 +111,14 @@ func (c *Cache) add(f *File) {
 
 func (c *Cache) close(victims []*File) {
 	for _, v := range victims {
-		_ = v.closeLocked() // kept in v
+		_ = v.closeLocked() // the next Sync reports the error
 		v.mu.Unlock()
 		c.evictions.Add(1)
 	}
 }
 
-// victims takes files out of the ring until it has no more than most, and
-// returns them locked. It gives up after two rounds: then the others are in use.
-// Locks are only tried, because a File's lock comes before the cache's.
+// victims shrinks the ring to most files, and returns the removed ones locked. It gives up after two rounds, because
+// the remaining files are then in use. It only tries their locks, because waiting would violate the lock order.
 func (c *Cache) victims(most int) []*File {
 	var out []*File
 	for tries := 2 * len(c.ring); len(c.ring) > most && tries > 0; tries-- {

@@ -49,8 +49,7 @@ func (f countedFile) Close() error {
 	return f.File.Close()
 }
 
-// 5000 partitions with three active files each, under a limit of 64 descriptors:
-// every write arrives, however often the descriptors went.
+// 5000 partitions with three files each share 64 descriptors, and no write is lost to an eviction.
 func TestManyFilesFewDescriptors(t *testing.T) {
 	const partitions, limit, rounds = 5000, 64, 3
 	fsys := &countingFS{FS: vfs.NewMem()}
@@ -78,7 +77,7 @@ func TestManyFilesFewDescriptors(t *testing.T) {
 			must(t, f.Sync())
 		}
 	}
-	// One descriptor more is open while the one that makes room for it is closed.
+	// A file is opened before another is evicted, so the peak is one above the limit.
 	if s := c.Stats(); s.Open > limit || fsys.top > limit+1 || s.Evictions == 0 {
 		t.Errorf("%+v, at most %d open", s, fsys.top)
 	}
@@ -133,7 +132,7 @@ func TestNoResurrection(t *testing.T) {
 	}
 }
 
-// TestFilesGiveWay: files that are not in use are closed when others need descriptors, recently used ones too.
+// When descriptors are needed elsewhere, idle files are closed even if they were used recently.
 func TestFilesGiveWay(t *testing.T) {
 	c := New(vfs.NewMem(), 100)
 	for i := range 40 {

@@ -7,13 +7,10 @@ import (
 	"tidemark/vfs"
 )
 
-// File is a file whose descriptor comes and goes. It may be used by several
-// goroutines at once.
+// File is a handle that opens its descriptor on demand. It is safe for concurrent use.
 //
-// Bytes written through a descriptor that was closed since are as safe as any
-// others: they are in the page cache of the system, and Sync through a new
-// descriptor covers the whole file. A close that fails is reported by the next
-// Sync.
+// Closing a descriptor does not endanger the bytes written through it. They stay in the kernel's page cache, and a Sync
+// through a new descriptor covers the whole file. If a close fails, the next Sync reports it.
 type File struct {
 	cache *Cache
 	slot  int // in cache.ring; guarded by cache.mu
@@ -25,18 +22,18 @@ type File struct {
 	pins     int
 	used     bool  // since the clock's hand passed
 	closing  bool  // close at the last Release
-	closeErr error // of a descriptor closed with writes not yet synced
+	closeErr error // the first failed close, which may have lost writes
 }
 
-// Name is the path at present.
+// Name returns the current path.
 func (f *File) Name() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.name
 }
 
-// Acquire opens the file unless it is open, and keeps it open until Release.
-// Errors are those of vfs.FS.OpenFile, fs.ErrNotExist among them.
+// Acquire opens the file if necessary, and keeps it open until Release. It returns the errors of vfs.FS.OpenFile,
+// including fs.ErrNotExist.
 func (f *File) Acquire() (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,8 +54,7 @@ func (f *File) Acquire() (vfs.File, error) {
 	return f.fd, nil
 }
 
-// CreateOnNextUse lets the next opening create the file. A file that is open
-// already is not touched.
+// CreateOnNextUse makes the next open create the file if it is missing. It does not affect an open descriptor.
 func (f *File) CreateOnNextUse() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -77,13 +73,12 @@ func (f *File) Release() {
 	}
 	f.cache.inUse.Add(-1)
 	if f.closing {
-		_ = f.dropLocked() // kept in f
+		_ = f.dropLocked() // the next Sync reports the error
 	}
 }
 
-// Close closes the descriptor, at once or when the last user releases it. The
-// File stays usable: the next use opens it again. The error is that of a close
-// that happened now.
+// Close closes the descriptor now or, if it is in use, at the last Release. In that case it returns nil. The next use
+// opens the file again.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,7 +106,7 @@ func (f *File) closeLocked() error {
 	return err
 }
 
-// ReadAt reads as io.ReaderAt.
+// ReadAt implements io.ReaderAt.
 func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	fd, err := f.Acquire()
 	if err != nil {
@@ -121,7 +116,7 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	return fd.ReadAt(p, off)
 }
 
-// WriteAt writes as io.WriterAt.
+// WriteAt implements io.WriterAt.
 func (f *File) WriteAt(p []byte, off int64) (int, error) {
 	fd, err := f.Acquire()
 	if err != nil {
@@ -141,7 +136,7 @@ func (f *File) Truncate(size int64) error {
 	return fd.Truncate(size)
 }
 
-// Size is the length in bytes on disk.
+// Size returns the length of the file in bytes.
 func (f *File) Size() (int64, error) {
 	fd, err := f.Acquire()
 	if err != nil {
@@ -155,8 +150,8 @@ func (f *File) Size() (int64, error) {
 	return info.Size(), nil
 }
 
-// Sync makes all bytes written so far durable, whatever descriptor wrote them. It
-// also reports, once and for all later calls, that closing a descriptor failed.
+// Sync makes all writes durable, whichever descriptor made them. Once a close has failed, every Sync returns that
+// error.
 func (f *File) Sync() error {
 	fd, err := f.Acquire()
 	if err != nil {
@@ -182,7 +177,7 @@ func (f *File) Rename(newName string) error {
 	return nil
 }
 
-// SetName tells that somebody else renamed the file or the folder it is in.
+// SetName updates the path after the caller has renamed the file or its folder.
 func (f *File) SetName(newName string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

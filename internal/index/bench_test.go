@@ -19,7 +19,7 @@ func filledOffsetIndex(b *testing.B, n int64, cacheBytes int64) *OffsetIndex {
 	return OpenOffsetIndex(o)
 }
 
-// Random look-ups in a sealed index that fits the cache, and in one that does not.
+// Random look-ups in an index that fits in the cache, and in one that does not.
 func BenchmarkLookup(b *testing.B) {
 	for _, n := range []int64{100, 10_000, 1_000_000} {
 		for name, cacheBytes := range map[string]int64{"cached": 16 << 20, "uncached": 0} {
@@ -44,7 +44,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkCollect is what a fetch asks of the index of a segment with 100 000 aborts: the aborts of its range.
+// BenchmarkCollect collects the aborts for one fetch from an index of 100 000 entries.
 func BenchmarkCollect(b *testing.B) {
 	const n, apart = 100_000, 10
 	o := testOptions(b, "x.txnindex", 0, 0)

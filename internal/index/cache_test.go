@@ -35,8 +35,7 @@ func TestPageCacheBound(t *testing.T) {
 	}
 }
 
-// A page that an active index has filled up further is read again, and its longer
-// form kept.
+// When an active index appends to a cached page, the page is read again and the longer version stays cached.
 func TestPageGrows(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 1<<16)
 	x := OpenOffsetIndex(o)
@@ -58,7 +57,7 @@ func TestPageGrows(t *testing.T) {
 	}
 }
 
-// A look-up in a large sealed index touches few pages.
+// A look-up in a large index touches few pages.
 func TestLookupTouchesFewPages(t *testing.T) {
 	const n = 200_000
 	o := testOptions(t, "x.index", 0, 8*n)
@@ -75,7 +74,7 @@ func TestLookupTouchesFewPages(t *testing.T) {
 	if e, _, err := x.Lookup(3*123_456 + 2); err != nil || e.Pos != 123_457 {
 		t.Fatal(e, err)
 	}
-	// 391 pages: 9 steps to one of them, two looks at the warm part and the head.
+	// A binary search over 391 pages reads 9. The warm tail and the first entry add two.
 	if got := o.Pages.Stats().Misses - before.Misses; got > 12 {
 		t.Errorf("%d pages read", got)
 	}

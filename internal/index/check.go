@@ -2,17 +2,16 @@ package index
 
 import "fmt"
 
-// CheckOptions say what is known about the log file of the segment.
+// CheckOptions describes the log file of the segment.
 type CheckOptions struct {
-	LogSizeBytes int64 // of the log file; 0: unknown
+	LogSizeBytes int64 // 0 if unknown
 }
 
-// checkChunk is read at a time: 4096 entries of each kind fit whole.
+// checkChunk is the number of entries that a check reads at once.
 const checkChunk = 4096
 
-// Check reads the whole index and returns nil, a *CorruptError for the first
-// thing wrong, or fs.ErrNotExist. It never writes, and does not create the file.
-// A damaged index may pass: only a rebuild proves it right.
+// Check reads the whole index and returns a *CorruptError for the first fault, or fs.ErrNotExist. It never creates or
+// changes the file. It does not read the log, so a wrong index may pass.
 func (x *OffsetIndex) Check(o CheckOptions) error {
 	prev := OffsetEntry{Offset: x.o.BaseOffset - 1}
 	return x.check(true, func(i int64, e OffsetEntry) (CorruptKind, string) {
@@ -31,9 +30,8 @@ func (x *OffsetIndex) Check(o CheckOptions) error {
 	})
 }
 
-// Check reads the whole index and returns nil, a *CorruptError for the first
-// thing wrong, or fs.ErrNotExist. It never writes, and does not create the file.
-// A damaged index may pass: only a rebuild proves it right.
+// Check reads the whole index and returns a *CorruptError for the first fault, or fs.ErrNotExist. It never creates or
+// changes the file. It does not read the log, so a wrong index may pass.
 func (x *TimeIndex) Check(CheckOptions) error {
 	var prev TimeEntry
 	zero := TimeEntry{Offset: x.o.BaseOffset}
@@ -51,8 +49,8 @@ func (x *TimeIndex) Check(CheckOptions) error {
 	})
 }
 
-// Check reads the whole index and returns nil, a *CorruptError for the first
-// thing wrong, or fs.ErrNotExist. A torn tail is reported, though harmless.
+// Check reads the whole index and returns a *CorruptError for the first fault, or fs.ErrNotExist. It also reports a
+// torn last entry, although look-ups ignore one.
 func (x *TxnIndex) Check() error {
 	prev := x.o.BaseOffset - 1
 	return x.check(false, func(i int64, e txnEntry) (CorruptKind, string) {
@@ -73,8 +71,8 @@ func (x *TxnIndex) Check() error {
 	})
 }
 
-// check reads all entries, past the cache, and passes them to bad. The entries
-// come before the size: they tell more.
+// check passes every entry to bad, bypassing the cache. It checks the size of the file last, because a bad entry gives
+// the more useful error.
 func (t *table[E]) check(bounded bool, bad func(i int64, e E) (CorruptKind, string)) error {
 	if !t.snapshot().loaded {
 		// Loading would create an absent file.

@@ -1,35 +1,22 @@
-// Package index holds the three indexes of a log segment and the two bounded
-// caches that they are read through.
+// Package index implements the three indexes of a segment: .index ([OffsetIndex]), .timeindex ([TimeIndex]) and
+// .txnindex ([TxnIndex]). Each file is a sorted array of fixed-size, big-endian entries without header or checksum, and
+// a look-up is a binary search. This package never reads the log. Package segment decides which entries to write, and
+// rebuilds an index that is corrupt ([CorruptError]) or missing (fs.ErrNotExist).
 //
-// Files owned: NNNNNNNNNNNNNNNNNNNN.index ([OffsetIndex]), .timeindex
-// ([TimeIndex]) and .txnindex ([TxnIndex]), where N is the base offset of the
-// segment. All three are arrays of entries of one size, big endian, without
-// header or checksum, sorted: a look-up is a binary search over pages.
+// Unlike in Kafka, no index is mapped into memory. Pages are read through a [Cache] that all indexes share, and
+// descriptors come from package filecache. The number of segments is therefore limited neither by vm.max_map_count nor
+// by the limit on open files, and a disk fault is an error instead of a signal.
 //
-// The cache holds [Notes] of package segment, too.
+// Opening an index does no I/O. The first use creates a missing offset or time index as a sparse file of full size.
+// Until Trim cuts the file to its entries, their number exists only in memory, so after a crash the index must be
+// rebuilt.
 //
-// No index is mapped into memory. Entries are read with ReadAt, a page at a
-// time, through a [Cache] shared by all indexes of the process; descriptors come
-// from a [FileCache], which closes the least used ones and opens them again on
-// demand. So the number of segments is bounded neither by vm.max_map_count nor
-// by the limit of open files, and a disk fault is an error, not a signal.
+// Concurrency: all methods are safe for concurrent use. Writers exclude each other. Once an index is loaded, readers do
+// not wait for a writer's I/O: they copy the entry count and the generation, and start over if the generation has
+// changed. Lock order: table.wmu, table.mu, then the locks of package filecache.
 //
-// Opening an index does no I/O. The first use opens the file, and an absent
-// offset or time index is then created with its full size. Such a file is sparse,
-// full of zeros, and holds fewer entries than its size tells: the count lives in
-// memory until [OffsetIndex.Trim] cuts the file. After a crash the count is lost,
-// and the file must be rebuilt from the log.
+// Durability: appends reach only the page cache until Sync.
 //
-// Concurrency: the methods of an index may be called by several goroutines.
-// Readers never wait for writers' I/O: they work on a consistent copy of (entry
-// count, generation) and start over when entries were removed meanwhile. Writers
-// exclude each other. Lock order: index write lock, then index state lock, then
-// File, then FileCache.
-//
-// Durability: appends reach the page cache only; Sync makes a file durable.
-// Indexes are derived data: whoever finds one damaged ([CorruptError]) or missing
-// (fs.ErrNotExist) rebuilds it from the log.
-//
-// Source: Kafka 4.3.1 AbstractIndex, OffsetIndex, TimeIndex, TransactionIndex,
-// LazyIndex; KIP-33 (time index), KIP-98 (transaction index).
+// Source: Kafka 4.3.1 AbstractIndex, OffsetIndex, TimeIndex, TransactionIndex, LazyIndex; KIP-33 (time index), KIP-98
+// (transaction index).
 package index

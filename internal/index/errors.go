@@ -5,23 +5,23 @@ import (
 	"fmt"
 )
 
-// ErrFull says that an index has no room for another entry: the segment must roll.
+// ErrFull means that an index has no room for another entry, so the segment must roll.
 var ErrFull = errors.New("index is full")
 
-// CorruptKind tells what is wrong with an index file.
+// CorruptKind classifies the fault of an index file.
 type CorruptKind int
 
-// The ways an index file can be damaged. A missing file is fs.ErrNotExist.
+// The faults of an index file. A missing file is reported as fs.ErrNotExist instead.
 const (
 	Torn          CorruptKind = iota + 1 // size is not a multiple of the entry size
 	Oversized                            // larger than an index may be
-	ZeroFilled                           // entries that were never written: the index of a crashed broker
+	ZeroFilled                           // preallocated entries that a crash left unwritten
 	NotIncreasing                        // an entry does not follow the one before
 	OutOfRange                           // an entry lies outside its segment
 	BadVersion                           // an entry of a later format
 )
 
-// String is a short name for logs and metrics.
+// String returns a short name for logs and metrics.
 func (k CorruptKind) String() string {
 	switch k {
 	case Torn:
@@ -40,10 +40,10 @@ func (k CorruptKind) String() string {
 	return fmt.Sprintf("CorruptKind(%d)", int(k))
 }
 
-// CorruptError is damage found in an index file. The log is not harmed by it.
+// CorruptError reports a fault in an index file. No record is lost, because the index can be rebuilt.
 type CorruptError struct {
 	Name   string // path
-	Entry  int64  // number of the first bad entry; -1 when it concerns the file
+	Entry  int64  // number of the first bad entry; -1 if the size of the file is wrong
 	Kind   CorruptKind
 	Reason string
 }
@@ -55,7 +55,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("index %s is corrupt: entry %d: %s", e.Name, e.Entry, e.Reason)
 }
 
-// OrderError is an append that would break the order of an index.
+// OrderError reports an append that would break the order of an index.
 type OrderError struct {
 	Name      string // path
 	What      string // "offset" or "timestamp"
@@ -66,7 +66,7 @@ func (e *OrderError) Error() string {
 	return fmt.Sprintf("append to index %s: %s %d does not follow %d", e.Name, e.What, e.Got, e.Last)
 }
 
-// RangeError is an offset or position that the 32 bits of an entry cannot hold.
+// RangeError reports an offset or position that does not fit in the int32 of an entry.
 type RangeError struct {
 	Name       string // path
 	What       string // "offset" or "position"

@@ -8,8 +8,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// indexScript runs appends, truncation and trimming; it returns the first error,
-// and always the entries that succeeded.
+// indexScript appends, truncates and trims. It returns the entries that were written, and the first error.
 func indexScript(x *OffsetIndex, y *TimeIndex, z *TxnIndex) (n [3]int, err error) {
 	for i := int64(1); i <= 4; i++ {
 		if err := x.Append(i, i*10); err != nil {

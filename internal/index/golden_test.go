@@ -15,7 +15,7 @@ import (
 	"tidemark/vfs"
 )
 
-// section is what Kafka's dump tool printed about one file.
+// section holds the output of Kafka's dump tool for one file.
 type section struct {
 	name  string // below the case's folder
 	lines []string
@@ -42,7 +42,7 @@ func goldenOptions(t *testing.T, name string) Options {
 		MaxSizeBytes: 10 << 20, ReadOnly: true}
 }
 
-// Every index of every case reads as Kafka's own dump says.
+// Every golden index has the entries that Kafka's dump tool printed.
 func TestGoldenDumps(t *testing.T) {
 	kinds := map[string]func(Options) ([]string, error){
 		"dump-index.txt":     dumpOffsets,
@@ -71,8 +71,7 @@ func TestGoldenDumps(t *testing.T) {
 	}
 }
 
-// withoutRemarks leaves the entries, which the tool prints, and drops what it says
-// about the log and its own failures.
+// withoutRemarks keeps the entries, and drops the tool's remarks about the log and about its own failures.
 func withoutRemarks(lines []string) (out []string) {
 	for _, l := range lines {
 		if strings.HasPrefix(l, "offset: ") || strings.HasPrefix(l, "timestamp: ") || strings.HasPrefix(l, "version: ") {
@@ -82,8 +81,7 @@ func withoutRemarks(lines []string) (out []string) {
 	return out
 }
 
-// samePrintout: the tool stops at an entry of zeros, and at entries that make it
-// fail. What it printed must agree.
+// samePrintout compares only as far as the tool printed, because it stops at an entry of zeros or when it fails.
 func samePrintout(got, want []string) bool {
 	return len(got) >= len(want) && fmt.Sprint(got[:len(want)]) == fmt.Sprint(want)
 }
@@ -134,8 +132,7 @@ func goldenFiles(t *testing.T, suffix string) (out []string) {
 	return out
 }
 
-// Appending the entries of Kafka's files to new ones gives the same bytes, after
-// the checks of Append and the trim of a roll.
+// Appending the entries of a Kafka index to a new index and trimming it gives the same bytes.
 func TestGoldenBytes(t *testing.T) {
 	for _, name := range goldenFiles(t, "index") {
 		if damagedOnPurpose(name) {
@@ -156,8 +153,8 @@ func TestGoldenBytes(t *testing.T) {
 		}
 		want, err1 := os.ReadFile(name)
 		if len(bytes.Trim(want, "\x00")) == 0 {
-			// Never written: empty, or that of a topic deleted while in use, or of a
-			// segment that Kafka took over without its index.
+			// Kafka never wrote to this file: it is empty, its topic was deleted while in use, or its segment came
+			// without an index.
 			if len(want) > 0 && kindOf(err) != ZeroFilled {
 				t.Errorf("%s is all zeros, but: %v", name, err)
 			}
@@ -170,8 +167,8 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-// damagedOnPurpose: Kafka does not look into the indexes of a cleanly closed
-// folder, nor below the recovery point, and so kept the damage of these.
+// damagedOnPurpose identifies indexes that stayed corrupt, because Kafka checks no index after a clean stop or below
+// the recovery point.
 func damagedOnPurpose(name string) bool {
 	for _, c := range []string{"10-clean-index", "10-clean-txnindex", "10-clean-timeindex", "10-crash-index-",
 		"10-crash-timeindex-", "10-crash-txnindex-"} {
@@ -190,7 +187,7 @@ func kindOf(err error) CorruptKind {
 	return 0
 }
 
-// Check tells apart what Kafka's own broker took for good.
+// Check finds faults in indexes that Kafka accepted.
 func TestGoldenDamage(t *testing.T) {
 	for damaged, want := range map[string]CorruptKind{
 		"10-crash-index-garbage-8/00000000000000000078.index":           OutOfRange,

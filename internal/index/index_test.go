@@ -43,7 +43,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// The rulers in the comments of encode and decode, byte for byte.
+// The encoding matches the diagrams in the comments byte for byte.
 func TestRulers(t *testing.T) {
 	var b [TxnEntrySize]byte
 	OffsetEntry{Offset: 100 + 0x01020304, Pos: 0x05060708}.encode(b[:], 100)
@@ -64,8 +64,7 @@ func TestRulers(t *testing.T) {
 	}
 }
 
-// A new index is preallocated at its first use, not before, to a whole number of
-// entries, and cut by Trim.
+// A new index is preallocated to a whole number of entries at its first use, and Trim cuts it.
 func TestLazyPreallocation(t *testing.T) {
 	for maxSize, sizes := range map[int64][2]int64{10485760: {10485760, 10485756}, 60: {56, 60}, 7: {0, 0}} {
 		x := OpenOffsetIndex(testOptions(t, "x.index", 5, maxSize))
@@ -143,8 +142,8 @@ func TestOffsetAppendErrors(t *testing.T) {
 	}
 }
 
-// The slot kept for a roll: five entries of 12 bytes hold four, then one more.
-// Kafka 4.3.1 with segment.index.bytes=60 rolls after the fourth.
+// A time index with five slots takes four entries and then the closing one. Kafka 4.3.1 with segment.index.bytes=60
+// also rolls after the fourth.
 func TestTimeSpareSlot(t *testing.T) {
 	x := OpenTimeIndex(testOptions(t, "x.timeindex", 0, 60))
 	for i := range int64(4) {
@@ -284,7 +283,7 @@ func TestCheckSizes(t *testing.T) {
 	if err := OpenOffsetIndex(o).Check(CheckOptions{}); kindOf(err) != Torn {
 		t.Errorf("%v", err)
 	}
-	// The index that was open meanwhile says so instead of making up entries.
+	// An index that was already open reports the change instead of inventing entries.
 	x.o.Pages = nil
 	if _, err := x.Entry(1); kindOf(err) != Torn {
 		t.Errorf("%v", err)
@@ -330,7 +329,7 @@ func TestRename(t *testing.T) {
 	}
 }
 
-// Readers beside a writer that appends and truncates see entries that were there.
+// While a writer appends and truncates, readers see only entries that really existed.
 func TestReadersBesideWriter(t *testing.T) {
 	o := testOptions(t, "x.index", 0, 1<<16)
 	o.Pages = NewCache(3 * pageBytes)

@@ -80,7 +80,7 @@ func compareOffsets(r *rapid.T, x *OffsetIndex, model []OffsetEntry) {
 	}
 }
 
-// Any bytes can be opened and searched: no panic, no entry that is not there.
+// Searching arbitrary bytes neither panics nor invents an entry.
 func FuzzIndexFiles(f *testing.F) {
 	f.Add([]byte{}, int64(0), int64(5))
 	f.Add(make([]byte, 1020), int64(38), int64(40))

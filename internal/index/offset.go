@@ -35,21 +35,18 @@ func posOf(e OffsetEntry) int64    { return e.Pos }
 
 // OffsetIndex maps offsets to byte positions of one segment (".index").
 //
-// An entry is written for some batches only, at most one for every
-// index.interval.bytes of log, and never for the first batch of the segment. Its
-// offset is the batch's last one, its position the batch's start.
+// The index is sparse: it has at most one entry for every index.interval.bytes of log, and none for the first batch.
 type OffsetIndex struct{ preallocated[OffsetEntry] }
 
-// OpenOffsetIndex names an offset index. No I/O happens before the first use,
-// which creates an absent file at full size.
+// OpenOffsetIndex returns an offset index without doing I/O. The first use creates a missing file at full size.
 func OpenOffsetIndex(o Options) *OffsetIndex {
 	x := &OffsetIndex{}
 	x.init(o, OffsetEntrySize, true)
 	return x
 }
 
-// Append adds an entry. Errors: ErrFull, *OrderError when offset is not larger
-// than that of the last entry, *RangeError when offset or pos does not fit.
+// Append adds an entry. It returns ErrFull, an *OrderError if offset does not exceed that of the last entry, or a
+// *RangeError if offset or pos does not fit.
 func (x *OffsetIndex) Append(offset, pos int64) error {
 	if !x.CanHold(offset) {
 		return &RangeError{Name: x.Name(), What: "offset", Got: offset, BaseOffset: x.o.BaseOffset}
@@ -65,9 +62,8 @@ func (x *OffsetIndex) Append(offset, pos int64) error {
 	})
 }
 
-// Lookup finds the last entry whose offset is ≤ the one given: a scan of the log
-// from its position meets that offset. Without such an entry ok is false and the
-// entry is the start of the segment.
+// Lookup returns the last entry at or below offset, which is where a scan for that offset should begin. If there is
+// none, ok is false and e is the start of the segment.
 func (x *OffsetIndex) Lookup(offset int64) (e OffsetEntry, ok bool, err error) {
 	err = x.read(func(s state[OffsetEntry]) error {
 		i, err := x.floor(s, offsetOf, offset)
@@ -82,8 +78,7 @@ func (x *OffsetIndex) Lookup(offset int64) (e OffsetEntry, ok bool, err error) {
 	return e, ok, err
 }
 
-// LookupEnd finds the first entry whose position is ≥ pos: a bound for the
-// offsets in the bytes below pos.
+// LookupEnd returns the first entry at or after pos. Its offset is an upper bound for the offsets before pos.
 func (x *OffsetIndex) LookupEnd(pos int64) (e OffsetEntry, ok bool, err error) {
 	err = x.read(func(s state[OffsetEntry]) error {
 		i, err := x.ceil(s, posOf, pos)
@@ -101,8 +96,7 @@ func (x *OffsetIndex) LookupEnd(pos int64) (e OffsetEntry, ok bool, err error) {
 // Entry reads entry i, counted from 0.
 func (x *OffsetIndex) Entry(i int) (OffsetEntry, error) { return x.entryAt(i) }
 
-// Last is the last entry. Without one ok is false and the entry is the start of
-// the segment.
+// Last returns the last entry. If there is none, ok is false and e is the start of the segment.
 func (x *OffsetIndex) Last() (e OffsetEntry, ok bool, err error) {
 	s, err := x.load()
 	if err != nil || s.n == 0 {
@@ -111,14 +105,13 @@ func (x *OffsetIndex) Last() (e OffsetEntry, ok bool, err error) {
 	return s.last, true, nil
 }
 
-// IsFull says that the segment must roll before the next entry. A trimmed index
-// is full until it grows.
+// IsFull reports whether the segment must roll before the next entry. A trimmed index is full until Grow.
 func (x *OffsetIndex) IsFull() (bool, error) {
 	s, err := x.load()
 	return s.n >= x.capacity(s), err
 }
 
-// Truncate drops the entries whose offset is ≥ the one given.
+// Truncate drops the entries at or above offset.
 func (x *OffsetIndex) Truncate(offset int64) error {
 	return x.write(func(s state[OffsetEntry]) error {
 		i, err := x.floor(s, offsetOf, offset)
@@ -129,7 +122,7 @@ func (x *OffsetIndex) Truncate(offset int64) error {
 	})
 }
 
-// truncateAt drops the entries behind i, and i itself when its key is the target.
+// truncateAt drops the entries after entry i, and that entry too if its key equals target.
 func truncateAt[E entry[E]](t *table[E], s state[E], key func(E) int64, i, target int64) error {
 	if i < 0 {
 		return t.keep(s, 0)

@@ -6,28 +6,27 @@ import (
 )
 
 const (
-	// pageBytes is the most that one page holds. A page holds whole entries, so a
-	// time index, whose entries have 12 bytes, has pages of 4092.
+	// pageBytes is the largest size of a page. A page holds whole entries, so the pages of a time index have 4092
+	// bytes.
 	pageBytes = 4096
-	// pageOverhead estimates what a page costs beside its bytes.
+	// pageOverhead estimates the memory for the bookkeeping of one page.
 	pageOverhead = 128
 	maxShards    = 16
 )
 
-// Cache holds index pages and [Notes] of all segments of the process, bounded in
-// bytes, with replacement by the clock rule. A nil Cache holds nothing.
+// Cache holds the index pages and notes of all segments within a memory limit. It evicts with the clock algorithm. A
+// nil Cache holds nothing.
 //
-// Pages are keyed by generation: an index takes a new one when entries are
-// removed or its file is replaced, so old pages are never seen again and fall out
-// in time.
+// Pages are never invalidated. Instead their key includes a generation, and an index takes a new generation when it
+// removes entries or replaces its file. The old pages become unreachable and are evicted in time.
 type Cache struct {
 	shards                  []shard // a power of two of them
 	generation              atomic.Uint64
 	hits, misses, evictions atomic.Int64
 }
 
-// CacheStats counts what a [Cache] did. A look-up in an index counts one hit or
-// miss for every page it touches; notes are not counted as such.
+// CacheStats holds the counters of a [Cache]. A look-up counts one hit or miss for each page that it touches. Notes
+// count as neither.
 type CacheStats struct {
 	Hits, Misses, Evictions int64
 	SizeBytes               int64 // held now
@@ -54,7 +53,7 @@ type shard struct {
 	limit int64
 }
 
-// NewCache makes a cache of at most sizeBytes; 0 or less holds nothing.
+// NewCache returns a cache of at most sizeBytes. With 0 or less, it holds nothing.
 func NewCache(sizeBytes int64) *Cache {
 	n := 1
 	for n < maxShards && sizeBytes/int64(2*n) >= 16*pageBytes {
@@ -68,7 +67,7 @@ func NewCache(sizeBytes int64) *Cache {
 	return c
 }
 
-// Stats reads the counters.
+// Stats returns the current counters.
 func (c *Cache) Stats() CacheStats {
 	if c == nil {
 		return CacheStats{}
@@ -84,8 +83,7 @@ func (c *Cache) Stats() CacheStats {
 	return s
 }
 
-// lastGeneration serves indexes without a cache: generations must differ there
-// too, since readers notice removed entries by them.
+// lastGeneration serves indexes without a cache. They need generations too, so that readers notice removed entries.
 var lastGeneration atomic.Uint64
 
 // NewGeneration returns a number that no earlier call returned. It is never 0.
@@ -143,8 +141,8 @@ func (c *Cache) find(k pageKey, need int) ([]byte, bool) {
 	return p.data, true
 }
 
-// put keeps data, replacing a shorter page of the same key. The caller gives the
-// slice away.
+// put stores data, which the caller must not change afterwards. It replaces only a shorter page, because the last page
+// of an active index can only grow.
 func (c *Cache) put(k pageKey, data []byte) {
 	if c == nil {
 		return

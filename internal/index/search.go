@@ -1,21 +1,20 @@
 package index
 
-// Searches work on any function of an entry that does not decrease from entry to
-// entry. On a damaged file they end as well, with some entry.
+// A search works with any key that does not decrease from entry to entry. On a corrupt file it still terminates, with
+// an arbitrary entry.
 
-// warmBytes is the tail of an index that most look-ups end in: consumers read at
-// the end of the log. It is searched by itself, so that those look-ups do not
-// touch, and keep in memory, pages from all over the file.
+// warmBytes is the size of the tail of an index that is searched first. Most consumers read near the end of the log,
+// and a plain binary search would load and cache pages from all over the file for them.
 //
-// Kafka: AbstractIndex.warmEntries; answers do not depend on it.
+// Kafka does the same (AbstractIndex.warmEntries). The results do not depend on it.
 const warmBytes = 8192
 
-// floor finds the last entry whose key is ≤ target; -1 when there is none.
+// floor returns the number of the last entry with a key ≤ target, or -1.
 func (t *table[E]) floor(s state[E], key func(E) int64, target int64) (int64, error) {
 	return t.search(s, key, target, false)
 }
 
-// ceil finds the first entry whose key is ≥ target; -1 when there is none.
+// ceil returns the number of the first entry with a key ≥ target, or -1.
 func (t *table[E]) ceil(s state[E], key func(E) int64, target int64) (int64, error) {
 	return t.search(s, key, target, true)
 }
@@ -53,8 +52,8 @@ func (t *table[E]) search(s state[E], key func(E) int64, target int64, up bool) 
 	return i + 1, nil
 }
 
-// bisect finds the last entry in [lo, hi] whose key is ≤ target, given that the
-// key of lo is; exact when it equals.
+// bisect returns the last entry in [lo, hi] with a key ≤ target, and whether the key equals target. The key of entry lo
+// must be ≤ target.
 func (r *reader[E]) bisect(key func(E) int64, target, lo, hi int64) (i int64, exact bool, err error) {
 	for lo < hi {
 		mid := (lo + hi + 1) / 2

@@ -11,14 +11,14 @@ import (
 	"tidemark/internal/filecache"
 )
 
-// Options name an index and say how to open it.
+// Options configures an index.
 type Options struct {
 	Files        *filecache.Cache
-	Pages        *Cache // nil: read without a cache
+	Pages        *Cache // may be nil
 	Name         string // path
 	BaseOffset   int64  // of the segment
-	MaxSizeBytes int64  // of a preallocated file: segment.index.bytes; unused for the transaction index
-	ReadOnly     bool   // never create and never write; the use of an absent file is fs.ErrNotExist
+	MaxSizeBytes int64  // segment.index.bytes; the transaction index has no limit
+	ReadOnly     bool   // using a missing file returns fs.ErrNotExist instead of creating it
 }
 
 // entry is the codec of one kind of entry.
@@ -27,11 +27,11 @@ type entry[E any] interface {
 	encode(b []byte, baseOffset int64)
 }
 
-// table is an array of entries in a file: what the three indexes have in common.
+// table is an array of entries in a file. All three indexes are built on it.
 type table[E entry[E]] struct {
 	o           Options
 	entrySize   int64
-	preallocate bool // create with full size and zeros; else create at the first append
+	preallocate bool // create the file at full size on first use; otherwise the first append creates it
 	file        *filecache.File
 
 	wmu sync.Mutex // held by writers, and while loading
@@ -40,10 +40,11 @@ type table[E entry[E]] struct {
 	st state[E]
 }
 
-// state is what readers copy before they look.
+// state describes a table at one moment. Appends never change existing entries, so a reader's copy stays valid as long
+// as the generation is the same.
 type state[E any] struct {
 	loaded     bool
-	generation uint64 // changes whenever entries go away
+	generation uint64 // changes when entries are removed; 0 if there is no file
 	n          int64  // entries
 	sizeBytes  int64  // of the file
 	last       E      // if n > 0
@@ -58,10 +59,10 @@ func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
 	t.file = o.Files.File(o.Name, flag)
 }
 
-// Name is the path at present.
+// Name returns the current path.
 func (t *table[E]) Name() string { return t.file.Name() }
 
-// Rename moves the file on disk; an absent file gets the name when it is created.
+// Rename renames the file. If the file does not exist yet, it will be created under the new name.
 func (t *table[E]) Rename(newName string) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
@@ -73,10 +74,10 @@ func (t *table[E]) Rename(newName string) error {
 	return err
 }
 
-// SetName tells that somebody else renamed the file or its folder.
+// SetName updates the path after the caller has renamed the file or its folder.
 func (t *table[E]) SetName(newName string) { t.file.SetName(newName) }
 
-// Remove deletes the file; an absent one is no error. A later use starts anew.
+// Remove deletes the file if it exists. A later use starts with an empty index.
 func (t *table[E]) Remove() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
@@ -89,18 +90,16 @@ func (t *table[E]) Remove() error {
 	return cerr
 }
 
-// Close closes the descriptor and leaves the file as it is: Trim cuts it. The
-// index may still be used.
+// Close closes the descriptor without trimming the file. The index stays usable.
 func (t *table[E]) Close() error { return t.file.Close() }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (t *table[E]) Len() (int, error) {
 	s, err := t.load()
 	return int(s.n), err
 }
 
-// Sync makes the file durable. As any other use it creates an absent offset or
-// time index first, as Kafka's flush of a segment does.
+// Sync makes the file durable. It first creates a missing offset or time index, as Kafka's flush of a segment does.
 func (t *table[E]) Sync() error {
 	s, err := t.load()
 	if err != nil {
@@ -124,7 +123,7 @@ func (t *table[E]) setState(s state[E]) {
 	t.st = s
 }
 
-// load returns the state, from the disk at the first use.
+// load returns the state. The first call reads it from the disk.
 func (t *table[E]) load() (state[E], error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
@@ -165,8 +164,8 @@ func (t *table[E]) open() (state[E], error) {
 	return state[E]{generation: t.o.Pages.NewGeneration(), sizeBytes: t.fullSize()}, nil
 }
 
-// openExisting takes a file for full of entries, as nothing in it tells how many
-// were written. Bytes behind the last whole entry do not count.
+// openExisting assumes that the file is full of entries, because the format stores no count. It ignores a torn last
+// entry.
 func (t *table[E]) openExisting(size int64) (state[E], error) {
 	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
 	if s.n == 0 {
@@ -177,17 +176,15 @@ func (t *table[E]) openExisting(size int64) (state[E], error) {
 	return s, err
 }
 
-// fullSize is the largest multiple of the entry size within the limit.
+// fullSize rounds the size limit down to whole entries.
 func (t *table[E]) fullSize() int64 { return t.o.MaxSizeBytes / t.entrySize * t.entrySize }
 
-// capacity is the number of entries the file has room for.
 func (t *table[E]) capacity(s state[E]) int64 { return s.sizeBytes / t.entrySize }
 
 // at reads entry i of a state, 0 ≤ i < s.n, through the cache.
 func (t *table[E]) at(s state[E], i int64) (E, error) { return t.reader(s).at(i) }
 
-// reader reads entries of one state. It asks the cache once for entries of one
-// page that follow each other.
+// reader reads entries of one state. It remembers the last page, so neighbouring entries cost one cache access.
 type reader[E entry[E]] struct {
 	t    *table[E]
 	s    state[E]
@@ -211,8 +208,8 @@ func (r *reader[E]) at(i int64) (e E, err error) {
 	return e.decode(r.data[from:from+size], r.t.o.BaseOffset), nil
 }
 
-// page returns a page, of need bytes at least and none behind the state's entries
-// unless the cache has them.
+// page returns at least the first need bytes of a page. It reads only the entries of s from the file, so that
+// preallocated zeros never enter the cache.
 func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
 	key := pageKey{s.generation, page}
 	if data, ok := t.o.Pages.get(key, int(need)); ok {
@@ -227,7 +224,7 @@ func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
 	return data, nil
 }
 
-// readFull reads exactly len(p) bytes; a file that ends before is damaged.
+// readFull fills p, and returns a *CorruptError if the file is too short.
 func (t *table[E]) readFull(p []byte, off int64) error {
 	n, err := t.file.ReadAt(p, off)
 	if n == len(p) {
@@ -240,7 +237,7 @@ func (t *table[E]) readFull(p []byte, off int64) error {
 	return fmt.Errorf("read index: %w", err)
 }
 
-// read runs look on a consistent state, again when entries went away meanwhile.
+// read calls look with a copy of the state, and repeats the call if entries were removed meanwhile.
 func (t *table[E]) read(look func(s state[E]) error) error {
 	for {
 		s, err := t.load()
@@ -254,11 +251,10 @@ func (t *table[E]) read(look func(s state[E]) error) error {
 	}
 }
 
-// entryAt is Entry of the indexes.
 func (t *table[E]) entryAt(i int) (e E, err error) {
 	err = t.read(func(s state[E]) error {
 		if i < 0 || int64(i) >= s.n {
-			return fmt.Errorf("index %s has %d entries, not entry %d", t.Name(), s.n, i)
+			return fmt.Errorf("read entry %d of index %s: it has only %d entries", i, t.Name(), s.n)
 		}
 		var err error
 		e, err = t.at(s, int64(i))
@@ -267,7 +263,7 @@ func (t *table[E]) entryAt(i int) (e E, err error) {
 	return e, err
 }
 
-// append writes an entry behind the last; spare slots stay free.
+// append adds an entry. It returns ErrFull unless spare slots would remain free.
 func (t *table[E]) append(s state[E], e E, spare int64) error {
 	if s.n >= t.capacity(s)-spare && t.preallocate {
 		return ErrFull
@@ -319,7 +315,7 @@ func (t *table[E]) resize(s state[E], size int64) error {
 	return nil
 }
 
-// write runs change with the state, excluding other writers.
+// write calls change with the current state while it excludes other writers.
 func (t *table[E]) write(change func(s state[E]) error) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
@@ -330,23 +326,20 @@ func (t *table[E]) write(change func(s state[E]) error) error {
 	return change(s)
 }
 
-// preallocated is what the offset and the time index share beyond a table: a file
-// that is larger than its entries while its segment is active.
+// preallocated is a table whose file is larger than its entries while the segment is active.
 type preallocated[E entry[E]] struct{ table[E] }
 
-// Grow gives the file its full size, as the index of an active segment has it.
-// The entries stay.
+// Grow extends the file to its full size, for a segment that becomes active.
 func (t *preallocated[E]) Grow() error {
 	return t.write(func(s state[E]) error { return t.resize(s, t.fullSize()) })
 }
 
-// Trim cuts the file to its entries, as the index of a closed segment has it.
+// Trim cuts the file to its entries, for a segment that becomes inactive.
 func (t *preallocated[E]) Trim() error {
 	return t.write(func(s state[E]) error { return t.resize(s, 0) })
 }
 
-// Reset drops all entries and makes the file a new one of full size, all zeros,
-// whatever was in it: the start of a rebuild.
+// Reset starts a rebuild: it replaces the content of the file with zeros of full size, without reading it.
 func (t *preallocated[E]) Reset() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
@@ -359,7 +352,7 @@ func (t *preallocated[E]) Reset() error {
 	return t.resize(s, t.fullSize())
 }
 
-// CanHold says whether an offset is within 2^31-1 of the base offset.
+// CanHold reports whether an offset lies at most 2^31-1 above the base offset.
 func (t *preallocated[E]) CanHold(offset int64) bool { return fitsInt32(offset - t.o.BaseOffset) }
 
 func fitsInt32(rel int64) bool { return rel >= 0 && rel <= 1<<31-1 }

@@ -33,8 +33,8 @@ func (e TimeEntry) encode(b []byte, baseOffset int64) {
 	binary.BigEndian.PutUint32(b[8:], uint32(e.Offset-baseOffset))
 }
 
-// DecodeTimes reads entries of a time index, at least one, from the bytes of a file: the last one, and whether they
-// rise as Append lets them.
+// DecodeTimes decodes one or more entries. It returns the last one, and whether they are in the order that Append
+// enforces.
 func DecodeTimes(b []byte, baseOffset int64) (last TimeEntry, rise bool) {
 	rise = true
 	for at := 0; at+TimeEntrySize <= len(b); at += TimeEntrySize {
@@ -50,25 +50,23 @@ func timeOffsetOf(e TimeEntry) int64 { return e.Offset }
 
 // TimeIndex maps timestamps to offsets of one segment (".timeindex").
 //
-// Its entries are copies of the running maximum (largest timestamp so far, last
-// offset of the batch that had it), taken when an offset index entry is written
-// and when the segment is rolled or closed. Timestamps increase strictly.
+// Each entry is a sample of the running maximum: the largest timestamp so far, and the last offset of the first batch
+// that has it. A sample is taken with each offset index entry, and when the segment rolls or closes. The timestamps of
+// the entries therefore rise strictly, even if those of the records do not.
 type TimeIndex struct{ preallocated[TimeEntry] }
 
-// OpenTimeIndex names a time index. No I/O happens before the first use, which
-// creates an absent file at full size.
+// OpenTimeIndex returns a time index without doing I/O. The first use creates a missing file at full size.
 func OpenTimeIndex(o Options) *TimeIndex {
 	x := &TimeIndex{}
 	x.init(o, TimeEntrySize, true)
 	return x
 }
 
-// Append adds an entry if its timestamp is greater than that of the last entry,
-// or than NoTimestamp in an empty index, and says whether it did.
+// Append adds an entry if ts exceeds the last timestamp, which is NoTimestamp in an empty index. It reports whether it
+// added one.
 //
-// One slot is kept for the entry of a roll or close, which passes final. Errors:
-// ErrFull, *OrderError when timestamp or offset is smaller than that of the last
-// entry, *RangeError when offset does not fit.
+// The last slot is reserved for the closing entry, for which the caller sets final. Append returns ErrFull, an
+// *OrderError if ts or offset is below that of the last entry, or a *RangeError if offset does not fit.
 func (x *TimeIndex) Append(ts, offset int64, final bool) (written bool, err error) {
 	err = x.write(func(s state[TimeEntry]) error {
 		spare := int64(1)
@@ -95,7 +93,7 @@ func (x *TimeIndex) Append(ts, offset int64, final bool) (written bool, err erro
 	return written && err == nil, err
 }
 
-// lastEntry is the last entry of a state, or (NoTimestamp, base offset).
+// lastEntry returns (NoTimestamp, base offset) for an empty index.
 func (x *TimeIndex) lastEntry(s state[TimeEntry]) TimeEntry {
 	if s.n == 0 {
 		return TimeEntry{Timestamp: NoTimestamp, Offset: x.o.BaseOffset}
@@ -105,9 +103,8 @@ func (x *TimeIndex) lastEntry(s state[TimeEntry]) TimeEntry {
 
 func (x *TimeIndex) isFull(s state[TimeEntry]) bool { return s.n >= x.capacity(s)-1 }
 
-// Lookup finds the last entry whose timestamp is ≤ the one given: no record with
-// that timestamp or a later one lies before its offset. Without such an entry ok
-// is false and the entry is (NoTimestamp, base offset).
+// Lookup returns the last entry at or below ts. All batches before the one that it names are older than ts. If there is
+// no such entry, ok is false and e is (NoTimestamp, base offset).
 func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
 	err = x.read(func(s state[TimeEntry]) error {
 		i, err := x.floor(s, timestampOf, ts)
@@ -125,21 +122,20 @@ func (x *TimeIndex) Lookup(ts int64) (e TimeEntry, ok bool, err error) {
 // Entry reads entry i, counted from 0.
 func (x *TimeIndex) Entry(i int) (TimeEntry, error) { return x.entryAt(i) }
 
-// Last is the last entry. Without one ok is false and the entry is (NoTimestamp,
-// base offset).
+// Last returns the last entry. If there is none, ok is false and e is (NoTimestamp, base offset).
 func (x *TimeIndex) Last() (e TimeEntry, ok bool, err error) {
 	s, err := x.load()
 	return x.lastEntry(s), err == nil && s.n > 0, err
 }
 
-// IsFull says that the segment must roll before the next entry: only the slot for
-// the roll is left. A trimmed index is full until it grows.
+// IsFull reports whether the segment must roll because only the slot for the closing entry is left. A trimmed index is
+// full until Grow.
 func (x *TimeIndex) IsFull() (bool, error) {
 	s, err := x.load()
 	return x.isFull(s), err
 }
 
-// Truncate drops the entries whose offset is ≥ the one given.
+// Truncate drops the entries at or above offset.
 func (x *TimeIndex) Truncate(offset int64) error {
 	return x.write(func(s state[TimeEntry]) error {
 		i, err := x.floor(s, timeOffsetOf, offset)

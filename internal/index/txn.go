@@ -16,7 +16,7 @@ type AbortedTxn struct {
 	ProducerID       int64
 	FirstOffset      int64 // of its first record, perhaps in an earlier segment
 	LastOffset       int64 // of the abort marker
-	LastStableOffset int64 // when the marker was appended, this transaction not counted
+	LastStableOffset int64 // at the time of the marker, not counting this transaction
 }
 
 // txnEntry is an AbortedTxn with the version it was written in.
@@ -52,20 +52,19 @@ func (e txnEntry) encode(b []byte, _ int64) {
 	binary.BigEndian.PutUint64(b[26:], uint64(e.LastStableOffset))
 }
 
-// TxnIndex lists the aborted transactions of one segment (".txnindex"), by the
-// offset of their markers. The file exists from the first abort on. Bytes behind
-// the last whole entry are ignored, and overwritten by the next append.
+// TxnIndex lists the aborted transactions of one segment (".txnindex") in the order of their markers. The first abort
+// creates the file. A torn last entry is ignored, and the next append overwrites it.
 type TxnIndex struct{ table[txnEntry] }
 
-// OpenTxnIndex names a transaction index. No I/O happens before the first use.
+// OpenTxnIndex returns a transaction index without doing I/O.
 func OpenTxnIndex(o Options) *TxnIndex {
 	x := &TxnIndex{}
 	x.init(o, TxnEntrySize, false)
 	return x
 }
 
-// Append adds an entry, creating the file if need be. A LastOffset that is not
-// larger than that of the entry before is an *OrderError.
+// Append adds an entry, and creates the file if necessary. If LastOffset does not exceed that of the last entry, it
+// returns an *OrderError.
 func (x *TxnIndex) Append(a AbortedTxn) error {
 	return x.write(func(s state[txnEntry]) error {
 		if s.n > 0 && a.LastOffset <= s.last.LastOffset {
@@ -79,9 +78,8 @@ func (x *TxnIndex) Append(a AbortedTxn) error {
 	})
 }
 
-// Collect lists the transactions that a reader of the offsets [from, to) must
-// know: those with LastOffset ≥ from and FirstOffset < to. done says that later
-// segments hold no more of them: an entry's LastStableOffset is ≥ to.
+// Collect returns the transactions that overlap the offsets [from, to). done is true if it met an entry with
+// LastStableOffset ≥ to. Every transaction that began below to had ended by then, so later segments have no more.
 func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err error) {
 	err = x.read(func(s state[txnEntry]) error {
 		txns, done = nil, false
@@ -108,9 +106,8 @@ func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err er
 	return txns, done, err
 }
 
-// firstEndingAt is the number of the first entry with LastOffset ≥ offset, s.n
-// when there is none. The entries before it cannot end a search: their
-// LastStableOffset is ≤ LastOffset+1 ≤ offset.
+// firstEndingAt returns the number of the first entry with LastOffset ≥ offset, or the entry count. Collect may skip
+// the earlier entries, because their LastStableOffset ≤ LastOffset+1 ≤ offset cannot end its search.
 func firstEndingAt(r *reader[txnEntry], offset int64) (int64, error) {
 	var failed error
 	i := sort.Search(int(r.s.n), func(i int) bool {
