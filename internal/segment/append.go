@@ -3,12 +3,32 @@ package segment
 import (
 	"fmt"
 	"math"
+	"sync"
 
-	"tidemark/internal/index"
 	"tidemark/record"
 )
 
-// Batch is what the indexes need to know of one batch that was written.
+// writerState is the state of appends. There is only one writer at a time, but any reader may start a rebuild of the
+// indexes, and holds mu meanwhile to keep the writer out.
+type writerState struct {
+	mu sync.Mutex // guards appendPoint and all writes to the offset and time index
+	appendPoint
+
+	// Only the writer uses these fields, so they need no lock.
+	firstTs      int64 // largest timestamp of the first batch, if firstTsKnown
+	firstTsKnown bool
+	createdMs    int64
+	preallocated bool // the .log file may be longer than its batches
+}
+
+// appendPoint is the end of an active segment as its indexes know it. Between Write and Index, the log is longer.
+type appendPoint struct {
+	indexedTo  int64 // position after the last indexed batch
+	nextOffset int64 // lowest offset that the next batch may have
+	sinceEntry int64 // bytes since the last index entry
+}
+
+// Batch describes a written batch for the indexes.
 type Batch struct {
 	LastOffset   int64
 	MaxTimestamp int64 // ms, as in the batch
@@ -16,29 +36,63 @@ type Batch struct {
 	SizeBytes    int64
 }
 
-// Write appends whole batches at the end of the segment and returns where. firstTs is the MaxTimestamp of
-// the first one. [Segment.Index] is then to be called for each. After an error the end of the file is not defined; the
-// segment takes no more.
+// BatchOf describes the batch with the header h at the position pos.
+func BatchOf(h record.Header, pos int64) Batch {
+	return Batch{
+		LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
+		Pos: pos, SizeBytes: int64(h.SizeBytes),
+	}
+}
+
+// Activate prepares an opened segment for appends, and extends its index files to their full size. next is the log end
+// offset.
+//
+// As in Kafka, the count of bytes since the last index entry starts at 0 after a restart.
+func (s *Segment) Activate(next int64) error {
+	if _, err := s.Largest(); err != nil {
+		return err
+	}
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	s.check.inheritedSize.Store(size)
+	s.writer.indexedTo, s.writer.nextOffset = size, next
+	s.active.Store(true)
+	s.setProvenFrom(size)
+	s.flush.dirty.Store(true)
+	f := s.files()
+	if err := f.offsets.Grow(); err != nil {
+		return err
+	}
+	s.setPresent(HasIndex | HasTime)
+	return f.times.Grow()
+}
+
+// Write appends whole batches and returns their position. firstTs is the MaxTimestamp of the first one. The caller then
+// calls [Segment.Index] for each batch. After an error the end of the file is undefined, and nothing more may be
+// written unless [Segment.Undo] succeeds.
 func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
 	pos, err = s.Size()
 	if err != nil {
 		return 0, err
 	}
 	if pos+int64(len(batches)) > math.MaxInt32 {
-		return 0, fmt.Errorf("append to segment %020d: %d bytes do not fit behind %d", s.base, len(batches), pos)
+		return 0, fmt.Errorf("append to segment %020d: %d bytes at position %d exceed 2 GiB",
+			s.base, len(batches), pos)
 	}
 	f := s.files()
 	if err := s.makeOffsetIndex(f); err != nil {
 		return 0, err
 	}
-	s.dirty.Store(true)
+	s.flush.dirty.Store(true)
 	if _, err := f.log.WriteAt(batches, pos); err != nil {
 		return 0, err
 	}
 	if pos == 0 {
-		s.firstTs, s.firstTsKnown = firstTs, true
+		s.writer.firstTs, s.writer.firstTsKnown = firstTs, true
 	}
 	s.size.Store(pos + int64(len(batches)))
 	return pos, nil
@@ -51,21 +105,22 @@ func (s *Segment) makeOffsetIndex(f *files) error {
 	if err := f.offsets.Grow(); err != nil {
 		return err
 	}
-	s.found(HasIndex)
+	s.setPresent(HasIndex)
 	return nil
 }
 
-// Index notes a batch that was written: the running largest timestamp, and an entry in both indexes when more than
-// the interval was written since the last one.
+// Index accounts for a written batch. It raises the largest timestamp and, if more than the index interval was written
+// since the last entry, adds an entry to both indexes.
 //
-// Kafka: the entry holds the batch's last offset and its start, so the first batch of a segment never has one; the
-// time index gets the largest timestamp so far with the last offset of the batch that brought it.
+// The entries are those of Kafka. The offset index gets the last offset of the batch and its start, and the first batch
+// of a segment never has an entry. The time index gets the largest timestamp so far and the last offset of the first
+// batch with that timestamp.
 func (s *Segment) Index(b Batch) error {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	s.indexedTo, s.nextBatch = b.Pos+b.SizeBytes, b.LastOffset+1
-	largest := s.raiseMax(b)
-	if s.accBytes > s.cfg.IndexIntervalBytes {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	s.writer.indexedTo, s.writer.nextOffset = b.Pos+b.SizeBytes, b.LastOffset+1
+	largest := s.raiseLargest(b)
+	if s.writer.sinceEntry > s.cfg.IndexIntervalBytes {
 		f := s.files()
 		if err := f.offsets.Append(b.LastOffset, b.Pos); err != nil {
 			return err
@@ -73,117 +128,30 @@ func (s *Segment) Index(b Batch) error {
 		if _, err := f.times.Append(largest.Timestamp, largest.Offset, false); err != nil {
 			return err
 		}
-		s.accBytes = 0
+		s.writer.sinceEntry = 0
 	}
-	s.accBytes += b.SizeBytes
+	s.writer.sinceEntry += b.SizeBytes
 	return nil
 }
 
-func (s *Segment) raiseMax(b Batch) index.TimeEntry {
-	s.maxMu.Lock()
-	defer s.maxMu.Unlock()
-	if b.MaxTimestamp > s.max.Timestamp {
-		s.max = index.TimeEntry{Timestamp: b.MaxTimestamp, Offset: b.LastOffset}
-	}
-	return s.max
+// writtenEnd returns the position and the offset after the last batch of an active segment.
+func (s *Segment) writtenEnd() (pos, offset int64) {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	return s.writer.indexedTo, s.writer.nextOffset
 }
 
-// Roll is what decides about rolling, besides the segment itself.
-type Roll struct {
-	SizeBytes    int64 // of the batches to come
-	MaxTimestamp int64 // ms, the largest among them
-	LastOffset   int64
-	SegmentBytes int64
-	SegmentMs    int64
-	NowMs        int64
+// indexedSizeLocked returns the length of the log that a rebuild must cover. It leaves out batches between Write and
+// Index, because the writer is about to index them. The caller holds writer.mu.
+func (s *Segment) indexedSizeLocked() (int64, error) {
+	if s.active.Load() {
+		return s.writer.indexedTo, nil
+	}
+	return s.Size()
 }
 
-// ShouldRoll reports whether batches must go into a new segment.
-//
-// Not Kafka's: a damaged segment takes no more. Kafka's next recovery deletes what lies behind the damage.
-func (s *Segment) ShouldRoll(r Roll) (bool, error) {
-	size, err := s.Size()
-	if err != nil {
-		return false, err
-	}
-	if size > r.SegmentBytes-r.SizeBytes || !s.CanHold(r.LastOffset) || size > 0 && s.Damaged() {
-		return true, nil
-	}
-	if size > 0 {
-		waited, err := s.waitedMs(r)
-		if err != nil || waited > r.SegmentMs-s.cfg.JitterMs {
-			return true, err
-		}
-	}
-	f := s.files()
-	if full, err := f.offsets.IsFull(); full || err != nil {
-		return full, err
-	}
-	return f.times.IsFull()
-}
-
-// CanHold reports whether an offset can be told from the base in 31 bits.
-func (s *Segment) CanHold(offset int64) bool {
-	return offset >= s.base && offset-s.base <= math.MaxInt32
-}
-
-// waitedMs is the age of the segment in record time, or by the clock when its first timestamp is negative.
-func (s *Segment) waitedMs(r Roll) (int64, error) {
-	first, err := s.FirstTimestamp()
-	if err != nil {
-		return 0, err
-	}
-	if first >= 0 {
-		return r.MaxTimestamp - first, nil
-	}
-	return r.NowMs - s.createdMs, nil
-}
-
-// FirstTimestamp is the largest timestamp of the first batch; -1 when there is none. The writer's.
-func (s *Segment) FirstTimestamp() (int64, error) {
-	if s.firstTsKnown {
-		return s.firstTs, nil
-	}
-	size, err := s.Size()
-	if err != nil || size == 0 {
-		return -1, err
-	}
-	sc := s.scan(0, size, scanOptions{})
-	defer sc.close()
-	if !sc.next() {
-		return -1, sc.Err()
-	}
-	s.firstTs, s.firstTsKnown = sc.Header().MaxTimestamp, true
-	return s.firstTs, nil
-}
-
-// Activate makes the indexes of an opened segment fit for appends: full size on disk. next is the log end offset. accBytes
-// starts at 0.
-//
-// Kafka: the bytes since the last index entry are not kept over a restart.
-func (s *Segment) Activate(next int64) error {
-	if _, err := s.Largest(); err != nil {
-		return err
-	}
-	size, err := s.Size()
-	if err != nil {
-		return err
-	}
-	s.openSize.Store(size)
-	s.indexedTo, s.nextBatch = size, next
-	s.active.Store(true)
-	s.provenFrom(size)
-	s.dirty.Store(true)
-	f := s.files()
-	if err := f.offsets.Grow(); err != nil {
-		return err
-	}
-	s.found(HasIndex | HasTime)
-	return f.times.Grow()
-}
-
-// Finish ends the appends: the closing time index entry is written, files are cut to their content. A segment that was
-// not appended to in this run stays as it is.
+// Finish makes an active segment inactive. It writes the largest timestamp as the closing entry of the time index, and
+// trims all files to their content. It does nothing to an inactive segment.
 func (s *Segment) Finish() error {
 	if !s.active.Load() {
 		return nil
@@ -192,14 +160,14 @@ func (s *Segment) Finish() error {
 	if err != nil {
 		return err
 	}
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	s.dirty.Store(true)
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	s.flush.dirty.Store(true)
 	f := s.files()
-	if err := s.makeOffsetIndex(f); err != nil { // Kafka: an empty segment has it too once it was ended
+	if err := s.makeOffsetIndex(f); err != nil { // Kafka leaves one even for an empty segment
 		return err
 	}
-	if err := s.writeLateTxns(); err != nil {
+	if err := s.writePendingTxns(); err != nil {
 		return err
 	}
 	if s.CanHold(largest.Offset) {
@@ -227,21 +195,13 @@ func (s *Segment) trimIndexes(f *files) error {
 }
 
 func (s *Segment) trimLog(f *files) error {
-	if !s.prealloc {
+	if !s.writer.preallocated {
 		return nil
 	}
 	size, err := s.Size()
 	if err != nil {
 		return err
 	}
-	s.prealloc = false
+	s.writer.preallocated = false
 	return f.log.Truncate(size)
-}
-
-// BatchOf is the part of a header that the indexes need.
-func BatchOf(h record.Header, pos int64) Batch {
-	return Batch{
-		LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
-		Pos: pos, SizeBytes: int64(h.SizeBytes),
-	}
 }

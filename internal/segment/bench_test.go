@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// BenchmarkFirstUse is what the checks of a segment of 64 MiB cost that nothing vouches for, and with a seal.
+// BenchmarkFirstUse measures each check of a 64 MiB segment, and the first use with a seal.
 func BenchmarkFirstUse(b *testing.B) {
 	env := &Env{
 		Files: filecache.New(vfs.OS(), 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
@@ -40,13 +40,13 @@ func BenchmarkFirstUse(b *testing.B) {
 	}
 	s.Release()
 	for name, use := range map[string]func(s *Segment) error{
-		"Ends":      func(s *Segment) error { return s.readyEnds() },
-		"Headers":   func(s *Segment) error { return s.ready() },
+		"Ends":      func(s *Segment) error { return s.ensure(endsChecked) },
+		"Headers":   func(s *Segment) error { return s.ensure(usable) },
 		"Checksums": func(s *Segment) error { _, err := s.Prove(0, size, size); return err },
 		"Rebuild":   func(s *Segment) error { return s.rebuild("a benchmark") },
 		"Seal": func(s *Segment) error {
 			s.env.Seal = func(int64) (Seal, bool) { return seal, true }
-			return s.ready()
+			return s.ensure(usable)
 		},
 	} {
 		b.Run(name, func(b *testing.B) {

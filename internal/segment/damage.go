@@ -1,25 +1,35 @@
 package segment
 
 import (
+	"cmp"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"tidemark/record"
 )
 
-// Damage is a part of the log that holds no batch fit to be served.
+// Damage is a part of the log that holds no good batch.
 type Damage struct {
-	Pos, End int64 // bytes [Pos, End)
-	// From, To are the offsets [From, To) that may have been in it: those between the batches around it. To is
-	// math.MaxInt64 when no batch of the segment follows.
+	Pos, End int64 // the bytes [Pos, End)
+	// The offsets [From, To) lie between the good batches on both sides, and may be lost. To is math.MaxInt64 if the
+	// damage ends the segment and the next offset is unknown.
 	From, To int64
 	Err      *record.CorruptError
 }
 
-// damages is the list of a segment's damage, by position. It is replaced, never changed.
-type damages []Damage
+// damageState holds the damage that was found so far.
+type damageState struct {
+	mu    sync.Mutex                 // held to replace list
+	list  atomic.Pointer[damageList] // never changed in place, so scans read it without a lock
+	count atomic.Int64               // rises with each discovery, and never falls
+}
+
+// damageList is sorted by position, and its elements do not overlap.
+type damageList []Damage
 
 // at returns the damage that covers a position.
-func (d damages) at(pos int64) (Damage, bool) {
+func (d damageList) at(pos int64) (Damage, bool) {
 	i, _ := slices.BinarySearchFunc(d, pos, func(d Damage, pos int64) int {
 		if d.End <= pos {
 			return -1
@@ -32,8 +42,8 @@ func (d damages) at(pos int64) (Damage, bool) {
 	return Damage{}, false
 }
 
-// from returns the position of the first damage at or behind pos; end when there is none before it.
-func (d damages) from(pos, end int64) int64 {
+// goodUntil returns the first damaged position in [pos, end), or end if there is none.
+func (d damageList) goodUntil(pos, end int64) int64 {
 	for _, one := range d {
 		if one.End > pos {
 			return min(max(one.Pos, pos), end)
@@ -42,22 +52,21 @@ func (d damages) from(pos, end int64) int64 {
 	return end
 }
 
-// damaged is the list at present.
-func (s *Segment) knownDamage() damages {
-	if d := s.damage.Load(); d != nil {
+func (s *Segment) knownDamage() damageList {
+	if d := s.damage.list.Load(); d != nil {
 		return *d
 	}
 	return nil
 }
 
-// Damage lists what is known to be damaged, by position.
+// Damage returns the known damage, sorted by position.
 func (s *Segment) Damage() []Damage { return slices.Clone(s.knownDamage()) }
 
 // Damaged reports whether any damage is known.
 func (s *Segment) Damaged() bool { return len(s.knownDamage()) > 0 }
 
-// lost is the error for an offset that lies in damage; nil when it does not.
-func (s *Segment) lost(offset int64) error {
+// lostError returns the cause if an offset lies in known damage, and nil otherwise.
+func (s *Segment) lostError(offset int64) error {
 	for _, d := range s.knownDamage() {
 		if d.From <= offset && offset < d.To {
 			return d.Err
@@ -66,38 +75,41 @@ func (s *Segment) lost(offset int64) error {
 	return nil
 }
 
-// recordDamage adds to the list and reports what is new, once.
+// recordDamage adds damage to the list. If it is new, it is also counted and logged.
 func (s *Segment) recordDamage(d Damage) {
-	s.damageMu.Lock()
-	defer s.damageMu.Unlock()
+	s.damage.mu.Lock()
+	defer s.damage.mu.Unlock()
 	old := s.knownDamage()
-	list := make(damages, 0, len(old)+1)
+	list := make(damageList, 0, len(old)+1)
 	for _, one := range old {
 		switch {
 		case one.Pos <= d.Pos && d.End <= one.End:
-			return // known
+			return // already recorded
 		case one.End <= d.Pos || d.End <= one.Pos:
 			list = append(list, one)
-		default: // the new one tells more
+		default: // they overlap
 			d.Pos, d.End = min(d.Pos, one.Pos), max(d.End, one.End)
 			d.From, d.To = min(d.From, one.From), max(d.To, one.To)
 		}
 	}
 	list = append(list, d)
-	slices.SortFunc(list, func(a, b Damage) int { return int(a.Pos - b.Pos) })
-	s.damage.Store(&list)
-	s.seen.Add(1)
+	slices.SortFunc(list, func(a, b Damage) int { return cmp.Compare(a.Pos, b.Pos) })
+	s.damage.list.Store(&list)
+	s.damage.count.Add(1)
+	if s.disk.replaced.Load() {
+		return // the scan may have followed an index entry of the new segment, so this may be a false alarm
+	}
 	s.env.damages.Add(1)
 	s.env.Metrics.Damages.Add(1)
 	s.env.Metrics.DamagedBytes.Add(d.End - d.Pos)
-	s.env.Logger.Error("a log is damaged; what lies around is served", "error", d.Err,
+	s.env.Logger.Error("a log is damaged; records before and after the damage are still served", "error", d.Err,
 		"bytes", d.End-d.Pos, "first_offset", d.From, "next_offset", d.To)
 }
 
-// dropDamage forgets the damage from a position on: the log was cut there.
+// dropDamage forgets damage that reaches past pos, where the log was truncated.
 func (s *Segment) dropDamage(pos int64) {
-	s.damageMu.Lock()
-	defer s.damageMu.Unlock()
+	s.damage.mu.Lock()
+	defer s.damage.mu.Unlock()
 	list := slices.DeleteFunc(slices.Clone(s.knownDamage()), func(d Damage) bool { return d.End > pos })
-	s.damage.Store(&list)
+	s.damage.list.Store(&list)
 }

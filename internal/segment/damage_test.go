@@ -3,31 +3,7 @@ package segment
 import (
 	"math"
 	"testing"
-
-	"pgregory.net/rapid"
-
-	"tidemark/internal/index"
-	"tidemark/record"
 )
-
-// unsealed makes a segment of batches of 200 bytes, two offsets each, and returns it as after a restart.
-func unsealed(t testing.TB, n int) *Segment {
-	t.Helper()
-	env := testEnv(t)
-	cfg := Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16}
-	s, err := Create(env, 100, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range n {
-		add(t, s, sized(t, 100+int64(2*i), 200, int64(1000+i), int64(1000+i)))
-	}
-	if err := s.Finish(); err != nil {
-		t.Fatal(err)
-	}
-	s.Release()
-	return Open(env, 100, cfg, HasIndex|HasTime)
-}
 
 func overwrite(t testing.TB, s *Segment, pos int64, b []byte) {
 	t.Helper()
@@ -36,8 +12,7 @@ func overwrite(t testing.TB, s *Segment, pos int64, b []byte) {
 	}
 }
 
-// TestDamageIsPassedOver destroys bytes in the middle, across batches: what lies around is found, and the offsets of
-// what is gone are told as lost.
+// The batches around destroyed bytes are still found, and the offsets between them are reported as lost.
 func TestDamageIsPassedOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		pos      int64
@@ -72,7 +47,7 @@ func TestDamageIsPassedOver(t *testing.T) {
 	}
 }
 
-// TestProveFindsFlippedBits has bad checksums, which headers do not show: a range is proven up to the first of them.
+// Headers do not reveal a wrong checksum. Prove does, and ends the range there.
 func TestProveFindsFlippedBits(t *testing.T) {
 	s := unsealed(t, 40)
 	if size, err := s.Size(); err != nil || size != 8000 {
@@ -93,40 +68,4 @@ func TestProveFindsFlippedBits(t *testing.T) {
 	if _, _, err := s.Find(121, 8000); err == nil {
 		t.Error("a batch with a wrong checksum is found")
 	}
-}
-
-// TestSealCodec encodes and decodes any seal, and decodes any bytes.
-func TestSealCodec(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		i64, u32 := rapid.Int64(), rapid.Uint32()
-		seal := Seal{
-			BaseOffset: i64.Draw(t, "base"), SizeBytes: i64.Draw(t, "size"), First: u32.Draw(t, "first"),
-			Last: u32.Draw(t, "last"), LastPos: i64.Draw(t, "pos"), Aborts: rapid.Bool().Draw(t, "aborts"),
-			Largest: index.TimeEntry{Timestamp: i64.Draw(t, "ts"), Offset: i64.Draw(t, "of")},
-		}
-		for i := range seal.Indexes {
-			seal.Indexes[i] = FileSum{i64.Draw(t, "index"), u32.Draw(t, "sum")}
-		}
-		for range rapid.IntRange(0, 3).Draw(t, "damages") {
-			pos := i64.Draw(t, "at")
-			seal.Damage = append(seal.Damage, Damage{
-				Pos: pos, End: i64.Draw(t, "end"), From: i64.Draw(t, "from"), To: i64.Draw(t, "to"),
-				Err: &record.CorruptError{Pos: pos, Offset: i64.Draw(t, "offset"), Reason: rapid.StringN(0, 40, 80).Draw(t, "why")},
-			})
-		}
-		data := seal.AppendTo(nil)
-		got, err := DecodeSeal(data)
-		if err != nil || string(got.AppendTo(nil)) != string(data) {
-			t.Fatalf("%+v became %+v, %v", seal, got, err)
-		}
-		if len(seal.Damage) == 0 && len(data) != sealFixedSize {
-			t.Fatalf("%d bytes", len(data))
-		}
-		for n := range data {
-			if _, err := DecodeSeal(data[:n]); err == nil {
-				t.Fatalf("the first %d bytes of %d decode", n, len(data))
-			}
-		}
-		_, _ = DecodeSeal(rapid.SliceOf(rapid.Byte()).Draw(t, "any"))
-	})
 }

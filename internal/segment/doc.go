@@ -1,37 +1,59 @@
-// Package segment is one segment of a log: a .log file of record batches with
-// its offset, time and transaction index.
+// Package segment implements one segment of a log: a .log file of record batches with its offset index, time index and
+// transaction index. The files are named after the segment's base offset. Only the last segment of a log is active,
+// which means that it takes appends.
 //
-// Files owned: NNNNNNNNNNNNNNNNNNNN.log and, through package index, .index,
-// .timeindex and .txnindex, where N is the segment's base offset in 20 digits.
-// A file on its way out carries the suffix .deleted behind that.
+// # Look-up by time
 //
-// Opening a segment does no I/O. Files are opened at first use. Then the indexes
-// of a segment that was there at the start are compared with the log, unless a
-// [Seal] vouches for them; one that is missing or wrong is rebuilt, counted and
-// logged. Checksums of batches are verified by [Segment.Prove] when a range is
-// first read, and by a scrub. See verify.go, compare.go, prove.go.
+// [Segment.OffsetForTime] finds the first record whose timestamp is at least T. Timestamps may come in any order, so
+// the time index stores their running maximum, which only rises. The look-up has four steps (lookup_time.go):
 //
-// A look-up by time notes what it found in a large batch, so that the next one need
-// not read it: see marks.go. The notes are in the bounded cache of index pages, each
-// with the header of its batch, made of bytes whose checksum was verified in this
-// run; they are dropped when the log is cut, and go with the segment. What verified
-// bytes become later on the disk is for the next read to find, with and without them.
+//  1. The last time index entry at or below T names a batch. Every batch before that one is older than T.
+//  2. The offset index turns that batch's offset into a position at or shortly before it.
+//  3. A scan reads headers from there until a batch has a largest timestamp of at least T.
+//  4. That batch is decoded up to the first such record. A large batch that is searched repeatedly gets time steps, a
+//     small index in memory that replaces the decoding (timesteps.go).
 //
-// Damage, bytes that are no good batch with good ones behind, is passed over by
-// every scan, kept in a list, and reported once. See damage.go.
+// A look-up by offset is step 2 followed by a scan (lookup_offset.go). Package commitlog chooses the segment, with the
+// help of [Segment.Largest].
 //
-// Concurrency: one writer (the owner of the log's append lock) calls Write,
-// Index, Finish, Truncate, Recover and Activate; any number of readers call
-// the rest at the same time. A reader passes the position up to which it may
-// look, so it never sees half a write. Lock order: checkMu of a segment, that of
-// an earlier one, writeMu, damageMu, mu, then the locks of package index.
+// # Checks
 //
-// References: the list of segments holds one, each reader that keeps a segment
-// beyond a call takes another with Acquire. Files of a segment marked for
-// deletion are removed when the last reference goes.
+// Index files have no checksums, and a wrong entry silently gives a wrong answer. Checking everything at the start
+// would take too long, so [Open] does no I/O and each check waits until an operation needs it. A segment tracks two
+// independent things.
 //
-// Durability: Write reaches the page cache; Flush makes log and indexes durable,
-// in that order.
+// Trust concerns the indexes. It has five levels, and trust.go lists the transitions:
+//
+//	unchecked     just opened
+//	endsChecked   the ends of the indexes match the log: enough for the largest timestamp and the log end
+//	usable        enough for look-ups, which confirm each entry that they use
+//	txnsChecked   the transaction index is right too: enough for read_committed
+//	compared      every entry is right, so look-ups confirm nothing
+//
+// The first look-up takes a segment of up to 64 MiB straight to compared, and a larger one to usable. If any check
+// fails, the indexes are rebuilt from the log, and the level is compared (index_*.go, txnindex_*.go).
+//
+// Proven concerns the log. A range of bytes is proven once the checksums of its batches were verified, which happens
+// when it is first fetched (proven.go). Bad bytes are damage: they stay in the file, are reported once, and every scan
+// skips them (damage.go, scan.go).
+//
+// A background scrub completes both checks for inactive segments (scrub.go). Its result is stored as a [Seal], so that
+// the next run begins with a proven log and a level of at least txnsChecked.
+//
+// # Concurrency
+//
+// One goroutine at a time is the writer: the holder of the log's append lock. Only the writer calls Activate,
+// ShouldRoll, Savepoint, Write, Index, AppendAborted, Undo, Finish, Recover, Cut, Truncate and Replace. Any number of
+// readers may work meanwhile. A reader passes the position up to which it may read, so it never sees half a write. The
+// fields of [Segment] give the lock order.
+//
+// The log's list of segments holds one reference, and a reader takes another with Acquire. The files of a deleted
+// segment are removed when the last reference is released.
+//
+// # Durability and errors
+//
+// Write reaches only the page cache. Flush makes the log durable, then the indexes. Unless a function says otherwise,
+// its errors are I/O errors.
 //
 // Source: Kafka 4.3.1 LogSegment, FileRecords; KIP-33.
 package segment

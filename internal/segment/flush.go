@@ -5,31 +5,32 @@ import (
 	"sync/atomic"
 )
 
-// dirt says that the files of a segment changed since they were made durable.
-type dirt struct {
-	atomic.Bool
+// flushState records whether the files of a segment need a sync.
+type flushState struct {
+	dirty atomic.Bool // set without the lock, so that appends do not wait for a sync
 
-	mu  sync.Mutex // held while they are made durable: who finds nothing to do may rely on it
-	err error      // of a sync that failed; it is not tried again
+	// mu is held during a sync. Otherwise a second Flush could find dirty cleared, and return before the data is durable.
+	mu sync.Mutex
+	// err is the first failure of a sync. It is final: the kernel may have dropped the unwritten pages, so a second
+	// sync could succeed without having written them.
+	err error
 }
 
-// Flush makes the segment's files durable, the log first, unless nothing changed since the last time or
-// [Segment.Replace] put another in its place. It waits for a flush under way. After an error the state of the files is
-// not known, and every further flush has the same error.
+// Flush makes the files durable, the log first. It waits for a flush in progress, and does nothing if nothing changed
+// or the segment was replaced. After an error, every later flush returns the same error.
 func (s *Segment) Flush() error {
-	s.dirty.mu.Lock()
-	defer s.dirty.mu.Unlock()
-	if s.clean() {
-		return s.dirty.err
+	s.flush.mu.Lock()
+	defer s.flush.mu.Unlock()
+	if !s.takeDirty() {
+		return s.flush.err
 	}
-	s.dirty.err = s.syncFiles()
-	return s.dirty.err
+	s.flush.err = s.syncFiles()
+	return s.flush.err
 }
 
-// clean reports whether there is nothing to flush, and takes note that the caller sees to it where there is. The caller
-// holds dirty.mu.
-func (s *Segment) clean() bool {
-	return s.dirty.err != nil || !s.dirty.Swap(false) || s.replaced()
+// takeDirty reports whether the files need a sync, which the caller must then do. The caller holds flush.mu.
+func (s *Segment) takeDirty() bool {
+	return s.flush.err == nil && s.flush.dirty.Swap(false) && !s.disk.replaced.Load()
 }
 
 func (s *Segment) syncFiles() error {
@@ -53,18 +54,18 @@ func (s *Segment) syncFiles() error {
 	return nil
 }
 
-// FlushTogether is [Segment.Flush] of many segments by one call of sync, which makes all files of theirs durable.
+// FlushTogether flushes many segments with one call of sync, which must make all their files durable.
 func FlushTogether(segments []*Segment, sync func() error) error {
 	for _, s := range segments {
-		s.dirty.mu.Lock()
-		defer s.dirty.mu.Unlock()
-		if s.dirty.err != nil {
-			return s.dirty.err
+		s.flush.mu.Lock()
+		defer s.flush.mu.Unlock()
+		if s.flush.err != nil {
+			return s.flush.err
 		}
 	}
 	var dirty []*Segment
 	for _, s := range segments {
-		if !s.clean() {
+		if s.takeDirty() {
 			dirty = append(dirty, s)
 		}
 	}
@@ -73,7 +74,7 @@ func FlushTogether(segments []*Segment, sync func() error) error {
 	}
 	err := sync()
 	for _, s := range dirty {
-		s.dirty.err = err
+		s.flush.err = err
 	}
 	return err
 }

@@ -1,34 +1,38 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
 
+	"tidemark/internal/batchlog"
 	"tidemark/record"
 )
 
-// Recovered is the outcome of [Segment.Recover].
+// Recovered is the result of [Segment.Recover].
 type Recovered struct {
-	NextOffset int64 // after the last good batch; the base offset when there is none
-	SizeBytes  int64 // of the good batches, from the start of the file
-	CutBytes   int64 // what lies behind them
-	// Damage is why the scan stopped before the end of the file, with no good batch behind: *record.CorruptError; nil
-	// when it did not.
-	Damage error
+	NextOffset int64 // after the last good batch, or the base offset if there is none
+	SizeBytes  int64 // position after the last good batch
+	CutBytes   int64 // length of the rest of the file
+	Damage     error // the *record.CorruptError that stopped the scan before the end of the file, or nil
 }
 
-// Each is called for every batch of a recovery, in order; entry reads its bytes. A *record.CorruptError ends the
-// recovery there, another error makes it fail.
-type Each func(h record.Header, entry func() ([]byte, error)) error
+// Each receives the batches of a segment in order. load returns the bytes of the batch, which are valid during the
+// call.
+type Each func(h record.Header, load func() ([]byte, error)) error
 
-// Recover reads every batch and builds the indexes anew. When it is strict it verifies checksums and offsets, and
-// passes over what is damaged but has good batches behind it; else it stops at the first bytes that are no batch. limit
-// is the base offset of the next segment; 0: there is none. It does not cut the log: [Segment.Cut] does.
+// Recover reads every batch after an unclean stop, and rebuilds the offset and time index. It empties the transaction
+// index, which each must fill again. limit is the base offset of the next segment, or 0 if there is none.
+//
+// If strict is true, Recover verifies checksums and gaps, and skips damage that good batches follow. Otherwise it stops
+// at the first bad header. If each returns a *record.CorruptError, the batch counts as damage. Any other error ends the
+// recovery.
+//
+// Recover does not change the log, because the fate of a bad tail depends on the later segments. The caller chooses
+// between [Segment.Cut] and [Segment.KeepTail].
 func (s *Segment) Recover(strict bool, limit int64, each Each) (Recovered, error) {
-	s.checkMu.Lock()
-	defer s.checkMu.Unlock()
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
 	r, err := s.recoverLocked(strict, limit, each)
 	if err != nil {
 		return r, fmt.Errorf("recover segment %020d: %w", s.base, err)
@@ -53,9 +57,9 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 			return r, err
 		}
 	}
-	w := scanOptions{checksums: strict, gaps: strict, stopAtDamage: !strict, noIndex: true, mayBeTorn: true}
+	o := scanOptions{checksums: strict, gaps: strict, stopAtDamage: !strict, noIndex: true, mayBeTorn: true}
 	s.limit.Store(limit)
-	sc := s.scan(0, size, w)
+	sc := s.scan(0, size, o)
 	defer sc.close()
 	for sc.next() {
 		if err := s.recoverBatch(&sc, &r, b, each); err != nil {
@@ -69,17 +73,16 @@ func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered,
 	if err := b.finish(); err != nil {
 		return r, err
 	}
-	s.believe()
+	s.trustOwnIndexes()
 	if strict {
-		s.noteProven(0, r.SizeBytes)
+		s.setProven(0, r.SizeBytes)
 	}
 	return r, nil
 }
 
-func (s *Segment) recoverBatch(sc *scanner, r *Recovered, b *build, each Each) error {
+func (s *Segment) recoverBatch(sc *scanner, r *Recovered, b *indexBuilder, each Each) error {
 	err := each(sc.Header(), sc.Batch)
-	var damaged *record.CorruptError
-	if errors.As(err, &damaged) {
+	if damaged := batchlog.AsDamage(err); damaged != nil {
 		sc.Reject(damaged.Reason)
 		return nil
 	}
@@ -93,21 +96,22 @@ func (s *Segment) recoverBatch(sc *scanner, r *Recovered, b *build, each Each) e
 	return nil
 }
 
-// KeepTail declares the bytes behind the last good batch damage: segments with good batches follow, from offset next
-// on.
+// KeepTail records the bytes after the last good batch as damage instead of cutting them. next is the base offset of
+// the next segment.
 func (s *Segment) KeepTail(r Recovered, next int64) {
-	var cause *record.CorruptError
-	if r.CutBytes == 0 || !errors.As(r.Damage, &cause) {
+	cause := batchlog.AsDamage(r.Damage)
+	if r.CutBytes == 0 || cause == nil {
 		return
 	}
 	s.recordDamage(Damage{Pos: r.SizeBytes, End: r.SizeBytes + r.CutBytes, From: r.NextOffset, To: next, Err: cause})
-	s.noteProven(r.SizeBytes, r.SizeBytes+r.CutBytes)
+	s.setProven(r.SizeBytes, r.SizeBytes+r.CutBytes)
 }
 
-// Cut shortens the log to its first size bytes, which end with a whole batch. The indexes must fit already.
+// Cut shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past that
+// point.
 func (s *Segment) Cut(size int64) error {
 	defer s.dropTimeSteps()
-	s.dirty.Store(true)
+	s.flush.dirty.Store(true)
 	if err := s.files().log.Truncate(size); err != nil {
 		return fmt.Errorf("cut segment %020d: %w", s.base, err)
 	}

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"io"
 	"sync"
 
 	"tidemark/internal/batchlog"
@@ -17,7 +16,7 @@ type scanOptions struct {
 	noIndex         bool // the search after damage must not use the offset index, which may be under construction
 	stopAtDamage    bool
 	// mayBeTorn does not record damage that no good batch follows. A crash leaves such a tail, and the caller decides
-	// what becomes of it.
+	// what becomes of it. A caller that holds writer.mu must set it, because recording the tail takes that lock.
 	mayBeTorn bool
 }
 
@@ -28,6 +27,7 @@ type scanner struct {
 	s       *Segment
 	opts    scanOptions
 	end     int64
+	decoded int // batches whose records a look-up by time has read
 	done    bool
 	failure error // an I/O error while skipping damage
 }
@@ -66,6 +66,16 @@ func (sc *scanner) next() bool {
 			skipped, sc.failure = sc.skipNewDamage()
 		}
 		sc.done = !skipped
+	}
+	return false
+}
+
+// seek moves to the next batch whose last offset is at least offset, and reports whether there is one.
+func (sc *scanner) seek(offset int64) bool {
+	for sc.next() {
+		if sc.Header().LastOffset >= offset {
+			return true
+		}
 	}
 	return false
 }
@@ -169,13 +179,6 @@ func (s *Segment) entryAfter(after int64) (pos, lastOffset int64, ok bool) {
 	return e.Pos, e.Offset, found && err == nil
 }
 
-// writtenEnd returns the position and the offset after the last batch of an active segment.
-func (s *Segment) writtenEnd() (pos, offset int64) {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	return s.indexedTo, s.nextBatch
-}
-
 // nextOffsetAt returns the offset after the last batch that ends at or before pos. It reads every header up to there.
 func (s *Segment) nextOffsetAt(pos int64) (int64, error) {
 	sc := s.scan(0, pos, scanOptions{noIndex: true, mayBeTorn: true})
@@ -210,11 +213,6 @@ func (s *Segment) firstOffset(h record.Header, pos, lowest int64) int64 {
 	return max(it.Record().Offset, lowest)
 }
 
-// decodeOptions decodes only the offsets and timestamps of records.
-func (e *Env) decodeOptions() record.IterOptions {
-	return record.IterOptions{SkipKV: true, MaxBytes: e.MaxDecompressedBytes, Memory: e.Memory}
-}
-
 // headerAt reads the header at pos. It returns false if the bytes there are not a header.
 func (s *Segment) headerAt(pos, end int64) (record.Header, bool, error) {
 	h, err := batchlog.HeaderAt(s.files().log, pos, end)
@@ -222,11 +220,4 @@ func (s *Segment) headerAt(pos, end int64) (record.Header, bool, error) {
 		return h, false, nil
 	}
 	return h, err == nil, batchlog.IgnoreDamage(err)
-}
-
-func ignoreEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }

@@ -1,71 +1,13 @@
 package segment
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
-	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/internal/layout"
-	"tidemark/record"
-	"tidemark/vfs"
 )
-
-func testEnv(t testing.TB) *Env {
-	t.Helper()
-	mem := vfs.NewMem()
-	if err := mem.MkdirAll("/d", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	e := &Env{
-		Files: filecache.New(mem, 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
-		Clock: func() time.Time { return time.UnixMilli(1_700_000_000_000) }, Metrics: new(Metrics),
-	}
-	e.SetDir("/d")
-	return e
-}
-
-// sized makes a batch of exactly so many bytes with these timestamps.
-func sized(t testing.TB, base int64, size int, timestamps ...int64) record.Batch {
-	t.Helper()
-	o := record.DefaultBuilderOptions()
-	o.BaseOffset, o.LeaderEpoch = base, 0
-	for pad := 0; ; pad++ {
-		b := record.NewBuilder(o)
-		for i, ts := range timestamps {
-			value := ""
-			if i == 0 {
-				value = strings.Repeat("v", pad+max(size-len(timestamps)*20-100, 0))
-			}
-			if err := b.Append(ts, nil, []byte(value), nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-		batch := b.Bytes()
-		if len(batch) == size {
-			return bytes.Clone(batch)
-		}
-		if len(batch) > size {
-			t.Fatalf("no batch of %d bytes", size)
-		}
-	}
-}
-
-// add appends a batch as the log does.
-func add(t testing.TB, s *Segment, b record.Batch) {
-	t.Helper()
-	pos, err := s.Write(b, b.MaxTimestamp())
-	if err == nil {
-		err = s.Index(BatchOf(b.Header(), pos))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func offsets(t testing.TB, s *Segment) string {
 	t.Helper()
@@ -97,7 +39,7 @@ func times(t testing.TB, s *Segment) string {
 	return strings.Join(out, " ")
 }
 
-// TestWorkedExamples holds index contents seen on Kafka 4.3.1.
+// The expected index entries were observed on Kafka 4.3.1.
 func TestWorkedExamples(t *testing.T) {
 	rising := func(n, size, records int) (out [][]int64) {
 		for i := range n {
@@ -118,7 +60,7 @@ func TestWorkedExamples(t *testing.T) {
 		size           int
 		batches        [][]int64
 		offsets, times string
-		sealed         string // time index after the end
+		finished       string // time index after Finish
 	}{
 		{"20 batches of 1000 bytes", 1000, rising(20, 1000, 3), "(17,5000) (32,10000) (47,15000)",
 			"(52,17) (102,32) (152,47)", "(52,17) (102,32) (152,47) (192,59)"},
@@ -152,14 +94,14 @@ func TestWorkedExamples(t *testing.T) {
 			if err := s.Finish(); err != nil {
 				t.Fatal(err)
 			}
-			if got := times(t, s); got != test.sealed {
-				t.Errorf("time index after the end\n %s, want\n %s", got, test.sealed)
+			if got := times(t, s); got != test.finished {
+				t.Errorf("time index after Finish\n %s, want\n %s", got, test.finished)
 			}
 		})
 	}
 }
 
-// TestSmallIndexesRoll is Kafka's answer to segment.index.bytes=60: the time index, one slot kept free, is full first.
+// With segment.index.bytes=60, Kafka's time index fills up first, because it keeps one slot free.
 func TestSmallIndexesRoll(t *testing.T) {
 	s, err := Create(testEnv(t), 0, Config{IndexIntervalBytes: 0, MaxIndexBytes: 60})
 	if err != nil {
@@ -223,7 +165,7 @@ func TestShouldRoll(t *testing.T) {
 	}
 }
 
-// TestReferences holds a segment beyond its deletion.
+// A reference keeps a deleted segment readable.
 func TestReferences(t *testing.T) {
 	env := testEnv(t)
 	s, err := Create(env, 0, Config{IndexIntervalBytes: 4096, MaxIndexBytes: 1200, PreallocateBytes: 5000})
@@ -239,7 +181,7 @@ func TestReferences(t *testing.T) {
 	}
 	s.Release()
 	if _, found, err := s.Find(0, 200); !found || err != nil {
-		t.Errorf("find in a doomed segment: %v, %v", found, err)
+		t.Errorf("find in a deleted segment: %v, %v", found, err)
 	}
 	entries, err := env.Files.FS().ReadDir("/d")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 type rec struct{ offset, timestamp int64 }
 
-// drawBatch makes a batch of any codec, its timestamps in any order, and returns its records.
+// drawBatch returns a batch with a random codec and timestamps in random order, and its records.
 func drawBatch(t *rapid.T, base int64) (record.Batch, []rec) {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.LeaderEpoch = base, 3
@@ -47,9 +47,9 @@ func first(list []rec, wanted func(rec) bool) (rec, bool) {
 	return rec{}, false
 }
 
-// TestMarksAnswerAsRecordsDo looks up each time three times, without marks, while they are made and by them, and
-// compares the answers with the first such record of a list.
-func TestMarksAnswerAsRecordsDo(t *testing.T) {
+// Each look-up runs three times: without time steps, while they are built, and with them. All three must agree with a
+// linear search.
+func TestTimeStepsAnswerAsRecordsDo(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		env := testEnv(t)
 		env.TimeStepsMinBytes = 1
@@ -87,7 +87,7 @@ func TestMarksAnswerAsRecordsDo(t *testing.T) {
 	})
 }
 
-// steps is a batch of n records, one millisecond and so many bytes each.
+// steps returns a batch of n records that are one millisecond apart and have values of size bytes.
 func steps(t testing.TB, base, ts int64, n, size int, codec record.Codec) record.Batch {
 	t.Helper()
 	o := record.DefaultBuilderOptions()
@@ -101,8 +101,8 @@ func steps(t testing.TB, base, ts int64, n, size int, codec record.Codec) record
 	return bytes.Clone(b.Bytes())
 }
 
-// newMarked makes a segment with a batch of 1 000 records, from offset and time 0 on, of which marks were made.
-func newMarked(t testing.TB, codec record.Codec) *Segment {
+// withTimeSteps returns a segment with one batch that has time steps. Its offsets and timestamps run from 0 to 999.
+func withTimeSteps(t testing.TB, codec record.Codec) *Segment {
 	t.Helper()
 	s, err := Create(testEnv(t), 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
 	if err != nil {
@@ -114,45 +114,32 @@ func newMarked(t testing.TB, codec record.Codec) *Segment {
 		wantFound(t, s, 500, 500)
 	}
 	if n := s.env.Metrics.Marked.Load(); n != 0 {
-		t.Fatalf("%d answers by marks that were not made yet", n)
+		t.Fatalf("%d answers by time steps that were not made yet", n)
 	}
 	wantFound(t, s, 501, 501)
 	if n := s.env.Metrics.Marked.Load(); n != 1 {
-		t.Fatalf("%d answers by marks", n)
+		t.Fatalf("%d answers by time steps", n)
 	}
 	return s
 }
 
-func wantFound(t testing.TB, s *Segment, ts, want int64) {
-	t.Helper()
-	size, err := s.Size()
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, ok, err := s.OffsetForTime(ts, 0, size, nil)
-	if err != nil || ok != (want >= 0) || ok && f.Offset != want {
-		t.Errorf("time %d: %+v %v %v, want offset %d", ts, f, ok, err, want)
-	}
-}
-
-// TestMarksSaveReading counts what look-ups read of a batch of a MiB.
-func TestMarksSaveReading(t *testing.T) {
+// With time steps, a look-up reads little more than the header of a 1 MiB batch.
+func TestTimeStepsSaveReading(t *testing.T) {
 	for _, codec := range []record.Codec{record.None, record.Gzip, record.Zstd} {
-		s := newMarked(t, codec)
+		s := withTimeSteps(t, codec)
 		size, _ := s.Size()
-		var way Trace
-		if _, ok, err := s.OffsetForTime(999, 0, size, &way); !ok || err != nil {
+		var trace Trace
+		if _, ok, err := s.OffsetForTime(999, 0, size, &trace); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
-		if way.BatchesDecoded != 0 || way.BytesScanned > 2048 {
-			t.Errorf("%v: %+v", codec, way)
+		if trace.BatchesDecoded != 0 || trace.BytesScanned > 2048 {
+			t.Errorf("%v: %+v", codec, trace)
 		}
 	}
 }
 
-// TestMarksGoWithTheBatch puts another batch in the place of one with marks: after a truncation, after an append that
-// is undone, and behind the segment's back. The last one has other times, too.
-func TestMarksGoWithTheBatch(t *testing.T) {
+// If another batch takes the position of a batch with time steps, the old steps must not be used.
+func TestTimeStepsGoWithTheBatch(t *testing.T) {
 	other := steps(t, 0, 5, 1000, 1000, record.None)
 	for name, change := range map[string]func(s *Segment) error{
 		"truncated": func(s *Segment) error {
@@ -175,13 +162,13 @@ func TestMarksGoWithTheBatch(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newMarked(t, record.None)
-			edition := s.stepsGeneration.Load()
+			s := withTimeSteps(t, record.None)
+			generation := s.stepsGeneration.Load()
 			if err := change(s); err != nil {
 				t.Fatal(err)
 			}
-			if name != "overwritten" && s.stepsGeneration.Load() == edition {
-				t.Error("the notes were not cleared")
+			if name != "overwritten" && s.stepsGeneration.Load() == generation {
+				t.Error("the time steps were not cleared")
 			}
 			for range 3 {
 				wantFound(t, s, 500, 495)
@@ -190,9 +177,9 @@ func TestMarksGoWithTheBatch(t *testing.T) {
 	}
 }
 
-// TestMarksOfDamage: a batch without a right checksum, or that cannot be decoded to its end, gets no marks; look-ups
-// answer as often as they are asked as they do the first time.
-func TestMarksOfDamage(t *testing.T) {
+// A batch that has a wrong checksum or cannot be decoded to its end gets no time steps, so repeated look-ups give the
+// same answer as the first.
+func TestTimeStepsOfDamage(t *testing.T) {
 	good := steps(t, 1000, 1000, 1000, 1000, record.None)
 	cut := steps(t, 0, 0, 1000, 1000, record.None)
 	cut[len(cut)-1] = 9 // the last record now has headers that are not there
@@ -230,36 +217,36 @@ func TestMarksOfDamage(t *testing.T) {
 	}
 }
 
-// TestMarksAreBounded: a batch of more steps than may be kept is decoded each time.
-func TestMarksAreBounded(t *testing.T) {
+// A batch with too many steps is decoded every time.
+func TestTimeStepsAreBounded(t *testing.T) {
 	env := testEnv(t)
 	s, err := Create(env, 0, Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 16})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Release()
-	n := int64(maxMarks / 2)
+	n := int64(maxStepsBytes / 2)
 	add(t, s, steps(t, 0, 0, int(n), 0, record.Snappy))
 	for _, ts := range []int64{n - 1, n - 1, n - 1, 5} {
 		wantFound(t, s, ts, ts)
 	}
 	if got := env.Metrics.Marked.Load(); got != 0 || env.Pages.Stats().SizeBytes > 4096 {
-		t.Errorf("%d answers by marks, cache %+v", got, env.Pages.Stats())
+		t.Errorf("%d answers by time steps, cache %+v", got, env.Pages.Stats())
 	}
 }
 
-// TestMarkBlocks has every number of steps around the borders of blocks.
-func TestMarkBlocks(t *testing.T) {
-	for n := range 3*markBlock + 2 {
-		var m marker
+// TestTimeStepBlocks tries every number of steps up to just over three blocks.
+func TestTimeStepBlocks(t *testing.T) {
+	for n := range 3*stepsPerBlock + 2 {
+		var m stepsBuilder
 		for i := range int64(n) {
 			m.add(10*i, 100+3*i)
 			m.add(10*i+1, 100+3*i) // no step
 		}
-		marks := m.marks(make([]byte, record.HeaderSize))
+		built := m.build(make([]byte, record.HeaderSize))
 		for ts := int64(98); ts < 104+3*int64(n); ts++ {
 			want := max((ts-100+2)/3, 0)
-			timestamp, offset, ok := marks.first(ts)
+			timestamp, offset, ok := built.first(ts)
 			if ok != (want < int64(n)) || ok && (timestamp != 100+3*want || offset != 10*want) {
 				t.Fatalf("%d steps, time %d: %d %d %v, want step %d", n, ts, timestamp, offset, ok, want)
 			}

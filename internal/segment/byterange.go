@@ -1,0 +1,99 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+
+	"tidemark/vfs"
+)
+
+const chunkBytes = 256 << 10
+
+// errDiffers stops eachChunk as soon as a comparison has its answer.
+var errDiffers = errors.New("bytes differ")
+
+// readFull fills p, and treats the end of the file as an error.
+func readFull(in io.ReaderAt, p []byte, pos int64) error {
+	n, err := in.ReadAt(p, pos)
+	switch {
+	case n == len(p):
+		return nil
+	case err == nil || errors.Is(err, io.EOF):
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// eachChunk reads the bytes [from, to) in pieces. The position at is relative to from.
+func eachChunk(in io.ReaderAt, from, to int64, do func(at int64, chunk []byte) error) error {
+	buf := make([]byte, min(chunkBytes, to-from))
+	for pos := from; pos < to; {
+		part := buf[:min(int64(len(buf)), to-pos)]
+		if err := readFull(in, part, pos); err != nil {
+			return err
+		}
+		if err := do(pos-from, part); err != nil {
+			return err
+		}
+		pos += int64(len(part))
+	}
+	return nil
+}
+
+// ZerosOnly reports whether the bytes [from, to) of a log are all zero. Preallocation and crashes leave such tails.
+func ZerosOnly(log io.ReaderAt, from, to int64) (bool, error) {
+	err := eachChunk(log, from, to, func(_ int64, chunk []byte) error {
+		if !allZeros(chunk) {
+			return errDiffers
+		}
+		return nil
+	})
+	if errors.Is(err, errDiffers) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func allZeros(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
+
+// CopyRange copies the bytes [from, to) of in to the start of out.
+func CopyRange(out io.WriterAt, in io.ReaderAt, from, to int64) error {
+	return eachChunk(in, from, to, func(at int64, chunk []byte) error {
+		_, err := out.WriteAt(chunk, at)
+		return err
+	})
+}
+
+// copySparse is CopyRange into an empty file, except that chunks of zeros become holes and take no disk space.
+func copySparse(out vfs.File, in io.ReaderAt, from, to int64) error {
+	err := eachChunk(in, from, to, func(at int64, chunk []byte) error {
+		if allZeros(chunk) {
+			return nil
+		}
+		_, err := out.WriteAt(chunk, at)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return out.Truncate(to - from)
+}
+
+// writeSynced creates or empties a file, calls fill, and syncs the file. It does not sync the folder.
+func writeSynced(fsys vfs.FS, name string, fill func(vfs.File) error) error {
+	out, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	if err = fill(out); err == nil {
+		err = out.Sync()
+	}
+	return errors.Join(err, out.Close())
+}
+
+// copyLog copies the bytes [from, to) of the log into a new file, and syncs it.
+func (s *Segment) copyLog(name string, from, to int64) error {
+	return writeSynced(s.env.Files.FS(), name, func(out vfs.File) error { return CopyRange(out, s.Log(), from, to) })
+}

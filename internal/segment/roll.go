@@ -1,0 +1,81 @@
+package segment
+
+// Roll describes the batches of an append, and the limits that apply to it.
+type Roll struct {
+	SizeBytes    int64 // of all batches together
+	MaxTimestamp int64 // ms, the largest among them
+	LastOffset   int64
+	SegmentBytes int64
+	SegmentMs    int64
+	NowMs        int64
+}
+
+// ShouldRoll reports whether the batches must go into a new segment.
+//
+// Unlike in Kafka, a damaged segment always rolls, because a later recovery by Kafka would delete whatever was appended
+// after the damage.
+func (s *Segment) ShouldRoll(r Roll) (bool, error) {
+	size, err := s.Size()
+	if err != nil {
+		return false, err
+	}
+	if size > r.SegmentBytes-r.SizeBytes || !s.CanHold(r.LastOffset) || size > 0 && s.Damaged() {
+		return true, nil
+	}
+	if size > 0 {
+		waited, err := s.ageMs(r)
+		if err != nil || waited > r.SegmentMs-s.cfg.JitterMs {
+			return true, err
+		}
+	}
+	f := s.files()
+	if full, err := f.offsets.IsFull(); full || err != nil {
+		return full, err
+	}
+	return f.times.IsFull()
+}
+
+// ageMs returns the age of the segment in record time or, if its first batch has no timestamp, by the clock.
+func (s *Segment) ageMs(r Roll) (int64, error) {
+	first, err := s.firstTimestamp()
+	if err != nil {
+		return 0, err
+	}
+	if first >= 0 {
+		return r.MaxTimestamp - first, nil
+	}
+	return r.NowMs - s.writer.createdMs, nil
+}
+
+// firstTimestamp returns the largest timestamp of the first good batch, or -1. It caches the result without a lock, so
+// only the writer may call it.
+func (s *Segment) firstTimestamp() (int64, error) {
+	if s.writer.firstTsKnown {
+		return s.writer.firstTs, nil
+	}
+	size, err := s.Size()
+	if err != nil || size == 0 {
+		return -1, err
+	}
+	sc := s.scan(0, size, scanOptions{})
+	defer sc.close()
+	if !sc.next() {
+		return -1, sc.Err()
+	}
+	s.writer.firstTs, s.writer.firstTsKnown = sc.Header().MaxTimestamp, true
+	return s.writer.firstTs, nil
+}
+
+// FirstBatchTimestamp returns the largest timestamp of the first batch, or -1 if the log does not begin with a batch
+// that has one. Any goroutine may call it.
+func (s *Segment) FirstBatchTimestamp() (int64, error) {
+	size, err := s.Size()
+	if err != nil || size == 0 {
+		return -1, err
+	}
+	h, ok, err := s.headerAt(0, size)
+	if !ok {
+		return -1, err
+	}
+	return h.MaxTimestamp, nil
+}
