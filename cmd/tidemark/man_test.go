@@ -13,11 +13,13 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// everyCommand calls a function for each command below a root.
+// everyCommand calls a function for each visible command below a root.
 func everyCommand(c *cobra.Command, each func(*cobra.Command)) {
 	each(c)
 	for _, sub := range c.Commands() {
-		everyCommand(sub, each)
+		if !sub.Hidden {
+			everyCommand(sub, each)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ func publish(t *testing.T, repository place, tag string) place {
 	repository.run(t, "go", "mod", "tidy") // fills the module cache, which is the user's only proxy
 	config := t.TempDir() + "/gitconfig"
 	write(t, config, "[user]\nname = Test\nemail = test@example.invalid\n"+
+		"[protocol]\nallow = never\n[protocol \"file\"]\nallow = always\n"+
 		"[url \"file://"+repository.dir+"\"]\ninsteadOf = https://"+gitURL+"\n"+
 		"insteadOf = https://"+strings.TrimSuffix(gitURL, ".git")+"\n", 0o644)
 	repository.env = []string{"GIT_CONFIG_GLOBAL=" + config}
@@ -26,7 +27,7 @@ func publish(t *testing.T, repository place, tag string) place {
 	}
 
 	dir := t.TempDir()
-	user := place{dir, []string{"GIT_CONFIG_GLOBAL=" + config, "GIT_ALLOW_PROTOCOL=file", "GOPRIVATE=" + gitURL,
+	user := place{dir, []string{"GIT_CONFIG_GLOBAL=" + config, "GOPRIVATE=" + gitURL,
 		"GONOPROXY=" + gitURL, "GOPROXY=file://" + run(t, "go", "env", "GOMODCACHE") + "/cache/download", "GOSUMDB=off",
 		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw"}}
 	user.run(t, "cp", repository.dir+"/test/dist/testdata/user/user_test.go", ".")

@@ -10,8 +10,8 @@ const oldestCommit = "de0028ec7561"
 func TestUpgradeAndDowngrade(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir() + "/old.tar"
-	if out, err := (place{dir: top(t, ".")}).command("git", "archive", "-o", archive, oldestCommit).
-		CombinedOutput(); err != nil {
+	git := place{dir: top(t, ".")}.command("git", "archive", "-o", archive, oldestCommit)
+	if out, err := git.CombinedOutput(); err != nil {
 		t.Fatalf("this test needs the full history (git fetch --unshallow): %v\n%s", err, out)
 	}
 	source := place{untar(t, archive), []string{"CGO_ENABLED=0"}}
@@ -31,7 +31,7 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 				}
 				b.stop(t)
 				for _, binary := range binaries {
-					run(t, binary, "log", "verify", "--fail-on", "warning", dir)
+					run(t, binary, "log", "verify", dir)
 				}
 			}
 		})

@@ -1,3 +1,4 @@
+// Package user stands for a program outside the checkout that depends on Tidemark.
 package user
 
 import (
