@@ -36,16 +36,18 @@ const readChunk = 1 << 20
 
 // Log is the log of one partition, of a [Store].
 type Log struct {
-	log      *commitlog.Log
-	readOnly bool
-	raising  sync.Mutex
+	reader          *commitlog.Reader
+	writer          *commitlog.Log // nil in a read-only store
+	highWatermarkMu sync.Mutex
 }
 
+func writableLog(log *commitlog.Log) *Log { return &Log{reader: &log.Reader, writer: log} }
+
 // StartOffset is the offset of the first record that can be read.
-func (l *Log) StartOffset() int64 { return l.log.StartOffset() }
+func (l *Log) StartOffset() int64 { return l.reader.StartOffset() }
 
 // EndOffset is the offset that the next record gets.
-func (l *Log) EndOffset() int64 { return l.log.EndOffset() }
+func (l *Log) EndOffset() int64 { return l.reader.EndOffset() }
 
 // Append appends records as one batch, compressed as compression.type says, and returns the offset of the first.
 // Either all are appended or none.
@@ -53,7 +55,7 @@ func (l *Log) EndOffset() int64 { return l.log.EndOffset() }
 // Errors: [ErrReadOnly], [ErrClosed], [ErrDiskFull]; what Kafka would refuse (max.message.bytes, a timestamp too far
 // ahead), with its text; the disk's, after which the log takes no more records until the store is opened again.
 func (l *Log) Append(records ...Record) (offset int64, err error) {
-	if l.readOnly {
+	if l.writer == nil {
 		return 0, ErrReadOnly
 	}
 	if len(records) == 0 {
@@ -61,7 +63,7 @@ func (l *Log) Append(records ...Record) (offset int64, err error) {
 	}
 	now := time.Now()
 	o := record.DefaultBuilderOptions()
-	o.Codec = codec(l.log.Config().CompressionType)
+	o.Codec = codec(l.reader.Config().CompressionType)
 	b := record.NewBuilder(o)
 	for _, r := range records {
 		if r.Time.IsZero() {
@@ -71,16 +73,16 @@ func (l *Log) Append(records ...Record) (offset int64, err error) {
 			return 0, fmt.Errorf("append: %w", err)
 		}
 	}
-	info, err := l.log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
+	info, err := l.writer.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
 	if err != nil {
-		return 0, refusal(err)
+		return 0, appendError(err)
 	}
-	l.raise()
+	l.advanceHighWatermark()
 	return info.BaseOffset, nil
 }
 
 // refusal adds to an error what is wrong with the first of the records at fault.
-func refusal(err error) error {
+func appendError(err error) error {
 	var refused *commitlog.AppendError
 	if errors.As(err, &refused) && len(refused.RecordErrors) > 0 {
 		first := refused.RecordErrors[0]
@@ -90,10 +92,10 @@ func refusal(err error) error {
 }
 
 // raise lets the log know that nobody else has to have its records. Of two appends at once the later one's end stays.
-func (l *Log) raise() {
-	l.raising.Lock()
-	defer l.raising.Unlock()
-	l.log.UpdateHighWatermark(l.log.EndOffset())
+func (l *Log) advanceHighWatermark() {
+	l.highWatermarkMu.Lock()
+	defer l.highWatermarkMu.Unlock()
+	l.writer.UpdateHighWatermark(l.reader.EndOffset())
 }
 
 func codec(t commitlog.CompressionType) record.Codec {
@@ -107,17 +109,17 @@ func codec(t commitlog.CompressionType) record.Codec {
 //
 // Errors: [ErrReadOnly]; the disk's, after which the log takes no more records until the store is opened again.
 func (l *Log) Flush() error {
-	if l.readOnly {
+	if l.writer == nil {
 		return ErrReadOnly
 	}
-	return l.log.Flush()
+	return l.writer.Flush()
 }
 
 // OffsetForTime finds the first record, by offset, that is not earlier than t; false: there is none.
 //
 // Errors: [ErrClosed], the disk's.
 func (l *Log) OffsetForTime(t time.Time) (Found, bool, error) {
-	found, ok, err := l.log.OffsetForTime(t.UnixMilli(), l.EndOffset(), nil)
+	found, ok, err := l.reader.OffsetForTime(t.UnixMilli(), l.EndOffset(), nil)
 	if !ok || err != nil {
 		return Found{}, false, err
 	}
@@ -155,7 +157,7 @@ func (l *Log) Read(offset int64) iter.Seq2[Record, error] {
 
 // read reads at least one batch from an offset on, unless the log has no more below end.
 func (l *Log) read(offset, end int64) ([]byte, error) {
-	slice, err := l.log.Read(offset, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true, UpTo: end})
+	slice, err := l.reader.Read(offset, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true, UpTo: end})
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +193,7 @@ func visitBatch(entry []byte, from int64, yield func(Record, error) bool) (more 
 	}
 	defer it.Close()
 	for it.Next() {
-		if r := it.Record(); r.Offset >= from && !yield(own(r), nil) {
+		if r := it.Record(); r.Offset >= from && !yield(cloneRecord(r), nil) {
 			return false, nil
 		}
 	}
@@ -199,7 +201,7 @@ func visitBatch(entry []byte, from int64, yield func(Record, error) bool) (more 
 }
 
 // own copies a record out of its iterator.
-func own(r *record.Record) Record {
+func cloneRecord(r *record.Record) Record {
 	out := Record{Offset: r.Offset, Time: timeOf(r.Timestamp), Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)}
 	for _, h := range r.Headers {
 		out.Headers = append(out.Headers, Header{Key: slices.Clone(h.Key), Value: slices.Clone(h.Value)})

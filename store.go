@@ -11,15 +11,14 @@ import (
 	mathrand "math/rand/v2"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
-	"tidemark/internal/index"
+	"tidemark/internal/filecache"
+	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/vfs"
 )
@@ -31,7 +30,7 @@ var (
 	// ErrUnknownPartition is returned for a partition that the store does not hold.
 	ErrUnknownPartition = logdir.ErrUnknownPartition
 	// ErrReadOnly is returned for every change of a store that is open for reading only.
-	ErrReadOnly = commitlog.ErrReadOnly
+	ErrReadOnly = errors.New("log is open for reading only")
 	// ErrLocked is wrapped by the error of [Open] when another process has the directory.
 	ErrLocked = vfs.ErrLocked
 	// ErrDiskFull is wrapped by the error of an append for which there was no room. Nothing was appended; later ones
@@ -68,7 +67,7 @@ type Partition struct {
 type Store struct {
 	dir      string
 	fs       vfs.FS
-	files    *index.FileCache // that all logs open their files through
+	files    *filecache.Cache // that all logs open their files through
 	config   commitlog.Config
 	set      *logdir.Set // nil: open for reading only
 	schedule *schedule
@@ -109,14 +108,14 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := s.set.Load(context.Background(), assign); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	if err := s.takeOn(); err != nil {
+	if err := s.advanceHighWatermarks(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
 // takeOn lets every log know that nobody else has to have its records.
-func (s *Store) takeOn() error {
+func (s *Store) advanceHighWatermarks() error {
 	for _, tp := range s.set.Partitions() {
 		log, err := s.set.Log(tp)
 		if err != nil {
@@ -142,29 +141,18 @@ func OpenReadOnly(dir string, o Options) (*Store, error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if isSegment(e.Name()) {
+		if _, suffix, ok := layout.ParseFile(e.Name()); ok && suffix == layout.Log {
 			return nil, fmt.Errorf("open %s: it is the folder of one partition: open the directory around it", dir)
 		}
 	}
 	return s, nil
 }
 
-// isSegment recognises the name of a segment: 20 digits and ".log".
-func isSegment(name string) bool {
-	digits, ok := strings.CutSuffix(name, ".log")
-	return ok && len(digits) == 20 && strings.Trim(digits, "0123456789") == ""
-}
-
 func newStore(dir string, o Options) (*Store, error) {
 	if err := config.CheckTopicConfigs(o.Config); err != nil {
 		return nil, err
 	}
-	node, err := config.NewNode(map[string]string{"process.roles": "broker", "node.id": "0",
-		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@localhost:9093"})
-	if err != nil {
-		return nil, err
-	}
-	c, err := node.Topic(o.Config)
+	c, err := config.TopicDefaults(o.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -177,13 +165,13 @@ func newStore(dir string, o Options) (*Store, error) {
 
 // openFilesOn has all logs open their files through one cache.
 func (s *Store) openFilesOn(fsys vfs.FS) {
-	s.files = index.NewFileCache(fsys, min(vfs.Descriptors()/4, openFiles))
+	s.files = filecache.New(fsys, min(vfs.Descriptors()/4, openFiles))
 	s.fs = s.files.FS()
 }
 
 // refuseNode refuses the directory of a node: what its metadata does not know it would put aside.
 func (s *Store) refuseNode() error {
-	for _, name := range []string{"meta.properties", logdir.MetadataFolder} {
+	for _, name := range []string{layout.MetaPropertiesFile, layout.MetadataFolder} {
 		if _, err := s.fs.Stat(filepath.Join(s.dir, name)); err == nil {
 			return fmt.Errorf("open %s: %s is there: %w", s.dir, name, ErrOfNode)
 		}
@@ -227,13 +215,9 @@ func (s *Store) Partitions() ([]Partition, error) {
 }
 
 // parsePartition reads the name of a partition's folder. Folders that wait for deletion have no such name.
-func parsePartition(folder string) (p Partition, ok bool) {
-	dash := strings.LastIndexByte(folder, '-')
-	if dash <= 0 {
-		return p, false
-	}
-	n, err := strconv.ParseInt(folder[dash+1:], 10, 32)
-	return Partition{folder[:dash], int32(n)}, err == nil && n >= 0
+func parsePartition(folder string) (Partition, bool) {
+	f, ok := layout.ParseFolder(folder)
+	return Partition{f.Topic, f.Partition}, ok && f.State == layout.Live
 }
 
 // Create makes the log of a partition, or returns the one that exists.
@@ -246,7 +230,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if s.set == nil {
 		return nil, ErrReadOnly
 	}
-	if topic+"-0" == logdir.MetadataFolder {
+	if topic == layout.MetadataTopic {
 		return nil, fmt.Errorf("create %s-%d: a folder of that name holds the metadata of a node", topic, partition)
 	}
 	if err := config.CheckTopicName(topic); err != nil {
@@ -260,7 +244,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", tp, err)
 	}
-	return s.keep(Partition{topic, partition}, log), nil
+	return s.keep(Partition{topic, partition}, writableLog(log)), nil
 }
 
 // Log is the log of a partition.
@@ -284,10 +268,14 @@ func (s *Store) Log(topic string, partition int32) (*Log, error) {
 	return s.keep(p, log), nil
 }
 
-func (s *Store) open(p Partition) (*commitlog.Log, error) {
+func (s *Store) open(p Partition) (*Log, error) {
 	tp := checkpoint.TopicPartition{Topic: p.Topic, Partition: p.Number}
 	if s.set != nil {
-		return s.set.Log(tp)
+		log, err := s.set.Log(tp)
+		if err != nil {
+			return nil, err
+		}
+		return writableLog(log), nil
 	}
 	folder := filepath.Join(s.dir, tp.String())
 	if _, err := s.fs.Stat(folder); err != nil {
@@ -297,16 +285,20 @@ func (s *Store) open(p Partition) (*commitlog.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return commitlog.OpenTolerant(commitlog.Options{FS: s.fs, Files: s.files, Dir: folder, Topic: p.Topic,
+	reader, err := commitlog.OpenReader(commitlog.Options{FS: s.fs, Files: s.files, Dir: folder, Topic: p.Topic,
 		Partition: p.Number, Config: s.config, StartOffset: starts[tp]})
+	if err != nil {
+		return nil, err
+	}
+	return &Log{reader: reader}, nil
 }
 
 // keep remembers a log; of two that were opened at the same time the first stays.
-func (s *Store) keep(p Partition, log *commitlog.Log) *Log {
+func (s *Store) keep(p Partition, log *Log) *Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs[p] == nil {
-		s.logs[p] = &Log{log: log, readOnly: s.set == nil}
+		s.logs[p] = log
 	}
 	return s.logs[p]
 }
@@ -344,7 +336,7 @@ func (s *Store) closeReadOnly() error {
 	defer s.mu.Unlock()
 	var errs []error
 	for _, l := range s.logs {
-		errs = append(errs, l.log.Abandon())
+		errs = append(errs, l.reader.Close())
 	}
 	maps.DeleteFunc(s.logs, func(Partition, *Log) bool { return true })
 	return errors.Join(errs...)

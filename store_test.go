@@ -400,7 +400,7 @@ func TestRetention(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n, err := l.log.DeleteOldSegments(time.Now()); err != nil || n == 0 || l.StartOffset() == 0 {
+	if n, err := l.writer.DeleteOldSegments(time.Now()); err != nil || n == 0 || l.StartOffset() == 0 {
 		t.Errorf("%d segments went, log starts at %d, %v", n, l.StartOffset(), err)
 	}
 	if got := values(t, l, l.StartOffset()); int64(len(got)) != l.EndOffset()-l.StartOffset() {

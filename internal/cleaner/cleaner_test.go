@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -269,9 +269,9 @@ func TestOverflowedSegmentIsSplit(t *testing.T) {
 		must(t, b.Append(w.nowMs, value("key %d", min(base, far)), value("%d", base), nil))
 		data = append(data, b.Bytes()...)
 	}
-	must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, segment.LogSuffix), data))
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix} {
-		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, suffix), nil))
+	must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, layout.Log), data))
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, suffix), nil))
 	}
 	w.clean = true
 	must(t, w.open())

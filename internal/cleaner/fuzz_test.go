@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"tidemark/internal/commitlog"
-	"tidemark/internal/index"
-	"tidemark/internal/segment"
+	"tidemark/internal/filecache"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -67,10 +67,10 @@ func fuzzRound(t *testing.T, data []byte, skew int64) {
 		base = max(h.BaseOffset-skew, 0)
 	}
 	w.nowMs += skew
-	name := worldDir + "/" + segment.Name(base, segment.LogSuffix)
+	name := worldDir + "/" + layout.FileName(base, layout.Log)
 	must(t, vfs.WriteFileAtomic(w.mem, name, data))
 	log, err := commitlog.Open(commitlog.Options{FS: w.mem, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg,
-		Clock: w.clock, Files: index.NewFileCache(w.mem, 8), MaxDecompressedBytes: 1 << 20})
+		Clock: w.clock, Files: filecache.New(w.mem, 8), MaxDecompressedBytes: 1 << 20})
 	if err != nil {
 		return
 	}

@@ -10,14 +10,14 @@ import (
 	"pgregory.net/rapid"
 
 	"tidemark/internal/commitlog"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
 // flip changes a bit of a segment's log.
 func (w *world) flip(base, pos int64) error {
-	f, err := w.mem.OpenFile(worldDir+"/"+segment.Name(base, segment.LogSuffix), os.O_RDWR, 0)
+	f, err := w.mem.OpenFile(worldDir+"/"+layout.FileName(base, layout.Log), os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	w.sealed(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
 	w.sealed(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
 	must(t, w.flip(3, 70))
-	name := worldDir + "/" + segment.Name(3, segment.LogSuffix)
+	name := worldDir + "/" + layout.FileName(3, layout.Log)
 	spoiled, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	if !pass(w) || w.dirty() != 8 || len(w.c.Uncleanable()) > 0 {
@@ -277,7 +277,7 @@ func (m *model) spoil(r *rapid.T) {
 		return
 	}
 	base := segments[rapid.IntRange(0, len(segments)-2).Draw(r, "segment")].BaseOffset
-	data, err := vfs.ReadFile(m.mem, worldDir+"/"+segment.Name(base, segment.LogSuffix))
+	data, err := vfs.ReadFile(m.mem, worldDir+"/"+layout.FileName(base, layout.Log))
 	m.must(r, err)
 	var at []int64
 	for rest := data; len(rest) > 0; {

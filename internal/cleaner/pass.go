@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 )
 
@@ -190,7 +190,7 @@ func (c *Cleaner) noteLeftOut(part Partition, now reasons) {
 	for base, reason := range now {
 		if _, known := before[base]; !known {
 			c.o.Logger.Error("a segment cannot be compacted; it stays as it is, and all others are compacted",
-				"partition", part.Name.String(), "segment", segment.Name(base, segment.LogSuffix), "reason", reason)
+				"partition", part.Name.String(), "segment", layout.FileName(base, layout.Log), "reason", reason)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -77,7 +78,7 @@ func (w *world) logger() *slog.Logger {
 func (w *world) open() error {
 	l, err := commitlog.Open(commitlog.Options{
 		FS: w.fs, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
-		Clean: w.clean, StartOffset: w.start, Files: index.NewFileCache(w.fs, 8), Pages: index.NewCache(64 << 10),
+		Clean: w.clean, StartOffset: w.start, Files: filecache.New(w.fs, 8), Pages: index.NewCache(64 << 10),
 		Logger: w.logger(),
 		After:  func(_ time.Duration, task func()) { w.later = append(w.later, task) },
 	})

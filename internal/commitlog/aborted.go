@@ -16,7 +16,7 @@ import (
 // segment i.
 //
 // Kafka: the upper bound is taken from the offset index, so the list may hold transactions behind the data returned.
-func (l *Log) aborted(v *view, i int, offset, pos int64) ([]index.AbortedTxn, error) {
+func (r *Reader) abortedForRead(v *view, i int, offset, pos int64) ([]index.AbortedTxn, error) {
 	upper, ok, err := v.segments[i].UpperBound(pos)
 	if err != nil {
 		return nil, err
@@ -27,15 +27,15 @@ func (l *Log) aborted(v *view, i int, offset, pos int64) ([]index.AbortedTxn, er
 			upper = v.segments[i+1].BaseOffset()
 		}
 	}
-	return l.collectAborted(v.segments[i:], offset, upper)
+	return r.collectAborted(v.segments[i:], offset, upper)
 }
 
 // collectAborted lists the aborted transactions that touch [from, to) and end in one of these segments, the first of
 // which holds from.
-func (l *Log) collectAborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {
+func (r *Reader) collectAborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {
 	out := []index.AbortedTxn{}
 	for n, s := range segments {
-		if n > 0 && s.BaseOffset() >= to && !s.TxnsReady() && l.openedBefore(s) >= to {
+		if n > 0 && s.BaseOffset() >= to && !s.TxnsReady() && r.oldestOpenTxn(s) >= to {
 			break // no transaction of the data is open here, so that its end need not be looked for
 		}
 		txns, done, err := s.CollectAborted(from, to)
@@ -52,12 +52,12 @@ func (l *Log) collectAborted(segments []*segment.Segment, from, to int64) ([]ind
 
 // openedBefore is the first offset of the oldest transaction that was open at the start of a segment, told by the
 // producer snapshot there: math.MaxInt64 when there was none, -1 when that is not known.
-func (l *Log) openedBefore(s *segment.Segment) int64 {
+func (r *Reader) oldestOpenTxn(s *segment.Segment) int64 {
 	if first, known := s.OpenTxn(); known {
 		return first
 	}
 	first := int64(-1)
-	data, err := vfs.ReadFile(l.o.FS, l.path(producerstate.SnapshotName(s.BaseOffset())))
+	data, err := vfs.ReadFile(r.o.FS, r.path(producerstate.SnapshotName(s.BaseOffset())))
 	if err == nil {
 		var entries []producerstate.Entry
 		if entries, err = producerstate.DecodeSnapshot(data); err == nil {
@@ -70,7 +70,7 @@ func (l *Log) openedBefore(s *segment.Segment) int64 {
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.o.Logger.Warn("a producer snapshot cannot be read", "segment", s.BaseOffset(), "error", err)
+		r.o.Logger.Warn("a producer snapshot cannot be read", "segment", s.BaseOffset(), "error", err)
 	}
 	s.SetOpenTxn(first)
 	return first
@@ -78,17 +78,17 @@ func (l *Log) openedBefore(s *segment.Segment) int64 {
 
 // abortedIn replays the batches of a segment, which each goes through, and returns the aborted transactions that end
 // there. Nothing on disk is changed.
-func (l *Log) abortedIn(s *segment.Segment, each func(segment.Each) error) ([]index.AbortedTxn, error) {
-	found, err := l.list()
+func (r *Reader) abortedIn(s *segment.Segment, each func(segment.Each) error) ([]index.AbortedTxn, error) {
+	found, err := r.list()
 	if err != nil {
 		return nil, err
 	}
-	before, err := l.acquireBefore(s)
+	before, err := r.acquireBefore(s)
 	if err != nil {
 		return nil, err
 	}
 	defer release(before)
-	replay := replayer{log: l, producers: l.newProducers(vfs.Overlay(l.o.FS), found.snapshots)}
+	replay := replayer{log: r, producers: r.newProducers(vfs.Overlay(r.o.FS), found.snapshots)}
 	if err := replay.load(before, 0, s.BaseOffset()); err != nil {
 		return nil, err
 	}
@@ -105,28 +105,20 @@ func (l *Log) abortedIn(s *segment.Segment, each func(segment.Each) error) ([]in
 	return out, err
 }
 
-// segmentsNow are the segments of the view, or those that Open has come to know.
-func (l *Log) segmentsNow() []*segment.Segment {
-	if v := l.view.Load(); v != nil {
-		return v.segments
-	}
-	return l.opened
-}
-
 // acquireBefore takes a reference on each segment that precedes s. Like acquire, it checks the view afterwards.
-func (l *Log) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
+func (r *Reader) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
 	for {
-		v := l.view.Load() // nil while the log is being opened
+		v := r.view.Load() // nil while the log is being opened
 		if v != nil && s.BaseOffset() > v.active().BaseOffset() {
 			return nil, errGone // a truncation removed s and may still be cutting the active segment
 		}
 		var before []*segment.Segment
-		for _, one := range l.segmentsNow() {
+		for _, one := range r.currentSegments() {
 			if one.BaseOffset() < s.BaseOffset() && one.Acquire() {
 				before = append(before, one)
 			}
 		}
-		if v == nil || l.view.Load().cuts == v.cuts {
+		if v == nil || r.view.Load().generation == v.generation {
 			return before, nil
 		}
 		release(before)

@@ -2,15 +2,51 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
 
 	"tidemark/internal/producerstate"
 	"tidemark/internal/segment"
 	"tidemark/record"
 )
 
+// Origin says who appends: it decides which checks a batch must pass.
+type Origin uint8
+
+// The origins of a batch.
+const (
+	OriginClient      Origin = iota // a produce request: every check
+	OriginCoordinator               // a group or transaction coordinator, markers among them
+	OriginRaft                      // the leader of the metadata log: the epoch in the batch must be the caller's
+)
+
+// AppendOptions describe one append on the leader.
+type AppendOptions struct {
+	LeaderEpoch int32
+	Origin      Origin
+	// VerifiedTransaction says that the transaction coordinator confirmed this partition as part of the
+	// producer's open transaction.
+	VerifiedTransaction bool
+	// TransactionVersion is the version of the transaction that a marker ends; from 2 on its epoch must be above
+	// the producer's last (KIP-890). The log does not tell it.
+	TransactionVersion int16
+}
+
+// AppendInfo tells what became of appended batches. On an error every offset in it is -1 except LogStartOffset.
+type AppendInfo struct {
+	BaseOffset     int64
+	LastOffset     int64
+	LogAppendTime  int64 // ms; -1 on CreateTime topics, except for duplicates: the stored batch's largest timestamp
+	LogStartOffset int64
+	MaxTimestamp   int64 // ms, the largest timestamp stored; -1: none
+	LeaderEpoch    int32 // of the last batch; -1: none
+	SizeBytes      int   // appended to the log; 0 for a duplicate
+	// Duplicate says that the batch had been appended before; the offsets are those of the stored batch.
+	Duplicate bool
+	// RecordErrors are the records for which the batch was refused, in order.
+	RecordErrors []RecordError
+}
+
 // noInfo is the result of an append that failed.
-func (l *Log) noInfo() AppendInfo {
+func (l *Log) failedInfo() AppendInfo {
 	return AppendInfo{
 		BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, MaxTimestamp: -1, LeaderEpoch: -1,
 		LogStartOffset: l.StartOffset(),
@@ -30,7 +66,7 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 		decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
 	good, err := c.check(batch)
 	if err != nil {
-		info := l.noInfo()
+		info := l.failedInfo()
 		var refused *AppendError
 		if errors.As(err, &refused) {
 			info.RecordErrors = refused.RecordErrors
@@ -40,14 +76,14 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	return l.appendChecked(good, o, cfg)
 }
 
 // appendChecked gives a batch what depends on the log, and stores it.
 func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo, error) {
-	info := l.noInfo()
+	info := l.failedInfo()
 	b := g.batch
 	nowMs := l.now()
 	b.SetLastOffset(l.EndOffset() + g.count - 1)
@@ -59,24 +95,24 @@ func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo
 		b.SetMaxTimestamp(g.maxTs, record.CreateTime)
 	}
 	w := write{bytes: b, first: b.Header(), lastOffset: b.LastOffset(), maxTs: b.MaxTimestamp(), nowMs: nowMs}
-	if err := l.before(&w, cfg); err != nil {
-		return l.noInfo(), err
+	if err := l.prepareWrite(&w, cfg); err != nil {
+		return l.failedInfo(), err
 	}
-	pb, err := producerBatch(w.first, b)
+	pb, err := ProducerBatch(w.first, b)
 	if err != nil {
-		return l.noInfo(), reject(ErrInvalidRecord, "%v", err)
+		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
 	}
 	if pb.ProducerID >= 0 && o.Origin == OriginClient {
-		if stored, ok := l.producers.Duplicate(pb); ok {
+		if stored, ok := l.writer.producers.Duplicate(pb); ok {
 			return l.duplicate(stored, info), nil
 		}
 	}
 	update, err := l.producerUpdate(pb, o)
 	if err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	if err := l.store(&w, update); err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
 	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, o.LeaderEpoch, len(b)
@@ -108,7 +144,7 @@ type write struct {
 
 // before does what comes before the producers' turn: the leader epoch is noted, the batches have a segment to go to. A
 // batch that is refused after it has left these traces, as in Kafka.
-func (l *Log) before(w *write, cfg *Config) error {
+func (l *Log) prepareWrite(w *write, cfg *Config) error {
 	if err := l.noteEpochs(w); err != nil {
 		return l.failUnlessFull("append to "+l.name, err)
 	}
@@ -124,126 +160,11 @@ func (l *Log) before(w *write, cfg *Config) error {
 	return nil
 }
 
-// noteEpochs enters the leader epochs of the batches into the epoch cache. A batch of an old magic has none: the
-// cache is emptied then, as it could not tell where such data ends.
-func (l *Log) noteEpochs(w *write) error {
-	if l.epochsLate {
-		if err := l.epochs.Flush(); err != nil {
-			return err
-		}
-		l.epochsLate = false
-	}
-	for rest := w.bytes; len(rest) > 0; {
-		h, _, more, err := record.NextEntry(rest)
-		if err != nil {
-			return err
-		}
-		rest = more
-		if h.Magic >= 2 && h.LeaderEpoch < 0 {
-			continue // a copy of a log that never had a leader; leaders write theirs
-		}
-		if h.Magic >= 2 {
-			if _, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset); err != nil {
-				l.epochsLate = true
-				return err
-			}
-			continue
-		}
-		if _, ok := l.epochs.Latest(); ok {
-			l.o.Logger.Warn("forget leader epochs: a batch of an old format was appended", "magic", h.Magic)
-			l.epochs.Clear()
-			if err := l.epochs.Flush(); err != nil {
-				l.epochsLate = true
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// producerBatch is what the producer state needs to know of a batch.
-func producerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
-	b := producerstate.Batch{
-		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch,
-		BaseSequence: h.BaseSequence, LastSequence: h.LastSequence(),
-		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
-		Transactional: h.IsTransactional(), Control: h.IsControl(),
-	}
-	if !b.Control || h.ProducerID < 0 {
-		return b, nil
-	}
-	var err error
-	b.Marker, err = marker(entry)
-	return b, err
-}
-
-// marker is the end of a transaction that a control batch tells of; nil when compaction took its record.
-func marker(entry []byte) (*producerstate.Marker, error) {
-	it, err := record.NewIterator(entry, record.IterOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
-	if !it.Next() {
-		return nil, it.Err()
-	}
-	r := it.Record()
-	kind, message, err := record.ParseControl(r.Key, r.Value)
-	if err != nil {
-		return nil, err
-	}
-	end, ok := message.(record.EndTxn)
-	if !ok {
-		return nil, fmt.Errorf("a control record of type %v has a producer id", kind)
-	}
-	return &producerstate.Marker{
-		Abort: kind == record.ControlAbort, CoordinatorEpoch: end.CoordinatorEpoch, Timestamp: r.Timestamp,
-	}, nil
-}
-
-// producerUpdate checks a batch against what is known of its producer. nil: the batch has no producer.
-func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producerstate.Update, error) {
-	if b.ProducerID < 0 {
-		return nil, nil
-	}
-	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
-		l.opensTransaction(b) {
-		return nil, reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
-	}
-	if b.Marker != nil {
-		b.Marker.TransactionVersion = o.TransactionVersion
-	}
-	update := l.producers.Begin(producerOrigin(o.Origin))
-	if err := update.Add(b); err != nil {
-		return nil, err
-	}
-	return update, nil
-}
-
-// opensTransaction tells whether a batch would begin a transaction in this partition. A batch of an epoch that is
-// over does not: it is refused for its epoch.
-func (l *Log) opensTransaction(b producerstate.Batch) bool {
-	e, known := l.producers.Get(b.ProducerID)
-	return !known || b.ProducerEpoch > e.ProducerEpoch ||
-		b.ProducerEpoch == e.ProducerEpoch && e.CurrentTxnFirstOffset < 0
-}
-
-func producerOrigin(o Origin) producerstate.Origin {
-	switch o {
-	case OriginCoordinator:
-		return producerstate.Coordinator
-	case OriginRaft:
-		return producerstate.RaftLeader
-	default:
-		return producerstate.Client
-	}
-}
-
 // store writes the batches and makes them visible. The log end offset moves before the transaction index is written,
 // so that an error there cannot make offsets be given twice.
 func (l *Log) store(w *write, update *producerstate.Update) error {
 	what := "append to " + l.name
-	mark, err := w.segment.Mark()
+	savepoint, err := w.segment.Savepoint()
 	if err != nil {
 		return l.fail(what, err)
 	}
@@ -252,24 +173,24 @@ func (l *Log) store(w *write, update *producerstate.Update) error {
 		err = l.index(w, pos)
 	}
 	if err != nil {
-		return l.undo(w, mark, what, err)
+		return l.undo(w, savepoint, what, err)
 	}
-	l.roomAgain()
+	l.clearDiskFull()
 	v := *l.view.Load()
 	v.end, v.endPos = w.lastOffset+1, pos+int64(len(w.bytes))
 	l.view.Store(&v)
 	if update != nil {
-		l.producers.Apply(update)
+		l.writer.producers.Apply(update)
 		for _, done := range update.Completed() {
 			if err := l.completeTxn(w.segment, done); err != nil {
 				return l.fail(what, err)
 			}
 		}
 	}
-	l.producers.SetEndOffset(v.end)
+	l.writer.producers.SetEndOffset(v.end)
 	l.refreshFirstUnstable()
 	if v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
-		if err := l.flushHeld(v.end); err != nil {
+		if err := l.flushLocked(v.end); err != nil {
 			return l.fail(what, err)
 		}
 	}
@@ -290,13 +211,4 @@ func (l *Log) index(w *write, pos int64) error {
 		rest = more
 	}
 	return nil
-}
-
-func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) error {
-	if done.Aborted {
-		if err := s.AppendAborted(abortedTxn(done, l.producers.LastStableOffset(done))); err != nil {
-			return err
-		}
-	}
-	return l.producers.CompleteTxn(done)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -38,7 +39,7 @@ func openBench(b *testing.B, cfg Config) (*Log, Options) {
 	o := Options{
 		FS: fsys, Dir: filepath.Join(b.TempDir(), "t-0"), Topic: "t", Config: cfg,
 		Clock: func() time.Time { return time.UnixMilli(benchStart) },
-		Files: index.NewFileCache(fsys, 100), Pages: index.NewCache(4 << 20),
+		Files: filecache.New(fsys, 100), Pages: index.NewCache(4 << 20),
 		Background: func(func()) {}, // no flush
 	}
 	if err := fsys.MkdirAll(o.Dir, 0o755); err != nil {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 )
 
@@ -61,7 +61,7 @@ func TestProducerSettingsChangeBesideReads(t *testing.T) {
 	must(t, abortOne(w.log, 5, 0))
 	must(t, w.log.Roll())
 	must(t, w.close())
-	for _, name := range []string{segment.Name(0, segment.TxnSuffix), SealsFile} {
+	for _, name := range []string{layout.FileName(0, layout.TxnIndex), SealsFile} {
 		must(t, w.mem.Remove(filepath.Join(worldDir, name)))
 	}
 	must(t, w.open())

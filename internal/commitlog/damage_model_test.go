@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -91,7 +91,7 @@ func (m *damageModel) spoilOne(t *rapid.T) error {
 		return err
 	}
 	for _, e := range entries {
-		if _, kind, ok := splitName(e.Name()); !ok || kind != segment.LogSuffix {
+		if _, kind, ok := layout.ParseFile(e.Name()); !ok || kind != layout.Log {
 			continue
 		}
 		name := filepath.Join(worldDir, e.Name())

@@ -1,5 +1,7 @@
 package commitlog
 
+import "tidemark/record"
+
 // AssignEpoch notes that this log's leader has a new epoch from the log end offset on, and makes that durable. It is
 // called on becoming leader, whether or not anything is appended then.
 func (l *Log) AssignEpoch(epoch int32) error {
@@ -7,7 +9,7 @@ func (l *Log) AssignEpoch(epoch int32) error {
 	if err != nil || !changed {
 		return err
 	}
-	return l.flushEpochsAside("assign leader epoch in ")
+	return l.flushEpochsUnlocked("assign leader epoch in ")
 }
 
 func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
@@ -24,7 +26,7 @@ func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
 }
 
 // flushEpochsAside writes the leader epochs while appends go on.
-func (l *Log) flushEpochsAside(what string) error {
+func (l *Log) flushEpochsUnlocked(what string) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if l.closed.Load() {
@@ -33,7 +35,7 @@ func (l *Log) flushEpochsAside(what string) error {
 	err := l.epochs.Flush()
 	if IsFull(err) {
 		l.mu.Lock()
-		l.epochsLate = true
+		l.writer.epochsPending = true
 		l.mu.Unlock()
 		return nil
 	}
@@ -64,30 +66,51 @@ func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 	return l.epochs.EndOffsetFor(epoch, l.EndOffset())
 }
 
-// UpdateHighWatermark tells the log how far its records are replicated. Retention stays below it, and transactions
-// that ended above it still hold back the last stable offset.
-func (l *Log) UpdateHighWatermark(hw int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.highWatermark.Store(hw)
-	l.producers.UpdateHighWatermark(hw)
-	l.refreshFirstUnstable()
+// noteEpochs enters the leader epochs of the batches into the epoch cache. A batch of an old magic has none: the
+// cache is emptied then, as it could not tell where such data ends.
+func (l *Log) noteEpochs(w *write) error {
+	if l.writer.epochsPending {
+		if err := l.epochs.Flush(); err != nil {
+			return err
+		}
+		l.writer.epochsPending = false
+	}
+	for rest := w.bytes; len(rest) > 0; {
+		h, _, more, err := record.NextEntry(rest)
+		if err != nil {
+			return err
+		}
+		rest = more
+		if h.Magic >= 2 && h.LeaderEpoch < 0 {
+			continue // a copy of a log that never had a leader; leaders write theirs
+		}
+		if h.Magic >= 2 {
+			if _, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset); err != nil {
+				l.writer.epochsPending = true
+				return err
+			}
+			continue
+		}
+		if _, ok := l.epochs.Latest(); ok {
+			l.o.Logger.Warn("forget leader epochs: a batch of an old format was appended", "magic", h.Magic)
+			l.epochs.Clear()
+			if err := l.epochs.Flush(); err != nil {
+				l.writer.epochsPending = true
+				return err
+			}
+		}
+	}
+	return nil
 }
 
-// LastStableOffset is the offset below which every transaction is decided, at most the high watermark hw.
-func (l *Log) LastStableOffset(hw int64) int64 {
-	if first := l.firstUnstable.Load(); first >= 0 && first < hw {
-		return first
+// flushEpochs writes the leader epochs, if need be. A full disk puts it off to the next append: the file is behind the
+// log then, which a recovery makes up for. The caller holds mu.
+func (l *Log) flushEpochs() error {
+	err := l.epochs.Flush()
+	l.writer.epochsPending = err != nil
+	if IsFull(err) {
+		l.o.Logger.Warn("leader epochs are written later", "error", err)
+		return nil
 	}
-	return hw
-}
-
-// refreshFirstUnstable takes the first unstable offset over from the producer state. The caller holds mu.
-func (l *Log) refreshFirstUnstable() {
-	first, ok := l.producers.FirstUnstableOffset()
-	if !ok {
-		l.firstUnstable.Store(-1)
-		return
-	}
-	l.firstUnstable.Store(max(first, l.StartOffset()))
+	return err
 }

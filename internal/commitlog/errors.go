@@ -56,3 +56,8 @@ type OffsetOutOfRangeError struct {
 func (e *OffsetOutOfRangeError) Error() string {
 	return fmt.Sprintf("offset %d is out of range: the log holds [%d, %d)", e.Requested, e.Start, e.End)
 }
+
+// reject makes an AppendError whose text only Kafka's own log shows.
+func reject(reason error, format string, args ...any) *AppendError {
+	return &AppendError{Reason: reason, Text: fmt.Sprintf(format, args...)}
+}

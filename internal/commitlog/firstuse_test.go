@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -98,10 +98,10 @@ func TestScrubSeals(t *testing.T) {
 		void       int64
 	}{
 		{name: "nothing", file: ""},
-		{name: "log, first header", file: segment.Name(0, segment.LogSuffix), at: 20, void: 1},
-		{name: "log, last header", file: segment.Name(0, segment.LogSuffix), at: 150, void: 1},
-		{name: "offset index", file: segment.Name(3, segment.IndexSuffix), at: 3, void: 1},
-		{name: "time index", file: segment.Name(3, segment.TimeSuffix), at: 11, void: 1},
+		{name: "log, first header", file: layout.FileName(0, layout.Log), at: 20, void: 1},
+		{name: "log, last header", file: layout.FileName(0, layout.Log), at: 150, void: 1},
+		{name: "offset index", file: layout.FileName(3, layout.OffsetIndex), at: 3, void: 1},
+		{name: "time index", file: layout.FileName(3, layout.TimeIndex), at: 11, void: 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			after := w.crash(rand.New(rand.NewPCG(1, 1)), 1)
@@ -133,7 +133,7 @@ func TestScrubSeals(t *testing.T) {
 func TestSealsRememberDamage(t *testing.T) {
 	w := unsealedWorld(t)
 	must(t, w.spoil(command{"spoil", map[string]string{
-		"file": segment.Name(3, segment.LogSuffix), "at": "130", "xor": "4",
+		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 	scrubAll(t, w.log)
 	must(t, w.close())
@@ -158,7 +158,7 @@ func TestRecoverySealsAnew(t *testing.T) {
 	w := threeSegments(t) // sealed at the roll
 	w.kill()
 	must(t, w.spoil(command{"spoil", map[string]string{
-		"file": segment.Name(3, segment.LogSuffix), "at": "130", "xor": "4",
+		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 	must(t, w.open())
 	must(t, w.close())

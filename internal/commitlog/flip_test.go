@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -53,9 +53,9 @@ func (w *world) withFlip(t *testing.T, name string, at int, bit byte, clean bool
 	if err := vfs.WriteFileAtomic(after.mem, worldDir+"/"+name, data); err != nil {
 		return err
 	}
-	base, kind, _ := splitName(name)
+	base, kind, _ := layout.ParseFile(name)
 	hurt := int64(-1)
-	if kind == segment.LogSuffix { // all batches have the same size
+	if kind == layout.Log { // all batches have the same size
 		hurt = base + int64(at/(len(data)/3))
 		if hurt == 8 && at%(len(data)/3) < 8 {
 			return nil // the base offset of the very last batch: nothing behind it tells that it is wrong
@@ -99,13 +99,13 @@ func TestFirstUseFailures(t *testing.T) {
 	must(t, w.log.Roll())
 	must(t, w.close())
 	must(t, w.mem.Remove(worldDir+"/"+SealsFile))
-	must(t, w.mem.Remove(worldDir+"/"+segment.Name(0, segment.IndexSuffix)))
+	must(t, w.mem.Remove(worldDir+"/"+layout.FileName(0, layout.OffsetIndex)))
 	must(t, w.spoil(command{"spoil", map[string]string{
-		"file": segment.Name(3, segment.LogSuffix), "at": "130", "xor": "4",
+		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
-	must(t, w.spoil(command{"spoil", map[string]string{"file": segment.Name(3, segment.TimeSuffix), "size": "12"}}))
+	must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, layout.TimeIndex), "size": "12"}}))
 	for name, content := range files(t, w.mem, worldDir) {
-		if strings.HasSuffix(name, segment.TxnSuffix) {
+		if strings.HasSuffix(name, layout.TxnIndex) {
 			must(t, w.spoil(command{"spoil", map[string]string{"file": name, "size": fmt.Sprint(len(content) - 34)}}))
 		}
 	}

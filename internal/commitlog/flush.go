@@ -28,7 +28,7 @@ func (l *Log) flushTo(offset int64, all bool) error {
 	if err := l.flushSegments(segments); err != nil {
 		return l.fail("flush "+l.name, err)
 	}
-	l.flushed(offset)
+	l.advanceRecoveryPoint(offset)
 	return nil
 }
 
@@ -56,19 +56,19 @@ func FlushAll(logs []*Log, sync func() error) error {
 		return err
 	}
 	for i, l := range logs {
-		l.flushed(ends[i])
+		l.advanceRecoveryPoint(ends[i])
 	}
 	return nil
 }
 
 // flushHeld is flushTo for callers that hold mu: it does not wait for a flush under way.
-func (l *Log) flushHeld(offset int64) error {
+func (l *Log) flushLocked(offset int64) error {
 	segments := l.unflushed(offset, true)
 	defer release(segments)
 	if err := l.flushSegments(segments); err != nil {
 		return err
 	}
-	l.flushed(offset)
+	l.advanceRecoveryPoint(offset)
 	return nil
 }
 
@@ -90,13 +90,6 @@ func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 	return out
 }
 
-// release gives the references up that unflushed took.
-func release(segments []*segment.Segment) {
-	for _, s := range segments {
-		s.Release()
-	}
-}
-
 // flushSegments makes segments durable that follow each other, and before them the leader epochs: below the recovery
 // point nobody looks for epochs in the batches.
 func (l *Log) flushSegments(segments []*segment.Segment) error {
@@ -105,10 +98,10 @@ func (l *Log) flushSegments(segments []*segment.Segment) error {
 		return err
 	}
 	var err error
-	if len(segments) >= l.o.Many && l.o.SyncAll != nil {
+	if len(segments) >= l.o.SyncAllMinFiles && l.o.SyncAll != nil {
 		err = segment.FlushTogether(segments, l.o.SyncAll)
 	} else {
-		err = inParallelBy(syncsAtOnce, len(segments), func(i int) error { return segments[i].Flush() })
+		err = inParallel(parallelSyncs, len(segments), func(i int) error { return segments[i].Flush() })
 	}
 	if err != nil {
 		return err
@@ -121,11 +114,11 @@ func (l *Log) flushSegments(segments []*segment.Segment) error {
 }
 
 // syncsAtOnce is how many files are synced side by side: journals of file systems take many in one commit.
-const syncsAtOnce = 8
+const parallelSyncs = 8
 
 // flushed moves the recovery point, unless a truncation moved the log end below it meanwhile, or the disk had no room
 // for the leader epochs: a recovery finds them in the batches from that point on only.
-func (l *Log) flushed(offset int64) {
+func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
 	if l.epochs.Behind() {
 		return

@@ -22,29 +22,29 @@ func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	w, err := l.followerWrite(batches, epoch)
 	if err != nil || len(w.bytes) == 0 {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	if end := l.EndOffset(); w.first.BaseOffset < end {
-		return l.noInfo(), reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
+		return l.failedInfo(), reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
 			"than the next offset %d. Last offset in append: %d. Log start offset = %d",
 			l.name, w.first.BaseOffset, end, w.lastOffset, l.StartOffset())
 	}
-	if err := l.before(&w, l.cfg.Load()); err != nil {
-		return l.noInfo(), err
+	if err := l.prepareWrite(&w, l.cfg.Load()); err != nil {
+		return l.failedInfo(), err
 	}
 	update, err := l.followerUpdate(w.bytes)
 	if err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
 	if err := l.store(&w, update); err != nil {
-		return l.noInfo(), err
+		return l.failedInfo(), err
 	}
-	info := l.noInfo()
+	info := l.failedInfo()
 	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
 	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, w.lastEpoch, len(w.bytes)
 	return info, nil
@@ -83,7 +83,7 @@ func (l *Log) followerWrite(batches []byte, epoch int32) (write, error) {
 }
 
 func (l *Log) followerUpdate(batches []byte) (*producerstate.Update, error) {
-	update := l.producers.Begin(producerstate.Replication)
+	update := l.writer.producers.Begin(producerstate.Replication)
 	for rest := batches; len(rest) > 0; {
 		h, entry, more, err := record.NextEntry(rest)
 		if err != nil {
@@ -93,7 +93,7 @@ func (l *Log) followerUpdate(batches []byte) (*producerstate.Update, error) {
 		if !h.HasProducerID() {
 			continue
 		}
-		b, err := producerBatch(h, entry)
+		b, err := ProducerBatch(h, entry)
 		if err != nil {
 			return nil, reject(ErrCorruptMessage, "%v", err)
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
@@ -37,7 +37,7 @@ func FuzzOpen(f *testing.F) {
 		}
 		mem := vfs.NewMem()
 		must(t, mem.MkdirAll(worldDir, 0o755))
-		must(t, vfs.WriteFileAtomic(mem, filepath.Join(worldDir, segment.Name(0, ".log")), data))
+		must(t, vfs.WriteFileAtomic(mem, filepath.Join(worldDir, layout.FileName(0, ".log")), data))
 		l, err := Open(Options{
 			FS: mem, Dir: worldDir, Topic: "t", Config: DefaultConfig(), Clean: clean,
 			Clock: func() time.Time { return time.UnixMilli(nowMs) },
@@ -99,7 +99,7 @@ func lookAround(t *testing.T, l *Log) {
 func checkKept(t *testing.T, mem *vfs.Mem, data []byte) {
 	var got []byte
 	all := files(t, mem, worldDir)
-	got = append(got, all[segment.Name(0, ".log")]...)
+	got = append(got, all[layout.FileName(0, ".log")]...)
 	for name, content := range all {
 		if strings.HasPrefix(name, "cut-") {
 			got = append(got, content...)

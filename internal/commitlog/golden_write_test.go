@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -41,7 +41,7 @@ func TestGoldenRebuild(t *testing.T) {
 			got := files(t, o.FS, o.Dir)
 			leaveOutInterrupted(t, c, want, got)
 			if strings.HasPrefix(c.Name, "07-") { // the records of the transactions are gone, the entries are not
-				maps.DeleteFunc(want, func(name, _ string) bool { return strings.HasSuffix(name, segment.TxnSuffix) })
+				maps.DeleteFunc(want, func(name, _ string) bool { return strings.HasSuffix(name, layout.TxnIndex) })
 			}
 			if diff := diffFiles(want, got, dataFiles...); diff != "" {
 				t.Error(diff)
@@ -58,8 +58,8 @@ func leaveOutInterrupted(t *testing.T, c golden.Case, want, got map[string]strin
 		return
 	}
 	for name, before := range files(t, vfs.OS(), c.TreePath(t, golden.Before)) {
-		if base, isLog := strings.CutSuffix(name, segment.LogSuffix); isLog && len(want[name]) > len(before) {
-			for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix} {
+		if base, isLog := strings.CutSuffix(name, layout.Log); isLog && len(want[name]) > len(before) {
+			for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 				delete(want, base+suffix)
 				delete(got, base+suffix)
 			}
@@ -292,8 +292,8 @@ func TestGoldenIndexesRebuiltInPlace(t *testing.T) {
 func damageIndexes(t *testing.T, o Options, damage string) {
 	t.Helper()
 	for name := range files(t, o.FS, o.Dir) {
-		txns := strings.HasSuffix(name, segment.TxnSuffix) && damage == "missing"
-		if !strings.HasSuffix(name, segment.IndexSuffix) && !strings.HasSuffix(name, segment.TimeSuffix) && !txns {
+		txns := strings.HasSuffix(name, layout.TxnIndex) && damage == "missing"
+		if !strings.HasSuffix(name, layout.OffsetIndex) && !strings.HasSuffix(name, layout.TimeIndex) && !txns {
 			continue
 		}
 		path := filepath.Join(o.Dir, name)

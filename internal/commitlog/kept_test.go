@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -21,7 +22,7 @@ func TestCutBytesAreWhole(t *testing.T) {
 			must(t, err)
 		}
 		w.kill()
-		name := filepath.Join(worldDir, segment.Name(0, segment.LogSuffix))
+		name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
 		log, err := vfs.ReadFile(w.mem, name)
 		must(t, err)
 		from := len(log) / 3 * 2
@@ -69,7 +70,7 @@ func TestBytesAreKeptOnce(t *testing.T) {
 	_, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
 	must(t, err)
 	w.kill()
-	name := filepath.Join(worldDir, segment.Name(0, segment.LogSuffix))
+	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	cut := filepath.Join(worldDir, segment.CutName(0, int64(len(log))))
@@ -104,8 +105,8 @@ func TestEmptiedLogHasItsIndexes(t *testing.T) {
 	must(t, w.close())
 	for range 2 {
 		found := files(t, w.mem, worldDir)
-		for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeSuffix} {
-			if content, ok := found[segment.Name(1, suffix)]; !ok || len(content) > 0 {
+		for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
+			if content, ok := found[layout.FileName(1, suffix)]; !ok || len(content) > 0 {
 				t.Errorf("%s: there %v, %d bytes", suffix, ok, len(content))
 			}
 		}

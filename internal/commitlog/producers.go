@@ -1,12 +1,21 @@
 package commitlog
 
-import "tidemark/internal/producerstate"
+import (
+	"fmt"
+	"time"
+
+	"tidemark/internal/index"
+	"tidemark/internal/producerstate"
+	"tidemark/internal/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
 
 // Producer is what the log knows of a producer; not ok: nothing.
 func (l *Log) Producer(id int64) (e producerstate.Entry, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.Get(id)
+	return l.writer.producers.Get(id)
 }
 
 // ConfigureProducers puts other settings in force: how long a producer is known (producer.id.expiration.ms, 0 for
@@ -19,5 +28,140 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	}
 	l.producerExpirationMs.Store(expirationMs)
 	l.verifyTransactions.Store(verify)
-	l.producers.SetExpiration(expirationMs)
+	l.writer.producers.SetExpiration(expirationMs)
+}
+
+// ActiveProducers lists the producers that the log knows, by id.
+func (l *Log) ActiveProducers() []producerstate.Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.ActiveProducers()
+}
+
+// ExpireProducers forgets the producers without an open transaction that were idle too long, and returns how many.
+func (l *Log) ExpireProducers(now time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.Expire(now.UnixMilli())
+}
+
+// LastRecord is what the log remembers of a producer's last batch with data.
+type LastRecord struct {
+	Offset int64 // the batch's last; -1: there is none
+	Epoch  int16 // the producer's
+}
+
+// LastRecords tells the last batch of each producer that the log knows, by the producer's id.
+func (l *Log) LastRecords() map[int64]LastRecord {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := make(map[int64]LastRecord, l.writer.producers.Len())
+	for _, e := range l.writer.producers.ActiveProducers() {
+		last, _ := e.LastBatch()
+		out[e.ProducerID] = LastRecord{Offset: last.LastOffset, Epoch: e.ProducerEpoch}
+	}
+	return out
+}
+
+// newProducers makes an empty state of producers that knows of these snapshots.
+func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Manager {
+	return producerstate.New(producerstate.Options{
+		FS: fsys, Dir: r.Dir(), Topic: r.o.Topic, Partition: r.o.Partition,
+		ExpirationMs: r.producerExpirationMs.Load(), Logger: r.o.Logger,
+	}, snapshots)
+}
+
+// producerBatch is what the producer state needs to know of a batch.
+func ProducerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
+	b := producerstate.Batch{
+		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch,
+		BaseSequence: h.BaseSequence, LastSequence: h.LastSequence(),
+		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
+		Transactional: h.IsTransactional(), Control: h.IsControl(),
+	}
+	if !b.Control || h.ProducerID < 0 {
+		return b, nil
+	}
+	var err error
+	b.Marker, err = parseMarker(entry)
+	return b, err
+}
+
+// marker is the end of a transaction that a control batch tells of; nil when compaction took its record.
+func parseMarker(entry []byte) (*producerstate.Marker, error) {
+	it, err := record.NewIterator(entry, record.IterOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer it.Close()
+	if !it.Next() {
+		return nil, it.Err()
+	}
+	r := it.Record()
+	kind, message, err := record.ParseControl(r.Key, r.Value)
+	if err != nil {
+		return nil, err
+	}
+	end, ok := message.(record.EndTxn)
+	if !ok {
+		return nil, fmt.Errorf("a control record of type %v has a producer id", kind)
+	}
+	return &producerstate.Marker{
+		Abort: kind == record.ControlAbort, CoordinatorEpoch: end.CoordinatorEpoch, Timestamp: r.Timestamp,
+	}, nil
+}
+
+// producerUpdate checks a batch against what is known of its producer. nil: the batch has no producer.
+func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producerstate.Update, error) {
+	if b.ProducerID < 0 {
+		return nil, nil
+	}
+	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
+		l.opensTransaction(b) {
+		return nil, reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
+	}
+	if b.Marker != nil {
+		b.Marker.TransactionVersion = o.TransactionVersion
+	}
+	update := l.writer.producers.Begin(producerOrigin(o.Origin))
+	if err := update.Add(b); err != nil {
+		return nil, err
+	}
+	return update, nil
+}
+
+// opensTransaction tells whether a batch would begin a transaction in this partition. A batch of an epoch that is
+// over does not: it is refused for its epoch.
+func (l *Log) opensTransaction(b producerstate.Batch) bool {
+	e, known := l.writer.producers.Get(b.ProducerID)
+	return !known || b.ProducerEpoch > e.ProducerEpoch ||
+		b.ProducerEpoch == e.ProducerEpoch && e.CurrentTxnFirstOffset < 0
+}
+
+func producerOrigin(o Origin) producerstate.Origin {
+	switch o {
+	case OriginCoordinator:
+		return producerstate.Coordinator
+	case OriginRaft:
+		return producerstate.RaftLeader
+	default:
+		return producerstate.Client
+	}
+}
+
+func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) error {
+	if done.Aborted {
+		if err := s.AppendAborted(abortedTxn(done, l.writer.producers.LastStableOffset(done))); err != nil {
+			return err
+		}
+	}
+	return l.writer.producers.CompleteTxn(done)
+}
+
+// abortedTxn is the transaction index entry of a transaction that ended.
+func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.AbortedTxn {
+	return index.AbortedTxn{
+		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
+		LastOffset: done.LastOffset, LastStableOffset: lastStable,
+	}
 }

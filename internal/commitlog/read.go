@@ -11,6 +11,27 @@ import (
 	"tidemark/vfs"
 )
 
+// Isolation is the isolation level of a read.
+type Isolation int8
+
+// The isolation levels, with their values on the wire.
+const (
+	ReadUncommitted Isolation = 0
+	ReadCommitted   Isolation = 1
+)
+
+// ReadOptions bound one [Log.Read].
+type ReadOptions struct {
+	MaxBytes int
+	// MinOneBatch raises MaxBytes to the size of the first batch, so that a reader always gets on.
+	MinOneBatch bool
+	// UpTo bounds what is visible, exclusive: high watermark, last stable offset or log end offset. Data ends at
+	// the first batch that reaches it.
+	UpTo int64
+	// Isolation ReadCommitted also collects the aborted transactions; the bound is the caller's all the same.
+	Isolation Isolation
+}
+
 // Slice is a range of a segment's bytes: whole batches, but for the last one, which may be cut. It stays valid until
 // Release, whatever happens to the log.
 type Slice struct {
@@ -63,22 +84,22 @@ func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 // An offset in [log start offset, log end offset] at or above UpTo gives an empty slice; another is an
 // *[OffsetOutOfRangeError]. At an offset whose batch is damaged the error wraps [ErrCorruptMessage] and a
 // *record.CorruptError; reads from before it end there. Other errors are the disk's.
-func (l *Log) Read(offset int64, o ReadOptions) (Slice, error) {
+func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
 	for {
-		v := l.view.Load()
-		if start := l.StartOffset(); offset < start || offset > v.end {
+		v := r.view.Load()
+		if start := r.StartOffset(); offset < start || offset > v.end {
 			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
 		}
-		s, err := l.readView(v, offset, o)
-		if !l.outdated(v, err) {
-			l.notice()
+		s, err := r.readView(v, offset, o)
+		if !r.outdated(v, err) {
+			r.afterRead()
 			return s, closedError(err)
 		}
 		s.Release()
 	}
 }
 
-func (l *Log) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
+func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 	empty := Slice{SegmentBase: -1}
 	if o.Isolation == ReadCommitted {
 		empty.AbortedTxns = []index.AbortedTxn{}
@@ -88,7 +109,7 @@ func (l *Log) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 		return empty, nil
 	}
 	for i := max(v.floor(offset), 0); i < len(v.segments) && v.segments[i].BaseOffset() < upTo; i++ {
-		s, found, err := l.readSegment(v, i, offset, upTo, o)
+		s, found, err := r.readSegment(v, i, offset, upTo, o)
 		if err != nil || found {
 			return s, err
 		}
@@ -97,10 +118,10 @@ func (l *Log) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 }
 
 // readSegment reads from segment i. found is false when it holds no batch at or behind offset.
-func (l *Log) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (out Slice, found bool, err error) {
+func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (out Slice, found bool, err error) {
 	s := v.segments[i]
 	out = Slice{SegmentBase: s.BaseOffset()}
-	if !l.acquire(v, s) {
+	if !r.acquire(v, s) {
 		return out, false, errGone // deleted: the log start offset has moved past it
 	}
 	defer func() {
@@ -112,20 +133,20 @@ func (l *Log) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (ou
 	if err != nil {
 		return out, false, err
 	}
-	at, size, err := l.findIn(v, i, offset, upTo, end, o)
+	at, size, err := r.findIn(v, i, offset, upTo, end, o)
 	if err != nil || at.SizeBytes == 0 {
 		return out, false, err
 	}
 	if o.Isolation == ReadCommitted {
-		if out.AbortedTxns, err = l.aborted(v, i, offset, at.Pos+size); err != nil {
+		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, at.Pos+size); err != nil {
 			return out, false, err
 		}
 	}
 	if size == 0 {
 		return out, true, nil
 	}
-	if l.o.Files.Crowded() {
-		err = l.copyOut(&out, s, at, size, o.MinOneBatch)
+	if r.o.Files.Crowded() {
+		err = r.copyOut(&out, s, at, size, o.MinOneBatch)
 		return out, true, err
 	}
 	if out.File, err = s.Pin(); err != nil {
@@ -138,14 +159,14 @@ func (l *Log) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (ou
 
 // findIn finds the batch of segment i that a read begins with, and how many bytes from there on may be given. The
 // batch is empty when there is none.
-func (l *Log) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (segment.Location, int64, error) {
+func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (segment.Location, int64, error) {
 	s := v.segments[i]
 	for bad := int64(-1); ; {
 		at, found, err := s.Find(offset, end)
 		if err != nil || !found {
 			return segment.Location{}, 0, damaged(err)
 		}
-		visible, err := l.visibleEnd(v, i, upTo, end)
+		visible, err := r.visibleEnd(v, i, upTo, end)
 		if err != nil {
 			return at, 0, err
 		}
@@ -182,7 +203,7 @@ func damaged(err error) error {
 }
 
 // visibleEnd is where in segment i the first batch that reaches upTo starts; end when there is none.
-func (l *Log) visibleEnd(v *view, i int, upTo, end int64) (int64, error) {
+func (r *Reader) visibleEnd(v *view, i int, upTo, end int64) (int64, error) {
 	if upTo >= v.end || (i+1 < len(v.segments) && v.segments[i+1].BaseOffset() <= upTo) {
 		return end, nil
 	}

@@ -7,86 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 )
 
 // ErrChanged is returned by [Log.ReplaceSegments] when the segments to be replaced are no longer those of the log:
 // retention or a truncation was there first. Nothing was changed.
 var ErrChanged = errors.New("segments of the log have changed")
-
-// Held is a log at one moment, for compaction. Its segments keep their bytes until they are released.
-type Held struct {
-	Segments   []*segment.Segment // oldest first; the last one is appended to
-	Start, End int64              // log start and log end offset
-	LastStable int64              // below it every transaction is decided, and nothing above the high watermark lies
-
-	log      *Log
-	released int
-}
-
-// Hold takes a reference on every segment. The caller must call [Held.Release]. The error is ErrClosed.
-func (l *Log) Hold() (*Held, error) {
-	for !l.closed.Load() {
-		v := l.view.Load()
-		h := &Held{
-			Segments: v.segments, Start: l.StartOffset(), End: v.end,
-			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, released: len(v.segments),
-		}
-		for i, s := range slices.Backward(v.segments) {
-			if !l.acquire(v, s) {
-				break
-			}
-			h.released = i
-		}
-		if h.released == 0 {
-			return h, nil
-		}
-		h.drop()
-		if l.view.Load() == v && l.closed.Load() {
-			break
-		}
-	}
-	return nil, ErrClosed
-}
-
-// drop releases what was acquired, from the end of the list, when not all could be.
-func (h *Held) drop() {
-	for _, s := range h.Segments[h.released:] {
-		s.Release()
-	}
-}
-
-// Release lets go of the first n segments, or of all when there are fewer; those released already count.
-func (h *Held) Release(n int) {
-	for ; h.released < min(n, len(h.Segments)); h.released++ {
-		h.Segments[h.released].Release()
-	}
-}
-
-// Aborted lists the aborted transactions that touch [from, to) and end in segment i or a later one. Errors are the
-// disk's.
-func (h *Held) Aborted(i int, from, to int64) ([]index.AbortedTxn, error) {
-	return h.log.collectAborted(h.Segments[i:], from, to)
-}
-
-// LastRecord is what the log remembers of a producer's last batch with data.
-type LastRecord struct {
-	Offset int64 // the batch's last; -1: there is none
-	Epoch  int16 // the producer's
-}
-
-// LastRecords tells the last batch of each producer that the log knows, by the producer's id.
-func (l *Log) LastRecords() map[int64]LastRecord {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := make(map[int64]LastRecord, l.producers.Len())
-	for _, e := range l.producers.ActiveProducers() {
-		last, _ := e.LastBatch()
-		out[e.ProducerID] = LastRecord{Offset: last.LastOffset, Epoch: e.ProducerEpoch}
-	}
-	return out
-}
 
 // NewReplacement makes an empty segment that [Log.ReplaceSegments] may put in the place of others. Its files end in
 // .cleaned; a start removes them. Errors are the disk's; tell them to [Log.ReplaceFailed].
@@ -129,7 +56,7 @@ func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 		}
 		return err
 	}
-	err := l.offer(fresh)
+	err := l.renameToSwap(fresh)
 	if err != nil {
 		err = l.fail("compact "+l.name, err)
 	} else {
@@ -145,7 +72,7 @@ func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 		}
 		return err
 	}
-	if err := l.settleReplaced(fresh); err != nil {
+	if err := l.renameToPlain(fresh); err != nil {
 		return l.fail("compact "+l.name, err)
 	}
 	for _, s := range fresh {
@@ -181,7 +108,7 @@ func (l *Log) removeCleaned(fresh []*segment.Segment) error {
 		return err
 	}
 	for _, name := range found.others {
-		base, _, ok := splitName(name)
+		base, _, ok := layout.ParseFile(name)
 		if !ok || !strings.HasSuffix(name, segment.CleanedSuffix) || startsAt(fresh, base) {
 			continue
 		}
@@ -219,13 +146,13 @@ func (l *Log) indexOf(some []*segment.Segment) int {
 }
 
 // offer renames the files of replacements from .cleaned to .swap, durably: from here on they are trusted.
-func (l *Log) offer(fresh []*segment.Segment) error {
-	return l.offerAll(len(fresh), func(i int) error { return fresh[i].Rename(segment.SwapSuffix) })
+func (l *Log) renameToSwap(fresh []*segment.Segment) error {
+	return l.renameAllToSwap(len(fresh), func(i int) error { return fresh[i].Rename(segment.SwapSuffix) })
 }
 
 // offerAll renames n replacements, in order of their bases, from .cleaned to .swap. A start does not trust .swap files
 // from the lowest .cleaned one on: so the first replacement gets its name last, when those of the others are durable.
-func (l *Log) offerAll(n int, rename func(i int) error) error {
+func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 	for i := n - 1; i >= 0; i-- {
 		if i == 0 && n > 1 {
 			if err := l.o.FS.SyncDir(l.Dir()); err != nil {
@@ -245,13 +172,13 @@ func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.replaceable(old); err != nil {
-		return errors.Join(err, l.withdraw(fresh))
+		return errors.Join(err, l.renameToCleaned(fresh))
 	}
 	for _, s := range old {
 		if err := l.dropReplaced(s, fresh); err != nil {
 			return l.fail("compact "+l.name, err)
 		}
-		l.skipped.Delete(s.BaseOffset())
+		l.scrub.unreadable.Delete(s.BaseOffset())
 	}
 	v := *l.view.Load()
 	i := l.indexOf(old)
@@ -260,7 +187,7 @@ func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 		s.SetLimit(limits[n].BaseOffset())
 	}
 	v.segments = slices.Concat(v.segments[:i], fresh, v.segments[i+len(old):])
-	v.cuts++
+	v.generation++
 	l.view.Store(&v)
 	l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
 	return nil
@@ -269,13 +196,13 @@ func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 // dropReplaced dooms a segment, and its producer snapshot unless a replacement begins there.
 func (l *Log) dropReplaced(s *segment.Segment, fresh []*segment.Segment) error {
 	if startsAt(fresh, s.BaseOffset()) {
-		return l.doom(s)
+		return l.deleteFiles(s)
 	}
 	return l.dropSegment(s)
 }
 
 // withdraw takes back an offer, before anything was done to the old segments.
-func (l *Log) withdraw(fresh []*segment.Segment) error {
+func (l *Log) renameToCleaned(fresh []*segment.Segment) error {
 	var err error
 	for _, s := range fresh {
 		err = errors.Join(err, s.Rename(segment.CleanedSuffix))
@@ -287,7 +214,7 @@ func (l *Log) withdraw(fresh []*segment.Segment) error {
 }
 
 // settleReplaced gives replacements their plain names, after it is durable that the old files have others.
-func (l *Log) settleReplaced(fresh []*segment.Segment) error {
+func (l *Log) renameToPlain(fresh []*segment.Segment) error {
 	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 		return err
 	}

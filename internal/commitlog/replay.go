@@ -12,9 +12,9 @@ import (
 
 // replayer feeds batches of the log to a producer state.
 type replayer struct {
-	log       *Log
-	producers *producerstate.Manager
-	marks     []int64 // base offsets at which it takes a snapshot in passing
+	log        *Reader
+	producers  *producerstate.Manager
+	snapshotAt []int64 // base offsets at which it takes a snapshot in passing
 }
 
 // lastBases are the base offsets of the last two segments: Kafka takes snapshots there, which spare a truncation soon
@@ -40,7 +40,7 @@ func (r *replayer) batch(h record.Header, entry func() ([]byte, error), aborted 
 			return err
 		}
 	}
-	b, err := producerBatch(h, data)
+	b, err := ProducerBatch(h, data)
 	if err != nil {
 		return &record.CorruptError{Pos: -1, Offset: h.BaseOffset, Reason: err.Error()}
 	}
@@ -81,7 +81,7 @@ func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64)
 	s := segments[i]
 	from := max(s.BaseOffset(), r.producers.EndOffset(), start)
 	r.producers.SetEndOffset(from)
-	if from == s.BaseOffset() && slices.Contains(r.marks, from) {
+	if from == s.BaseOffset() && slices.Contains(r.snapshotAt, from) {
 		if _, _, err := r.producers.Snapshot(true); err != nil {
 			return err
 		}
@@ -120,10 +120,10 @@ func (l *Log) loadProducers(end int64) error {
 	for _, s := range v.segments {
 		bases = append(bases, s.BaseOffset())
 	}
-	if err := l.producers.RemoveStraySnapshots(bases); err != nil {
+	if err := l.writer.producers.RemoveStraySnapshots(bases); err != nil {
 		return err
 	}
-	replay := replayer{log: l, producers: l.producers, marks: lastBases(v.segments)}
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(v.segments)}
 	if err := replay.load(v.segments, l.StartOffset(), end); err != nil {
 		return err
 	}

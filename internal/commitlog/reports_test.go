@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -53,7 +53,7 @@ func TestDamagedTimeIndexHidesNothing(t *testing.T) {
 				w := threeSegments(t)
 				must(t, w.close())
 				w.clean = clean
-				must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, ".timeindex"), content))
+				must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, ".timeindex"), content))
 				must(t, w.open())
 				must(t, w.check())
 				must(t, w.log.Abandon())
@@ -100,7 +100,7 @@ func TestOffsetsThatGoBack(t *testing.T) {
 	_, err := w.append(record.None, -1, []row{{ts: 1, value: "a"}, {ts: 2, value: "b"}})
 	must(t, err)
 	w.kill()
-	name := worldDir + "/" + segment.Name(0, ".log")
+	name := worldDir + "/" + layout.FileName(0, ".log")
 	data, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	twice := append(data, data...)
@@ -111,7 +111,7 @@ func TestOffsetsThatGoBack(t *testing.T) {
 		t.Errorf("end %d", w.log.EndOffset())
 	}
 	must(t, w.check())
-	checkLost(t, map[string]string{segment.Name(0, ".log"): string(twice)}, files(t, w.mem, worldDir))
+	checkLost(t, map[string]string{layout.FileName(0, ".log"): string(twice)}, files(t, w.mem, worldDir))
 	must(t, w.log.Abandon())
 }
 
@@ -226,7 +226,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 			data = append(data, b...)
 			w.acked, w.bases = append(w.acked, rows...), append(w.bases, base)
 		}
-		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+segment.Name(0, ".log"), data))
+		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+layout.FileName(0, ".log"), data))
 		must(t, w.open())
 		if end := w.log.EndOffset(); end != 2147483702 {
 			t.Fatalf("clean %v: the log ends at %d", clean, end)

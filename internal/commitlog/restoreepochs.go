@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -41,7 +41,7 @@ type epochReader struct {
 func (r *epochReader) read() error {
 	var bases []int64
 	err := vfs.EachEntry(r.fs, r.dir, func(e fs.DirEntry) error {
-		if base, kind, ok := splitName(e.Name()); ok && kind == segment.LogSuffix && !e.IsDir() {
+		if base, kind, ok := layout.ParseFile(e.Name()); ok && kind == layout.Log && !e.IsDir() {
 			bases = append(bases, base)
 		}
 		return nil
@@ -70,7 +70,7 @@ func (r *epochReader) read() error {
 }
 
 func (r *epochReader) path(base int64) string {
-	return filepath.Join(r.dir, segment.Name(base, segment.LogSuffix))
+	return filepath.Join(r.dir, layout.FileName(base, layout.Log))
 }
 
 // first is the header of a segment's first batch; the zero value where there is none.

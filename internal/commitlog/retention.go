@@ -71,7 +71,7 @@ func (r Retention) rule(why Reason, segments []Candidate) func(Candidate) bool {
 
 // deletedAtOnce is how many segments go in one step; appends wait while they are taken off the list, not while their
 // files are renamed.
-const deletedAtOnce = 64
+const maxPerDeletion = 64
 
 // DeleteOldSegments removes the segments that retention no longer keeps, and returns how many. When all of them go,
 // a new one is rolled first. The log start offset moves to the first segment that stays.
@@ -98,23 +98,23 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 	if total > 0 {
 		l.o.Logger.Info("segments deleted", "count", total, "reason", string(why))
 		// Until then the file names offsets that are gone, which does no harm.
-		err = errors.Join(err, l.flushEpochsAside("delete segments of "))
+		err = errors.Join(err, l.flushEpochsUnlocked("delete segments of "))
 	}
 	return total, err
 }
 
 // deleteSomeExpired removes what goes for one reason, as much as one step may; more says that there may be more.
 func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, err error) {
-	l.dropMu.Lock()
-	var done []taken
+	l.deleting.renameMu.Lock()
+	var done []removedSegment
 	if n, err = l.takeExpired(why, now); err == nil {
-		if done, err = l.dropTaken(); err != nil {
+		if done, err = l.renameRemoved(); err != nil {
 			err = l.failUnlessFull("delete segments of "+l.name, err)
 		}
 	}
-	l.dropMu.Unlock()
+	l.deleting.renameMu.Unlock()
 	l.removeLater(done)
-	return n, err == nil && n >= deletedAtOnce, err
+	return n, err == nil && n >= maxPerDeletion, err
 }
 
 // takeExpired takes what goes for one reason off the list of segments. The caller holds dropMu.
@@ -124,10 +124,10 @@ func (l *Log) takeExpired(why Reason, now time.Time) (int, error) {
 	if err := l.writable(); err != nil {
 		return 0, err
 	}
-	expired, err := l.expired(why, now, deletedAtOnce)
+	expired, err := l.expired(why, now, maxPerDeletion)
 	n := 0
 	if err == nil {
-		n, err = l.takeFirst(min(expired, deletedAtOnce))
+		n, err = l.takeFirst(min(expired, maxPerDeletion))
 	}
 	if err != nil {
 		return n, l.failUnlessFull("delete segments of "+l.name, err)
@@ -215,7 +215,7 @@ func (l *Log) takeFirst(n int) (int, error) {
 	l.view.Store(&v)
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
-		l.taken = append(l.taken, taken{segment: s, snapshot: l.producers.TakeSnapshot(s.BaseOffset())})
+		l.deleting.toRename = append(l.deleting.toRename, removedSegment{segment: s, snapshot: l.writer.producers.TakeSnapshot(s.BaseOffset())})
 	}
 	return n, nil
 }
@@ -251,6 +251,6 @@ func (l *Log) moveStartInMemory(offset int64) {
 	l.recoveryPoint.Store(max(l.RecoveryPoint(), offset))
 	l.highWatermark.Store(max(l.highWatermark.Load(), offset))
 	l.epochs.TruncateFromStart(offset)
-	l.producers.SetLogStartOffset(offset)
+	l.writer.producers.SetLogStartOffset(offset)
 	l.refreshFirstUnstable()
 }

@@ -19,8 +19,8 @@ func BenchmarkRetention(b *testing.B) {
 		b.StopTimer()
 		l, _ := benchLog(b, segments)
 		l.o.Background = func(task func()) { go task() }
-		l.sealRolled(l.rolled, false) // lets go of them
-		l.rolled, l.flushing = nil, false
+		l.sealAndRelease(l.writer.pending, false) // lets go of them
+		l.writer.pending, l.writer.flushing = nil, false
 		l.o.After = func(d time.Duration, task func()) { time.AfterFunc(d, task) }
 		cfg := l.Config()
 		cfg.SegmentBytes, cfg.RetentionMs, cfg.FileDeleteDelayMs = 1<<30, 1000, 100

@@ -4,19 +4,18 @@ import (
 	"errors"
 	"io/fs"
 
-	"tidemark/internal/index"
-	"tidemark/internal/producerstate"
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
 )
 
 // segmentConfig is what a new segment is made with.
-func (l *Log) segmentConfig(cfg *Config) segment.Config {
+func (r *Reader) segmentConfig(cfg *Config) segment.Config {
 	c := segment.Config{
 		IndexIntervalBytes: int64(cfg.IndexIntervalBytes), MaxIndexBytes: int64(cfg.SegmentIndexBytes),
 	}
-	if limit := min(cfg.SegmentJitterMs, cfg.SegmentMs); limit > 0 && l.o.Rand != nil {
-		c.JitterMs = int64(l.o.Rand() % uint64(limit))
+	if limit := min(cfg.SegmentJitterMs, cfg.SegmentMs); limit > 0 && r.o.Rand != nil {
+		c.JitterMs = int64(r.o.Rand() % uint64(limit))
 	}
 	if cfg.Preallocate {
 		c.PreallocateBytes = int64(cfg.SegmentBytes)
@@ -66,13 +65,13 @@ func (l *Log) roll(base int64) error {
 	v := *l.view.Load()
 	old := v.active()
 	var snapshot int64
-	var taken bool
+	var hasSnapshot bool
 	var err error
 	if old.BaseOffset() == base {
 		if v.endPos > 0 {
 			return errors.New("a segment of that base offset exists and is not empty")
 		}
-		if snapshot, taken, err = l.snapshotAt(base); err != nil {
+		if snapshot, hasSnapshot, err = l.snapshotAt(base); err != nil {
 			return err
 		}
 		if err := l.replaceEmpty(&v, base); err != nil {
@@ -86,7 +85,7 @@ func (l *Log) roll(base int64) error {
 		if err != nil {
 			return err
 		}
-		if snapshot, taken, err = l.snapshotAt(base); err == nil {
+		if snapshot, hasSnapshot, err = l.snapshotAt(base); err == nil {
 			err = old.Finish()
 		}
 		if err != nil {
@@ -99,21 +98,21 @@ func (l *Log) roll(base int64) error {
 	v.endPos = 0
 	l.view.Store(&v)
 	l.o.Metrics.Rolls.Add(1)
-	l.flushLater(rolled{segment: old, next: base, snapshot: snapshot, taken: taken})
+	l.flushLater(pendingFlush{segment: old, next: base, snapshot: snapshot, hasSnapshot: hasSnapshot})
 	return nil
 }
 
 // snapshotAt takes a producer snapshot for a new segment, not durable yet.
-func (l *Log) snapshotAt(base int64) (offset int64, taken bool, err error) {
-	l.producers.SetEndOffset(base)
-	return l.producers.Snapshot(false)
+func (l *Log) snapshotAt(base int64) (offset int64, hasSnapshot bool, err error) {
+	l.writer.producers.SetEndOffset(base)
+	return l.writer.producers.Snapshot(false)
 }
 
 // replaceEmpty puts a new segment in the place of the empty active one. A full disk makes it fail for good: the old
 // files have other names by then.
 func (l *Log) replaceEmpty(v *view, base int64) error {
 	old := v.active()
-	if err := l.doom(old); err != nil {
+	if err := l.deleteFiles(old); err != nil {
 		return err
 	}
 	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
@@ -127,9 +126,9 @@ func (l *Log) replaceEmpty(v *view, base int64) error {
 // removeLeftovers removes files that have the names of a segment to be made though no segment has them.
 func (l *Log) removeLeftovers(base int64) error {
 	for _, suffix := range []string{
-		segment.LogSuffix, segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix,
+		layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex,
 	} {
-		name := l.path(segment.Name(base, suffix))
+		name := l.path(layout.FileName(base, suffix))
 		_, err := l.o.FS.Stat(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -143,23 +142,4 @@ func (l *Log) removeLeftovers(base int64) error {
 		}
 	}
 	return nil
-}
-
-// doom takes a segment out of use: its files are renamed now and removed after file.delete.delay.ms, when the last
-// reader is done. The reference of the list passes to the delayed removal.
-func (l *Log) doom(s *segment.Segment) error {
-	if err := s.Doom(); err != nil {
-		return err
-	}
-	delay := l.cfg.Load().FileDeleteDelayMs
-	l.afterUnlock(func() { l.after(delay, s.Release) })
-	return nil
-}
-
-// abortedTxn is the transaction index entry of a transaction that ended.
-func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.AbortedTxn {
-	return index.AbortedTxn{
-		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
-		LastOffset: done.LastOffset, LastStableOffset: lastStable,
-	}
 }

@@ -3,9 +3,19 @@ package commitlog
 import (
 	"errors"
 	"hash/crc32"
+	"sync"
+	"sync/atomic"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 )
+
+// scrubState carries a scrub from one call of [Log.Scrub] to the next.
+type scrubState struct {
+	recheck    *segment.Recheck // in progress; only the scrubbing goroutine uses it
+	restart    atomic.Bool      // a truncation has made the position of recheck meaningless
+	unreadable sync.Map         // base offsets of the segments to skip
+}
 
 // sealCheckCost is what a scrub counts for opening a segment, in bytes.
 const sealCheckCost = 32 << 10
@@ -19,7 +29,7 @@ func (l *Log) seal(s *segment.Segment) {
 	seal, ok, err := s.Seal()
 	if err == nil && ok {
 		if err = l.seals.put(seal, l.now()); err == nil {
-			s.MarkSealed()
+			s.SetSealed()
 			l.o.Metrics.Seals.Add(1)
 		}
 	}
@@ -29,12 +39,11 @@ func (l *Log) seal(s *segment.Segment) {
 }
 
 func (l *Log) sealable(s *segment.Segment) bool {
-	f := l.failure.Load()
-	return !s.Doomed() && !l.closed.Load() && (f == nil || errors.Is(f.err, ErrReadOnly))
+	return !s.Deleted() && !l.closed.Load() && l.failure.Load() == nil
 }
 
 // sealAgain replaces the seal of a segment that was read again. The old one must not outlive what was found.
-func (l *Log) sealAgain(s *segment.Segment) {
+func (l *Log) reseal(s *segment.Segment) {
 	if !l.sealable(s) {
 		return
 	}
@@ -60,7 +69,8 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	}
 	v := l.view.Load()
 	for _, s := range v.segments[:len(v.segments)-1] {
-		if l.unreadable(s) || s.Sealed() && !l.due(s) {
+		_, unreadable := l.scrub.unreadable.Load(s.BaseOffset())
+		if unreadable || s.Sealed() && !l.rereadDue(s) {
 			continue
 		}
 		if !l.acquire(v, s) {
@@ -73,11 +83,11 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 		s.Release()
 		read += n + sealCheckCost
 		if err != nil {
-			l.seals.reread = nil
+			l.scrub.recheck = nil
 			if l.outdated(v, err) {
 				return read, false, nil
 			}
-			l.skip(s)
+			l.scrub.unreadable.Store(s.BaseOffset(), nil)
 			return read, false, err
 		}
 		if !whole || read >= budget {
@@ -94,17 +104,17 @@ func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole 
 			return read, false, err
 		}
 		l.seal(s)
-		if !s.Sealed() || !l.due(s) { // else it had a seal, which is old
+		if !s.Sealed() || !l.rereadDue(s) { // else it had a seal, which is old
 			return read, true, nil
 		}
 	}
-	if l.restartScrub.Swap(false) || l.seals.reread == nil || l.seals.reread.Segment() != s {
-		l.seals.reread = s.Recheck()
+	if l.scrub.restart.Swap(false) || l.scrub.recheck == nil || l.scrub.recheck.Segment() != s {
+		l.scrub.recheck = s.Recheck()
 	}
-	n, whole, err := l.seals.reread.Step(max(budget-read, 1))
+	n, whole, err := l.scrub.recheck.Step(max(budget-read, 1))
 	if err == nil && whole {
-		l.seals.reread = nil
-		l.sealAgain(s)
+		l.scrub.recheck = nil
+		l.reseal(s)
 		l.o.Metrics.Reread.Add(1)
 	}
 	return read + n, whole, err
@@ -113,12 +123,12 @@ func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole 
 // due reports whether a sealed segment is to be read again. Segments that were sealed together, as at the first start
 // over a directory, come up over a quarter of the time, and so ever further apart. One that is dated in the future was
 // sealed under a wrong clock.
-func (l *Log) due(s *segment.Segment) bool {
+func (l *Log) rereadDue(s *segment.Segment) bool {
 	after := l.o.RereadAfter.Milliseconds()
 	if after <= 0 {
 		return false
 	}
-	name := segment.Name(s.BaseOffset(), l.name)
+	name := layout.FileName(s.BaseOffset(), l.name)
 	earlier := float64(after/4) * float64(crc32.ChecksumIEEE([]byte(name))) / (1 << 32)
 	age := l.now() - l.seals.date(s.BaseOffset())
 	return age < 0 || age >= after-int64(earlier)
@@ -139,19 +149,12 @@ func (l *Log) Reread(s *segment.Segment, pace func(bytes int) error) error {
 		}
 		whole = done
 	}
-	l.sealAgain(s)
+	l.reseal(s)
 	return nil
 }
 
 // rereadStep is how many bytes Reread reads at once.
 const rereadStep = 1 << 20
-
-func (l *Log) unreadable(s *segment.Segment) bool {
-	_, skip := l.skipped.Load(s.BaseOffset())
-	return skip
-}
-
-func (l *Log) skip(s *segment.Segment) { l.skipped.Store(s.BaseOffset(), nil) }
 
 // Proven counts the segments of which every batch is known to have the right checksum, or to be damaged, and all. A
 // segment whose seal nobody has asked for yet does not count.

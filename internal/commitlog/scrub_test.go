@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -33,7 +34,7 @@ func (w *world) after(t *testing.T, later time.Duration) {
 func (w *world) spoilSealed(t *testing.T) {
 	t.Helper()
 	must(t, w.spoil(command{"spoil", map[string]string{
-		"file": segment.Name(3, segment.LogSuffix), "at": "130", "xor": "4",
+		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
 	}}))
 }
 
@@ -55,7 +56,7 @@ func TestScrubReadsSealedSegmentsAgain(t *testing.T) {
 	if m := w.log.o.Metrics; m.Reread.Load() != 2 || m.Segment.Damages.Load() != 1 || m.Segment.DamagedBytes.Load() == 0 {
 		t.Errorf("when it is time: %d segments read again, %d damages", m.Reread.Load(), m.Segment.Damages.Load())
 	}
-	for _, want := range []string{"partition=t-0", segment.Name(3, segment.LogSuffix), "offset 4"} {
+	for _, want := range []string{"partition=t-0", layout.FileName(3, layout.Log), "offset 4"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not tell %q:\n%s", want, log.String())
 		}
@@ -95,14 +96,14 @@ func TestScrubGoesOnWithItsSchedule(t *testing.T) {
 
 // TestScrubFindsRotInIndexes spoils an entry in the middle of an index under a log that uses it.
 func TestScrubFindsRotInIndexes(t *testing.T) {
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix} {
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 		w := threeSegments(t)
 		w.after(t, month)
 		must(t, w.check())
-		name := worldDir + "/" + segment.Name(3, suffix)
+		name := worldDir + "/" + layout.FileName(3, suffix)
 		good, err := vfs.ReadFile(w.mem, name)
 		must(t, err)
-		must(t, w.spoil(command{"spoil", map[string]string{"file": segment.Name(3, suffix), "at": "3", "xor": "1"}}))
+		must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
 		scrubAll(t, w.log)
 		if now, err := vfs.ReadFile(w.mem, name); err != nil || string(now) != string(good) {
 			t.Errorf("%s: %x %v, want %x", suffix, now, err, good)

@@ -45,16 +45,14 @@ var crcTable = crc32.MakeTable(crc32.Castagnoli)
 // The file is not synced: a seal that a power loss takes is made again, and one of a segment whose data was lost is not
 // asked for, since recovery makes a new one.
 type seals struct {
-	log *Log
+	log *Reader
 
 	mu     sync.Mutex
 	loaded bool
-	asked  map[int64][]byte // encoded, of segments that did not ask yet
+	unread map[int64][]byte // encoded, of segments that did not ask yet
 	dates  map[int64]int64  // by base offset; none: never, as far as is known
 	end    int64            // of the file
 	n      int              // seals and dates in it
-
-	reread *segment.Recheck // of a sealed segment, under way; only Scrub uses it
 }
 
 // sealsFile is what the file holds.
@@ -66,18 +64,18 @@ type sealsFile struct {
 }
 
 // of gives the seal of a segment, once.
-func (s *seals) of(base int64) (segment.Seal, bool) {
+func (s *seals) take(base int64) (segment.Seal, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.load(); err != nil {
 		s.log.o.Logger.Warn("seals cannot be read", "error", err)
 		return segment.Seal{}, false
 	}
-	data, ok := s.asked[base]
+	data, ok := s.unread[base]
 	if !ok {
 		return segment.Seal{}, false
 	}
-	delete(s.asked, base)
+	delete(s.unread, base)
 	seal, err := segment.DecodeSeal(data)
 	return seal, err == nil
 }
@@ -93,11 +91,11 @@ func (s *seals) load() error {
 	}
 	file := decodeSeals(data)
 	s.loaded, s.end, s.n = true, file.end, file.n
-	s.asked, s.dates = make(map[int64][]byte), make(map[int64]int64)
-	for _, one := range s.log.segmentsNow() {
+	s.unread, s.dates = make(map[int64][]byte), make(map[int64]int64)
+	for _, one := range s.log.currentSegments() {
 		base := one.BaseOffset()
 		if seal, ok := file.seals[base]; ok {
-			s.asked[base] = seal
+			s.unread[base] = seal
 		}
 		if date, ok := file.dates[base]; ok {
 			s.dates[base] = date
@@ -110,7 +108,7 @@ func (s *seals) load() error {
 func (s *seals) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loaded, s.asked, s.dates, s.end, s.n = true, nil, make(map[int64]int64), 0, 0
+	s.loaded, s.unread, s.dates, s.end, s.n = true, nil, make(map[int64]int64), 0, 0
 }
 
 // date is when all of a sealed segment was last read, in ms; 0 when that is not known.
@@ -206,9 +204,9 @@ func (s *seals) append(base int64, data []byte, n int, date int64) error {
 	if err := s.load(); err != nil {
 		return err
 	}
-	delete(s.asked, base)
+	delete(s.unread, base)
 	s.dates[base] = date // if it cannot be stored, the next start has the old one
-	if s.n > 4*len(s.log.segmentsNow())+maxStrayEntries {
+	if s.n > 4*len(s.log.currentSegments())+maxStrayEntries {
 		if err := s.rewrite(); err != nil {
 			return err
 		}
@@ -239,7 +237,7 @@ func (s *seals) rewrite() error {
 	file := decodeSeals(data)
 	out, n := []byte(sealsMagic), 0
 	dates := make(map[int64]int64)
-	for _, one := range s.log.segmentsNow() {
+	for _, one := range s.log.currentSegments() {
 		base := one.BaseOffset()
 		if date, ok := s.dates[base]; ok {
 			dates[base] = date

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/vfs"
 )
@@ -56,15 +57,15 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 	if err := l.renameLog(s.BaseOffset(), bases[0]); err != nil {
 		return nil, err
 	}
-	return bases, l.offerAll(len(bases), func(i int) error {
-		name := l.path(segment.Name(bases[i], segment.LogSuffix))
+	return bases, l.renameAllToSwap(len(bases), func(i int) error {
+		name := l.path(layout.FileName(bases[i], layout.Log))
 		return l.o.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix)
 	})
 }
 
 func (l *Log) removeCopies(parts []segment.Part) error {
 	for _, p := range parts {
-		if err := l.o.FS.Remove(l.path(segment.Name(p.Base, segment.LogSuffix) + segment.CleanedSuffix)); err != nil {
+		if err := l.o.FS.Remove(l.path(layout.FileName(p.Base, layout.Log) + segment.CleanedSuffix)); err != nil {
 			return err
 		}
 	}
@@ -78,11 +79,11 @@ func (l *Log) renameLog(from, to int64) error {
 		return nil
 	}
 	for kind := range indexKinds {
-		if err := l.o.FS.Remove(l.path(segment.Name(from, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.o.FS.Remove(l.path(layout.FileName(from, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return l.o.FS.Rename(l.path(segment.Name(from, segment.LogSuffix)), l.path(segment.Name(to, segment.LogSuffix)))
+	return l.o.FS.Rename(l.path(layout.FileName(from, layout.Log)), l.path(layout.FileName(to, layout.Log)))
 }
 
 // recoverParts builds the indexes of segments that a split has made, unless recovery comes to them anyway.

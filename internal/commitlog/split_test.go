@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -32,7 +32,7 @@ func farWorld(t *testing.T, offsets []int64, more bool) *world {
 			data = append(data, fetched(offset, r.ts, 0)...)
 			w.acked, w.bases = append(w.acked, r), append(w.bases, offset)
 		}
-		must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, segment.Name(base, segment.LogSuffix)), data))
+		must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, layout.FileName(base, layout.Log)), data))
 	}
 	put(0, offsets...)
 	if next := offsets[len(offsets)-1] + 5; more {
@@ -74,8 +74,8 @@ func TestSplitAsKafka(t *testing.T) {
 					w := farWorld(t, farOffsets, more)
 					w.clean = clean
 					if indexed {
-						for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix} {
-							must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, segment.Name(0, suffix)), nil))
+						for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+							must(t, vfs.WriteFileAtomic(w.mem, filepath.Join(worldDir, layout.FileName(0, suffix)), nil))
 						}
 					}
 					must(t, w.open())
@@ -104,10 +104,10 @@ func segmentFiles(t *testing.T, w *world) string {
 	found := files(t, w.mem, worldDir)
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		switch _, kind, _ := splitName(name); kind {
-		case segment.LogSuffix:
+		switch _, kind, _ := layout.ParseFile(name); kind {
+		case layout.Log:
 			fmt.Fprintln(&out, name, len(found[name]))
-		case segment.IndexSuffix, segment.TimeSuffix:
+		case layout.OffsetIndex, layout.TimeIndex:
 			fmt.Fprintln(&out, name, hex.EncodeToString([]byte(found[name])))
 		}
 	}
@@ -162,7 +162,7 @@ func TestSplitKeepsTransactions(t *testing.T) {
 	must(t, abortOne(w.log, 5, 0))
 	must(t, abortOne(w.log, 5, 1))
 	must(t, w.close())
-	name := filepath.Join(worldDir, segment.Name(0, segment.LogSuffix))
+	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
 	data, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	const far = 5_000_000_000

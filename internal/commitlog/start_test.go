@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -29,7 +30,7 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 	}
 	calls := make(map[string]int)
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
-		base, _, numbered := splitName(filepath.Base(name))
+		base, _, numbered := layout.ParseFile(filepath.Base(name))
 		if numbered && fmt.Sprintf("%020d.log", base) != last && !strings.HasSuffix(name, ".snapshot") {
 			t.Errorf("a start calls %s %s", op, name)
 		}

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/producerstate"
 	"tidemark/internal/segment"
 )
 
@@ -20,7 +19,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
-	l.noteCut(offset)
+	l.noteTruncation(offset)
 	err := l.truncateTo(offset)
 	if err != nil {
 		return l.fail("truncate "+l.name, err)
@@ -29,12 +28,12 @@ func (l *Log) TruncateTo(offset int64) error {
 }
 
 // noteCut remembers where a truncation cuts. The caller holds mu.
-func (l *Log) noteCut(offset int64) { l.cutTo.Store(min(l.cutTo.Load(), offset)) }
+func (l *Log) noteTruncation(offset int64) { l.truncatedTo.Store(min(l.truncatedTo.Load(), offset)) }
 
 // TruncatedTo is the lowest offset at which the log was cut since this was asked last; false when it was not. What is
 // known of offsets from there on is not true any more.
 func (l *Log) TruncatedTo() (int64, bool) {
-	to := l.cutTo.Swap(math.MaxInt64)
+	to := l.truncatedTo.Swap(math.MaxInt64)
 	return to, to != math.MaxInt64
 }
 
@@ -59,17 +58,17 @@ func (l *Log) truncateTo(offset int64) error {
 	}
 	// Readers of an older view start over, and those of this one see nothing that goes away. Who holds the segment by
 	// now keeps its file.
-	l.truncating.Store(true)
-	defer l.truncating.Store(false)
-	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, cuts: v.cuts + 1}
+	l.truncateMu.Lock()
+	defer l.truncateMu.Unlock()
+	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
 	l.view.Store(&next)
-	l.restartScrub.Store(true)
+	l.scrub.restart.Store(true)
 	if last.Shared() {
 		fresh, err := last.Replace(offset, pos)
 		if err != nil {
 			return err
 		}
-		replaced := view{segments: slices.Clone(next.segments), end: offset, endPos: pos, cuts: next.cuts + 1}
+		replaced := view{segments: slices.Clone(next.segments), end: offset, endPos: pos, generation: next.generation + 1}
 		replaced.segments[keep] = fresh
 		l.view.Store(&replaced)
 		last.Release()
@@ -82,31 +81,6 @@ func (l *Log) truncateTo(offset int64) error {
 		}
 	}
 	return l.afterTruncation(offset)
-}
-
-// dropSegment dooms a segment and its snapshot.
-func (l *Log) dropSegment(s *segment.Segment) error {
-	if err := l.doom(s); err != nil {
-		return err
-	}
-	return l.dropSnapshot(s.BaseOffset())
-}
-
-// dropSnapshot renames a producer snapshot now and removes it later.
-func (l *Log) dropSnapshot(offset int64) error {
-	path := l.producers.TakeSnapshot(offset)
-	if path == "" {
-		return nil
-	}
-	name, err := producerstate.MarkDeleted(l.o.FS, path)
-	if err != nil || name == "" {
-		return err
-	}
-	delay := l.cfg.Load().FileDeleteDelayMs
-	l.afterUnlock(func() {
-		l.after(delay, func() { l.removeQuietly(name) })
-	})
-	return nil
 }
 
 // afterTruncation brings what depends on the log's end in line with it, and makes the truncation durable: records that
@@ -128,7 +102,7 @@ func (l *Log) afterTruncation(offset int64) error {
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
 	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
 	segments := l.view.Load().segments
-	replay := replayer{log: l, producers: l.producers, marks: lastBases(segments)}
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(segments)}
 	if err := replay.load(segments, l.StartOffset(), offset); err != nil {
 		return err
 	}
@@ -143,7 +117,7 @@ func (l *Log) TruncateFully(start int64) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
-	l.noteCut(start)
+	l.noteTruncation(start)
 	if err := l.truncateFully(start); err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
@@ -162,14 +136,14 @@ func (l *Log) truncateFully(start int64) error {
 		return err
 	}
 	l.start.Store(start)
-	l.view.Store(&view{segments: []*segment.Segment{fresh}, end: start, cuts: v.cuts + 1})
+	l.view.Store(&view{segments: []*segment.Segment{fresh}, end: start, generation: v.generation + 1})
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), start))
 	l.highWatermark.Store(start)
 	l.epochs.Clear()
 	if err := l.epochs.Flush(); err != nil {
 		return err
 	}
-	if err := l.producers.TruncateFully(start); err != nil {
+	if err := l.writer.producers.TruncateFully(start); err != nil {
 		return err
 	}
 	l.refreshFirstUnstable()

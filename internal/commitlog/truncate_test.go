@@ -43,7 +43,7 @@ func TestStaleViewRecordsNoDamage(t *testing.T) {
 			return err
 		},
 		"retention warning": func(l *Log, v *view) error {
-			_, err := l.doubt(FutureTimestamp, v, 0)
+			_, err := l.newWarning(FutureTimestamp, v, 0)
 			return err
 		},
 	}

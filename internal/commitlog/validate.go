@@ -9,84 +9,6 @@ import (
 	"tidemark/record"
 )
 
-// reject makes an AppendError whose text only Kafka's own log shows.
-func reject(reason error, format string, args ...any) *AppendError {
-	return &AppendError{Reason: reason, Text: fmt.Sprintf(format, args...)}
-}
-
-// SingleBatch takes the one magic-2 batch out of what a produce request of a version sends for a partition. Bytes of
-// a second batch that is not complete are dropped; a second batch is refused. The result aliases records. All errors
-// are *AppendError.
-func SingleBatch(records []byte, version int16) ([]byte, error) {
-	size, magic, err := nextEntry(records)
-	if err != nil {
-		return nil, err
-	}
-	if size == 0 {
-		return nil, rejectProduce(ErrInvalidRecord, version, "must have at least one record batch per partition")
-	}
-	if magic != 2 {
-		return nil, rejectProduce(ErrInvalidRecord, version,
-			"are only allowed to contain record batches with magic version 2")
-	}
-	batch := records[:size:size]
-	if size >= record.HeaderSize && version < 7 && record.Batch(batch).Codec() == record.Zstd {
-		return nil, rejectProduce(ErrUnsupportedCodec, version, "are not allowed to use ZStandard compression")
-	}
-	more, _, err := nextEntry(records[size:])
-	if err != nil {
-		return nil, err
-	}
-	if more > 0 {
-		return nil, rejectProduce(ErrInvalidRecord, version,
-			"are only allowed to contain exactly one record batch per partition")
-	}
-	return batch, nil
-}
-
-func rejectProduce(reason error, version int16, why string) error {
-	return reject(reason, "Produce requests with version %d %s", version, why)
-}
-
-// CheckFirst refuses records whose first entry has a size or a magic that cannot be, with ErrCorruptMessage. Kafka
-// refuses a whole produce request for that, whatever its other partitions hold.
-func CheckFirst(records []byte) error {
-	_, _, err := nextEntry(records)
-	return err
-}
-
-// The frame of an entry: 8 bytes offset, 4 bytes size of what follows, 4 bytes CRC or epoch, 1 byte magic.
-const (
-	frameBytes   = 12
-	toMagicBytes = 17
-	leastSize    = 14 // of what follows the frame; the magics ask for more later
-)
-
-// nextEntry is the size in bytes and the magic of the entry that b starts with; 0 when it is not complete.
-func nextEntry(b []byte) (size int, magic int8, err error) {
-	if len(b) < frameBytes {
-		return 0, 0, nil
-	}
-	n := int32(binary.BigEndian.Uint32(b[8:]))
-	if n < leastSize {
-		return 0, 0, reject(ErrCorruptMessage,
-			"Record size %d is less than the minimum record overhead (%d)", n, leastSize)
-	}
-	if len(b) < toMagicBytes {
-		return 0, 0, nil
-	}
-	if magic = int8(b[toMagicBytes-1]); magic < 0 || magic > 2 {
-		return 0, 0, &AppendError{
-			Reason: ErrCorruptMessage, OnWire: true,
-			Text: fmt.Sprintf("Invalid magic found in record: %d", magic),
-		}
-	}
-	if int64(n)+frameBytes > int64(len(b)) {
-		return 0, 0, nil
-	}
-	return int(n) + frameBytes, magic, nil
-}
-
 // checker examines one batch on behalf of the leader. It needs no lock: nothing it asks depends on the log.
 type checker struct {
 	cfg    *Config
@@ -192,7 +114,7 @@ func (c *checker) check(b []byte) (checked, error) {
 			Codec: target, Level: c.cfg.compressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
 			BaseSequence: batch.BaseSequence(), Transactional: batch.IsTransactional(),
-			LeaderEpoch: c.opts.LeaderEpoch, MaxBytes: c.mostBytes(),
+			LeaderEpoch: c.opts.LeaderEpoch, MaxBytes: c.maxBatchBytes(),
 		})
 	}
 	if err := c.records(batch); err != nil {
@@ -219,7 +141,7 @@ func (c *checker) rebuilt() (record.Batch, error) {
 }
 
 // mostBytes is the size that a batch may have; 0: any.
-func (c *checker) mostBytes() int {
+func (c *checker) maxBatchBytes() int {
 	if c.opts.Origin == OriginRaft {
 		return 0
 	}
@@ -228,7 +150,7 @@ func (c *checker) mostBytes() int {
 
 // plain accepts records of which nothing has to be refused or rewritten, without decoding each. It says false when it
 // cannot tell.
-func (c *checker) plain(b record.Batch) bool {
+func (c *checker) acceptQuickly(b record.Batch) bool {
 	if c.rebuild != nil {
 		return false
 	}
@@ -245,13 +167,13 @@ func (c *checker) plain(b record.Batch) bool {
 
 // records reads and checks every record.
 func (c *checker) records(b record.Batch) error {
-	if c.plain(b) {
+	if c.acceptQuickly(b) {
 		return nil
 	}
 	decode := c.decode
 	decode.SkipKV = c.inPlace
 	if c.rebuild != nil {
-		decode.Beside = int64(c.mostBytes())
+		decode.Beside = int64(c.maxBatchBytes())
 	}
 	it, err := record.NewIterator(b, decode)
 	if err != nil {
@@ -295,14 +217,14 @@ func (c *checker) decodeError(err error) error {
 	case errors.As(err, &invalid):
 		return reject(ErrInvalidRecord, "%s", invalid.Reason)
 	case errors.Is(err, record.ErrTooLarge):
-		return c.opensTooFar()
+		return c.decompressesTooLarge()
 	}
 	return reject(ErrUndecodable, "%v", err)
 }
 
 // opensTooFar refuses a batch that decompresses to more than the limit. Kafka has no such limit; its clients split a
 // batch that is too large.
-func (c *checker) opensTooFar() error {
+func (c *checker) decompressesTooLarge() error {
 	bound := c.decode.MaxBytes
 	if bound <= 0 {
 		bound = record.DefaultMaxBytes

@@ -12,8 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -94,11 +95,11 @@ func (w *world) open() error {
 		return err
 	}
 	l, err := Open(Options{
-		SyncAll: syncAll, Many: w.many,
+		SyncAll: syncAll, SyncAllMinFiles: w.many,
 		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
-		MarkedBytes: w.marked, RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean, HighWatermark: w.mark,
+		TimeStepsMinBytes: w.marked, RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean, HighWatermark: w.mark,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
-		Files: index.NewFileCache(w.fs, 4), Pages: index.NewCache(64 << 10),
+		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,
 	})
 	if err != nil {
@@ -334,16 +335,16 @@ func (w *world) dump() (string, error) {
 }
 
 func (w *world) dumpIndex(b *strings.Builder, name string) {
-	base, kind, ok := splitName(name)
+	base, kind, ok := layout.ParseFile(name)
 	if !ok {
 		return
 	}
 	o := index.Options{
-		Files: index.NewFileCache(w.mem, 1), Pages: index.NewCache(1 << 16),
+		Files: filecache.New(w.mem, 1), Pages: index.NewCache(1 << 16),
 		Name: filepath.Join(worldDir, name), BaseOffset: base, ReadOnly: true,
 	}
 	switch kind {
-	case segment.IndexSuffix:
+	case layout.OffsetIndex:
 		x := index.OpenOffsetIndex(o)
 		for i := 0; ; i++ {
 			e, err := x.Entry(i)
@@ -352,7 +353,7 @@ func (w *world) dumpIndex(b *strings.Builder, name string) {
 			}
 			fmt.Fprintf(b, "  %d at %d\n", e.Offset, e.Pos)
 		}
-	case segment.TimeSuffix:
+	case layout.TimeIndex:
 		x := index.OpenTimeIndex(o)
 		for i := 0; ; i++ {
 			e, err := x.Entry(i)

@@ -79,14 +79,14 @@ func belowHighWatermark(offsets []int64, highWatermark int64) []int64 {
 
 // LegacyOffsets answers ListOffsets v0 about this log; see the function of that name. ts is in ms or special, limit
 // the number of offsets wanted, hw the high watermark, or -1 for a replica. It asks the disk for the files' times.
-func (l *Log) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
+func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	for {
-		v := l.view.Load()
+		v := r.view.Load()
 		q := LegacyQuery{
-			LogStart: l.StartOffset(), LogEnd: v.end, NowMs: l.now(), Timestamp: ts, Max: limit, HighWatermark: hw,
+			LogStart: r.StartOffset(), LogEnd: v.end, NowMs: r.now(), Timestamp: ts, Max: limit, HighWatermark: hw,
 		}
-		err := l.legacySegments(v, &q)
-		if l.outdated(v, err) {
+		err := r.legacySegments(v, &q)
+		if r.outdated(v, err) {
 			continue
 		}
 		if err != nil {
@@ -96,7 +96,7 @@ func (l *Log) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	}
 }
 
-func (l *Log) legacySegments(v *view, q *LegacyQuery) error {
+func (r *Reader) legacySegments(v *view, q *LegacyQuery) error {
 	for i, s := range v.segments {
 		one, err := legacySegment(v, i, s)
 		if err != nil {

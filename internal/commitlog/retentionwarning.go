@@ -7,24 +7,24 @@ import (
 )
 
 // DoubtKind says what is odd about retention by time.
-type DoubtKind string
+type WarningKind string
 
 // The kinds of doubts.
 const (
 	// FutureTimestamp: the oldest segment has a record of a time to come, and with it all segments stay until that
 	// time and retention.ms have passed.
-	FutureTimestamp DoubtKind = "a record with a timestamp in the future holds back deletion"
+	FutureTimestamp WarningKind = "a record with a timestamp in the future holds back deletion"
 	// YoungRecord: a record of the oldest segment is younger than all of the next one, which is old enough to go.
-	YoungRecord DoubtKind = "a record that is younger than those behind it holds back deletion"
+	YoungRecord WarningKind = "a record that is younger than those behind it holds back deletion"
 	// OldOnArrival: the segment goes though it was written to less than retention.ms ago.
-	OldOnArrival DoubtKind = "records go early: their timestamps are older than their arrival"
+	OldOnArrival WarningKind = "records go early: their timestamps are older than their arrival"
 	// NoTimestamp: no record of the segment has a timestamp, and the file's time of last change counts.
-	NoTimestamp DoubtKind = "no record has a timestamp: the file's time of last change decides on deletion"
+	NoTimestamp WarningKind = "no record has a timestamp: the file's time of last change decides on deletion"
 )
 
 // Doubt is why retention by time does what may be unexpected.
-type Doubt struct {
-	Kind      DoubtKind
+type RetentionWarning struct {
+	Kind      WarningKind
 	Segment   int64 // base offset
 	Offset    int64 // of the record with the segment's largest timestamp, the one that decides; else the segment's first
 	Timestamp int64 // ms, of that record, or of the file's last change
@@ -32,15 +32,15 @@ type Doubt struct {
 }
 
 // retainTimes is what the doubts are worked out from.
-type retainTimes struct {
+type retentionClock struct {
 	nowMs, retentionMs int64
 }
 
-func (t retainTimes) old(largest int64) bool { return t.nowMs-largest > t.retentionMs }
+func (t retentionClock) old(largest int64) bool { return t.nowMs-largest > t.retentionMs }
 
 // muchLater reports whether a time is later than another by more than clocks and networks may differ: a tenth of
 // retention.ms, at least a minute.
-func (t retainTimes) muchLater(ms, than int64) bool {
+func (t retentionClock) muchLater(ms, than int64) bool {
 	return ms > than && ms-than > max(t.retentionMs/10, time.Minute.Milliseconds())
 }
 
@@ -48,45 +48,39 @@ func (t retainTimes) muchLater(ms, than int64) bool {
 // holds up nobody; the log may change meanwhile.
 //
 // Kafka: the rules are the same, but for one of them (a timestamp in the future) nothing is said.
-func (l *Log) RetentionDoubts(now time.Time) ([]Doubt, error) {
+func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
 	cfg := l.cfg.Load()
 	if cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() {
 		return nil, nil
 	}
-	t := retainTimes{now.UnixMilli(), cfg.RetentionMs}
+	t := retentionClock{now.UnixMilli(), cfg.RetentionMs}
 	v := l.view.Load()
-	var doubts []Doubt
-	for i, s := range v.segments {
-		largest, err := largestOrModified(s)
+	kept := 0 // index of the first segment that stays
+	for ; kept < len(v.segments); kept++ {
+		largest, err := largestOrModified(v.segments[kept])
 		if err != nil {
 			return nil, err
 		}
-		if t.old(largest) && i < len(v.segments)-1 {
-			continue
+		if !t.old(largest) {
+			break
 		}
-		if t.old(largest) {
-			i++ // all of them go
-		}
-		for _, look := range []func() (*Doubt, error){
-			func() (*Doubt, error) { return l.doubtGone(v, i, t) },
-			func() (*Doubt, error) { return l.doubtKept(v, i, t) },
-		} {
-			d, err := look()
-			if err != nil {
-				return nil, err
-			}
-			if d != nil {
-				doubts = append(doubts, *d)
-			}
-		}
-		break
 	}
-	return doubts, nil
+	var warnings []RetentionWarning
+	for _, check := range []func(*view, int, retentionClock) (*RetentionWarning, error){l.warnOfDeleted, l.warnOfKept} {
+		w, err := check(v, kept, t)
+		if err != nil {
+			return nil, err
+		}
+		if w != nil {
+			warnings = append(warnings, *w)
+		}
+	}
+	return warnings, nil
 }
 
 // doubtGone looks at the newest of the segments before i, which go: if it was written to long enough ago, so were the
 // others.
-func (l *Log) doubtGone(v *view, i int, t retainTimes) (*Doubt, error) {
+func (l *Log) warnOfDeleted(v *view, i int, t retentionClock) (*RetentionWarning, error) {
 	if i == 0 {
 		return nil, nil
 	}
@@ -99,17 +93,17 @@ func (l *Log) doubtGone(v *view, i int, t retainTimes) (*Doubt, error) {
 		return nil, err
 	}
 	if largest < 0 {
-		return l.doubt(NoTimestamp, v, i-1)
+		return l.newWarning(NoTimestamp, v, i-1)
 	}
 	modified, err := s.LastModified()
 	if err != nil || t.old(modified.UnixMilli()) || !t.muchLater(modified.UnixMilli(), largest) {
 		return nil, err
 	}
-	return l.doubt(OldOnArrival, v, i-1)
+	return l.newWarning(OldOnArrival, v, i-1)
 }
 
 // doubtKept looks at the first segment that stays.
-func (l *Log) doubtKept(v *view, i int, t retainTimes) (*Doubt, error) {
+func (l *Log) warnOfKept(v *view, i int, t retentionClock) (*RetentionWarning, error) {
 	if i >= len(v.segments) {
 		return nil, nil
 	}
@@ -121,9 +115,9 @@ func (l *Log) doubtKept(v *view, i int, t retainTimes) (*Doubt, error) {
 	case err != nil:
 		return nil, err
 	case largest < 0:
-		return l.doubt(NoTimestamp, v, i)
+		return l.newWarning(NoTimestamp, v, i)
 	case t.muchLater(largest, t.nowMs):
-		return l.doubt(FutureTimestamp, v, i)
+		return l.newWarning(FutureTimestamp, v, i)
 	case i+1 >= len(v.segments):
 		return nil, nil
 	}
@@ -134,21 +128,21 @@ func (l *Log) doubtKept(v *view, i int, t retainTimes) (*Doubt, error) {
 	if err != nil || next < 0 || !t.old(next) || !t.muchLater(largest, next) {
 		return nil, err
 	}
-	return l.doubt(YoungRecord, v, i)
+	return l.newWarning(YoungRecord, v, i)
 }
 
 // doubt makes a doubt about a segment, with the record that decides.
-func (l *Log) doubt(kind DoubtKind, v *view, i int) (*Doubt, error) {
+func (l *Log) newWarning(kind WarningKind, v *view, i int) (*RetentionWarning, error) {
 	s := v.segments[i]
-	d := &Doubt{Kind: kind, Segment: s.BaseOffset(), Offset: s.BaseOffset()}
+	w := &RetentionWarning{Kind: kind, Segment: s.BaseOffset(), Offset: s.BaseOffset()}
 	if !l.acquire(v, s) {
 		return nil, nil // it went meanwhile
 	}
 	defer s.Release()
 	if kind == NoTimestamp {
 		modified, err := s.LastModified()
-		d.Timestamp = modified.UnixMilli()
-		return d, err
+		w.Timestamp = modified.UnixMilli()
+		return w, err
 	}
 	end, err := v.endOf(i)
 	if err != nil {
@@ -159,11 +153,11 @@ func (l *Log) doubt(kind DoubtKind, v *view, i int) (*Doubt, error) {
 	if found, ok, err = s.MaxTimestamp(end); err != nil {
 		return nil, err
 	}
-	if d.Timestamp, err = s.Largest(); ok {
-		d.Offset, d.Timestamp = found.Offset, found.Timestamp
+	if w.Timestamp, err = s.Largest(); ok {
+		w.Offset, w.Timestamp = found.Offset, found.Timestamp
 	}
-	d.Unit = unitOf(d.Timestamp, l.o.Clock().UnixMilli())
-	return d, err
+	w.Unit = unitOf(w.Timestamp, l.o.Clock().UnixMilli())
+	return w, err
 }
 
 // unitOf guesses the unit of a timestamp that makes no sense in ms: "seconds", "microseconds" or "nanoseconds"; "" when

@@ -41,31 +41,19 @@ func (l *Log) failUnlessFull(what string, err error) error {
 }
 
 // roomAgain notes a change that succeeded.
-func (l *Log) roomAgain() {
+func (l *Log) clearDiskFull() {
 	if l.full.Load() && l.full.CompareAndSwap(true, false) {
 		l.o.Logger.Info("the disk has room again")
 	}
 }
 
 // undo takes back what a failed append wrote, and tells how the append failed. An error while it does is final.
-func (l *Log) undo(w *write, m segment.Mark, what string, cause error) error {
+func (l *Log) undo(w *write, savepoint segment.Savepoint, what string, cause error) error {
 	if !IsFull(cause) {
 		return l.fail(what, cause)
 	}
-	if err := w.segment.Undo(m, w.first.BaseOffset); err != nil {
+	if err := w.segment.Undo(savepoint, w.first.BaseOffset); err != nil {
 		return l.fail(what, fmt.Errorf("%w, and undo it: %w", cause, err))
 	}
 	return l.failUnlessFull(what, cause)
-}
-
-// flushEpochs writes the leader epochs, if need be. A full disk puts it off to the next append: the file is behind the
-// log then, which a recovery makes up for. The caller holds mu.
-func (l *Log) flushEpochs() error {
-	err := l.epochs.Flush()
-	l.epochsLate = err != nil
-	if IsFull(err) {
-		l.o.Logger.Warn("leader epochs are written later", "error", err)
-		return nil
-	}
-	return err
 }

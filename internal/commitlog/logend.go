@@ -1,8 +1,8 @@
 package commitlog
 
 import (
+	"tidemark/internal/batchlog"
 	"tidemark/internal/segment"
-	"tidemark/record"
 )
 
 // knownEnd is an offset that the log is known to have reached, 0 when nothing tells. After a clean stop it is where the
@@ -26,14 +26,14 @@ func (l *Log) knownEnd(found *listing) int64 {
 }
 
 // ending is how a log ends.
-type ending struct {
+type logEnd struct {
 	offset int64 // the log end offset
 	pos    int64 // the length of the last segment
 	// leave says that appends must not go on in the last segment: records are missing at its end, or it is damaged.
 	//
 	// Kafka: a recovery begins with the segment that holds the recovery point, and deletes all from the first bad batch
 	// on.
-	leave bool
+	needsRoll bool
 }
 
 // findEnd finds out how a log ends whose segments are in order. It is never below what the log is known to have
@@ -41,24 +41,24 @@ type ending struct {
 //
 // Kafka: it ends where the headers of the last batches say, and at the base of the last segment when the offset index
 // reaches further than the batches do.
-func (l *Log) findEnd(segments []*segment.Segment) (e ending, err error) {
+func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 	e.offset = l.o.StartOffset
 	if len(segments) > 0 {
 		last := segments[len(segments)-1]
-		if e, err = l.endOfLast(last, segments); err != nil {
+		if e, err = l.recoverEnd(last, segments); err != nil {
 			return e, err
 		}
-		e.leave = last.Damaged() && !l.o.Gapless
+		e.needsRoll = last.Damaged() && !l.o.Gapless
 	}
-	if l.o.Clean && e.offset < l.reached {
+	if l.o.Clean && e.offset < l.opening.knownEnd {
 		l.o.Logger.Error("records are missing at the end of a log that was closed in good order; their offsets are not "+
-			"given out again", "first_offset", e.offset, "next_offset", l.reached)
-		e.offset, e.leave = l.reached, true
+			"given out again", "first_offset", e.offset, "next_offset", l.opening.knownEnd)
+		e.offset, e.needsRoll = l.opening.knownEnd, true
 	}
 	return e, nil
 }
 
-func (l *Log) endOfLast(last *segment.Segment, segments []*segment.Segment) (e ending, err error) {
+func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e logEnd, err error) {
 	size, err := last.Size()
 	if err != nil {
 		return e, err
@@ -71,23 +71,23 @@ func (l *Log) endOfLast(last *segment.Segment, segments []*segment.Segment) (e e
 	if err != nil {
 		return e, err
 	}
-	return l.judgeTail(last, r)
+	return l.keepOrCutTail(last, r)
 }
 
 // judgeTail decides about the bytes behind the last good batch of a log. Where records are known to have been there
 // they are damage, and stay; else they are cut.
-func (l *Log) judgeTail(last *segment.Segment, r segment.Recovered) (ending, error) {
-	e := ending{offset: r.NextOffset, pos: r.SizeBytes}
+func (l *Log) keepOrCutTail(last *segment.Segment, r segment.Recovered) (logEnd, error) {
+	e := logEnd{offset: r.NextOffset, pos: r.SizeBytes}
 	if r.CutBytes == 0 {
 		return e, nil
 	}
-	reached := l.reached
+	reached := l.opening.knownEnd
 	if l.o.Clean && reached < r.NextOffset { // nothing tells where the log ended, but the batches themselves
 		reached = endByHeaders(last, r)
 	}
 	if reached > r.NextOffset {
 		last.KeepTail(r, reached)
-		return ending{offset: reached, pos: r.SizeBytes + r.CutBytes}, nil
+		return logEnd{offset: reached, pos: r.SizeBytes + r.CutBytes}, nil
 	}
 	return e, l.cut(last, r)
 }
@@ -96,16 +96,13 @@ func (l *Log) judgeTail(last *segment.Segment, r segment.Recovered) (ending, err
 // 0 when something else lies there.
 func endByHeaders(s *segment.Segment, r segment.Recovered) int64 {
 	end := r.SizeBytes + r.CutBytes
-	sc := record.NewScanner(s.Log(), r.SizeBytes, end)
+	var batches batchlog.Reader
+	batches.Reset(s.Log(), r.SizeBytes, end, batchlog.Options{Base: r.NextOffset, Limit: batchlog.NoLimit})
 	next := r.NextOffset
-	for sc.Next() {
-		h := sc.Header()
-		if h.BaseOffset < next || h.LastOffset < h.BaseOffset {
-			return 0
-		}
-		next = h.NextOffset()
+	for batches.Next() {
+		next = batches.Header().NextOffset()
 	}
-	if sc.Err() != nil || sc.End() != end {
+	if batches.Err() != nil || batches.End() != end {
 		return 0
 	}
 	return next

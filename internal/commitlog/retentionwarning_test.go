@@ -19,7 +19,7 @@ func TestRetentionDoubts(t *testing.T) {
 		name      string
 		retention int64
 		segments  []segment // arrived: t0 when nil
-		want      []Doubt
+		want      []RetentionWarning
 		deleted   int
 	}{
 		{"all is well", 60 * minute, []segment{
@@ -27,26 +27,26 @@ func TestRetentionDoubts(t *testing.T) {
 		{"clocks differ", minute, []segment{at(t0 + 30_000), at(t0)}, nil, 0},
 		{"a future timestamp", minute, []segment{
 			{ts: []int64{t0 - 10*minute, t0 + 50*minute, t0}}, at(t0 - 10*minute), at(t0 - 10*minute), at(t0 - 10*minute)},
-			[]Doubt{{FutureTimestamp, 0, 1, t0 + 50*minute, ""}}, 0},
+			[]RetentionWarning{{FutureTimestamp, 0, 1, t0 + 50*minute, ""}}, 0},
 		{"microseconds", day, []segment{at(t0), {ts: []int64{t0 * 1000}}, at(t0)},
 			nil, 0},
 		{"microseconds first", day, []segment{{ts: []int64{t0 * 1000, t0}}, at(t0)},
-			[]Doubt{{FutureTimestamp, 0, 0, t0 * 1000, "microseconds"}}, 0},
+			[]RetentionWarning{{FutureTimestamp, 0, 0, t0 * 1000, "microseconds"}}, 0},
 		{"nanoseconds", day, []segment{at(t0 * 1_000_000)},
-			[]Doubt{{FutureTimestamp, 0, 0, t0 * 1_000_000, "nanoseconds"}}, 0},
+			[]RetentionWarning{{FutureTimestamp, 0, 0, t0 * 1_000_000, "nanoseconds"}}, 0},
 		{"seconds", day, []segment{at(t0 / 1000), {ts: []int64{t0/1000 + 1, t0/1000 + 3, t0 / 1000}}, at(t0)},
-			[]Doubt{{OldOnArrival, 1, 2, t0/1000 + 3, "seconds"}}, 2},
-		{"seconds alone", day, []segment{at(t0 / 1000)}, []Doubt{{OldOnArrival, 0, 0, t0 / 1000, "seconds"}}, 1},
+			[]RetentionWarning{{OldOnArrival, 1, 2, t0/1000 + 3, "seconds"}}, 2},
+		{"seconds alone", day, []segment{at(t0 / 1000)}, []RetentionWarning{{OldOnArrival, 0, 0, t0 / 1000, "seconds"}}, 1},
 		{"old events", 7 * day, []segment{at(t0 - 10*day), at(t0 - 9*day), at(t0 - 8*day), at(t0 - 6*day)},
-			[]Doubt{{OldOnArrival, 2, 2, t0 - 8*day, ""}}, 3},
+			[]RetentionWarning{{OldOnArrival, 2, 2, t0 - 8*day, ""}}, 3},
 		{"out of order", 60 * minute, []segment{at(t0), at(t0 - 120*minute), at(t0)},
-			[]Doubt{{YoungRecord, 0, 0, t0, ""}}, 0},
+			[]RetentionWarning{{YoungRecord, 0, 0, t0, ""}}, 0},
 		{"gone, then held back", 60 * minute, []segment{at(t0 - 120*minute), at(t0 + 120*minute), at(t0 - 120*minute)},
-			[]Doubt{{OldOnArrival, 0, 0, t0 - 120*minute, ""}, {FutureTimestamp, 1, 1, t0 + 120*minute, ""}}, 1},
+			[]RetentionWarning{{OldOnArrival, 0, 0, t0 - 120*minute, ""}, {FutureTimestamp, 1, 1, t0 + 120*minute, ""}}, 1},
 		{"no timestamps, new", minute, []segment{at(-1), at(-1), at(t0)},
-			[]Doubt{{NoTimestamp, 0, 0, t0, ""}}, 0},
+			[]RetentionWarning{{NoTimestamp, 0, 0, t0, ""}}, 0},
 		{"no timestamps, old", minute, []segment{{[]int64{-1}, []int64{t0 - 2*minute}}, at(t0)},
-			[]Doubt{{NoTimestamp, 0, 0, t0 - 2*minute, ""}}, 1},
+			[]RetentionWarning{{NoTimestamp, 0, 0, t0 - 2*minute, ""}}, 1},
 		{"no retention by time", -1, []segment{at(t0 * 1000), at(t0)}, nil, 0},
 	}
 	for _, test := range tests {
@@ -67,9 +67,9 @@ func TestRetentionDoubts(t *testing.T) {
 				}
 			}
 			w.nowMs = t0
-			doubts, err := w.log.RetentionDoubts(w.clock())
+			warnings, err := w.log.RetentionWarnings(w.clock())
 			must(t, err)
-			if d := cmp.Diff(test.want, doubts); d != "" {
+			if d := cmp.Diff(test.want, warnings); d != "" {
 				t.Error(d)
 			}
 			n, err := w.log.DeleteOldSegments(w.clock())
@@ -83,7 +83,7 @@ func TestRetentionDoubts(t *testing.T) {
 
 // TestManySegmentsGoInSteps: between the steps of a long deletion appends get on, and all goes that must.
 func TestManySegmentsGoInSteps(t *testing.T) {
-	for _, n := range []int{deletedAtOnce - 1, deletedAtOnce, deletedAtOnce + 1, 3*deletedAtOnce + 7} {
+	for _, n := range []int{maxPerDeletion - 1, maxPerDeletion, maxPerDeletion + 1, 3*maxPerDeletion + 7} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			w := newWorld(smallConfig())
 			w.cfg.RetentionMs = 1000

@@ -1,7 +1,6 @@
 package commitlog_test
 
 import (
-	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -10,9 +9,9 @@ import (
 	"tidemark/vfs"
 )
 
-// TestTolerantAnswers opens every golden directory, the damaged ones too, for reading only: it must open, answer as
-// the same directory opened by a broker after a clean stop where that one opens, refuse changes and write nothing.
-func TestTolerantAnswers(t *testing.T) {
+// TestReaderAnswers opens every golden directory, the damaged ones too, for reading only: it must open, answer as
+// the same directory opened by a broker after a clean stop where that one opens, and write nothing.
+func TestReaderAnswers(t *testing.T) {
 	for _, c := range golden.Cases(t) {
 		for _, tree := range []golden.Tree{golden.Dir0, golden.Before, golden.After} {
 			if !c.Has(tree) {
@@ -23,17 +22,14 @@ func TestTolerantAnswers(t *testing.T) {
 				dir := "/data/" + c.PartitionName()
 				c.CopyTo(t, fsys, tree, dir)
 				before := fsys.String()
-				log, err := commitlog.OpenTolerant(commitlog.Options{
+				log, err := commitlog.OpenReader(commitlog.Options{
 					FS: fsys, Dir: dir, Topic: c.Info.Topic, Config: commitlog.DefaultConfig(),
 				})
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer log.Abandon() //nolint:errcheck // read only
-				compareTolerant(t, c, tree, fsys, dir, log)
-				if err := log.Roll(); !errors.Is(err, commitlog.ErrReadOnly) {
-					t.Errorf("roll: %v", err)
-				}
+				defer log.Close()
+				compareReader(t, c, tree, fsys, dir, log)
 				if after := fsys.String(); after != before {
 					t.Errorf("the directory was changed:\n%s\nbefore:\n%s", after, before)
 				}
@@ -42,7 +38,7 @@ func TestTolerantAnswers(t *testing.T) {
 	}
 }
 
-func compareTolerant(t *testing.T, c golden.Case, tree golden.Tree, fsys *vfs.Mem, dir string, log *commitlog.Log) {
+func compareReader(t *testing.T, c golden.Case, tree golden.Tree, fsys *vfs.Mem, dir string, log *commitlog.Reader) {
 	var times []int64
 	if !c.Refused() {
 		for _, q := range c.ListOffsets(t) {
@@ -51,7 +47,7 @@ func compareTolerant(t *testing.T, c golden.Case, tree golden.Tree, fsys *vfs.Me
 			}
 		}
 	}
-	answers := func(l *commitlog.Log) (out []commitlog.Found) {
+	answers := func(l *commitlog.Reader) (out []commitlog.Found) {
 		for _, ts := range times {
 			f, _, err := l.OffsetForTime(ts, l.EndOffset(), nil)
 			if err != nil {
@@ -70,7 +66,7 @@ func compareTolerant(t *testing.T, c golden.Case, tree golden.Tree, fsys *vfs.Me
 		t.Fatal(err)
 	}
 	defer open.Abandon() //nolint:errcheck // thrown away
-	want := answers(open)
+	want := answers(&open.Reader)
 	for i, ts := range times {
 		if got[i] != want[i] && !(tree == golden.Before && want[i] == commitlog.Found{}) {
 			t.Errorf("time %d: %+v, opened for writing %+v", ts, got[i], want[i])

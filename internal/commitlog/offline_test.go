@@ -12,14 +12,14 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// claimWorlds are folders without seals whose segments are passed over by what their time indexes claim: of rising
+// unsealedWorlds are folders without seals whose segments are passed over by what their time indexes claim: of rising
 // times, with times that go back within a segment, and with an outlier, in the first segment's middle or at its end.
-func claimWorlds(t *testing.T) map[string]*world {
+func unsealedWorlds(t *testing.T) map[string]*world {
 	worlds := make(map[string]*world)
 	for name, times := range map[string][]int64{
 		"rising":         {0, 10, 20, 1000, 1010, 1020, 2000, 2010, 2020, 3000, 3010},
@@ -46,9 +46,9 @@ func claimWorlds(t *testing.T) map[string]*world {
 	return worlds
 }
 
-// TestPassOver looks up every time in folders with intact and with damaged time indexes: one flipped bit of any byte,
+// TestOffsetForTimeOnce looks up every time in folders with intact and with damaged time indexes: one flipped bit of any byte,
 // entries cut off, zeros, no file, in one segment and in all of them. The answer is always that of the log.
-func TestPassOver(t *testing.T) {
+func TestOffsetForTimeOnce(t *testing.T) {
 	damages := map[string]func(b []byte) []byte{
 		"none": func(b []byte) []byte { return b },
 		"gone": func([]byte) []byte { return nil },
@@ -79,23 +79,23 @@ func TestPassOver(t *testing.T) {
 			return b
 		}
 	}
-	for name, w := range claimWorlds(t) {
+	for name, w := range unsealedWorlds(t) {
 		indexes := files(t, w.mem, worldDir)
 		for file := range indexes {
-			if !strings.HasSuffix(file, segment.TimeSuffix) {
+			if !strings.HasSuffix(file, layout.TimeIndex) {
 				delete(indexes, file)
 			}
 		}
 		for damage, change := range damages {
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, change([]byte(content))))
-				must(t, w.checkPassOver(name, damage, file))
+				must(t, w.checkOffsetForTimeOnce(name, damage, file))
 				must(t, spoilFile(w.mem, file, []byte(content)))
 			}
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, change([]byte(content))))
 			}
-			must(t, w.checkPassOver(name, damage, "all"))
+			must(t, w.checkOffsetForTimeOnce(name, damage, "all"))
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, []byte(content)))
 			}
@@ -110,18 +110,15 @@ func spoilFile(fsys vfs.FS, file string, content []byte) error {
 	return vfs.WriteFileAtomic(fsys, worldDir+"/"+file, content)
 }
 
-// checkPassOver looks each time up in a log of its own.
-func (w *world) checkPassOver(what ...string) error {
+// checkOffsetForTimeOnce looks each time up in a log of its own.
+func (w *world) checkOffsetForTimeOnce(what ...string) error {
 	for i, r := range append(slices.Clone(w.acked), row{ts: 0}, row{ts: 1 << 60}) {
 		ts := r.ts + int64(i%2)
-		l, err := OpenTolerant(Options{FS: w.mem, Dir: worldDir, Topic: "t", Config: w.cfg})
+		l, err := OpenReader(Options{FS: w.mem, Dir: worldDir, Topic: "t", Config: w.cfg})
 		if err != nil {
 			return err
 		}
-		if err := l.PassOver(ts); err != nil {
-			return err
-		}
-		found, ok, err := l.OffsetForTime(ts, l.EndOffset(), nil)
+		found, ok, err := l.OffsetForTimeOnce(ts, nil)
 		if err != nil {
 			return err
 		}
@@ -129,31 +126,33 @@ func (w *world) checkPassOver(what ...string) error {
 		if ok != (want >= 0) || ok && found.Offset != w.acked[want].offset {
 			return fmt.Errorf("%q: look up %d: %v %+v, records %v", what, ts-t0, ok, found, w.acked)
 		}
-		if err := l.Abandon(); err != nil {
+		if err := l.Close(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// TestPassOverReadsLittle proves that intact, rising segments are passed over by their time indexes alone.
-func TestPassOverReadsLittle(t *testing.T) {
-	w := claimWorlds(t)["rising"]
+// TestOffsetForTimeOnceReadsLittle proves that intact, rising segments are passed over by their time indexes alone.
+func TestOffsetForTimeOnceReadsLittle(t *testing.T) {
+	w := unsealedWorlds(t)["rising"]
 	fsys := &openCounter{FS: w.mem}
-	l, err := OpenTolerant(Options{FS: fsys, Dir: worldDir, Topic: "t", Config: w.cfg})
+	l, err := OpenReader(Options{FS: fsys, Dir: worldDir, Topic: "t", Config: w.cfg})
 	must(t, err)
 	fsys.opened = nil
-	must(t, l.PassOver(t0+2005))
+	if n, err := l.countOlder(t0 + 2005); n != 2 || err != nil {
+		t.Fatalf("%d older segments, error %v", n, err)
+	}
 	slices.Sort(fsys.opened)
 	want := []string{ // each file once; of the segment that is not passed over only the claim
-		segment.Name(0, segment.IndexSuffix), segment.Name(0, segment.LogSuffix), segment.Name(0, segment.TimeSuffix),
-		segment.Name(3, segment.IndexSuffix), segment.Name(3, segment.LogSuffix), segment.Name(3, segment.TimeSuffix),
-		segment.Name(6, segment.TimeSuffix),
+		layout.FileName(0, layout.OffsetIndex), layout.FileName(0, layout.Log), layout.FileName(0, layout.TimeIndex),
+		layout.FileName(3, layout.OffsetIndex), layout.FileName(3, layout.Log), layout.FileName(3, layout.TimeIndex),
+		layout.FileName(6, layout.TimeIndex),
 	}
 	if !slices.Equal(fsys.opened, want) {
 		t.Errorf("opened %q, want %q", fsys.opened, want)
 	}
-	must(t, l.Abandon())
+	must(t, l.Close())
 }
 
 // openCounter notes the names of the files that are opened.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/index"
+	"tidemark/internal/filecache"
 	"tidemark/record"
 	"tidemark/vfs/faultfs"
 )
@@ -29,7 +29,7 @@ func TestReadWhileCrowded(t *testing.T) {
 	must(t, err)
 	whole.Release()
 
-	var held []*index.File
+	var held []*filecache.File
 	for !w.log.o.Files.Crowded() {
 		f := w.log.o.Files.File(w.log.path("cut-test"+strings.Repeat("x", len(held))), syscall.O_RDWR|syscall.O_CREAT)
 		_, err := f.Acquire()

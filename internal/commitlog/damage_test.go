@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -24,12 +24,12 @@ func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
 	}
 	var bases []int64
 	for _, e := range entries {
-		if base, kind, ok := splitName(e.Name()); ok && kind == segment.LogSuffix {
+		if base, kind, ok := layout.ParseFile(e.Name()); ok && kind == layout.Log {
 			bases = append(bases, base)
 		}
 	}
 	for i, base := range bases {
-		rest, err := vfs.ReadFile(w.mem, filepath.Join(worldDir, segment.Name(base, segment.LogSuffix)))
+		rest, err := vfs.ReadFile(w.mem, filepath.Join(worldDir, layout.FileName(base, layout.Log)))
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +51,7 @@ func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
 // spoilBatch changes one byte of the batch with an offset; all batches of the test have one record.
 func spoilBatch(t *testing.T, w *world, base, offset, at int64) {
 	t.Helper()
-	name := filepath.Join(worldDir, segment.Name(base, segment.LogSuffix))
+	name := filepath.Join(worldDir, layout.FileName(base, layout.Log))
 	log, err := vfs.ReadFile(w.mem, name)
 	must(t, err)
 	for pos := int64(0); ; {
@@ -244,7 +244,7 @@ func TestCleanEndStays(t *testing.T) {
 					must(t, w.log.AssignEpoch(3))
 				}
 				must(t, w.close())
-				file := filepath.Join(worldDir, segment.Name(0, segment.LogSuffix))
+				file := filepath.Join(worldDir, layout.FileName(0, layout.Log))
 				log, err := vfs.ReadFile(w.mem, file)
 				must(t, err)
 				must(t, vfs.WriteFileAtomic(w.mem, file, d.spoil(int64(len(log)/6), log)))

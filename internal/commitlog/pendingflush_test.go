@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs/faultfs"
@@ -32,8 +34,8 @@ func openQueued(t *testing.T, w *world, many int) (queue *[]func(), syncs, whole
 	syncAll, err := w.syncAll()
 	must(t, err)
 	w.log, err = Open(Options{
-		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true, SyncAll: syncAll, Many: many,
-		Files: index.NewFileCache(w.fs, 4), Pages: index.NewCache(64 << 10),
+		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true, SyncAll: syncAll, SyncAllMinFiles: many,
+		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		Background: func(task func()) { *queue = append(*queue, task) },
 		After:      func(_ time.Duration, task func()) { w.later = append(w.later, task) },
 	})
@@ -95,7 +97,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	w := newWorld(smallConfig())
 	w.cfg.RetentionMs = 1000
 	queue, _, _ := openQueued(t, w, 8)
-	const n = 3*removedAtOnce + 1
+	const n = 3*maxPerRemoval + 1
 	rollTimes(t, w, n)
 	(*queue)[0]()
 	w.log.UpdateHighWatermark(w.log.EndOffset())
@@ -105,7 +107,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	}
 	deleted := func() (count int) {
 		for name := range files(t, w.mem, worldDir) {
-			if strings.HasSuffix(name, segment.LogSuffix+segment.DeletedSuffix) {
+			if strings.HasSuffix(name, layout.Log+segment.DeletedSuffix) {
 				count++
 			}
 		}
@@ -119,7 +121,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 		task := w.later[0]
 		w.later = w.later[1:]
 		task()
-		if now := deleted(); before-now > removedAtOnce {
+		if now := deleted(); before-now > maxPerRemoval {
 			t.Fatalf("%d segments were removed at once", before-now)
 		} else {
 			before = now

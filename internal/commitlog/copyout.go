@@ -1,0 +1,55 @@
+package commitlog
+
+import (
+	"bytes"
+	"io/fs"
+
+	"tidemark/internal/segment"
+	"tidemark/vfs"
+)
+
+// crowdedBytes is how much of a segment is copied at most where a reader need not get anything.
+const maxCopyBytes = 16 << 10
+
+// copyOut reads the bytes of a slice into memory, so that it keeps no file open while a client takes its time. It is
+// for times at which many files are in use: readers who hold them all could wait for each other. To bound the memory it
+// gives less than was asked for: the first batch if there must be one, else no more than crowdedBytes.
+func (r *Reader) copyOut(out *Slice, s *segment.Segment, first segment.Location, size int64, minOneBatch bool) error {
+	if limit := int64(maxCopyBytes); size > limit {
+		if size = limit; first.SizeBytes > limit {
+			if !minOneBatch {
+				return nil
+			}
+			size = first.SizeBytes
+		}
+	}
+	f, err := s.Pin()
+	if err != nil {
+		return err
+	}
+	defer s.Unpin()
+	own := Slice{File: f, Pos: first.Pos, SizeBytes: int(size), SegmentBase: out.SegmentBase}
+	content, err := own.Bytes()
+	if err != nil {
+		return err
+	}
+	out.FirstBatchCut = size < first.SizeBytes
+	out.File, out.Pos, out.SizeBytes = memoryRange{bytes.NewReader(content), first.Pos}, first.Pos, int(size)
+	return nil
+}
+
+// copied is a range of a file in memory, with the positions of the file. It can only be read.
+type memoryRange struct {
+	content *bytes.Reader
+	from    int64
+}
+
+func (c memoryRange) ReadAt(p []byte, pos int64) (int, error) { return c.content.ReadAt(p, pos-c.from) }
+func (c memoryRange) WriteAt([]byte, int64) (int, error)      { return 0, fs.ErrPermission }
+func (c memoryRange) Close() error                            { return nil }
+func (c memoryRange) Stat() (fs.FileInfo, error)              { return nil, fs.ErrInvalid }
+func (c memoryRange) Truncate(int64) error                    { return fs.ErrPermission }
+func (c memoryRange) Sync() error                             { return nil }
+func (c memoryRange) Fd() (fd uintptr, ok bool)               { return 0, false }
+
+var _ vfs.File = memoryRange{}

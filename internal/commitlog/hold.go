@@ -1,0 +1,61 @@
+package commitlog
+
+import (
+	"slices"
+
+	"tidemark/internal/index"
+	"tidemark/internal/segment"
+)
+
+// Held is a log at one moment, for compaction. Its segments keep their bytes until they are released.
+type Held struct {
+	Segments   []*segment.Segment // oldest first; the last one is appended to
+	Start, End int64              // log start and log end offset
+	LastStable int64              // below it every transaction is decided, and nothing above the high watermark lies
+
+	log      *Log
+	released int
+}
+
+// Hold takes a reference on every segment. The caller must call [Held.Release]. The error is ErrClosed.
+func (l *Log) Hold() (*Held, error) {
+	for !l.closed.Load() {
+		v := l.view.Load()
+		h := &Held{
+			Segments: v.segments, Start: l.StartOffset(), End: v.end,
+			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, released: len(v.segments),
+		}
+		for i, s := range slices.Backward(v.segments) {
+			if !l.acquire(v, s) {
+				break
+			}
+			h.released = i
+		}
+		if h.released == 0 {
+			return h, nil
+		}
+		h.drop()
+		if l.view.Load() == v && l.closed.Load() {
+			break
+		}
+	}
+	return nil, ErrClosed
+}
+
+// drop releases what was acquired, from the end of the list, when not all could be.
+func (h *Held) drop() {
+	release(h.Segments[h.released:])
+}
+
+// Release lets go of the first n segments, or of all when there are fewer; those released already count.
+func (h *Held) Release(n int) {
+	for ; h.released < min(n, len(h.Segments)); h.released++ {
+		h.Segments[h.released].Release()
+	}
+}
+
+// Aborted lists the aborted transactions that touch [from, to) and end in segment i or a later one. Errors are the
+// disk's.
+func (h *Held) Aborted(i int, from, to int64) ([]index.AbortedTxn, error) {
+	return h.log.collectAborted(h.Segments[i:], from, to)
+}

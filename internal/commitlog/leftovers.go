@@ -1,0 +1,150 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"tidemark/internal/layout"
+	"tidemark/internal/segment"
+)
+
+// finishSwap removes what an interrupted deletion or cleaning left, and completes one whose new files were whole.
+//
+// Kafka: .cleaned files are not trusted, and neither are .swap files from the lowest .cleaned one on, which belong to
+// an unfinished split; any other .swap file replaces the segments in its range of offsets.
+func (r *Reader) finishSwap(found *listing) (*listing, error) {
+	leftovers, swaps := r.classifyLeftovers(found)
+	for _, name := range leftovers {
+		r.o.Logger.Info("remove a leftover file", "file", name)
+		if err := r.o.FS.Remove(r.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	if len(swaps) == 0 {
+		return found, nil
+	}
+	from, to, err := r.swapRange(swaps)
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.o.FS.ReadDir(r.Dir())
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range all {
+		name := e.Name()
+		base, kind, ok := layout.ParseFile(name)
+		if !ok || e.IsDir() || base < from || base >= to || strings.HasSuffix(name, segment.SwapSuffix) ||
+			slices.Contains(leftovers, name) {
+			continue
+		}
+		swap := layout.FileName(base, layout.Log+segment.SwapSuffix)
+		if kind == layout.Snapshot && slices.Contains(swaps, swap) {
+			continue // the state of producers there is that at the start of the replacement
+		}
+		r.o.Logger.Info("remove a file that was replaced", "file", name)
+		if err := r.o.FS.Remove(r.path(name)); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range swaps {
+		r.o.Logger.Info("complete a replacement", "file", name)
+		if err := r.o.FS.Rename(r.path(name), r.path(strings.TrimSuffix(name, segment.SwapSuffix))); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
+		return nil, err
+	}
+	return r.list()
+}
+
+// sortLeftovers tells files to remove from .swap files to complete.
+func (r *Reader) classifyLeftovers(found *listing) (leftovers, swaps []string) {
+	lowestCleaned := int64(-1)
+	for _, name := range found.others {
+		if !strings.HasSuffix(name, segment.CleanedSuffix) {
+			continue
+		}
+		if base, _, ok := layout.ParseFile(name); ok {
+			if lowestCleaned < 0 || base < lowestCleaned {
+				lowestCleaned = base
+			}
+		}
+	}
+	for _, name := range found.others {
+		if !isLeftover(name) { // most are not
+			continue
+		}
+		base, _, numbered := layout.ParseFile(name)
+		switch {
+		case isTemporary(name), numbered && strings.HasSuffix(name, segment.CleanedSuffix):
+			leftovers = append(leftovers, name)
+		case strings.HasSuffix(name, segment.DeletedSuffix):
+			if !strings.HasSuffix(name, ".checkpoint.deleted") { // a snapshot of the metadata log
+				leftovers = append(leftovers, name)
+			}
+		case numbered && strings.HasSuffix(name, segment.SwapSuffix):
+			if lowestCleaned >= 0 && base >= lowestCleaned {
+				leftovers = append(leftovers, name)
+			} else {
+				swaps = append(swaps, name)
+			}
+		}
+	}
+	return leftovers, swaps
+}
+
+// isLeftover tells names that may be leftovers by their ends.
+func isLeftover(name string) bool {
+	return strings.HasSuffix(name, segment.TemporarySuffix) || strings.HasSuffix(name, segment.CleanedSuffix) ||
+		strings.HasSuffix(name, segment.DeletedSuffix) || strings.HasSuffix(name, segment.SwapSuffix)
+}
+
+// isTemporary recognises copies that did not come to their end: of a truncation, and of bytes that are kept.
+func isTemporary(name string) bool {
+	_, kind, ok := layout.ParseFile(name)
+	return ok && kind == layout.Log+segment.TemporarySuffix ||
+		strings.HasPrefix(name, "cut-") && strings.HasSuffix(name, segment.TemporarySuffix)
+}
+
+// swapRange is the range of offsets [from, to) that .swap logs cover.
+//
+// Kafka: an empty one covers nothing there, so that a transaction index of the segment it replaces stays behind.
+func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
+	from, to = int64(1)<<62, -1
+	for _, name := range swaps {
+		base, kind, _ := layout.ParseFile(name)
+		if kind != layout.Log+segment.SwapSuffix {
+			continue
+		}
+		next, err := segment.ScanNextOffset(r.o.Files, r.path(name), base)
+		if err != nil {
+			return 0, 0, err
+		}
+		from, to = min(from, base), max(to, next, base+1)
+	}
+	return from, to, nil
+}
+
+// removeOrphans removes index files without a log.
+func (r *Reader) removeOrphans(found *listing) error {
+	for base, p := range found.present {
+		if _, ok := slices.BinarySearch(found.logs, base); ok {
+			continue
+		}
+		for kind, has := range indexKinds {
+			if p&has == 0 {
+				continue
+			}
+			name := layout.FileName(base, kind)
+			r.o.Logger.Warn("remove an index file without its log", "file", name)
+			if err := r.o.FS.Remove(r.path(name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

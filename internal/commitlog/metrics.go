@@ -1,0 +1,28 @@
+package commitlog
+
+import (
+	"sync/atomic"
+
+	"tidemark/internal/segment"
+)
+
+// Metrics count what logs do; one may serve many logs. All of it may be read at any time.
+type Metrics struct {
+	Segment segment.Metrics
+
+	LookupsByTime      atomic.Int64
+	SegmentsConsidered atomic.Int64
+	SegmentsSearched   atomic.Int64
+	BytesScanned       atomic.Int64 // by look-ups by time
+	Rolls              atomic.Int64
+	Flushes            atomic.Int64
+	SegmentsRecovered  atomic.Int64
+	SegmentsDeleted    atomic.Int64
+	SegmentsCompacted  atomic.Int64 // replaced by what compaction left of them
+	RecoveryBytes      atomic.Int64 // of segments that recovery found to be read
+	RecoveryBytesRead  atomic.Int64 // of these, what it has done with
+	CutBytes           atomic.Int64 // cut by recovery and kept in cut-* files
+	Seals              atomic.Int64 // segments sealed
+	Reread             atomic.Int64 // sealed segments read again
+	DiskFull           atomic.Int64 // changes refused because the disk was full
+}

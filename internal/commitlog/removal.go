@@ -1,0 +1,140 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"sync"
+
+	"tidemark/internal/producerstate"
+	"tidemark/internal/segment"
+)
+
+// deletionQueues holds the segments that retention took out of the view. Their files are first renamed to *.deleted and
+// later removed. Both steps run without Log.mu, so that appends do not wait for the file system.
+type deletionQueues struct {
+	renameMu sync.Mutex // guards toRename and is held during the renames; taken before Log.mu
+	toRename []removedSegment
+
+	removeMu sync.Mutex       // guards toRemove; never held during I/O
+	toRemove []removedSegment // file.delete.delay.ms has passed
+}
+
+// taken is a segment that retention has taken off the list, and its producer snapshot. After a crash they are found
+// under their names, and go again.
+type removedSegment struct {
+	segment  *segment.Segment
+	snapshot string // path; "": none
+}
+
+// dropTaken gives the files of the segments taken names that end in .deleted, and returns those that are done. One
+// whose files cannot be renamed now, and those behind it, are tried again the next time. The caller holds dropMu.
+func (l *Log) renameRemoved() (done []removedSegment, err error) {
+	for len(l.deleting.toRename) > 0 {
+		one := l.deleting.toRename[0]
+		if err := one.segment.Delete(); err != nil {
+			return done, err
+		}
+		if one.snapshot != "" {
+			var err error
+			if one.snapshot, err = producerstate.MarkDeleted(l.o.FS, one.snapshot); err != nil {
+				return done, err
+			}
+		}
+		l.deleting.toRename = l.deleting.toRename[1:]
+		done = append(done, one)
+	}
+	l.deleting.toRename = nil
+	return done, nil
+}
+
+// removedAtOnce is how many segments are removed at once, and removalPauseMs what lies between: a file system may let
+// appends wait that come while it writes down many removals.
+const (
+	maxPerRemoval  = 16
+	removalPauseMs = 10
+)
+
+// removeLater removes the files of segments when file.delete.delay.ms has passed and their last reader is done.
+func (l *Log) removeLater(done []removedSegment) {
+	if len(done) == 0 {
+		return
+	}
+	l.after(l.cfg.Load().FileDeleteDelayMs, func() {
+		l.deleting.removeMu.Lock()
+		first := len(l.deleting.toRemove) == 0
+		l.deleting.toRemove = append(l.deleting.toRemove, done...)
+		l.deleting.removeMu.Unlock()
+		if first {
+			l.removeSome()
+		}
+	})
+}
+
+// removeSome removes what has waited longest, and arranges for the rest.
+func (l *Log) removeSome() {
+	for {
+		l.deleting.removeMu.Lock()
+		some := l.deleting.toRemove[:min(maxPerRemoval, len(l.deleting.toRemove))]
+		l.deleting.removeMu.Unlock()
+		for _, one := range some {
+			one.segment.Release()
+			if one.snapshot != "" {
+				l.removeQuietly(one.snapshot)
+			}
+		}
+		l.deleting.removeMu.Lock()
+		l.deleting.toRemove = l.deleting.toRemove[len(some):]
+		left := len(l.deleting.toRemove)
+		l.deleting.removeMu.Unlock()
+		if left == 0 {
+			return
+		}
+		if l.o.After != nil {
+			l.after(removalPauseMs, l.removeSome)
+			return
+		}
+	}
+}
+
+// removeQuietly removes a file whose time has come; the next start removes it if this fails.
+func (l *Log) removeQuietly(name string) {
+	if err := l.o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		l.o.Logger.Warn("remove a deleted file", "file", name, "error", err)
+	}
+}
+
+// dropSegment dooms a segment and its snapshot.
+func (l *Log) dropSegment(s *segment.Segment) error {
+	if err := l.deleteFiles(s); err != nil {
+		return err
+	}
+	return l.dropSnapshot(s.BaseOffset())
+}
+
+// doom takes a segment out of use: its files are renamed now and removed after file.delete.delay.ms, when the last
+// reader is done. The reference of the list passes to the delayed removal.
+func (l *Log) deleteFiles(s *segment.Segment) error {
+	if err := s.Delete(); err != nil {
+		return err
+	}
+	delay := l.cfg.Load().FileDeleteDelayMs
+	l.afterUnlock(func() { l.after(delay, s.Release) })
+	return nil
+}
+
+// dropSnapshot renames a producer snapshot now and removes it later.
+func (l *Log) dropSnapshot(offset int64) error {
+	path := l.writer.producers.TakeSnapshot(offset)
+	if path == "" {
+		return nil
+	}
+	name, err := producerstate.MarkDeleted(l.o.FS, path)
+	if err != nil || name == "" {
+		return err
+	}
+	delay := l.cfg.Load().FileDeleteDelayMs
+	l.afterUnlock(func() {
+		l.after(delay, func() { l.removeQuietly(name) })
+	})
+	return nil
+}
