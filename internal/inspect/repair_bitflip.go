@@ -45,7 +45,7 @@ func restoreBatch(entry []byte, pos int64) (patch, bool) {
 		from, to = min(from, 8), max(to, magicAt+1)
 	}
 	return patch{pos + int64(from), append([]byte(nil), fixed[from:to]...),
-		"the one flipped bit that the checksum points at"}, true
+		"the flipped bit"}, true
 }
 
 // recordsFit reports whether a batch decodes to as many records as its header says.
