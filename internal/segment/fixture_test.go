@@ -172,7 +172,7 @@ func sized(t testing.TB, base int64, size int, timestamps ...int64) record.Batch
 		for i, ts := range timestamps {
 			value := ""
 			if i == 0 {
-				value = strings.Repeat("v", pad+max(size-len(timestamps)*20-100, 0))
+				value = strings.Repeat("v", pad+max(size-len(timestamps)*20-record.HeaderSize, 0))
 			}
 			if err := b.Append(ts, nil, []byte(value), nil); err != nil {
 				t.Fatal(err)

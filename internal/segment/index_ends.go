@@ -52,12 +52,13 @@ func (s *Segment) checkEnds() (string, error) {
 			return wrongOffsetEntry(e), nil
 		}
 	}
-	return s.checkLargest(size)
+	return s.checkLastBatches(e, size)
 }
 
-// checkLargest compares the last time index entry with its batch and all later batches. If the entry is right, it
-// caches the largest timestamp. A newer batch is acceptable only if its offset is too large for an entry.
-func (s *Segment) checkLargest(size int64) (string, error) {
+// checkLastBatches reads the headers from the last time index entry to the end of the log. That entry must match its
+// batch, no later batch may be newer unless its offset is too large for an entry, and neither index may name an offset
+// past the log. If all is well, it caches the largest timestamp.
+func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64) (string, error) {
 	f := s.files()
 	last, ok, err := f.times.Last()
 	if err != nil {
@@ -78,18 +79,19 @@ func (s *Segment) checkLargest(size int64) (string, error) {
 	defer sc.close()
 	largest := last
 	for met := !ok; sc.next(); {
-		largest = larger(largest, sc.Header().MaxTimestamp, sc.Header().LastOffset)
+		h := sc.Header()
+		largest = larger(largest, h.MaxTimestamp, h.LastOffset)
 		switch {
-		case !met && sc.Header().LastOffset < last.Offset:
+		case !met && h.LastOffset < last.Offset:
 			continue
 		case !met:
 			met = true
-			if sc.Header().MaxTimestamp != last.Timestamp {
+			if h.MaxTimestamp != last.Timestamp {
 				return wrongTimeEntry(last), nil
 			}
-		case sc.Header().MaxTimestamp > last.Timestamp && s.CanHold(sc.Header().LastOffset):
+		case h.MaxTimestamp > last.Timestamp && s.CanHold(h.LastOffset):
 			return fmt.Sprintf("timestamp %d is newer than the last time index entry (%d, %d)",
-				sc.Header().MaxTimestamp, last.Timestamp, last.Offset), nil
+				h.MaxTimestamp, last.Timestamp, last.Offset), nil
 		}
 	}
 	if ok && sc.Batches() == 0 {
@@ -97,6 +99,11 @@ func (s *Segment) checkLargest(size int64) (string, error) {
 	}
 	if err := sc.ioErr(); err != nil {
 		return "", err
+	}
+	// An entry past the log would put the next append out of order. If the log ends in damage, the entry may be right.
+	highest := max(last.Offset, lastOffsetEntry.Offset)
+	if sc.Err() == nil && sc.Batches() > 0 && highest > sc.Header().LastOffset {
+		return fmt.Sprintf("an index entry for offset %d lies past the end of the log", highest), nil
 	}
 	s.setLargest(largest)
 	return "", nil

@@ -35,7 +35,7 @@ func (s *Segment) rebuild(reason string) error {
 	return s.rebuildLocked(reason)
 }
 
-// rebuildLocked rebuilds whatever the trust level is. The caller holds check.mu.
+// rebuildLocked rebuilds regardless of the trust level. The caller holds check.mu.
 func (s *Segment) rebuildLocked(reason string) error {
 	if s.disk.replaced.Load() {
 		return errReplaced
@@ -45,7 +45,8 @@ func (s *Segment) rebuildLocked(reason string) error {
 	if reason == reasonRolled || reason == reasonEmpty {
 		level = slog.LevelInfo
 	}
-	s.env.Logger.Log(context.Background(), level, "rebuild indexes of a segment", "segment", s.LogName(), "reason", reason)
+	s.env.Logger.Log(context.Background(), level, "rebuild indexes of a segment",
+		"segment", s.LogName(), "reason", reason)
 	txnProblem, err := s.rebuildIndexes()
 	if err != nil {
 		return fmt.Errorf("rebuild indexes of segment %020d: %w", s.base, err)

@@ -59,6 +59,7 @@ func (x timeSteps) block(i int) (timestamp, offset int64, pos uint32) {
 func (x timeSteps) first(ts int64) (timestamp, offset int64, ok bool) {
 	n := int(binary.BigEndian.Uint32(x[record.HeaderSize:]))
 	i := sort.Search(n, func(i int) bool { timestamp, _, _ := x.block(i); return timestamp >= ts })
+	// The answer is a later step of block i-1 or, failing that, the first step of block i.
 	steps := x[stepBlocksAt+n*stepBlockBytes:]
 	if i < n {
 		var end uint32

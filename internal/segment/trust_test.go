@@ -147,6 +147,8 @@ func TestWrongIndexesAreRebuilt(t *testing.T) {
 		"empty time index":     {layout.TimeIndex, emptied, true},
 		"wrong last position":  {layout.OffsetIndex, flip(5*8 + 7), true},
 		"wrong last timestamp": {layout.TimeIndex, flip(6*12 + 2), true},
+		"offset past the log":  {layout.OffsetIndex, flip(5 * 8), true},
+		"time past the log":    {layout.TimeIndex, flip(6*12 + 9), true},
 		"empty offset index":   {layout.OffsetIndex, emptied, false},
 		"wrong inner position": {layout.OffsetIndex, flip(2*8 + 7), false},
 		"wrong inner offset":   {layout.TimeIndex, flip(2*12 + 11), false},
