@@ -2,7 +2,7 @@ package record
 
 import "strconv"
 
-// Codec is how the records of an entry are compressed.
+// Codec identifies the compression of an entry's records.
 type Codec int8
 
 // The codecs, by their number in the attributes.
@@ -16,7 +16,7 @@ const (
 
 var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// String is Kafka's name of the codec.
+// String returns Kafka's name of the codec.
 func (c Codec) String() string {
 	if c.Known() {
 		return codecNames[c]
@@ -24,11 +24,10 @@ func (c Codec) String() string {
 	return "codec " + strconv.Itoa(int(c))
 }
 
-// Known reports whether the number stands for a codec (5 to 7 do not).
+// Known reports whether c is a defined codec. The values 5 to 7 are not.
 func (c Codec) Known() bool { return c >= None && c <= Zstd }
 
-// ParseCodec is the codec of a name as in compression.type, and false for
-// another word.
+// ParseCodec returns the codec with the given name, as used in compression.type. It returns false for any other name.
 func ParseCodec(name string) (Codec, bool) {
 	for c, n := range codecNames {
 		if n == name {
@@ -38,18 +37,18 @@ func ParseCodec(name string) (Codec, bool) {
 	return None, false
 }
 
-// TimestampType says whose clock the timestamps are of.
+// TimestampType identifies whose clock set the timestamps.
 type TimestampType int8
 
 // The timestamp types, by their bit in the attributes. Messages of magic 0 have
 // no timestamp at all.
 const (
 	NoTimestampType TimestampType = -1
-	CreateTime      TimestampType = 0 // the producer's
-	LogAppendTime   TimestampType = 1 // the broker's, at append
+	CreateTime      TimestampType = 0 // set by the producer
+	LogAppendTime   TimestampType = 1 // set by the broker when it appends
 )
 
-// String is Kafka's name of the type.
+// String returns Kafka's name of the type.
 func (t TimestampType) String() string {
 	switch t {
 	case CreateTime:
@@ -83,8 +82,7 @@ const (
 	sequenceWrapLimit = 1<<31 - 1
 )
 
-// AddSequence is the sequence number n records after seq; 2147483647 is
-// followed by 0. n must not be negative.
+// AddSequence returns the sequence number n records after seq, wrapping from 2147483647 to 0. n must not be negative.
 func AddSequence(seq, n int32) int32 {
 	if seq > sequenceWrapLimit-n {
 		return n - (sequenceWrapLimit - seq) - 1

@@ -4,8 +4,7 @@ import (
 	"encoding/binary"
 )
 
-// HeaderSize is the length of a magic-2 batch header in bytes, and enough of
-// any entry for [ParseHeader].
+// HeaderSize is the length of a magic-2 batch header in bytes. [ParseHeader] never needs more, whatever the magic.
 const HeaderSize = 61
 
 // Positions in a magic-2 batch:
@@ -44,14 +43,12 @@ const (
 	lengthEnd = 12
 )
 
-// Batch is the bytes of one magic-2 batch, or at least its header. Accessors
-// decode in place and setters rewrite in place. They panic when fewer than
-// HeaderSize bytes are there; [ParseBatch] checks that.
+// Batch holds the bytes of one magic-2 batch, or at least of its header. Its methods read and write these bytes in
+// place. They panic if the slice is shorter than HeaderSize; [ParseBatch] checks the length.
 type Batch []byte
 
-// ParseBatch takes the first entry of b as a magic-2 batch and returns its bytes,
-// which alias b, cut to its length. It returns ErrShort when b ends before it
-// does, and *CorruptError for another magic or an impossible length.
+// ParseBatch returns the magic-2 batch at the start of b, as a subslice of b. It returns ErrShort if b ends inside the
+// batch, and a *CorruptError for another magic or an impossible length.
 func ParseBatch(b []byte) (Batch, error) {
 	h, err := ParseHeader(b)
 	if err != nil {
@@ -70,74 +67,74 @@ func (b Batch) u16(pos int) uint16 { return binary.BigEndian.Uint16(b[pos:]) }
 func (b Batch) u32(pos int) uint32 { return binary.BigEndian.Uint32(b[pos:]) }
 func (b Batch) u64(pos int) uint64 { return binary.BigEndian.Uint64(b[pos:]) }
 
-// BaseOffset is the offset of the first record the batch was made with.
+// BaseOffset returns the offset of the batch's first record, even if compaction has removed that record.
 func (b Batch) BaseOffset() int64 { return int64(b.u64(posBaseOffset)) }
 
-// LastOffset is the offset of the last record the batch was made with.
+// LastOffset returns the offset of the batch's last record, even if compaction has removed that record.
 func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDelta()) }
 
-// NextOffset is LastOffset + 1.
+// NextOffset returns LastOffset + 1.
 func (b Batch) NextOffset() int64 { return b.LastOffset() + 1 }
 
-// SizeBytes is the length of the whole batch by its header.
+// SizeBytes returns the length of the whole batch according to its header.
 func (b Batch) SizeBytes() int { return int(int32(b.u32(posLength))) + lengthEnd }
 
-// LeaderEpoch is the epoch of the leader that appended the batch, -1 if none.
+// LeaderEpoch returns the epoch of the leader that appended the batch, -1 if none.
 func (b Batch) LeaderEpoch() int32 { return int32(b.u32(posLeaderEpoch)) }
 
-// Magic is 2.
+// Magic returns the format version, which is 2.
 func (b Batch) Magic() int8 { return int8(b[posMagic]) }
 
-// CRC is the stored CRC-32C.
+// CRC returns the stored CRC-32C.
 func (b Batch) CRC() uint32 { return b.u32(posCRC) }
 
-// Attributes are the flags, with the bits that Kafka does not use.
+// Attributes returns the flags, including the bits that Kafka does not use.
 func (b Batch) Attributes() int16 { return int16(b.u16(posAttributes)) }
 
-// LastOffsetDelta is LastOffset − BaseOffset. Compaction keeps it.
+// LastOffsetDelta returns LastOffset − BaseOffset. Compaction keeps it.
 func (b Batch) LastOffsetDelta() int32 { return int32(b.u32(posLastOffsetDelta)) }
 
-// BaseTimestamp is what the records' timestamps are relative to: that of the
-// first record, or the delete horizon if HasDeleteHorizon.
+// BaseTimestamp returns the time that the records' timestamps are relative to. It is the first record's timestamp, or
+// the delete horizon if HasDeleteHorizon is true.
 func (b Batch) BaseTimestamp() int64 { return int64(b.u64(posBaseTimestamp)) }
 
-// MaxTimestamp is the largest timestamp of the records, or the append time for
+// MaxTimestamp returns the largest timestamp of the records, or the append time for
 // LogAppendTime; -1 if none.
 func (b Batch) MaxTimestamp() int64 { return int64(b.u64(posMaxTimestamp)) }
 
-// ProducerID is -1 if the producer is not idempotent.
+// ProducerID returns the producer's id, or -1 if the producer is not idempotent.
 func (b Batch) ProducerID() int64 { return int64(b.u64(posProducerID)) }
 
-// ProducerEpoch is -1 if the producer is not idempotent.
+// ProducerEpoch returns the producer's epoch, or -1 if the producer is not idempotent.
 func (b Batch) ProducerEpoch() int16 { return int16(b.u16(posProducerEpoch)) }
 
-// BaseSequence is the sequence number of the first record, -1 if none.
+// BaseSequence returns the sequence number of the first record, -1 if none.
 func (b Batch) BaseSequence() int32 { return int32(b.u32(posBaseSequence)) }
 
-// LastSequence is the sequence number of the last record, -1 if none; numbers
+// LastSequence returns the sequence number of the last record, -1 if none; numbers
 // wrap from 2147483647 to 0.
 func (b Batch) LastSequence() int32 { return lastSequence(b.BaseSequence(), b.LastOffsetDelta()) }
 
-// Count is the number of records in the batch; compaction lowers it down to 0.
+// Count returns the number of records in the batch. After compaction it may be 0.
 func (b Batch) Count() int32 { return int32(b.u32(posCount)) }
 
-// Codec is how Body is compressed.
+// Codec returns the compression of Body.
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & codecMask) }
 
-// TimestampType says whose clock the timestamps are of.
+// TimestampType returns whose clock set the timestamps.
 func (b Batch) TimestampType() TimestampType { return timestampType(b.Attributes()) }
 
 // IsTransactional reports whether the batch is part of a transaction.
 func (b Batch) IsTransactional() bool { return b.Attributes()&transactionalBit != 0 }
 
-// IsControl reports whether the records are Kafka's own (markers).
+// IsControl reports whether the batch holds control records, such as a transaction marker.
 func (b Batch) IsControl() bool { return b.Attributes()&controlBit != 0 }
 
 // HasDeleteHorizon reports whether BaseTimestamp is the time from which the
 // cleaner may drop the batch's tombstones.
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&deleteHorizonBit != 0 }
 
-// Body is the records as stored; it aliases b.
+// Body returns the records as stored; it aliases b.
 func (b Batch) Body() []byte { return b[HeaderSize:] }
 
 // Header decodes all fields at once.
@@ -160,12 +157,10 @@ func (b Batch) SetLeaderEpoch(epoch int32) {
 	binary.BigEndian.PutUint32(b[posLeaderEpoch:], uint32(epoch))
 }
 
-// SetMaxTimestamp rewrites the maximum timestamp and the timestamp type and
-// computes the checksum anew, so b must be the whole batch. When neither
-// changes, no byte does.
+// SetMaxTimestamp rewrites the maximum timestamp and the timestamp type. It recomputes the checksum, so b must be the
+// whole batch. If both values are already set, it changes nothing.
 //
-// Kafka: when either changes, attribute bits above the delete horizon are
-// cleared; otherwise they stay (DefaultRecordBatch.setMaxTimestamp).
+// Kafka: a change also clears the attribute bits above the delete horizon (DefaultRecordBatch.setMaxTimestamp).
 func (b Batch) SetMaxTimestamp(ts int64, t TimestampType) {
 	if b.MaxTimestamp() == ts && b.TimestampType() == t {
 		return

@@ -8,20 +8,20 @@ import (
 	"tidemark/internal/wire"
 )
 
-// BuilderOptions are the header fields of a batch to be made.
-// [DefaultBuilderOptions] has "none" where the zero value would mean something.
+// BuilderOptions hold the header fields of a new batch. Start from [DefaultBuilderOptions], because 0 is a real epoch,
+// producer id and sequence number.
 type BuilderOptions struct {
 	Codec Codec
-	Level int // of the codec, 0 for its default; see AppendCompressed
+	Level int // compression level, or 0 for the codec's default; see AppendCompressed
 
 	TimestampType TimestampType // NoTimestampType is taken as CreateTime
-	AppendTime    int64         // the maximum timestamp when LogAppendTime, ms
+	AppendTime    int64         // in ms; with LogAppendTime it becomes the maximum timestamp
 
 	BaseOffset    int64
-	LeaderEpoch   int32 // -1 none
-	ProducerID    int64 // -1 none
-	ProducerEpoch int16 // -1 none
-	BaseSequence  int32 // -1 none
+	LeaderEpoch   int32 // -1 if none
+	ProducerID    int64 // -1 if none
+	ProducerEpoch int16 // -1 if none
+	BaseSequence  int32 // -1 if none
 
 	Transactional, Control bool
 
@@ -29,14 +29,13 @@ type BuilderOptions struct {
 	HasDeleteHorizon bool
 	DeleteHorizon    int64
 
-	// MaxBytes bounds the memory of the batch: a larger one is only measured, and
-	// Bytes returns nil for it. 0 is no bound.
+	// MaxBytes limits the memory of the batch; 0 means no limit. A larger batch is only measured, and Bytes returns
+	// nil.
 	MaxBytes int
 }
 
-// DefaultBuilderOptions are those of a plain batch as a producer without
-// idempotence sends it: offset 0, CreateTime, uncompressed, and −1 for leader
-// epoch, producer and sequence.
+// DefaultBuilderOptions returns the options of a producer without idempotence: offset 0, CreateTime, no compression,
+// and -1 for leader epoch, producer and sequence.
 func DefaultBuilderOptions() BuilderOptions {
 	return BuilderOptions{
 		LeaderEpoch: NoLeaderEpoch, ProducerID: NoProducerID, ProducerEpoch: NoProducerEpoch, BaseSequence: NoSequence,
@@ -67,12 +66,11 @@ var (
 	// ErrOffset means that a record's offset is not above the last one, or
 	// too far from the batch's base offset.
 	ErrOffset = errors.New("record offset does not fit the batch")
-	// ErrBatchFull means that a batch would pass 2 GiB.
+	// ErrBatchFull means that a batch would exceed 2 GiB.
 	ErrBatchFull = errors.New("batch would be larger than the format allows")
 )
 
-// Builder makes one batch of magic 2 with the bytes that Kafka's would have.
-// The zero Builder is ready for [Builder.Reset].
+// Builder builds a batch of magic 2 with the same encoding as Kafka. Call [Builder.Reset] before using the zero value.
 type Builder struct {
 	o      BuilderOptions
 	body   packer
@@ -90,7 +88,7 @@ func NewBuilder(o BuilderOptions) *Builder {
 	return b
 }
 
-// Reset starts another batch in the memory of the last.
+// Reset starts a new batch and reuses the builder's memory.
 func (b *Builder) Reset(o BuilderOptions) {
 	body := b.body
 	body.reset(packer{codec: o.Codec, magic: 2, level: o.Level, head: HeaderSize, most: o.MaxBytes})
@@ -100,14 +98,14 @@ func (b *Builder) Reset(o BuilderOptions) {
 	}
 }
 
-// Count is the number of records appended.
+// Count returns the number of records appended.
 func (b *Builder) Count() int32 { return b.count }
 
-// SizeBytes is the size of the batch so far, before compression.
+// SizeBytes returns the size of the batch so far, before compression.
 func (b *Builder) SizeBytes() int { return HeaderSize + int(b.body.plain()) }
 
-// Append adds a record at the next offset; key and value may be nil for null.
-// All is copied. Errors: ErrOffset, ErrBatchFull.
+// Append adds a record at the next offset and copies its bytes. A nil key or value means null. It may return ErrOffset
+// or ErrBatchFull.
 func (b *Builder) Append(ts int64, key, value []byte, headers []RecordHeader) error {
 	return b.AppendAt(b.last+1, ts, key, value, headers)
 }
@@ -158,8 +156,8 @@ func (b *Builder) add(n int, tsDelta int64, offsetDelta int32, key, value []byte
 	return nil
 }
 
-// SetLastOffset says that the batch ends at offset although its last record may
-// lie before, as a compacted batch does. ErrOffset if it would not.
+// SetLastOffset makes the batch end at offset, which may be after its last record, as in a compacted batch. It returns
+// ErrOffset if the offset does not fit the batch.
 func (b *Builder) SetLastOffset(offset int64) error {
 	if offset < b.last || offset-b.o.BaseOffset > math.MaxInt32 {
 		return ErrOffset
@@ -168,9 +166,8 @@ func (b *Builder) SetLastOffset(offset int64) error {
 	return nil
 }
 
-// Bytes completes the batch and returns it, or nil without a record and for a
-// batch above MaxBytes. The bytes are the builder's until Reset. It panics for a
-// codec that does not exist.
+// Bytes completes the batch and returns it. The result is valid until Reset. It is nil if the batch has no records or
+// exceeds MaxBytes. Bytes panics if the codec is unknown.
 func (b *Builder) Bytes() []byte {
 	if b.count == 0 {
 		return nil
@@ -190,8 +187,7 @@ func (b *Builder) Bytes() []byte {
 	return batch
 }
 
-// BatchBytes is the size of the batch that Bytes completed, also of one above
-// MaxBytes.
+// BatchBytes returns the size of the batch that Bytes completed, even if the batch exceeds MaxBytes.
 func (b *Builder) BatchBytes() int64 { return b.size }
 
 func (b *Builder) putHeader(batch []byte, maxTs int64) {
@@ -222,10 +218,8 @@ func (h Header) put(batch []byte) {
 	putCRC(batch)
 }
 
-// EmptyBatch returns the bare header that stays of a magic-2 batch when
-// compaction removed all its records but its producer's sequence, or its last
-// offset, is still needed: count 0, uncompressed, base timestamp −1, the rest
-// kept.
+// EmptyBatch returns a magic-2 batch without records. Compaction leaves such a batch when the producer's sequence or
+// the last offset is still needed. It has count 0, no compression, base timestamp -1, and the other fields of h.
 func EmptyBatch(h Header) Batch {
 	b := make(Batch, HeaderSize)
 	h.SizeBytes, h.Count, h.BaseTimestamp = HeaderSize, 0, NoTimestamp

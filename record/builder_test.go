@@ -111,7 +111,7 @@ func drawRecord(t *rapid.T, offset int64) Record {
 	return r
 }
 
-// What was built is what is read, whatever the codec and level.
+// Every codec and level reads back the records that were built.
 func TestBuilderRoundTrip(t *testing.T) {
 	var b Builder
 	rapid.Check(t, func(t *rapid.T) {
@@ -158,8 +158,8 @@ func readAllRapid(t *rapid.T, entry []byte) (list []Record) {
 	return list
 }
 
-// Every golden batch with its own timestamps, built anew from its records, has
-// the same bytes, or when compressed the same header fields and records.
+// Rebuilding a golden CreateTime batch from its records gives the same bytes. For a compressed batch it gives the same
+// header fields and records.
 func TestGoldenBatchesRebuilt(t *testing.T) {
 	equal, alike := 0, 0
 	var b Builder

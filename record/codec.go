@@ -6,14 +6,12 @@ import (
 	"sync"
 )
 
-// DefaultMaxBytes bounds what one entry may decompress to when the caller names
-// no bound: 256 MiB.
+// DefaultMaxBytes is the default limit on the decompressed size of one entry: 256 MiB.
 const DefaultMaxBytes = 256 << 20
 
-// AppendCompressed compresses src as one body of a batch, in the framing that
-// Kafka's own writer uses, and appends it to dst. None copies. level is that of
-// compression.<codec>.level, 0 (and gzip's −1) standing for the default; a level
-// out of range is brought into it. An unknown codec is a *CodecError.
+// AppendCompressed compresses src as the body of a batch, with the same framing as Kafka, and appends it to dst. The
+// codec None copies src. level is as in compression.<codec>.level: 0 (or -1 for gzip) selects the default, and a level
+// out of range is clamped. An unknown codec gives a *CodecError.
 func AppendCompressed(dst []byte, c Codec, level int, src []byte) ([]byte, error) {
 	return appendCompressed(dst, c, 2, level, src)
 }
@@ -29,9 +27,8 @@ func appendCompressed(dst []byte, c Codec, magic int8, level int, src []byte) ([
 	return e.add(dst, src, true)
 }
 
-// AppendDecompressed appends to dst what the body src of a batch decompresses
-// to. More than maxBytes of it (DefaultMaxBytes if 0) is ErrTooLarge, and a body
-// that is no stream of the codec *CodecError.
+// AppendDecompressed decompresses the batch body src and appends the result to dst. It returns ErrTooLarge if the
+// result exceeds maxBytes (DefaultMaxBytes if 0), and a *CodecError if src is not valid for the codec.
 func AppendDecompressed(dst []byte, c Codec, src []byte, maxBytes int64) ([]byte, error) {
 	return appendDecompressed(dst, c, 2, src, IterOptions{MaxBytes: maxBytes})
 }

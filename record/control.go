@@ -7,11 +7,10 @@ import (
 	"tidemark/internal/wire"
 )
 
-// ControlType says what a control record stands for.
+// ControlType identifies the kind of a control record.
 type ControlType int16
 
-// The control types. The last five occur in the metadata log and its snapshots
-// only; readers pass over types they do not know.
+// The control types. The last five occur only in the metadata log and its snapshots. Readers skip unknown types.
 const (
 	ControlAbort          ControlType = 0
 	ControlCommit         ControlType = 1
@@ -26,7 +25,7 @@ var controlNames = [...]string{
 	"ABORT", "COMMIT", "LEADER_CHANGE", "SNAPSHOT_HEADER", "SNAPSHOT_FOOTER", "KRAFT_VERSION", "KRAFT_VOTERS",
 }
 
-// String is Kafka's name of the type.
+// String returns Kafka's name of the type.
 func (t ControlType) String() string {
 	if t >= 0 && int(t) < len(controlNames) {
 		return controlNames[t]
@@ -34,15 +33,15 @@ func (t ControlType) String() string {
 	return "UNKNOWN"
 }
 
-// ControlKey is the key of a control record:
+// ControlKey returns the key of a control record:
 //
 //	int16 version 0, int16 type
 func ControlKey(t ControlType) []byte {
 	return binary.BigEndian.AppendUint16([]byte{0, 0}, uint16(t))
 }
 
-// ParseControlKey is the type in a control record's key. A key of fewer than
-// four bytes or a negative version is an *InvalidRecordError.
+// ParseControlKey returns the type in a control record's key. If the key is shorter than four bytes or has a negative
+// version, it returns an *InvalidRecordError.
 func ParseControlKey(key []byte) (ControlType, error) {
 	if len(key) < 4 {
 		return 0, invalid("Invalid value size found for end control record key. Must have at least 4 bytes, "+
@@ -57,7 +56,7 @@ func ParseControlKey(key []byte) (ControlType, error) {
 // ControlMessage is the value of a control record: [EndTxn], [LeaderChange],
 // [SnapshotHeader], [SnapshotFooter], [KRaftVersion] or [Voters].
 type ControlMessage interface {
-	// ControlType says which one it is.
+	// ControlType returns the kind of the message.
 	ControlType() ControlType
 	// AppendTo appends the record's value to b.
 	AppendTo(b []byte) []byte
@@ -69,8 +68,7 @@ func (b *Builder) AppendControl(ts int64, m ControlMessage) error {
 	return b.Append(ts, ControlKey(m.ControlType()), m.AppendTo(nil), nil)
 }
 
-// ControlBatch makes one control batch of the messages, in order. o.Control is
-// taken as set.
+// ControlBatch builds a control batch that holds the messages in order. The caller need not set o.Control.
 func ControlBatch(o BuilderOptions, ts int64, messages ...ControlMessage) (Batch, error) {
 	o.Control = true
 	b := NewBuilder(o)
@@ -82,8 +80,8 @@ func ControlBatch(o BuilderOptions, ts int64, messages ...ControlMessage) (Batch
 	return b.Bytes(), nil
 }
 
-// EndTxnMarker makes the batch that ends a transaction in a partition. Of o it
-// takes the base offset, leader epoch, producer id and epoch, and timestamp type.
+// EndTxnMarker builds the batch that ends a transaction in a partition. It uses the base offset, leader epoch, producer
+// id, producer epoch and timestamp type from o.
 func EndTxnMarker(o BuilderOptions, ts int64, m EndTxn) (Batch, error) {
 	o.Codec, o.BaseSequence, o.Transactional = None, NoSequence, true
 	return ControlBatch(o, ts, m)
@@ -132,7 +130,7 @@ type EndTxn struct {
 	CoordinatorEpoch int32
 }
 
-// ControlType is ControlCommit or ControlAbort.
+// ControlType returns ControlCommit or ControlAbort.
 func (m EndTxn) ControlType() ControlType {
 	if m.Commit {
 		return ControlCommit

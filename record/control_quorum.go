@@ -5,7 +5,7 @@ import "tidemark/internal/wire"
 // Voter is a member of the metadata quorum.
 type Voter struct {
 	ID          int32
-	DirectoryID [16]byte // from version 1 of LeaderChange on
+	DirectoryID [16]byte // since version 1 of LeaderChange
 }
 
 // LeaderChange is the first record of each leader epoch of the metadata log:
@@ -20,7 +20,7 @@ type LeaderChange struct {
 	Voters, GrantingVoters []Voter
 }
 
-// ControlType is ControlLeaderChange.
+// ControlType returns ControlLeaderChange.
 func (LeaderChange) ControlType() ControlType { return ControlLeaderChange }
 
 // AppendTo appends the record's value.
@@ -63,7 +63,7 @@ type SnapshotHeader struct {
 	LastContainedLogTimestamp int64 // append time of the last record in it, ms
 }
 
-// ControlType is ControlSnapshotHeader.
+// ControlType returns ControlSnapshotHeader.
 func (SnapshotHeader) ControlType() ControlType { return ControlSnapshotHeader }
 
 // AppendTo appends the record's value.
@@ -77,7 +77,7 @@ func (m SnapshotHeader) AppendTo(b []byte) []byte {
 //	int16 version 0, tags
 type SnapshotFooter struct{ Version int16 }
 
-// ControlType is ControlSnapshotFooter.
+// ControlType returns ControlSnapshotFooter.
 func (SnapshotFooter) ControlType() ControlType { return ControlSnapshotFooter }
 
 // AppendTo appends the record's value.
@@ -90,7 +90,7 @@ func (m SnapshotFooter) AppendTo(b []byte) []byte {
 //	int16 version 0, int16 kraft.version, tags
 type KRaftVersion struct{ Version, KRaftVersion int16 }
 
-// ControlType is ControlKRaftVersion.
+// ControlType returns ControlKRaftVersion.
 func (KRaftVersion) ControlType() ControlType { return ControlKRaftVersion }
 
 // AppendTo appends the record's value.
@@ -115,13 +115,13 @@ type VoterInfo struct {
 	MinKRaftVersion, MaxKRaftVersion int16
 }
 
-// Endpoint is where a voter can be reached.
+// Endpoint is an address of a voter.
 type Endpoint struct {
 	Name, Host string
 	Port       uint16
 }
 
-// ControlType is ControlVoters.
+// ControlType returns ControlVoters.
 func (Voters) ControlType() ControlType { return ControlVoters }
 
 // AppendTo appends the record's value.

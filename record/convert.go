@@ -6,13 +6,12 @@ import (
 	"hash/crc32"
 )
 
-// ErrUnsupportedCodec means that records compressed with zstd cannot be given
-// to a client that knows only messages of magic 0 and 1. Kafka answers it with
-// UNSUPPORTED_COMPRESSION_TYPE.
+// ErrUnsupportedCodec means that zstd records cannot be converted to messages of magic 0 or 1. Kafka reports this to
+// the client as UNSUPPORTED_COMPRESSION_TYPE.
 var ErrUnsupportedCodec = errors.New("zstd has no form in messages of magic 0 and 1")
 
-// SetCodec is the codec of the last compressed message of a set of magic 0 and
-// 1, None if there is none: what a producer of that age asked for.
+// SetCodec returns the codec that the producer chose for a message set of magic 0 or 1. That is the codec of the last
+// compressed message, or None if there is none.
 func SetCodec(set []byte) Codec {
 	codec := None
 	for {
@@ -89,15 +88,13 @@ func at(err error, pos int) error {
 	return err
 }
 
-// DownConvert appends to dst the entries in src as messages of magic 1 or 0, for
-// clients that fetch with a version below 4. Entries of that magic or a lower
-// one are copied. Control batches and headers are left out, and so are records
-// below firstOffset, except inside a compressed entry, which stays whole. What
-// follows the last whole entry of src is ignored.
+// DownConvert converts the entries in src to messages of magic 0 or 1 and appends them to dst, for clients that use a
+// Fetch version below 4. Entries of that magic or a lower one are copied. It omits control batches, headers, and
+// records below firstOffset, except that a compressed entry keeps all its records. It ignores a partial entry at the
+// end of src.
 //
-// On an error dst holds what was converted before the entry at fault. Errors:
-// ErrUnsupportedCodec, *CorruptError (with Pos in src), *InvalidRecordError,
-// *CodecError, ErrTooLarge.
+// After an error, the result holds the entries before the bad one. Errors: ErrUnsupportedCodec, *CorruptError (with Pos
+// in src), *InvalidRecordError, *CodecError, ErrTooLarge.
 //
 // Source: Kafka 3.9 RecordsUtil.downConvert, which Kafka 4 no longer has.
 func DownConvert(dst, src []byte, magic int8, firstOffset int64, o IterOptions) ([]byte, error) {

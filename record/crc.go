@@ -7,9 +7,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ValidCRC reports whether the checksum of a whole entry of any magic is right.
-// An entry that is too short for its magic, or whose length field differs from
-// len(entry), has no right checksum.
+// ValidCRC reports whether a whole entry of any magic has the correct checksum. It returns false if the entry is too
+// short for its magic or if its length field does not match len(entry).
 func ValidCRC(entry []byte) bool {
 	h, err := ParseHeader(entry)
 	if err != nil || int(h.SizeBytes) != len(entry) {

@@ -1,29 +1,23 @@
-// Package record is the byte format of Kafka's log: batches, records, the codecs
-// around them, and the older message formats.
+// Package record reads and writes the byte format of Kafka's log: batches, records, their compression, and the older
+// message formats.
 //
-// A .log file is nothing but entries, one after another. An entry is
+// A .log file is a sequence of entries. An entry is
 //
-//   - a batch of magic 2, which holds any number of records ([Batch], [Header],
-//     written by [Builder]), or
-//   - a message of magic 0 or 1, which is one record, or a compressed wrapper
-//     around several (read, converted, and never written to a log).
+//   - a batch of magic 2, which holds any number of records ([Batch], [Header], written by [Builder]), or
+//   - a message of magic 0 or 1, which is one record or a compressed wrapper around several. Messages are read and
+//     converted, but never written to a log.
 //
-// [Scanner] walks the entries of a file by their headers, [NextEntry] those of
-// a slice. [Iterator] decodes the records of one entry of any magic and codec.
-// [UpConvert] and [DownConvert] translate between the old and the new.
+// [Scanner] walks the entries of a file, and [NextEntry] walks the entries of a slice. [Iterator] decodes the records
+// of one entry of any magic and codec. [UpConvert] and [DownConvert] translate between messages and batches.
 //
-// Concurrency: values belong to one goroutine at a time; package functions may
-// be called from several at once.
+// Concurrency: only one goroutine at a time may use a value. Package functions are safe for concurrent use.
 //
-// Memory: decoding allocates in proportion to what the input holds, never by
-// what it declares, and no more than [IterOptions.MaxBytes] for what comes out
-// of a decompressor. Buffers and codec state come from pools.
+// Memory: decoding allocates in proportion to the actual input, never by a length that the input declares.
+// [IterOptions.MaxBytes] limits decompressed data. Buffers and codec state are pooled.
 //
-// Errors: [CorruptError] is damage of an entry's frame, [InvalidRecordError] an
-// entry whose records do not fit it, [CodecError] a body that does not
-// decompress, [ErrTooLarge] one that passes the bound.
+// Errors: [CorruptError] means that the frame of an entry is damaged, and [InvalidRecordError] that its records are
+// malformed. [CodecError] means that a body does not decompress, and [ErrTooLarge] that it exceeds the limit.
 //
-// Source: Kafka 4.3.1 DefaultRecordBatch, DefaultRecord, LegacyRecord,
-// AbstractLegacyRecordBatch, MemoryRecordsBuilder, ControlRecordType; KIP-98,
-// KIP-32, KIP-31.
+// Source: Kafka 4.3.1 DefaultRecordBatch, DefaultRecord, LegacyRecord, AbstractLegacyRecordBatch, MemoryRecordsBuilder,
+// ControlRecordType; KIP-98, KIP-32, KIP-31.
 package record

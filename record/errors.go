@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Errors that name no place.
+// Errors that carry no position.
 var (
 	// ErrShort means that a slice ends before the header or entry that it
 	// should hold.
@@ -15,19 +15,18 @@ var (
 	ErrTooLarge = errors.New("decompressed records are larger than allowed")
 )
 
-// CorruptError is damage found in a log: an entry whose frame or checksum is
-// wrong. It is the only error that a repair takes.
+// CorruptError describes damage in a log: an entry with a wrong frame or checksum. A repair acts only on this error.
 type CorruptError struct {
 	File   string // path of the .log, "" when not from a file
 	Pos    int64  // byte position of the entry in it, -1 when unknown
 	Offset int64  // base offset in the entry's header, -1 when unreadable
 	Reason string
-	// Incomplete says that the bytes end inside the entry, as after a write
-	// that was cut off; nothing else is known to be wrong with it.
+	// Incomplete means that the data ends inside the entry, as after an interrupted write, and that no other fault was
+	// found.
 	Incomplete bool
 }
 
-// Error says where and why.
+// Error returns the position and the reason.
 func (e *CorruptError) Error() string {
 	if e.File == "" && e.Pos < 0 {
 		return e.Reason
@@ -35,29 +34,26 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s at byte %d (offset %d): %s", e.File, e.Pos, e.Offset, e.Reason)
 }
 
-// InvalidRecordError is an entry whose frame is right, but not its records.
-// Kafka answers it with INVALID_RECORD.
+// InvalidRecordError describes an entry with a valid frame but malformed records. Kafka reports it as INVALID_RECORD.
 type InvalidRecordError struct{ Reason string }
 
-// Error is the reason, in Kafka's words where clients see them.
+// Error returns the reason, in Kafka's words where clients see them.
 func (e *InvalidRecordError) Error() string { return e.Reason }
 
 func invalid(format string, args ...any) error {
 	return &InvalidRecordError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// ReadError is a failure to read an entry that an [Iterator] decodes from a
-// file, which tells nothing of the entry.
+// ReadError means that an [Iterator] could not read from its file. The entry itself may be intact.
 type ReadError struct{ Err error }
 
-// Error is the cause.
+// Error returns the text of the cause.
 func (e *ReadError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the cause.
 func (e *ReadError) Unwrap() error { return e.Err }
 
-// CodecError is a body that is no stream of its codec, or of a codec that does
-// not exist.
+// CodecError means that a body is not valid for its codec, or that the codec is unknown.
 type CodecError struct {
 	Codec Codec
 	Err   error

@@ -18,8 +18,8 @@ const gzipMemory = 96 << 10
 // gzip levels run from 1 to 9; −1 is the default.
 var gzipWriters [gzip.BestCompression + 1]sync.Pool
 
-// gzipExtraFlags is the byte of the header that tells how hard the writer
-// tried. Kafka: java.util.zip leaves it 0 at every level.
+// gzipExtraFlags is the position of the header byte that hints at the compression level. Kafka: java.util.zip leaves
+// the byte 0 at every level.
 const gzipExtraFlags = 8
 
 // gzipEncoder writes one member: 1f8b 08 00 00000000 00 ff, deflate blocks,

@@ -5,12 +5,11 @@ import (
 	"fmt"
 )
 
-// Header is the decoded header of an entry of any magic; cheap to copy.
+// Header is the decoded header of an entry of any magic. It is cheap to copy.
 //
-// Fields that an old message does not have are -1. A compressed message of
-// magic 0 or 1 (a wrapper) names only the offset of its last record: that is
-// both BaseOffset and LastOffset here, and the first offset needs an
-// [Iterator]. Its Count is -1 and its timestamps are its own.
+// Fields that an old message lacks are -1. A compressed message of magic 0 or 1 (a wrapper) stores only the offset of
+// its last record, so BaseOffset and LastOffset both hold that offset; use an [Iterator] to get the first one. The
+// Count of a wrapper is -1, and its timestamps come from the wrapper, not from the records inside.
 type Header struct {
 	BaseOffset, LastOffset      int64
 	SizeBytes                   int32 // of the whole entry, at least 26
@@ -31,10 +30,9 @@ const (
 	minLengthV2 = HeaderSize - lengthEnd
 )
 
-// ParseHeader decodes the header of the entry that b starts with. HeaderSize
-// bytes are always enough; an old message needs less. It returns ErrShort when
-// b ends inside the header, and *CorruptError (without file and position) for an
-// unknown magic or a length below the least of the magic.
+// ParseHeader decodes the header of the entry at the start of b. HeaderSize bytes are always enough. It returns
+// ErrShort if b ends inside the header. If the magic is unknown or the length is too small for the magic, it returns a
+// *CorruptError without file and position.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) <= posMagic {
 		if len(b) >= lengthEnd {
@@ -151,19 +149,19 @@ func parseOld(b []byte, least int) (Header, error) {
 	return h, nil
 }
 
-// NextOffset is LastOffset + 1.
+// NextOffset returns LastOffset + 1.
 func (h Header) NextOffset() int64 { return h.LastOffset + 1 }
 
-// LastOffsetDelta is LastOffset − BaseOffset.
+// LastOffsetDelta returns LastOffset − BaseOffset.
 func (h Header) LastOffsetDelta() int32 { return int32(h.LastOffset - h.BaseOffset) }
 
-// LastSequence is the sequence number of the last record, -1 if none.
+// LastSequence returns the sequence number of the last record, -1 if none.
 func (h Header) LastSequence() int32 { return lastSequence(h.BaseSequence, h.LastOffsetDelta()) }
 
-// Codec is how the records are compressed.
+// Codec returns the compression of the records.
 func (h Header) Codec() Codec { return Codec(h.Attributes & codecMask) }
 
-// TimestampType says whose clock the timestamps are of.
+// TimestampType returns whose clock set the timestamps.
 func (h Header) TimestampType() TimestampType {
 	if h.Magic == 0 {
 		return NoTimestampType
@@ -174,7 +172,7 @@ func (h Header) TimestampType() TimestampType {
 // IsTransactional reports whether the batch is part of a transaction.
 func (h Header) IsTransactional() bool { return h.Magic >= 2 && h.Attributes&transactionalBit != 0 }
 
-// IsControl reports whether the records are Kafka's own (markers).
+// IsControl reports whether the batch holds control records, such as a transaction marker.
 func (h Header) IsControl() bool { return h.Magic >= 2 && h.Attributes&controlBit != 0 }
 
 // HasDeleteHorizon reports whether BaseTimestamp is a delete horizon.
@@ -183,8 +181,7 @@ func (h Header) HasDeleteHorizon() bool { return h.Magic >= 2 && h.Attributes&de
 // HasProducerID reports whether an idempotent producer made the batch.
 func (h Header) HasProducerID() bool { return h.ProducerID > NoProducerID }
 
-// NextEntry takes the first entry of b and returns its header, its bytes and
-// what follows it, both aliasing b. It returns ErrShort when b is empty or ends
+// NextEntry splits off the first entry of b. Both entry and rest alias b. It returns ErrShort if b is empty or ends
 // inside the entry, and otherwise the errors of [ParseHeader].
 func NextEntry(b []byte) (h Header, entry, rest []byte, err error) {
 	h, err = ParseHeader(b)

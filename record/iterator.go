@@ -4,21 +4,17 @@ import (
 	"tidemark/internal/wire"
 )
 
-// IterOptions say how an [Iterator] decodes.
+// IterOptions configure an [Iterator].
 type IterOptions struct {
-	// SkipKV leaves out keys, values and headers. All of a record is checked
-	// all the same.
+	// SkipKV omits keys, values and headers. Each record is still fully validated.
 	SkipKV bool
-	// MaxBytes bounds what one entry may decompress to, in bytes;
-	// DefaultMaxBytes if 0. What is in memory at a time is the window of the
-	// codec and the largest record, without that where SkipKV leaves it out.
+	// MaxBytes limits the decompressed size of one entry; 0 means DefaultMaxBytes. The iterator holds only the codec's
+	// window and the largest record in memory, and with SkipKV only the window.
 	MaxBytes int64
-	// Memory, when not nil, is where that memory is acquired before it is taken,
-	// and given back when the iterator ends.
+	// Memory, if set, is the budget that the iterator acquires this memory from. It releases the memory when it ends.
 	Memory Memory
-	// Beside is what the caller takes as long as the iterator is used, to build
-	// another batch for example. It is acquired together with the rest: who
-	// acquired it apart could wait for others that wait for him.
+	// Beside is the number of bytes that the caller needs while it uses the iterator, for example to build another
+	// batch. The iterator acquires them together with its own, because two separate acquisitions could deadlock.
 	Beside int64
 }
 
@@ -48,8 +44,7 @@ type Iterator struct {
 	old    oldSet // state for magic 0 and 1
 }
 
-// NewIterator starts on the records of the entry at the start of the slice;
-// what follows it is ignored. It does not verify the checksum ([ValidCRC]).
+// NewIterator returns an iterator over the first entry in the slice. It does not verify the checksum; see [ValidCRC].
 // Errors: ErrShort, *CorruptError, *InvalidRecordError, *CodecError.
 func NewIterator(entry []byte, o IterOptions) (*Iterator, error) {
 	it := new(Iterator)
@@ -59,8 +54,7 @@ func NewIterator(entry []byte, o IterOptions) (*Iterator, error) {
 	return it, nil
 }
 
-// Reset starts on another entry and keeps the iterator's memory. Errors are
-// those of NewIterator.
+// Reset starts on another entry and reuses the iterator's memory. It returns the same errors as [NewIterator].
 func (it *Iterator) Reset(entry []byte, o IterOptions) error {
 	it.Close()
 	it.opt, it.err, it.left = o, nil, 0
@@ -95,11 +89,9 @@ func (it *Iterator) count() error {
 	return nil
 }
 
-// ResetTo starts on the current entry of a scanner, which must not be used
-// before the iterator is at its end or closed. A batch of magic 2 that is not
-// compressed is read in pieces of 64 KiB, or of its largest record, as far as
-// the iteration goes; other entries are loaded ([Scanner.Batch]). Besides the
-// errors of NewIterator there is *ReadError here, in Err too.
+// ResetTo starts on the current entry of s. Do not use s until the iterator has ended or is closed. An uncompressed
+// batch of magic 2 is read on demand, in pieces of 64 KiB or the size of its largest record. Other entries are loaded
+// whole ([Scanner.Batch]). Besides the errors of [NewIterator], ResetTo and Err may return a *ReadError.
 func (it *Iterator) ResetTo(s *Scanner, o IterOptions) error {
 	if h := s.Header(); h.Magic < 2 || h.Codec() != None {
 		entry, err := s.Batch()
@@ -121,15 +113,15 @@ func (it *Iterator) ResetTo(s *Scanner, o IterOptions) error {
 	return nil
 }
 
-// Header is the entry's header. For a wrapper of magic 0 or 1 its BaseOffset is
+// Header returns the entry's header. For a wrapper of magic 0 or 1 its BaseOffset is
 // corrected to that of the first record inside, and Count is set.
 func (it *Iterator) Header() Header { return it.header }
 
-// Record is the current record, valid until the next call of Next, Reset or
+// Record returns the current record, valid until the next call of Next, Reset or
 // Close.
 func (it *Iterator) Record() *Record { return &it.rec }
 
-// Err is why Next returned false, nil at the end of the records.
+// Err returns the error that stopped Next, or nil if Next reached the end of the records.
 func (it *Iterator) Err() error { return it.err }
 
 // Close releases the iterator's buffers; it may be called at any time.
@@ -141,7 +133,7 @@ func (it *Iterator) Close() {
 
 // Next decodes the next record and reports whether there is one.
 //
-// Kafka: a batch with bytes left over gives its last record to nobody.
+// Kafka: if bytes are left over at the end of a batch, its last record is not returned.
 func (it *Iterator) Next() bool {
 	if it.header.Magic < 2 && it.err == nil {
 		return it.nextOld()

@@ -1,13 +1,11 @@
 package record
 
-// Memory is a budget of bytes that decompression takes its memory from; see
-// [IterOptions]. Implementations must be safe for concurrent use.
+// Memory is a budget of bytes for decompression; see [IterOptions]. Implementations must be safe for concurrent use.
 //
-// A Memory that has a method Most() int64 bounds the records that are put together
-// from pieces: a larger one is ErrTooLarge.
+// If a Memory also has a method Most() int64, that limits the size of a record assembled from several pieces. A larger
+// record gives ErrTooLarge.
 type Memory interface {
-	// Acquire takes n bytes, waiting until that many are free. A request for more
-	// than the whole budget gets the whole.
+	// Acquire waits until n bytes are free and takes them. A request for more than the budget gets the whole budget.
 	Acquire(n int64)
 	// Release gives n bytes back.
 	Release(n int64)
@@ -20,7 +18,7 @@ const (
 	ordinaryRecord = 1 << 20
 )
 
-// memoryOf is what the state and the pieces of a codec take for a body.
+// memoryOf returns the memory that the codec needs for its state and buffers while it decodes body.
 func memoryOf(c Codec, body []byte) int64 {
 	switch c {
 	case Gzip:

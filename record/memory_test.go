@@ -62,7 +62,7 @@ func TestDecompressionAcquiresAndReleases(t *testing.T) {
 	}
 }
 
-// waits is a Memory that checks that nobody waits for memory while having some, and notes the most that was taken.
+// waits is a Memory that records the peak usage and fails the test if a caller acquires memory while holding some.
 type waits struct {
 	t          testing.TB
 	held, most int64

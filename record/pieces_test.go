@@ -90,7 +90,7 @@ func TestIterateStopsEarly(t *testing.T) {
 	}
 }
 
-// TestIterateReadErrors tells a disk that fails, and a file that has become shorter, from a bad batch.
+// A failing disk or a truncated file must not be reported as a bad batch.
 func TestIterateReadErrors(t *testing.T) {
 	broken := errors.New("broken disk")
 	for _, codec := range []Codec{None, LZ4} {

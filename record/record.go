@@ -11,7 +11,7 @@ import (
 type Record struct {
 	Offset     int64
 	Timestamp  int64 // ms since 1970, -1 if none
-	Attributes int8  // without meaning today; kept as written
+	Attributes int8  // unused by Kafka; kept as written
 	// Key and Value are nil for null, and nil in an iteration with SkipKV.
 	Key, Value []byte
 	Headers    []RecordHeader
@@ -77,12 +77,11 @@ func fieldSize(p []byte) int {
 // errStructure is the text for a record that ends inside one of its fields.
 const errStructure = "Found invalid record structure"
 
-// parseRecord decodes one record from p, which is what its length field counts.
-// The timestamp and offset in rec are the deltas.
+// parseRecord decodes one record from p, the bytes that its length field covers. The timestamp and offset in rec are
+// deltas.
 //
-// Kafka: a leader that skips the keys of a compressed batch does not compare the
-// length field with what the record takes, and stores what no consumer can read
-// (DefaultRecord.readPartiallyFrom). Here both modes are as strict as a consumer.
+// Kafka: when a leader skips the keys of a compressed batch, it does not check the length field, so it can store
+// records that no consumer can read (DefaultRecord.readPartiallyFrom). Here both modes are as strict as a consumer.
 func parseRecord(p []byte, rec *Record, skipKV bool) error {
 	at := 1
 	if len(p) < 1 {

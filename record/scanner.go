@@ -12,15 +12,14 @@ const (
 	minReadAhead = 1 << 10
 	maxReadAhead = 64 << 10
 
-	// DefaultMaxBatch is what Scanner.MaxBatchBytes is when left 0.
+	// DefaultMaxBatch is the default for Scanner.MaxBatchBytes.
 	DefaultMaxBatch = 1 << 30
 )
 
-// Scanner walks the entries of a file by their headers, in file order. Headers
-// need only the read-ahead of at most 64 KiB; [Scanner.Batch] also loads the
-// body. The zero Scanner is ready for [Scanner.Reset].
+// Scanner walks the entries of a file in order. It reads only their headers, with a read-ahead of at most 64 KiB;
+// [Scanner.Batch] also loads the body. Call [Scanner.Reset] before using the zero value.
 type Scanner struct {
-	// File is the name that a CorruptError gives.
+	// File is the file name to put in a CorruptError.
 	File string
 	// MaxBatchBytes is the largest entry that Batch loads; DefaultMaxBatch if 0.
 	MaxBatchBytes int
@@ -54,8 +53,8 @@ func (s *Scanner) Reset(r io.ReaderAt, pos, end int64) {
 	}
 }
 
-// Next steps to the next entry and reports whether there is one. It is false at
-// the end, at damage, and when a read fails; [Scanner.Err] tells these apart.
+// Next advances to the next entry and reports whether there is one. It returns false at the end, at damage, or if a
+// read fails. Use [Scanner.Err] to distinguish these cases.
 func (s *Scanner) Next() bool {
 	if s.err != nil || s.next >= s.end {
 		return false
@@ -80,21 +79,20 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
-// Header is the current entry's.
+// Header returns the header of the current entry.
 func (s *Scanner) Header() Header { return s.header }
 
-// Pos is the position of the current entry, or of the damage at which Next
+// Pos returns the position of the current entry, or of the damage at which Next
 // stopped.
 func (s *Scanner) Pos() int64 { return s.pos }
 
-// End is the position after the last entry that Next accepted, where a log with
+// End returns the position after the last entry that Next accepted, where a log with
 // a damaged tail would be cut.
 func (s *Scanner) End() int64 { return s.next }
 
-// Batch loads the current entry, header included. The bytes are valid until the
-// next call of Next or Reset. Errors: those of the reader, *CorruptError when
-// the file is shorter than the scanned part, and an error that wraps
-// ErrTooLarge for an entry above MaxBatchBytes.
+// Batch loads the current entry, including its header. The bytes are valid until the next call of Next or Reset.
+// Besides the reader's errors, it returns a *CorruptError if the file is shorter than the scanned range, and an error
+// that wraps ErrTooLarge if the entry exceeds MaxBatchBytes.
 func (s *Scanner) Batch() ([]byte, error) {
 	n := int(s.header.SizeBytes)
 	limit := s.MaxBatchBytes
@@ -119,9 +117,8 @@ func (s *Scanner) lacks(end int64) error {
 	return s.incomplete(s.header.BaseOffset, fmt.Sprintf("entry of %d bytes has only %d", s.header.SizeBytes, end-s.pos))
 }
 
-// RawHeader is the bytes of the current entry's header, valid until the next
-// call: HeaderSize of them, or all of a shorter entry. Errors are those of the
-// reader.
+// RawHeader returns the first HeaderSize bytes of the current entry, or the whole entry if it is shorter. The bytes are
+// valid until the scanner is used again. Errors come from the reader.
 func (s *Scanner) RawHeader() ([]byte, error) {
 	n := min(HeaderSize, int(s.header.SizeBytes))
 	p, err := s.load(s.pos, n)
@@ -154,11 +151,10 @@ func (s *Scanner) ValidCRC() (bool, error) {
 	return crc == s.header.CRC, nil
 }
 
-// Err is nil at the end of the part, *CorruptError for damage, or the error of
-// the reader.
+// Err returns nil at the end of the range, a *CorruptError for damage, or the reader's error.
 func (s *Scanner) Err() error { return s.err }
 
-// BytesRead is the number of bytes read from the file since Reset.
+// BytesRead returns the number of bytes read from the file since Reset.
 func (s *Scanner) BytesRead() int64 { return s.scanned }
 
 // load returns the bytes from pos on: at least n of them, or all up to the end

@@ -9,8 +9,8 @@ import (
 // skimAbove is the size from which on a record that straddles pieces is skimmed: below it copying it is cheaper.
 const skimAbove = 16 << 10
 
-// skim decodes a record whose key, value and headers are left out, in pieces: it takes no memory for them. The length
-// field n takes used bytes. What it accepts and sets is what parseRecord does with skipKV.
+// skim decodes a record piece by piece and skips its key, value and headers, so it needs no memory for them. The record
+// has n bytes after a length field of used bytes. The result equals that of parseRecord with skipKV.
 func (it *Iterator) skim(used, n int) error {
 	it.body.chunk = it.body.chunk[used:]
 	s := skimmer{body: &it.body, size: n, left: n}
@@ -76,7 +76,7 @@ func (s *skimmer) headers() error {
 	return nil
 }
 
-// front is what comes next of the record, at least n bytes if it has them.
+// front returns the next bytes of the record: at least n, if that many are left.
 func (s *skimmer) front(n int) []byte {
 	if n = min(n, s.left); len(s.body.chunk) < n && s.err == nil {
 		s.err = s.body.need(n)

@@ -5,15 +5,15 @@ import (
 	"math/bits"
 )
 
-// Survey is what a leader asks of the records of a batch that it keeps as it came.
+// Survey holds the facts that a leader needs to validate a batch that it stores unchanged.
 type Survey struct {
 	MinTimestamp, MaxTimestamp int64 // ms since 1970
 	NullKeys                   bool  // some record has no key
 }
 
-// Survey walks over the records of a batch, several times faster than an [Iterator] and without judging: ok is false
-// for a batch that is compressed, of LogAppendTime or empty, that has a record with headers, or whose records do not
-// fill it exactly; an Iterator tells what is wrong, if anything is. The header's Count and Size must be right.
+// Survey scans the records several times faster than an [Iterator], but handles only simple batches. ok is false if the
+// batch is compressed, empty or uses LogAppendTime, if a record has headers, or if the records do not fill the batch
+// exactly. Then use an Iterator, which reports any error. The count and size in the header must be correct.
 func (b Batch) Survey() (s Survey, ok bool) {
 	left := b.Count()
 	if b.Codec() != None || b.TimestampType() != CreateTime || left <= 0 {

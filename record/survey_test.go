@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// surveyed is what an iterator says of what Survey tells.
+// surveyed computes the result of Survey with an iterator.
 func surveyed(b Batch) (s Survey, headers bool, err error) {
 	it, err := NewIterator(b, IterOptions{})
 	if err != nil {

@@ -93,7 +93,7 @@ func (w *window) need(n int) error {
 	return nil
 }
 
-var errBodyEnds = errors.New("the body ends before")
+var errBodyEnds = errors.New("the body ends too early")
 
 // skip passes over n bytes without keeping them. errBodyEnds says that there are fewer.
 func (w *window) skip(n int) error {

@@ -14,7 +14,7 @@ const (
 	zstdBlock = 128 << 10
 	// zstdAtOnce is the size up to which a body is decoded at once whatever its window.
 	zstdAtOnce = 1 << 20
-	// zstdSpare is what the library wants to have free after the last byte.
+	// zstdSpare is the free capacity that the library needs after the last byte.
 	zstdSpare = 64
 )
 
@@ -121,7 +121,7 @@ func (z *zstdReader) begin() (err error) {
 	return z.stream.Reset(&z.in)
 }
 
-// zstdFrames is what the headers of a body say.
+// zstdFrames summarizes the frame headers of a body.
 type zstdFrames struct {
 	window  int64 // the largest of its frames
 	content int64 // what they decompress to at most

@@ -9,11 +9,11 @@ import (
 	"syscall"
 )
 
-// SetAside renames a file whose content cannot be used to cut-NAME, with a number behind it where that is taken, and
-// returns the new name. It needs no room on the disk. Errors are the disk's.
+// SetAside renames an unusable file to cut-NAME and returns the new name. If that name is taken, it appends a number.
+// It needs no free disk space.
 //
-// Kafka passes over files of such names. It does not start over one in the folder of the metadata log that ends in
-// .checkpoint.
+// Kafka ignores files with such names, with one exception: it refuses to start if the file is in the folder of the
+// metadata log and ends in .checkpoint.
 func SetAside(fsys FS, name string) (kept string, err error) {
 	plain := filepath.Join(filepath.Dir(name), "cut-"+filepath.Base(name))
 	kept = plain
@@ -36,7 +36,7 @@ func SetAside(fsys FS, name string) (kept string, err error) {
 	return kept, fsys.SyncDir(filepath.Dir(name))
 }
 
-// IsFull reports whether an error says that the disk has no room.
+// IsFull reports whether err means that the disk is full.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

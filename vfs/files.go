@@ -19,9 +19,9 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	return data, errors.Join(err, f.Close())
 }
 
-// ReadEnd reads the last len(p) bytes of a file into p, all of them when the file is shorter, and tells how long
-// the file is. The bytes read are those of one moment only if nobody writes meanwhile; io.ErrUnexpectedEOF says that
-// the file became shorter.
+// ReadEnd reads the last len(p) bytes of a file into p, or the whole file if it is shorter, and returns the file's
+// size. The result is consistent only if the file is not written meanwhile. If the file shrinks, the error is
+// io.ErrUnexpectedEOF.
 func ReadEnd(fsys FS, name string, p []byte) (end []byte, size int64, err error) {
 	if r, ok := fsys.(endReader); ok {
 		return r.readEnd(name, p)
@@ -56,8 +56,8 @@ func readEnd(f File, p []byte) (end []byte, size int64, err error) {
 	return nil, size, err
 }
 
-// ReadPart reads a part of a file from a position on, as much as there is of it. It is for programs that take one look
-// at each of thousands of files.
+// ReadPart reads up to len(p) bytes of a file, starting at pos. It suits programs that read a little from each of
+// thousands of files.
 func ReadPart(fsys FS, name string, p []byte, pos int64) (n int, err error) {
 	if r, ok := fsys.(partReader); ok {
 		return r.readPart(name, p, pos)
@@ -77,8 +77,8 @@ type partReader interface {
 	readPart(name string, p []byte, pos int64) (n int, err error)
 }
 
-// EachEntry calls a function for what is in a folder, in no order, without holding all of it in memory where the file
-// system can do without. It ends with the function's error.
+// EachEntry calls each for every entry of a directory, in no particular order, and stops at the first error. If the
+// file system allows it, the listing is not held in memory as a whole.
 func EachEntry(fsys FS, name string, each func(fs.DirEntry) error) error {
 	if l, ok := fsys.(entryLister); ok {
 		return l.eachEntry(name, each)
@@ -124,8 +124,8 @@ func WriteFileAtomic(fsys FS, name string, data []byte) error {
 	return nil
 }
 
-// ReplaceFile is WriteFileAtomic without the sync of the folder: until the next
-// one a power loss may bring back the old bytes, or take a new file away.
+// ReplaceFile is like [WriteFileAtomic] but does not sync the directory. Until the directory is synced, a power loss
+// may restore the old contents or remove a new file.
 func ReplaceFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {

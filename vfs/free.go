@@ -2,7 +2,7 @@ package vfs
 
 import "io/fs"
 
-// FreeBytes is how much may still be written to the disk of a folder; known is false where the file system cannot tell.
+// FreeBytes returns the free space on the disk that holds dir. known is false if the file system does not report it.
 func FreeBytes(fsys FS, dir string) (n int64, known bool, err error) {
 	if asked, ok := fsys.(interface {
 		FreeBytes(dir string) (int64, bool, error)
@@ -21,7 +21,7 @@ func (osFS) FreeBytes(dir string) (int64, bool, error) {
 	return n, true, nil
 }
 
-// TotalBytes is the size of the disk of a folder; known is false where the file system cannot tell.
+// TotalBytes returns the size of the disk that holds dir. known is false if the file system does not report it.
 func TotalBytes(fsys FS, dir string) (n int64, known bool, err error) {
 	if asked, ok := fsys.(interface {
 		TotalBytes(dir string) (int64, bool, error)

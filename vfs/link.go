@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// IsFolder tells whether an entry of the folder dir is a folder. A link to a folder is one. The error is that of
-// following a link which leads nowhere, in circles, or to a disk that does not answer.
+// IsFolder reports whether an entry of dir is a directory or a link to one. It returns an error if a link is dangling,
+// circular, or points to a failed disk.
 func IsFolder(fsys FS, dir string, e fs.DirEntry) (bool, error) {
 	if e.Type()&fs.ModeSymlink == 0 {
 		return e.IsDir(), nil
@@ -22,7 +22,7 @@ type Place struct {
 	Number uint64
 }
 
-// PlaceOf is the place of what [FS.Stat] has described; false where the file system has no such thing.
+// PlaceOf returns the Place for a result of [FS.Stat], or false if the file system has no such identity.
 func PlaceOf(info fs.FileInfo) (Place, bool) {
 	s, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {

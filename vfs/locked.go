@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Locked asks, without taking it or changing anything, whether somebody holds the lock of a file (see [FS.Lock]): nil
-// when nobody does or the file is absent. Of the locks of this process only those taken through [FS.Lock] are known.
+// Locked returns the holder of a file's lock (see [FS.Lock]) without taking the lock or changing anything. It returns
+// nil if the file is unlocked or absent. Within this process, it sees only locks taken through [FS.Lock].
 func Locked(fsys FS, name string) (*LockedError, error) {
 	if asked, ok := fsys.(interface {
 		Locked(name string) (*LockedError, error)

@@ -17,13 +17,11 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that knows what would survive a power loss:
-// the bytes of a file as of its last Sync, and the entries of a folder as of its
-// last SyncDir. [Mem.CrashClone] makes the disk that such a loss may leave.
+// Mem is an in-memory file system that tracks what would survive a power loss: the bytes of a file as of its last Sync,
+// and the entries of a directory as of its last SyncDir. [Mem.CrashClone] simulates such a loss.
 //
-// Names are cleaned; relative ones lie under the root. There are no links and
-// permissions are not looked at. Files have no descriptor. An open file stays
-// usable when it is renamed or removed.
+// Names are cleaned, and relative names start at the root. There are no links, permissions or file descriptors. An open
+// file stays usable after it is renamed or removed.
 type Mem struct {
 	mu    sync.Mutex
 	root  *memNode
@@ -32,8 +30,8 @@ type Mem struct {
 	locks map[*memNode]bool
 }
 
-// NewMem returns an empty file system. Its times of modification count up from
-// 1 January 2000, a millisecond at each change; see [Mem.SetClock].
+// NewMem returns an empty file system. Its modification times start on 1 January 2000 and advance by one millisecond
+// per change; see [Mem.SetClock].
 func NewMem() *Mem {
 	m := &Mem{locks: make(map[*memNode]bool)}
 	start := time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
@@ -42,7 +40,7 @@ func NewMem() *Mem {
 	return m
 }
 
-// SetClock makes now the source of times of modification.
+// SetClock sets the clock for modification times.
 func (m *Mem) SetClock(now func() time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,8 +111,7 @@ func splitPath(name string) []string {
 // Open opens a file or folder for reading.
 func (m *Mem) Open(name string) (File, error) { return m.OpenFile(name, os.O_RDONLY, 0) }
 
-// OpenFile opens a file; of the flags it knows O_CREATE, O_EXCL, O_TRUNC and
-// the access mode.
+// OpenFile opens a file. It supports O_CREATE, O_EXCL, O_TRUNC and the access modes.
 func (m *Mem) OpenFile(name string, flag int, _ fs.FileMode) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -173,7 +170,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	return n.info(filepath.Base(name)), nil
 }
 
-// MkdirAll makes a folder and those above it.
+// MkdirAll creates a directory and its missing parents.
 func (m *Mem) MkdirAll(name string, _ fs.FileMode) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -213,7 +210,7 @@ func (m *Mem) Remove(name string) error {
 	return nil
 }
 
-// RemoveAll removes a file, or a folder with all in it.
+// RemoveAll removes a file, or a directory with its contents.
 func (m *Mem) RemoveAll(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -284,7 +281,7 @@ func (m *Mem) SyncDir(name string) error {
 	return nil
 }
 
-// Chtimes sets the time of modification.
+// Chtimes sets the modification time.
 func (m *Mem) Chtimes(name string, mtime time.Time) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -296,7 +293,7 @@ func (m *Mem) Chtimes(name string, mtime time.Time) error {
 	return nil
 }
 
-// Lock takes a lock that another holder of this Mem cannot have.
+// Lock takes a lock that excludes other users of this Mem.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	f, err := m.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -327,7 +324,7 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-// SyncAll makes everything durable, as the start of a scenario.
+// SyncAll makes everything durable, for example after setting up a test.
 func (m *Mem) SyncAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -345,16 +342,13 @@ func (n *memNode) syncAll() {
 	}
 }
 
-// CrashClone returns a disk as a power loss now might leave it: all that was
-// synced, and of the rest each change with probability keep (0 to 1), drawn from
-// rng. A change is a block of 512 bytes of a file, its size, or an entry of a
-// folder. The receiver stays as it is, and the clone shares nothing with it:
-// what a dead program still does cannot reach it. All of the clone is durable;
-// no lock is held.
+// CrashClone returns a copy of m as a power loss might leave it. The copy has everything that was synced, and each
+// unsynced change with probability keep (0 to 1), drawn from rng. A change is a 512-byte block of a file, the size of a
+// file, or a directory entry. m is unchanged, and later writes to it do not reach the copy. Everything in the copy is
+// durable, and no lock is held.
 //
-// A file whose folder was not synced may be lost with its synced bytes. A rename
-// within a folder without SyncDir leaves the old name, the new one or both, but
-// not none, as journalling file systems do.
+// If a directory was not synced, a file in it may be lost even though its bytes were synced. As on journalling file
+// systems, an unsynced rename within a directory leaves the old name, the new name or both, but never neither.
 func (m *Mem) CrashClone(rng *rand.Rand, keep float64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -420,7 +414,7 @@ func unionKeys(a, b map[string]*memNode) []string {
 	return keys
 }
 
-// String lists the tree with sizes, for messages of tests.
+// String lists all files with their sizes, for use in test failures.
 func (m *Mem) String() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

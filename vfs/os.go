@@ -163,8 +163,7 @@ type osFile struct{ *os.File }
 // Fd hides os.File.Fd, which has one result.
 func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 
-// LockedError says who holds the lock that [FS.Lock] was asked for. It wraps
-// ErrLocked.
+// LockedError identifies the holder of a lock that [FS.Lock] could not take. It wraps ErrLocked.
 type LockedError struct {
 	Name string
 	PID  int // holder's process, 0 when unknown

@@ -13,12 +13,11 @@ import (
 	"time"
 )
 
-// Overlay returns a file system that shows base and keeps every change in memory: nothing is ever written, created,
-// renamed or removed below it. The bytes of base are read when they are asked for, so a large file that is changed at
-// its end costs the changed pages only. Folders of base cannot be renamed, and a lock is granted when base has it free,
-// without taking it there.
+// Overlay returns a file system that shows base but keeps every change in memory, so base is never modified. It reads
+// from base on demand, so changing the end of a large file costs only the changed pages. Directories of base cannot be
+// renamed. Lock succeeds if the lock is free in base, but does not take it there.
 //
-// It is for programs that read a directory which must not be touched with code that would mend it on the way.
+// Use it to read a directory that must stay untouched with code that would otherwise repair it.
 func Overlay(base FS) FS { return &overlay{base: base, folders: make(map[string]overlayFolder)} }
 
 type overlay struct {
@@ -47,7 +46,7 @@ type overlayNode struct {
 	kept      bool // it is not what base has: something was changed, or it has another name; guarded by mu
 }
 
-// IsOverlay reports whether a file system keeps its changes in memory, as [Overlay] makes it.
+// IsOverlay reports whether fsys keeps its changes in memory, like the result of [Overlay].
 func IsOverlay(fsys FS) bool {
 	_, ok := fsys.(*overlay)
 	return ok
@@ -147,7 +146,7 @@ func (o *overlay) use(n *overlayNode) {
 	n.opened++
 }
 
-// useNew is use of a node that is new, or of the one that somebody else has set meanwhile.
+// useNew registers n under name and counts it as open. If another goroutine registered a node first, it uses that node.
 func (o *overlay) useNew(name string, n *overlayNode) *overlayNode {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -174,9 +173,9 @@ func (o *overlay) unuse(name string, n *overlayNode) {
 	}
 }
 
-// Forget drops what an overlay keeps of a file that was changed in place or made: base shows again. Files that were
-// renamed or removed stay so. It reports whether there was something to drop; in other file systems there never is.
-// Nobody may have the file open.
+// Forget discards an overlay's copy of a file that was created or changed in place, so that base shows through again.
+// It does not undo renames and removals. It reports whether it discarded anything, which is never the case for other
+// file systems. The file must not be open.
 func Forget(fsys FS, name string) bool {
 	for p, ok := fsys.(*patient); ok; p, ok = fsys.(*patient) {
 		fsys = p.FS
@@ -385,7 +384,7 @@ func (o *overlay) Chtimes(name string, mtime time.Time) error {
 	return f.Close()
 }
 
-// Lock fails when somebody holds the lock in base, and takes nothing.
+// Lock fails if the lock is held in base. It does not take the lock.
 func (o *overlay) Lock(name string) (io.Closer, error) {
 	held, err := Locked(o.base, name)
 	if err != nil {

@@ -60,7 +60,7 @@ func (f *overlayFile) ReadAt(p []byte, off int64) (int, error) {
 	}
 	if len(n.pages) == 0 {
 		baseBytes := n.baseBytes
-		n.mu.Unlock() // a slow disk holds up nobody
+		n.mu.Unlock() // so that a slow disk does not block other goroutines
 		err := f.readBase(p, off, baseBytes)
 		n.mu.Lock()
 		if err != nil {
@@ -82,7 +82,7 @@ func (f *overlayFile) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), end
 }
 
-// readBase reads the bytes of base, baseBytes of which show through, and zeros behind them.
+// readBase reads from base, of which only the first baseBytes are visible. The rest reads as zeros.
 func (f *overlayFile) readBase(p []byte, off, baseBytes int64) error {
 	visible := min(max(baseBytes-off, 0), int64(len(p)))
 	clear(p[visible:])
@@ -91,7 +91,7 @@ func (f *overlayFile) readBase(p []byte, off, baseBytes int64) error {
 		return nil
 	}
 	n, err := f.base.ReadAt(p[:visible], off)
-	if int64(n) < visible && errors.Is(err, io.EOF) { // cut by somebody else meanwhile
+	if int64(n) < visible && errors.Is(err, io.EOF) { // the file was truncated in base meanwhile
 		clear(p[n:])
 		return nil
 	}

@@ -7,15 +7,15 @@ import (
 	"syscall"
 )
 
-// NoDescriptor reports whether an error says that the process, or the whole system, has as many files open as it may.
-// It tells nothing of the disk.
+// NoDescriptor reports whether err means that the process or the system has reached its limit of open files. Such an
+// error does not mean that the disk has failed.
 func NoDescriptor(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// Patient returns fsys with calls that do not fail as soon as there is no descriptor to be had: again is asked to make
-// one free, or to wait for one, and the call is made again unless it returns false. tries counts the failures of the
-// call, from 1. again may be called from several goroutines at once.
+// Patient wraps fsys so that calls are retried when descriptors run out. Before each retry it calls again, which should
+// free a descriptor or wait for one, and which returns false to give up. tries counts the failures of the call,
+// starting at 1. again must be safe for concurrent use.
 func Patient(fsys FS, again func(tries int) bool) FS { return &patient{FS: fsys, again: again} }
 
 // patient passes on the calls that take no descriptor.

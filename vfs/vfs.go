@@ -36,14 +36,13 @@ type FS interface {
 	ReadDir(name string) ([]fs.DirEntry, error)
 	// Stat describes a file or folder, following links.
 	Stat(name string) (fs.FileInfo, error)
-	// MkdirAll makes a folder and those above it; an existing one is no error.
+	// MkdirAll creates a directory and its missing parents. It succeeds if the directory exists.
 	MkdirAll(name string, perm fs.FileMode) error
 	// Remove removes a file or an empty folder.
 	Remove(name string) error
-	// RemoveAll removes a file or a folder with all below it; an absent one is
-	// no error.
+	// RemoveAll removes a file, or a directory with its contents. It succeeds if the name does not exist.
 	RemoveAll(name string) error
-	// Rename moves a file or folder, replacing a file of the new name.
+	// Rename moves a file or directory. It replaces an existing file at newName.
 	Rename(oldName, newName string) error
 	// SyncDir makes the entries of a folder durable.
 	SyncDir(name string) error
@@ -68,7 +67,6 @@ type File interface {
 	// Sync makes the bytes of the file durable. A failed Sync must not be tried
 	// again: the kernel may have dropped the dirty pages.
 	Sync() error
-	// Fd is the descriptor for calls such as sendfile, and ok false where there
-	// is none. It stays valid until Close.
+	// Fd returns the descriptor for calls such as sendfile, or false if there is none. It stays valid until Close.
 	Fd() (fd uintptr, ok bool)
 }

@@ -2,17 +2,17 @@ package vfs
 
 import "io"
 
-// Whole is a file system as a whole. Close it when it is not needed any more.
+// Whole syncs an entire file system at once. Close it after use.
 type Whole interface {
-	// Sync makes durable all that was written to the file system before: the bytes of files, by whatever descriptor,
-	// and the entries of folders. Its cost grows with what is dirty and not with the number of files, others' files
-	// included. The error is of the disk, also one that writing back met since the Whole was opened or last synced.
+	// Sync makes all earlier writes to the file system durable, both file contents and directory entries. Its cost
+	// depends on the amount of dirty data, including that of other programs, and not on the number of files. It also
+	// returns write-back errors that occurred since the Whole was opened or last synced.
 	Sync() error
 	io.Closer
 }
 
-// OpenWhole returns the file system that a folder is on; nil where it cannot be synced as a whole, or would not tell
-// of errors. Errors are the disk's.
+// OpenWhole returns the file system that holds dir. It returns nil if that file system cannot be synced at once, or if
+// such a sync would not report errors.
 func OpenWhole(fsys FS, dir string) (Whole, error) {
 	if opener, ok := fsys.(interface {
 		OpenWhole(dir string) (Whole, error)
@@ -25,7 +25,7 @@ func OpenWhole(fsys FS, dir string) (Whole, error) {
 // OpenWhole asks the system.
 func (osFS) OpenWhole(dir string) (Whole, error) { return openWhole(dir) }
 
-// OpenWhole returns all of the file system, wherever dir is.
+// OpenWhole returns a Whole for all of m. It ignores the directory.
 func (m *Mem) OpenWhole(string) (Whole, error) { return memWhole{m}, nil }
 
 type memWhole struct{ m *Mem }

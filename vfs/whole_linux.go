@@ -13,7 +13,7 @@ import (
 // wholes are the file systems of which syncfs is known to wait for the disk, flush its cache and pass on errors.
 var wholes = []int64{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC}
 
-// openWhole returns nil on kernels before 5.8, whose syncfs does not tell of errors.
+// openWhole returns nil on kernels before 5.8, because their syncfs does not report errors.
 func openWhole(dir string) (Whole, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {

@@ -72,7 +72,7 @@ func (a *API) produce(c *call) {
 	a.acknowledge(p)
 }
 
-// admitProduce is what is checked before any partition is looked at. An error refuses the whole request.
+// admitProduce runs the checks that come before those of single partitions. An error refuses the whole request.
 func (a *API) admitProduce(p *producing) (admissions, error) {
 	for _, t := range p.request.Topics {
 		for i := range t.Partitions {
@@ -119,7 +119,7 @@ func mergeRepeats(r *protocol.ProduceRequest) {
 	r.Topics = merged
 }
 
-// repeats tells whether two of n elements have the same key.
+// repeats reports whether two of n elements have the same key.
 func repeats[K comparable](n int, key func(int) K) bool {
 	if n > 16 {
 		seen := make(map[K]struct{}, n)
@@ -200,8 +200,8 @@ func (a *API) acknowledge(p *producing) {
 	})
 }
 
-// mustWait settles what is on all in-sync replicas, or will never be, and tells whether anything is left. What is
-// refused now keeps its offset in the answer: it is in the log.
+// mustWait completes the appends that are on all in-sync replicas or never will be, and reports whether any are still
+// waiting. An append that fails now keeps its offset in the response, because it is already in the log.
 func (a *API) mustWait(p *producing) bool {
 	p.appended = slices.DeleteFunc(p.appended, func(one appended) bool {
 		done, err := one.partition.Replicated(one.lastOffset)

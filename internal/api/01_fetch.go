@@ -29,7 +29,7 @@ const (
 	sessionFetch = 7  // sessions
 	zstdFetch    = 10 // the client knows zstd
 	idFetch      = 13 // topics by id, errors of the whole request without partitions
-	leaderFetch  = 16 // the current leader with an error that tells of an old one
+	leaderFetch  = 16 // errors about a stale leader name the current one
 )
 
 // wanted is one partition of a fetch.
@@ -94,8 +94,8 @@ func (a *API) startFetch(f *fetching) {
 	a.parkFetch(f, wait)
 }
 
-// findPartitions finds what is to be read, and puts what cannot be read behind it, where Kafka answers it. It tells
-// whether anything is to be read.
+// findPartitions looks up the requested partitions and moves the unreadable ones to the end, where Kafka lists them. It
+// reports whether any partition can be read.
 func (a *API) findPartitions(f *fetching) bool {
 	var unread []wanted
 	read := f.wanted[:0]
@@ -132,8 +132,8 @@ func (a *API) findPartition(c *call, w *wanted) {
 	}
 }
 
-// sessionPartition finds a partition of a session whose topic was there once: what becomes of it later is told by
-// the name.
+// sessionPartition looks up a partition whose topic the session has already resolved. From then on, the look-up uses
+// the topic's name.
 func (a *API) sessionPartition(w *wanted) (*replica.Partition, error) {
 	p, err := a.partitionByName(w.cached.name, w.in.Index)
 	if err == nil && p.TopicID != w.topicID {
@@ -218,7 +218,6 @@ func (a *API) refuseFetch(f *fetching, errorCode int16) {
 	a.nextFetch(f)
 }
 
-// readRequest is what to read of a partition.
 func (f *fetching) readRequest(w *wanted) replica.ReadRequest {
 	return replica.ReadRequest{Offset: w.in.FetchOffset, LeaderEpoch: w.in.CurrentLeaderEpoch,
 		LastFetchedEpoch: w.in.LastFetchedEpoch, MaxBytes: int(w.in.MaxBytes),
@@ -298,7 +297,7 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 	})
 }
 
-// ready tells whether a parked fetch has enough to read.
+// ready reports whether a parked fetch has enough to read.
 func (f *fetching) ready() bool {
 	var bytes int64
 	for i := range f.wanted {

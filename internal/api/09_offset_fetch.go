@@ -92,7 +92,7 @@ func (a *API) fetchGroup(c *call, asked kmsg.OffsetFetchRequestGroup, stable boo
 		out := kmsg.NewOffsetFetchResponseGroup()
 		out.Group = asked.Group
 		for _, t := range fetched {
-			if asked.Topics != nil || a.tellable(c, &t) {
+			if asked.Topics != nil || a.mayList(c, &t) {
 				out.Topics = append(out.Topics, a.fetchedTopic(c, t))
 			}
 		}
@@ -126,8 +126,8 @@ func (a *API) fetchable(c *call, asked []kmsg.OffsetFetchRequestGroupTopic) (top
 	return topics, refused
 }
 
-// tellable tells whether a topic that was not asked for by name may be in the answer, and finds its id.
-func (a *API) tellable(c *call, t *group.FetchedTopic) bool {
+// mayList reports whether the response may include a topic that the request did not name, and fills in its id.
+func (a *API) mayList(c *call, t *group.FetchedTopic) bool {
 	if !a.allowed(c, auth.Describe, auth.Topic(t.Topic)) {
 		return false
 	}
@@ -164,7 +164,7 @@ func (a *API) refusedFetch(c *call, t kmsg.OffsetFetchRequestGroupTopic, err err
 	return a.fetchedTopic(c, refused)
 }
 
-// fetchRefused gives a group an error; before v2 that can only be told of its partitions.
+// fetchRefused returns the error result for a group. Before v2 only partitions can carry the error.
 func (a *API) fetchRefused(c *call, asked kmsg.OffsetFetchRequestGroup, err error) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = asked.Group

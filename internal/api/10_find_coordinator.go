@@ -23,7 +23,7 @@ const (
 	shareCoordinator       = 2
 )
 
-// found is where a coordinator is, or why that cannot be told.
+// found holds the address of a coordinator, or the error of the search.
 type found struct {
 	node int32
 	host string

@@ -12,7 +12,7 @@ import (
 
 // ListGroups (16).
 //
-// v1: throttle time. v3: flexible. v4: states, to tell and to filter by (KIP-518). v5: types, likewise (KIP-848).
+// v1: throttle time. v3: flexible. v4: returns and filters by state (KIP-518). v5: the same for types (KIP-848).
 
 func (a *API) listGroups(c *call, request *kmsg.ListGroupsRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.ListGroupsResponse](request)

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslHandshake (17): no listener wants a login, and a client that offers one is told so.
+// SaslHandshake (17) always answers with an error, because no listener uses SASL.
 //
 // v1: tokens follow in SaslAuthenticate (KIP-152).
 

@@ -52,8 +52,8 @@ func (a *API) writeTxnMarkers(c *call, request *kmsg.WriteTxnMarkersRequest, don
 	}()
 }
 
-// possibleMarkers are the markers before the first that cannot be made, since it has no producer id or no epoch; broken
-// tells that there is one.
+// possibleMarkers returns the markers up to the first one that lacks a producer id or epoch. broken reports whether
+// there is such a marker.
 //
 // Kafka: MemoryRecordsBuilder refuses such a marker with an exception that ends the whole request, after the markers
 // before it were appended.

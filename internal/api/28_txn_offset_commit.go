@@ -133,7 +133,7 @@ func (a *API) refusedOffsets(c *call, err error) error {
 
 // answerTxnOffsets fills in the outcome of the partitions that could be committed.
 //
-// Kafka: GroupCoordinatorService.commitTransactionalOffsets; errors of the log are told as a coordinator's.
+// Kafka: GroupCoordinatorService.commitTransactionalOffsets; errors of the log become coordinator errors.
 func (a *API) answerTxnOffsets(c *call, commit *group.CommitRequest, answer *txnOffsetsAnswer, each []error,
 	err error) {
 	switch {

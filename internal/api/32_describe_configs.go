@@ -124,8 +124,8 @@ func (a *API) topicConfigs(c *call, name string, stored map[string]string) ([]co
 	return a.Node().DescribeTopic(stored)
 }
 
-// checkOwnID refuses a name that is not this node's id: what is configured statically on another one only that one
-// knows. what is what Kafka calls the node here, Broker or Node; unexpected takes this node's id and the name.
+// checkOwnID refuses a name that is not this node's id, because a node knows only its own static configs. what is
+// Kafka's word in this error, "Broker" or "Node". unexpected is a format for this node's id and the name.
 func (a *API) checkOwnID(name, what, unexpected string) error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
@@ -149,7 +149,7 @@ func describedConfig(request *kmsg.DescribeConfigsRequest, e config.Entry) kmsg.
 		}
 	}
 	out.ConfigType = kmsg.ConfigType(e.Type)
-	// Kafka: what a logger is for is told as an empty text, whether asked for or not.
+	// Kafka: a logger always has an empty documentation, even if the request did not ask for any.
 	if request.IncludeDocumentation && e.Doc != "" || e.Source == config.SourceBrokerLogger {
 		doc := e.Doc
 		out.Documentation = &doc

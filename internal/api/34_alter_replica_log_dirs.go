@@ -73,14 +73,15 @@ func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
 		return kerr.KafkaStorageError
 	}
 	if at, ok := a.Dirs.DirectoryOf(tp); !ok || at.Path != dir {
-		a.Logger.Warn("a partition is to move to another log directory, which is not built", "partition", tp.String(),
+		a.Logger.Warn("moving a partition to another log directory is not supported", "partition", tp.String(),
 			"dir", dir)
 		return kerr.UnsupportedVersion
 	}
 	if dropped, err := a.Dirs.DropCopy(tp); err != nil {
 		return kerr.KafkaStorageError
 	} else if dropped {
-		a.Logger.Info("a partition stays in its log directory: the copy for another one is deleted", "partition", tp.String())
+		a.Logger.Info("the move of a partition was cancelled; its copy in the other log directory is deleted",
+			"partition", tp.String())
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionA
 		}
 		alter.Topics = append(alter.Topics, topic)
 	}
-	if len(request.Topics) == 0 { // Kafka: an answer that nobody filled in
+	if len(request.Topics) == 0 { // Kafka: the response keeps its default values
 		response.ErrorMessage, response.AllowReplicationFactorChange = kmsg.StringPtr(""), true
 		return response
 	}

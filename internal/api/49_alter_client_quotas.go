@@ -61,7 +61,8 @@ func (a *API) quotaAlteration(c *call, e kmsg.AlterClientQuotasRequestEntry) con
 func (a *API) warnUnenforced(r controller.AlterClientQuotasResult, validateOnly bool) {
 	for _, e := range r.Entities {
 		if e.Err == nil && !validateOnly && e.Entity[0].Type != "ip" {
-			a.Logger.Warn("a quota was stored and has no effect: throttling is not built", "entities", len(r.Entities))
+			a.Logger.Warn("a quota was stored but has no effect: throttling is not supported",
+				"entities", len(r.Entities))
 			return
 		}
 	}

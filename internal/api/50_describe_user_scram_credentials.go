@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// DescribeUserScramCredentials (50): which mechanisms users of the metadata log have. Nobody can log in with them yet.
+// DescribeUserScramCredentials (50) lists the mechanisms that are stored for each user. Logins do not use them yet.
 //
 // v0: KIP-554.
 

@@ -64,7 +64,7 @@ func everyUser(alter controller.AlterUserScramCredentials) (all controller.Alter
 func (a *API) warnUnchecked(r controller.AlterScramResult) {
 	for _, u := range r.Users {
 		if u.Err == nil {
-			a.Logger.Warn("a SCRAM credential was stored and has no effect: authentication is not built",
+			a.Logger.Warn("a SCRAM credential was stored but has no effect: authentication is not supported",
 				"users", len(r.Users))
 			return
 		}

@@ -39,7 +39,7 @@ func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest)
 	return response
 }
 
-// refusedTopic is why nothing is told of a topic, with Kafka's text where there is one.
+// refusedTopic returns the error for a topic that cannot be described, and Kafka's text for it if there is one.
 func (a *API) refusedTopic(c *call, topic string) (text *string, refused error) {
 	var invalid *config.Error
 	switch err := config.CheckTopicName(topic); {

@@ -41,7 +41,7 @@ func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest, d
 	})
 }
 
-// transactionFilter is what a request asks for; names of states that do not exist are told back.
+// transactionFilter builds the filter of a request. It also returns the unknown state names, which the response lists.
 func transactionFilter(request *kmsg.ListTransactionsRequest) (f txn.Filter, unknown []string, err error) {
 	f = txn.Filter{ProducerIDs: request.ProducerIDFilters, MinDurationMs: -1, OnlyStates: len(request.StateFilters) > 0}
 	if request.Version >= 1 {

@@ -14,10 +14,10 @@ import (
 
 const ownIDsInHeartbeat = 1
 
-// groupVersionFeature tells whether there are consumer groups.
+// groupVersionFeature enables the consumer group protocol in a cluster.
 const groupVersionFeature = "group.version"
 
-// consumerGroups tells whether consumer groups are served.
+// consumerGroups reports whether consumer groups are served.
 func (a *API) consumerGroups() bool {
 	return a.ConsumerGroups() && a.Metadata.Image().FeatureLevel(groupVersionFeature) >= 1
 }
@@ -50,7 +50,8 @@ func (a *API) consumerGroupHeartbeat(c *call, request *kmsg.ConsumerGroupHeartbe
 	})
 }
 
-// mayBeat tells whether the request may be served: the caller has to be allowed all topics that it wants.
+// mayBeat returns an error if the request must be refused. The caller needs access to every topic that it subscribes
+// to.
 func (a *API) mayBeat(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) error {
 	switch {
 	case !a.consumerGroups():

@@ -70,7 +70,7 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	return out
 }
 
-// mayDescribe tells whether the caller may see all topics that members have or are to have.
+// mayDescribe reports whether the caller may see every topic in the current and target assignments.
 func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {
 	for _, m := range d.Members {
 		for _, all := range [][]group.DescribedPartitions{m.Assigned, m.Target} {

@@ -53,7 +53,7 @@ func TestClientQuotaFilter(t *testing.T) {
 	}
 }
 
-// Whoever logs in where nobody has to is told so, in place of a closed connection.
+// A client that tries to log in gets an error instead of a closed connection.
 func TestLoginsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	for v := int16(0); v <= 1; v++ {

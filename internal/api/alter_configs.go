@@ -52,14 +52,14 @@ func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err er
 func (a *API) warnOfClientMetrics(all []alteration, validateOnly bool) {
 	for _, x := range all {
 		if x.err == nil && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
-			a.Logger.Warn("a subscription of client metrics was stored and has no effect: no client is asked for its metrics, "+
-				"that is not built", "name", x.resource.Name)
+			a.Logger.Warn("a client metrics subscription was stored but has no effect: collecting client metrics is "+
+				"not supported", "name", x.resource.Name)
 		}
 	}
 }
 
-// checkAlterations is what the broker checks before the controller sees a change; those of loggers are done here.
-// whole: the configs replace all that the resource had.
+// checkAlterations runs the broker's checks before changes go to the controller. Changes to loggers are applied here.
+// With whole, the new configs replace all configs of the resource.
 //
 // Kafka: ConfigAdminManager.preprocess.
 func (a *API) checkAlterations(c *call, all []alteration, whole, validateOnly bool) {

@@ -39,18 +39,18 @@ type Options struct {
 	Rand       func() uint64
 	Logger     *slog.Logger
 	Metrics    Metrics
-	// Features are the features that ApiVersions tells of.
+	// Features returns the features for ApiVersions.
 	Features func() protocol.Features
-	// ConsumerGroups tells whether groups of the consumer protocol are served, if the cluster has them.
+	// ConsumerGroups reports whether the broker's configs enable the consumer protocol. The cluster must enable it too.
 	ConsumerGroups func() bool
-	// NewProducerID gives a producer id that nobody has had.
+	// NewProducerID returns an unused producer id.
 	NewProducerID func() (int64, error)
 	Transactions  *coordinator.Transactions
 	Markers       coordinator.Markers
 	Groups        *coordinator.Groups
 	// Quorum is the state of the metadata quorum now.
 	Quorum func() Quorum
-	// LookupHost tells whether a host's name has an address; nil: every name is taken.
+	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.
 	LookupHost func(ctx context.Context, host string) error
 	// Loggers are the loggers of the BROKER_LOGGER resource; nil: there is none.
 	Loggers Loggers
@@ -62,9 +62,9 @@ type Options struct {
 
 // Metrics counts what handlers see; nil fields are not counted.
 type Metrics struct {
-	// Error is told of each error code other than 0 in an answer.
+	// Error is called for each non-zero error code in a response.
 	Error func(key, code int16)
-	// Lookup is told of each look-up by time: what it considered and what it read.
+	// Lookup is called after each look-up by time, with the segments considered and the bytes scanned.
 	Lookup func(segments int, bytes int64, took time.Duration)
 }
 

@@ -145,12 +145,12 @@ func (a *API) createTogether(create controller.CreateTopics, who auth.Principal)
 // logNotCreated logs why topics were not created, because no answer contains the reason.
 func (a *API) logNotCreated(create controller.CreateTopics, result controller.CreateTopicsResult, err error) {
 	if err != nil {
-		a.Logger.Warn("topics that clients asked for were not created", "topics", len(create.Topics),
+		a.Logger.Warn("automatic creation of topics failed", "topics", len(create.Topics),
 			"first", create.Topics[0].Name, "error", err)
 	}
 	for _, t := range result.Topics {
 		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) {
-			a.Logger.Warn("topic that a client asked for was not created", "topic", t.Name, "error", t.Err)
+			a.Logger.Warn("automatic creation of a topic failed", "topic", t.Name, "error", t.Err)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/group"
 )
 
-// errorText is what Kafka says of an error in a response that has room for a message; nil: nothing. An error that
-// is only a code gets the code's usual text, one of ours gets none.
+// errorText returns the error message that Kafka would send, or nil for none. An error without a message of its own
+// gets the usual text of its code. An internal error gets none.
 func errorText(err error) *string {
 	if own := ownText(err); own != nil {
 		return own
@@ -49,7 +49,8 @@ func ownText(err error) *string {
 	return nil
 }
 
-// usualText is Kafka's text for an error code; nil for UNKNOWN_SERVER_ERROR, of which clients are told nothing.
+// usualText returns Kafka's text for an error code. It returns nil for UNKNOWN_SERVER_ERROR, which clients get without
+// details.
 func usualText(n int16) *string {
 	known := kerr.TypedErrorForCode(n)
 	if known == nil || n == kerr.UnknownServerError.Code {

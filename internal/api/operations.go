@@ -2,7 +2,7 @@ package api
 
 import "tidemark/internal/auth"
 
-// The operations that exist on a kind of resource, as the bit fields of authorized operations tell them (KIP-430).
+// The operations of each resource type, for the bit fields of authorized operations (KIP-430).
 var (
 	topicOperations = []auth.Operation{auth.Read, auth.Write, auth.Create, auth.Delete, auth.Alter, auth.Describe,
 		auth.DescribeConfigs, auth.AlterConfigs}

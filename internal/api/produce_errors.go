@@ -12,7 +12,7 @@ import (
 
 // describeRefusal adds to an answer what Kafka says of a refused batch: for most errors nothing but the code.
 func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
-	switch answer.ErrorCode { // Kafka: ReplicaManager.appendToLocalLog tells no log start offset with these
+	switch answer.ErrorCode { // Kafka: ReplicaManager.appendToLocalLog omits the log start offset for these
 	case kerr.CorruptMessage.Code, kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code,
 		kerr.NotLeaderForPartition.Code, kerr.KafkaStorageError.Code, kerr.UnknownTopicOrPartition.Code:
 		answer.LogStartOffset = -1

@@ -23,7 +23,7 @@ const (
 // partitionAt is a partition by its place in a produce request.
 type partitionAt struct{ topic, partition int }
 
-// admission is what the transaction coordinator said of a partition.
+// admission is the transaction coordinator's decision on one partition.
 type admission struct {
 	verification *replica.Verification
 	err          error

@@ -112,7 +112,7 @@ func TestConsumersReadBelowTheHighWatermark(t *testing.T) {
 	}
 }
 
-// An old leader tells where the new one is, once the client's version can take it.
+// A former leader names the new one if the request's version has a field for it.
 func TestErrorsNameTheNewLeader(t *testing.T) {
 	w := newWorld(t)
 	w.replay(&metadata.RegisterBrokerRecord{BrokerID: other, EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT",

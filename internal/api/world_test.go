@@ -29,7 +29,7 @@ const (
 	baseTime = 1790214409427
 )
 
-// world is a broker in memory, without a server and without a controller: its metadata is what the test replays.
+// world is a broker in memory without a server or controller. The test replays its metadata.
 type world struct {
 	*API
 	t      testing.TB

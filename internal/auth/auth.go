@@ -20,7 +20,7 @@ var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 // String returns TYPE:NAME, the form used in requests between nodes and in logs.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// Operation is what is done to a resource; the numbers are those of ACL requests.
+// Operation is an action on a resource. The numbers are the same as in ACL requests.
 type Operation int8
 
 // The operations.
@@ -48,7 +48,7 @@ const (
 	TransactionalIDType ResourceType = 5
 )
 
-// Resource is what an operation is done to.
+// Resource is the target of an operation.
 type Resource struct {
 	Type ResourceType
 	Name string
@@ -66,7 +66,7 @@ func Group(id string) Resource { return Resource{GroupType, id} }
 // TransactionalID returns the resource of a transactional id.
 func TransactionalID(id string) Resource { return Resource{TransactionalIDType, id} }
 
-// Context is what is known of the sender of a request.
+// Context describes the sender of a request.
 type Context struct {
 	Principal       Principal
 	APIKey          int16          // of the request

@@ -122,7 +122,7 @@ func TestAdminPort(t *testing.T) {
 	}
 }
 
-// get is what the admin port answers.
+// get requests a path from the admin port.
 func get(t *testing.T, b *Broker, path string) (status int, body string) {
 	t.Helper()
 	resp, err := http.Get("http://" + b.AdminAddress() + path)
@@ -137,7 +137,7 @@ func get(t *testing.T, b *Broker, path string) (status int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// TestScrubProves has a broker look through segments that have no seals, and tell so.
+// The scrub checks segments without a seal, and the metrics show it.
 func TestScrubProves(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

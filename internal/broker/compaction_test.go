@@ -34,7 +34,7 @@ func TestCompactionByConfigs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The thread rests for an hour, unless it is told of other configs.
+	// The cleaner sleeps for an hour unless its configs change.
 	alter, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleaner.backoff.ms",
 		Value: value("20")}}, 1)
 	if err != nil || alter[0].Err != nil {

@@ -43,7 +43,7 @@ func fullByCalls(t *testing.T) smallDisk {
 	return smallDisk{dir: t.TempDir(), fsys: fsys, fill: func(*testing.T) { full.Store(true) }}
 }
 
-// isWritten tells files that are made from those that are only looked for.
+// isWritten reports whether the broker creates a file of this name, rather than only looking for it.
 func isWritten(name string) bool {
 	for _, end := range []string{".tmp", ".part", ".log", ".index", ".timeindex", ".txnindex", ".snapshot", "-0"} {
 		if strings.HasSuffix(name, end) {

@@ -34,7 +34,7 @@ func startLogged(t *testing.T, o Options) (b *Broker, logged string) {
 	return b, log.String()
 }
 
-// A start that makes a partition anew says what was there.
+// When a start recreates a partition, it logs how many records were expected.
 func TestMissingPartitionIsNamed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -105,7 +105,7 @@ func TestHalfMovedPartition(t *testing.T) {
 	}
 }
 
-// Partitions and metadata behind links are served, partitions by the embedded store too.
+// The broker follows links to partitions and to the metadata log. The embedded store follows links to partitions.
 func TestLinkedPartitionIsServed(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Clients are told the addresses of the listener that they came in on.
+// A client gets the addresses of the listener that it connected to.
 func TestListenersAdvertiseTheirOwnAddresses(t *testing.T) {
 	b := startBroker(t, t.TempDir(), map[string]string{
 		"listeners":                      "INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0",

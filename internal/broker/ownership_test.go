@@ -66,8 +66,8 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// kafkaDir makes a copy of a directory that Kafka left behind, with a partition of a topic that its metadata does not
-// know when strayed.
+// kafkaDir copies a log directory that Kafka wrote. With strayed, it includes a partition that the metadata does not
+// know.
 func kafkaDir(t *testing.T, strayed bool) string {
 	t.Helper()
 	dir := golden.Load(t, "13-data").CopyDir(t, golden.Data)

@@ -383,7 +383,7 @@ func TestDerivedIDs(t *testing.T) {
 	}
 }
 
-// describeTopic asks for the configs of a topic that somebody has set, as "key=value source".
+// describeTopic returns the explicitly set configs of a topic as "key=value source".
 func describeTopic(t *testing.T, b *Broker, topic string) []string {
 	t.Helper()
 	all, err := kadm.NewClient(client(t, b)).DescribeTopicConfigs(t.Context(), topic)
@@ -402,8 +402,7 @@ func describeTopic(t *testing.T, b *Broker, topic string) []string {
 	return set
 }
 
-// The metadata log of the directory tells what is configured, how many partitions there are, and the id of a topic
-// whose folders do not.
+// The metadata log supplies configs, partition counts, and topic ids that the folders lack.
 func TestReadOnlyReadsTheMetadataLog(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "d")
@@ -496,7 +495,7 @@ func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
 	}
 }
 
-// A directory of Kafka's is served with the ids, partitions, configs and committed offsets that Kafka told of it.
+// A log directory from Kafka is served with the ids, partitions, configs and committed offsets that Kafka reported.
 func TestReadOnlyTellsWhatKafkaTold(t *testing.T) {
 	t.Parallel()
 	c := golden.Load(t, "13-data")

@@ -51,7 +51,7 @@ func (t ResourceType) list(name string) *Definition {
 	return def
 }
 
-// Op is what an IncrementalAlterConfigs request does to one key; the numbers are Kafka's.
+// Op is the operation of an IncrementalAlterConfigs request on one key. The numbers are Kafka's.
 type Op int8
 
 // The operations.

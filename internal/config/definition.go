@@ -8,7 +8,7 @@ import (
 // Type is the type of a configuration value; the numbers are those of a DescribeConfigs answer.
 type Type int8
 
-// The types of configuration values. Unknown is what custom keys have.
+// The types of configuration values. Custom keys have the type Unknown.
 const (
 	Unknown Type = iota
 	Boolean
@@ -51,7 +51,7 @@ const (
 	ClusterWide                   // for one broker, or as the default of all
 )
 
-// Definition is what is known of one key.
+// Definition describes one key.
 type Definition struct {
 	Name       string
 	Type       Type

@@ -146,8 +146,8 @@ func sorted(entries []Entry) []Entry {
 	return entries
 }
 
-// DescribeBroker returns the configs of the broker, sorted by name: every key of Kafka, and of the others those that
-// are set. Keys that nobody knows count as secrets.
+// DescribeBroker returns the broker's configs, sorted by name: all of Kafka's keys, and any other key that is set.
+// Unknown keys are treated as secrets.
 func (n *Node) DescribeBroker() []Entry {
 	entries := make([]Entry, 0, brokerDefinitions.Len())
 	for _, def := range brokerDefinitions.ordered {

@@ -65,7 +65,7 @@ func isPerBroker(name string) bool {
 	return slices.Contains(perBrokerKeys, name)
 }
 
-// checkDynamicTypes checks the values; keys with the prefix of a listener are checked as the key behind it.
+// checkDynamicTypes checks the values. A key with a listener prefix is checked like the key without it.
 func checkDynamicTypes(props map[string]string) error {
 	bases := make(map[string]string, len(props))
 	for name, text := range props {
@@ -96,9 +96,9 @@ func checkClasses(props map[string]string) error {
 	return nil
 }
 
-// CheckBrokerChanges is what a broker checks before it hands a change of broker configs to the controller: changes to
-// current, the configs of the BROKER resource named as this node (perBroker) or of the one named "".
-// The error is an [*Error]: [ErrInvalidConfig] when an operation is refused, [ErrInvalidRequest] when the result is.
+// CheckBrokerChanges runs the broker's checks before a change of broker configs goes to the controller. current holds
+// the dynamic configs of this node (perBroker) or the cluster's defaults. The error is an [*Error] of
+// [ErrInvalidConfig] if an operation is invalid, or of [ErrInvalidRequest] if the result is.
 func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, changes []Change) error {
 	props, _ := usable(current, perBroker)
 	for _, c := range changes {
@@ -249,7 +249,7 @@ func localWithin(name string, local int64, totalName string, total int64) error 
 	}
 }
 
-// CheckBrokerName is what a broker checks of the name of a BROKER resource before anything else: "" or its own number.
+// CheckBrokerName checks that the name of a BROKER resource is "" or this node's id. It comes before all other checks.
 // The error is an [*Error] of [ErrInvalidRequest].
 func (n *Node) CheckBrokerName(name string) error {
 	if name == "" {

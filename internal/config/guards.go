@@ -22,11 +22,11 @@ type guardKey struct {
 // guardKeys are all of them but [listenersKey], which asks for a guard when a listener is not PLAINTEXT.
 var guardKeys = []guardKey{
 	{key: authorizerKey, lost: "every client may do everything"},
-	{key: superUsersKey, lost: "every client may do what only these users should"},
+	{key: superUsersKey, lost: "every client has the rights of these users"},
 	{key: everyoneKey, asks: isNot("true"), lost: "every client may do everything"},
 	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
-	{key: "client.quota.callback.class", lost: "no client is slowed down"},
+	{key: "client.quota.callback.class", lost: "no client is throttled"},
 	{key: "principal.builder.class", lost: "every client is User:ANONYMOUS"},
 	{key: "*.callback.handler.class", lost: "no login is checked"},
 	{key: "sasl.login.class", lost: "no login is checked"},
@@ -34,8 +34,8 @@ var guardKeys = []guardKey{
 	{key: "sasl.oauthbearer.expected.audience", lost: "no token is checked"},
 	{key: "sasl.oauthbearer.expected.issuer", lost: "no token is checked"},
 	{key: "connections.max.reauth.ms", asks: isPositive, lost: "no client has to log in again"},
-	{key: interBrokerProtocolKey, lost: "only PLAINTEXT is built"},
-	{key: "security.providers", lost: "what these classes check is not checked"},
+	{key: interBrokerProtocolKey, lost: "only PLAINTEXT is supported"},
+	{key: "security.providers", lost: "the checks of these classes do not run"},
 	{key: "ssl.client.auth", lost: "no client has to show a certificate"},
 	{key: "ssl.engine.factory.class", lost: "no certificate is checked"},
 }
@@ -109,7 +109,7 @@ func (n *Node) guards(props map[string]string) []Guard {
 	if closed := n.broker.closedListeners(); closed != "" {
 		g := Guard{Key: listenersKey, Lost: "listeners stay closed: " + closed}
 		if len(n.broker.ClientListeners()) == 0 {
-			g.Lost += "; no other is left, so give --listen 127.0.0.1:9092 too, for clients of this machine"
+			g.Lost += "; no other listener is left, so also pass --listen 127.0.0.1:9092 for clients on this machine"
 		}
 		guards = append(guards, g)
 	}
@@ -147,13 +147,14 @@ type GuardError struct {
 }
 
 func (e *GuardError) Error() string {
-	text := "the broker does not start, since these settings ask for protection that is not built:"
+	text := "the broker does not start, because these settings ask for protection that is not supported:"
 	named := slices.Clone(e.named)
 	for _, g := range e.Missing {
 		text += fmt.Sprintf("\n  %s: without it, %s", g.Key, g.Lost)
 		named = append(named, g.Key)
 	}
-	return text + "\nto start without it, with a warning each time, add to server.properties or give with --set:\n  " +
+	return text + "\nto start without it, with a warning each time, add this to server.properties or pass it with " +
+		"--set:\n  " +
 		withoutGuardsKey + "=" + strings.Join(named, ",")
 }
 
@@ -170,7 +171,7 @@ func (n *Node) checkNewGuards(next *Node) error {
 	var refused *GuardError
 	if errors.As(err, &refused) {
 		g := refused.Missing[0]
-		return invalidConfig("%s asks for protection that is not built: without it, %s", g.Key, g.Lost)
+		return invalidConfig("%s asks for protection that is not supported: without it, %s", g.Key, g.Lost)
 	}
 	return nil
 }

@@ -3,8 +3,8 @@ package config
 // topicKeys are the configs of topics, in the order in which Kafka checks them.
 var topicKeys = []Definition{
 	key("segment.bytes", Int, "1073741824", atLeast(1048576), Medium,
-		"Size in bytes at which the active segment is closed and a new one started. Whole segments are what "+
-			"retention and compaction remove."),
+		"Size in bytes at which the active segment is closed and a new one started. Retention and compaction work on "+
+			"whole segments."),
 	key("segment.ms", Long, "604800000", atLeast(1), Medium,
 		"Age in ms at which the active segment is closed even when it is small, so that retention and "+
 			"compaction can reach its records."),
@@ -21,10 +21,10 @@ var topicKeys = []Definition{
 		"Force data to disk when the oldest unflushed record has waited this many ms; checked every "+
 			"log.flush.scheduler.interval.ms of the broker."),
 	key("retention.bytes", Long, "-1", nil, Medium,
-		"With the delete policy: the oldest segments go while a partition holds more than this many bytes "+
-			"without them. Per partition; -1 is no limit."),
+		"With the delete policy, the oldest segments of a partition are deleted as long as at least this many bytes "+
+			"remain; -1 for no limit."),
 	key("retention.ms", Long, "604800000", atLeast(-1), Medium,
-		"With the delete policy: a segment goes when its newest record is older than this many ms. -1 is no "+
+		"With the delete policy, a segment is deleted when its newest record is older than this many ms; -1 for no "+
 			"limit."),
 	key("max.message.bytes", Int, "1048588", atLeast(0), Medium,
 		"Largest record batch in bytes, as stored (compressed, with its header), that is accepted."),
@@ -41,14 +41,14 @@ var topicKeys = []Definition{
 	key("file.delete.delay.ms", Long, "60000", atLeast(0), Medium,
 		"How long in ms a removed segment stays on disk under the suffix .deleted."),
 	key("min.cleanable.dirty.ratio", Double, "0.5", between(0, 1), Medium,
-		"A log is compacted when at least this part of it was written since the last compaction. Smaller "+
+		"A log is compacted when at least this fraction of it was written since the last compaction. Smaller "+
 			"values save space and cost more work."),
 	key("cleanup.policy", List, "delete", list(listOptions{allowed: []string{"compact", "delete"}}), Medium,
-		"What happens to old segments: delete removes them by age and size, compact keeps the last record of "+
-			"each key; both or none may be given. With none everything is kept."),
+		"How old data is removed: delete removes segments by age and size, and compact keeps the last record of each "+
+			"key. Both may be given; an empty list keeps everything."),
 	key("unclean.leader.election.enable", Boolean, "false", nil, Medium,
-		"Whether a replica that is not in sync may lead when no other is left; records can be lost. false "+
-			"waits for a safe one."),
+		"Whether an out-of-sync replica may become leader when no other is left, which can lose records. With false, "+
+			"the partition waits for a safe replica."),
 	key("min.insync.replicas", Int, "1", atLeast(1), Medium,
 		"A producer with acks=all is refused while fewer replicas than this, the leader included, are in "+
 			"sync."),
@@ -88,10 +88,10 @@ var topicKeys = []Definition{
 		"With remote storage: how many bytes of a partition also stay on local disk. -2 means as much as "+
 			"retention.bytes."),
 	key("remote.log.copy.disable", Boolean, "false", nil, Medium,
-		"Stops copying to remote storage; what is there stays readable and is kept by retention.ms and "+
+		"Stops copying to remote storage. Existing remote data stays readable, subject to retention.ms and "+
 			"retention.bytes."),
 	key("remote.log.delete.on.disable", Boolean, "false", nil, Medium,
-		"Whether the remote data of a topic are deleted when its remote storage is turned off."),
+		"Whether the remote data of a topic is deleted when its remote storage is turned off."),
 	nullKey("internal.segment.bytes", Int, nil, Medium,
 		"For tests: like segment.bytes, without a lower bound.").internal(),
 }

@@ -52,7 +52,7 @@ func ListenOn(props map[string]string, address string) []Guard {
 	for _, key := range replaced {
 		delete(props, key)
 	}
-	if port, every := strings.CutPrefix(address, "0.0.0.0:"); every { // no address to tell clients: the machine's name is
+	if port, every := strings.CutPrefix(address, "0.0.0.0:"); every { // 0.0.0.0 cannot be advertised; the host name can
 		props["advertised.listeners"] = plaintext + "://:" + port
 	}
 	if protocols, set := props[protocolsKey]; set {

@@ -252,7 +252,7 @@ func checkSharedPort(same []Listener, entries []string) error {
 	return nil
 }
 
-// advertisedListeners are the listeners of the broker role as clients are told them.
+// advertisedListeners returns the listeners of the broker role with the addresses that clients should use.
 func (n *Node) advertisedListeners(b *Broker, protocols map[string]string) ([]Listener, error) {
 	all := b.Listeners
 	if !n.values["advertised.listeners"].null {

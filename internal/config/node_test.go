@@ -39,7 +39,8 @@ func TestParseProperties(t *testing.T) {
 	if diff := cmp.Diff(map[string]string{"a": "3", "b": "${env:X}", "c": "é"}, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if want := []string{"a comes again in line 3, which counts", "a comes again in line 5, which counts"}; !slices.Equal(
+	if want := []string{"a is set again in line 3; the later value applies",
+		"a is set again in line 5; the later value applies"}; !slices.Equal(
 		remarks, want) {
 		t.Errorf("remarks: %q", remarks)
 	}

@@ -21,8 +21,8 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 	for _, e := range entries {
 		if brokerDefinition(e.Key) == nil && guardKeyOf(e.Key) == nil {
 			if mayBeSecret(e) {
-				remarks = append(remarks, fmt.Sprintf("line %d sets nothing that is known and is left out: if it goes on with "+
-					"the line before, that one needs a backslash at its end", e.Line))
+				remarks = append(remarks, fmt.Sprintf("line %d sets no known key and is ignored: if it continues the "+
+					"previous line, end that line with a backslash", e.Line))
 				continue
 			}
 			if unknown++; unknown > maxUnknown {
@@ -30,12 +30,12 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 			}
 		}
 		if _, twice := props[e.Key]; twice {
-			remarks = append(remarks, fmt.Sprintf("%s comes again in line %d, which counts", e.Key, e.Line))
+			remarks = append(remarks, fmt.Sprintf("%s is set again in line %d; the later value applies", e.Key, e.Line))
 		}
 		props[e.Key] = e.Value
 	}
 	if more := unknown - maxUnknown; more > 0 {
-		remarks = slices.Insert(remarks, 0, fmt.Sprintf("%d keys that are not known are left out, beside %d that are named",
+		remarks = slices.Insert(remarks, 0, fmt.Sprintf("%d more unknown keys are ignored, in addition to the first %d",
 			more, maxUnknown))
 	}
 	return props, remarks, nil

@@ -15,7 +15,7 @@ var (
 // listenerPrefix stands before the keys that a listener has for itself, followed by its name in lower case and a dot.
 const listenerPrefix = "listener.name."
 
-// listenerBase returns the key behind a listener.name.NAME. prefix.
+// listenerBase strips the prefix listener.name.NAME. from a key.
 func listenerBase(name string) (base string, ok bool) {
 	rest, ok := strings.CutPrefix(name, listenerPrefix)
 	if !ok {

@@ -14,7 +14,7 @@ type Validator struct {
 	Node func() *Node
 }
 
-// Validate checks the whole set of configs that r would have; old is what it has now. The error is an [*Error].
+// Validate checks configs as the complete new set for r. old is the current set. The error is an [*Error].
 func (v Validator) Validate(r Resource, configs, old map[string]string) error {
 	switch r.Type {
 	case TopicResource:

@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// Registration is what a broker says of itself when it starts.
+// Registration describes a starting broker to the controller.
 type Registration struct {
 	BrokerID      int32
 	ClusterID     string

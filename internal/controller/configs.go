@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// OpType is what is done to a configuration key.
+// OpType is an operation on a configuration key.
 type OpType int8
 
 // The operations, with their numbers on the wire.
@@ -160,8 +160,8 @@ func (d *decider) alterConfig(r metadata.ConfigResource, ops []ConfigOp, isNew b
 		if err != nil {
 			return nil, err
 		}
-		// Kafka: KAFKA-14136, a broker's configuration is written even when it stays
-		// the same, so that the broker loads it anew (a renewed key store).
+		// Kafka: a broker config is written even if its value is unchanged, so that the broker reloads it, for example
+		// a renewed key store (KAFKA-14136).
 		if r.Type == metadata.ResourceBroker || !equalValues(current, value) {
 			changes = append(changes, configRecord(r, op.Key, value))
 		}

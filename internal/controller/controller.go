@@ -75,7 +75,7 @@ type Controller struct {
 // New returns a Controller.
 func New(o Options) *Controller { return &Controller{o: o} }
 
-// State is what a decision is based on.
+// State is the input of a decision.
 type State struct {
 	Image *metadata.Image
 	// NextOffset is the offset that the first record of the decision will have.
@@ -84,7 +84,7 @@ type State struct {
 	Random io.Reader
 }
 
-// Decision is what a command comes to.
+// Decision is the outcome of a command.
 type Decision struct {
 	Records []metadata.Record
 	// Atomic means that the records must be in one batch.

@@ -104,8 +104,7 @@ func (c *partitionChange) accepts(broker int32) bool {
 	return ok && b != nil && (b.HasLogDir(dir) || slices.Contains(c.d.returned, dir))
 }
 
-// leader returns who is to lead, NoLeader when nobody can, and whether that
-// election is unclean.
+// leader returns the new leader, or NoLeader if no replica qualifies, and whether the election is unclean.
 func (c *partitionChange) leader() (broker int32, unclean bool) {
 	replicas := c.replicas()
 	if c.election == electPreferred && len(replicas) > 0 && c.eligible(replicas[0]) {
@@ -174,11 +173,9 @@ func (c *partitionChange) bumpEpochOnShrink() {
 	}
 }
 
-// setLastKnownLeader remembers who led when a partition loses its leader, and
-// forgets it when there is one again.
+// setLastKnownLeader records the previous leader when a partition loses its leader, and clears it after an election.
 //
-// Kafka: as long as the last known leader is what unclean recovery goes by, the
-// field "last known ELR" holds nothing else.
+// Kafka: while unclean recovery relies on the last known leader, the field "last known ELR" holds only that leader.
 func (c *partitionChange) setLastKnownLeader() {
 	had, r := c.partition, c.record
 	switch {

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// feature is what this program knows of one feature.
+// feature describes a feature that Tidemark knows.
 type feature struct {
 	name     string
 	min, max int16
@@ -33,8 +33,7 @@ var features = []feature{
 
 const kraftVersion = "kraft.version"
 
-// SupportedFeatures is what a node that writes Kafka 4.3.1's metadata declares,
-// by name.
+// SupportedFeatures returns the feature ranges that a Kafka 4.3.1 node declares, sorted by name.
 func SupportedFeatures() []metadata.FeatureRange {
 	list := make([]metadata.FeatureRange, len(features))
 	for i, f := range features {
@@ -61,10 +60,11 @@ func CheckFeatures(image *metadata.Image) error {
 	for name, level := range image.Features() {
 		i := slices.IndexFunc(features, func(f feature) bool { return f.name == name })
 		if i < 0 {
-			return fmt.Errorf("feature %s (level %d) is not known: a newer Kafka has led this cluster", name, level)
+			return fmt.Errorf("feature %s (level %d) is not known: a newer Kafka has run this cluster", name, level)
 		}
 		if f := features[i]; level < f.min || level > max(f.max, f.follows) {
-			return fmt.Errorf("feature %s has level %d, known are levels %d to %d: a newer Kafka has led this cluster",
+			return fmt.Errorf("feature %s has level %d, but only levels %d to %d are known: a newer Kafka has run "+
+				"this cluster",
 				name, level, f.min, max(f.max, f.follows))
 		}
 	}

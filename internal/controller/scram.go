@@ -21,8 +21,8 @@ const (
 	maxScramIterations = 16384
 )
 
-// ScramUpsertion sets the credential of a user for one mechanism. SaltedPassword is what PBKDF2 makes of the password,
-// the salt and the iterations.
+// ScramUpsertion sets a user's credential for one mechanism. SaltedPassword is the PBKDF2 hash of the password with the
+// given salt and iterations.
 type ScramUpsertion struct {
 	User           string
 	Mechanism      int8

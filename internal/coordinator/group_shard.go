@@ -40,7 +40,8 @@ func (s *groupShard) ReplayMarker(producerID int64, _ int16, commit bool) {
 
 func (s *groupShard) Loaded() {
 	if s.unknown > 0 {
-		s.g.o.Logger.Info("records of other kinds of groups are left as they are", "partition", s.env.Partition(),
+		s.g.o.Logger.Info("ignoring the records of unsupported group types; they stay in the log",
+			"partition", s.env.Partition(),
 			"records", s.unknown)
 	}
 	s.writeAll(s.machine.Loaded())

@@ -16,7 +16,7 @@ import (
 
 // GroupsOptions are what the group coordinator needs. All but Go, Logger, LoadBytes and Loaded are required.
 type GroupsOptions struct {
-	// Machine is what groups work by. Its Image and TopicsCreatedAt are set by NewGroups.
+	// Machine configures the state machines. NewGroups sets its Image and TopicsCreatedAt.
 	Machine group.Options
 	// Image is the newest metadata.
 	Image func() *metadata.Image
@@ -241,7 +241,7 @@ func (g *Groups) EndTransaction(partition int32, m Marker, done func(error)) {
 	})
 }
 
-// Fetch tells the offsets of a group; see group.Machine.Fetch.
+// Fetch passes the offsets of a group to done; see group.Machine.Fetch.
 func (g *Groups) Fetch(r *group.FetchRequest, done func([]group.FetchedTopic, error)) {
 	var fetched []group.FetchedTopic
 	var refused error
@@ -266,7 +266,7 @@ func (g *Groups) ConsumerHeartbeat(r *group.ConsumerHeartbeat, done func(group.C
 	}, func(err error) { done(answer, first(err, refused)) })
 }
 
-// DescribeConsumers tells of a consumer group; see group.Machine.DescribeConsumers. Other errors:
+// DescribeConsumers describes a consumer group; see group.Machine.DescribeConsumers. It may also fail with
 // group.ErrInvalidGroupID.
 func (g *Groups) DescribeConsumers(id string, done func(group.ConsumerDescription, error)) {
 	if id == "" {
@@ -305,7 +305,7 @@ func (g *Groups) Delete(id string, done func(error)) {
 	}, func(err error) { done(first(err, refused)) })
 }
 
-// Describe tells of a classic group; see group.Machine.Describe.
+// Describe describes a classic group; see group.Machine.Describe.
 func (g *Groups) Describe(id string, done func(group.Description, error)) {
 	var d group.Description
 	var refused error
@@ -315,8 +315,8 @@ func (g *Groups) Describe(id string, done func(group.Description, error)) {
 	}, func(err error) { done(d, first(err, refused)) })
 }
 
-// List tells of the groups of all partitions that this broker coordinates. Errors: ErrLoading while one of them is
-// loading.
+// List lists the groups in all partitions that this broker coordinates. It fails with ErrLoading while any of these
+// partitions is loading.
 func (g *Groups) List(f group.Filter, done func([]group.Listed, error)) {
 	partitions := g.runtime.Partitions()
 	lists := make([][]group.Listed, len(partitions))

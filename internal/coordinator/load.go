@@ -16,7 +16,7 @@ func (p *partition[S]) load() {
 	records, err := p.replayLog()
 	name := fmt.Sprintf("%s-%d", p.o.Topic, p.env.partition)
 	if err != nil && p.isUnloaded() {
-		return // what fails beside an unloading tells nothing
+		return // errors are expected while the partition is unloaded
 	}
 	if err != nil {
 		p.o.Logger.Error("coordinator cannot load its partition", "partition", name, "epoch", p.env.epoch, "error", err)
@@ -32,8 +32,8 @@ func (p *partition[S]) load() {
 	}
 }
 
-// errUnloaded ends a load that nobody wants any more.
-var errUnloaded = errors.New("partition was unloaded while it was loaded")
+// errUnloaded ends a load that is no longer needed.
+var errUnloaded = errors.New("partition was unloaded before loading finished")
 
 func (p *partition[S]) replayLog() (records int, err error) {
 	offset, end, err := p.log.Bounds()
@@ -127,7 +127,7 @@ func (l *loader[S]) record(h record.Header, r *record.Record) {
 		one.ProducerID, one.ProducerEpoch = h.ProducerID, h.ProducerEpoch
 	}
 	if err := l.p.shard.Replay(one); err != nil {
-		l.p.o.Logger.Warn("record of a coordinator is skipped", "partition",
+		l.p.o.Logger.Warn("skipping a record that the coordinator cannot replay", "partition",
 			fmt.Sprintf("%s-%d", l.p.o.Topic, l.p.env.partition), "offset", r.Offset, "error", err)
 	}
 }

@@ -124,7 +124,7 @@ func (p *partition[S]) activate() bool {
 	return true
 }
 
-// unload lets the tasks that are queued come to their end and refuses all others; what waits is told.
+// unload lets the queued tasks finish, refuses new ones, and fails the waiting requests.
 func (p *partition[S]) unload() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,7 +21,7 @@ type ProducerIDs struct {
 	left int32 // of the block
 }
 
-// New gives an id that nobody has had. It blocks while a block is being reserved, once in a thousand ids.
+// New returns an unused id. Once per thousand ids it blocks to reserve the next block.
 func (p *ProducerIDs) New() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,7 +24,7 @@ type Options[S Shard] struct {
 	LoadBytes int
 	Codec     record.Codec // of the batches written, markers aside
 	Logger    *slog.Logger // nil: silent
-	// Loaded is told of each load that came to its end; may be nil.
+	// Loaded, if set, is called after each completed load.
 	Loaded func(partition int32, records int, took time.Duration)
 }
 

@@ -11,7 +11,7 @@ import (
 	"tidemark/record"
 )
 
-// listShard remembers what it was told.
+// listShard records the calls that it receives.
 type listShard struct {
 	env    *Env
 	events []string

@@ -36,7 +36,7 @@ type Record struct {
 	Key, Value []byte
 }
 
-// Write is what a command wants appended, in one batch.
+// Write holds the records that a command appends as one batch.
 type Write struct {
 	Records []Record
 	// ProducerID, when Transactional, is the producer in whose transaction the records are.
@@ -67,7 +67,7 @@ type Command[S Shard] struct {
 	Done func(err error)
 }
 
-// Env is what a shard sees of its partition. Its methods are for the loop of the partition, except Do.
+// Env is a shard's view of its partition. Except for Do, its methods may be called only from the partition's loop.
 type Env struct {
 	partition int32
 	epoch     int32

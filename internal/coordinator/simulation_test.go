@@ -30,7 +30,7 @@ type simClient struct {
 	n       int  // of the transaction
 	written map[checkpoint.TopicPartition]bool
 	waiting bool // for an answer
-	asked   int  // questions, so that late answers are told apart
+	asked   int  // counts requests, to recognise late answers
 }
 
 // simulation is a world with clients, in which everything is lost, doubled and reordered.
@@ -228,9 +228,9 @@ func (s *simulation) checkAtomic() {
 	}
 }
 
-// TestSimulation lets clients run transactions while answers are lost, requests doubled, the order of everything
-// mixed, replication held up, appends and markers refused, clients and coordinators killed. Afterwards no transaction
-// is open, every one has one outcome in all partitions, and it is the one that its producer was told.
+// TestSimulation runs transactions while answers are lost, requests are duplicated and reordered, replication stalls,
+// appends and markers fail, and clients and coordinators die. At the end no transaction may be open, and each must have
+// the outcome that its producer saw, in all partitions.
 func TestSimulation(t *testing.T) {
 	committed := 0
 	rapid.Check(t, func(rt *rapid.T) {

@@ -142,7 +142,8 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 			there = append(there, tp)
 			continue
 		}
-		s.t.o.Logger.Info("partition of a transaction is gone: no marker", "transactional id", m.ID, "partition", tp)
+		s.t.o.Logger.Info("skipping the transaction marker for a deleted partition",
+			"transactional id", m.ID, "partition", tp)
 		s.machine.Marked(m.ID, m.Producer, tp)
 	}
 	if len(there) == 0 {
@@ -155,7 +156,7 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 	})
 }
 
-// exists tells whether a partition is still there.
+// exists reports whether a partition is still there.
 func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
 	topic := s.t.o.Image().Topic(tp.Topic)
 	return topic != nil && topic.Partition(tp.Partition) != nil
@@ -174,15 +175,15 @@ func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPa
 		case err == nil:
 			done = s.machine.Marked(m.ID, m.Producer, tp) || done
 		case errors.As(err, &later):
-			s.t.o.Logger.Warn("partition knows a later epoch than the marker's", "transactional id", m.ID,
-				"partition", tp, "error", err)
+			s.t.o.Logger.Warn("transaction marker refused: the partition has a newer producer epoch",
+				"transactional id", m.ID, "partition", tp, "error", err)
 			done = s.machine.Marked(m.ID, m.Producer, tp) || done
 		case errors.As(err, &fenced):
-			s.t.o.Logger.Warn("partition knows a later coordinator: no more markers", "transactional id", m.ID,
-				"partition", tp, "error", err)
+			s.t.o.Logger.Warn("the partition has a newer coordinator epoch; no more transaction markers are sent",
+				"transactional id", m.ID, "partition", tp, "error", err)
 			return nil
 		default:
-			s.t.o.Logger.Info("marker is tried again", "transactional id", m.ID, "partition", tp, "error", err)
+			s.t.o.Logger.Info("retrying a transaction marker", "transactional id", m.ID, "partition", tp, "error", err)
 			again = true
 		}
 	}

@@ -16,8 +16,8 @@ import (
 // TransactionsOptions are what the transaction coordinator needs. All but Go, Logger and Loaded are required.
 type TransactionsOptions struct {
 	Machine txn.Options
-	// Image is the newest metadata: it tells how many partitions __transaction_state has, and which partitions
-	// still exist when markers are due.
+	// Image returns the newest metadata. The coordinator needs it for the partition count of __transaction_state, and
+	// to skip markers for deleted partitions.
 	Image   func() *metadata.Image
 	Markers Markers
 	Clock   func() time.Time
@@ -139,7 +139,7 @@ func (t *Transactions) Add(id string, p txn.Producer, partitions []checkpoint.To
 	}, func(err error) { done(first(err, refused)) })
 }
 
-// Verify tells for each partition whether it is in the producer's transaction; see txn.Machine.Verify.
+// Verify checks for each partition whether it is in the producer's transaction; see txn.Machine.Verify.
 func (t *Transactions) Verify(id string, p txn.Producer, partitions []checkpoint.TopicPartition,
 	done func(each []error, err error)) {
 	if id == "" {
@@ -174,7 +174,7 @@ func (t *Transactions) End(id string, p txn.Producer, commit bool, version int16
 	})
 }
 
-// Describe tells of an id; see txn.Machine.Describe.
+// Describe describes a transactional id; see txn.Machine.Describe.
 func (t *Transactions) Describe(id string, done func(txn.Description, error)) {
 	if id == "" {
 		done(txn.Description{}, txn.ErrInvalidRequest)
@@ -188,8 +188,8 @@ func (t *Transactions) Describe(id string, done func(txn.Description, error)) {
 	}, func(err error) { done(d, first(err, refused)) })
 }
 
-// List tells of the ids of all partitions that this broker coordinates, in the order of their names. Errors: ErrLoading
-// while one of them is loading.
+// List lists the transactional ids in all partitions that this broker coordinates, sorted by name. It fails with
+// ErrLoading while any of these partitions is loading.
 func (t *Transactions) List(f txn.Filter, done func([]txn.Listed, error)) {
 	partitions := t.runtime.Partitions()
 	lists := make([][]txn.Listed, len(partitions))

@@ -168,7 +168,7 @@ func (w *txnWorld) Write(m Marker, partitions []checkpoint.TopicPartition, done 
 	}
 }
 
-// retriable tells whether a client asks again after an error.
+// retriable reports whether a client asks again after an error.
 func retriable(err error) bool {
 	return errors.Is(err, ErrLoading) || errors.Is(err, ErrNotAvailable) || errors.Is(err, ErrNotCoordinator) ||
 		errors.Is(err, txn.ErrConcurrent)

@@ -110,7 +110,7 @@ func (l *memLog) Watch(moved func()) (stop func()) {
 	}
 }
 
-// tester is what testing.T and rapid.T have in common.
+// tester has the methods that testing.T and rapid.T share.
 type tester interface {
 	Helper()
 	Fatal(args ...any)

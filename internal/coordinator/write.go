@@ -40,7 +40,8 @@ func (p *partition[S]) execute(key string, run func() *Write, done func(error)) 
 // maxJointBytes bounds the records of a batch with the writes of several commands.
 const maxJointBytes = 256 << 10
 
-// joins tells whether a write may share a batch with others: those of transactions have a producer of their own.
+// joins reports whether a write may share a batch with others. Transactional writes may not, because a batch has only
+// one producer.
 func (w *Write) joins() bool { return !w.Transactional && w.Marker == nil }
 
 // sizeBytes is about what a write's records take in a batch.
@@ -176,7 +177,7 @@ func (p *partition[S]) replayOwn(w *Write, base int64) {
 	}
 }
 
-// advance tells of the writes that are below the high watermark.
+// advance completes the writes that are below the high watermark.
 func (p *partition[S]) advance() {
 	highWatermark := p.log.HighWatermark()
 	n := 0

@@ -21,7 +21,7 @@ var assignors = map[string]func(*assignmentSpec) map[string]target{
 	RangeAssignor:   assignRange,
 }
 
-// assignmentSpec is what an assignor is given.
+// assignmentSpec is the input of an assignor.
 type assignmentSpec struct {
 	image       *metadata.Image
 	members     []assignee // by id
@@ -177,7 +177,7 @@ func (u *uniform) keep() {
 	}
 }
 
-// fill gives the partitions that nobody has to the subscriber with fewest.
+// fill gives each unassigned partition to the subscriber that has the fewest.
 func (u *uniform) fill() {
 	for _, t := range u.topics {
 		queue := newLoads(u, t.subscribers)

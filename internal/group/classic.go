@@ -10,7 +10,7 @@ import (
 // State is where a classic group stands.
 type State uint8
 
-// States of classic groups. Dead is told of groups that do not exist.
+// States of classic groups. A group that does not exist is reported as Dead.
 const (
 	Empty State = iota
 	PreparingRebalance
@@ -21,7 +21,7 @@ const (
 
 var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}
 
-// String is the name by which DescribeGroups and ListGroups tell of the state.
+// String returns the name of the state in DescribeGroups and ListGroups.
 func (s State) String() string { return stateNames[s] }
 
 // ConsumerProtocolType is the protocol type of consumers; others, as Kafka Connect's, have their own.
@@ -153,8 +153,8 @@ func (c *classic) count(one *member, n int) {
 	}
 }
 
-// awaitJoin sets who waits for the next generation; nil: nobody. One who waited before under the same id is told to
-// join again.
+// awaitJoin sets the callback that waits for the next generation, or clears it if join is nil. If an earlier request of
+// the member is still waiting, it is answered with an error that makes it rejoin.
 func (c *classic) awaitJoin(one *member, join func(JoinResponse)) {
 	before := one.join
 	one.join = join
@@ -178,7 +178,7 @@ func (c *classic) answerJoin(one *member, r JoinResponse) {
 	}
 }
 
-// answerSync answers a sync that waits, and tells whether there was one.
+// answerSync answers a sync that waits, and reports whether there was one.
 func (one *member) answerSync(r SyncResponse) bool {
 	sync := one.sync
 	if sync == nil {
@@ -202,7 +202,7 @@ func protocolNames(all []Protocol) []string {
 	return names
 }
 
-// metadata is what a member told with a protocol; nil when it does not have it.
+// metadata returns the member's metadata for a protocol, or nil if the member does not offer the protocol.
 func (one *member) metadata(protocol *string) []byte {
 	if protocol == nil {
 		return nil
@@ -215,14 +215,14 @@ func (one *member) metadata(protocol *string) []byte {
 	return nil
 }
 
-// offers tells whether a member has exactly these protocols.
+// offers reports whether a member has exactly these protocols.
 func (one *member) offers(protocols []Protocol) bool {
 	return slices.EqualFunc(one.protocols, protocols, func(a, b Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
-// supports tells whether a member with these protocols fits into the group.
+// supports reports whether a member with these protocols fits into the group.
 func (c *classic) supports(protocolType string, protocols []Protocol) bool {
 	if c.state == Empty {
 		return protocolType != "" && len(protocols) > 0
@@ -255,7 +255,7 @@ func (c *classic) selectProtocol() *string {
 	return best
 }
 
-// hashedBefore tells which of two names comes first in a small java.util.HashMap.
+// hashedBefore reports whether a comes before b in a small java.util.HashMap.
 func hashedBefore(a, b string) bool {
 	bucket := func(s string) uint32 {
 		h := uint32(wire.JavaHash(s))
@@ -267,7 +267,7 @@ func hashedBefore(a, b string) bool {
 	return a < b
 }
 
-// allJoined tells whether the rebalance need not wait for anybody.
+// allJoined reports whether every expected member has joined.
 func (c *classic) allJoined() bool {
 	return len(c.members) == c.waitingJoin && len(c.pendingJoin) == 0
 }
@@ -281,7 +281,7 @@ func (c *classic) rebalanceTimeoutMs() int32 {
 	return longest
 }
 
-// checkMember tells whether a member is in the group, under its instance id if it has one.
+// checkMember returns an error unless the member is in the group and owns the instance id, if it gave one.
 func (c *classic) checkMember(id string, instanceID *string) error {
 	if instanceID != nil {
 		owner, ok := c.static[*instanceID]

@@ -43,10 +43,10 @@ type committer struct {
 	version       int16
 }
 
-// commitCheck tells whether an offset of a partition may be committed.
+// commitCheck returns an error if the offset of a partition must not be committed.
 type commitCheck func(topicID wire.UUID, topic string, partition int32) error
 
-// versionWithGroupErrors is the version of OffsetCommit from which on errors of consumer groups may be told.
+// versionWithGroupErrors is the first version of OffsetCommit that may return the errors of consumer groups.
 const versionWithGroupErrors = 9
 
 // Commit commits offsets. There is one error for each partition, in the order of the request.
@@ -102,7 +102,7 @@ func (m *Machine) CommitTransactional(r *CommitRequest, producer int64) (each []
 	return each, w, nil
 }
 
-// checkPartitions checks each partition of a commit. The id of a topic that is told by its name is that of now.
+// checkPartitions checks each partition of a commit. A topic that is given by name gets its current id.
 func (m *Machine) checkPartitions(check commitCheck, r *CommitRequest) error {
 	if check == nil {
 		return nil
@@ -189,7 +189,7 @@ func utf16Len(s string) int {
 	return n
 }
 
-// checkCommit tells whether a member, or a consumer without membership, may commit now.
+// checkCommit returns an error if a member, or a consumer without membership, must not commit now.
 //
 // Kafka: ClassicGroup.validateOffsetCommit.
 func (c *classic) checkCommit(by *committer) (each commitCheck, err error) {

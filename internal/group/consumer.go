@@ -28,7 +28,7 @@ type consumer struct {
 	regexes         map[string]resolved
 	oldMetadata     bool // there is a record of partition metadata, to be removed
 
-	// owners tells which epoch a partition is held in.
+	// owners holds the epoch in which each partition is owned.
 	owners map[wire.UUID]map[int32]int32
 	// checked is the metadata to which the hash belongs.
 	checked *metadata.Image
@@ -73,7 +73,7 @@ type consumerMember struct {
 	assigned, revoking   owned
 }
 
-// classicMetadata is what a member of the classic protocol told.
+// classicMetadata holds the data that a member sent through the classic protocol.
 type classicMetadata struct {
 	sessionTimeoutMs int32
 	protocols        []Protocol
@@ -101,7 +101,7 @@ func (m *consumerMember) pattern() string {
 	return *m.regex
 }
 
-// sameWishes tells whether nothing is different that a member's record of wishes holds.
+// sameWishes reports whether two members agree in every field of the member metadata record.
 func (m *consumerMember) sameWishes(o *consumerMember) bool {
 	return equalText(m.instanceID, o.instanceID) && equalText(m.rackID, o.rackID) && m.clientID == o.clientID &&
 		m.clientHost == o.clientHost && slices.Equal(m.topics, o.topics) && equalText(m.regex, o.regex) &&
@@ -132,7 +132,7 @@ func (o owned) has(id wire.UUID, partition int32) bool {
 	return ok
 }
 
-// isReconciled tells whether a member has what it is to have at an epoch.
+// isReconciled reports whether a member has reached its target assignment for the epoch.
 func (m *consumerMember) isReconciled(epoch int32) bool {
 	return m.state == memberStable && m.epoch == epoch
 }
@@ -181,8 +181,8 @@ func (c *consumer) subscribes(topic string) bool {
 
 func (c *consumer) retention() (from func(o Offset) int64, ok bool) { return committedAt, true }
 
-// checkCommit tells whether a member, or a consumer without membership, may commit now. One with an earlier epoch may
-// commit what it had since then.
+// checkCommit returns an error if a member, or a consumer without membership, must not commit now. A member with an
+// older epoch may commit the partitions that it has owned since that epoch.
 //
 // Kafka: ConsumerGroup.validateOffsetCommit.
 func (c *consumer) checkCommit(by *committer) (each commitCheck, err error) {
@@ -220,7 +220,7 @@ func (c *consumer) checkCommit(by *committer) (each commitCheck, err error) {
 	}, nil
 }
 
-// checkFetch tells whether a member may ask for offsets; one that does not say who it is may.
+// checkFetch returns an error if a member must not fetch offsets. A request that names no member is allowed.
 func (c *consumer) checkFetch(memberID *string, epoch int32) error {
 	if memberID == nil && epoch < 0 {
 		return nil

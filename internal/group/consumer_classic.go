@@ -82,7 +82,7 @@ func (s *step) joinClassic(r *JoinRequest) (next *consumerMember, downgrade bool
 	return next, downgrade, err
 }
 
-// wishes is a member with what it tells by the classic protocol.
+// wishes returns the member updated with the fields of a classic join request.
 func (r *JoinRequest) wishes(old *consumerMember, wanted subscription) *consumerMember {
 	next, none := *old, ""
 	if r.InstanceID != nil {
@@ -100,7 +100,7 @@ func (r *JoinRequest) wishes(old *consumerMember, wanted subscription) *consumer
 	return &next
 }
 
-// supportsClassic tells whether all members of the classic protocol have one of the protocols.
+// supportsClassic reports whether all members of the classic protocol have one of the protocols.
 func (c *consumer) supportsClassic(r *JoinRequest) bool {
 	if r.ProtocolType != ConsumerProtocolType || len(r.Protocols) == 0 {
 		return false

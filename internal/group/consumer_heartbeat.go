@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/wire"
 )
 
-// ConsumerHeartbeat is what a member of a consumer group tells: that it lives, what it wants and what it has. Fields
-// that are nil have not changed since the last time.
+// ConsumerHeartbeat is the heartbeat of a member, with its subscription and the partitions that it owns. A nil field is
+// unchanged since the last heartbeat.
 type ConsumerHeartbeat struct {
 	Group, MemberID      string
 	Epoch                int32 // 0: joins; -1: leaves; -2: a static member that leaves for a while
@@ -22,7 +22,8 @@ type ConsumerHeartbeat struct {
 	Owned                []OwnedPartitions // nil: not changed
 	// NeedsMemberID says that the member names itself (from v1 on).
 	NeedsMemberID bool
-	// Visible tells whether the member may see a topic that its pattern matches; nil: all.
+	// Visible reports whether the member may see a topic that matches its pattern. If it is nil, all topics are
+	// visible.
 	Visible func(topic string) bool
 }
 
@@ -37,11 +38,11 @@ type ConsumerAnswer struct {
 	MemberID            string
 	Epoch               int32
 	HeartbeatIntervalMs int32
-	Assigned            bool // Partitions are told
+	Assigned            bool // the answer includes Partitions
 	Partitions          []OwnedPartitions
 }
 
-// Check tells whether the fields of the request go together.
+// Check returns an error if the fields of the request are inconsistent.
 //
 // Errors: ErrInvalidRequest and ErrUnsupportedAssignor, with messages.
 func (r *ConsumerHeartbeat) Check(assignors []string) error {
@@ -73,8 +74,8 @@ func (r *ConsumerHeartbeat) Check(assignors []string) error {
 	return nil
 }
 
-// ConsumerHeartbeat takes a member of a consumer group a step on: it may join or leave, its wishes may change the
-// group's target, and it is told what it may have by now.
+// ConsumerHeartbeat handles a heartbeat. The member may join, leave or change its subscription, which can change the
+// group's target assignment. The answer holds the partitions that the member may own now.
 //
 // Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch, ErrUnreleasedInstance, ErrFencedInstance,
 // ErrInvalidRegex.
@@ -125,7 +126,7 @@ type step struct {
 	after   []func() // done once the records are appended
 }
 
-// write is what the step makes, or nil when it changes nothing.
+// write returns the records of the step, or nil if it changes nothing.
 func (s *step) write() *Write {
 	w := s.c.m.replayed(s.records)
 	if w == nil {
@@ -194,7 +195,7 @@ func (s *step) heartbeat(r *ConsumerHeartbeat) (ConsumerAnswer, error) {
 	return answer, nil
 }
 
-// list is what a member has, by topic.
+// list returns the partitions grouped by topic.
 func (o owned) list() []OwnedPartitions {
 	var all []OwnedPartitions
 	for _, id := range sortedIDs(o) {
@@ -269,7 +270,7 @@ func (s *step) staticMemberFor(r *ConsumerHeartbeat, id string) (*consumerMember
 	return s.replace(m, id), nil
 }
 
-// checkInstance tells whether a member has an instance id.
+// checkInstance returns an error unless the instance id belongs to the member.
 func (c *consumer) checkInstance(m *consumerMember, instanceID, id string) error {
 	switch {
 	case m == nil:
@@ -299,7 +300,7 @@ func (s *step) erase(id string) {
 	s.put(kindMember, id, nil)
 }
 
-// checkEpoch tells whether the epoch that a member tells is its own, or the one before, of an answer that was lost.
+// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
 func (m *consumerMember) checkEpoch(epoch int32, has []OwnedPartitions) error {
 	const text = "The consumer group member has a %s member epoch (%d) than the one known by the group " +
 		"coordinator (%d). " +
@@ -411,8 +412,8 @@ func (c *consumer) timeout(kind byte, id string) *Write {
 const retryMs = 500
 
 var timeoutReasons = map[byte]string{
-	sessionTimer:     "session is over",
-	revocationTimer:  "did not give partitions up in time",
+	sessionTimer:     "session timed out",
+	revocationTimer:  "did not revoke partitions in time",
 	classicJoinTimer: "did not join again in time",
 	classicSyncTimer: "did not ask for its assignment in time",
 }

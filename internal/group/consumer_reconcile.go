@@ -48,7 +48,7 @@ type reconciler struct {
 	m      *consumerMember
 	to     target
 	epoch  int32             // of the target
-	has    []OwnedPartitions // what the member says that it has; nil: not told
+	has    []OwnedPartitions // partitions that the member reports; nil if it sent none
 	topics map[wire.UUID]bool
 }
 
@@ -78,7 +78,7 @@ func (r *reconciler) next(changed bool) (*consumerMember, error) {
 	return nil, nil
 }
 
-// owns tells whether the member has, or may have, one of some partitions.
+// owns reports whether the member owns, or may own, any of the given partitions.
 func (r *reconciler) owns(some owned) bool {
 	if r.has == nil {
 		return true
@@ -151,8 +151,8 @@ func (r *reconciler) toward(epoch int32) *consumerMember {
 	return next
 }
 
-// divide sorts partitions: those that the member keeps, those that it is to give up, and those that it is to get and
-// nobody has. waits: others have some that it is to get.
+// divide sorts partitions into those that the member keeps, those that it must give up, and free ones that it gets.
+// waits reports whether other members still own partitions of its target.
 func (r *reconciler) divide() (keep, revoking owned, free target, waits bool) {
 	keep, revoking, free = owned{}, owned{}, target{}
 	wanted := owned{}
@@ -187,7 +187,7 @@ func (r *reconciler) divide() (keep, revoking owned, free target, waits bool) {
 	return keep, revoking, free, waits
 }
 
-// waits tells whether a member is to get a partition that another has.
+// waits reports whether another member still owns a partition of m's target.
 func (c *consumer) waits(m *consumerMember) bool {
 	if m.state != memberUnreleased {
 		return false

@@ -170,7 +170,7 @@ func (c *consumer) release(m *consumerMember) {
 	}
 }
 
-// isHeld tells whether some member holds a partition.
+// isHeld reports whether some member holds a partition.
 func (c *consumer) isHeld(id wire.UUID, partition int32) bool {
 	_, ok := c.owners[id][partition]
 	return ok

@@ -55,7 +55,7 @@ func simulateConsumers(t *testing.T, seed uint64) {
 	checkSettledConsumers(s, all[1:])
 }
 
-// checkConsumers tells whether no partition is held twice: in the coordinator's eyes, and of those who have a session.
+// checkConsumers checks that no partition has two owners, either in the coordinator or among clients with a session.
 func checkConsumers(s *simulation, clients []*consumerClient) {
 	c, ok := s.w.m.groups["g"].(*consumer)
 	if !ok {
@@ -93,7 +93,7 @@ func checkConsumers(s *simulation, clients []*consumerClient) {
 	}
 }
 
-// checkReplay tells whether the log leads to the same group.
+// checkReplay checks that replaying the log gives the same group.
 func checkReplay(s *simulation, c *consumer) {
 	if len(s.w.held) > 0 {
 		return
@@ -148,8 +148,8 @@ type consumerClient struct {
 	has        map[wire.UUID][]int32 // what it works on
 	dead       bool
 	asked      int
-	full       bool // everything is to be told: an answer did not come
-	told       string
+	full       bool // send all fields, because an answer was lost
+	respond       string
 	takes      int // of what it has; of several that are under way the last counts
 }
 
@@ -184,7 +184,7 @@ func (c *consumerClient) stop() {
 	c.drop()
 }
 
-// beat sends a heartbeat. It tells everything when it joins or did not hear, else what has changed.
+// beat sends a heartbeat. It has all fields when the client joins or missed an answer, and otherwise only the changes.
 func (c *consumerClient) beat() {
 	if c.dead {
 		return
@@ -197,10 +197,10 @@ func (c *consumerClient) beat() {
 	if c.full {
 		r.RebalanceTimeoutMs = 60_000
 	}
-	if c.full || now != c.told {
+	if c.full || now != c.respond {
 		r.Topics, r.Owned = slices.Clone(c.topics), c.owned()
 	}
-	c.told, c.full = now, true // until it is heard
+	c.respond, c.full = now, true // until it is heard
 	c.request(r, func(answer ConsumerAnswer, err error) {
 		if c.asked == mine && !c.dead {
 			c.full = false
@@ -217,13 +217,13 @@ func (c *consumerClient) beat() {
 func (c *consumerClient) request(r *ConsumerHeartbeat, done func(ConsumerAnswer, error)) {
 	c.s.send(func() {
 		answer, w, err := c.s.w.m.ConsumerHeartbeat(r)
-		told := func(lost error) { c.s.send(func() { done(answer, cmp.Or(err, lost)) }) }
+		respond := func(lost error) { c.s.send(func() { done(answer, cmp.Or(err, lost)) }) }
 		if w == nil {
-			told(nil)
+			respond(nil)
 			return
 		}
-		w.stored = told
-		_ = c.s.w.write(w) // told says it
+		w.stored = respond
+		_ = c.s.w.write(w) // the callback gets the outcome
 	})
 }
 
@@ -275,7 +275,7 @@ func (c *consumerClient) take(all []OwnedPartitions) {
 	})
 }
 
-// disturb has a client want something else, or end and begin anew, with a word of farewell or without.
+// disturb changes a client's subscription, or restarts the client with or without leaving the group.
 func (c *consumerClient) disturb() {
 	switch c.s.rng.IntN(4) {
 	case 0, 1:

@@ -117,7 +117,7 @@ func (s *step) takeWishes(old, next *consumerMember) (changed, bump bool, err er
 	return changed, bump, nil
 }
 
-// needsPatterns tells whether the topics of patterns are to be looked for again.
+// needsPatterns reports whether the topic patterns must be resolved again.
 func (s *step) needsPatterns(next *consumerMember, refresh bool) bool {
 	c := s.c
 	patterns := c.with(next).patterns()
@@ -145,7 +145,7 @@ func compilePattern(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + pattern + `)\z`)
 }
 
-// patternError is what is wrong with a pattern.
+// patternError returns the message for an invalid pattern.
 func patternError(err error) string {
 	var bad *syntax.Error
 	if errors.As(err, &bad) {
@@ -179,7 +179,7 @@ func (c *consumer) matching(image *metadata.Image, pattern string) []string {
 	visible := c.m.viewers[c.id]
 	expression, err := compilePattern(pattern)
 	if err != nil {
-		c.m.log.Warn("pattern of topics cannot be used", "group", c.id, "pattern", pattern, "error", err)
+		c.m.log.Warn("invalid topic pattern", "group", c.id, "pattern", pattern, "error", err)
 		return nil
 	}
 	var topics []string
@@ -257,7 +257,7 @@ func (t target) same(o target) bool {
 	return maps.EqualFunc(t, o, func(a, b []int32) bool { return slices.Equal(a, b) })
 }
 
-// isHomogeneous tells whether all members are subscribed to the same.
+// isHomogeneous reports whether all members have the same subscription.
 func isHomogeneous(all membership) bool {
 	for _, m := range all {
 		if !slices.Equal(m.topics, all[0].topics) || m.pattern() != all[0].pattern() {

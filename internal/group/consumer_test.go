@@ -19,7 +19,7 @@ func init() {
 // consume WHO epoch=N [member=ID] [topics=(A,B)] [regex=R] [owned=(A:0+1)] [instance=ID] [rack=R] [rebalance=MS]
 // [assignor=A] [hides=TOPIC]
 //
-// A member that joins, at epoch 0, has nothing and tells its rebalance timeout.
+// A member joins at epoch 0, with no partitions and with its rebalance timeout.
 func consumeCommand(w *world, a *args) {
 	r := &ConsumerHeartbeat{Group: a.text("group", "g"), MemberID: a.text("member", a.who()),
 		Epoch: int32(a.int("epoch", 0)), InstanceID: a.optional("instance"), RackID: a.optional("rack"),

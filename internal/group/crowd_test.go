@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// crowd are many members of group "g", whose answers are counted instead of told.
+// crowd holds many members of group "g". Their answers are counted instead of printed.
 type crowd struct {
 	ids        []string // by member
 	from       int      // members below it are dead
@@ -102,7 +102,7 @@ func crowdSilentCommand(w *world, a *args) {
 	w.quiet = false
 }
 
-// tally tells and forgets the answers so far.
+// tally prints and resets the counts of answers.
 func tallyCommand(w *world, _ *args) {
 	var lines []string
 	for what, n := range w.crowd.tally {

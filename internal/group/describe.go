@@ -33,7 +33,7 @@ func anyFold(all []string, one string) bool {
 	return len(all) == 0
 }
 
-// List tells of the groups, in no order.
+// List returns the groups that match f, in no particular order.
 func (m *Machine) List(f Filter) []Listed {
 	var out []Listed
 	for id, g := range m.groups {
@@ -61,7 +61,7 @@ type DescribedMember struct {
 	Metadata, Assignment []byte
 }
 
-// Describe tells of a classic group. The protocol and what members told with it are only known while it is Stable.
+// Describe describes a classic group. The protocol and the members' metadata are included only while it is Stable.
 //
 // Errors: ErrNotFound, with a message.
 func (m *Machine) Describe(id string) (Description, error) {
@@ -116,7 +116,7 @@ type DescribedPartitions struct {
 	Partitions []int32
 }
 
-// DescribeConsumers tells of a consumer group. Partitions of topics that are gone are left out.
+// DescribeConsumers describes a consumer group. It omits the partitions of deleted topics.
 //
 // Errors: ErrNotFound, with a message.
 func (m *Machine) DescribeConsumers(id string) (ConsumerDescription, error) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Errors of commands. The wire code of Kafka stands behind each.
+// Errors of commands, each with Kafka's error code as a comment.
 var (
 	// ErrInvalidGroupID: the group id is empty. INVALID_GROUP_ID (24).
 	ErrInvalidGroupID = errors.New("group id is empty")
@@ -58,7 +58,7 @@ var (
 	ErrUnknownRecord = errors.New("kind of record is not known")
 )
 
-// Refusal is an error of a command with the text that goes to the client. errors.Is tells its kind.
+// Refusal is an error with a message for the client. Use errors.Is to find its kind.
 type Refusal struct {
 	Kind    error // one of the package's errors
 	Message string

@@ -5,12 +5,11 @@ import (
 	"slices"
 )
 
-// Expire removes what is kept for nobody: offsets whose retention is over, and empty groups without offsets, in
-// writes of about batchBytes.
+// Expire removes expired offsets, and empty groups without offsets, in writes of about batchBytes.
 //
-// Kafka: offsets of an empty group are kept for the retention from when it lost its last member; those of one that
-// never had members from their commit; while it has members, those of topics that nobody subscribes to from their
-// commit; others, and those of other applications than consumers, for as long as there are members.
+// Kafka: in an empty group, retention counts from when the last member left. It counts from the commit if the group
+// never had members, or if it has members but none subscribes to the topic. All other offsets stay as long as there are
+// members, and so do all offsets of groups that are not consumers.
 func (m *Machine) Expire(batchBytes int) []*Write {
 	var b batches
 	for _, id := range slices.Sorted(maps.Keys(m.groups)) {
@@ -24,7 +23,7 @@ func (m *Machine) Expire(batchBytes int) []*Write {
 	return m.eraseAll(b)
 }
 
-// expireOffsets tells whether no offset of the group is left.
+// expireOffsets removes the expired offsets of a group and reports whether none are left.
 func (m *Machine) expireOffsets(id string, g group, b *batches, batchBytes int) (none bool) {
 	topics, ok := m.offsets[id]
 	none = len(m.pending.open[id]) == 0

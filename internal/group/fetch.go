@@ -31,15 +31,15 @@ func noOffset(partition int32, err error) FetchedPartition {
 // FetchRequest asks for the offsets of a group.
 type FetchRequest struct {
 	Group       string
-	MemberID    *string // nil: not told
-	MemberEpoch int32   // -1: not told
+	MemberID    *string // nil if not given
+	MemberEpoch int32   // -1 if not given
 	Topics      []TopicPartitions
 	All         bool // topics instead of Topics
 	Stable      bool // an offset that an open transaction commits is ErrUnstableOffset
 }
 
-// Fetch tells offsets. Those of a topic with another id than the one that is asked for do not count. All offsets are
-// told by topic and partition.
+// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one. If all offsets are
+// requested, they are sorted by topic and partition.
 //
 // Errors: ErrUnknownMember, ErrStaleMemberEpoch, ErrIllegalGeneration.
 func (m *Machine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
@@ -72,7 +72,7 @@ func (m *Machine) fetch(group string, t TopicPartitions, partition int32, stable
 	return o.fetched(partition)
 }
 
-// otherTopic tells whether two ids, if both are known, are of different topics.
+// otherTopic reports whether both ids are known and differ.
 func otherTopic(a, b wire.UUID) bool {
 	return a != b && a != wire.UUID{} && b != wire.UUID{}
 }

@@ -75,7 +75,7 @@ func goldenBatch(t *testing.T, h record.Header, entry []byte) (all []Replayed) {
 	return all
 }
 
-// The offsets of every group are those that Kafka tells of the same directory.
+// Every group has the offsets that Kafka reports for the same log directory.
 func TestGoldenOffsets(t *testing.T) {
 	for _, c := range golden.Cases(t, "13-") {
 		t.Run(c.Name, func(t *testing.T) {

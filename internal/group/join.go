@@ -17,7 +17,7 @@ type JoinRequest struct {
 	CanSkipAssignment bool
 }
 
-// Check tells whether the request is in bounds.
+// Check validates the group id and the session timeout.
 //
 // Errors: ErrInvalidGroupID, ErrInvalidSessionTimeout.
 func (r *JoinRequest) Check(c Config) error {
@@ -42,7 +42,7 @@ type JoinResponse struct {
 	Members        []JoinedMember // for the leader
 }
 
-// JoinedMember tells the leader of a member.
+// JoinedMember describes a member to the group's leader.
 type JoinedMember struct {
 	ID         string
 	InstanceID *string
@@ -117,7 +117,7 @@ func (c *classic) writeNew(ends []Record, reply func(JoinResponse)) *Write {
 	}
 }
 
-// accepts tells whether there is room for a member.
+// accepts reports whether there is room for a member.
 //
 // Kafka: GroupMetadataManager.acceptJoiningMember.
 func (c *classic) accepts(id string) bool {
@@ -196,7 +196,7 @@ func (c *classic) joinKnown(r *JoinRequest, reply func(JoinResponse), refuse fun
 	return nil
 }
 
-// joined tells a member of the generation that it is in.
+// joined returns the response that admits a member to the current generation.
 func (c *classic) joined(one *member) JoinResponse {
 	r := JoinResponse{Generation: c.generation, ProtocolType: textOrNil(c.protocolType), Protocol: c.protocol,
 		Leader: c.leader, MemberID: one.id}

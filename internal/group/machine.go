@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// Config is what an administrator may set; see Options.Config. Times are ms.
+// Config holds the broker's settings for groups; see Options.Config. Times are in ms.
 type Config struct {
 	MinSessionTimeoutMs     int32 // group.min.session.timeout.ms
 	MaxSessionTimeoutMs     int32 // group.max.session.timeout.ms
@@ -24,7 +24,7 @@ type Config struct {
 	PatternRefreshMs  int64    // group.consumer.regex.refresh.interval.ms
 }
 
-// ConsumerConfig is what may be set for a consumer group of its own. Times are ms.
+// ConsumerConfig holds the settings that a single consumer group can override. Times are in ms.
 type ConsumerConfig struct {
 	SessionTimeoutMs     int32 // consumer.session.timeout.ms
 	HeartbeatIntervalMs  int32 // consumer.heartbeat.interval.ms
@@ -36,7 +36,7 @@ type ConsumerConfig struct {
 // Kafka: GroupCoordinatorConfig.CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS.
 const newMemberJoinTimeoutMs = 5 * 60 * 1000
 
-// Host is what a machine sees of the world.
+// Host is a machine's interface to the outside.
 type Host interface {
 	// NowMs is the time, in ms since 1970.
 	NowMs() int64
@@ -49,7 +49,7 @@ type Host interface {
 // Options are what a machine needs. All but Logger are required.
 type Options struct {
 	Config func() Config // as it is now
-	// ConsumerConfig is what is set for a group, or else for all.
+	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
 	ConsumerConfig func(group string) ConsumerConfig
 	Image          func() *metadata.Image // the newest metadata
 	// TopicsCreatedAt is the offset of the newest metadata that brought a topic.
@@ -79,15 +79,15 @@ type group interface {
 	kind() string
 	protocolTypeName() string
 	isEmpty() bool
-	// checkCommit tells whether somebody may commit now; each, when not nil, tells it of a partition.
+	// checkCommit returns an error if c must not commit now. If each is not nil, every partition must pass it too.
 	checkCommit(c *committer) (each commitCheck, err error)
-	// checkFetch tells whether a member may ask for offsets.
+	// checkFetch returns an error if the member must not fetch offsets.
 	checkFetch(memberID *string, epoch int32) error
 	checkOffsetDelete() error
 	checkDelete() error
-	// subscribes tells whether members are, or may be, subscribed to a topic.
+	// subscribes reports whether members are, or may be, subscribed to a topic.
 	subscribes(topic string) bool
-	// retention tells from when on an offset's retention counts; not ok: offsets of the group do not expire.
+	// retention returns a function that gives the start of an offset's retention, or false if offsets do not expire.
 	retention() (from func(o Offset) int64, ok bool)
 	// tombstones are the records that end the group.
 	tombstones() []Record
@@ -100,9 +100,9 @@ type Record struct {
 	Key, Value []byte
 }
 
-// Write is what a command wants appended as one batch. The caller appends it and calls Apply with the offset of the
-// first record; then Stored, with nil when it is on all in-sync replicas, else with why it could not be appended or
-// replicated. Without Apply, Stored is called with an error.
+// Write holds the records that a command appends as one batch. The caller appends them and calls Apply with the offset
+// of the first record. It calls Stored with nil once they are on all in-sync replicas, or with the error if appending
+// or replication failed. If Apply was not called, Stored gets an error.
 type Write struct {
 	Records []Record
 	apply   func(base int64)

@@ -112,8 +112,8 @@ func (c *consumer) records() []Record {
 	return s.records
 }
 
-// canDowngrade tells whether a group becomes a classic one: when those who go, or the static one that is replaced,
-// are the last that speak the consumer protocol.
+// canDowngrade reports whether the group becomes a classic group, because the leaving or replaced members are the last
+// that use the consumer protocol.
 func (c *consumer) canDowngrade(gone []*consumerMember, replaced *consumerMember) bool {
 	if replaced != nil {
 		if replaced.classic != nil {
@@ -193,7 +193,7 @@ func (t target) byName(image *metadata.Image) []topicPartitionsByName {
 	return all
 }
 
-// target is what a member has, without epochs.
+// target returns the same partitions without their epochs.
 func (o owned) target() target {
 	t := target{}
 	for _, one := range o.list() {

@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// Offset is what a group committed for one partition.
+// Offset is a group's committed offset for one partition.
 type Offset struct {
 	Offset      int64
 	LeaderEpoch int32 // of the last record read; -1: not known

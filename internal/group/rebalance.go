@@ -2,7 +2,7 @@ package group
 
 import "slices"
 
-// rebalanceOrComplete begins a rebalance, or ends the one under way if nobody is missing.
+// rebalanceOrComplete begins a rebalance, or completes the current one if all members have joined.
 func (c *classic) rebalanceOrComplete(why string) *Write {
 	if c.state != PreparingRebalance {
 		return c.prepareRebalance(why)
@@ -55,7 +55,7 @@ func (c *classic) joinTimeIsUp() *Write {
 	return c.completeJoin()
 }
 
-// completeIfJoined ends the join phase when nobody is missing. The initial one ends by time alone.
+// completeIfJoined ends the join phase if all members have joined. The initial join phase ends only by its timer.
 func (c *classic) completeIfJoined() *Write {
 	if c.state != PreparingRebalance || c.previous == Empty || !c.allJoined() {
 		return nil
@@ -112,7 +112,7 @@ func (c *classic) becomeEmpty() *Write {
 	}}
 }
 
-// electJoinedLeader makes sure that the leader is one who joined; false when nobody did.
+// electJoinedLeader makes sure that the leader is a member that has joined. It returns false if no member has.
 func (c *classic) electJoinedLeader() bool {
 	if c.leader == "" {
 		return false
@@ -144,7 +144,7 @@ func (c *classic) heartbeatMissed(id string) *Write {
 	one := c.byID[id]
 	switch {
 	case c.pendingJoin[id]:
-		c.m.log.Info("member that was given an id did not come again", "group", c.id, "member", id)
+		c.m.log.Info("member did not rejoin with its assigned id", "group", c.id, "member", id)
 		c.remove(id)
 		return c.completeIfAllJoined()
 	case one == nil:
@@ -152,7 +152,7 @@ func (c *classic) heartbeatMissed(id string) *Write {
 	case !one.isNew && (one.join != nil || one.sync != nil):
 		return nil
 	}
-	c.m.log.Info("member gave no sign of life and is removed", "group", c.id, "member", id)
+	c.m.log.Info("member's session timed out; removing it", "group", c.id, "member", id)
 	return c.dropMember(one, "heartbeat of "+id+" is missing")
 }
 
@@ -169,7 +169,7 @@ func (c *classic) dropMember(one *member, why string) *Write {
 	}
 }
 
-// completeIfAllJoined ends the join phase, an initial one too, when nobody is missing.
+// completeIfAllJoined ends the join phase if all members have joined, even the initial join phase.
 func (c *classic) completeIfAllJoined() *Write {
 	if c.state == PreparingRebalance && c.allJoined() {
 		return c.completeJoin()
@@ -187,7 +187,7 @@ func (c *classic) syncTimeIsUp() *Write {
 		c.remove(id)
 		c.forgetHeartbeat(id)
 	}
-	return c.prepareRebalance("assignments were not asked for")
+	return c.prepareRebalance("members did not fetch their assignments")
 }
 
 // record is the group's record, with the assignment of each member.

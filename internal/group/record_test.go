@@ -116,7 +116,7 @@ func seedGroup() *consumer {
 	return c
 }
 
-// checkConsumerAgain tells whether a group's records lead to the same group.
+// checkConsumerAgain checks that replaying a group's records gives the same group.
 func checkConsumerAgain(t *testing.T, c *consumer) {
 	t.Helper()
 	again := newWorld()

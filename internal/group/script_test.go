@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/wire"
 )
 
-// The transcripts in testdata tell what members ask, what they are answered and what is written. A request that
-// waits is answered under the name of the one who asked.
+// The transcripts in testdata show the members' requests, the answers and the written records. A late answer appears
+// under the name of the member that asked.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		w := newWorld()
@@ -119,7 +119,7 @@ func splitPartition(s string) (string, int32) {
 	return s[:i], int32(n)
 }
 
-// subscribed is what a consumer tells: version 0, topics, no user data. "?" stands for bytes that are none.
+// subscribed encodes a subscription of version 0 without user data. "?" gives malformed bytes.
 func subscribed(topics string) []byte {
 	if topics == "?" {
 		return []byte("?")
@@ -132,7 +132,7 @@ func subscribed(topics string) []byte {
 	return wire.AppendBytes(b, nil)
 }
 
-// subscription is what a consumer tells: version 1 when it says what it has.
+// subscription encodes a consumer's subscription, in version 1 if it lists owned partitions.
 func (a *args) subscription() []byte {
 	b := subscribed(a.text("topics", "t"))
 	if has := a.optional("has"); has != nil {

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The simulation runs consumers against a machine over a network that loses, doubles and reorders messages, with a
-// log that takes its time, a coordinator that changes, members that die and begin anew, and a topic that is deleted.
-// Members commit offsets all the time: none that was fenced may. When the network is good again, the group must settle.
+// The simulation runs consumers against a machine while the network loses, duplicates and reorders messages, the log is
+// slow, the coordinator moves, members restart, and a topic is deleted. Members commit offsets throughout, and no
+// fenced member may succeed. Once the network recovers, the group must settle.
 func TestSimulation(t *testing.T) {
 	for seed := range seeds(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, simulatedMembers, badMs) })
@@ -34,7 +34,7 @@ type simulation struct {
 	bad    bool
 	events events
 	next   int
-	stable map[int32]string // generation → protocol of who was told of it
+	stable map[int32]string // the protocol that members received for each generation
 	also   func()           // done after each event; nil: nothing
 
 	clients   []*client
@@ -164,7 +164,7 @@ func (s *simulation) disturb() {
 	}
 }
 
-// check tells whether what the group knows fits together.
+// check verifies the invariants of the group.
 func (s *simulation) check() {
 	c := s.w.m.classicGroup("g")
 	if c == nil {
@@ -208,7 +208,7 @@ func (s *simulation) require(ok bool, format string, args ...any) {
 	}
 }
 
-// checkSettled tells whether all who are alive work in one generation, each with its own share, and nobody else.
+// checkSettled checks that the group consists of exactly the live clients, in one generation, each with its own share.
 func (s *simulation) checkSettled(alive []*client) {
 	g := s.w.m.classicGroup("g")
 	s.require(g != nil && g.state == Stable && len(g.members) == len(alive), "group is not settled: %v", g)
@@ -222,7 +222,7 @@ func share(memberID string, generation int32) string {
 	return fmt.Sprintf("%s@%d", memberID, generation)
 }
 
-// client is a consumer: it joins, syncs, gives signs of life, and begins anew when it is told or hears nothing.
+// client is a consumer. It joins, syncs and sends heartbeats, and starts over after an error or a timeout.
 type client struct {
 	s          *simulation
 	name       string
@@ -234,7 +234,7 @@ type client struct {
 	asked      int // requests so far; answers to others than the last are late
 }
 
-// ask sends a request and takes the first answer that comes in time; without one it begins anew.
+// ask sends a request and takes the first answer that arrives in time. Without an answer, the client starts over.
 func ask[R any](c *client, patienceMs int64, request func(answer func(R)), answered func(R)) {
 	if c.dead {
 		return
@@ -327,7 +327,7 @@ func (c *client) crash() {
 	if c.dead {
 		return
 	}
-	c.asked++ // whatever comes now comes to nobody
+	c.asked++ // ignore answers that are still on their way
 	c.memberID, c.generation, c.share = "", NoGeneration, ""
 	c.s.after(c.s.rng.Int64N(20_000), c.join)
 }

@@ -69,7 +69,8 @@ func (c *classic) writeReplaced(r *JoinRequest, one *member, before member, oldI
 			if r.CanSkipAssignment {
 				answer.SkipAssignment = c.leader == one.id
 			} else {
-				// Kafka: a leader that cannot be told to keep the assignment is told its old id, lest it assigns.
+				// Kafka: if the leader's version cannot skip the assignment, the answer names its old id as leader, so
+				// that it does not compute one.
 				answer.Members, answer.Leader = nil, leader
 			}
 			c.answerJoin(one, answer)

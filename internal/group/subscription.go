@@ -2,7 +2,7 @@ package group
 
 import "tidemark/internal/wire"
 
-// subscription is what a consumer of the classic protocol tells:
+// subscription is the metadata that a consumer sends in the classic protocol:
 //
 //	int16 version | [] STRING topic | BYTES? user data | v1: [] { STRING topic, [] int32 partition } that it has
 //	| v2: int32 generation | v3: STRING? rack
@@ -86,8 +86,8 @@ func (c *classic) noteSubscriptions() {
 	c.subscribed, c.subscribedKnown = topics, true
 }
 
-// subscribes tells whether a member may be subscribed to a topic: of consumers whose topics are not known, anyone
-// may be.
+// subscribes reports whether a member may be subscribed to a topic. If the consumers' topics are unknown, it assumes
+// so.
 func (c *classic) subscribes(topic string) bool {
 	if c.subscribedKnown {
 		return c.subscribed[topic]

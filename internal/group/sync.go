@@ -6,12 +6,12 @@ type SyncRequest struct {
 	MemberID     string
 	InstanceID   *string
 	Generation   int32
-	ProtocolType *string // nil: not told
-	Protocol     *string // nil: not told
+	ProtocolType *string // nil if not given
+	Protocol     *string // nil if not given
 	Assignments  []Assignment
 }
 
-// Assignment is what the leader assigned to a member.
+// Assignment is the leader's assignment for one member.
 type Assignment struct {
 	MemberID string
 	Bytes    []byte
@@ -75,9 +75,9 @@ func (c *classic) checkSync(r *SyncRequest) error {
 	return nil
 }
 
-// differs tells whether a name that was told is another than the group's.
-func differs(told, actual *string) bool {
-	return told != nil && actual != nil && *told != *actual
+// differs reports whether the request gave a name and that name differs from the group's.
+func differs(given, actual *string) bool {
+	return given != nil && actual != nil && *given != *actual
 }
 
 // synced notes that a member asked for its assignment.
@@ -117,8 +117,8 @@ func (c *classic) store(all []Assignment) *Write {
 	}}
 }
 
-// notStored begins another rebalance, since the assignments of this one could not be stored. It ends by its timer,
-// if nobody is left at once.
+// notStored begins another rebalance, because the assignments could not be stored. The rebalance ends by its timer, or
+// at once if no member is left.
 func (c *classic) notStored(err error) {
 	c.m.log.Warn("assignments cannot be stored", "group", c.id, "generation", c.generation, "error", err)
 	c.resetAssignments(err)

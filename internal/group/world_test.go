@@ -44,7 +44,7 @@ func newWorld() *world {
 	return w
 }
 
-// restart makes the machine anew, from the log.
+// restart rebuilds the machine from the log.
 func (w *world) restart() {
 	if w.m != nil {
 		w.m.Unloaded(errors.New("not the coordinator"))

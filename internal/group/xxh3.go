@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// xxh3 is the 64-bit hash XXH3 with seed 0, by which Kafka tells whether the topics of a consumer group have changed.
+// xxh3 computes the 64-bit XXH3 hash with seed 0. Kafka uses it to detect changes in the topics of a consumer group.
 //
 // Source: the specification of XXH3, xxHash 0.8.
 func xxh3(b []byte) uint64 {

@@ -54,8 +54,7 @@ func TopicConfigs(topic string) ConfigResource { return ConfigResource{ResourceT
 // ClusterConfigs is the resource of the configuration that all brokers share.
 var ClusterConfigs = ConfigResource{Type: ResourceBroker}
 
-// Config is what is stored for one resource, without any default; read only.
-// The zero value is empty.
+// Config holds the stored configs of one resource, without defaults. It is read-only, and the zero value is empty.
 type Config struct {
 	entries tree[string, string]
 }

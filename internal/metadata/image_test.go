@@ -245,7 +245,7 @@ func TestFullDelta(t *testing.T) {
 	if len(d.Topics()) != image.NumTopics() || len(d.Brokers()) != 1 || len(d.Configs()) != 6 {
 		t.Errorf("%d topics, %v, %v", len(d.Topics()), d.Brokers(), d.Configs())
 	}
-	if l := d.LocalChanges(1); len(l.Followers) != image.NumPartitions() { // stopped: nobody leads
+	if l := d.LocalChanges(1); len(l.Followers) != image.NumPartitions() { // after the stop there are no leaders
 		t.Errorf("%d followers", len(l.Followers))
 	}
 }

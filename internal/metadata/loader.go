@@ -76,8 +76,8 @@ func (l *Loader) TransactionStart() int64 {
 	return l.txStart
 }
 
-// Publish returns what came together since the last call, and begins anew on
-// top of its image. It holds nothing of a transaction in progress.
+// Publish returns the changes since the last call and starts a new delta on top of their image. The result excludes a
+// transaction that is still in progress.
 func (l *Loader) Publish() *Delta {
 	d := l.open
 	l.published = d.Image()

@@ -23,7 +23,7 @@ type Endpoint struct {
 	SecurityProtocol int16 // 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
 }
 
-// FeatureRange is what a node supports of one feature, inclusive.
+// FeatureRange holds the lowest and highest level of a feature that a node supports.
 type FeatureRange struct {
 	Name string
 	Min  int16

@@ -46,7 +46,8 @@ func Parse(data []byte) ([]Entry, error) {
 	}
 	l := lines{rest: bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))}
 	if i := bytes.IndexByte(l.rest, 0); i >= 0 {
-		return nil, &Error{Reason: fmt.Sprintf("the file has a zero byte at position %d: it is damaged or no text", i)}
+		return nil, &Error{Reason: fmt.Sprintf("the file has a zero byte at position %d: it is damaged or not a text "+
+			"file", i)}
 	}
 	var entries []Entry
 	for {
@@ -123,7 +124,7 @@ func (l *lines) logical() (text []byte, number int, ok bool) {
 		if !continued(line) {
 			return line, number, true
 		}
-		// Java: what follows a lone backslash begins anew, a comment too.
+		// Java: the line after a lone backslash is parsed as a new line, so it can be a comment.
 		if text = l.join(line); len(text) > 0 {
 			return text, number, true
 		}

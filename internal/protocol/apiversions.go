@@ -22,7 +22,7 @@ type FinalizedFeature struct {
 	Min, Max int16
 }
 
-// Features is what ApiVersions tells about features.
+// Features holds the feature fields of an ApiVersions response.
 type Features struct {
 	Supported []SupportedFeature
 	// FinalizedEpoch is −1 when unknown; the finalized features count only

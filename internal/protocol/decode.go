@@ -2,7 +2,7 @@ package protocol
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// decodeSlack is what decoding may allocate however small the body is.
+// decodeSlack is the memory that decoding may allocate even for the smallest body.
 const decodeSlack = 8 << 20
 
 // DecodeBound is the most memory, in bytes, that the decoded form of a body of

@@ -110,7 +110,7 @@ func allocated(f func()) int64 {
 	return int64(after.TotalAlloc - before.TotalAlloc)
 }
 
-// What kmsg allocates is what the schemas say it will, or less.
+// kmsg allocates no more than the schemas predict.
 func TestDecodeMemory(t *testing.T) {
 	schemas()
 	topics := kmsg.NewPtrMetadataRequest()

@@ -89,8 +89,8 @@ var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 // String is Kafka's notation, as in "User:ANONYMOUS".
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// Conn is what is known about a connection and its client. The exported fields
-// do not change; the methods but Names may be called by any goroutine.
+// Conn describes a connection and its client. The exported fields never change. All methods except Names are safe for
+// concurrent use.
 type Conn struct {
 	ID            uint64
 	Listener      string

@@ -59,16 +59,15 @@ type FetchRequest struct {
 	indexes    []int32          // backs all Forgotten[i].Partitions
 }
 
-// FetchTopic is what is asked of one topic, named by Name up to version 12 and
-// by ID from version 13 on.
+// FetchTopic is one topic of a Fetch request. It has a Name up to version 12 and an ID from version 13 on.
 type FetchTopic struct {
 	Name       string
 	ID         [16]byte
 	Partitions []FetchPartition
 }
 
-// FetchPartition is what is asked of one partition. Fields that the version
-// lacks hold Kafka's defaults, −1 unless said otherwise.
+// FetchPartition is one partition of a Fetch request. Fields that the version lacks hold Kafka's defaults, which are -1
+// unless noted.
 type FetchPartition struct {
 	Index              int32
 	CurrentLeaderEpoch int32

@@ -57,7 +57,7 @@ type FetchPartitionResponse struct {
 	PreferredReadReplica int32
 	// Records is empty when there are none; Kafka never sends null here.
 	Records Part
-	// The rest is nil when there is nothing to tell.
+	// The remaining fields are omitted if nil.
 	DivergingEpoch *EpochEnd
 	CurrentLeader  *LeaderAndEpoch
 	SnapshotID     *EpochEnd

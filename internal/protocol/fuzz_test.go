@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fuzzSlack is what the runtime and the testing package may allocate meanwhile.
+// fuzzSlack allows for allocations by the runtime and the testing package.
 const fuzzSlack = 64 << 10
 
 // within fails when f allocates more than decoding n bytes may.

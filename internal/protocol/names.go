@@ -1,9 +1,7 @@
 package protocol
 
-// Names makes strings of repeated names without allocating anew each time.
-// What it keeps is bounded; when full it starts over. It
-// belongs to one connection and is used by one goroutine at a time. A nil
-// *Names keeps nothing.
+// Names interns strings, so that a repeated name is allocated only once. Its size is limited, and it starts over when
+// full. It belongs to one connection and is not safe for concurrent use. A nil *Names caches nothing.
 type Names struct {
 	kept  map[string]string
 	bytes int
@@ -36,7 +34,7 @@ func (n *Names) Get(b []byte) string {
 	return s
 }
 
-// pointer is Get behind a pointer, the same one while b stays the same.
+// pointer is like Get but returns a pointer, which stays the same as long as b does.
 func (n *Names) pointer(b []byte) *string {
 	if n != nil && n.last != nil && *n.last == string(b) {
 		return n.last

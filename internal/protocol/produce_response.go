@@ -50,7 +50,7 @@ type ProducePartitionResponse struct {
 	LogStartOffset int64
 	RecordErrors   []RecordError
 	ErrorMessage   *string
-	// CurrentLeader is nil when there is nothing to tell.
+	// CurrentLeader is omitted if nil.
 	CurrentLeader *LeaderAndEpoch
 }
 

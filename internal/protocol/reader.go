@@ -26,10 +26,10 @@ func (e *MalformedError) Error() string {
 func (e *MalformedError) Unwrap() error { return e.Err }
 
 var (
-	errNull       = errors.New("null where the schema has none")
+	errNull       = errors.New("null in a field that does not allow it")
 	errLongString = errors.New("string longer than 32767 bytes")
 	errUnknownKey = errors.New("unknown key")
-	errTooLarge   = errors.New("elements take more memory than a request of this size may")
+	errTooLarge   = errors.New("the elements need more memory than is allowed for a request of this size")
 )
 
 // reader reads a request body as Kafka does, which is more lenient than the

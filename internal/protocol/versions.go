@@ -40,9 +40,8 @@ func ParseProfile(s string) (Profile, error) {
 // none marks the first flexible version of an API that has none.
 const none = 1<<15 - 1
 
-// api is what is known about one key. min and max are what the broker listener
-// of Kafka 4.3.1 accepts, wideMin is where [Wide] begins, flexible the first
-// flexible version. broker is false for APIs of the controller listener only.
+// api describes one key. The broker listener of Kafka 4.3.1 accepts versions min to max, and [Wide] starts at wideMin.
+// flexible is the first flexible version. broker is false for APIs that only the controller listener serves.
 type api struct {
 	key, min, max, wideMin, flexible int16
 	broker                           bool

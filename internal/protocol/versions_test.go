@@ -16,8 +16,8 @@ func everything() []Range {
 	return all
 }
 
-// advertised43 is what the broker listener of Kafka 4.3.1 answered to
-// ApiVersions 4 (telemetry, 71 and 72, needs a plugin there).
+// advertised43 is the response of Kafka 4.3.1's broker listener to ApiVersions v4. Telemetry (71 and 72) needs a plugin
+// there.
 var advertised43 = []Range{
 	{0, 0, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 10}, {9, 1, 10}, {10, 0, 6}, {11, 0, 9}, {12, 0, 4},
 	{13, 0, 5}, {14, 0, 5}, {15, 0, 6}, {16, 0, 5}, {17, 0, 1}, {18, 0, 4}, {19, 2, 7}, {20, 1, 6}, {21, 0, 2},

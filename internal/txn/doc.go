@@ -2,8 +2,8 @@
 // it allows, and what must be written to __transaction_state before they are answered.
 //
 // A [Machine] holds the ids of one partition of that topic. It is pure: no clock, no goroutine, no file. A command
-// checks a request and returns a [Write], the records that are to be appended; the caller appends them, tells the
-// machine with Apply, and with Committed when they are on all in-sync replicas. Until then the id is pending and
+// checks a request and returns a [Write], the records that are to be appended; the caller appends them, calls
+// Apply, and calls Committed when they are on all in-sync replicas. Until then the id is pending and
 // other commands for it answer [ErrConcurrent], so the state never runs ahead of the log, and a lost write changes
 // nothing.
 //
@@ -12,7 +12,7 @@
 //	  └──── Init ───────┴──────────────────────── Add ────────────────────────────────────────────┘
 //
 // Committed of a Prepare state returns the [Markers] that must be written to every partition of the transaction;
-// each one written is told with Marked, after the last Complete makes the closing write. A machine that was loaded
+// the caller calls Marked after each one, and then Complete for the closing write. A machine that was loaded
 // from the log returns the markers of all transactions in a Prepare state from Loaded, so that every partition gets
 // its marker whatever was lost in between: a marker written twice does no harm.
 //

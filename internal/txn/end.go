@@ -84,8 +84,8 @@ func (m *Machine) endRaising(id string, t *txn, p Producer, commit bool, nowMs i
 	return m.raise(id, t.Value, nowMs, false, nowMs)
 }
 
-// raise settles the outcome and raises the epoch. With the last epoch the transaction ends under it, and a new
-// producer id takes over when it is complete; the answer tells of that one.
+// raise decides the outcome and raises the epoch. If that reaches the last epoch, the transaction ends under it and a
+// new producer id takes over once it is complete. The answer already has the new id.
 func (m *Machine) raise(id string, v Value, startMs int64, commit bool, nowMs int64) (Producer, *Write, error) {
 	next := v.prepared(commit, nowMs)
 	next.ClientVersion, next.StartMs = version2, startMs
@@ -139,8 +139,8 @@ func (m *Machine) AbortTimedOut(id string, nowMs int64) (*Write, error) {
 	return m.abortFenced(id, t.Value, nowMs)
 }
 
-// Marked notes that a partition has its marker. It tells whether all partitions have one: Complete is due then.
-// A producer that is not the one of the settled transaction is ignored.
+// Marked records that a partition has its marker. It reports whether all partitions have one; the caller must then call
+// Complete. It ignores a producer other than that of the ending transaction.
 func (m *Machine) Marked(id string, p Producer, partition checkpoint.TopicPartition) (done bool) {
 	t := m.byID[id]
 	if t == nil || !t.State.preparing() || t.Producer != p {

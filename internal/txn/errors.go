@@ -2,7 +2,7 @@ package txn
 
 import "errors"
 
-// Errors of commands. The wire code of Kafka stands behind each.
+// Errors of commands, each with Kafka's error code as a comment.
 var (
 	// ErrInvalidRequest: the transactional id is empty. INVALID_REQUEST (42).
 	ErrInvalidRequest = errors.New("transactional id is empty")

@@ -1,7 +1,7 @@
 package txn
 
-// Init gives a producer its id and epoch, and fences the one before it. expected is what the producer believes to
-// have, or NoProducer.
+// Init gives a producer its id and epoch, and fences its predecessor. expected is the id and epoch that the producer
+// sent, or NoProducer.
 //
 // If a transaction is open, the Write aborts it under a raised epoch, and the answer after it is ErrConcurrent: the
 // producer asks again when the abort is complete.
@@ -52,8 +52,8 @@ func (m *Machine) valueForInit(id string) (Value, error) {
 	return v, err
 }
 
-// mayBe tells whether a producer that believes to be expected may go on: the id is new, the producer id fits (the
-// epoch is checked when it is raised), or the answer that told of a new producer id was lost.
+// mayBe reports whether a producer that sent expected may continue. It may if the transactional id is new, if the
+// producer id matches (the epoch is checked when it is raised), or if the answer with a new producer id was lost.
 func mayBe(v Value, expected Producer) bool {
 	return v.Epoch == NoProducerEpoch || expected.ID == v.ID ||
 		expected.ID == v.PreviousProducerID && exhausted(expected.Epoch)

@@ -17,7 +17,7 @@ const (
 // left to fence the producer with.
 const maxEpoch = 1<<15 - 1
 
-// exhausted tells whether an epoch cannot be raised for a client any more.
+// exhausted reports whether an epoch cannot be raised for a client any more.
 func exhausted(epoch int16) bool { return epoch >= maxEpoch-1 }
 
 // Options are what a machine needs to know. All are required.
@@ -26,7 +26,7 @@ type Options struct {
 	ExpirationMs int64 // transactional.id.expiration.ms
 	// Version is the finalized transaction.version as it is now.
 	Version func() int16
-	// NewProducerID gives a producer id that nobody has had; it must not block for long.
+	// NewProducerID returns an unused producer id. It must not block for long.
 	NewProducerID func() (int64, error)
 }
 
@@ -45,7 +45,7 @@ type txn struct {
 	completedMs int64
 }
 
-// blocked tells whether commands for the id must wait.
+// blocked reports whether commands for the id must wait.
 //
 // Kafka: pendingState is set while an append is under way, and from the Prepare record to the Complete record.
 func (t *txn) blocked() bool { return t.pending || t.State.preparing() }
@@ -55,8 +55,9 @@ type Record struct {
 	Key, Value []byte
 }
 
-// Write is what a command wants appended as one batch. The caller appends it and then calls Apply; when it is on
-// all in-sync replicas, Committed. A Write that could not be appended is dropped: nothing has changed.
+// Write holds the records that a command appends as one batch. The caller appends them and calls Apply, and calls
+// Committed once they are on all in-sync replicas. If the append fails, the caller drops the Write and nothing has
+// changed.
 type Write struct {
 	Records []Record
 	changes []change

@@ -54,7 +54,7 @@ func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
 	return out
 }
 
-// Verify tells for each partition whether it is part of the producer's transaction: nil, or ErrAbortable.
+// Verify returns nil for each partition that is in the producer's transaction, and ErrAbortable for each other one.
 //
 // Errors, for all of them at once: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent when the outcome
 // is already settled. An appended record that is not yet on all in-sync replicas counts.

@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// Description is what DescribeTransactions tells of an id.
+// Description is the result of DescribeTransactions for one id.
 type Description struct {
 	Producer
 	State     State
@@ -17,7 +17,7 @@ type Description struct {
 	Partitions []checkpoint.TopicPartition
 }
 
-// Describe tells of one id.
+// Describe returns the state of one transactional id.
 //
 // Errors: ErrInvalidRequest, ErrNotFound.
 func (m *Machine) Describe(id string) (Description, error) {
@@ -49,9 +49,9 @@ type Listed struct {
 	State      State
 }
 
-// List tells of the ids that a filter picks, in no order.
+// List returns the ids that match f, in no particular order.
 //
-// Kafka: an id without a transaction has begun at -1, so it counts as having lasted very long.
+// Kafka: an id without a transaction has the start time -1, so it counts as running for a very long time.
 func (m *Machine) List(f Filter, nowMs int64) []Listed {
 	var out []Listed
 	for id, t := range m.byID {

@@ -26,7 +26,7 @@ const (
 var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort",
 	"Dead", "PrepareEpochFence"}
 
-// String is the name by which DescribeTransactions tells of the state.
+// String returns the name of the state in DescribeTransactions.
 func (s State) String() string {
 	if s < 0 || int(s) >= len(stateNames) {
 		return fmt.Sprintf("State(%d)", int8(s))
@@ -40,13 +40,13 @@ func ParseState(name string) (State, bool) {
 	return State(i), i >= 0
 }
 
-// preparing tells whether the outcome is decided and markers are being written.
+// preparing reports whether the outcome is decided and markers are being written.
 func (s State) preparing() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// complete tells whether the last transaction was ended.
+// complete reports whether the last transaction was ended.
 func (s State) complete() bool { return s == CompleteCommit || s == CompleteAbort }
 
-// resting tells whether no transaction is open.
+// resting reports whether no transaction is open.
 func (s State) resting() bool { return s == Empty || s.complete() }
 
 // No producer id, no producer epoch.
@@ -64,7 +64,7 @@ type Producer struct {
 // NoProducer stands for none.
 var NoProducer = Producer{ID: NoProducerID, Epoch: NoProducerEpoch}
 
-// Value is the state of a transactional id, as its last record in the log tells it.
+// Value is the state of a transactional id, as stored in its last record.
 type Value struct {
 	Producer
 	// PreviousProducerID is the producer id before the last change of the state; NoProducerID: not known.
@@ -130,7 +130,7 @@ func DecodeKey(b []byte) (id string, err error) {
 //	| [] { STRING topic, [] int32 partition } (null when Empty) | int64 last update ms | int64 start ms
 //	| v1: tags 0 int64 previous producer id, 1 int64 next producer id, 2 int16 client transaction version
 //
-// Version 0 cannot hold what the tags tell.
+// Version 0 cannot hold the tagged fields.
 func (v Value) AppendTo(b []byte, version int16) []byte {
 	b = wire.AppendInt16(b, version)
 	b = wire.AppendInt64(b, v.ID)

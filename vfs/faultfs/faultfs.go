@@ -1,12 +1,9 @@
-// Package faultfs makes file system calls fail, so that tests see what code
-// does about it.
+// Package faultfs makes file system calls fail, so that tests can check how code handles I/O errors.
 //
-// An [Injector] decides for each call whether it fails. [EachFailure] runs a
-// scenario again and again with its first, second, third … call failing, until
-// it ran through without a failure.
+// An [Injector] decides for each call whether it fails. [EachFailure] runs a scenario repeatedly and fails its first
+// call, then its second, and so on, until a run completes without a failure.
 //
-// Concurrency: a wrapped FS is as safe as the one inside; an Injector is called
-// from several goroutines at once.
+// Concurrency: a wrapped FS is as safe as the one inside. An Injector must be safe for concurrent use.
 package faultfs
 
 import (
@@ -20,7 +17,7 @@ import (
 	"tidemark/vfs"
 )
 
-// ErrInjected is what a failing call returns, inside a *fs.PathError.
+// ErrInjected is the error of a failing call. It is wrapped in a *fs.PathError.
 var ErrInjected = errors.New("injected failure")
 
 // Op is a kind of call.
@@ -54,24 +51,23 @@ func (op Op) Mutates() bool {
 	return true
 }
 
-// Injector returns nil to let a call through, or the error with which it fails;
-// the call is then not made. It may block, to order goroutines.
+// Injector decides whether a call fails. Inject returns nil to let the call through, or the error to return instead. It
+// may block, which lets a test order goroutines.
 type Injector interface {
 	Inject(op Op, name string) error
 }
 
-// Func makes a function an Injector.
+// Func adapts a function to an Injector.
 type Func func(op Op, name string) error
 
 // Inject calls f.
 func (f Func) Inject(op Op, name string) error { return f(op, name) }
 
-// Wrap returns fsys with each call asked of inj first. A failing WriteAt writes
-// the first half of its bytes, as a full disk does.
+// Wrap returns a file system that asks inj before each call to fsys. A failing WriteAt still writes the first half of
+// its bytes, like a disk that fills up.
 func Wrap(fsys vfs.FS, inj Injector) vfs.FS { return &faultFS{fsys, inj} }
 
-// Nth lets call number n (from 1) among those that match fail, and all after it
-// when sticky is set: a disk that is gone.
+// Nth fails the Nth matching call, counting from 1. With Sticky, all later matching calls fail too, as on a dead disk.
 type Nth struct {
 	N      int64
 	Sticky bool
@@ -97,17 +93,16 @@ func (f *Nth) Fired() bool { return f.N > 0 && f.calls.Load() >= f.N }
 // maxFailures stops an EachFailure whose scenario never ends.
 const maxFailures = 100_000
 
-// EachFailure calls scenario with a file system whose n-th call fails, for n =
-// 1, 2, … until a run makes fewer than n calls. fresh gives the file system for
-// each run. scenario must check for itself that what is on the disk is right;
-// an error that does not come from the injected failure, or none in the last
-// run, ends the test. A run may succeed in spite of a failure.
+// EachFailure calls scenario with a file system whose n-th call fails, for n = 1, 2, … until a run makes fewer than n
+// calls. fresh returns the file system for each run. scenario itself must check the state of the disk, and it may
+// succeed despite the failure. The test fails if scenario returns an error that was not injected, or any error in the
+// last run.
 func EachFailure(t testing.TB, fresh func() vfs.FS, scenario func(fsys vfs.FS) error) {
 	t.Helper()
 	EachFailureOf(t, nil, fresh, scenario)
 }
 
-// EachFailureOf is EachFailure over the calls that match only.
+// EachFailureOf is like [EachFailure], but counts and fails only the calls that match.
 func EachFailureOf(t testing.TB, match func(Op, string) bool, fresh func() vfs.FS, scenario func(vfs.FS) error) {
 	t.Helper()
 	for n := int64(1); n <= maxFailures; n++ {
