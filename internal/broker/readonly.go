@@ -12,7 +12,6 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
-	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
@@ -48,7 +47,7 @@ func (b *Broker) findPartitions(context.Context) error {
 		if err != nil {
 			return err
 		}
-		targets, err := inspect.Resolve(b.opts.FS, []string{path})
+		targets, err := findFolders(b.opts.FS, path)
 		if err != nil {
 			return fmt.Errorf("serve read-only: %w", err)
 		}
@@ -69,6 +68,17 @@ func (b *Broker) findPartitions(context.Context) error {
 	b.found = f
 	b.readStoredMetadata(f)
 	return f.checkTopicIDs()
+}
+
+func findFolders(fsys vfs.FS, path string) ([]layout.Location, error) {
+	info, err := fsys.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return nil, fmt.Errorf("%s is a file: give the folder of the partition, %s", path, filepath.Dir(path))
+	}
+	return layout.FindFolders(fsys, path)
 }
 
 // addDir adds a log directory and reads its identity. Directories may come from several nodes, but only of one cluster.
@@ -97,11 +107,8 @@ func (b *Broker) addDir(f *foundPartitions, dir string) error {
 }
 
 // addFolder adds one folder that was found at or below path.
-func (b *Broker) addFolder(f *foundPartitions, path string, target inspect.Target) error {
-	folder := target.Dir
-	if target.Segments != nil {
-		return fmt.Errorf("serve read-only: %s is a file: give the folder of the partition, %s", path, folder)
-	}
+func (b *Broker) addFolder(f *foundPartitions, path string, target layout.Location) error {
+	folder := target.Path
 	dir, name := filepath.Dir(folder), filepath.Base(folder)
 	if err := b.addDir(f, dir); err != nil {
 		return err
@@ -110,19 +117,18 @@ func (b *Broker) addFolder(f *foundPartitions, path string, target inspect.Targe
 		return nil
 	}
 	if config.CheckTopicName(target.Topic) != nil {
-		return fmt.Errorf("serve read-only: %s: %q is not a valid topic name: rename the copy, for example to "+
-			"events-0", folder,
+		return fmt.Errorf("serve read-only: %s: %q is not a valid topic name: rename the copy, as in events-0", folder,
 			target.Topic)
 	}
-	if target.Mark == "" && name != target.Name() {
-		b.log.Warn("the folder's name is not TOPIC-PARTITION", "folder", folder, "served_as", target.Name())
+	tp := checkpoint.TopicPartition{Topic: target.Topic, Partition: target.Partition}
+	if target.State == layout.Live && name != tp.String() {
+		b.log.Warn("the folder's name is not TOPIC-PARTITION", "folder", folder, "served_as", tp.String())
 	}
-	if target.Mark != "" && folder != path {
+	if target.State != layout.Live && folder != path {
 		b.log.Warn("skipping a folder whose name shows that it is not in use; to read it, pass its own path",
 			"folder", folder)
 		return nil
 	}
-	tp := checkpoint.TopicPartition{Topic: target.Topic, Partition: target.Partition}
 	switch other, twice := f.places[tp]; {
 	case other == folder:
 		return nil
