@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"path/filepath"
 
 	"tidemark/internal/logdir"
@@ -59,17 +60,19 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID,
 			}
 		}
 	}
-	best, most, equal := metadata.UUID(newID()), -1, false
-	for id, n := range found {
-		if id.Reserved() || taken[id] {
-			continue
-		}
-		if equal = n == most; n > most {
+	maps.DeleteFunc(found, func(id metadata.UUID, _ int) bool { return id.Reserved() || taken[id] })
+	return bestID(found), nil
+}
+
+// bestID returns the id with the most folders, or a new id if there is no single best one.
+func bestID(folders map[metadata.UUID]int) metadata.UUID {
+	best, most := metadata.UUID(newID()), -1
+	for id, n := range folders {
+		if n > most {
 			best, most = id, n
+		} else if n == most {
+			best = newID()
 		}
 	}
-	if equal { // several ids fit equally well
-		return newID(), nil
-	}
-	return best, nil
+	return best
 }
