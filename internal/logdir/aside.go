@@ -9,15 +9,15 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// aside is what the directories hold besides the partitions that are served. Set.mu guards it.
+// unserved tracks the folders that the directories hold but do not serve. Set.mu guards it.
 type aside struct {
-	// copies are the logs in -future folders: a Kafka that was stopped while it moved a partition to another directory
-	// goes on with them. Nothing is appended to them here.
+	// copies holds the logs of -future folders. Kafka leaves such a copy if it stops while it moves a partition to
+	// another directory, and resumes the move at its next start. Tidemark never appends to a copy.
 	copies map[checkpoint.TopicPartition]*entry
-	// away are the partitions whose folder is a link that cannot be followed.
+	// away holds the partitions whose folder is a broken link.
 	away map[checkpoint.TopicPartition]*away
-	// unclean names, by directory, a folder of which is not known whether it is in order. The directory gets no clean
-	// marker, so that the next start recovers it.
+	// unclean maps a directory to a folder that could not be checked. Such a directory gets no clean marker, so that the
+	// next start recovers it.
 	unclean map[*directory]string
 }
 
@@ -31,15 +31,15 @@ func newAside() aside {
 		unclean: map[*directory]string{}}
 }
 
-// leaveUnclean keeps the clean marker from a directory.
+// leaveUnclean prevents Close from writing the directory's clean marker.
 func (s *Set) leaveUnclean(d *directory, folder string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unclean[d] = folder
 }
 
-// sortFolders tells the folders of partitions, to be served, from the others that must be in order before the
-// directory may be called clean. Deleted ones are removed when their delay has passed.
+// sortFolders separates the partitions to serve from the other folders, which must still be checked before the
+// directory can count as clean. It schedules the removal of deleted folders.
 func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []found) {
 	served := map[checkpoint.TopicPartition]bool{}
 	for _, f := range folders {
@@ -66,8 +66,8 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 	return partitions, others
 }
 
-// noteBroken leaves out a folder that cannot be reached. Its partition is not made a second time: the disk behind the
-// link may come back.
+// noteBroken records a broken link. Its partition must not be created again, because the disk that the link points to
+// may come back.
 func (s *Set) noteBroken(f found) {
 	if !f.dir.clean.Found {
 		s.leaveUnclean(f.dir, f.folder)
@@ -81,7 +81,7 @@ func (s *Set) noteBroken(f found) {
 		"start finds what it leads to", "partition", f.tp.String(), "folder", f.path(), "error", f.broken)
 }
 
-// outOfReach is an *OfflineError where the folder of a partition is a link that cannot be followed.
+// outOfReach returns an *OfflineError if the partition's folder is a broken link.
 func (s *Set) outOfReach(tp checkpoint.TopicPartition) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -91,8 +91,8 @@ func (s *Set) outOfReach(tp checkpoint.TopicPartition) error {
 	return nil
 }
 
-// promote makes a copy the partition's log where the cluster has moved the partition to the copy's directory and there
-// is no other log of it: the disk that it came from was lost before the copy got its name.
+// promote turns a -future copy into the partition's log if the cluster has already assigned the partition to the copy's
+// directory. It is called when no other log exists, because the source disk was lost before the copy was renamed.
 func (s *Set) promote(f *found, assign Assign) bool {
 	a, err := s.assignment(*f, assign)
 	if err != nil || !a.Assigned || a.Directory != f.dir.meta.DirectoryID || a.Directory == [16]byte{} {
@@ -113,8 +113,8 @@ func (s *Set) promote(f *found, assign Assign) bool {
 	return true
 }
 
-// loadOther recovers the log in a folder that is not served, unless the directory is clean, and keeps it when it is a
-// copy. One that cannot be loaded is left alone.
+// loadOther handles a folder that is not served: it recovers the log unless the directory is clean, and keeps the log
+// open if it is a -future copy. If loading fails, the folder is left alone.
 func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
 	s.progress.begun.Add(1)
 	if err := ctx.Err(); err != nil {
@@ -155,8 +155,8 @@ func (s *Set) recoverOther(f found, a Assignment, copied bool) error {
 	return s.keepCopy(f, &entry{log: log, dir: f.dir, whole: whole})
 }
 
-// keepCopy takes a copy into the set. Kafka trusts it when the directory is clean, and puts it in the place of the
-// original: what recovery has found damaged in it is cut, to be copied once more.
+// keepCopy adds a -future copy to the set. If the directory is clean, Kafka replaces the original with the copy without
+// checking it. A damaged copy is therefore truncated, so that Kafka copies that part again.
 func (s *Set) keepCopy(f found, e *entry) error {
 	s.mu.RLock()
 	original, twice := s.logs[f.tp], s.copies[f.tp] != nil
@@ -182,13 +182,13 @@ func (s *Set) keepCopy(f found, e *entry) error {
 	return nil
 }
 
-// isWhole tells whether a log reaches to an offset, and nothing in it is known to be damaged.
+// isIntact reports whether a log reaches the offset and has no known damage.
 func isWhole(log *commitlog.Log, to int64) bool {
 	_, damaged := log.FirstDamage()
 	return !damaged && log.EndOffset() >= to
 }
 
-// Copies lists the logs in a log directory that partitions were being moved to.
+// Copies returns the -future logs in a log directory.
 func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -201,8 +201,8 @@ func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 	return out
 }
 
-// DropCopy ends the move of a partition to another log directory: the copy is deleted. It reports whether there was
-// one.
+// DropCopy cancels the move of a partition to another log directory by deleting the copy. It reports whether a copy
+// existed.
 func (s *Set) DropCopy(tp checkpoint.TopicPartition) (bool, error) {
 	d, err := s.withdrawCopy(tp, deleteMark)
 	if err == nil && d != nil {
@@ -211,7 +211,7 @@ func (s *Set) DropCopy(tp checkpoint.TopicPartition) (bool, error) {
 	return d != nil, err
 }
 
-// withdrawCopy is withdraw of a copy; the directory is nil when there is none.
+// withdrawCopy is like withdraw for a -future copy. It returns a nil directory if there is no copy.
 func (s *Set) withdrawCopy(tp checkpoint.TopicPartition, mark string) (*directory, error) {
 	s.mu.Lock()
 	e := s.copies[tp]
@@ -228,8 +228,8 @@ func (s *Set) withdrawCopy(tp checkpoint.TopicPartition, mark string) (*director
 	return e.dir, s.rename(tp, e, mark)
 }
 
-// checkpointed lists the logs of which the checkpoint files of a directory tell: those that are served and, as Kafka
-// has it, copies, unless the directory has a log of that name too.
+// checkpointed returns the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
+// copies, unless the same directory also serves the partition.
 func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
 	logs := s.online(d)
 	for tp, log := range s.Copies(d.path) {
@@ -240,8 +240,8 @@ func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlo
 	return logs
 }
 
-// startOffsets are the log start offsets of a directory that the names of the segments do not tell. Those of partitions
-// that cannot be reached stay as they were: deleted records would be back otherwise.
+// startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
+// their old entries, because their deleted records would otherwise reappear.
 func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	starts := checkpoint.Offsets{}
 	for tp, log := range s.checkpointed(d) {

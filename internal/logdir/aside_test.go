@@ -20,7 +20,7 @@ const (
 	cleanMarker  = ".kafka_cleanshutdown"
 )
 
-// fillPartition makes a partition with n records and closes the set.
+// fillPartition creates a partition with n records and closes the set.
 func fillPartition(t *testing.T, fsys vfs.FS, tp checkpoint.TopicPartition, n int, dirs ...string) {
 	t.Helper()
 	s := openSet(t, testOptions(fsys, &byHand{}, dirs...))
@@ -66,7 +66,7 @@ func writeFile(t *testing.T, fsys vfs.FS, name string, data []byte) {
 	}
 }
 
-// zero overwrites a part of a file, as a power loss leaves a block that was not written yet.
+// zero overwrites part of a file with zeros, like a block that a power loss left unwritten.
 func zero(t *testing.T, fsys vfs.FS, name string, pos, n int) {
 	t.Helper()
 	data, err := vfs.ReadFile(fsys, name)
@@ -84,8 +84,8 @@ func remove(t *testing.T, fsys vfs.FS, name string) {
 	}
 }
 
-// movedHalf is two directories that were not closed in good order, with a partition of 10 records in one of them and a
-// copy of it, damaged from the fourth record on, in the other.
+// movedHalf builds two directories without clean markers. One holds a partition of 10 records. The other holds a copy
+// that is damaged from the fourth record on.
 func movedHalf(t *testing.T) (fsys *vfs.Mem, original, copied string) {
 	t.Helper()
 	fsys = vfs.NewMem()
@@ -108,7 +108,7 @@ func mustRead(t *testing.T, fsys vfs.FS, name string) []byte {
 	return data
 }
 
-// Kafka puts a copy that lies in a clean directory in the place of the original: what is damaged in it must be cut.
+// Kafka replaces the original with a copy from a clean directory, so a damaged copy must be truncated.
 func TestCopyInProgressIsCutWhereItIsDamaged(t *testing.T) {
 	fsys, _, copied := movedHalf(t)
 	s := openSet(t, testOptions(fsys, &byHand{}, "/one", "/two"))
@@ -133,7 +133,8 @@ func TestCopyInProgressIsCutWhereItIsDamaged(t *testing.T) {
 	}
 }
 
-// A damaged copy of what the original has not is left alone, and its directory gets no clean marker: Kafka judges.
+// If the original lacks the damaged records, the copy is left alone. Its directory gets no clean marker, so that Kafka
+// checks the copy itself.
 func TestDamagedCopyWithoutOriginalIsNotCut(t *testing.T) {
 	fsys, original, copied := movedHalf(t)
 	log := mustRead(t, fsys, filepath.Join(original, firstSegment))
@@ -154,7 +155,7 @@ func TestDamagedCopyWithoutOriginalIsNotCut(t *testing.T) {
 	}
 }
 
-// A copy goes with its partition, and on demand.
+// A copy is deleted with its partition, or by DropCopy.
 func TestCopyIsDeletedWithItsPartition(t *testing.T) {
 	for _, drop := range []func(*Set) error{
 		func(s *Set) error { return s.Delete(partitionA) },
@@ -190,7 +191,7 @@ func names(t *testing.T, fsys vfs.FS, dir string) (names []string) {
 	return names
 }
 
-// The disk that a partition came from was lost after the cluster had moved it: its copy is the partition.
+// If the source disk is lost after the cluster has recorded the move, the copy becomes the partition.
 func TestCopyBecomesThePartition(t *testing.T) {
 	for _, moved := range []bool{true, false} {
 		fsys, original, copied := movedHalf(t)
@@ -217,7 +218,7 @@ func TestCopyBecomesThePartition(t *testing.T) {
 	}
 }
 
-// A clean marker speaks of -stray folders too. Where one cannot be checked there is none.
+// A clean marker also covers -stray folders, so it is not written if such a folder cannot be checked.
 func TestStrayFoldersAreCheckedBeforeTheDirectoryIsClean(t *testing.T) {
 	for _, broken := range []bool{false, true} {
 		fsys := vfs.NewMem()
@@ -243,7 +244,7 @@ func TestStrayFoldersAreCheckedBeforeTheDirectoryIsClean(t *testing.T) {
 	}
 }
 
-// Of a partition in two directories one folder becomes stray. It is checked before its directory is clean, too.
+// If a partition is in two directories, one folder becomes stray. That folder must be checked too.
 func TestDuplicateIsCheckedAsAStray(t *testing.T) {
 	fsys := vfs.NewMem()
 	fillPartition(t, fsys, partitionA, 3, "/one", "/two")
@@ -273,7 +274,7 @@ func TestDuplicateIsCheckedAsAStray(t *testing.T) {
 	t.Error("no folder is stray")
 }
 
-// The high watermark of a partition is not that of its copy in a directory named before.
+// A partition must not get the high watermark of its copy, even if the copy's directory is listed first.
 func TestHighWatermarkIsOfThePartitionsDirectory(t *testing.T) {
 	fsys, _, _ := movedHalf(t)
 	writeFile(t, fsys, "/one/replication-offset-checkpoint", []byte("0\n1\na 0 10\n"))
@@ -307,7 +308,7 @@ func TestMissingPartitionsAreFound(t *testing.T) {
 	}
 }
 
-// What a kill has left of a deleted partition waits as long as one that is deleted now.
+// A -delete folder that survives a kill gets the same delay as a newly deleted partition.
 func TestDeletedFoldersWaitForTheSetDelay(t *testing.T) {
 	fsys := vfs.NewMem()
 	if err := fsys.MkdirAll("/one/a-0"+unique+"-delete", 0o755); err != nil {
@@ -318,7 +319,7 @@ func TestDeletedFoldersWaitForTheSetDelay(t *testing.T) {
 	o.Settings.DeleteDelay = 12345
 	s := openSet(t, o)
 	topic := commitlog.DefaultConfig()
-	topic.FileDeleteDelayMs = 1 // Kafka asks the broker's default alone
+	topic.FileDeleteDelayMs = 1 // Kafka uses only the broker's default
 	if _, err := s.Create(partitionB, [16]byte{1}, topic); err != nil {
 		t.Fatal(err)
 	}
@@ -330,7 +331,7 @@ func TestDeletedFoldersWaitForTheSetDelay(t *testing.T) {
 	}
 }
 
-// delays is a scheduler that notes for how long tasks are put off.
+// delays is a scheduler that records the delay of each task.
 type delays struct {
 	byHand
 	asked []time.Duration

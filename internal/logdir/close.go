@@ -10,12 +10,12 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// Close flushes and closes every log, writes the checkpoints and, where all of that succeeded and loading had been
-// completed, the clean marker with brokerEpoch in it (-1: not known), and gives the locks back. The scheduler must
-// have stopped running the set's work. High watermarks are written by the caller before.
+// Close flushes and closes every log, writes the checkpoints and releases the locks. If Load had completed, it also
+// writes the clean markers with brokerEpoch (-1 if unknown). The caller must first stop the scheduler and write the
+// high watermarks.
 //
-// Errors of a directory leave it without its clean marker; they are joined and returned. So does a folder that this
-// process could not check.
+// A directory gets no clean marker if closing it fails or if one of its folders could not be checked. Close returns the
+// joined errors of all directories.
 func (s *Set) Close(brokerEpoch int64) error {
 	s.mu.Lock()
 	if s.closed {
@@ -74,7 +74,7 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 	return checkpoint.WriteCleanShutdown(s.opts.FS, d.path, brokerEpoch)
 }
 
-// heldIn lists what is to be closed in a directory, copies included.
+// entriesIn returns the logs of a directory, including -future copies.
 func (s *Set) heldIn(d *directory) (all []*entry) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -88,11 +88,11 @@ func (s *Set) heldIn(d *directory) (all []*entry) {
 	return all
 }
 
-// syncedTogether is how many logs are closed with one sync of the file system, where there is such a thing, instead of
-// several for each.
+// From syncedTogether logs on, one sync of the whole file system replaces several syncs per log, if the platform
+// supports it.
 const syncedTogether = 32
 
-// atOnce is how many logs are closed or made side by side at least: most of the time they wait for the disk.
+// atOnce is the minimum number of goroutines that close or create logs. They mostly wait for the disk.
 const atOnce = 8
 
 // closeLogs closes logs and makes them durable.

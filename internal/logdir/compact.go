@@ -8,7 +8,6 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// newCleaner makes what compacts the logs of the set.
 func (s *Set) newCleaner() *cleaner.Cleaner {
 	return cleaner.New(cleaner.Options{
 		FS: s.opts.FS, Config: s.opts.Settings.Cleaner, Clock: s.opts.Clock, Sleep: s.sleep, Logger: s.opts.Logger,
@@ -16,10 +15,10 @@ func (s *Set) newCleaner() *cleaner.Cleaner {
 	})
 }
 
-// Cleaner compacts the logs. It runs from the end of [Set.Load] to [Set.Close].
+// Cleaner returns the log cleaner, which runs from the end of [Set.Load] until [Set.Close].
 func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
 
-// cleanable lists the logs that can be worked on.
+// cleanable returns the logs that are online and on disk.
 func (s *Set) cleanable() []cleaner.Partition {
 	var out []cleaner.Partition
 	for _, d := range s.all() {
@@ -34,7 +33,8 @@ func (s *Set) cleanable() []cleaner.Partition {
 	return out
 }
 
-// cleanerFailed takes a directory offline whose file of first dirty offsets cannot be read or written.
+// cleanerFailed handles an I/O error on cleaner-offset-checkpoint. The directory goes offline unless its disk is merely
+// full.
 func (s *Set) cleanerFailed(dir string, err error) {
 	for _, d := range s.all() {
 		if d.path != dir {
@@ -48,7 +48,7 @@ func (s *Set) cleanerFailed(dir string, err error) {
 	}
 }
 
-// sleep waits by the scheduler's clock.
+// sleep waits on the scheduler's clock.
 func (s *Set) sleep(ctx context.Context, d time.Duration) error {
 	over := make(chan struct{})
 	s.opts.Scheduler.After(d, func() { close(over) })

@@ -81,7 +81,7 @@ func TestCompactionOfASet(t *testing.T) {
 			t.Errorf("first dirty offset of %s: got %d, %v, want 2", tp, at, ok)
 		}
 	}
-	// A topic made anew under the old name is dirty from its start.
+	// A topic that is created again under its old name is dirty from its start.
 	if err := s.Delete(tps[0]); err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestCompactionOfASet(t *testing.T) {
 	}
 }
 
-// TestRetentionWithoutCleaner has log.cleaner.enable=false: compacted logs lose their old segments all the same.
+// Retention applies to compacted logs even with log.cleaner.enable=false.
 func TestRetentionWithoutCleaner(t *testing.T) {
 	o := testOptions(vfs.NewMem(), &byHand{}, "/data")
 	o.Settings.Cleaner = cleaner.Config{}
@@ -121,7 +121,7 @@ func TestRetentionWithoutCleaner(t *testing.T) {
 	}
 }
 
-// A cleaner-offset-checkpoint of another program is kept beside, and the log is compacted from its start.
+// A malformed cleaner-offset-checkpoint is set aside, and the log is compacted from its start.
 func TestMalformedCleanerCheckpoint(t *testing.T) {
 	fsys := vfs.NewMem()
 	o := testOptions(fsys, &byHand{}, "/one")
@@ -144,7 +144,7 @@ func TestMalformedCleanerCheckpoint(t *testing.T) {
 	}
 }
 
-// TestDeletedWhileCompacted deletes a topic in the middle of its round: nothing fails for it.
+// Deleting a topic during its compaction must not cause a failure.
 func TestDeletedWhileCompacted(t *testing.T) {
 	fsys := vfs.NewMem()
 	hand := &waiting{asleep: make(chan struct{}, 10)}
@@ -185,7 +185,7 @@ func TestDeletedWhileCompacted(t *testing.T) {
 	t.Errorf("no -delete folder in %v", folders)
 }
 
-// waiting is a scheduler that runs nothing later, and tells when something waits for it.
+// waiting is a scheduler that never runs delayed tasks, and signals when one is scheduled.
 type waiting struct{ asleep chan struct{} }
 
 func (w *waiting) Background(task func()) { task() }

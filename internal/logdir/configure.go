@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Dynamic is the settings that can change while the broker runs.
+// Dynamic holds the settings that can change while the broker runs.
 type Dynamic struct {
 	RecoveryThreadsPerDataDir int           // num.recovery.threads.per.data.dir
 	ProducerIDExpirationMs    int64         // producer.id.expiration.ms
 	VerifyTransactions        bool          // transaction.partition.verification.enable
 	DeleteDelay               time.Duration // log.segment.delete.delay.ms
-	Cordoned                  []string      // cordoned.log.dirs: they take no new partitions while there are others
+	Cordoned                  []string      // cordoned.log.dirs: get new partitions only as a last resort
 }
 
-// Configure puts settings in force, for the logs that there are and those to come.
+// Configure applies the settings to existing and future logs.
 func (s *Set) Configure(d Dynamic) {
 	s.mu.Lock()
 	c := &s.opts.Settings

@@ -13,47 +13,47 @@ import (
 	"tidemark/vfs"
 )
 
-// New is a partition to be made.
+// New describes a partition to create.
 type New struct {
 	Partition checkpoint.TopicPartition
 	TopicID   [16]byte
 	Config    commitlog.Config
 
-	// Known says that the cluster had the partition before this start. Its log may be in a directory that is not online:
-	// then it is not made, unless Options.AcceptLost is set.
+	// Known means that the partition existed before this start. If its log may be in an offline directory, it is created
+	// only with Options.AcceptLost.
 	Known bool
-	// Directory is the id of the log directory in which the cluster knows the partition; all zero: it did not say.
+	// Directory is the id of the partition's log directory in the cluster metadata, or zero if unknown.
 	Directory [16]byte
 }
 
-// Created is what became of a [New]: its log, or why there is none.
+// Created holds the log of a [New] partition, or the error.
 type Created struct {
 	Log *commitlog.Log
 	Err error
 }
 
-// Create makes the log of a new partition in the online directory with the fewest partitions, or returns the log
-// that exists.
+// Create creates a partition's log in the online directory with the fewest partitions. If the log exists, Create
+// returns it.
 //
-// Errors: ErrNoDirectory; *OfflineError when the partition is in a failed directory; one of the disk, which takes
-// the directory offline.
+// Errors: ErrNoDirectory; *OfflineError if the partition is in a failed directory or an I/O error occurs. An I/O error
+// takes the directory offline, unless the disk is merely full.
 func (s *Set) Create(tp checkpoint.TopicPartition, topicID [16]byte, c commitlog.Config) (*commitlog.Log, error) {
 	made := s.CreateAll([]New{{Partition: tp, TopicID: topicID, Config: c}})[0]
 	return made.Log, made.Err
 }
 
-// creation is a partition that is being made.
+// creation tracks one partition during CreateAll.
 type creation struct {
 	New
 	dir   *directory
 	path  string
 	whole vfs.Whole
-	there bool // the folder was made by others before
+	there bool // the folder existed already
 	made  *Created
 }
 
-// CreateAll is Create for many partitions, several side by side, with one sync of each directory. The results are in
-// the order of the partitions, no two of which are the same.
+// CreateAll creates distinct partitions in parallel and syncs each directory once. It returns the results in the order
+// of the partitions.
 func (s *Set) CreateAll(all []New) []Created {
 	results := make([]Created, len(all))
 	choose := s.chooser()
@@ -77,7 +77,7 @@ func (s *Set) CreateAll(all []New) []Created {
 	return results
 }
 
-// place finds the directory for a partition; false: there is nothing to make.
+// place chooses a partition's directory. It returns false if the log exists or cannot be created.
 func (s *Set) place(c *creation, choose func() *directory) bool {
 	if s.isClosed() {
 		c.made.Err = ErrNoDirectory
@@ -97,7 +97,7 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 	return true
 }
 
-// makeLog makes the folder of a partition and opens the log in it; nothing of it is durable yet.
+// makeLog creates the folder and opens the log, without syncing either.
 func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	_, err := s.opts.FS.Stat(c.path)
 	c.there = err == nil
@@ -105,7 +105,7 @@ func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 		return nil, fmt.Errorf("create partition: %w", err)
 	}
 	c.whole = c.dir.whole
-	if c.there { // a link perhaps, to where the partition is to be
+	if c.there { // it may be a link to another disk
 		c.whole = c.dir.wholeOf(c.path)
 	}
 	f := found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}
@@ -118,7 +118,7 @@ func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	return log, nil
 }
 
-// settle makes the folders of new partitions durable and takes their logs into the set.
+// commitCreated makes the new folders durable and adds their logs to the set.
 func (s *Set) settle(begun []*creation) {
 	synced := map[*directory]error{}
 	for _, c := range begun {
@@ -139,8 +139,8 @@ func (s *Set) settle(begun []*creation) {
 	}
 }
 
-// chooser returns a function that gives the online directory with the fewest partitions, those that it was given for
-// before counted; nil: none is online. Cordoned ones are for want of others.
+// chooser returns a function that picks the online directory with the fewest partitions, counting its own earlier
+// picks. Cordoned directories are a last resort. The function returns nil if no directory is online.
 func (s *Set) chooser() func() *directory {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

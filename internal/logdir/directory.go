@@ -13,7 +13,7 @@ import (
 	"tidemark/vfs"
 )
 
-// lockFile is held, exclusively, while a directory is in use.
+// lockFile is locked exclusively while a directory is in use.
 const lockFile = ".lock"
 
 // directory is one entry of log.dirs.
@@ -21,17 +21,16 @@ type directory struct {
 	fs        vfs.FS
 	path      string
 	lock      io.Closer
-	whole     vfs.Whole // the file system that it is on; nil where that cannot be synced as a whole
-	device    uint64    // the same, as its folders tell it; 0: they do not
+	whole     vfs.Whole // nil if the file system cannot be synced as a whole
+	device    uint64    // device number of the file system; 0 if unknown
 	meta      checkpoint.MetaProperties
 	formatted bool
-	nameless  error // why it does not say whose it is, though it is not new; see Set.Name
+	nameless  error // why a used directory has no identity; see Set.Name
 	failure   error // guarded by Set.mu; why the directory is offline
-	// returns says that the directory is taken in when it can be used again: it failed before a partition in it had a
-	// role. Guarded by Set.mu.
+	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
+	// Set.mu guards it.
 	returns bool
-	// Used by Set.LookAgain only: how many looks are left out before the next attempt to load the directory, and how many
-	// there were after the last.
+	// The back-off of Set.LookAgain: wait counts the calls left to skip, and pause is the value it started from.
 	wait, pause int
 
 	// Read at the start of loading, not changed afterwards.
@@ -41,8 +40,8 @@ type directory struct {
 	highWatermarks checkpoint.Offsets
 }
 
-// makeDirectory makes a log directory that is absent, so that a power loss does not take it, and what is durable in it,
-// away again.
+// makeDirectory creates a missing log directory. It syncs the parent, because a power loss could otherwise remove the
+// directory together with data that was already synced.
 func makeDirectory(fsys vfs.FS, path string) error {
 	_, err := fsys.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,7 +57,7 @@ func makeDirectory(fsys vfs.FS, path string) error {
 	return nil
 }
 
-// openDirectory locks a directory that is there and reads whose it is.
+// openDirectory locks an existing directory and reads its meta.properties.
 func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
 	lock, err := fsys.Lock(filepath.Join(path, lockFile))
 	if err != nil {
@@ -102,8 +101,8 @@ func (d *directory) unlock() error {
 	return err
 }
 
-// begin removes the clean marker, remembering it, and reads the checkpoints. Of one that is malformed it takes what can
-// be used; Kafka takes the directory offline.
+// readCheckpoints reads and removes the clean marker, and reads the checkpoint files. It keeps the usable lines of a
+// malformed file, whereas Kafka takes the directory offline.
 func (d *directory) begin(logger *slog.Logger) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
@@ -122,14 +121,14 @@ func (d *directory) begin(logger *slog.Logger) (err error) {
 	return nil
 }
 
-// endOf is where the log of a partition ends, as its files say before it is opened.
+// endOf reads a partition's log end offset from its files, without opening the log.
 func (d *directory) endOf(tp checkpoint.TopicPartition) (int64, bool) {
 	_, end, err := commitlog.EachSegment(commitlog.Options{FS: d.fs, Dir: d.file(tp.String()), Topic: tp.Topic,
 		Partition: tp.Partition, Config: commitlog.DefaultConfig()}, func(commitlog.SegmentInfo) error { return nil })
 	return end, err == nil
 }
 
-// beginReadOnly is begin for a directory that is only read: what cannot be read of its small files is done without.
+// readCheckpointsLeniently is the read-only variant of readCheckpoints. It ignores files that it cannot read.
 func (d *directory) beginReadOnly(logger *slog.Logger) {
 	var err error
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {

@@ -1,17 +1,17 @@
-// Package logdir owns the log directories of a node (log.dirs): it locks them, loads and recovers the partitions
-// in them, creates and deletes partitions, runs the periodic work (flush, checkpoints, retention, scrub), and takes a
-// directory offline when its disk fails; a disk that is just full stays online.
+// Package logdir manages the log directories of a node (log.dirs). It locks them, loads and recovers their partitions,
+// creates and deletes partitions, and runs the periodic work: flush, checkpoints, retention and scrub. If a disk fails,
+// its directory goes offline. If a disk is merely full, its directory stays online.
 //
-// Files it owns in each directory: .lock, .kafka_cleanshutdown, meta.properties and the recovery-point-,
-// log-start- and replication-offset-checkpoint files. The folders of partitions belong to package commitlog, the
-// folder of the metadata log to package quorum.
+// In each directory, the package owns .lock, .kafka_cleanshutdown, meta.properties and the recovery-point-, log-start-
+// and replication-offset-checkpoint files. Partition folders belong to package commitlog, and the folder of the
+// metadata log belongs to package quorum.
 //
-// Concurrency: a [Set] may be used by any number of goroutines. Its lock guards the map of partitions and the
-// state of the directories; it is never held while a log is opened, flushed or closed. Lock order: Set before Log.
+// Concurrency: a [Set] is safe for concurrent use. Its lock guards the map of partitions and the state of the
+// directories, and is never held while a log is opened, flushed or closed. Lock order: Set before Log.
 //
-// Durability: checkpoint files are replaced atomically (write, sync, rename, sync folder). The clean marker is
-// removed before the first log is opened and written again only after every log of the directory was flushed,
-// closed and checkpointed without error.
+// Durability: checkpoint files are replaced atomically (write, sync, rename, sync the directory). The clean marker is
+// removed before the first log is opened. It is written again only after every log of the directory was flushed, closed
+// and checkpointed without error.
 //
 // Source: Kafka 4.3.1 LogManager, CheckpointFile; KIP-112 (failed directories), KIP-858 (directory ids).
 package logdir

@@ -11,27 +11,28 @@ import (
 )
 
 const (
-	// warningsAtOnce bounds the warnings of one look at all logs.
+	// warningsAtOnce limits the warnings of one retention check.
 	warningsAtOnce = 20
-	// warnedAtMost bounds what is remembered of warnings.
+	// warnedAtMost limits the memory that is used to suppress repeated warnings.
 	warnedAtMost = 100_000
 )
 
-// doubtKey is a cause of a warning.
+// warningKey identifies the cause of a retention warning.
 type doubtKey struct {
 	tp      checkpoint.TopicPartition
 	kind    commitlog.DoubtKind
 	segment int64
 }
 
-// doubts warns of what is odd about retention by time, once for each cause. Only the task of retention uses it.
+// retentionWarnings logs surprising effects of retention by time, once per cause. It needs no lock, because only the
+// retention task uses it.
 type doubts struct {
 	warned map[doubtKey]bool
-	left   int // warnings that may still be given in this look
+	left   int // warnings that this check may still log
 	unsaid int
 }
 
-// begin starts a look at all logs.
+// begin starts a check of all logs.
 func (d *doubts) begin() {
 	if d.warned == nil || len(d.warned) > warnedAtMost {
 		d.warned = map[doubtKey]bool{}
@@ -39,14 +40,14 @@ func (d *doubts) begin() {
 	d.left, d.unsaid = warningsAtOnce, 0
 }
 
-// end tells how many causes the next look will warn of.
+// end logs how many warnings were postponed to the next check.
 func (d *doubts) end(logger *slog.Logger) {
 	if d.unsaid > 0 {
 		logger.Warn("more about retention by time is odd; it is told with the next looks", "causes", d.unsaid)
 	}
 }
 
-// look warns of a log, before its old segments go.
+// check logs the warnings for one log. It must run before retention deletes the log's old segments.
 func (d *doubts) look(logger *slog.Logger, tp checkpoint.TopicPartition, log *commitlog.Log, now time.Time) {
 	found, err := log.RetentionDoubts(now)
 	if err != nil && !errors.Is(err, commitlog.ErrClosed) {
@@ -55,7 +56,7 @@ func (d *doubts) look(logger *slog.Logger, tp checkpoint.TopicPartition, log *co
 	for _, doubt := range found {
 		key := doubtKey{tp, doubt.Kind, doubt.Segment}
 		if doubt.Kind == commitlog.NoTimestamp {
-			key.segment = 0 // once for the partition: it is so for all of its segments
+			key.segment = 0 // warn once per partition, because all of its segments are affected
 		}
 		if d.warned[key] {
 			continue

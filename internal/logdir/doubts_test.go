@@ -13,7 +13,7 @@ import (
 	"tidemark/vfs"
 )
 
-// appendAt appends a record with a timestamp that lies ms from now.
+// appendAt appends a record whose timestamp is ms milliseconds from now.
 func appendAt(t *testing.T, log *commitlog.Log, ms int64) {
 	t.Helper()
 	b := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, LeaderEpoch: -1})
@@ -26,8 +26,7 @@ func appendAt(t *testing.T, log *commitlog.Log, ms int64) {
 	log.UpdateHighWatermark(log.EndOffset())
 }
 
-// TestRetentionExplainsItself looks for old segments again and again: each cause is told once, and not too many at a
-// time.
+// Repeated retention checks log each cause once, and only a limited number per check.
 func TestRetentionExplainsItself(t *testing.T) {
 	const topics = warningsAtOnce + 5
 	fsys := vfs.NewMem()

@@ -6,10 +6,9 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// withoutDuplicates finds partitions that are in two log directories, as when a disk is there again whose loss was
-// accepted. Where the cluster knows the partition in one of them, the other's folder is renamed -stray.
-//
-// Kafka: it does not start.
+// withoutDuplicates resolves partitions that are in two log directories. That happens when a disk comes back after its
+// loss was accepted. If the cluster metadata names one of the directories, the other folder is renamed to -stray. Kafka
+// refuses to start in this case.
 func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 	at := map[checkpoint.TopicPartition]int{} // index in single
 	var single []found
@@ -42,7 +41,7 @@ func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 	return single, nil
 }
 
-// choose tells which of two folders of a partition is the one that the cluster knows.
+// choose picks the folder that matches the cluster metadata. If both match equally, known is false.
 func (s *Set) choose(a, b found) (used, other found, known bool) {
 	forA, forB := s.assignmentOf(a), s.assignmentOf(b)
 	inA := forA.Assigned && forA.Directory == a.dir.meta.DirectoryID
@@ -56,10 +55,10 @@ func (s *Set) choose(a, b found) (used, other found, known bool) {
 	return a, b, false
 }
 
-// assignmentOf is what the cluster says of a folder that was not loaded yet.
+// assignmentOf returns the assignment of a folder that is not loaded yet.
 func (s *Set) assignmentOf(f found) Assignment {
 	a, err := s.assignment(f, s.assign)
-	if err != nil { // told when the folder is loaded
+	if err != nil { // loading the folder reports the error
 		return s.assign(f.tp, [16]byte{})
 	}
 	return a

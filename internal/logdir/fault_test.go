@@ -13,7 +13,7 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// life is what a node does with two log directories; it notes what was acknowledged.
+// life runs a node's work on two log directories and records the acknowledged operations.
 type life struct {
 	acked   map[checkpoint.TopicPartition][]string
 	deleted map[checkpoint.TopicPartition]bool
@@ -33,7 +33,7 @@ func (l *life) run(fsys vfs.FS) error {
 	}
 	s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 1, true })
 	s.Checkpoint()
-	l.deleted[partitionC] = true // if it fails, the partition may be there or not
+	l.deleted[partitionC] = true // after a failure, the partition may or may not exist
 	err = errors.Join(err, s.Delete(partitionC))
 	hand.runAfter()
 	err = errors.Join(err, l.fill(s, partitionA, 2), s.Close(7))
@@ -63,7 +63,7 @@ func begin(fsys vfs.FS, hand *byHand) (*Set, error) {
 	return s, nil
 }
 
-// fill appends to a partition, which is made when it is new.
+// fill appends to a partition, creating it if needed.
 func (l *life) fill(s *Set, tp checkpoint.TopicPartition, n int) error {
 	made := s.CreateAll([]New{{Partition: tp, TopicID: [16]byte{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig(),
 		Known: len(l.acked[tp]) > 0}})[0]
@@ -81,7 +81,7 @@ func (l *life) fill(s *Set, tp checkpoint.TopicPartition, n int) error {
 	return err
 }
 
-// check opens the directories, whose disks are well again, and looks for all that was acknowledged.
+// check opens the directories on healthy disks and expects everything that was acknowledged.
 func (l *life) check(fsys vfs.FS) error {
 	s, err := begin(fsys, &byHand{})
 	if err != nil {
@@ -102,8 +102,8 @@ func (l *life) check(fsys vfs.FS) error {
 	return s.Close(9)
 }
 
-// TestEachFailure lets every call of the file system fail once, while two directories are opened, filled, checkpointed
-// and closed, and one partition is deleted. What was acknowledged is there afterwards, and no start is refused.
+// TestEachFailure fails each file system call once, while two directories are opened, filled, checkpointed and closed,
+// and one partition is deleted. The next start must succeed and find everything that was acknowledged.
 func TestEachFailure(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
 		var mem *vfs.Mem

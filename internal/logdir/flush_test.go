@@ -10,8 +10,7 @@ import (
 	"tidemark/vfs"
 )
 
-// TestFlushByTime looks for logs to flush as the scheduler does: those whose last flush is flush.ms ago and that have
-// something to flush.
+// A log is flushed if it has unflushed records and its last flush was at least flush.ms ago.
 func TestFlushByTime(t *testing.T) {
 	now := testNow
 	o := testOptions(vfs.NewMem(), &byHand{}, "/d")

@@ -18,14 +18,15 @@ import (
 	"tidemark/vfs"
 )
 
-// roomWanted is how much must be free on a disk before logs are opened that had no room. With less free, deleted files
-// go at once.
+// minFreeBytes is the free space needed to move in-memory logs back to disk. With less free space, deleted files are
+// removed without the usual delay.
 const roomWanted = 512 << 10
 
-// memoryFiles is how many files a log in memory keeps open.
+// memoryFiles limits the open files of an in-memory log.
 const memoryFiles = 4
 
-// memoryDisk keeps in memory what a log has to write when it is opened on a full disk. Appends find it full.
+// memoryDisk lets a log open on a full disk by keeping the writes of recovery in memory. Once full is set, appends fail
+// with ENOSPC.
 type memoryDisk struct {
 	vfs.FS
 	full atomic.Bool
@@ -59,7 +60,7 @@ func (f *memoryLog) WriteAt(p []byte, pos int64) (int, error) {
 	return f.File.WriteAt(p, pos)
 }
 
-// openInMemory opens a log for which the disk has no room: it can be read, and nothing is written to the disk.
+// openInMemory opens a log on a full disk, so that it can be read. It writes nothing to the disk.
 func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 	disk := &memoryDisk{FS: vfs.Overlay(s.opts.FS)}
 	o := s.logOptions(f, nil, a)
@@ -73,7 +74,7 @@ func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 	return &entry{log: log, dir: f.dir, memory: &f, first: log.FirstBaseOffset()}, nil
 }
 
-// openAnyhow opens the log in a folder, in memory where the disk has no room.
+// openWithFallback opens the log in a folder, and falls back to memory if the disk is full.
 func (s *Set) openAnyhow(f found, a Assignment) (*entry, error) {
 	log, whole, err := s.openLog(f, a)
 	if err == nil {
@@ -87,7 +88,7 @@ func (s *Set) openAnyhow(f found, a Assignment) (*entry, error) {
 	return s.openInMemory(f, a, 0)
 }
 
-// inMemory lists the logs that are in memory.
+// inMemory returns the online logs that were opened by openInMemory.
 func (s *Set) inMemory() map[checkpoint.TopicPartition]*entry {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -104,8 +105,8 @@ func (s *Set) inMemory() map[checkpoint.TopicPartition]*entry {
 	return out
 }
 
-// leaveInMemory lets go of the logs that are in memory: the next start recovers them. Their log start offsets stay in
-// the checkpoint. The caller holds mu.
+// abandonInMemory drops the in-memory logs and leaves them to the next start's recovery. Their log start offsets still
+// go into the checkpoint. The caller holds mu.
 func (s *Set) leaveInMemory() {
 	for tp, e := range s.logs {
 		if e.memory == nil {
@@ -119,8 +120,7 @@ func (s *Set) leaveInMemory() {
 	}
 }
 
-// WriteDown opens the logs again that are in memory, where there is room for what they have to write. The scheduler
-// calls it now and then.
+// persistInMemory runs periodically and reopens the in-memory logs on disk as soon as there is space.
 func (s *Set) WriteDown() {
 	waiting := s.inMemory()
 	for tp, e := range waiting {
@@ -136,7 +136,7 @@ func (s *Set) WriteDown() {
 		}
 	}
 	if len(s.inMemory()) < len(waiting) {
-		s.Checkpoint() // or deleted records would be there again after a crash
+		s.Checkpoint() // otherwise deleted records would reappear after a crash
 	}
 }
 
@@ -178,7 +178,7 @@ func (s *Set) writeDown(tp checkpoint.TopicPartition, e *entry) error {
 	return nil
 }
 
-// unlessGone passes on an error, unless the partition was deleted meanwhile.
+// unlessDeleted returns err, or nil if the partition was deleted in the meantime.
 func (s *Set) unlessGone(tp checkpoint.TopicPartition, e *entry, err error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -188,8 +188,8 @@ func (s *Set) unlessGone(tp checkpoint.TopicPartition, e *entry, err error) erro
 	return err
 }
 
-// dropDeleted removes the segments from the disk that retention, or a deletion of records, has taken out of a log in
-// memory: that makes the room. The last one stays: it says where the log ends.
+// dropDeleted frees disk space by removing the segments that retention or DeleteRecords dropped from an in-memory log.
+// It keeps the last segment on disk, because that segment records where the log ends.
 func (s *Set) dropDeleted(e *entry) error {
 	first, dir := e.log.FirstBaseOffset(), e.log.Dir()
 	if first == e.first {
@@ -230,13 +230,13 @@ func segmentFile(name string) (base int64, kind string) {
 	return base, "." + suffix
 }
 
-// isCramped tells whether a disk is known to have next to no room.
+// isNearlyFull returns false if the free space is unknown.
 func (s *Set) isCramped(d *directory) bool {
 	free, known, err := vfs.FreeBytes(s.opts.FS, d.path)
 	return err == nil && known && free < roomWanted
 }
 
-// removalDelay is how long files that are deleted stay. On a full disk they go at once.
+// removalDelay returns how long to keep deleted files: the usual delay, or zero on a full disk.
 func (s *Set) removalDelay(d *directory, delay time.Duration) time.Duration {
 	if s.isCramped(d) {
 		return 0

@@ -36,9 +36,8 @@ func smallSegments() commitlog.Config {
 	return c
 }
 
-// TestRecordsDeletedOnAFullDisk recovers a partition on a full disk. It can be read, and records can be deleted:
-// their segments leave the disk, but for the last one. With room again appends go on behind what was there, and a
-// crash brings nothing back that was deleted.
+// A partition that is recovered on a full disk can be read. Deleting its records removes all segments but the last from
+// the disk. Once there is space, appends continue at the old end, and a crash brings no deleted record back.
 func TestRecordsDeletedOnAFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	s := openSmall(t, mem)

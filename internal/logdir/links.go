@@ -9,22 +9,20 @@ import (
 	"tidemark/vfs"
 )
 
-// SharedFolderError is a folder that a log directory has under two names. Two logs would write into it.
+// SharedFolderError reports a folder that is reachable under two names, so that two logs would write to it.
 type SharedFolderError struct{ One, Other string }
 
-// Error names both, and what to do.
 func (e *SharedFolderError) Error() string {
 	return fmt.Sprintf("%s and %s lead to the same folder: remove the link that is wrong", e.One, e.Other)
 }
 
-// folderOf tells whether an entry of a log directory is a folder; a link to one is. With err the link cannot be
-// followed.
+// folderOf reports whether an entry is a folder or a link to a folder. It returns an error for a broken link.
 func (d *directory) folderOf(e fs.DirEntry) (isFolder, isLink bool, err error) {
 	isFolder, err = vfs.IsFolder(d.fs, d.path, e)
 	return isFolder, e.Type()&fs.ModeSymlink != 0, err
 }
 
-// checkShared refuses two names for one folder. Without links there are none, and nothing is asked of the disk.
+// checkShared refuses two names for one folder. Only links can cause that, so without links it does no I/O.
 func (s *Set) checkShared(folders []found) error {
 	linked := false
 	for _, f := range folders {
@@ -37,7 +35,7 @@ func (s *Set) checkShared(folders []found) error {
 	note := func(path string) error {
 		place, ok := placeOf(s.opts.FS, path)
 		if !ok {
-			return nil // it has gone, or the load will meet what is wrong
+			return nil // the folder is gone, or loading will report the problem
 		}
 		if other, twice := names[place]; twice {
 			return &SharedFolderError{One: other, Other: path}
@@ -66,8 +64,8 @@ func placeOf(fsys vfs.FS, path string) (vfs.Place, bool) {
 	return vfs.PlaceOf(info)
 }
 
-// wholeOf is the file system of the log directory if a folder in it is on that one and not, by a link or a mount, on
-// another; nil: its files are synced one by one.
+// wholeOf returns the directory's file system if the folder is on it. If a link or a mount puts the folder on another
+// file system, it returns nil, and the folder's files must be synced one by one.
 func (d *directory) wholeOf(folder string) vfs.Whole {
 	if d.whole == nil {
 		return nil
@@ -78,8 +76,8 @@ func (d *directory) wholeOf(folder string) vfs.Whole {
 	return d.whole
 }
 
-// removeFolder removes the folder of a partition with all in it. Of a link the files behind it go, and the link; the
-// folder that it leads to stays, empty: it may be the root of a disk.
+// removeFolder removes a partition's folder and its contents. If the folder is a link, the emptied target stays,
+// because it may be the root of a disk.
 func removeFolder(fsys vfs.FS, folder string) error {
 	entries, err := fsys.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

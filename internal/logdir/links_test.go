@@ -27,8 +27,7 @@ func moveAndLink(t *testing.T, folder string) (target string) {
 	return target
 }
 
-// A partition behind a link is loaded, also when the link to the log directory itself is one, and what is deleted frees
-// its disk.
+// A linked partition is loaded even if the log directory is a link too. Deleting it frees space on the target disk.
 func TestLinkedPartition(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	fillPartition(t, vfs.OS(), partitionA, 5, dir)
@@ -64,7 +63,7 @@ func TestLinkedPartition(t *testing.T) {
 	}
 }
 
-// A partition whose disk is not there is offline. It is made in no directory, and its log start offset is kept.
+// A partition whose disk is missing is offline. It is not created elsewhere, and it keeps its log start offset.
 func TestPartitionBehindABrokenLinkIsOffline(t *testing.T) {
 	for name, link := range map[string]string{"dangling": "/nowhere/a-0", "loop": "a-0"} {
 		t.Run(name, func(t *testing.T) {
@@ -120,7 +119,7 @@ func TestLogDirectoryBehindABrokenLink(t *testing.T) {
 	}
 }
 
-// A link that leads nowhere and has the name of a new partition is no failure of the log directory.
+// A broken link with the name of a new partition does not take the log directory offline.
 func TestNewPartitionWithTheNameOfABrokenLink(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := openSet(t, testOptions(vfs.OS(), &byHand{}, dir))
@@ -139,7 +138,7 @@ func TestNewPartitionWithTheNameOfABrokenLink(t *testing.T) {
 	}
 }
 
-// Two names for one folder would have two logs write into it. The refusal comes before anything is changed.
+// Two logs must not write to one folder. Load refuses before it changes anything.
 func TestTwoLinksToOneFolderAreRefused(t *testing.T) {
 	for _, c := range []struct{ name, link string }{
 		{"a sibling", "a-0"}, {"the log directory", "."}, {"a deleted one", "a-0"},
@@ -172,8 +171,8 @@ func TestTwoLinksToOneFolderAreRefused(t *testing.T) {
 	}
 }
 
-// twoDisks is the operating system's file system as if all below a folder were on another disk. It counts the syncs of
-// the first disk as a whole, and those of files on the other.
+// twoDisks pretends that everything below one folder is on a second disk. It counts syncs of the whole first disk, and
+// syncs of files on the second.
 type twoDisks struct {
 	vfs.FS
 	other        string
@@ -226,12 +225,12 @@ func (w countedWhole) Sync() error {
 
 func (countedWhole) Close() error { return nil }
 
-// One sync of the log directory's file system is not relied on for a partition on another one.
+// Syncing the log directory's file system does not cover a partition on another disk.
 func TestPartitionOnAnotherDiskIsSyncedByItself(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	far := checkpoint.TopicPartition{Topic: "a", Partition: syncedTogether}
 	disks := &twoDisks{FS: vfs.OS(), other: filepath.Join(dir, far.String())}
-	if err := os.MkdirAll(disks.other, 0o755); err != nil { // as a mount point is
+	if err := os.MkdirAll(disks.other, 0o755); err != nil { // like a mount point
 		t.Fatal(err)
 	}
 	for _, start := range []string{"created", "loaded"} {

@@ -16,50 +16,50 @@ import (
 	"tidemark/vfs"
 )
 
-// Assignment is what the cluster says of a partition found in a log directory.
+// Assignment holds the cluster's metadata about a partition that was found in a log directory.
 type Assignment struct {
-	// Assigned says that the partition, with this topic id, belongs to this node. One that does not is renamed
-	// -stray after loading; its files stay.
+	// Assigned means that the partition, with this topic id, belongs to this node. Otherwise its folder is renamed to
+	// -stray after loading, and its files are kept.
 	Assigned bool
 	TopicID  [16]byte
-	// Directory is the id of the log directory that the partition is to be in; all zero: any.
+	// Directory is the id of the log directory that should hold the partition, or zero for any.
 	Directory [16]byte
 	Config    commitlog.Config
 }
 
-// Assign tells what the cluster says of a partition. topicID is the one in the folder's partition.metadata, all
-// zero when it has none.
+// Assign looks up a partition in the cluster metadata. topicID comes from the folder's partition.metadata, and is zero
+// if that file is missing.
 type Assign func(tp checkpoint.TopicPartition, topicID [16]byte) Assignment
 
-// progress counts what loading has done; read by [Set.Progress] while it goes on.
+// progress counts folders during Load. The fields are atomic because [Set.Loading] reads them concurrently.
 type progress struct {
 	total, begun, done atomic.Int64
 	began              atomic.Pointer[time.Time]
 }
 
-// Progress is how many of the partitions found have been loaded.
+// Progress returns the number of folders loaded so far, and the number found.
 func (s *Set) Progress() (done, total int64) {
 	return s.progress.done.Load(), s.progress.total.Load()
 }
 
-// found is a partition's folder of the listing of a directory.
+// found is a partition folder in a directory listing.
 type found struct {
 	dir    *directory
 	folder string
 	tp     checkpoint.TopicPartition
-	mark   string // at the end of its name
-	link   bool   // it is a link to a folder
-	broken error  // why the link cannot be followed
+	mark   string
+	link   bool  // the folder is a symbolic link
+	broken error // why the link cannot be followed
 }
 
 func (f found) path() string { return filepath.Join(f.dir.path, f.folder) }
 
-// Load opens the log of every partition in the directories, several side by side, recovering those that were not
-// closed in good order, and then starts the periodic work. The clean marker of a directory is removed before its
-// first log is opened.
+// Load opens the logs of all partitions in parallel, recovers them if the last stop was unclean, and starts the
+// periodic work. It removes a directory's clean marker before it opens the first log there.
 //
-// A directory whose checkpoints or logs cannot be read goes offline; the others go on. Load fails when none is
-// left, when a folder is not named as a partition (*NameError), or when a partition is in two directories.
+// If the checkpoints or logs of a directory cannot be read, only that directory goes offline. Load fails if no
+// directory remains online, if a folder is not named like a partition (*NameError), or if a partition is in two
+// directories and the metadata does not decide between them.
 func (s *Set) Load(ctx context.Context, assign Assign) error {
 	start := s.opts.Clock()
 	s.assign = assign
@@ -82,7 +82,7 @@ func (s *Set) Load(ctx context.Context, assign Assign) error {
 	return s.finishLoading(start, len(partitions))
 }
 
-// eachFolder loads folders, several of each directory side by side.
+// eachFolder calls load in parallel, with a separate limit on goroutines for each directory.
 func (s *Set) eachFolder(folders []found, load func(found) error) error {
 	byDir := make(map[*directory][]found, len(s.dirs))
 	for _, f := range folders {
@@ -129,8 +129,8 @@ func (s *Set) finishLoading(start time.Time, folders int) error {
 	return nil
 }
 
-// list lists the folders of partitions in each directory, and then begins the directories: what it refuses has not been
-// touched.
+// list returns the partition folders of all directories. It removes the clean markers last, so that a refused start
+// does not force a recovery.
 func (s *Set) list() ([]found, error) {
 	if s.opts.ReadOnly != nil {
 		return s.listReadOnly(), nil
@@ -164,7 +164,7 @@ func (s *Set) list() ([]found, error) {
 	return folders, nil
 }
 
-// listReadOnly is list for directories that are only read: the folders are given.
+// listReadOnly returns the folders named in Options.ReadOnly.
 func (s *Set) listReadOnly() (folders []found) {
 	for _, d := range s.dirs {
 		d.beginReadOnly(s.opts.Logger)
@@ -189,7 +189,7 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 		}
 		tp, mark, ok := parseFolder(e.Name())
 		if !ok && err != nil {
-			continue // Kafka passes over a link that leads nowhere
+			continue // Kafka ignores broken links
 		}
 		if !ok {
 			return nil, &NameError{Dir: d.path, Name: e.Name()}
@@ -199,8 +199,7 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 	return folders, nil
 }
 
-// loadFolder opens the log in one folder. An error of the disk takes the directory offline; other errors are
-// returned.
+// loadFolder opens the log in one folder. If that fails, the directory goes offline. Only the error of ctx is returned.
 func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
 	s.progress.begun.Add(1)
 	if err := ctx.Err(); err != nil {
@@ -231,8 +230,8 @@ func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
 	return nil
 }
 
-// assignment reads whose partition a folder is, and asks what the cluster says of it. A malformed partition.metadata is
-// set aside: the log writes it again with the id that the cluster knows.
+// assignment reads a folder's topic id and looks the partition up. It sets a malformed partition.metadata aside, so
+// that the log rewrites the file with the id from the cluster metadata.
 func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
 	name := filepath.Join(f.path(), checkpoint.PartitionMetadataFile)
 	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, name)
@@ -252,14 +251,14 @@ func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
 	return a, nil
 }
 
-// openLog opens the log in a folder, and returns the file system by which it can be synced with others.
+// openLog opens the log in a folder. It also returns the file system, if one sync of it can cover this log.
 func (s *Set) openLog(f found, a Assignment) (*commitlog.Log, vfs.Whole, error) {
 	whole := f.dir.wholeOf(f.path())
 	log, err := commitlog.Open(s.logOptions(f, whole, a))
 	return log, whole, err
 }
 
-// notLoaded takes the directory of a folder that cannot be read offline; one that is only read goes on without it.
+// notLoaded handles an unreadable folder by taking its directory offline. In read-only mode, it only skips the folder.
 func (s *Set) notLoaded(f found, err error) {
 	if s.opts.ReadOnly == nil {
 		s.fail(f.dir, err)
@@ -288,7 +287,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		RereadAfter:            settings.ScrubSealedInterval,
 	}
 	if f.mark != "" && (f.mark != futureMark || !a.Assigned) {
-		// The lines are of another folder with that partition's name.
+		// The checkpoint entries describe another folder of the same partition.
 		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
 	}
 	if whole != nil {
@@ -297,12 +296,12 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 	return o
 }
 
-// afterOnDisk runs a task once a delay has passed, among those that take their time on the disk.
+// afterOnDisk runs a task with slow I/O after a delay, in the background so that it does not block timed tasks.
 func (s *Set) afterOnDisk(delay time.Duration, task func()) {
 	s.opts.Scheduler.After(delay, func() { s.opts.Scheduler.Background(task) })
 }
 
-// strand closes the log of a partition that does not belong here and marks its folder.
+// setStray closes the log of a partition that does not belong to this node and renames its folder to -stray.
 func (s *Set) strand(f found, log *commitlog.Log) error {
 	if err := log.Close(); err != nil {
 		s.fail(f.dir, fmt.Errorf("close stray %s: %w", f.tp, err))
@@ -335,19 +334,19 @@ func (s *Set) failed(d *directory) bool {
 	return d.failure != nil
 }
 
-// HighWatermark is the high watermark of a partition in the checkpoint read at loading; 0 when it has no line.
+// HighWatermark returns a partition's high watermark from the checkpoint that Load read, or 0 if it has no entry.
 func (s *Set) HighWatermark(tp checkpoint.TopicPartition) int64 {
 	hw, _ := s.CheckpointedHighWatermark(tp)
 	return hw
 }
 
-// CheckpointedHighWatermark is HighWatermark; known is false when the checkpoint has no line.
+// CheckpointedHighWatermark is like HighWatermark, but also reports whether the checkpoint has an entry.
 func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64, known bool) {
 	s.mu.RLock()
 	held := s.logs[tp]
 	s.mu.RUnlock()
 	if held != nil {
-		hw, known = held.dir.highWatermarks[tp] // another directory may have a line of a copy
+		hw, known = held.dir.highWatermarks[tp] // another directory may have an entry for a -future copy
 		return hw, known
 	}
 	for _, d := range s.all() {
@@ -358,8 +357,8 @@ func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64,
 	return 0, false
 }
 
-// CleanShutdown tells whether every directory had its clean marker when loading began, and the broker epoch in
-// it, -1 when not known.
+// CleanShutdown reports whether every directory had a clean marker when loading began. It also returns the broker epoch
+// from the clean markers, or -1 if unknown.
 func (s *Set) CleanShutdown() (clean bool, brokerEpoch int64) {
 	clean, brokerEpoch = true, -1
 	for _, d := range s.all() {
@@ -372,10 +371,9 @@ func (s *Set) CleanShutdown() (clean bool, brokerEpoch int64) {
 	return clean, brokerEpoch
 }
 
-// reportPace is how often a long loading says how far it is.
 const reportPace = 5 * time.Second
 
-// reportProgress logs how far loading is until the returned function is called.
+// reportProgress logs the progress of loading until stop is called.
 func (s *Set) reportProgress(start time.Time) (stop func()) {
 	var stopped atomic.Bool
 	var report func()
@@ -403,7 +401,7 @@ func (s *Set) logProgress(start time.Time) {
 	s.opts.Logger.Info("loading partitions", attrs...)
 }
 
-// recovered is how many bytes recovery has read, of those that it is known to have to.
+// recovered returns the bytes that recovery has read, and the total that is known so far.
 func (s *Set) recovered() (read, total int64) {
 	m := s.opts.Metrics
 	if m == nil {
@@ -413,8 +411,8 @@ func (s *Set) recovered() (read, total int64) {
 	return min(m.RecoveryBytesRead.Load(), total), total
 }
 
-// timeLeft estimates how long loading will go on: by the partitions done where all were closed in good order, else by
-// the bytes read, taking the partitions not begun for as large as those that were.
+// timeLeft estimates the remaining time of Load. After a clean stop it counts partitions. During recovery it counts
+// bytes, and assumes that the remaining partitions have the same average size as the started ones.
 func (s *Set) timeLeft(took time.Duration) (time.Duration, bool) {
 	done, total := s.Progress()
 	begun := s.progress.begun.Load()
@@ -428,14 +426,14 @@ func (s *Set) timeLeft(took time.Duration) (time.Duration, bool) {
 	return time.Duration(float64(took) * max(1-part, 0) / part), true
 }
 
-// Loading tells how far loading is; left is the time that it will probably take, 0 when that is not known.
+// Loading describes the progress of Load. Left is the estimated remaining time, or 0 if unknown.
 type Loading struct {
 	Partitions, PartitionsDone int64
-	Bytes, BytesDone           int64 // that recovery reads, as far as it is known
+	Bytes, BytesDone           int64 // bytes to recover, as far as known
 	Left                       time.Duration
 }
 
-// Loading tells how far loading is.
+// Loading returns the progress of Load.
 func (s *Set) Loading() Loading {
 	var l Loading
 	l.PartitionsDone, l.Partitions = s.Progress()

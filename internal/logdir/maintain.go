@@ -10,10 +10,10 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// never is an interval that stands for "not at all".
+// never is the interval that turns a task off.
 const never = time.Duration(1<<63 - 1)
 
-// roomCheck is how often it is looked whether there is room for logs that had none.
+// spaceCheckInterval is the time between attempts to move in-memory logs back to disk.
 const roomCheck = 2 * time.Second
 
 // schedule starts the periodic work.
@@ -31,12 +31,12 @@ func (s *Set) schedule() {
 	}
 	every(first, c.RetentionCheckInterval, s.retain)
 	if c.FlushSchedulerInterval == never {
-		s.opts.Scheduler.After(first, s.flushDue) // Kafka: never again, but once
+		s.opts.Scheduler.After(first, s.flushDue) // Kafka runs the task once even then
 	}
 	every(first, c.FlushSchedulerInterval, s.flushDue)
 	every(first, c.RecoveryPointInterval, func() { s.eachOnline(s.checkpointRecoveryPoints) })
 	every(first, c.StartOffsetInterval, func() { s.eachOnline(s.checkpointStartOffsets) })
-	// Kafka: no earlier than one whole interval after the start (ReplicaManager, UnifiedLog).
+	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
 	every(roomCheck, roomCheck, s.WriteDown)
 	if len(s.opts.Dirs) > 1 {
@@ -45,8 +45,8 @@ func (s *Set) schedule() {
 	s.cleaner.Start()
 }
 
-// eachOnline runs a task for every online directory; its error takes that directory offline, unless the disk is just
-// full: then the task is left to its next time.
+// eachOnline runs a task for every online directory. An error takes that directory offline. If the disk is merely full,
+// the directory stays online and the next run tries again.
 func (s *Set) eachOnline(task func(*directory) error) {
 	for _, d := range s.all() {
 		if s.failed(d) {
@@ -69,8 +69,8 @@ func (s *Set) each(task func(checkpoint.TopicPartition, *commitlog.Log)) {
 	}
 }
 
-// retain deletes the segments that retention has done with. Of compacted logs the cleaner does it: here too, since its
-// threads may be busy or switched off.
+// retain deletes expired segments. For compacted logs that is the cleaner's job, but retain triggers it too, because
+// the cleaner's threads may be busy or turned off.
 func (s *Set) retain() {
 	s.doubts.begin()
 	defer s.doubts.end(s.opts.Logger)
@@ -91,7 +91,7 @@ func (s *Set) retain() {
 	s.cleaner.Retain(context.Background())
 }
 
-// flushDue makes logs durable whose flush.ms has passed.
+// flushDue flushes the logs whose flush.ms has passed.
 func (s *Set) flushDue() {
 	now := s.opts.Clock()
 	s.each(func(tp checkpoint.TopicPartition, log *commitlog.Log) {
@@ -110,7 +110,6 @@ func (s *Set) expireProducers() {
 	s.each(func(_ checkpoint.TopicPartition, log *commitlog.Log) { log.ExpireProducers(now) })
 }
 
-// checkpointRecoveryPoints writes up to where each log of a directory is durable.
 func (s *Set) checkpointRecoveryPoints(d *directory) error {
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d)); err != nil {
 		return fmt.Errorf("write recovery points: %w", err)
@@ -118,7 +117,6 @@ func (s *Set) checkpointRecoveryPoints(d *directory) error {
 	return nil
 }
 
-// checkpointStartOffsets writes the log start offsets that the names of the segments do not tell.
 func (s *Set) checkpointStartOffsets(d *directory) error {
 	starts := s.startOffsets(d)
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
@@ -127,14 +125,14 @@ func (s *Set) checkpointStartOffsets(d *directory) error {
 	return nil
 }
 
-// Checkpoint writes the recovery points and log start offsets now, as after a truncation or a deletion of records.
+// Checkpoint writes the recovery points and log start offsets now, for example after records were deleted.
 func (s *Set) Checkpoint() {
 	s.eachOnline(s.checkpointRecoveryPoints)
 	s.eachOnline(s.checkpointStartOffsets)
 }
 
-// WriteHighWatermarks writes the high watermarks of the partitions of every online directory. of returns the one
-// of a partition; ok false leaves it out.
+// WriteHighWatermarks writes the high watermark checkpoint of every online directory. It calls of for each partition,
+// and omits the partition if ok is false.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
 		marks := checkpoint.Offsets{}

@@ -10,7 +10,7 @@ import (
 )
 
 // TestMalformedSmallFiles damages each small file of a directory and of a partition in turn, after a clean stop and
-// after a kill. The directory is served with all its records, the old file is kept, and the new one can be read.
+// after a kill. All records must be served, the damaged file must be kept, and its replacement must be readable.
 func TestMalformedSmallFiles(t *testing.T) {
 	for _, file := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
 		checkpoint.LogStartOffsetFile, "a-0/" + checkpoint.PartitionMetadataFile, "a-0/" + checkpoint.LeaderEpochFile} {
@@ -65,7 +65,7 @@ func openKnown(t *testing.T, fsys vfs.FS) *Set {
 	return s
 }
 
-// usedDirectory leaves a directory behind with one partition of three records, the first of which was deleted.
+// usedDirectory builds a directory with one partition of three records, and deletes the first record.
 func usedDirectory(t *testing.T, fsys vfs.FS) {
 	t.Helper()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/one"))
@@ -88,7 +88,7 @@ func usedDirectory(t *testing.T, fsys vfs.FS) {
 	}
 }
 
-// A log start offset in a malformed file counts when its line is whole and the log reaches that far.
+// A log start offset from a malformed file is used if its line is complete and the log reaches that offset.
 func TestStartOffsetsOfAMalformedFile(t *testing.T) {
 	for data, want := range map[string]int64{"0\n9\na 0 2\n": 2, "0\n1\na 0 2000\nb": 0, "0\n2\na 0 2": 0} {
 		fsys := vfs.NewMem()

@@ -6,20 +6,20 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// Missing is a partition that was in a log directory and has no folder there any more.
+// Missing describes a partition whose folder has disappeared from a log directory.
 type Missing struct {
 	Dir string
-	// End is where its log ended at least, and Records how many were in it, as the checkpoint files of the directory say;
-	// -1: they have no line of it.
+	// End and Records are lower bounds for the log end offset and the number of records, taken from the checkpoint files.
+	// Both are -1 if the files have no entry.
 	End, Records int64
 }
 
-// FindMissing tells whether the checkpoint files or id, that of the log directory that the cluster has the
-// partition in, name a place where a partition without a log was. It is to be asked between [Set.Load] and the first
-// [Set.Create], which makes the partition anew.
+// FindMissing reports whether a partition without a log used to have one. It consults the checkpoint files and id, the
+// partition's directory in the cluster metadata. Call it after [Set.Load] and before [Set.Create] creates the partition
+// again.
 func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, bool) {
 	if _, err := s.Log(tp); !errors.Is(err, ErrUnknownPartition) || s.outOfReach(tp) != nil || s.lostWith(id) != nil {
-		return Missing{}, false // it is there, or offline
+		return Missing{}, false // the log exists or is offline
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -29,7 +29,7 @@ func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, b
 			continue
 		}
 		if copied := s.copies[tp]; copied != nil && copied.dir == d {
-			continue // the lines are the copy's
+			continue // the checkpoint entries describe the copy
 		}
 		if end, records, named := d.expected(tp); named {
 			return Missing{Dir: d.path, End: end, Records: records}, true
@@ -44,7 +44,7 @@ func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, b
 	return Missing{Dir: given.path, End: -1, Records: -1}, true
 }
 
-// expected is what the checkpoint files know of a partition.
+// expected derives a partition's size from the checkpoint files.
 func (d *directory) expected(tp checkpoint.TopicPartition) (end, records int64, named bool) {
 	point, flushed := d.recoveryPoints[tp]
 	mark, marked := d.highWatermarks[tp]

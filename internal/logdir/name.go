@@ -25,10 +25,10 @@ const remoteCacheFolder = "remote-log-index-cache"
 // maxFolderName is the longest name of a folder, in bytes.
 const maxFolderName = 255
 
-// NameError is a folder of a log directory that is not named as a partition.
+// NameError reports a folder in a log directory that is not named like a partition.
 type NameError struct{ Dir, Name string }
 
-// Error is Kafka's text.
+// Error returns Kafka's text.
 func (e *NameError) Error() string {
 	return fmt.Sprintf("Found directory %s/%s, '%s' is not in the form of topic-partition or "+
 		"topic-partition.uniqueId-delete (if marked for deletion). Kafka's log directories (and children) "+

@@ -12,14 +12,15 @@ import (
 	"tidemark/vfs"
 )
 
-// all lists the directories.
+// all returns the directories. The slice is safe to use without the lock, because it is replaced and never changed
+// after loading.
 func (s *Set) all() []*directory {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.dirs
 }
 
-// openAll opens what can be opened of log.dirs. The rest is offline, and looked at again later.
+// openAll opens log.dirs. A directory that cannot be opened starts offline and is retried later.
 func (s *Set) openAll() error {
 	var failures []error
 	for _, path := range s.opts.Dirs {
@@ -58,7 +59,7 @@ func (s *Set) openAll() error {
 	return s.makeAbsent()
 }
 
-// isUsed tells whether a directory has folders of partitions, or of the metadata log.
+// isUsed reports whether a directory holds a partition or the metadata log.
 func (d *directory) isUsed() bool {
 	entries, err := d.fs.ReadDir(d.path)
 	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
@@ -67,8 +68,8 @@ func (d *directory) isUsed() bool {
 	})
 }
 
-// Name gives a directory its id back that does not say whose it is, from what the cluster knows of it. It is written
-// down by [Set.Format].
+// Name restores the id of a directory that has lost its meta.properties. The caller takes the id from the cluster
+// metadata, and [Set.Format] writes it.
 func (s *Set) Name(path string, id [16]byte) {
 	for _, d := range s.dirs {
 		if d.path == path && d.nameless != nil {
@@ -78,7 +79,7 @@ func (s *Set) Name(path string, id [16]byte) {
 	}
 }
 
-// openOne opens one directory, leaving it absent where it is. An error is one for which the start has to be given up.
+// openOne opens one directory, but does not create it. It returns only errors that must abort the start.
 func (s *Set) openOne(path string) (*directory, error) {
 	other := &directory{fs: s.opts.FS, path: path}
 	if _, err := s.opts.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -93,17 +94,17 @@ func (s *Set) openOne(path string) (*directory, error) {
 	}
 	other.failure, other.returns = err, true
 	if m, err := checkpoint.ReadMetaProperties(s.opts.FS, other.file(checkpoint.MetaPropertiesFile)); err == nil {
-		other.meta, other.formatted = m, true // of a disk that can only be read
+		other.meta, other.formatted = m, true // the disk is read-only
 	}
 	return other, nil
 }
 
-// isOfDisk tells an error of one disk from that of the process, which says nothing about the disk.
+// isDiskError excludes errors that say nothing about the disk: a held lock and a lack of file descriptors.
 func isOfDisk(err error) bool {
 	return !errors.Is(err, vfs.ErrLocked) && !vfs.NoDescriptor(err)
 }
 
-// makeAbsent makes the directories that are not there.
+// makeAbsent creates the directories that do not exist.
 func (s *Set) makeAbsent() error {
 	for i, d := range s.dirs {
 		if d.failure != nil || d.lock != nil {
@@ -126,8 +127,8 @@ func (s *Set) makeAbsent() error {
 	return nil
 }
 
-// HoldBack takes the directories that have no meta.properties offline, until they have one: a disk that is not mounted
-// leaves such a directory in its place, and what was written to it would be hidden when the disk is there again.
+// HoldBack keeps directories offline until they have a meta.properties. An unmounted disk leaves an empty mount point,
+// and mounting the disk would hide anything written there.
 func (s *Set) HoldBack(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,8 +139,8 @@ func (s *Set) HoldBack(cause error) {
 	}
 }
 
-// Format writes a meta.properties into each online directory that has none, with a new directory id. A directory of
-// several that cannot be written to goes offline.
+// Format writes a meta.properties with a new directory id to each online directory that lacks one. An unwritable
+// directory goes offline. Format fails if no directory remains online.
 func (s *Set) Format(clusterID string, nodeID int32) error {
 	if err := s.makeAbsent(); err != nil {
 		return err
@@ -191,7 +192,7 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 	return nil
 }
 
-// fail takes a directory offline. The first failure counts; its partitions answer *OfflineError from then on.
+// fail takes a directory offline and keeps the first cause. From then on, its partitions return *OfflineError.
 func (s *Set) fail(d *directory, cause error) {
 	s.mu.Lock()
 	if d.failure != nil {
@@ -200,7 +201,7 @@ func (s *Set) fail(d *directory, cause error) {
 	}
 	d.failure, d.returns = cause, !s.loaded && !isSync(cause)
 	lost := s.heldBy(d)
-	known := slices.Contains(s.dirs, d) // else it is being looked at again, and was not taken in yet
+	known := slices.Contains(s.dirs, d) // false while LookAgain is still loading the directory
 	s.mu.Unlock()
 	if !known {
 		return
@@ -212,13 +213,14 @@ func (s *Set) fail(d *directory, cause error) {
 	}
 }
 
-// isSync recognises a sync that failed. The kernel may then show bytes that are not on the disk, until the next boot.
+// isSyncError reports whether a sync failed. Such a directory is never retried, because until the next boot the kernel
+// may serve bytes that are not on the disk.
 func isSync(err error) bool {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	return ok && strings.HasPrefix(failed.Op, "sync")
 }
 
-// heldBy lists the partitions in a directory. The caller holds mu.
+// partitionsIn returns the partitions in a directory. The caller holds mu.
 func (s *Set) heldBy(d *directory) (in []checkpoint.TopicPartition) {
 	for tp, e := range s.logs {
 		if e.dir == d {
@@ -228,11 +230,11 @@ func (s *Set) heldBy(d *directory) (in []checkpoint.TopicPartition) {
 	return in
 }
 
-// errNotGiven is why a log directory is offline that the cluster knows and log.dirs lacks.
+// errNotGiven is the offline cause of a directory that is in the cluster metadata but not in log.dirs.
 var errNotGiven = errors.New("no directory of log.dirs has this id")
 
-// mayBeElsewhere is an *OfflineError where a directory that is not online may have the log of a partition that is not
-// in the others: made again, it would be empty.
+// mayBeElsewhere returns an *OfflineError if an offline directory may hold the partition. Creating the partition again
+// would replace its records with an empty log.
 func (s *Set) mayBeElsewhere(n New) error {
 	if err := s.outOfReach(n.Partition); err != nil {
 		return err
@@ -251,10 +253,10 @@ func (s *Set) mayBeElsewhere(n New) error {
 	return nil
 }
 
-// Miss notes the ids of log directories that the cluster knows and that are not online.
+// Miss records the ids of log directories that are in the cluster metadata but not online.
 func (s *Set) Miss(ids ...[16]byte) { s.missing = ids }
 
-// lostWith is an *OfflineError where the directory with an id is not online; for an id of zeros, where any is not.
+// checkOnline returns an *OfflineError if the directory with this id is not online. The zero id checks all directories.
 func (s *Set) lostWith(id [16]byte) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

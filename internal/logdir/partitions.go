@@ -13,10 +13,11 @@ import (
 
 func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// notCreated ends a Create that failed. A disk that is just full stays online; what was made of the folder goes. Where
-// something may be left of it, the partition is not made in another directory: the next start would find two.
+// notCreated cleans up after a failed Create. If the disk is merely full, it removes the folder and the directory stays
+// online. If part of the folder may remain, the partition must not be created elsewhere, because the next start would
+// find it twice.
 func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string, err error) error {
-	if errors.Is(err, fs.ErrExist) { // a link that leads nowhere has the partition's name
+	if errors.Is(err, fs.ErrExist) { // a broken link has the partition's name
 		s.opts.Logger.Error("partition cannot be made: remove what has its name, or mount the disk that it leads to",
 			"partition", tp.String(), "folder", path, "error", err)
 		return &OfflineError{Dir: d.path, Cause: err}
@@ -26,7 +27,7 @@ func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string
 		if rerr == nil {
 			return &OfflineError{Dir: d.path, Cause: err}
 		}
-		err = fmt.Errorf("%w, after %s", rerr, err.Error()) // not that of a full disk any more
+		err = fmt.Errorf("%w, after %s", rerr, err.Error()) // must no longer count as a full disk
 	}
 	s.mu.Lock()
 	s.begun[tp] = d
@@ -35,8 +36,8 @@ func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string
 	return &OfflineError{Dir: d.path, Cause: err}
 }
 
-// inFailed is an *OfflineError where a failed directory has the partition, or a part of it that a Create which failed
-// has left: made anew elsewhere it would be empty, and the next start would find two.
+// inFailed returns an *OfflineError if a failed directory holds the partition or the remains of a failed Create. A new
+// log elsewhere would be empty, and the next start would find the partition twice.
 func (s *Set) inFailed(tp checkpoint.TopicPartition) error {
 	s.mu.RLock()
 	begun := s.begun[tp]
@@ -62,16 +63,16 @@ func (s *Set) failureOf(d *directory) error {
 	return d.failure
 }
 
-// Delete takes a partition out of the set, renames its folder and removes its files after log.segment.delete.delay.ms
-// (Kafka does not ask the topic's file.delete.delay.ms here either). A copy of it that was being made for another log
-// directory goes too. Reads under way keep what they hold.
+// Delete removes a partition and its -future copy from the set, and renames their folders. The files are removed after
+// log.segment.delete.delay.ms; as in Kafka, the topic's file.delete.delay.ms does not apply. Reads in progress keep
+// their segments.
 //
-// Errors: ErrUnknownPartition; *OfflineError; one of the disk, which takes the directory offline.
+// Errors: ErrUnknownPartition; *OfflineError, also for an I/O error, which takes the directory offline.
 func (s *Set) Delete(tp checkpoint.TopicPartition) error {
 	return s.DeleteAll([]checkpoint.TopicPartition{tp})[0]
 }
 
-// DeleteAll is Delete of many partitions, made durable together. The errors are in the order of the partitions.
+// DeleteAll deletes partitions and syncs each directory once. It returns the errors in the order of the partitions.
 func (s *Set) DeleteAll(tps []checkpoint.TopicPartition) []error {
 	return s.withdrawAll(tps, deleteMark)
 }
@@ -91,7 +92,7 @@ func (s *Set) withdrawAll(tps []checkpoint.TopicPartition, mark string) []error 
 		if in[i], errs[i] = s.withdraw(tp, mark); in[i] != nil {
 			gone[in[i]] = append(gone[in[i]], tp)
 		}
-		if d, _ := s.withdrawCopy(tp, mark); d != nil { // an error has taken its directory offline
+		if d, _ := s.withdrawCopy(tp, mark); d != nil { // on error, the copy's directory is already offline
 			gone[d] = append(gone[d], tp)
 		}
 	}
@@ -116,8 +117,8 @@ func (s *Set) syncRenamed(d *directory) error {
 	return nil
 }
 
-// withdraw does without the sync of the directory, and leaves it to the caller to have the cleaner forget the
-// partition. It returns the directory, nil when it has not taken the partition out of the set.
+// withdraw removes a partition from the set and renames its folder. It returns the directory, or nil if nothing was
+// removed. The caller must sync the directory and call the cleaner's Forget.
 func (s *Set) withdraw(tp checkpoint.TopicPartition, mark string) (*directory, error) {
 	if _, err := s.Log(tp); err != nil {
 		return nil, err
@@ -133,10 +134,9 @@ func (s *Set) withdraw(tp checkpoint.TopicPartition, mark string) (*directory, e
 	return e.dir, s.rename(tp, e, mark)
 }
 
-// rename closes a log that was taken out of the set and marks its folder.
+// discard closes a withdrawn log, renames its folder to -delete and schedules the removal.
 func (s *Set) rename(tp checkpoint.TopicPartition, e *entry, mark string) error {
-	// First it is closed: a flush in the background would miss its files under their old names, and take the directory
-	// offline. What stays is flushed before.
+	// Close before renaming. Otherwise a background flush would miss its files and take the directory offline.
 	closeLog := e.log.Abandon
 	if mark != deleteMark {
 		closeLog = e.log.Close
@@ -164,15 +164,15 @@ func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
 	})
 }
 
-// PartitionFolder is where a partition was found.
+// PartitionFolder locates a partition on disk.
 type PartitionFolder struct {
 	Path      string
 	Partition checkpoint.TopicPartition
-	Err       error // why it cannot be reached: it is a link that leads nowhere
+	Err       error // set if the folder is a broken link
 }
 
-// Folders lists the folders of partitions in the directories, and the links to such; those of deleted and stray ones
-// are left out. It can be asked before Load. Of several directories one that cannot be listed goes offline.
+// Folders lists the live partition folders, including links. It may be called before Load. If one of several
+// directories cannot be listed, that directory goes offline.
 func (s *Set) Folders() ([]PartitionFolder, error) {
 	var out []PartitionFolder
 	for _, d := range s.all() {
@@ -181,7 +181,7 @@ func (s *Set) Folders() ([]PartitionFolder, error) {
 		}
 		entries, err := d.fs.ReadDir(d.path)
 		if isNotExist(err) {
-			continue // it is new
+			continue // a new directory
 		}
 		if err != nil && len(s.opts.Dirs) > 1 {
 			s.fail(d, fmt.Errorf("list log directory: %w", err))

@@ -12,9 +12,8 @@ import (
 	"tidemark/vfs"
 )
 
-// keepRecovered makes durable what recovery has read and put in order in a directory, and writes the recovery points
-// where that moved them: the next start, Kafka's too, reads none of it again, and never looks at damage that was left
-// where it is.
+// keepRecovered flushes the recovered logs of a directory and writes the recovery points if they moved. The next start,
+// whether by Tidemark or Kafka, then skips the recovered part, including any damage that stays in it.
 func (s *Set) keepRecovered(d *directory) error {
 	if s.opts.ReadOnly != nil {
 		return nil
@@ -30,7 +29,7 @@ func (s *Set) keepRecovered(d *directory) error {
 	return s.checkpointRecoveryPoints(d)
 }
 
-// flushAll makes every log of a directory durable, with one sync of the file system where there are many.
+// flushAll flushes every log of a directory. If there are many logs, it syncs the file system once.
 func (s *Set) flushAll(d *directory) error {
 	together := map[vfs.Whole][]*commitlog.Log{}
 	var group errgroup.Group
@@ -53,7 +52,6 @@ func (s *Set) flushAll(d *directory) error {
 	return nil
 }
 
-// recoveryPoints is up to where each log of a directory is durable.
 func (s *Set) recoveryPoints(d *directory) checkpoint.Offsets {
 	points := checkpoint.Offsets{}
 	for tp, log := range s.checkpointed(d) {
@@ -61,16 +59,17 @@ func (s *Set) recoveryPoints(d *directory) checkpoint.Offsets {
 	}
 	for tp, e := range s.inMemory() {
 		if e.dir == d {
-			points[tp] = d.recoveryPoints[tp] // nothing was written since
+			points[tp] = d.recoveryPoints[tp] // nothing has reached the disk since loading
 		}
 	}
 	return points
 }
 
-// saveRecoveryPoints writes the recovery points of a directory out of turn: a log has moved its own past damage.
+// saveRecoveryPoints writes the checkpoint immediately, after a log has moved its recovery point past damage.
 func (s *Set) saveRecoveryPoints(d *directory) {
 	s.mu.RLock()
-	ready := s.loaded && !s.closed && s.opts.ReadOnly == nil // before, the lines of logs that are not loaded would go
+	// Writing before Load is done would drop the entries of the logs that are not open yet.
+	ready := s.loaded && !s.closed && s.opts.ReadOnly == nil
 	s.mu.RUnlock()
 	if !ready || s.failed(d) {
 		return

@@ -12,8 +12,8 @@ import (
 	"tidemark/vfs"
 )
 
-// TestRecoveryIsNotRepeated kills a broker, starts it, and cuts the power: the next start reads the last segments only,
-// and nothing is lost of what the first one had found. Once each log is synced by itself, once all are together.
+// TestRecoveryIsNotRepeated kills a broker, starts it, and cuts the power. The next start must read only the last
+// segments and lose nothing. The test covers both separate syncs and one sync for all logs.
 func TestRecoveryIsNotRepeated(t *testing.T) {
 	for _, partitions := range []int{3, syncedTogether} {
 		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestRecoveryIsNotRepeated(t *testing.T) {
 	}
 }
 
-// TestDamageFoundMovesTheRecoveryPoint has a reader come upon damage: the checkpoint on the disk is past it at once.
+// When a reader finds damage, the recovery point on disk moves past it immediately.
 func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))

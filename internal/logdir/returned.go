@@ -10,13 +10,13 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// maxPause is how many looks are left out at most between two attempts to load a directory whose logs cannot be read.
+// maxPause limits how many calls of LookAgain skip a directory after its logs failed to load.
 const maxPause = 64
 
-// errNoIdentity keeps a directory offline that says nothing about itself: the disk may not be mounted yet.
+// errNoIdentity keeps a directory offline, because its disk may not be mounted yet.
 var errNoIdentity = errors.New("it has no " + checkpoint.MetaPropertiesFile)
 
-// LookAgain takes in the directories that were offline at the start and can be used now.
+// LookAgain retries the directories that were offline at the start, and brings the usable ones online.
 func (s *Set) LookAgain() {
 	for _, d := range s.all() {
 		if !s.mayReturn(d) {
@@ -35,7 +35,7 @@ func (s *Set) LookAgain() {
 	}
 }
 
-// mayReturn tells whether it is time to look at a directory.
+// retryDue reports whether to retry a directory now, and counts down its back-off.
 func (s *Set) mayReturn(d *directory) bool {
 	s.mu.RLock()
 	returns := d.failure != nil && d.returns && !s.closed
@@ -47,7 +47,7 @@ func (s *Set) mayReturn(d *directory) bool {
 	return returns
 }
 
-// openReturned opens a directory again that was offline, and proves that it is one of this node's.
+// openReturned reopens an offline directory and checks that it belongs to this node.
 func (s *Set) openReturned(d *directory) (*directory, error) {
 	if _, err := s.opts.FS.Stat(d.path); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (s *Set) openReturned(d *directory) (*directory, error) {
 	if _, err := s.opts.FS.Stat(d.file(checkpoint.MetaPropertiesFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, errNoIdentity
 	}
-	if err := d.unlock(); err != nil { // it was opened, and failed while its logs were loaded
+	if err := d.unlock(); err != nil { // still locked if it failed during loading
 		return nil, err
 	}
 	returned, err := openDirectory(s.opts.FS, d.path, false)
@@ -73,7 +73,7 @@ func (s *Set) openReturned(d *directory) (*directory, error) {
 	return returned, nil
 }
 
-// stayOffline notes why a directory still cannot be used. It is logged when the reason is another than before.
+// stayOffline records why a retry failed. It logs the cause only if the cause has changed.
 func (s *Set) stayOffline(d *directory, cause error) {
 	s.mu.Lock()
 	changed := d.failure.Error() != cause.Error()
@@ -84,7 +84,7 @@ func (s *Set) stayOffline(d *directory, cause error) {
 	}
 }
 
-// loadReturned opens the logs of a directory that is there again, and takes it in.
+// loadReturned opens the logs of a reopened directory and brings it online.
 func (s *Set) loadReturned(old, d *directory) error {
 	s.abandon(old)
 	if err := d.begin(s.opts.Logger); err != nil {
@@ -116,7 +116,7 @@ func (s *Set) loadReturned(old, d *directory) error {
 	return nil
 }
 
-// abandon closes the logs of a directory and takes them out of the set.
+// abandon closes a directory's logs without flushing, and removes them from the set.
 func (s *Set) abandon(d *directory) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ func (s *Set) abandon(d *directory) {
 	maps.DeleteFunc(s.away, func(_ checkpoint.TopicPartition, a *away) bool { return a.dir == d })
 }
 
-// takeIn puts a directory in the place of itself as it was when it was offline.
+// bringOnline replaces the offline directory with its reopened version.
 func (s *Set) takeIn(old, d *directory) {
 	s.mu.Lock()
 	dirs := slices.Clone(s.dirs)
@@ -145,7 +145,7 @@ func (s *Set) takeIn(old, d *directory) {
 	}
 }
 
-// withoutReplaced marks the folders of partitions as stray that were made again in another directory while this one was
+// withoutReplaced renames folders to -stray if their partitions were created elsewhere while this directory was
 // offline.
 func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
 	for _, f := range folders {
@@ -162,8 +162,8 @@ func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
 	return left, nil
 }
 
-// strandReplaced marks a folder as stray whose partition goes on in another directory, and returns it as it is then.
-// Its files stay.
+// setReplacedStray renames a folder to -stray because another directory serves its partition. It keeps the files and
+// returns the renamed folder.
 func (s *Set) strandReplaced(f found, other string) (found, error) {
 	stray := f
 	stray.folder, stray.mark = markedFolder(f.tp, s.opts.NewID(), strayMark), strayMark
@@ -180,6 +180,5 @@ func (s *Set) strandReplaced(f found, other string) (found, error) {
 	return stray, nil
 }
 
-// StopLoading ends the loading of directories that are there again. [Set.Close] may follow when the scheduler has
-// stopped.
+// StopLoading cancels any loading by LookAgain. Call [Set.Close] after the scheduler has stopped.
 func (s *Set) StopLoading() { s.stopLoading() }

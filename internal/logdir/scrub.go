@@ -8,11 +8,10 @@ import (
 	"tidemark/internal/commitlog"
 )
 
-// scrubPause is between two steps of a scrub; a step reads what the rate allows in that time.
+// scrubPause is the time between two steps of a scrub. Each step reads the bytes that the rate allows for this time.
 const scrubPause = 250 * time.Millisecond
 
-// scrub goes through the logs once, and proves the segments that nothing vouches for, at a bounded rate. Only one goes
-// on at a time.
+// scrub starts a rate-limited pass that verifies the checksums of unproven segments, unless a pass is running.
 func (s *Set) scrub() {
 	if !s.scrubbing.CompareAndSwap(false, true) {
 		return
@@ -29,12 +28,12 @@ func (s *Set) scrub() {
 // scrubRound is one pass over all logs.
 type scrubRound struct {
 	set    *Set
-	logs   []*commitlog.Log // still to be done
-	budget int64            // bytes a step
+	logs   []*commitlog.Log // remaining logs
+	budget int64            // bytes per step
 	read   int64
 }
 
-// step reads as much as one step may, and arranges for the next one.
+// step reads up to the budget and schedules the next step.
 func (r *scrubRound) step() {
 	for left := r.budget; len(r.logs) > 0 && left > 0 && !r.set.isClosed(); {
 		log := r.logs[0]
@@ -47,7 +46,7 @@ func (r *scrubRound) step() {
 		}
 		if done || errors.Is(err, commitlog.ErrClosed) {
 			r.logs = r.logs[1:]
-		} else if n == 0 && err == nil { // a change of the log is under way
+		} else if n == 0 && err == nil { // the log is being changed
 			break
 		}
 	}
@@ -67,8 +66,8 @@ func (s *Set) isClosed() bool {
 	return s.closed
 }
 
-// Proven counts the segments of the online directories: those of which every batch is known to have the right checksum,
-// or to be damaged, and the others. A segment that was not used yet counts with the others, though it may have a seal.
+// Proven counts the segments of the online directories. A segment is proven if each of its batches has a verified
+// checksum or is known to be damaged. A segment that has not been used yet counts as unproven, even if it has a seal.
 func (s *Set) Proven() (proven, unproven int64) {
 	for _, d := range s.all() {
 		for _, log := range s.online(d) {
@@ -80,18 +79,18 @@ func (s *Set) Proven() (proven, unproven int64) {
 	return proven, unproven
 }
 
-// ScrubState is what the scrub has done since the start.
+// ScrubState describes the scrub's work since the start.
 type ScrubState struct {
 	Running   bool
 	BytesRead int64
 }
 
-// Scrubbed tells what the scrub has done.
+// Scrubbed returns the state of the scrub.
 func (s *Set) Scrubbed() ScrubState {
 	return ScrubState{Running: s.scrubbing.Load(), BytesRead: s.scrubbed.Load()}
 }
 
-// scrubs are the fields of a Set that the scrub uses.
+// scrubs holds the scrub's part of a Set.
 type scrubs struct {
 	scrubbing atomic.Bool
 	scrubbed  atomic.Int64

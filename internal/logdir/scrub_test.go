@@ -10,8 +10,7 @@ import (
 	"tidemark/vfs"
 )
 
-// TestScrubIsRateLimited scrubs segments without seals: each step reads what the rate allows, and at the end all are
-// proven.
+// Each step over unsealed segments stays within the rate, and all segments end up proven.
 func TestScrubIsRateLimited(t *testing.T) {
 	fsys, hand := vfs.NewMem(), &byHand{}
 	o := testOptions(fsys, hand, "/d")

@@ -20,12 +20,12 @@ import (
 
 // Scheduler runs work later; the broker has one for the whole process.
 type Scheduler interface {
-	// Background runs a task soon, on another goroutine, never before it returns. What is given to it may take its time
-	// on the disk, and there may be much of it: the tasks of the other methods do not wait behind it.
+	// Background runs a task soon on another goroutine, never synchronously. Such tasks may be many and slow, so they
+	// must not delay the tasks of After and Every.
 	Background(task func())
 	// After runs a task once a delay has passed.
 	After(delay time.Duration, task func())
-	// Every runs a task again and again, period after the end of the run before, the first time after delay.
+	// Every runs a task first after delay, and then period after the end of each run.
 	Every(delay, period time.Duration, task func())
 }
 
@@ -40,17 +40,17 @@ type Settings struct {
 	ProducerIDExpirationMs         int64         // producer.id.expiration.ms
 	ProducerIDExpirationInterval   time.Duration // producer.id.expiration.check.interval.ms
 	VerifyTransactions             bool          // transaction.partition.verification.enable
-	DeleteDelay                    time.Duration // log.segment.delete.delay.ms: deleted partitions keep their files
+	DeleteDelay                    time.Duration // log.segment.delete.delay.ms, also for deleted partitions
 	ReturnInterval                 time.Duration // between looks at directories that were offline at the start
 	ScrubInterval                  time.Duration // tidemark.scrub.interval.ms, between scrubs; 0: none
-	ScrubBytesPerSecond            int64         // tidemark.scrub.bytes.per.second: what a scrub reads at most
+	ScrubBytesPerSecond            int64         // tidemark.scrub.bytes.per.second
 	ScrubSealedInterval            time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
 	UnflushedWarnAfterShutdownSecs int           // progress is logged at this pace while logs are closed; 0: 10 s
 
-	Cleaner cleaner.Config // log.cleaner.*; the zero value: nothing is compacted
+	Cleaner cleaner.Config // log.cleaner.*; the zero value turns compaction off
 }
 
-// DefaultSettings are Kafka's defaults.
+// DefaultSettings returns Kafka's defaults.
 func DefaultSettings() Settings {
 	return Settings{
 		RecoveryThreadsPerDataDir:    2,
@@ -70,34 +70,33 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Options say how a [Set] is opened. FS, Dirs, Clock, NewID and Scheduler are required.
+// Options configure a [Set]. FS, Dirs, Clock and NewID are required, and Load also needs Scheduler.
 type Options struct {
 	FS        vfs.FS
 	Dirs      []string // log.dirs, in order
 	Settings  Settings
 	Clock     func() time.Time
 	Rand      func() uint64      // for segment.jitter.ms; nil: no jitter
-	NewID     func() [16]byte    // a random id: of a directory, of a folder that is renamed
+	NewID     func() [16]byte    // returns a random id for a directory or a renamed folder
 	Scheduler Scheduler          // runs the periodic work
 	Logger    *slog.Logger       // nil: silent
-	Files     *index.FileCache   // bounds the open descriptors of all logs
+	Files     *index.FileCache   // limits the open files of all logs
 	Pages     *index.Cache       // index pages of all logs
 	Metrics   *commitlog.Metrics // nil: not counted
-	Memory    record.Memory      // that decompression takes its memory from; nil: not bounded together
+	Memory    record.Memory      // shared budget for decompression; nil: no shared limit
 
-	// ReadOnly, when not nil, names what is loaded from each of Dirs, and all else is passed over. The directories need
-	// not belong to one node, what cannot be read of them is left out, there is no retention, and nothing is put in
-	// order at the end: FS must keep every change in memory.
+	// ReadOnly, if not nil, lists the only folders to load from each of Dirs. The directories may belong to different
+	// nodes. Unreadable folders are skipped, retention is off, and Close writes no checkpoints. FS must keep all changes
+	// in memory.
 	ReadOnly map[string][]Folder
 
-	// AcceptLost makes the logs again, empty, that the cluster had before and that are in none of the directories that
-	// are online; see New.Known.
+	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see New.Known.
 	AcceptLost bool
 
-	// Offline is told when the disk of a directory failed; the partitions are those that were in it.
+	// Offline, if not nil, is called with a directory's partitions when its disk fails.
 	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
-	// Online is told when a directory that was offline at the start was taken in; the partitions are those in it.
-	// May be nil.
+	// Online, if not nil, is called with partitions whose logs were opened after Load, because their directory came
+	// online or their disk has space again.
 	Online func(dir string, partitions []checkpoint.TopicPartition)
 }
 
@@ -107,7 +106,7 @@ type Folder struct {
 	Partition checkpoint.TopicPartition
 }
 
-// Set is the log directories of one node.
+// Set manages the log directories of one node.
 type Set struct {
 	opts Options
 
@@ -115,14 +114,14 @@ type Set struct {
 	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
 	cordoned []string
 	logs     map[checkpoint.TopicPartition]*entry
-	loaded   bool // every log was loaded: the clean marker may be written at the end
+	loaded   bool // Load has completed, so Close may write clean markers
 	assign   Assign
 	missing  [][16]byte // see Miss
 
-	loading     context.Context // of directories that are there again
+	loading     context.Context // for the loading by LookAgain
 	stopLoading context.CancelFunc
 	closed      bool
-	begun       map[checkpoint.TopicPartition]*directory // failed ones with a part of a partition whose Create failed
+	begun       map[checkpoint.TopicPartition]*directory // where a failed Create may have left a folder
 
 	cleaner  *cleaner.Cleaner
 	progress progress
@@ -135,41 +134,39 @@ type Set struct {
 type entry struct {
 	log   *commitlog.Log
 	dir   *directory
-	whole vfs.Whole // the file system by which it is synced together with others; nil: by itself
+	whole vfs.Whole // syncs this log together with others; nil: sync it separately
 
-	memory *found // the folder of a log that is in memory, since the disk is full; nil: it is on the disk
-	first  int64  // the first base offset of such a log when it was opened
+	memory *found // the folder, if the log is in memory because the disk is full
+	first  int64  // first base offset of the in-memory log when it was opened
 }
 
-// ErrUnknownPartition is returned for a partition of which the set has no log.
+// ErrUnknownPartition means that the set has no log for a partition.
 var ErrUnknownPartition = errors.New("no such partition in the log directories")
 
 // ErrNoDirectory is returned when no log directory is online to hold a new partition.
 var ErrNoDirectory = errors.New("no log directory is online")
 
-// OfflineError is an operation on a directory whose disk failed before.
+// OfflineError reports an operation on a directory that is offline.
 type OfflineError struct {
 	Dir   string
 	Cause error
 }
 
-// Error is Kafka's text, with the cause behind it.
+// Error returns Kafka's text, followed by the cause.
 func (e *OfflineError) Error() string {
 	return fmt.Sprintf("The log dir %s is already offline due to a previous IO exception: %v", e.Dir, e.Cause)
 }
 
-// Unwrap is the error of the disk.
+// Unwrap returns the cause.
 func (e *OfflineError) Unwrap() error { return e.Cause }
 
-// Open locks the directories and reads their meta.properties. No log is opened and, apart from folders and .lock files,
-// nothing is written. Where all directories are new, those that are absent are made; beside one that has its identity
-// they wait for [Set.Format].
+// Open locks the directories and reads their meta.properties. It opens no log and creates only directories and .lock
+// files. If no directory is formatted yet, it creates the missing ones; otherwise it leaves that to [Set.Format].
 //
-// One directory of several that cannot be opened is offline: see [Set.Directories].
+// If one of several directories cannot be opened, that directory is offline; see [Set.Directories].
 //
-// Errors: one that wraps vfs.ErrLocked; *IdentityError when the only meta.properties cannot be read (it wraps a
-// *checkpoint.MalformedError), when two directories name different clusters or nodes, or share a directory id; that of
-// the disk where no directory can be opened.
+// Errors: vfs.ErrLocked; I/O errors if no directory can be opened; *IdentityError if the only meta.properties is
+// malformed (wrapping *checkpoint.MalformedError), or if two directories differ in cluster or node or share an id.
 func Open(o Options) (*Set, error) {
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("open log directories: none given")
@@ -209,19 +206,19 @@ func (s *Set) openReadOnly() error {
 	return nil
 }
 
-// IdentityError is a log directory that does not say whose it is, or belongs to another node than the others.
+// IdentityError reports a log directory whose identity is unreadable or conflicts with another directory.
 type IdentityError struct {
 	Reason   string
-	Together []string // the directories of the first cluster met, of which none is a copy
+	Together []string // directories that can be read together: from the first cluster, without copies
 	Cause    error    // may be nil
 }
 
 func (e *IdentityError) Error() string { return e.Reason }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *IdentityError) Unwrap() error { return e.Cause }
 
-// foreign makes the error; directories of other clusters than the one given, and except, cannot be read together.
+// identityError builds an IdentityError. Together omits the directory except and the directories of other clusters.
 func foreign(dirs []*directory, cluster, except, format string, args ...any) error {
 	e := &IdentityError{Reason: fmt.Sprintf(format, args...)}
 	for _, d := range dirs {
@@ -232,7 +229,7 @@ func foreign(dirs []*directory, cluster, except, format string, args ...any) err
 	return e
 }
 
-// checkIdentities proves that directories belong to one node of one cluster.
+// checkIdentities checks that all directories belong to one node of one cluster and have distinct ids.
 func checkIdentities(dirs []*directory) error {
 	first, found := identityOf(dirs)
 	if !found {
@@ -257,8 +254,7 @@ func checkIdentities(dirs []*directory) error {
 	return nil
 }
 
-// Identity is the cluster and node that the directories belong to, from the first one that has a
-// meta.properties; found is false when none has. The DirectoryID is that of the one read.
+// Identity returns the meta.properties of the first formatted directory. If none is formatted, found is false.
 func (s *Set) Identity() (m checkpoint.MetaProperties, found bool) { return identityOf(s.all()) }
 
 func identityOf(dirs []*directory) (m checkpoint.MetaProperties, found bool) {
@@ -273,11 +269,11 @@ func identityOf(dirs []*directory) (m checkpoint.MetaProperties, found bool) {
 // Directory describes one log directory.
 type Directory struct {
 	Path       string
-	ID         [16]byte // all zero before Format, and where it cannot be read
-	Err        error    // why it is offline; nil: it is online
-	Nameless   error    // why it does not say whose it is, though it is not new; see Name
-	Partitions int      // folders of partitions in it
-	Cordoned   bool     // it takes no new partitions
+	ID         [16]byte // zero before Format, or if unreadable
+	Err        error    // why the directory is offline, or nil
+	Nameless   error    // why a used directory has no identity; see Set.Name
+	Partitions int
+	Cordoned   bool // listed in cordoned.log.dirs
 }
 
 // Directories describes the log directories, in the order of log.dirs.
@@ -299,9 +295,9 @@ func (s *Set) Directories() []Directory {
 	return out
 }
 
-// Log is the log of a partition.
+// Log returns the log of a partition.
 //
-// Errors: ErrUnknownPartition; *OfflineError when the directory that holds it has failed.
+// Errors: ErrUnknownPartition; *OfflineError if its directory has failed.
 func (s *Set) Log(tp checkpoint.TopicPartition) (*commitlog.Log, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -315,7 +311,7 @@ func (s *Set) Log(tp checkpoint.TopicPartition) (*commitlog.Log, error) {
 	return e.log, nil
 }
 
-// Partitions lists the partitions that the set holds, those in failed directories included, in no order.
+// Partitions returns all partitions, including offline ones, in no particular order.
 func (s *Set) Partitions() []checkpoint.TopicPartition {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -326,7 +322,7 @@ func (s *Set) Partitions() []checkpoint.TopicPartition {
 	return out
 }
 
-// DirectoryOf is the log directory that holds a partition.
+// DirectoryOf returns the log directory that holds a partition.
 func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -337,7 +333,7 @@ func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
 	return Directory{Path: e.dir.path, ID: e.dir.meta.DirectoryID, Err: e.dir.failure}, true
 }
 
-// online lists the logs of a directory that can be worked on.
+// online returns the logs of a directory, or none if it is offline.
 func (s *Set) online(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

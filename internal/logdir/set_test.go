@@ -37,7 +37,7 @@ func (s *byHand) runAfter() {
 
 var testNow = time.UnixMilli(1790214409427)
 
-// testSets counts the sets, so that each draws ids of its own.
+// testSets counts the sets, so that each set gets distinct ids.
 var testSets atomic.Uint64
 
 func testOptions(fsys vfs.FS, s Scheduler, dirs ...string) Options {

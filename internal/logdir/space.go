@@ -6,7 +6,7 @@ import (
 	"tidemark/vfs"
 )
 
-// Logs lists the logs that are held in a log directory and can be worked on.
+// Logs returns the logs of a log directory, or none if it is offline.
 func (s *Set) Logs(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 	for _, d := range s.all() {
 		if d.path == path {
@@ -16,7 +16,7 @@ func (s *Set) Logs(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 	return nil
 }
 
-// Space is the size of a log directory's disk and how much may still be written to it, -1 where that is not known.
+// Space returns the total and usable bytes of a log directory's disk, or -1 if they are unknown.
 func (s *Set) Space(path string) (total, usable int64, err error) {
 	total, known, err := vfs.TotalBytes(s.opts.FS, path)
 	if err != nil {

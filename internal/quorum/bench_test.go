@@ -8,8 +8,7 @@ import (
 	"tidemark/vfs"
 )
 
-// BenchmarkFirstStart formats a directory of the disk, registers the broker and
-// unfences it.
+// BenchmarkFirstStart formats a directory on disk, registers the broker and unfences it.
 func BenchmarkFirstStart(b *testing.B) {
 	for b.Loop() {
 		o := testOptions(vfs.OS(), newClock())
@@ -47,7 +46,7 @@ func BenchmarkReplay(b *testing.B) {
 	}
 }
 
-// BenchmarkSubmit creates a topic in a cluster of many, on the disk.
+// BenchmarkSubmit creates a topic on disk, in a cluster that has many topics.
 func BenchmarkSubmit(b *testing.B) {
 	o := testOptions(vfs.OS(), newClock())
 	o.LogDir = b.TempDir()

@@ -13,9 +13,8 @@ import (
 	"tidemark/vfs"
 )
 
-// WriteBootstrap writes the file with the records that a new cluster begins
-// with, as Kafka's `kafka-storage format` writes it into every log directory. A
-// file that is there already is left alone.
+// WriteBootstrap writes the default bootstrap file, as `kafka-storage format` does in every log directory. It keeps an
+// existing file.
 func WriteBootstrap(fsys vfs.FS, logDir string, now time.Time) error {
 	name := filepath.Join(logDir, BootstrapFile)
 	if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) {
@@ -40,8 +39,7 @@ func WriteSoleVoter(fsys vfs.FS, logDir string, now time.Time, voter record.Vote
 		voters{kraftVersion: 1, list: &record.Voters{Voters: list}}, slices.Values([]metadata.Record(nil)))
 }
 
-// readBootstrap returns the records of the file, or Kafka's defaults without
-// one.
+// readBootstrap returns the records of the bootstrap file, or Kafka's defaults if the file is missing.
 func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 	c, err := readSnapshot(fsys, filepath.Join(logDir, BootstrapFile))
 	if errors.Is(err, fs.ErrNotExist) {

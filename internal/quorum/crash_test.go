@@ -16,8 +16,8 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// TestCrashKeepsWhatWasAnswered crashes the disk after each command: what was
-// answered is there afterwards, and the node starts.
+// TestCrashKeepsWhatWasAnswered crashes the disk after each command. The node must start and have every acknowledged
+// change.
 func TestCrashKeepsWhatWasAnswered(t *testing.T) {
 	fsys := vfs.NewMem()
 	must(t, fsys.MkdirAll("/data", 0o755))
@@ -46,8 +46,8 @@ func TestCrashKeepsWhatWasAnswered(t *testing.T) {
 	mustClose(t, q)
 }
 
-// TestEachFailure lets each call of the file system fail in turn. A command that
-// was answered without an error is there after the next start on a good disk.
+// TestEachFailure fails each file system call in turn. Every successful command must survive a restart on a healthy
+// disk.
 func TestEachFailure(t *testing.T) {
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {
@@ -71,7 +71,7 @@ func TestEachFailure(t *testing.T) {
 	})
 }
 
-// work opens a quorum and makes topics; it returns those that were answered.
+// work opens a quorum, creates topics and returns the acknowledged ones.
 func work(fsys vfs.FS) (answered []string, err error) {
 	q, err := Open(testOptions(fsys, newClock()))
 	if err != nil {
@@ -109,9 +109,8 @@ func work(fsys vfs.FS) (answered []string, err error) {
 	return answered, nil
 }
 
-// TestRestartsKeepTheImage runs random commands with snapshots and restarts in
-// between: the image is the same after each start, from the log or from a
-// snapshot.
+// TestRestartsKeepTheImage mixes random commands, snapshots and restarts. Each start must rebuild the same image, from
+// the log or from a snapshot.
 func TestRestartsKeepTheImage(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		fsys := vfs.NewMem()
@@ -156,8 +155,7 @@ func submit(r *rapid.T, q *Quorum, cmd controller.Command) {
 	}
 }
 
-// withoutControllers is the image but for the controllers, which register at
-// each start.
+// withoutControllers strips the controllers from an image, because they register again at each start.
 func withoutControllers(t interface{ Fatal(...any) }, i *metadata.Image) *metadata.Image {
 	d := metadata.NewDelta(metadata.NewImage())
 	for rec := range i.Records() {

@@ -10,14 +10,11 @@ import (
 	"tidemark/record"
 )
 
-// checkInside refuses a log in which whole batches follow a damaged one.
+// refuseDamage returns an error if good batches follow a bad one.
 //
-// Every batch is made durable before the next is written, so a crash can only
-// hurt the last one, and package commitlog may cut that off. Anything else is
-// damage to metadata that was acknowledged: cutting there would turn topics
-// into strays.
-//
-// Kafka: cuts there all the same.
+// Each batch is synced before the next is written, so a crash can only hurt the last batch, which recovery may cut. Any
+// other bad batch held acknowledged metadata. Kafka truncates the log there, but that turns the partitions of the lost
+// topics into strays.
 func (q *Quorum) checkInside() error {
 	entries, err := q.o.FS.ReadDir(q.dir)
 	if err != nil {
@@ -49,8 +46,7 @@ func (q *Quorum) checkInside() error {
 	return nil
 }
 
-// scanSegment returns the first damage of a segment, nil without any, and
-// whether a whole batch follows it in the segment.
+// scanSegment returns the first bad batch of a segment, if any, and reports whether a good batch follows it.
 func (q *Quorum) scanSegment(name string) (damage *record.CorruptError, inside bool, err error) {
 	f, err := q.o.FS.Open(name)
 	if err != nil {

@@ -1,28 +1,22 @@
-// Package quorum owns the metadata log of the cluster, `__cluster_metadata-0`,
-// and is the one door through which the cluster changes.
+// Package quorum owns the cluster's metadata log, `__cluster_metadata-0`. Every change of metadata goes through it.
 //
-// Files, all in the folder of the metadata log unless said otherwise:
+// Its files, relative to the folder of the metadata log:
 //
-//	NNN.log, .index, …         the log itself, through package commitlog
-//	OOO-EEE.checkpoint         snapshots: the image of all records below offset
-//	                           OOO (20 digits), the last of leader epoch EEE (10)
-//	quorum-state               who leads, in which epoch
-//	../bootstrap.checkpoint    the records that a new cluster begins with
+//	NNN.log, .index, …       the log itself, managed by package commitlog
+//	OOO-EEE.checkpoint       a snapshot of all records below offset OOO; EEE is the last record's leader epoch
+//	quorum-state             the leader and its epoch
+//	../bootstrap.checkpoint  the first records of a new cluster
 //
-// This node is a quorum of one. At opening it replays the newest snapshot and
-// the log behind it, raises the leader epoch, and writes the batch that says so.
-// [Quorum.Submit] lets package controller decide a command on the newest image,
-// appends the records, makes them durable, replays them, publishes the new image
-// to all subscribers and only then answers. Records read back from the log take
-// the same way as records just decided.
+// This node is the only voter. [Open] replays the newest snapshot and the log after it, raises the leader epoch and
+// appends a leader change. [Quorum.Submit] asks package controller to turn a command into records. It replays, appends
+// and syncs the records, publishes the new image to all subscribers, and only then returns. New records and records
+// read at the start go through the same replay code.
 //
-// Concurrency: all methods may be called from any goroutine. One command is
-// decided at a time. Subscribers are called one after the other, on the
-// goroutine of the command, and must not call Submit.
+// Concurrency: all methods are safe for concurrent use. Commands run one at a time. Subscribers are called in sequence
+// on the command's goroutine, and must not call Submit.
 //
-// Durability: the log is synced before a change is seen by anyone. A failed
-// write or sync is final: every later command is refused with [ErrFailed].
+// Durability: a change is synced before it becomes visible. After a failed write or sync, every later command fails
+// with [ErrFailed]. A full disk is the exception to both rules; see full.go.
 //
-// Source: Kafka 4.3.1 KafkaRaftClient, KafkaRaftLog, SnapshotGenerator; KIP-595,
-// KIP-630, KIP-853.
+// Source: Kafka 4.3.1 KafkaRaftClient, KafkaRaftLog, SnapshotGenerator; KIP-595, KIP-630, KIP-853.
 package quorum

@@ -30,14 +30,13 @@ const (
 // topicID is Kafka's fixed id of the metadata topic.
 var topicID = [16]byte{15: 1}
 
-// SnapshotID names a snapshot: it holds every record below EndOffset, the last
-// of which has leader epoch Epoch.
+// SnapshotID identifies a snapshot of all records below EndOffset. Epoch is the leader epoch of the last record.
 type SnapshotID struct {
 	EndOffset int64
 	Epoch     int32
 }
 
-// FileName is the name of the snapshot's file.
+// FileName returns the name of the snapshot's file.
 func (s SnapshotID) FileName() string {
 	return fmt.Sprintf("%020d-%010d%s", s.EndOffset, s.Epoch, snapshotSuffix)
 }
@@ -53,8 +52,8 @@ func parseSnapshotName(name string) (SnapshotID, bool) {
 	return SnapshotID{int64(end), int32(epoch)}, err1 == nil && err2 == nil
 }
 
-// listSnapshots returns the snapshots of a folder, oldest first, and removes
-// what an interrupted write or removal left behind.
+// listSnapshots returns the snapshots in a folder, oldest first. It also removes the leftovers of interrupted writes
+// and removals.
 func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -73,7 +72,7 @@ func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
 	return snapshotsOf(entries), nil
 }
 
-// snapshotsOf are the snapshots among the entries of a folder, oldest first.
+// snapshotsOf returns the snapshots in a folder listing, oldest first.
 func snapshotsOf(entries []fs.DirEntry) (list []SnapshotID) {
 	for _, e := range entries {
 		if id, ok := parseSnapshotName(e.Name()); ok {
@@ -89,8 +88,8 @@ func snapshotsOf(entries []fs.DirEntry) (list []SnapshotID) {
 	return list
 }
 
-// electionState is the content of quorum-state: one line of JSON in one of two
-// versions, the second with a quorum whose voters are in the log (KIP-853).
+// electionState holds the content of quorum-state, which is one line of JSON. Version 1 of the file belongs to a quorum
+// that stores its voters in the log (KIP-853).
 type electionState struct {
 	LeaderID    int32
 	LeaderEpoch int32
@@ -120,7 +119,7 @@ type stateV1 struct {
 	DataVersion      int16  `json:"data_version"`
 }
 
-// readState reads quorum-state; false when there is none. Errors: *checkpoint.MalformedError, and those of the disk.
+// readState reads quorum-state and reports whether it exists. Errors: *checkpoint.MalformedError, I/O errors.
 func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
 	name := filepath.Join(dir, stateFile)
 	text, err := vfs.ReadFile(fsys, name)
@@ -149,7 +148,7 @@ func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
 	return e, true, nil
 }
 
-// encode is the file's content as Kafka writes it.
+// encode returns the file's content as Kafka writes it.
 func (e electionState) encode() []byte {
 	var s any
 	if e.DataVersion == 0 {
@@ -164,7 +163,7 @@ func (e electionState) encode() []byte {
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
-		panic(err) // of fixed structs of numbers and strings
+		panic(err) // structs of numbers and strings always marshal
 	}
 	return text
 }

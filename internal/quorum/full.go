@@ -16,15 +16,15 @@ import (
 	"tidemark/vfs"
 )
 
-// unwritten is what has no room on the disk. While disk is set, Options.FS keeps all changes in memory.
+// unwritten holds the changes that wait for disk space. While disk is set, Options.FS keeps all changes in memory.
 type unwritten struct {
-	disk    *Options // as the quorum was opened
+	disk    *Options // the original options
 	batches []record.Batch
 	state   electionState
 }
 
-// keepInMemory goes on with the metadata log in memory: the disk has no room for what a start writes, or for the
-// deletion of a topic that would make room.
+// keepInMemory redirects the writes of the metadata log to memory. Without that, a broker on a full disk could neither
+// start nor delete a topic to free space.
 func (q *Quorum) keepInMemory(cause error) {
 	disk := q.o
 	q.unwritten = unwritten{disk: &disk, state: q.unwritten.state}
@@ -33,7 +33,7 @@ func (q *Quorum) keepInMemory(cause error) {
 		"there is room", "dir", q.dir, "error", cause)
 }
 
-// hasLog tells whether a folder has a metadata log. A new cluster is not begun in memory.
+// hasLog reports whether a folder holds a metadata log. A new cluster must not start in memory.
 func hasLog(fsys vfs.FS, dir string) bool {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -47,8 +47,8 @@ func hasLog(fsys vfs.FS, dir string) bool {
 	return false
 }
 
-// fitsInMemory reports whether a command is taken while the disk is full: what every start and stop says again, and
-// what makes room.
+// allowedWhenFull reports whether a command may run on a full disk. That holds for commands that every start or stop
+// repeats, and for commands that free space.
 func fitsInMemory(cmd controller.Command) bool {
 	switch cmd.(type) {
 	case controller.RegisterBroker, controller.BrokerHeartbeat, controller.AssignReplicasToDirs,
@@ -58,7 +58,7 @@ func fitsInMemory(cmd controller.Command) bool {
 	return false
 }
 
-// switchToMemory takes the log to memory while the quorum is at work. The caller has the turn.
+// switchToMemory reopens the log of a running quorum in memory. The caller holds the turn.
 func (q *Quorum) switchToMemory(cause error) error {
 	end := q.log.EndOffset()
 	if err := q.log.Abandon(); err != nil {
@@ -77,15 +77,15 @@ func (q *Quorum) switchToMemory(cause error) error {
 	return nil
 }
 
-// Settle writes what was kept in memory when there is room for it. It reports whether nothing is left. The scheduler
-// calls it now and then.
+// Settle writes the changes that were kept in memory, if the disk has space. It reports whether everything is on disk.
+// The broker calls it periodically.
 func (q *Quorum) Settle() bool {
 	<-q.turn
 	defer func() { q.turn <- struct{}{} }()
 	return q.settle()
 }
 
-// settle is Settle for one who has the turn.
+// settle implements Settle. The caller holds the turn.
 func (q *Quorum) settle() bool {
 	if q.unwritten.disk == nil {
 		return true
@@ -98,7 +98,7 @@ func (q *Quorum) settle() bool {
 	log, err := q.write(kept)
 	switch {
 	case err == nil:
-		_ = q.log.Abandon() // it is in memory
+		_ = q.log.Abandon() // the in-memory log has nothing to flush
 		q.setLog(log)
 		q.unwritten = unwritten{state: kept.state}
 		q.o.Logger.Info("the disk has room again: the metadata log is written", "dir", q.dir, "end_offset", log.EndOffset())
@@ -111,7 +111,7 @@ func (q *Quorum) settle() bool {
 	return false
 }
 
-// roomWanted is how much must be free on the disk before it is tried to write to it again.
+// minFreeBytes is the free space needed before the quorum tries to write to disk again.
 const roomWanted = 64 << 10
 
 func (q *Quorum) hasRoom() bool {
@@ -119,7 +119,7 @@ func (q *Quorum) hasRoom() bool {
 	return err != nil || !known || free >= roomWanted
 }
 
-// write opens the log on the disk and appends what it lacks.
+// persist opens the log on disk and appends the missing batches.
 func (q *Quorum) write(kept unwritten) (log *commitlog.Log, err error) {
 	if log, err = commitlog.Open(q.logOptions(false)); err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (q *Quorum) write(kept unwritten) (log *commitlog.Log, err error) {
 	for _, batch := range kept.batches {
 		h := batch.Header()
 		if h.BaseOffset < log.EndOffset() {
-			continue // an attempt before got so far
+			continue // an earlier attempt wrote this batch
 		}
 		info, err := log.AppendAsLeader(bytes.Clone(batch), commitlog.AppendOptions{LeaderEpoch: h.LeaderEpoch,
 			Origin: commitlog.OriginRaft})
@@ -156,14 +156,14 @@ func (q *Quorum) write(kept unwritten) (log *commitlog.Log, err error) {
 	return log, nil
 }
 
-// A deletion waits at most settleTries times settlePause for the room that it makes.
+// A deletion waits at most settleTries times settlePause for the space that it frees.
 const (
 	settleTries = 50
 	settlePause = 100 * time.Millisecond
 )
 
-// awaitRoom waits until the deletion of a topic is on the disk. It gives up when the room that it makes is not enough:
-// the topic is gone, and is there again, empty, when the process dies before there is room.
+// awaitSpace waits until the deletion of a topic is on disk, and gives up if the deletion frees too little space. If
+// the process then dies before there is space, the topic reappears, empty.
 func (q *Quorum) awaitRoom(ctx context.Context) {
 	for range settleTries {
 		if q.Settle() || q.o.After == nil {
@@ -180,7 +180,7 @@ func (q *Quorum) awaitRoom(ctx context.Context) {
 	q.o.Logger.Warn("a topic was deleted, but the disk is still full: the deletion is not written yet")
 }
 
-// closeFull ends a log that cannot be closed in good order for want of room. The next start recovers it.
+// closeFull ignores an error of Close that was caused by a full disk, because the next start recovers the log.
 func (q *Quorum) closeFull(err error) error {
 	if !vfs.IsFull(err) {
 		return err

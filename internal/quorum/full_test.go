@@ -17,8 +17,8 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// TestFullDisk refuses commands while the disk has no room, whatever write of a command finds it full, and takes them
-// when there is room again. What was refused is not in the image, then or after a restart.
+// TestFullDisk fills the disk at each write of a command in turn. Commands must fail until there is space, and a failed
+// command must not appear in the image, even after a restart.
 func TestFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	var free atomic.Int64 // writes that still succeed
@@ -34,7 +34,7 @@ func TestFullDisk(t *testing.T) {
 	start(t, q, -1)
 	want := 0
 	for room := range int64(3) {
-		for _, partitions := range []int32{1, 9000} { // the latter are several batches
+		for _, partitions := range []int32{1, 9000} { // 9000 partitions need several batches
 			end := q.EndOffset()
 			free.Store(room)
 			result, err := Ask[controller.CreateTopicsResult](context.Background(), q, controller.CreateTopics{
@@ -70,8 +70,8 @@ func TestFullDisk(t *testing.T) {
 	mustClose(t, q)
 }
 
-// TestStartOnAFullDisk finds the disk full at every write of a start in turn. The broker registers, a topic can be
-// deleted, nothing else is taken; with room again all of it is on the disk, and without, a restart has what was there.
+// TestStartOnAFullDisk fills the disk at each write of a start in turn. The broker can register and delete a topic, but
+// other commands fail. If space is freed, the changes reach the disk; otherwise a restart finds the old state.
 func TestStartOnAFullDisk(t *testing.T) {
 	for n := int64(0); ; n++ {
 		mem := vfs.NewMem()

@@ -9,8 +9,7 @@ import (
 	"tidemark/vfs"
 )
 
-// FuzzReadSnapshot reads damaged snapshots: an error, or a whole snapshot with
-// header, footer and checksums in order.
+// FuzzReadSnapshot expects either an error or a snapshot with a valid header, footer and checksums.
 func FuzzReadSnapshot(f *testing.F) {
 	files, err := filepath.Glob("testdata/*/*/*.checkpoint")
 	if err != nil || len(files) < 4 {

@@ -12,10 +12,10 @@ import (
 	"tidemark/record"
 )
 
-// readChunkBytes is how much of the log is read at a time.
+// readChunkBytes limits the size of one read from the log.
 const readChunkBytes = 1 << 20
 
-// load opens the log and replays the newest snapshot and what follows it.
+// load opens the log, and replays the newest snapshot and the records after it.
 func (q *Quorum) load() error {
 	list, err := listSnapshots(q.o.FS, q.dir)
 	if err != nil {
@@ -117,8 +117,8 @@ func (q *Quorum) replayLog(offset int64) error {
 	return nil
 }
 
-// replayChunk replays the whole batches of a piece of log that lie at or above
-// the offset; it returns the offset behind them and how many bytes they had.
+// replayChunk replays the complete batches of a chunk, starting at offset. It returns the next offset and the number of
+// bytes replayed.
 func (q *Quorum) replayChunk(chunk []byte, offset int64) (next int64, n int64, err error) {
 	for len(chunk) > 0 {
 		h, entry, rest, err := record.NextEntry(chunk)
@@ -151,10 +151,10 @@ func (q *Quorum) replayBatch(h record.Header, entry []byte) error {
 	return q.loader.Replay(b)
 }
 
-// maxKRaftVersion is the newest level of kraft.version that is followed.
+// maxKRaftVersion is the highest supported level of kraft.version.
 const maxKRaftVersion = 1
 
-// checkVoters refuses the metadata of a quorum that is not this node alone.
+// checkVoters returns an error unless this node is the only voter.
 func (q *Quorum) checkVoters(state electionState, known bool) error {
 	if q.voters.kraftVersion == 0 {
 		list := state.Voters
@@ -180,8 +180,8 @@ func (q *Quorum) checkVoters(state electionState, known bool) error {
 	return nil
 }
 
-// lead begins a new epoch of leadership, writes what a new cluster needs, and
-// registers this node as a controller.
+// lead starts a new leader epoch, writes the bootstrap records if the cluster is new, and registers this node as a
+// controller.
 func (q *Quorum) lead(state electionState) error {
 	bootstrap, err := q.bootstrap()
 	if err != nil {
@@ -224,7 +224,7 @@ func (q *Quorum) registerController() error {
 	})
 }
 
-// decideAndAppend decides a command of the start, before anybody waits for it.
+// decideAndAppend runs a command during Open, when there are no subscribers yet.
 func (q *Quorum) decideAndAppend(cmd controller.Command) error {
 	d, err := q.decide(cmd)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"tidemark/vfs"
 )
 
-// readState is readState for the owner of the file. A malformed one is set aside: the log has the epochs of leaders
-// too, and says who the voters were.
+// readState reads quorum-state. It can set a malformed file aside, because the log also records the leader epochs and
+// the voters.
 func (q *Quorum) readState() (electionState, bool, error) {
 	state, known, err := readState(q.o.FS, q.dir)
 	if !errors.As(err, new(*checkpoint.MalformedError)) {
@@ -20,7 +20,7 @@ func (q *Quorum) readState() (electionState, bool, error) {
 	return electionState{}, false, q.setAside(filepath.Join(q.dir, stateFile), err)
 }
 
-// setAside keeps a file that cannot be used under another name.
+// setAside renames an unusable file.
 func (q *Quorum) setAside(name string, cause error) error {
 	kept, err := vfs.SetAside(q.o.FS, name)
 	if err == nil {
@@ -30,8 +30,8 @@ func (q *Quorum) setAside(name string, cause error) error {
 	return err
 }
 
-// bootstrap returns the records that a new cluster begins with. A damaged file is replaced by the copy that another log
-// directory has, else by one with Kafka's defaults.
+// bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
+// another log directory, or else by Kafka's defaults.
 func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 	records, err := readBootstrap(q.o.FS, q.o.LogDir)
 	if !isDamage(err) {
@@ -62,10 +62,10 @@ func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 
 func isDamage(err error) bool { return errors.As(err, new(*record.CorruptError)) }
 
-// loadSnapshot returns the image of the newest snapshot, an empty one without any, and the snapshots that are left. A
-// damaged one is set aside where the one before and the log have all that was in it.
+// loadSnapshot returns the image of the newest snapshot, or an empty image, and the remaining snapshots. It sets a
+// damaged snapshot aside if the previous snapshot and the log hold the same records.
 //
-// A log that ends before the snapshot, as after a loss of the log alone, begins again at its end.
+// If the log ends before the snapshot, for example because its files were lost, it restarts at the snapshot's end.
 func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID, error) {
 	for len(list) > 0 {
 		id := list[len(list)-1]
@@ -93,7 +93,7 @@ func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID,
 	return metadata.NewImage(), nil, nil
 }
 
-// holds tells whether the log has all that the last snapshot has more than the one before it.
+// logCoversNewest reports whether the log holds every record between the previous snapshot and the newest one.
 func (q *Quorum) holds(list []SnapshotID) bool {
 	from, last := int64(0), list[len(list)-1]
 	if len(list) > 1 {

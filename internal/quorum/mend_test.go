@@ -12,7 +12,7 @@ import (
 	"tidemark/vfs"
 )
 
-// A damaged snapshot that holds what the log has let go of cannot be done without.
+// Open fails if a damaged snapshot holds records that the log no longer has.
 func TestSnapshotThatIsNeeded(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()
@@ -36,7 +36,7 @@ func TestSnapshotThatIsNeeded(t *testing.T) {
 	}
 }
 
-// Without its quorum-state a directory still says that it belongs to a quorum of several nodes.
+// Even without quorum-state, the log shows that a directory belongs to a quorum of several nodes.
 func TestVotersOfALostState(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()

@@ -25,7 +25,7 @@ import (
 	"tidemark/vfs"
 )
 
-// diskOptions are options over a directory of the disk.
+// diskOptions returns options for a directory on disk.
 func diskOptions(t *testing.T, dir string, id metadata.UUID) Options {
 	t.Helper()
 	o := testOptions(vfs.OS(), newClock())
@@ -64,7 +64,7 @@ func partitionFolder(t *testing.T, dir string, topic *metadata.Topic, partition 
 	must(t, log.Close())
 }
 
-// closeDirectory writes what a clean stop leaves in a log directory.
+// closeDirectory writes the files of a clean stop.
 func closeDirectory(t *testing.T, dir string, epoch int64, ends checkpoint.Offsets) {
 	t.Helper()
 	for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile} {
@@ -73,7 +73,7 @@ func closeDirectory(t *testing.T, dir string, epoch int64, ends checkpoint.Offse
 	must(t, checkpoint.WriteCleanShutdown(vfs.OS(), dir, epoch))
 }
 
-// changes are the commands that the test gives, of most kinds.
+// changes submits commands of most kinds.
 func changes(t *testing.T, q *Quorum, epoch int64) {
 	t.Helper()
 	value := func(s string) *string { return &s }
@@ -182,7 +182,7 @@ func startOn(t *testing.T, q *Quorum, dir metadata.UUID, previous int64) int64 {
 	return epoch
 }
 
-// wantTopics compares what Kafka says of topics, configurations and records.
+// wantTopics checks the topics, configs and records that Kafka reports.
 func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
@@ -195,7 +195,7 @@ func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 			t.Errorf("end offsets %v, want %v", got, ends)
 			break
 		}
-		listed, err := admin.ListEndOffsets(ctx) // partitions are led a while after the broker serves
+		listed, err := admin.ListEndOffsets(ctx) // partitions get their leader shortly after the broker starts
 		must(t, err)
 		clear(got)
 		listed.Each(func(o kadm.ListedOffset) {
@@ -224,7 +224,7 @@ func produce(t *testing.T, addr, topic string, partition int32) {
 	must(t, err)
 }
 
-// backAgain opens the directory after Kafka had it.
+// backAgain reopens the directory after Kafka has used it.
 func backAgain(t *testing.T, dir string, id metadata.UUID) {
 	t.Helper()
 	q := mustOpen(t, diskOptions(t, dir, id))
@@ -300,7 +300,7 @@ func TestDumpDecodesEveryRecord(t *testing.T) {
 	}
 }
 
-// dumped returns what the tool prints of each record.
+// dumped returns the tool's output for each record.
 func dumped(t *testing.T, out string) []string {
 	t.Helper()
 	var list []string

@@ -21,15 +21,14 @@ import (
 var (
 	// ErrClosed means that the quorum was closed.
 	ErrClosed = errors.New("metadata quorum is closed")
-	// ErrFailed means that the disk failed under the metadata log. The first
-	// error that was met is wrapped beside it.
+	// ErrFailed means that the disk of the metadata log has failed. It is wrapped together with the first cause.
 	ErrFailed = errors.New("metadata log failed")
 	// ErrNotSoleVoter means that the metadata belongs to a quorum of several
 	// nodes, or of another node. Nothing was written.
 	ErrNotSoleVoter = errors.New("this node is not the only voter of the metadata quorum")
 )
 
-// Options say how the quorum is opened.
+// Options configure a [Quorum].
 type Options struct {
 	FS          vfs.FS
 	LogDir      string        // the log directory with the folder of the metadata log
@@ -37,25 +36,24 @@ type Options struct {
 	OtherDirs   []string      // log directories that have copies of the bootstrap file
 	NodeID      int32
 	Controller  *controller.Controller
-	// Endpoints are where this node is reached as a controller; they are written
-	// down and not used otherwise.
+	// Endpoints are this node's controller addresses. They are only recorded in the metadata.
 	Endpoints []metadata.Endpoint
 
 	Clock  func() time.Time
-	Random io.Reader    // of ids
+	Random io.Reader    // source of ids
 	Logger *slog.Logger // nil: silent
 
-	// Clean says that the log directory was closed in good order.
+	// Clean means that the log directory had a clean marker.
 	Clean bool
 
-	SegmentBytes      int32         // metadata.log.segment.bytes; 0: Kafka's default, and so on
+	SegmentBytes      int32         // metadata.log.segment.bytes; here and below, 0 means Kafka's default
 	SegmentMs         int64         // metadata.log.segment.ms
 	SnapshotBytes     int64         // metadata.log.max.record.bytes.between.snapshots
 	SnapshotInterval  time.Duration // metadata.log.max.snapshot.interval.ms; negative: never by time
 	MaxRetentionBytes int64         // metadata.max.retention.bytes; negative: no limit
 	MaxRetention      time.Duration // metadata.max.retention.ms; negative: no limit
 
-	// What package commitlog wants; all may be nil.
+	// These are passed to package commitlog and may be nil.
 	Files      *index.FileCache
 	Pages      *index.Cache
 	Background func(task func())
@@ -84,18 +82,19 @@ func setDefault[T comparable](v *T, value T) {
 	}
 }
 
-// Quorum is this node as the only voter of the metadata quorum. Make it with
-// [Open], end it with [Quorum.Close].
+// Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
 type Quorum struct {
 	o   Options
 	dir string
 	log *commitlog.Log                // guarded by turn
-	at  atomic.Pointer[commitlog.Log] // the same, for those who only look
+	at  atomic.Pointer[commitlog.Log] // log, for readers that do not hold the turn
 
 	image atomic.Pointer[metadata.Image] // published
-	epoch int32                          // of leadership
+	epoch int32                          // leader epoch
 
-	turn        chan struct{} // holds a token while nobody decides, appends or publishes; guards what follows
+	// turn is a lock that a context can interrupt: a goroutine takes the token to decide, append and publish. It guards
+	// the fields below.
+	turn        chan struct{}
 	loader      *metadata.Loader
 	voters      voters
 	subscribers []*subscriber
@@ -106,10 +105,9 @@ type Quorum struct {
 	closing sync.Once
 }
 
-// Open replays the metadata of a log directory, or formats it when there is
-// none, and makes this node its leader. Errors: ErrNotSoleVoter,
-// *[record.CorruptError], *[metadata.UnknownRecordError] and other errors of
-// records that cannot be followed, and those of the disk.
+// Open replays or creates the metadata log of a log directory, and makes this node its leader.
+//
+// Errors: ErrNotSoleVoter, *[record.CorruptError], *[metadata.UnknownRecordError], other replay errors, I/O errors.
 func Open(o Options) (*Quorum, error) {
 	o = o.withDefaults()
 	q := &Quorum{o: o, dir: filepath.Join(o.LogDir, folder), turn: make(chan struct{}, 1)}
@@ -165,19 +163,19 @@ func (q *Quorum) open() error {
 	return nil
 }
 
-// Image is the newest image. It never blocks.
+// Image returns the newest image. It never blocks.
 func (q *Quorum) Image() *metadata.Image { return q.image.Load() }
 
-// LeaderEpoch is the epoch of this node's leadership.
+// LeaderEpoch returns this node's leader epoch.
 func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
 
-// EndOffset is the offset that the next record will have.
+// EndOffset returns the offset of the next record.
 func (q *Quorum) EndOffset() int64 { return q.at.Load().EndOffset() }
 
-// VoterDirectory is the id of the log directory by which the quorum knows this voter; zero with fixed voters, which it
-// knows by their numbers alone.
+// VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
+// voters by node id alone.
 func (q *Quorum) VoterDirectory() metadata.UUID {
-	if q.voters.kraftVersion == 0 { // set once, when the log was opened
+	if q.voters.kraftVersion == 0 { // needs no lock, because it does not change after Open
 		return metadata.ZeroUUID
 	}
 	return q.o.DirectoryID

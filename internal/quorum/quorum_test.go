@@ -32,7 +32,7 @@ func (c *clock) Now() time.Time { return c.now }
 
 func newClock() *clock { return &clock{time.UnixMilli(1796008988536)} }
 
-var seed byte // a new one for each opening
+var seed byte // changes with each Open
 
 func testOptions(fsys vfs.FS, c *clock) Options {
 	seed++
@@ -90,7 +90,7 @@ func start(t testing.TB, q *Quorum, previousEpoch int64) int64 {
 	return epoch
 }
 
-// stop takes broker 1 out, as a broker does when it stops.
+// stop fences broker 1, as a broker does when it stops.
 func stop(t testing.TB, q *Quorum, epoch int64) {
 	t.Helper()
 	for range 3 {
@@ -112,7 +112,7 @@ func create(t testing.TB, q *Quorum, name string, partitions int32) {
 	}
 }
 
-// diffContent compares what two images hold, not where they stand.
+// diffContent compares the content of two images and ignores their offsets.
 func diffContent(a, b *metadata.Image) string {
 	ra, rb := slices.Collect(a.Records()), slices.Collect(b.Records())
 	for i := range max(len(ra), len(rb)) {
@@ -203,8 +203,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// TestFilesEqualKafka compares the files of a format with Kafka's, but for the
-// times in them and what depends on these.
+// TestFilesEqualKafka compares newly formatted files with Kafka's, apart from timestamps and checksums.
 func TestFilesEqualKafka(t *testing.T) {
 	kafka := filepath.Join(golden.Load(t, "13-data").Path, "data")
 	fsys := vfs.NewMem()
@@ -236,7 +235,7 @@ func compare(t *testing.T, fsys vfs.FS, ours, kafkas string, n int) {
 	}
 }
 
-// timeless is a batch without its timestamps and checksum.
+// timeless returns a batch without its timestamps and checksum.
 func timeless(batch []byte) []byte {
 	b := slices.Clone(batch)
 	clear(b[17:21])
@@ -303,7 +302,7 @@ func copyFolder(t testing.TB, fsys vfs.FS, from, to string) {
 	must(t, err)
 }
 
-// TestKafkaDirectories opens directories that Kafka left behind.
+// TestKafkaDirectories opens directories that Kafka wrote.
 func TestKafkaDirectories(t *testing.T) {
 	kafka := filepath.Join(golden.Load(t, "13-data").Path, "data")
 	for _, tt := range []struct {
@@ -495,7 +494,6 @@ func TestSnapshotsByRules(t *testing.T) {
 	mustClose(t, q)
 }
 
-// TestDamage says what becomes of damaged files.
 func TestDamage(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()
@@ -579,8 +577,7 @@ func TestRecordsThatDoNotReplay(t *testing.T) {
 	mustClose(t, q)
 }
 
-// TestUnknownRecordStops refuses a log with a record of the future, and writes
-// nothing to it.
+// Open refuses a log with a record from a newer Kafka, and writes nothing to it.
 func TestUnknownRecordStops(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := newClock()
@@ -605,8 +602,8 @@ func appendOptions(q *Quorum) commitlog.AppendOptions {
 	return commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft}
 }
 
-// TestDamageBehindASnapshot damages a batch that a snapshot has replaced. Kafka reads the whole log at every start and
-// cuts it there: the log must not have the damage any more.
+// Damage must be removed even if a snapshot covers it, because Kafka reads the whole log at every start and truncates
+// it at the first bad batch.
 func TestDamageBehindASnapshot(t *testing.T) {
 	fsys := vfs.NewMem()
 	o := testOptions(fsys, newClock())

@@ -7,11 +7,11 @@ import (
 	"tidemark/record"
 )
 
-// renewDamaged begins the log anew behind a snapshot of the present image when a batch is damaged that the snapshot
-// read at the start has replaced. What lies behind that one was read and is whole.
+// dropCoveredDamage handles damage in the part of the log that the newest snapshot covers; load has already verified
+// the rest. It takes a new snapshot and restarts the log after it.
 //
-// Kafka: it recovers the whole log at every start, also after a clean stop, and cuts it at the first bad batch. All
-// metadata written since the older snapshot would be gone.
+// This protects a later start of Kafka, which recovers the whole log even after a clean stop and truncates it at the
+// first bad batch. All metadata written since the older snapshot would be lost.
 func (q *Quorum) renewDamaged() error {
 	n := len(q.snapshots.list)
 	if n == 0 || q.loader.TransactionStart() >= 0 {
@@ -33,7 +33,7 @@ func (q *Quorum) renewDamaged() error {
 	return err
 }
 
-// damageBelow reads the log up to an offset and returns the first damage, nil when there is none.
+// damageBelow returns the first damage below an offset, or nil.
 func (q *Quorum) damageBelow(end int64) (damage *record.CorruptError, err error) {
 	var buf []byte
 	for offset := q.log.StartOffset(); offset < end; {
@@ -53,7 +53,7 @@ func (q *Quorum) damageBelow(end int64) (damage *record.CorruptError, err error)
 		for rest := buf; len(rest) > 0; {
 			h, _, more, err := record.NextEntry(rest)
 			if err != nil {
-				break // cut by the size of the read
+				break // the read ended inside this batch
 			}
 			next, rest = h.NextOffset(), more
 		}

@@ -7,17 +7,15 @@ import (
 	"time"
 )
 
-// snapshotState is what there is of snapshots.
+// snapshotState tracks the existing snapshots and when the next one is due.
 type snapshotState struct {
 	list       []SnapshotID // oldest first
-	bytesSince int64        // of the log behind the newest one
-	takenAt    time.Time    // or when the quorum was opened
+	bytesSince int64        // log bytes after the newest snapshot
+	takenAt    time.Time    // time of the last snapshot, or of Open
 }
 
-// MaybeSnapshot takes a snapshot when enough was written, or enough time has
-// passed, since the last one; and then lets go of what snapshots and log are too
-// old or too much. The scheduler calls it now and then. It returns the snapshot
-// taken, false when none was due.
+// MaybeSnapshot takes a snapshot if enough bytes or time have accumulated, and then applies retention to the snapshots
+// and the log. It reports whether it took a snapshot. The broker calls it periodically.
 func (q *Quorum) MaybeSnapshot() (SnapshotID, bool, error) {
 	<-q.turn
 	defer func() { q.turn <- struct{}{} }()
@@ -64,8 +62,8 @@ func (q *Quorum) snapshot(now time.Time) (SnapshotID, bool, error) {
 	return id, true, nil
 }
 
-// clean removes the oldest snapshots, with the log before the next one, while
-// there are two and all together are too large, or the oldest is too old.
+// retain removes the oldest snapshot and the log before the next one, as long as the total size or the snapshot's age
+// exceeds its limit. It always keeps the newest snapshot.
 func (q *Quorum) clean(now time.Time) error {
 	for len(q.snapshots.list) > 1 {
 		tooMuch, err := q.tooLarge()

@@ -13,18 +13,18 @@ import (
 	"tidemark/vfs"
 )
 
-// maxBatchBytes is the size from which on records go to another batch.
+// maxBatchBytes limits the size of a batch in the log and in snapshots.
 const maxBatchBytes = 8 << 20
 
-// voters is what the log says of the quorum itself, in control records. With
-// kraft.version 0 it says nothing; the voters then stand in quorum-state.
+// voters holds the quorum's membership, as recorded in control records. With kraft.version 0, the voters are stored in
+// quorum-state instead.
 type voters struct {
 	kraftVersion int16
 	list         *record.Voters
-	last         []int32 // those by whom the last leader was elected
+	last         []int32 // the voters in the last leader change
 }
 
-// note takes up a control record.
+// note applies a control record.
 func (v *voters) note(m record.ControlMessage) {
 	switch m := m.(type) {
 	case record.KRaftVersion:
@@ -39,7 +39,7 @@ func (v *voters) note(m record.ControlMessage) {
 	}
 }
 
-// messages are the control records that say it again.
+// messages returns the control records that recreate this state.
 func (v *voters) messages() []record.ControlMessage {
 	if v.kraftVersion == 0 {
 		return nil
@@ -51,11 +51,10 @@ func (v *voters) messages() []record.ControlMessage {
 	return list
 }
 
-// snapshotContent is what a snapshot file holds.
 type snapshotContent struct {
 	image  *metadata.Image // positioned by the caller
 	voters voters
-	// lastTimestampMs is the append time of the last record of the log in it.
+	// lastTimestampMs is the append time of the last log record that the snapshot covers.
 	lastTimestampMs int64
 	records         []metadata.Record
 }
@@ -66,14 +65,14 @@ type snapshotContent struct {
 //	batches of metadata records
 //	control batch: snapshot footer
 //
-// A file that is damaged or has no footer is a *record.CorruptError.
+// If the file is damaged or has no footer, it returns a *record.CorruptError.
 func readSnapshot(fsys vfs.FS, name string) (*snapshotContent, error) {
 	return (&snapshotReader{name: name}).read(fsys)
 }
 
 type snapshotReader struct {
 	name     string
-	maxBatch int               // as MaxBatchBytes of a scanner
+	maxBatch int               // see record.Scanner.MaxBatchBytes
 	unknown  func(error) error // see eachRecord
 
 	scan           *record.Scanner
@@ -126,7 +125,7 @@ func (r *snapshotReader) batch() error {
 	}, r.unknown)
 }
 
-// at is the image, positioned at the end of a snapshot of that id.
+// at returns the image, positioned at the end of the snapshot id.
 func (c *snapshotContent) at(id SnapshotID) *metadata.Image {
 	d := metadata.NewDelta(c.image)
 	d.Advance(id.EndOffset-1, id.Epoch, c.lastTimestampMs)
@@ -158,9 +157,8 @@ func (r *snapshotReader) control(m record.ControlMessage) error {
 	return nil
 }
 
-// eachRecord calls one of the functions for each record of a batch. Control
-// records of an unknown type are passed over. A record of metadata that cannot be
-// decoded is an error, and when unknown is given what that makes of it.
+// eachRecord calls control or data for each record of a batch, and skips control records of unknown types. If a
+// metadata record cannot be decoded, eachRecord fails, unless unknown is set and returns nil for the error.
 func eachRecord(entry []byte, control func(record.ControlMessage) error, data func(metadata.Record) error,
 	unknown func(error) error) error {
 	it, err := record.NewIterator(entry, record.IterOptions{})
@@ -253,11 +251,10 @@ func (w *snapshotWriter) records(records iter.Seq[metadata.Record]) error {
 	return w.write(b.Bytes())
 }
 
-// recordOverhead bounds what a record adds to its value in a batch.
+// recordOverhead is an upper bound for the bytes that a record needs besides its value.
 const recordOverhead = 32
 
-// writeSnapshot writes a snapshot file whole or not at all. lastMs is the append
-// time of the last record of the log in it.
+// writeSnapshot writes a snapshot file atomically. lastMs is the append time of the last log record that it covers.
 func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time.Time, v voters,
 	records iter.Seq[metadata.Record]) error {
 	part := name + ".part"
@@ -293,7 +290,7 @@ func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time
 	return nil
 }
 
-// snapshotMode is read-only for a snapshot, as Kafka freezes it.
+// snapshotMode returns Kafka's permissions: snapshots are read-only, but the bootstrap file is not.
 func snapshotMode(name string) os.FileMode {
 	if filepath.Base(name) == BootstrapFile {
 		return 0o644

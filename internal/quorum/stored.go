@@ -15,12 +15,11 @@ import (
 	"tidemark/vfs"
 )
 
-// ReadImage reads the metadata log in a log directory, as a start would replay it: the newest snapshot that can be
-// read, and the log behind it. Nothing is changed. A last batch that is cut off, as a kill leaves it, is passed over.
+// ReadImage replays the newest readable snapshot and the log after it, without changing any file. It ignores an
+// incomplete last batch, which a kill can leave.
 //
-// The error says why the image is not all that the directory holds; the image, which is never nil, then has what comes
-// before, and lacks records that this version does not know. The error wraps fs.ErrNotExist where there is no metadata
-// log at all.
+// The image is never nil. An error explains why the image is incomplete: it ends before the problem, or lacks records
+// that this version does not know. If there is no metadata log, the error wraps fs.ErrNotExist.
 func ReadImage(fsys vfs.FS, logDir string) (*metadata.Image, error) {
 	r := storedReader{fs: fsys, dir: filepath.Join(logDir, folder), loader: metadata.NewLoader(metadata.NewImage())}
 	err := r.read()
@@ -30,12 +29,12 @@ func ReadImage(fsys vfs.FS, logDir string) (*metadata.Image, error) {
 	return r.loader.Publish().Image(), err
 }
 
-// storedReader replays the files of a metadata log that nobody may change.
+// storedReader replays a metadata log without opening it for writing.
 type storedReader struct {
 	fs      vfs.FS
 	dir     string
 	loader  *metadata.Loader
-	next    int64 // offset of the next record that is wanted
+	next    int64 // offset of the next record to replay
 	unknown error // the first record that could not be decoded
 }
 
@@ -73,7 +72,7 @@ func (r *storedReader) read() error {
 	return nil
 }
 
-// snapshot begins with the newest snapshot that can be read; the error tells of newer ones.
+// snapshot loads the newest readable snapshot. It returns the errors of the newer snapshots.
 func (r *storedReader) snapshot(list []SnapshotID) (damaged error) {
 	for _, id := range slices.Backward(list) {
 		reader := snapshotReader{name: filepath.Join(r.dir, id.FileName()), maxBatch: maxBatchBytes, unknown: r.passOver}
@@ -87,7 +86,7 @@ func (r *storedReader) snapshot(list []SnapshotID) (damaged error) {
 	return damaged
 }
 
-// passOver notes the first record of a newer Kafka.
+// skipUnknown remembers the first record from a newer Kafka and lets the replay continue.
 func (r *storedReader) passOver(err error) error {
 	if r.unknown == nil {
 		r.unknown = fmt.Errorf("%s: %w", r.dir, err)
@@ -95,7 +94,7 @@ func (r *storedReader) passOver(err error) error {
 	return nil
 }
 
-// segment replays what is wanted of one segment.
+// segment replays one segment from r.next on.
 func (r *storedReader) segment(name string, last bool) error {
 	return r.batches(name, last, func(h record.Header, entry []byte) error {
 		if h.LastOffset < r.next {
@@ -110,7 +109,7 @@ func (r *storedReader) segment(name string, last bool) error {
 	})
 }
 
-// batches calls a function for each sound batch of a file. In the last segment the end may be cut off.
+// batches calls each for the batches of a file, up to the first bad one. Only the last segment may end inside a batch.
 func (r *storedReader) batches(name string, last bool, each func(h record.Header, entry []byte) error) error {
 	f, err := r.fs.Open(name)
 	if err != nil {

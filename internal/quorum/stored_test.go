@@ -11,12 +11,12 @@ import (
 	"tidemark/vfs"
 )
 
-// TestReadImage reads what Kafka wrote, with and without its snapshots, and changes nothing.
+// ReadImage reads Kafka's files, with and without snapshots, and changes nothing.
 func TestReadImage(t *testing.T) {
 	for _, tt := range []struct {
 		from, to  string
 		topics    int
-		snapshots bool // can be done without
+		snapshots bool // the snapshots are not needed
 	}{
 		{filepath.Join(golden.Load(t, "13-data").Path, "data"), "/data", 4, false},
 		{"../metadata/testdata/restarts", "/data/" + folder, 2, true},
@@ -45,8 +45,8 @@ func TestReadImage(t *testing.T) {
 	}
 }
 
-// TestReadImageAsAStart compares the image with that of the quorum which wrote it: with snapshots, without, and with a
-// batch that a kill cut off.
+// ReadImage returns the image of the quorum that wrote the files, with or without snapshots or an incomplete last
+// batch.
 func TestReadImageAsAStart(t *testing.T) {
 	fsys := vfs.NewMem()
 	q := mustOpen(t, testOptions(fsys, newClock()))

@@ -15,15 +15,14 @@ import (
 	"tidemark/vfs"
 )
 
-// Door is where commands are handed in.
+// Door accepts commands that change the metadata.
 type Door interface {
 	// Submit decides a command for principal and returns its result once the
 	// image with the change is published.
 	Submit(ctx context.Context, cmd controller.Command, principal auth.Principal) (any, error)
 }
 
-// Ask submits a command whose result is an R, as the command's documentation
-// names it.
+// Ask submits a command and returns its result as an R. Each command documents its result type.
 func Ask[R any](ctx context.Context, door Door, cmd controller.Command, principal auth.Principal) (R, error) {
 	result, err := door.Submit(ctx, cmd, principal)
 	if err != nil {
@@ -33,16 +32,14 @@ func Ask[R any](ctx context.Context, door Door, cmd controller.Command, principa
 	return result.(R), nil
 }
 
-// Submit implements [Door]. It blocks while other commands are decided, and
-// while the log is synced. The error is a *[controller.Error] when the command
-// was refused, wraps ErrFailed or ErrClosed, wraps commitlog.ErrDiskFull when
-// it may succeed later, or is that of ctx: the command was then not looked at.
-// A command that was begun is carried through.
+// Submit implements [Door]. It blocks while other commands run and while the log is synced. ctx can cancel only the
+// wait; a command that has started runs to its end. On a full disk, Submit accepts only topic deletions and the
+// commands of a start or stop.
 //
-// On a full disk only deletions of topics are taken, and what a start and a stop have to say.
+// The principal is not checked here, because handlers ask the authorizer. A remote controller would need it.
 //
-// The principal is not judged here: handlers ask the authorizer. It goes along
-// for the day when the controller is another node.
+// Errors: *[controller.Error] if the command is refused; commitlog.ErrDiskFull if it may succeed later; ErrFailed;
+// ErrClosed; the error of ctx.
 func (q *Quorum) Submit(ctx context.Context, cmd controller.Command, _ auth.Principal) (any, error) {
 	result, full, err := q.submit(ctx, cmd)
 	if _, deletion := cmd.(controller.DeleteTopics); deletion && full && err == nil {
@@ -51,7 +48,7 @@ func (q *Quorum) Submit(ctx context.Context, cmd controller.Command, _ auth.Prin
 	return result, err
 }
 
-// submit decides a command. full says that its records are in memory only.
+// submit runs a command. If full is true, its records are only in memory.
 func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any, full bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, false, err
@@ -79,7 +76,7 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 	return result, q.unwritten.disk != nil, err
 }
 
-// take decides a command, appends its records and publishes what they lead to.
+// execute decides a command, appends its records and publishes the new image.
 func (q *Quorum) take(cmd controller.Command) (any, error) {
 	d, err := q.decide(cmd)
 	if err != nil {
@@ -116,8 +113,8 @@ func (q *Quorum) take(cmd controller.Command) (any, error) {
 	}
 }
 
-// reload forgets what was replayed and did not get into the log, and publishes what did of a decision of several
-// batches.
+// reload resets the metadata in memory to match the log after a failed append. If some batches of the command reached
+// the log, it publishes them.
 func (q *Quorum) reload() error {
 	before := q.Image()
 	q.loader = metadata.NewLoader(before)
@@ -136,7 +133,6 @@ func (q *Quorum) decide(cmd controller.Command) (controller.Decision, error) {
 		controller.State{Image: q.Image(), NextOffset: q.log.EndOffset(), Random: q.o.Random}, cmd)
 }
 
-// commit appends a decision and publishes what it leads to.
 func (q *Quorum) commit(d controller.Decision) error {
 	if err := q.append(d); err != nil {
 		return err
@@ -145,8 +141,7 @@ func (q *Quorum) commit(d controller.Decision) error {
 	return nil
 }
 
-// append replays the records of a decision, which nobody sees yet, writes them
-// and makes them durable.
+// append replays, writes and syncs the records of a decision, but does not publish them.
 func (q *Quorum) append(d controller.Decision) error {
 	for len(d.Records) > 0 {
 		batch, n, err := q.encode(d)
@@ -161,8 +156,7 @@ func (q *Quorum) append(d controller.Decision) error {
 	return nil
 }
 
-// encode makes one batch of the first records of a decision and says of how
-// many.
+// encode builds a batch from as many records of a decision as fit, and returns their number.
 func (q *Quorum) encode(d controller.Decision) (record.Batch, int, error) {
 	b := record.NewBuilder(q.batchOptions())
 	now := q.o.Clock().UnixMilli()
@@ -192,8 +186,8 @@ func (q *Quorum) batchOptions() record.BuilderOptions {
 	return o
 }
 
-// appendLeaderChange writes the batch that begins an epoch. Voters that are
-// known from a snapshot alone go into the log with it.
+// appendLeaderChange writes the first batch of an epoch. If the log is empty, the batch also repeats the voters from
+// the snapshot.
 func (q *Quorum) appendLeaderChange() error {
 	self := []record.Voter{{ID: q.o.NodeID}}
 	messages := []record.ControlMessage{record.LeaderChange{LeaderID: q.o.NodeID, Voters: self, GrantingVoters: self}}
@@ -207,9 +201,8 @@ func (q *Quorum) appendLeaderChange() error {
 	return q.appendBatch(batch)
 }
 
-// appendBatch replays one batch, by the code that replays the log at the start,
-// then appends it and makes it durable: what does not replay never gets into the
-// log, and no batch follows one that is not on the disk (see checkInside).
+// appendBatch replays a batch before appending it, so that the log never holds a batch that a start cannot replay. It
+// syncs every batch, because refuseDamage relies on that.
 func (q *Quorum) appendBatch(batch record.Batch) error {
 	h := batch.Header()
 	if err := q.replayBatch(h, batch); err != nil {
@@ -237,10 +230,9 @@ type subscriber struct {
 	f func(*metadata.Delta, *metadata.Image)
 }
 
-// Subscribe calls f with all there is, as a change from nothing, and then with
-// every change, in order and before the command that made it is answered. f runs
-// on the goroutine of the command: it must be quick and must not call Submit.
-// After cancel returned, f is not called any more.
+// Subscribe calls f with the whole image as a delta, and then with every change, in order and before Submit returns. f
+// runs on the command's goroutine, so it must be quick and must not call Submit. After cancel returns, f is not called
+// again.
 func (q *Quorum) Subscribe(f func(d *metadata.Delta, i *metadata.Image)) (cancel func()) {
 	<-q.turn
 	defer func() { q.turn <- struct{}{} }()
@@ -270,5 +262,5 @@ func (q *Quorum) Err() error {
 	return q.failure
 }
 
-// IsFailure reports whether err says that the quorum can do no more.
+// IsFailure reports whether err means that the quorum has failed or is closed.
 func IsFailure(err error) bool { return errors.Is(err, ErrFailed) || errors.Is(err, ErrClosed) }

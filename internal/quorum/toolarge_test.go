@@ -12,7 +12,7 @@ import (
 	"tidemark/vfs"
 )
 
-// A command whose records do not fit into a batch is refused, with ValidateOnly too, and the next ones are decided.
+// A command that does not fit into a batch is refused, even with ValidateOnly. Later commands still work.
 func TestCommandTooLargeForABatch(t *testing.T) {
 	q := mustOpen(t, testOptions(vfs.NewMem(), newClock()))
 	defer mustClose(t, q)

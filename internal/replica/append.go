@@ -106,9 +106,9 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 }
 
 // AppendFetched appends batches fetched from the leader without changing them, and adopts the leader's high watermark
-// and log start offset as far as the log reaches.
+// and log start offset as far as the log reaches. It is kept for replication; no fetcher calls it yet.
 //
-// Errors: ErrNotLeader when this broker leads the partition itself; those of commitlog.Log.AppendFetched.
+// Errors: ErrNotLeader if this broker leads the partition; the errors of commitlog.Log.AppendFetched.
 func (p *Partition) AppendFetched(batches []byte, leaderHighWatermark, leaderLogStart int64) error {
 	err := p.appendFetched(batches, leaderHighWatermark, leaderLogStart)
 	if err == nil {
@@ -142,9 +142,9 @@ func (p *Partition) appendFetched(batches []byte, leaderHighWatermark, leaderLog
 	return nil
 }
 
-// TruncateDiverging cuts a follower's log at the point where it differs from the leader's. diverging is the leader's
-// answer: its largest epoch that is not above the follower's last one, and the end of that epoch. The result is the new
-// log end offset, where the next fetch starts.
+// TruncateDiverging truncates a follower's log where it differs from the leader's. diverging is the leader's answer:
+// its largest epoch that is not above the follower's last one, and the end of that epoch. The result is the new log end
+// offset, where the next fetch starts.
 func (p *Partition) TruncateDiverging(diverging EpochEnd) (int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -170,8 +170,8 @@ func (m *Manager) config(a *applying, topic string) TopicConfig {
 	return c
 }
 
-// createAll makes or finds the logs of the partitions that are new to the manager, all together. Those of the first
-// image are known to the cluster already: one whose log directory is offline must not be made again in another.
+// createAll creates or finds the logs of all partitions that are new to the manager. The partitions of the first image
+// existed before this start, so if their log directory is offline, they must not be created in another one.
 func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 	a.created = map[checkpoint.TopicPartition]logdir.Created{}
 	var all []logdir.New
@@ -189,7 +189,7 @@ func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 		made := make([]logdir.Created, len(some))
 		if m.ending.Load() {
 			for i := range made {
-				made[i].Err = logdir.ErrNoDirectory // the next start makes them
+				made[i].Err = logdir.ErrNoDirectory // the next start creates them
 			}
 		} else {
 			made = m.opts.Dirs.CreateAll(some)
@@ -288,7 +288,7 @@ func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, e
 	return p, nil
 }
 
-// createAgain is the time between attempts to create a log on a full disk.
+// createRetryInterval is the time between attempts to create a log on a full disk.
 const createAgain = 2 * time.Second
 
 // createLater schedules another attempt to create a log if the first one failed because the disk was full.

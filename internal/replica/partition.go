@@ -230,7 +230,7 @@ func (p *Partition) setHighWatermark(log *commitlog.Log, mark int64) {
 	log.UpdateHighWatermark(mark)
 }
 
-// reported records a follower's log end offset.
+// updateFollower records a follower's log end offset.
 func (p *Partition) reported(replica int32, logEnd int64) {
 	p.hwMu.Lock()
 	f := p.followers[replica]

@@ -180,8 +180,7 @@ func produceSmall(t *testing.T, p *Partition, n int) {
 	}
 }
 
-// TestDeleteRecordsGoesByThePolicy: only a topic that is compacted and nothing else keeps its records. Without any
-// policy this is the one way to free space.
+// DeleteRecords is refused only if the policy is compact alone. With an empty policy, it is the only way to free space.
 func TestDeleteRecordsGoesByThePolicy(t *testing.T) {
 	for _, c := range []struct {
 		policy commitlog.CleanupPolicy

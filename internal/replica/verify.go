@@ -27,11 +27,11 @@ type Verification struct {
 // it forgets idle producers, after producer.id.expiration.ms.
 const maxVerifications = 10_000
 
-// verifications are those of a partition, by producer id.
+// verifications holds a partition's pending verifications.
 type verifications struct {
 	byID  map[int64]*Verification
-	byAge []*Verification // oldest first, with some that are over
-	some  atomic.Bool     // there are any; for those who do not hold the lock
+	byAge []*Verification // oldest first; may include finished verifications
+	some  atomic.Bool     // byID is not empty; readable without the lock
 }
 
 func (v *verifications) add(one *Verification) {

@@ -27,7 +27,7 @@ func marker(t *testing.T, id int64, epoch int16) []byte {
 	return b
 }
 
-// verifying is a partition that wants transactions verified, led by this broker.
+// verifying returns a leader partition that requires verified transactions.
 func verifying(t *testing.T) *Partition {
 	p := testPartition(t, commitlog.DefaultConfig())
 	lead(t, p, 0, self)
@@ -83,7 +83,7 @@ func TestATransactionBeginsOnlyWhenVerified(t *testing.T) {
 func TestAnAnswerThatIsOutOfDateOpensNoTransaction(t *testing.T) {
 	p := verifying(t)
 	v := begin(t, p, 7, 0, 0, false)
-	appendMarker(t, p, 7, 0) // of a transaction that was ended meanwhile
+	appendMarker(t, p, 7, 0) // the transaction ended in the meantime
 	if err := appendVerified(p, transactional(t, 7, 0, 0), v); !errors.Is(err, commitlog.ErrInvalidTxnState) {
 		t.Errorf("%v, want the append refused", err)
 	}
@@ -96,8 +96,8 @@ func TestAnAnswerThatIsOutOfDateOpensNoTransaction(t *testing.T) {
 	}
 }
 
-// The end of a transaction is answered before its markers are written: the marker may come while the next transaction
-// is being verified. Under transactions v2 it has the next one's epoch.
+// EndTxn is answered before the markers are written, so a marker may arrive while the next transaction is being
+// verified. Under transactions v2, the marker has the epoch of that next transaction.
 func TestTheMarkerBeforeDoesNotEndAVerificationUnderTransactionsV2(t *testing.T) {
 	p := verifying(t)
 	if err := appendVerified(p, transactional(t, 7, 0, 0), begin(t, p, 7, 0, 0, true)); err != nil {
@@ -201,7 +201,7 @@ func TestTheOldestVerificationMakesRoom(t *testing.T) {
 	}
 }
 
-// A batch outside a transaction waits for the lowest that is being verified, too.
+// A non-transactional batch must not overtake a batch that is being verified either.
 func TestVerificationHoldsUpPlainBatches(t *testing.T) {
 	p := verifying(t)
 	begin(t, p, 7, 0, 3, false)

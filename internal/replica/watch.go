@@ -53,7 +53,7 @@ type parked struct {
 	ready      func() bool
 	done       func(expired bool)
 	onWake     func()
-	ending     *atomic.Bool // of the manager: the wait is over
+	ending     *atomic.Bool // set by Manager.EndWaits
 
 	mu       sync.Mutex // serialises ready; guards finished
 	finished bool
@@ -93,7 +93,7 @@ func (op *parked) moved() {
 	}
 }
 
-// over ends the operation if it need not, or may not, wait any longer. The caller holds mu.
+// tryFinish ends the operation if it is ready or the broker is stopping. The caller holds mu.
 func (op *parked) over() bool {
 	ready := op.ready()
 	if !ready && !op.ending.Load() {
@@ -104,7 +104,7 @@ func (op *parked) over() bool {
 	return true
 }
 
-// EndWaits ends the time of all parked operations, and of those to come: the broker stops.
+// EndWaits expires all current and future parked operations. The broker calls it when it stops.
 func (m *Manager) EndWaits() {
 	m.ending.Store(true)
 	for _, p := range m.Partitions() {

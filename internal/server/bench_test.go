@@ -72,7 +72,7 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-// A produce frame: parsed, answered.
+// Parses and answers a produce frame.
 func BenchmarkProduceFrame(b *testing.B) {
 	for _, size := range []int{1 << 10, 100 << 10, 1 << 20} {
 		b.Run(fmt.Sprint("bytes=", size), func(b *testing.B) {

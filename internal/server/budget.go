@@ -6,15 +6,15 @@ import (
 	"sync"
 )
 
-// budget limits the request bytes that all connections hold together. It grants a claim as a whole, in the order of
-// arrival. If nothing else is held, it grants a claim above the limit too, because a frame of any permitted size must
-// get through.
+// budget limits the request bytes that all connections hold together. It grants whole reservations in the order of
+// arrival. If nothing else is held, it also grants a reservation above the limit, because a frame of any permitted size
+// must get through.
 type budget struct {
 	limit int64 // 0 or less: no limit
 
 	mu      sync.Mutex
 	used    int64
-	waiting list.List // of *claim
+	waiting list.List // of *reservation
 }
 
 type claim struct {
@@ -41,7 +41,7 @@ func (b *budget) acquire(ctx context.Context, n int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
-	case <-c.granted: // at the same moment
+	case <-c.granted: // granted just as ctx ended
 		b.put(n)
 	default:
 		b.waiting.Remove(e)
@@ -66,7 +66,7 @@ func (b *budget) fits(n int64) bool {
 	return b.limit <= 0 || b.used == 0 || b.used+n <= b.limit
 }
 
-// grant serves the waiting claims in order.
+// grant serves the waiting reservations in order.
 func (b *budget) grant() {
 	for e := b.waiting.Front(); e != nil; e = b.waiting.Front() {
 		c := e.Value.(*claim)

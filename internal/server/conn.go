@@ -32,22 +32,22 @@ type conn struct {
 	ctx      context.Context // ends when the connection does
 	cancel   context.CancelFunc
 	frames   frameReader
-	socket   *socket     // nil if package net does as well
-	out      *partWriter // for write
-	taken    []*exchange // for the reader
+	socket   *socket     // nil: read through package net
+	out      *partWriter // used by the goroutine that set writing
+	taken    []*exchange // scratch space of the reader
 	wakeups  atomic.Uint64
 
-	wakeWriter chan struct{} // the oldest exchange was answered, or an end came
-	wakeReader chan struct{} // there is room for another request, or an end came
+	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
+	wakeReader chan struct{} // there is room for another request, or the connection is ending
 
 	draining atomic.Bool  // read no more
-	used     atomic.Int64 // when a request last came or was answered, in nanoseconds since 1970
+	used     atomic.Int64 // time of the last request or response, in Unix nanoseconds
 	surplus  bool         // closed because there are too many; under Server.mu
 
 	mu         sync.Mutex
 	head, tail *exchange // requests in arrival order
 	inFlight   int
-	dispatched *exchange // the one whose handler the reader has called and that has not returned
+	dispatched *exchange // the exchange whose handler is running on the reader's goroutine
 	writing    bool      // the reader or the writer writes responses
 	drained    bool      // no more requests will be pushed
 	closing    bool      // a response that closes the connection is on its way
@@ -185,7 +185,7 @@ func (c *conn) waitForRoom() error {
 		if c.draining.Load() {
 			return errDraining
 		}
-		if closing { // Kafka does not look at a request either before the one ahead is answered
+		if closing { // Kafka would never read the next request either, because it answers one at a time
 			<-c.ctx.Done()
 			return c.ctx.Err()
 		}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestMoreConnectionsThanDescriptors closes connections for which there is no descriptor at once, says so in one line,
-// and takes others when there is room again.
+// Connections above the descriptor limit are closed at once, with one log line. New connections are accepted when
+// descriptors are free again.
 func TestMoreConnectionsThanDescriptors(t *testing.T) {
 	s := start(t, echo, func(o *Options) { o.Limits.Descriptors = 2 })
 	first := s.dial(t)
@@ -30,7 +30,7 @@ func TestMoreConnectionsThanDescriptors(t *testing.T) {
 	s.dial(t).expect(1, "room again")
 }
 
-// scarceListener has no descriptor for its first calls.
+// scarceListener fails its first calls for lack of descriptors.
 type scarceListener struct {
 	net.Listener
 	lacks atomic.Int32
@@ -43,7 +43,7 @@ func (l *scarceListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// TestAcceptWithoutDescriptors makes one free and goes on at once; without any it waits before it tries again.
+// If Spare frees a descriptor, Serve retries at once. Otherwise it waits first.
 func TestAcceptWithoutDescriptors(t *testing.T) {
 	var spared, slept atomic.Int32
 	s := start(t, echo, func(o *Options) {

@@ -1,25 +1,20 @@
-// Package server accepts connections, cuts their bytes into requests and writes
-// the answers back in order. It knows a [protocol.Handler] and nothing of what
-// is above.
+// Package server accepts connections, splits their bytes into requests and writes the responses in order. It depends
+// only on a [protocol.Handler].
 //
-// Each connection has two goroutines. The reader takes one frame after the
-// other and calls the handler; the writer sends responses in the order of their
-// requests, however late each is answered. A request that waits (a parked
-// fetch) has no goroutine and no timer of its own, and causes no wake-up.
+// Each connection has two goroutines. The reader reads frames, calls the handler and writes responses that are ready at
+// once. The writer sends later responses in the order of their requests. A waiting request, such as a parked fetch,
+// needs no goroutine or timer here and causes no wake-up.
 //
-// Everything is bounded: the size of a frame, the memory that a frame may take
-// before its bytes have arrived, requests in flight per connection, request
-// bytes of all connections together, connections in total and per address, how
-// fast new ones may come, and reads of file pages that are not in memory.
+// Every resource has a limit: the size of a frame, its memory before its bytes have arrived, requests in flight per
+// connection, request bytes of all connections, connections in total and per address, the rate of new connections, and
+// concurrent reads from disk.
 //
-// A response may hold ranges of files. Those in memory go to the socket through
-// pipes or by sendfile, at explicit positions; cold ones are read into buffers first, a
-// bounded number at a time, so that a slow disk does not hold up connections
-// that need nothing of it.
+// A response may contain file ranges. Cached ranges go to the socket through pipes or sendfile, at explicit positions.
+// Cold ranges are first read into buffers, a limited number at a time, so that a slow disk does not delay connections
+// that do not need it.
 //
-// Locks: Server.mu and conn.mu are never held together, nor while the handler or
-// a Release function runs; that of the limits may be taken under Server.mu.
+// Locks: Server.mu and conn.mu are never held together, or while the handler or a Release function runs. limits.mu may
+// be taken under Server.mu.
 //
-// Source: Apache Kafka 4.3.1 SocketServer, KIP-612; its reactions to bad frames
-// and to limits were measured.
+// Source: Apache Kafka 4.3.1 SocketServer, KIP-612. Kafka's reactions to bad frames and to limits were measured.
 package server

@@ -114,8 +114,7 @@ func TestFileShared(t *testing.T) {
 	wg.Wait()
 }
 
-// A file that became shorter after its size was sent leaves nothing to do but
-// to close the connection.
+// If a file shrinks after its size was sent, the server can only close the connection.
 func TestShortFile(t *testing.T) {
 	f, data := randomFile(t, 1<<20)
 	end := int64(len(data))
@@ -135,7 +134,7 @@ func TestShortFile(t *testing.T) {
 	}
 }
 
-// blockedFile does not give its bytes until told to.
+// blockedFile blocks reads until the test releases it.
 type blockedFile struct {
 	memoryFile
 	reading, proceed chan struct{}
@@ -147,7 +146,7 @@ func (f blockedFile) ReadAt(p []byte, pos int64) (int, error) {
 	return f.memoryFile.ReadAt(p, pos)
 }
 
-// A read that takes its time holds up its own connection only.
+// A slow read delays only its own connection.
 func TestSlowDisk(t *testing.T) {
 	slow := blockedFile{memoryFile{data: []byte("data")}, make(chan struct{}), make(chan struct{})}
 	s := fileServer(t, []protocol.Parts{

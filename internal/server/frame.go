@@ -22,14 +22,14 @@ const (
 	firstChunk = 16 << 10
 	// nextChunk is the step in which memory grows for a frame that is larger than any before on this connection.
 	nextChunk = 64 << 10
-	// maxTrusted is the size up to which a frame is given all its memory at
-	// once when the connection has completed one as large before.
+	// A frame of up to maxUpfront bytes gets all its memory at once if the connection has already completed a frame of
+	// that size.
 	maxTrusted = 2 << 20
 )
 
 var errTruncated = errors.New("connection ended inside a frame")
 
-// oversizedError is a size that is negative or above the limit.
+// oversizedError reports a frame size that is negative or above the limit.
 type oversizedError struct{ size, limit int32 }
 
 func (e *oversizedError) Error() string {
@@ -39,7 +39,7 @@ func (e *oversizedError) Error() string {
 	return fmt.Sprintf("frame of %d bytes, the limit is %d", e.size, e.limit)
 }
 
-// otherProtocol says what came in the place of a size, by its first four bytes; "" when they may be one.
+// otherProtocol returns advice if the four size bytes look like the start of TLS or HTTP, and "" otherwise.
 func otherProtocol(size int32) string {
 	head := string(binary.BigEndian.AppendUint32(nil, uint32(size)))
 	switch {
@@ -52,9 +52,8 @@ func otherProtocol(size int32) string {
 	}
 }
 
-// frameReader cuts a stream into frames. The memory it takes for a frame is at
-// most twice the bytes that have arrived of it, plus firstChunk+nextChunk, or
-// for a frame up to maxTrusted no more than an earlier one of the connection.
+// frameReader splits a stream into frames. A forged size must not reserve much memory, so a frame gets at most twice
+// the bytes that have arrived, plus firstChunk+nextChunk. See maxUpfront for the exception.
 type frameReader struct {
 	in      *bufio.Reader
 	limit   int32
@@ -63,10 +62,10 @@ type frameReader struct {
 	inside  bool // between the first byte of a frame and its last
 }
 
-// next reads a frame, without its size. The caller frees the buffer and gives
-// its length back to the budget. Errors: io.EOF between frames, errTruncated,
-// *oversizedError, that of ctx, those of the stream. After a timeout between
-// frames it may be called again.
+// next reads a frame and strips its size. The caller must free the buffer and release its length from the budget. After
+// a timeout between frames, next may be called again.
+//
+// Errors: io.EOF between frames, errTruncated, *oversizedError, and the errors of ctx and the stream.
 func (r *frameReader) next(ctx context.Context) (*buffer, error) {
 	size, err := r.size()
 	if err != nil {
@@ -135,7 +134,7 @@ func (r *frameReader) body(ctx context.Context, size int) (*buffer, error) {
 	return whole, nil
 }
 
-// collect reads a frame in chunks and puts it together when all has arrived.
+// collect reads a frame in chunks and joins them after the last one has arrived.
 func (r *frameReader) collect(first *buffer, size int) (*buffer, error) {
 	chunks := []*buffer{first}
 	defer func() {

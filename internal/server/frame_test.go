@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 )
 
-// frames is what a stream holds: whole frames, and how it ends.
+// frames returns the complete frames of a stream and the error that ends it.
 func frames(stream []byte, limit int32) (whole [][]byte, end error) {
 	for {
 		if len(stream) == 0 {
@@ -33,8 +33,8 @@ func frames(stream []byte, limit int32) (whole [][]byte, end error) {
 	}
 }
 
-// FuzzFrame reads any stream as frames: the right ones, the right end, and no
-// more memory than twice the stream and a bound, whatever sizes it claims.
+// FuzzFrame checks the frames and the final error of any stream. Whatever sizes the stream announces, memory stays
+// below twice its length plus a constant.
 func FuzzFrame(f *testing.F) {
 	f.Add(request(1, 2, 3), false)
 	f.Add(append(request(1), request(2, 1, 2)[:7]...), true)
@@ -78,8 +78,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// A frame larger than the connection is trusted with is put together from
-// chunks without more memory than twice its size.
+// A frame that is assembled from chunks needs at most twice its size in memory.
 func TestFrameMemory(t *testing.T) {
 	const n = 30 << 20
 	for _, sent := range []int{n, n / 2, 1000} {
@@ -153,7 +152,7 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// waitFor waits until n claims wait.
+// waitFor blocks until n reservations are waiting.
 func waitFor(t *testing.T, b *budget, n int) {
 	t.Helper()
 	for {

@@ -19,8 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds what should happen at once; nothing waits that long unless it
-// fails.
+// patience is the timeout for events that should be immediate. Only a failing test waits that long.
 const patience = time.Minute
 
 type handlerFunc func(ctx context.Context, r *protocol.Request, reply func(protocol.Response))
@@ -43,7 +42,7 @@ func everything() *protocol.Table {
 	return protocol.NewTable(protocol.Wide, all)
 }
 
-// events are what a server told its metrics and its log.
+// events records a server's metrics and log lines.
 type events struct {
 	noMetrics
 	mu      sync.Mutex

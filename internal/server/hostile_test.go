@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Bad bytes end the connection they came on, with one line in the log, and
-// nothing else. What Kafka 4.3.1 does was measured: it closes the connection in
+// Bad bytes close only their own connection and cause one log line. Kafka 4.3.1 was measured to close the connection in
 // each of these cases.
 func TestHostileBytes(t *testing.T) {
 	random := make([]byte, 300)
@@ -17,7 +16,7 @@ func TestHostileBytes(t *testing.T) {
 	for i := range random {
 		random[i] = byte(r.IntN(256))
 	}
-	copy(random, frame(random[4:]...)) // a true size, so that the rest is looked at
+	copy(random, frame(random[4:]...)) // a valid size, so that the rest is parsed
 	size := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 	cases := []struct {
 		name string
@@ -73,7 +72,7 @@ func TestHostileBytes(t *testing.T) {
 	}
 }
 
-// What Kafka 4.3.1 takes although it is not quite right.
+// Kafka 4.3.1 accepts these slightly malformed frames.
 func TestLenientFrames(t *testing.T) {
 	s := start(t, echo, nil)
 	c := s.dial(t)
@@ -87,8 +86,8 @@ func TestLenientFrames(t *testing.T) {
 	}
 }
 
-// ApiVersions in a version that nobody knows is answered in the form of version
-// 0 with error 35 and its own range, and the connection goes on.
+// An unknown version of ApiVersions gets a version 0 response with error 35 and the supported range. The connection
+// stays open.
 func TestUnsupportedApiVersions(t *testing.T) {
 	s := start(t, echo, nil)
 	c := s.dial(t)

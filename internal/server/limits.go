@@ -13,27 +13,27 @@ import (
 // and a negative number admits none. Rates are connections per second; a negative rate admits one connection after
 // another, with the longest delay.
 type Limits struct {
-	// MaxConnections bounds all connections together (max.connections): further ones wait. When there are more, those
-	// that were used least recently are closed.
+	// MaxConnections limits the total (max.connections). Further connections wait. If the total exceeds the limit, the
+	// least recently used connections are closed.
 	MaxConnections int
-	// Descriptors is for how many connections the process has descriptors: further ones are closed at once.
+	// Descriptors is the number of file descriptors available for connections. Further connections are closed at once.
 	Descriptors int
 	// PerListener limits the connections of a listener by its name. A listener without an entry has no limit of its own.
 	PerListener map[string]int
-	// Protected names a listener that MaxConnections and CreationRate do not hold up, though its connections count;
-	// none of them is closed for others. Empty: none is.
+	// Protected optionally names a listener that is exempt from MaxConnections and CreationRate. Its connections count
+	// towards the total, but are never closed to make room.
 	Protected string
-	// PerIP bounds those of one address (max.connections.per.ip): further ones are closed.
-	// PerIPOverrides are exceptions; there 0, too, admits none of the address.
+	// PerIP limits the connections of one address (max.connections.per.ip). Further connections are closed. In
+	// PerIPOverrides, 0 blocks the address.
 	PerIP          int
 	PerIPOverrides map[netip.Addr]int
 
-	// CreationRate bounds new connections of all listeners together (max.connection.creation.rate), those of
-	// CreationRates of a listener by its name: one above is let in later, and holds up those behind it.
+	// CreationRate limits new connections across all listeners (max.connection.creation.rate), and CreationRates per
+	// listener name. A connection above the rate is delayed, and so are the connections after it.
 	CreationRate  int
 	CreationRates map[string]int
-	// IPCreationRate bounds new connections of each address (connection_creation_rate of the quotas of IPs): one above
-	// is closed, after a delay. IPCreationRates are exceptions.
+	// IPCreationRate limits new connections per address (the IP quota connection_creation_rate), unless IPCreationRates
+	// overrides it. A connection above the rate is closed after a delay.
 	IPCreationRate  int
 	IPCreationRates map[netip.Addr]int
 }
@@ -54,7 +54,7 @@ type limits struct {
 	rate          rate
 	listenerRates map[string]*rate
 	ipRates       map[netip.Addr]*rate
-	swept         int64 // when ipRates was last rid of addresses without events
+	swept         int64 // when idle addresses were last removed from ipRates
 }
 
 func newLimits(o *Options) *limits {
@@ -69,8 +69,8 @@ func (l Limits) clone() Limits {
 	return l
 }
 
-// SetLimits puts other limits in force. Of connections above a lower MaxConnections those that were used least recently
-// are closed; a connection that is delayed waits as long as it would have.
+// SetLimits replaces the limits. If there are now too many connections, it closes the least recently used ones. A delay
+// that has already begun does not change.
 func (s *Server) SetLimits(l Limits) {
 	s.limits.set(l)
 	s.closeExcess()
@@ -118,22 +118,20 @@ func (l *limits) excess(r *rate, now int64, bound int) time.Duration {
 	return r.excess(l.windows, now, float64(max(bound, 0)))
 }
 
-// errTooMany refuses a connection whose address has as many as it may.
+// errTooMany refuses a connection whose address has reached its limit.
 var errTooMany = errors.New("too many from its address")
 
 // errNoDescriptors refuses a connection for which the process would need more descriptors.
 var errNoDescriptors = errors.New("the process may not have more files open: raise its limit (ulimit -n)")
 
-// tooFastError refuses a connection whose address makes too many: it is to be closed after a delay.
+// tooFastError refuses a connection whose address exceeds its rate. The caller closes the connection after delay.
 type tooFastError struct{ delay time.Duration }
 
 func (e *tooFastError) Error() string { return "its address makes connections too fast" }
 
-// admit counts a connection that has arrived, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. It
-// waits for room in total; the error is that of ctx when it ends.
-//
-// Kafka: a connection above max.connections is accepted and then waits, one
-// above max.connections.per.ip is closed.
+// admit counts a new connection, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. As in Kafka, a
+// connection above max.connections waits, whereas a connection above max.connections.per.ip is refused. If ctx ends
+// during the wait, admit returns its error.
 func (l *limits) admit(ctx context.Context, listener string, ip netip.Addr) error {
 	for {
 		l.mu.Lock()
@@ -179,7 +177,8 @@ func (l *limits) countLocked(listener string, ip netip.Addr) error {
 	return nil
 }
 
-// hastyLocked counts a connection of an address with a rate of its own. One that comes too soon counts nowhere.
+// ipDelayLocked counts a connection against the rate of its address. If it exceeds that rate, the connection is removed
+// from all rates and the result is positive.
 func (l *limits) hastyLocked(listener string, ip netip.Addr) time.Duration {
 	bound, ok := l.bounds.IPCreationRates[ip]
 	if !ok {

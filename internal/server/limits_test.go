@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestRates compares with what the classes of Kafka 4.3.1 answered: testdata/Rates.java printed it.
+// TestRates compares with the results of Kafka 4.3.1's classes, printed by testdata/Rates.java.
 func TestRates(t *testing.T) {
 	text, err := os.ReadFile("testdata/rates.txt")
 	if err != nil {
@@ -49,7 +49,7 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// limitsAt are limits with a clock that moves only when it is told to.
+// limitsAt returns limits with a clock that only advance moves.
 func limitsAt(bounds Limits) (l *limits, advance func(time.Duration)) {
 	now := time.Unix(1_700_000_000, 0)
 	o := Options{Now: func() time.Time { return now }, Limits: bounds, Windows: defaultWindows}
@@ -58,7 +58,7 @@ func limitsAt(bounds Limits) (l *limits, advance func(time.Duration)) {
 
 var client1, client2 = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 
-// arrivals is how many of n connections at once are not delayed.
+// arrivals returns how many of n simultaneous connections are not delayed.
 func arrivals(l *limits, listener string, n int) (prompt int) {
 	for range n {
 		if l.arrive(listener) == 0 {
@@ -68,8 +68,8 @@ func arrivals(l *limits, listener string, n int) (prompt int) {
 	return prompt
 }
 
-// What a burst was measured to do at Kafka: at 2 a second 20 go through (10 windows count as passed), each of the
-// others waits for at most a second.
+// Measured with Kafka: at 2 connections a second, a burst of 20 passes, because 10 windows count as elapsed. Each
+// further connection waits at most a second.
 func TestCreationRate(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -101,7 +101,7 @@ func TestCreationRate(t *testing.T) {
 	}
 }
 
-// What came before a rate was set counts.
+// Connections count even if they arrived before the rate was set.
 func TestCreationRateChanges(t *testing.T) {
 	l, _ := limitsAt(Limits{})
 	arrivals(l, "A", 30)
@@ -136,7 +136,7 @@ func TestCreationRateOfAddress(t *testing.T) {
 	if l.total != 25 {
 		t.Errorf("%d connections are counted, want 25", l.total)
 	}
-	// Those refused do not count for the broker: 25 of at most 30 at once came.
+	// Refused connections do not count towards the broker's rate, so 25 of a burst of 30 are used.
 	l.set(Limits{CreationRate: 3})
 	if got := arrivals(l, "A", 10); got != 5 {
 		t.Errorf("%d connections more at once, want 5", got)
@@ -148,7 +148,7 @@ func TestCreationRateOfAddress(t *testing.T) {
 	}
 }
 
-// sleeper is a Sleep that notes its times and lasts until it is let go on.
+// sleeper is a Sleep that records its durations and blocks until the test releases it.
 type sleeper struct {
 	mu    sync.Mutex
 	slept []time.Duration
@@ -165,7 +165,7 @@ func (s *sleeper) sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// A connection above the rate, and those behind it, are served later.
+// A connection above the rate is delayed, and so are the connections after it.
 func TestDelayedConnection(t *testing.T) {
 	z := &sleeper{goOn: make(chan struct{})}
 	began := time.Now()
@@ -186,7 +186,7 @@ func TestDelayedConnection(t *testing.T) {
 		t.Errorf("slept for %v, want a second", z.slept)
 	}
 	z.mu.Unlock()
-	s.dial(t) // is delayed when the server is closed
+	s.dial(t) // still delayed when the server closes
 }
 
 // A connection above the rate of its address is closed after the delay.
@@ -202,10 +202,10 @@ func TestRefusedLater(t *testing.T) {
 	z.goOn <- struct{}{}
 	refused.ended()
 	s.SetLimits(Limits{IPCreationRate: -1})
-	s.dial(t) // is about to be closed when the server is
+	s.dial(t) // still waiting for its refusal when the server closes
 }
 
-// With a lower bound those that were used least recently are closed, none of them of the protected listener.
+// Lowering the limit closes the least recently used connections, except on the protected listener.
 func TestSurplusIsClosed(t *testing.T) {
 	s := start(t, echo, nil)
 	var conns []*client

@@ -13,8 +13,8 @@ type Metrics interface {
 	// RequestReceived counts a frame of frameBytes, its 4 bytes of size
 	// included, with a key and version that are served.
 	RequestReceived(key, version int16, frameBytes int)
-	// ResponseSent counts a written frame. took begins when the request had arrived; waited is the part of it in
-	// protocol.Response.
+	// ResponseSent counts a written frame. took is the time since the request arrived, and includes waited, which comes
+	// from protocol.Response.
 	ResponseSent(key, version int16, frameBytes int64, took, waited time.Duration)
 	HandlerPanic(key int16)
 }
@@ -39,7 +39,7 @@ const (
 	ServerClosed                          // the server stopped
 	SurplusConnection                     // there were too many connections
 	TruncatedFrame                        // the client closed it inside a frame
-	StalledFrame                          // a frame began and did not go on
+	StalledFrame                          // the client stopped sending inside a frame
 	OversizedFrame                        // a size above the limit, or negative
 	BadFrame                              // a header or body that does not follow its schema
 	UnsupportedVersion                    // a key and version that are not served
@@ -47,7 +47,7 @@ const (
 	HandlerClosed                         // the handler asked for it
 	HandlerPanicked                       // the handler panicked
 	ShortFile                             // a file range could not be read to its end
-	WriteTimeout                          // the client did not take its responses
+	WriteTimeout                          // the client did not read its responses
 	WriteFailed                           // writing failed otherwise
 	ReadFailed                            // reading failed otherwise
 	reasons                               // their number

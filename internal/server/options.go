@@ -40,9 +40,8 @@ type Options struct {
 	MaxQueuedBytes int64
 	// MaxInFlight limits the unanswered requests of a connection. 0 means 64.
 	MaxInFlight int
-	// IdleTimeout ends a connection that neither sends nor waits for an answer
-	// (connections.max.idle.ms), and one that does not take its answers. 0
-	// means 10 minutes, negative none.
+	// IdleTimeout closes a connection that neither sends nor waits for a response (connections.max.idle.ms), or that does
+	// not read its responses. 0 means 10 minutes, and a negative value means no timeout.
 	IdleTimeout time.Duration
 	// StallTimeout ends a connection that has reserved request bytes but stops sending, if MaxQueuedBytes is set. 0
 	// means 30 seconds.

@@ -11,10 +11,8 @@ type Windows struct {
 	Size time.Duration // whole milliseconds; also the longest that a connection is delayed
 }
 
-// rate counts events over the last windows.
-//
-// Kafka: SampledStat and Rate of its metrics. As long as fewer windows have passed since the oldest event, all but the
-// last count as passed, so that a first burst of Num-1 windows' events goes through.
+// rate counts events over the last windows, like Kafka's SampledStat and Rate. At least Num-1 windows always count as
+// elapsed, so a first burst may use the allowance of that many windows.
 type rate struct {
 	samples []sample // at most one more than there are windows
 	current int
@@ -43,7 +41,7 @@ func (r *rate) add(w Windows, now int64, n float64) {
 	s.last = now
 }
 
-// excess returns how long no event may come until the rate is at most perSecond. It is never longer than one window.
+// excess returns the pause that brings the rate down to perSecond, but at most one window.
 func (r *rate) excess(w Windows, now int64, perSecond float64) time.Duration {
 	size := w.Size.Milliseconds()
 	events, start := 0.0, now

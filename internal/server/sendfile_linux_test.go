@@ -13,7 +13,8 @@ import (
 	"tidemark/vfs"
 )
 
-// diskFolder makes a folder on a disk: the usual place for temporary files may be in memory, where no file gets cold.
+// diskFolder creates a folder on a real disk, because the temporary directory may be in memory, where files never get
+// cold.
 func diskFolder(t *testing.T) string {
 	t.Helper()
 	for _, parent := range []string{os.TempDir(), ".", "/var/tmp"} {
@@ -39,7 +40,7 @@ func dropPages(t *testing.T, f vfs.File, n int) {
 	if err := unix.Fsync(int(fd)); err != nil {
 		t.Fatal(err)
 	}
-	// Pages that the kernel has in hand just then stay: ask until all are gone.
+	// The kernel keeps pages that are in use, so repeat until all are gone.
 	for end := time.Now().Add(patience); ; {
 		if time.Now().After(end) {
 			t.Fatal("the kernel keeps the pages of the file")
@@ -102,8 +103,7 @@ func TestResident(t *testing.T) {
 	}
 }
 
-// A cold range arrives like any other, but waits when as many are being read as
-// may be; what is in memory does not wait with it.
+// A cold range waits while the limit on disk reads is reached. A cached range does not.
 func TestColdReadsAreBounded(t *testing.T) {
 	const n = 1 << 20
 	cold, data := randomFileIn(t, diskFolder(t), n)

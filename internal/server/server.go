@@ -149,15 +149,14 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 	})
 }
 
-// crowd logs connections that found no free descriptor. Refused clients come again soon, so it logs the first one,
-// and after that at most one line per crowdPace with the number of the others.
+// refusalLog logs connections that found no free descriptor. Refused clients retry quickly, so after the first refusal
+// it logs at most one line per refusalLogInterval, with a count.
 type crowd struct {
 	mu    sync.Mutex
 	last  time.Time
 	since int // refused connections since the last line
 }
 
-// crowdPace is the least time between two such lines.
 const crowdPace = 10 * time.Second
 
 func (c *crowd) refused(s *Server, listener string, client netip.AddrPort, why error) {

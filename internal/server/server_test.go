@@ -114,7 +114,7 @@ func TestNoReplyAndClose(t *testing.T) {
 	}
 }
 
-// Nothing that follows a request which ends the connection is looked at.
+// The server ignores everything after a request that closes the connection.
 func TestNothingAfterClose(t *testing.T) {
 	var handled atomic.Int32
 	s := start(t, func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) {
@@ -264,7 +264,7 @@ func TestConnectionsInTotal(t *testing.T) {
 	c.send(request(1))
 }
 
-// Limits that change hold from then on; who waits for room is let in when there is.
+// New limits apply at once, also to connections that are waiting.
 func TestLimitsChange(t *testing.T) {
 	s := start(t, echo, func(o *Options) { o.Limits.MaxConnections = 1 })
 	a := s.dial(t)
@@ -291,8 +291,7 @@ func TestLimitsChange(t *testing.T) {
 	}
 }
 
-// pastAfterwards is a clock that goes back far enough, once told, that every
-// deadline set then has passed.
+// pastAfterwards is a clock that can jump back so far that every new deadline has already passed.
 type pastAfterwards struct{ past atomic.Bool }
 
 func (c *pastAfterwards) now() time.Time {
@@ -345,7 +344,7 @@ func TestStalledFrame(t *testing.T) {
 	s.await(t, "end", func() bool { return len(s.closed) == 1 && s.closed[0] == StalledFrame && len(s.lines) == 1 })
 }
 
-// A client that does not take its answers is dropped, and holds up nobody.
+// A client that does not read its responses is dropped and does not delay other clients.
 func TestSlowReader(t *testing.T) {
 	big := make([]byte, 8<<20)
 	s := start(t, func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
@@ -372,7 +371,7 @@ func TestSlowReader(t *testing.T) {
 	})
 }
 
-// Shutdown lets what was read be answered, and takes nothing new.
+// Shutdown answers the requests that were read, and accepts no new ones.
 func TestShutdown(t *testing.T) {
 	replies := make(chan func(protocol.Response), 2)
 	s := start(t, func(_ context.Context, _ *protocol.Request, reply func(protocol.Response)) { replies <- reply }, nil)
@@ -419,7 +418,7 @@ func TestShutdownGivesUp(t *testing.T) {
 	c.ended()
 }
 
-// Requests that wait cost no goroutine run of the server.
+// Waiting requests do not wake any goroutine of the server.
 func TestParkedRequestsDoNotWake(t *testing.T) {
 	const n = 1000
 	quiet := 5 * time.Second
@@ -480,7 +479,7 @@ func TestQueuedBytes(t *testing.T) {
 	if p := <-arrived; p.id != 3 {
 		t.Fatalf("request %d came through", p.id)
 	}
-	_ = c.Close() // never answered: what it holds is given back
+	_ = c.Close() // closing releases the budget of the unanswered request
 	b.send(request(4, bytes.Repeat([]byte("k"), 80)...))
 	if p := <-arrived; p.id != 4 {
 		t.Fatalf("request %d came through", p.id)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// largeRead is the size of a read that marks a connection as streaming.
+	// A read of at least largeRead bytes means that the connection is streaming.
 	largeRead = 32 << 10
 	// wakeAt is the number of bytes for which the kernel wakes the reader of a streaming connection. At the end of a
 	// frame, the missing bytes are enough.

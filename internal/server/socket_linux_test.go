@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Large frames and small ones mix: a connection that was told of bytes in large pieces only is told of the few of the
-// next frame too, wherever the sender pauses.
+// After large frames have raised SO_RCVLOWAT, a small frame must still wake the reader, wherever the sender pauses.
 func TestLargeAndSmallFrames(t *testing.T) {
 	s := start(t, echo, nil)
 	c := s.dial(t)

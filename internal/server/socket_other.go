@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// socket is only built where the system has better ways to read than package net.
+// socket is unused on this platform; connections are read through package net.
 type socket struct{}
 
 func newSocket(syscall.RawConn) *socket { return nil }

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/protocol"
 )
 
-// What a client that went away has left in a pipe comes to no one else, and no pipe is lost.
+// Bytes that a disconnected client left in a pipe never reach another client, and no pipe leaks.
 func TestPipesAreLeftEmpty(t *testing.T) {
 	const n = 8 << 20
 	f, data := randomFile(t, n)
@@ -36,7 +36,7 @@ func TestPipesAreLeftEmpty(t *testing.T) {
 	}
 }
 
-// When all pipes are taken by clients that do not read, others are served all the same.
+// Other clients are still served when stalled clients hold all pipes.
 func TestMoreTransfersThanPipes(t *testing.T) {
 	const n = 8 << 20
 	f, data := randomFile(t, n)

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/protocol"
 )
 
-// The reader writes what a handler answers before it returns, the writer what comes later; the order stays.
+// Responses keep their order, whether the reader writes them at once or the writer sends them later.
 func TestAnswersNowAndLater(t *testing.T) {
 	const n = 2000
 	s := start(t, func(_ context.Context, r *protocol.Request, reply func(protocol.Response)) {
@@ -27,7 +27,7 @@ func TestAnswersNowAndLater(t *testing.T) {
 	s.dial(t).pipeline(n)
 }
 
-// A client that does not read its responses holds up itself only, and Close ends it.
+// A client that does not read its responses blocks only itself, and Close disconnects it.
 func TestClientThatDoesNotRead(t *testing.T) {
 	f, _ := randomFile(t, 8<<20)
 	s := fileServer(t, []protocol.Parts{{protocol.FilePart(f, 0, 8<<20)}, {protocol.BytesPart([]byte("quick"))}})
