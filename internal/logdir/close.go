@@ -24,7 +24,7 @@ func (s *Set) Close(brokerEpoch int64) error {
 	}
 	s.closed = true
 	loaded := s.loaded && s.opts.ReadOnly == nil
-	s.leaveInMemory()
+	s.abandonInMemory()
 	s.mu.Unlock()
 
 	s.cleaner.Stop()
@@ -46,7 +46,7 @@ func (s *Set) Close(brokerEpoch int64) error {
 }
 
 func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error {
-	logs := s.heldIn(d)
+	logs := s.entriesIn(d)
 	if !loaded {
 		for _, e := range logs {
 			_ = e.log.Abandon() // the next start recovers it
@@ -67,15 +67,15 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 		return err
 	}
 	if folder, unclean := s.unclean[d]; unclean {
-		s.opts.Logger.Warn("no clean marker is written, the next start recovers the log directory: a folder in it could not "+
-			"be checked", "dir", d.path, "folder", folder)
+		s.opts.Logger.Warn("a folder could not be checked, so no clean marker is written; "+
+			"the next start recovers the log directory", "dir", d.path, "folder", folder)
 		return nil
 	}
 	return checkpoint.WriteCleanShutdown(s.opts.FS, d.path, brokerEpoch)
 }
 
 // entriesIn returns the logs of a directory, including -future copies.
-func (s *Set) heldIn(d *directory) (all []*entry) {
+func (s *Set) entriesIn(d *directory) (all []*entry) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {

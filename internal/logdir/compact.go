@@ -41,7 +41,7 @@ func (s *Set) cleanerFailed(dir string, err error) {
 			continue
 		}
 		if commitlog.IsFull(err) {
-			s.opts.Logger.Error("task is put off to its next time", "dir", dir, "error", err)
+			s.opts.Logger.Error("periodic task failed because the disk is full; it will run again", "dir", dir, "error", err)
 		} else {
 			s.fail(d, err)
 		}

@@ -3,6 +3,7 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -45,11 +46,11 @@ func (s *Set) Create(tp checkpoint.TopicPartition, topicID [16]byte, c commitlog
 // creation tracks one partition during CreateAll.
 type creation struct {
 	New
-	dir   *directory
-	path  string
-	whole vfs.Whole
-	there bool // the folder existed already
-	made  *Created
+	dir     *directory
+	path    string
+	whole   vfs.Whole
+	existed bool // the folder existed already
+	made    *Created
 }
 
 // CreateAll creates distinct partitions in parallel and syncs each directory once. It returns the results in the order
@@ -73,7 +74,7 @@ func (s *Set) CreateAll(all []New) []Created {
 		})
 	}
 	_ = group.Wait()
-	s.settle(begun)
+	s.commitCreated(begun)
 	return results
 }
 
@@ -100,17 +101,17 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 // makeLog creates the folder and opens the log, without syncing either.
 func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 	_, err := s.opts.FS.Stat(c.path)
-	c.there = err == nil
+	c.existed = err == nil
 	if err := s.opts.FS.MkdirAll(c.path, 0o755); err != nil {
 		return nil, fmt.Errorf("create partition: %w", err)
 	}
 	c.whole = c.dir.whole
-	if c.there { // it may be a link to another disk
+	if c.existed { // it may be a link to another disk
 		c.whole = c.dir.wholeOf(c.path)
 	}
 	f := found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}
 	o := s.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
-	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.there
+	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.existed
 	log, err := commitlog.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("create partition %s: %w", c.Partition, err)
@@ -119,7 +120,7 @@ func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
 }
 
 // commitCreated makes the new folders durable and adds their logs to the set.
-func (s *Set) settle(begun []*creation) {
+func (s *Set) commitCreated(begun []*creation) {
 	synced := map[*directory]error{}
 	for _, c := range begun {
 		if _, done := synced[c.dir]; !done {
@@ -171,4 +172,27 @@ func (s *Set) chooser() func() *directory {
 		count[best]++
 		return best
 	}
+}
+
+// notCreated cleans up after a failed Create. If the disk is merely full, it removes the folder and the directory stays
+// online. If part of the folder may remain, the partition must not be created elsewhere, because the next start would
+// find it twice.
+func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string, err error) error {
+	if errors.Is(err, fs.ErrExist) { // a broken link has the partition's name
+		s.opts.Logger.Error("cannot create partition: a file or broken link has its name; remove it or mount the disk",
+			"partition", tp.String(), "folder", path, "error", err)
+		return &OfflineError{Dir: d.path, Cause: err}
+	}
+	if commitlog.IsFull(err) {
+		rerr := removeFolder(s.opts.FS, path)
+		if rerr == nil {
+			return &OfflineError{Dir: d.path, Cause: err}
+		}
+		err = fmt.Errorf("%w, after %s", rerr, err.Error()) // must no longer count as a full disk
+	}
+	s.mu.Lock()
+	s.begun[tp] = d
+	s.mu.Unlock()
+	s.fail(d, err)
+	return &OfflineError{Dir: d.path, Cause: err}
 }

@@ -29,7 +29,7 @@ type directory struct {
 	failure   error // guarded by Set.mu; why the directory is offline
 	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
 	// Set.mu guards it.
-	returns bool
+	retry bool
 	// The back-off of Set.LookAgain: wait counts the calls left to skip, and pause is the value it started from.
 	wait, pause int
 
@@ -48,11 +48,11 @@ func makeDirectory(fsys vfs.FS, path string) error {
 		if err = fsys.MkdirAll(path, 0o755); err == nil {
 			err = fsys.SyncDir(filepath.Dir(path))
 		} else if errors.Is(err, fs.ErrExist) {
-			err = fmt.Errorf("%s is a link that leads nowhere: mount the disk that it leads to, or correct it: %w", path, err)
+			err = fmt.Errorf("%s is a broken link: mount the disk that it points to, or fix the link: %w", path, err)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("make log directory: %w", err)
+		return fmt.Errorf("create log directory: %w", err)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (d *directory) unlock() error {
 
 // readCheckpoints reads and removes the clean marker, and reads the checkpoint files. It keeps the usable lines of a
 // malformed file, whereas Kafka takes the directory offline.
-func (d *directory) begin(logger *slog.Logger) (err error) {
+func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (d *directory) begin(logger *slog.Logger) (err error) {
 			return err
 		}
 		if kept != "" {
-			logger.Warn("a checkpoint was malformed and is written again with the lines that can be used", "file",
+			logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
 				d.file(name), "lines", len(*into), "kept", kept)
 		}
 	}
@@ -129,7 +129,7 @@ func (d *directory) endOf(tp checkpoint.TopicPartition) (int64, bool) {
 }
 
 // readCheckpointsLeniently is the read-only variant of readCheckpoints. It ignores files that it cannot read.
-func (d *directory) beginReadOnly(logger *slog.Logger) {
+func (d *directory) readCheckpointsLeniently(logger *slog.Logger) {
 	var err error
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		logger.Warn("clean marker cannot be read: logs are recovered in memory", "dir", d.path, "error", err)
@@ -137,7 +137,7 @@ func (d *directory) beginReadOnly(logger *slog.Logger) {
 	for name, offsets := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
 		if *offsets, err = checkpoint.ReadOffsets(d.fs, d.file(name)); err != nil {
-			logger.Warn("checkpoint cannot be read and counts for nothing", "error", err)
+			logger.Warn("checkpoint cannot be read and is ignored", "error", err)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -13,14 +12,14 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
-	"tidemark/internal/index"
-	"tidemark/internal/segment"
+	"tidemark/internal/filecache"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
 // minFreeBytes is the free space needed to move in-memory logs back to disk. With less free space, deleted files are
 // removed without the usual delay.
-const roomWanted = 512 << 10
+const minFreeBytes = 512 << 10
 
 // memoryFiles limits the open files of an in-memory log.
 const memoryFiles = 4
@@ -40,7 +39,7 @@ func (d *memoryDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File
 
 func (d *memoryDisk) wrap(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
-		if err != nil || !strings.HasSuffix(name, segment.LogSuffix) {
+		if err != nil || !strings.HasSuffix(name, layout.Log) {
 			return f, err
 		}
 		return &memoryLog{File: f, disk: d, name: name}, nil
@@ -64,7 +63,7 @@ func (f *memoryLog) WriteAt(p []byte, pos int64) (int, error) {
 func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 	disk := &memoryDisk{FS: vfs.Overlay(s.opts.FS)}
 	o := s.logOptions(f, nil, a)
-	o.FS, o.Files, o.Pages, o.Save = disk, index.NewFileCache(disk, memoryFiles), nil, nil
+	o.FS, o.Files, o.Pages, o.Save = disk, filecache.New(disk, memoryFiles), nil, nil
 	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
 	log, err := commitlog.Open(o)
 	if err != nil {
@@ -75,7 +74,7 @@ func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 }
 
 // openWithFallback opens the log in a folder, and falls back to memory if the disk is full.
-func (s *Set) openAnyhow(f found, a Assignment) (*entry, error) {
+func (s *Set) openWithFallback(f found, a Assignment) (*entry, error) {
 	log, whole, err := s.openLog(f, a)
 	if err == nil {
 		return &entry{log: log, dir: f.dir, whole: whole}, nil
@@ -83,7 +82,7 @@ func (s *Set) openAnyhow(f found, a Assignment) (*entry, error) {
 	if !vfs.IsFull(err) || s.opts.ReadOnly != nil {
 		return nil, err
 	}
-	s.opts.Logger.Error("the disk is full: the partition can be read, and takes no records until there is room",
+	s.opts.Logger.Error("the disk is full: the partition can be read, but refuses writes until space is freed",
 		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
 	return s.openInMemory(f, a, 0)
 }
@@ -107,7 +106,7 @@ func (s *Set) inMemory() map[checkpoint.TopicPartition]*entry {
 
 // abandonInMemory drops the in-memory logs and leaves them to the next start's recovery. Their log start offsets still
 // go into the checkpoint. The caller holds mu.
-func (s *Set) leaveInMemory() {
+func (s *Set) abandonInMemory() {
 	for tp, e := range s.logs {
 		if e.memory == nil {
 			continue
@@ -121,17 +120,17 @@ func (s *Set) leaveInMemory() {
 }
 
 // persistInMemory runs periodically and reopens the in-memory logs on disk as soon as there is space.
-func (s *Set) WriteDown() {
+func (s *Set) persistInMemory() {
 	waiting := s.inMemory()
 	for tp, e := range waiting {
 		if err := s.dropDeleted(e); err != nil {
 			s.fail(e.dir, fmt.Errorf("remove deleted segments of %s: %w", tp, err))
 			continue
 		}
-		if s.isCramped(e.dir) {
+		if s.isNearlyFull(e.dir) {
 			continue
 		}
-		if err := s.writeDown(tp, e); err != nil {
+		if err := s.reopenOnDisk(tp, e); err != nil {
 			s.fail(e.dir, fmt.Errorf("load %s: %w", tp, err))
 		}
 	}
@@ -140,14 +139,14 @@ func (s *Set) WriteDown() {
 	}
 }
 
-func (s *Set) writeDown(tp checkpoint.TopicPartition, e *entry) error {
+func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
 	start := e.log.StartOffset()
 	if err := e.log.Abandon(); err != nil {
 		return err
 	}
 	a, err := s.assignment(*e.memory, s.assign)
 	if err != nil {
-		return s.unlessGone(tp, e, err)
+		return s.unlessDeleted(tp, e, err)
 	}
 	whole := e.dir.wholeOf(e.memory.path())
 	o := s.logOptions(*e.memory, whole, a)
@@ -158,7 +157,7 @@ func (s *Set) writeDown(tp checkpoint.TopicPartition, e *entry) error {
 		next, err = s.openInMemory(*e.memory, a, start)
 	}
 	if err != nil {
-		return s.unlessGone(tp, e, err)
+		return s.unlessDeleted(tp, e, err)
 	}
 	s.mu.Lock()
 	held := s.logs[tp] == e
@@ -170,7 +169,8 @@ func (s *Set) writeDown(tp checkpoint.TopicPartition, e *entry) error {
 		return next.log.Abandon()
 	}
 	if next.memory == nil {
-		s.opts.Logger.Info("the disk has room again for a partition", "partition", tp.String(), "dir", e.dir.path)
+		s.opts.Logger.Info("partition accepts writes again after disk space was freed", "partition", tp.String(),
+			"dir", e.dir.path)
 	}
 	if s.opts.Online != nil {
 		s.opts.Online(e.dir.path, []checkpoint.TopicPartition{tp})
@@ -179,7 +179,7 @@ func (s *Set) writeDown(tp checkpoint.TopicPartition, e *entry) error {
 }
 
 // unlessDeleted returns err, or nil if the partition was deleted in the meantime.
-func (s *Set) unlessGone(tp checkpoint.TopicPartition, e *entry, err error) error {
+func (s *Set) unlessDeleted(tp checkpoint.TopicPartition, e *entry, err error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.logs[tp] != e {
@@ -204,13 +204,13 @@ func (s *Set) dropDeleted(e *entry) error {
 	}
 	last := int64(-1)
 	for _, one := range entries {
-		if base, kind := segmentFile(one.Name()); kind == segment.LogSuffix {
+		if base, suffix, _ := layout.ParseFile(one.Name()); suffix == layout.Log {
 			last = max(last, base)
 		}
 	}
 	for _, one := range entries {
-		base, kind := segmentFile(one.Name())
-		if kind == "" || base < e.first || base >= min(first, last) {
+		base, _, ok := layout.ParseFile(one.Name())
+		if !ok || base < e.first || base >= min(first, last) {
 			continue
 		}
 		if err := s.opts.FS.Remove(filepath.Join(dir, one.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -220,25 +220,15 @@ func (s *Set) dropDeleted(e *entry) error {
 	return nil
 }
 
-// segmentFile takes the name of a segment's file apart; kind is "" for other names.
-func segmentFile(name string) (base int64, kind string) {
-	digits, suffix, _ := strings.Cut(name, ".")
-	base, err := strconv.ParseInt(digits, 10, 64)
-	if err != nil || len(digits) != 20 || base < 0 {
-		return 0, ""
-	}
-	return base, "." + suffix
-}
-
 // isNearlyFull returns false if the free space is unknown.
-func (s *Set) isCramped(d *directory) bool {
+func (s *Set) isNearlyFull(d *directory) bool {
 	free, known, err := vfs.FreeBytes(s.opts.FS, d.path)
-	return err == nil && known && free < roomWanted
+	return err == nil && known && free < minFreeBytes
 }
 
 // removalDelay returns how long to keep deleted files: the usual delay, or zero on a full disk.
 func (s *Set) removalDelay(d *directory, delay time.Duration) time.Duration {
-	if s.isCramped(d) {
+	if s.isNearlyFull(d) {
 		return 0
 	}
 	return delay

@@ -73,13 +73,13 @@ func TestRecordsDeletedOnAFullDisk(t *testing.T) {
 	}
 	before := countSegments(t, mem)
 	s.retain()
-	s.WriteDown()
+	s.persistInMemory()
 	if n := countSegments(t, mem); n != 1 || before < 3 {
 		t.Errorf("%d of %d segments stay on the disk, want 1", n, before)
 	}
 
 	full = false
-	s.WriteDown()
+	s.persistInMemory()
 	if log, err = s.Log(partitionA); err != nil || log.StartOffset() != last-1 {
 		t.Fatalf("the log starts at %d, want %d: %v", log.StartOffset(), last-1, err)
 	}

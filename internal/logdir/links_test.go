@@ -64,7 +64,7 @@ func TestLinkedPartition(t *testing.T) {
 }
 
 // A partition whose disk is missing is offline. It is not created elsewhere, and it keeps its log start offset.
-func TestPartitionBehindABrokenLinkIsOffline(t *testing.T) {
+func TestPartitionWithABrokenLinkIsOffline(t *testing.T) {
 	for name, link := range map[string]string{"dangling": "/nowhere/a-0", "loop": "a-0"} {
 		t.Run(name, func(t *testing.T) {
 			base := t.TempDir()

@@ -3,7 +3,6 @@ package logdir
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"tidemark/internal/checkpoint"
@@ -14,7 +13,7 @@ import (
 const never = time.Duration(1<<63 - 1)
 
 // spaceCheckInterval is the time between attempts to move in-memory logs back to disk.
-const roomCheck = 2 * time.Second
+const spaceCheckInterval = 2 * time.Second
 
 // schedule starts the periodic work.
 func (s *Set) schedule() {
@@ -38,7 +37,7 @@ func (s *Set) schedule() {
 	every(first, c.StartOffsetInterval, func() { s.eachOnline(s.checkpointStartOffsets) })
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
-	every(roomCheck, roomCheck, s.WriteDown)
+	every(spaceCheckInterval, spaceCheckInterval, s.persistInMemory)
 	if len(s.opts.Dirs) > 1 {
 		every(c.ReturnInterval, c.ReturnInterval, s.LookAgain)
 	}
@@ -53,7 +52,7 @@ func (s *Set) eachOnline(task func(*directory) error) {
 			continue
 		}
 		if err := task(d); commitlog.IsFull(err) {
-			s.opts.Logger.Error("task is put off to its next time", "dir", d.path, "error", err)
+			s.opts.Logger.Error("periodic task failed because the disk is full; it will run again", "dir", d.path, "error", err)
 		} else if err != nil {
 			s.fail(d, err)
 		}
@@ -72,16 +71,16 @@ func (s *Set) each(task func(checkpoint.TopicPartition, *commitlog.Log)) {
 // retain deletes expired segments. For compacted logs that is the cleaner's job, but retain triggers it too, because
 // the cleaner's threads may be busy or turned off.
 func (s *Set) retain() {
-	s.doubts.begin()
-	defer s.doubts.end(s.opts.Logger)
+	s.warnings.begin()
+	defer s.warnings.end(s.opts.Logger)
 	s.each(func(tp checkpoint.TopicPartition, log *commitlog.Log) {
-		s.doubts.look(s.opts.Logger, tp, log, s.opts.Clock())
+		s.warnings.check(s.opts.Logger, tp, log, s.opts.Clock())
 		if log.Config().CleanupPolicy.Compact() {
 			return
 		}
 		n, err := log.DeleteOldSegments(s.opts.Clock())
 		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			s.opts.Logger.Error("retention", "partition", tp.String(), "error", err)
+			s.opts.Logger.Error("cannot delete old segments", "partition", tp.String(), "error", err)
 		}
 		if n > 0 {
 			s.opts.Logger.Info("old segments deleted", "partition", tp.String(), "segments", n,
@@ -100,7 +99,7 @@ func (s *Set) flushDue() {
 			return
 		}
 		if err := log.Flush(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			s.opts.Logger.Error("flush", "partition", tp.String(), "error", err)
+			s.opts.Logger.Error("cannot flush the log", "partition", tp.String(), "error", err)
 		}
 	})
 }
@@ -108,42 +107,4 @@ func (s *Set) flushDue() {
 func (s *Set) expireProducers() {
 	now := s.opts.Clock()
 	s.each(func(_ checkpoint.TopicPartition, log *commitlog.Log) { log.ExpireProducers(now) })
-}
-
-func (s *Set) checkpointRecoveryPoints(d *directory) error {
-	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d)); err != nil {
-		return fmt.Errorf("write recovery points: %w", err)
-	}
-	return nil
-}
-
-func (s *Set) checkpointStartOffsets(d *directory) error {
-	starts := s.startOffsets(d)
-	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
-		return fmt.Errorf("write log start offsets: %w", err)
-	}
-	return nil
-}
-
-// Checkpoint writes the recovery points and log start offsets now, for example after records were deleted.
-func (s *Set) Checkpoint() {
-	s.eachOnline(s.checkpointRecoveryPoints)
-	s.eachOnline(s.checkpointStartOffsets)
-}
-
-// WriteHighWatermarks writes the high watermark checkpoint of every online directory. It calls of for each partition,
-// and omits the partition if ok is false.
-func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
-	s.eachOnline(func(d *directory) error {
-		marks := checkpoint.Offsets{}
-		for tp := range s.online(d) {
-			if hw, ok := of(tp); ok {
-				marks[tp] = hw
-			}
-		}
-		if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.HighWatermarkFile), marks); err != nil {
-			return fmt.Errorf("write high watermarks: %w", err)
-		}
-		return nil
-	})
 }

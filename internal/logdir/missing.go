@@ -18,7 +18,7 @@ type Missing struct {
 // partition's directory in the cluster metadata. Call it after [Set.Load] and before [Set.Create] creates the partition
 // again.
 func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, bool) {
-	if _, err := s.Log(tp); !errors.Is(err, ErrUnknownPartition) || s.outOfReach(tp) != nil || s.lostWith(id) != nil {
+	if _, err := s.Log(tp); !errors.Is(err, ErrUnknownPartition) || s.outOfReach(tp) != nil || s.checkOnline(id) != nil {
 		return Missing{}, false // the log exists or is offline
 	}
 	s.mu.RLock()
@@ -47,8 +47,8 @@ func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, b
 // expected derives a partition's size from the checkpoint files.
 func (d *directory) expected(tp checkpoint.TopicPartition) (end, records int64, named bool) {
 	point, flushed := d.recoveryPoints[tp]
-	mark, marked := d.highWatermarks[tp]
+	hw, replicated := d.highWatermarks[tp]
 	start, started := d.startOffsets[tp]
-	end = max(point, mark, start)
-	return end, end - start, flushed || marked || started
+	end = max(point, hw, start)
+	return end, end - start, flushed || replicated || started
 }

@@ -42,7 +42,7 @@ func (r *scrubRound) step() {
 		r.read += n
 		r.set.scrubbed.Add(n)
 		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			r.set.opts.Logger.Error("scrub", "dir", log.Dir(), "error", err)
+			r.set.opts.Logger.Error("cannot verify the checksums of a log", "dir", log.Dir(), "error", err)
 		}
 		if done || errors.Is(err, commitlog.ErrClosed) {
 			r.logs = r.logs[1:]
@@ -52,18 +52,12 @@ func (r *scrubRound) step() {
 	}
 	if len(r.logs) == 0 || r.set.isClosed() {
 		if r.read > 0 {
-			r.set.opts.Logger.Info("segments were proven", "bytes", r.read)
+			r.set.opts.Logger.Info("scrub finished verifying checksums", "bytes", r.read)
 		}
 		r.set.scrubbing.Store(false)
 		return
 	}
 	r.set.opts.Scheduler.After(scrubPause, r.step)
-}
-
-func (s *Set) isClosed() bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.closed
 }
 
 // Proven counts the segments of the online directories. A segment is proven if each of its batches has a verified

@@ -13,7 +13,9 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -49,7 +51,7 @@ func testOptions(fsys vfs.FS, s Scheduler, dirs ...string) Options {
 			}
 			return id
 		},
-		Scheduler: s, Files: index.NewFileCache(fsys, 16), Pages: index.NewCache(1 << 20)}
+		Scheduler: s, Files: filecache.New(fsys, 16), Pages: index.NewCache(1 << 20)}
 }
 
 // openSet opens, formats and loads a set in which every partition found is assigned.
@@ -104,28 +106,28 @@ func TestFolderNames(t *testing.T) {
 	for _, c := range []struct {
 		name, topic string
 		partition   int32
-		mark        string
+		state       layout.State
 		ok          bool
 	}{
 		{"a-0", "a", 0, "", true},
 		{"my-topic.v1-12", "my-topic.v1", 12, "", true},
-		{"gone-0.2af08171296f45338c56672857f2958d-delete", "gone", 0, deleteMark, true},
-		{"ghost-3.6f7caada4be843dbaf633b7373e811e9-stray", "ghost", 3, strayMark, true},
-		{"copy-3.6f7caada4be843dbaf633b7373e811e9-future", "copy", 3, futureMark, true},
+		{"gone-0.2af08171296f45338c56672857f2958d-delete", "gone", 0, layout.Deleted, true},
+		{"ghost-3.6f7caada4be843dbaf633b7373e811e9-stray", "ghost", 3, layout.Stray, true},
+		{"copy-3.6f7caada4be843dbaf633b7373e811e9-future", "copy", 3, layout.Future, true},
 		{"lost+found", "", 0, "", false},
 		{"-1", "", 0, "", false},
 		{"a-x", "", 0, "", false},
-		{"a-delete", "", 0, deleteMark, false},
+		{"a-delete", "", 0, layout.Deleted, false},
 	} {
-		tp, mark, ok := parseFolder(c.name)
-		if ok != c.ok || ok && (tp.Topic != c.topic || tp.Partition != c.partition || mark != c.mark) {
-			t.Errorf("parseFolder(%q): got %v %q %v, want %s-%d %q %v", c.name, tp, mark, ok, c.topic, c.partition,
-				c.mark, c.ok)
+		tp, state, ok := parseFolder(c.name)
+		if ok != c.ok || ok && (tp.Topic != c.topic || tp.Partition != c.partition || state != c.state) {
+			t.Errorf("parseFolder(%q): got %v %q %v, want %s-%d %q %v", c.name, tp, state, ok, c.topic, c.partition,
+				c.state, c.ok)
 		}
 	}
 	long := checkpoint.TopicPartition{Topic: strings.Repeat("x", 249), Partition: 7}
-	if got := markedFolder(long, [16]byte{}, strayMark); len(got) != maxFolderName {
-		t.Errorf("marked folder of a long topic has %d bytes, want %d", len(got), maxFolderName)
+	if got := folderName(long, [16]byte{}, layout.Stray); len(got) != 255 {
+		t.Errorf("renamed folder of a long topic has %d bytes, want %d", len(got), 255)
 	}
 }
 
@@ -247,17 +249,17 @@ func TestDeletedPartitionWaitsAndGoes(t *testing.T) {
 		t.Errorf("log of a deleted partition: got %v, want ErrUnknownPartition", err)
 	}
 	folders, _ := fsys.ReadDir("/data")
-	marked := ""
+	renamed := ""
 	for _, f := range folders {
 		if strings.HasPrefix(f.Name(), "gone-0.") && strings.HasSuffix(f.Name(), "-delete") {
-			marked = f.Name()
+			renamed = f.Name()
 		}
 	}
-	if marked == "" {
+	if renamed == "" {
 		t.Fatalf("no -delete folder in %v", folders)
 	}
 	hand.runAfter()
-	if exists(t, fsys, filepath.Join("/data", marked)) {
+	if exists(t, fsys, filepath.Join("/data", renamed)) {
 		t.Error("deleted folder is still there after its delay")
 	}
 	if b, err := slice.Bytes(); err != nil || len(b) == 0 {

@@ -53,3 +53,36 @@ func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 	}
 	return c.records, nil
 }
+
+// BootstrapFile is the file in each log directory that holds the first records of a new cluster.
+const BootstrapFile = "bootstrap.checkpoint"
+
+// bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
+// another log directory, or else by Kafka's defaults.
+func (q *Quorum) bootstrap() ([]metadata.Record, error) {
+	records, err := readBootstrap(q.o.FS, q.o.LogDir)
+	if !isDamage(err) {
+		return records, err
+	}
+	name := filepath.Join(q.o.LogDir, BootstrapFile)
+	if err := q.setAside(name, err); err != nil {
+		return nil, err
+	}
+	for _, dir := range q.o.OtherDirs {
+		data, err := vfs.ReadFile(q.o.FS, filepath.Join(dir, BootstrapFile))
+		if err != nil {
+			continue
+		}
+		if records, err = readBootstrap(q.o.FS, dir); err != nil {
+			continue
+		}
+		if err := vfs.WriteFileAtomic(q.o.FS, name, data); err != nil && !vfs.IsFull(err) {
+			return nil, err
+		}
+		return records, nil
+	}
+	if err := WriteBootstrap(q.o.FS, q.o.LogDir, q.o.Clock()); err != nil && !vfs.IsFull(err) {
+		return nil, err
+	}
+	return readBootstrap(q.o.FS, q.o.LogDir)
+}

@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
-	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -29,8 +29,8 @@ func (q *Quorum) keepInMemory(cause error) {
 	disk := q.o
 	q.unwritten = unwritten{disk: &disk, state: q.unwritten.state}
 	q.o.FS, q.o.Files, q.o.Pages, q.o.Clean = vfs.Overlay(disk.FS), nil, nil, false
-	q.o.Logger.Error("the disk is full: the metadata log goes on in memory, and takes deletions of topics only, until "+
-		"there is room", "dir", q.dir, "error", cause)
+	q.o.Logger.Error("the disk is full: the metadata log continues in memory and accepts only topic deletions "+
+		"until space is freed", "dir", q.dir, "error", cause)
 }
 
 // hasLog reports whether a folder holds a metadata log. A new cluster must not start in memory.
@@ -40,7 +40,7 @@ func hasLog(fsys vfs.FS, dir string) bool {
 		return false
 	}
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && info.Size() > 0 && strings.HasSuffix(e.Name(), segment.LogSuffix) {
+		if info, err := e.Info(); err == nil && info.Size() > 0 && strings.HasSuffix(e.Name(), layout.Log) {
 			return true
 		}
 	}
@@ -49,7 +49,7 @@ func hasLog(fsys vfs.FS, dir string) bool {
 
 // allowedWhenFull reports whether a command may run on a full disk. That holds for commands that every start or stop
 // repeats, and for commands that free space.
-func fitsInMemory(cmd controller.Command) bool {
+func allowedWhenFull(cmd controller.Command) bool {
 	switch cmd.(type) {
 	case controller.RegisterBroker, controller.BrokerHeartbeat, controller.AssignReplicasToDirs,
 		controller.DirectoriesOnline, controller.DeleteTopics:
@@ -70,7 +70,7 @@ func (q *Quorum) switchToMemory(cause error) error {
 		return err
 	}
 	if log.EndOffset() != end {
-		return errors.Join(fmt.Errorf("the metadata log ends at %d, it was at %d", log.EndOffset(), end), log.Abandon())
+		return errors.Join(fmt.Errorf("the metadata log ends at %d instead of %d", log.EndOffset(), end), log.Abandon())
 	}
 	q.setLog(log)
 	q.loader = metadata.NewLoader(q.Image())
@@ -90,18 +90,18 @@ func (q *Quorum) settle() bool {
 	if q.unwritten.disk == nil {
 		return true
 	}
-	if q.failure != nil || !q.hasRoom() {
+	if q.failure != nil || !q.hasSpace() {
 		return false
 	}
 	memory, kept := q.o, q.unwritten
 	q.o = *kept.disk
-	log, err := q.write(kept)
+	log, err := q.persist(kept)
 	switch {
 	case err == nil:
 		_ = q.log.Abandon() // the in-memory log has nothing to flush
 		q.setLog(log)
 		q.unwritten = unwritten{state: kept.state}
-		q.o.Logger.Info("the disk has room again: the metadata log is written", "dir", q.dir, "end_offset", log.EndOffset())
+		q.o.Logger.Info("metadata log written after disk space was freed", "dir", q.dir, "end_offset", log.EndOffset())
 		return true
 	case vfs.IsFull(err):
 		q.o = memory
@@ -112,15 +112,15 @@ func (q *Quorum) settle() bool {
 }
 
 // minFreeBytes is the free space needed before the quorum tries to write to disk again.
-const roomWanted = 64 << 10
+const minFreeBytes = 64 << 10
 
-func (q *Quorum) hasRoom() bool {
+func (q *Quorum) hasSpace() bool {
 	free, known, err := vfs.FreeBytes(q.unwritten.disk.FS, q.o.LogDir)
-	return err != nil || !known || free >= roomWanted
+	return err != nil || !known || free >= minFreeBytes
 }
 
 // persist opens the log on disk and appends the missing batches.
-func (q *Quorum) write(kept unwritten) (log *commitlog.Log, err error) {
+func (q *Quorum) persist(kept unwritten) (log *commitlog.Log, err error) {
 	if log, err = commitlog.Open(q.logOptions(false)); err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ const (
 
 // awaitSpace waits until the deletion of a topic is on disk, and gives up if the deletion frees too little space. If
 // the process then dies before there is space, the topic reappears, empty.
-func (q *Quorum) awaitRoom(ctx context.Context) {
+func (q *Quorum) awaitSpace(ctx context.Context) {
 	for range settleTries {
 		if q.Settle() || q.o.After == nil {
 			return

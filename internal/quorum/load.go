@@ -4,10 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"tidemark/internal/commitlog"
-	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/record"
 )
@@ -25,7 +24,7 @@ func (q *Quorum) load() error {
 	var damage *record.CorruptError
 	inLog := errors.As(err, &damage) && filepath.Ext(damage.File) != snapshotSuffix
 	if q.o.Clean && q.log != nil && inLog {
-		q.o.Logger.Warn("metadata log is damaged though it was closed in good order; recovering it", "error", err)
+		q.o.Logger.Warn("metadata log is damaged despite a clean stop; recovering it", "error", err)
 		if err := q.log.Abandon(); err != nil {
 			return err
 		}
@@ -37,7 +36,7 @@ func (q *Quorum) load() error {
 func (q *Quorum) replayAll(list []SnapshotID, clean bool) error {
 	q.log, q.voters, q.snapshots = nil, voters{}, snapshotState{}
 	if !clean {
-		if err := q.checkInside(); err != nil {
+		if err := q.refuseDamage(); err != nil {
 			return err
 		}
 	}
@@ -68,7 +67,7 @@ func (q *Quorum) logOptions(clean bool) commitlog.Options {
 	config.MaxMessageBytes = maxBatchBytes
 	config.RetentionMs, config.RetentionBytes = -1, -1
 	return commitlog.Options{
-		FS: q.o.FS, Dir: q.dir, Topic: Topic, TopicID: topicID, Config: config, Clean: clean,
+		FS: q.o.FS, Dir: q.dir, Topic: layout.MetadataTopic, TopicID: topicID, Config: config, Clean: clean,
 		Gapless: true,
 		Clock:   q.o.Clock, Logger: q.o.Logger, Files: q.o.Files, Pages: q.o.Pages,
 		Background: q.o.Background, After: q.o.After, Failed: q.o.Failed, Metrics: q.o.Metrics,
@@ -85,7 +84,7 @@ func (q *Quorum) dropOldSnapshots(list []SnapshotID) ([]SnapshotID, error) {
 		list = list[1:]
 	}
 	if start > 0 && len(list) == 0 {
-		return nil, fmt.Errorf("the log begins at offset %d and there is no snapshot of what came before", start)
+		return nil, fmt.Errorf("the log begins at offset %d and no snapshot covers the earlier records", start)
 	}
 	return list, nil
 }
@@ -151,88 +150,42 @@ func (q *Quorum) replayBatch(h record.Header, entry []byte) error {
 	return q.loader.Replay(b)
 }
 
-// maxKRaftVersion is the highest supported level of kraft.version.
-const maxKRaftVersion = 1
-
-// checkVoters returns an error unless this node is the only voter.
-func (q *Quorum) checkVoters(state electionState, known bool) error {
-	if q.voters.kraftVersion == 0 {
-		list := state.Voters
-		if !known {
-			list = q.voters.last
+// loadSnapshot returns the image of the newest snapshot, or an empty image, and the remaining snapshots. It sets a
+// damaged snapshot aside if the previous snapshot and the log hold the same records.
+//
+// If the log ends before the snapshot, for example because its files were lost, it restarts at the snapshot's end.
+func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID, error) {
+	for len(list) > 0 {
+		id := list[len(list)-1]
+		name := filepath.Join(q.dir, id.FileName())
+		content, err := readSnapshot(q.o.FS, name)
+		if isDamage(err) && q.logCoversNewest(list) {
+			if err := q.setAside(name, err); err != nil {
+				return nil, nil, err
+			}
+			list = list[:len(list)-1]
+			continue
 		}
-		if len(list) > 0 && !slices.Equal(list, []int32{q.o.NodeID}) {
-			return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, list)
+		if err != nil {
+			return nil, nil, err
 		}
-		return nil
-	}
-	if q.voters.list == nil {
-		return fmt.Errorf("%w: kraft.version is %d and no voters are known", ErrNotSoleVoter, q.voters.kraftVersion)
-	}
-	if q.voters.kraftVersion > maxKRaftVersion {
-		return fmt.Errorf("kraft.version %d is not known: a newer Kafka has led this cluster", q.voters.kraftVersion)
-	}
-	for _, v := range q.voters.list.Voters {
-		if v.ID != q.o.NodeID || v.DirectoryID != q.o.DirectoryID {
-			return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
+		epoch, _ := q.log.LatestEpoch()
+		if id.Epoch > epoch || id.EndOffset > q.log.EndOffset() {
+			if err := q.log.TruncateFully(id.EndOffset); err != nil {
+				return nil, nil, err
+			}
 		}
+		q.voters = content.voters
+		return content.at(id), list, nil
 	}
-	return nil
+	return metadata.NewImage(), nil, nil
 }
 
-// lead starts a new leader epoch, writes the bootstrap records if the cluster is new, and registers this node as a
-// controller.
-func (q *Quorum) lead(state electionState) error {
-	bootstrap, err := q.bootstrap()
-	if err != nil {
-		return err
+// logCoversNewest reports whether the log holds every record between the previous snapshot and the newest one.
+func (q *Quorum) logCoversNewest(list []SnapshotID) bool {
+	from, last := int64(0), list[len(list)-1]
+	if len(list) > 1 {
+		from = list[len(list)-2].EndOffset
 	}
-	latest, _ := q.log.LatestEpoch()
-	q.epoch = max(state.LeaderEpoch, latest, q.Image().Epoch(), 0) + 1
-	state = electionState{LeaderID: q.o.NodeID, LeaderEpoch: q.epoch, Voters: []int32{q.o.NodeID}}
-	if q.voters.kraftVersion > 0 {
-		state.DataVersion = 1
-	}
-	q.unwritten.state = state
-	if err := state.write(q.o.FS, q.dir); err != nil {
-		return err
-	}
-	if err := q.log.AssignEpoch(q.epoch); err != nil {
-		return err
-	}
-	if err := q.appendLeaderChange(); err != nil {
-		return err
-	}
-	transaction := q.loader.TransactionStart() >= 0
-	if err := q.decideAndAppend(controller.Activate{Bootstrap: bootstrap, TransactionOpen: transaction}); err != nil {
-		return err
-	}
-	if !metadata.SupportsControllerRegistration(q.Image().MetadataVersion()) {
-		return nil
-	}
-	return q.registerController()
-}
-
-func (q *Quorum) registerController() error {
-	id, err := controller.NewUUID(q.o.Random)
-	if err != nil {
-		return err
-	}
-	return q.decideAndAppend(controller.RegisterController{
-		ControllerID: q.o.NodeID, IncarnationID: id, Endpoints: q.o.Endpoints,
-		Features: controller.FollowedFeatures(q.Image()),
-	})
-}
-
-// decideAndAppend runs a command during Open, when there are no subscribers yet.
-func (q *Quorum) decideAndAppend(cmd controller.Command) error {
-	d, err := q.decide(cmd)
-	if err != nil {
-		return err
-	}
-	if err := q.append(d); err != nil {
-		return err
-	}
-	q.image.Store(q.loader.Publish().Image())
-	return nil
+	return q.log.StartOffset() <= from && last.EndOffset <= q.log.EndOffset()
 }

@@ -249,7 +249,7 @@ func TestKafkaTakesOverItsVoters(t *testing.T) {
 	k := oracle.Get(t, oracle.Version)
 	dir := filepath.Join(t.TempDir(), "data")
 	copyFolder(t, vfs.OS(), "testdata/formatted", dir)
-	id, err := metadata.ParseUUID("wZR4C01_SbSRU6_8qooLFw")
+	id, err := checkpoint.ParseID("wZR4C01_SbSRU6_8qooLFw")
 	must(t, err)
 	ends := writeOurs(t, dir, id, "from a snapshot")
 	n := k.Start(t, oracle.NodeOptions{Dir: dir, Properties: map[string]string{

@@ -12,7 +12,9 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/controller"
+	"tidemark/internal/filecache"
 	"tidemark/internal/index"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/vfs"
 )
@@ -54,7 +56,7 @@ type Options struct {
 	MaxRetention      time.Duration // metadata.max.retention.ms; negative: no limit
 
 	// These are passed to package commitlog and may be nil.
-	Files      *index.FileCache
+	Files      *filecache.Cache
 	Pages      *index.Cache
 	Background func(task func())
 	After      func(delay time.Duration, task func())
@@ -84,10 +86,10 @@ func setDefault[T comparable](v *T, value T) {
 
 // Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
 type Quorum struct {
-	o   Options
-	dir string
-	log *commitlog.Log                // guarded by turn
-	at  atomic.Pointer[commitlog.Log] // log, for readers that do not hold the turn
+	o         Options
+	dir       string
+	log       *commitlog.Log                // guarded by turn
+	sharedLog atomic.Pointer[commitlog.Log] // log, for readers that do not hold the turn
 
 	image atomic.Pointer[metadata.Image] // published
 	epoch int32                          // leader epoch
@@ -150,7 +152,7 @@ func (q *Quorum) open() error {
 	if err := controller.CheckFeatures(q.Image()); err != nil {
 		return err
 	}
-	if err := q.renewDamaged(); err != nil {
+	if err := q.dropCoveredDamage(); err != nil {
 		return err
 	}
 	replayed := q.log.EndOffset()
@@ -170,7 +172,7 @@ func (q *Quorum) Image() *metadata.Image { return q.image.Load() }
 func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
 
 // EndOffset returns the offset of the next record.
-func (q *Quorum) EndOffset() int64 { return q.at.Load().EndOffset() }
+func (q *Quorum) EndOffset() int64 { return q.sharedLog.Load().EndOffset() }
 
 // VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
 // voters by node id alone.
@@ -181,12 +183,9 @@ func (q *Quorum) VoterDirectory() metadata.UUID {
 	return q.o.DirectoryID
 }
 
-// Log is the metadata log; it must not be appended to.
-func (q *Quorum) Log() *commitlog.Log { return q.at.Load() }
-
 func (q *Quorum) setLog(log *commitlog.Log) {
 	q.log = log
-	q.at.Store(log)
+	q.sharedLog.Store(log)
 }
 
 // Close ends the quorum after the command in progress. Later commands are
@@ -206,3 +205,8 @@ func (q *Quorum) Close() (err error) {
 	})
 	return err
 }
+
+const folder = layout.MetadataFolder
+
+// topicID is Kafka's fixed id of the metadata topic.
+var topicID = [16]byte{15: 1}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/auth"
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
@@ -324,7 +325,7 @@ func TestKafkaDirectories(t *testing.T) {
 				o := testOptions(fsys, newClock())
 				o.Clean = clean
 				if tt.directory != "" {
-					o.DirectoryID, _ = metadata.ParseUUID(tt.directory)
+					o.DirectoryID, _ = checkpoint.ParseID(tt.directory)
 				}
 				q := mustOpen(t, o)
 				if q.LeaderEpoch() != tt.epoch || q.Image().NumTopics() != tt.topics || q.Image().MetadataVersion() != 30 {
@@ -604,7 +605,7 @@ func appendOptions(q *Quorum) commitlog.AppendOptions {
 
 // Damage must be removed even if a snapshot covers it, because Kafka reads the whole log at every start and truncates
 // it at the first bad batch.
-func TestDamageBehindASnapshot(t *testing.T) {
+func TestDamageCoveredByASnapshot(t *testing.T) {
 	fsys := vfs.NewMem()
 	o := testOptions(fsys, newClock())
 	q := mustOpen(t, o)
@@ -626,7 +627,7 @@ func TestDamageBehindASnapshot(t *testing.T) {
 		}
 		create(t, q, fmt.Sprint("c", topics), 1)
 		mustClose(t, q)
-		if err := q.checkInside(); err != nil {
+		if err := q.refuseDamage(); err != nil {
 			t.Errorf("with %d topics: %v", topics, err)
 		}
 	}

@@ -30,18 +30,7 @@ func (q *Quorum) MaybeSnapshot() (SnapshotID, bool, error) {
 	if err != nil || !taken {
 		return SnapshotID{}, false, err
 	}
-	return id, true, q.clean(now)
-}
-
-// Snapshot takes a snapshot of the newest image, false when there is one
-// already.
-func (q *Quorum) Snapshot() (SnapshotID, bool, error) {
-	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
-	if q.failure != nil {
-		return SnapshotID{}, false, q.failure
-	}
-	return q.snapshot(q.o.Clock())
+	return id, true, q.retain(now)
 }
 
 func (q *Quorum) snapshot(now time.Time) (SnapshotID, bool, error) {
@@ -64,7 +53,7 @@ func (q *Quorum) snapshot(now time.Time) (SnapshotID, bool, error) {
 
 // retain removes the oldest snapshot and the log before the next one, as long as the total size or the snapshot's age
 // exceeds its limit. It always keeps the newest snapshot.
-func (q *Quorum) clean(now time.Time) error {
+func (q *Quorum) retain(now time.Time) error {
 	for len(q.snapshots.list) > 1 {
 		tooMuch, err := q.tooLarge()
 		if err == nil && !tooMuch {

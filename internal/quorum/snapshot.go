@@ -16,41 +16,6 @@ import (
 // maxBatchBytes limits the size of a batch in the log and in snapshots.
 const maxBatchBytes = 8 << 20
 
-// voters holds the quorum's membership, as recorded in control records. With kraft.version 0, the voters are stored in
-// quorum-state instead.
-type voters struct {
-	kraftVersion int16
-	list         *record.Voters
-	last         []int32 // the voters in the last leader change
-}
-
-// note applies a control record.
-func (v *voters) note(m record.ControlMessage) {
-	switch m := m.(type) {
-	case record.KRaftVersion:
-		v.kraftVersion = m.KRaftVersion
-	case record.Voters:
-		v.list = &m
-	case record.LeaderChange:
-		v.last = v.last[:0]
-		for _, voter := range m.Voters {
-			v.last = append(v.last, voter.ID)
-		}
-	}
-}
-
-// messages returns the control records that recreate this state.
-func (v *voters) messages() []record.ControlMessage {
-	if v.kraftVersion == 0 {
-		return nil
-	}
-	list := []record.ControlMessage{record.KRaftVersion{KRaftVersion: v.kraftVersion}}
-	if v.list != nil {
-		list = append(list, *v.list)
-	}
-	return list
-}
-
 type snapshotContent struct {
 	image  *metadata.Image // positioned by the caller
 	voters voters
@@ -132,19 +97,6 @@ func (c *snapshotContent) at(id SnapshotID) *metadata.Image {
 	return d.Image()
 }
 
-// decodeBatch decodes a batch of the log; control is called for its control records.
-func decodeBatch(h record.Header, entry []byte, control func(record.ControlMessage) error,
-	unknown func(error) error) (metadata.Batch, error) {
-	b := metadata.Batch{
-		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Epoch: h.LeaderEpoch, TimestampMs: h.MaxTimestamp,
-	}
-	err := eachRecord(entry, control, func(rec metadata.Record) error {
-		b.Records = append(b.Records, rec)
-		return nil
-	}, unknown)
-	return b, err
-}
-
 func (r *snapshotReader) control(m record.ControlMessage) error {
 	switch m := m.(type) {
 	case record.SnapshotHeader:
@@ -155,44 +107,6 @@ func (r *snapshotReader) control(m record.ControlMessage) error {
 		r.out.voters.note(m)
 	}
 	return nil
-}
-
-// eachRecord calls control or data for each record of a batch, and skips control records of unknown types. If a
-// metadata record cannot be decoded, eachRecord fails, unless unknown is set and returns nil for the error.
-func eachRecord(entry []byte, control func(record.ControlMessage) error, data func(metadata.Record) error,
-	unknown func(error) error) error {
-	it, err := record.NewIterator(entry, record.IterOptions{})
-	if err != nil {
-		return err
-	}
-	defer it.Close()
-	isControl := it.Header().IsControl()
-	for it.Next() {
-		rec := it.Record()
-		if !isControl {
-			m, err := metadata.DecodeRecord(rec.Value)
-			switch {
-			case err == nil:
-				err = data(m)
-			case unknown != nil:
-				err = unknown(fmt.Errorf("record at offset %d passed over: %w", rec.Offset, err))
-			}
-			if err != nil {
-				return fmt.Errorf("offset %d: %w", rec.Offset, err)
-			}
-			continue
-		}
-		_, m, err := record.ParseControl(rec.Key, rec.Value)
-		if err != nil {
-			return fmt.Errorf("offset %d: %w", rec.Offset, err)
-		}
-		if m != nil {
-			if err := control(m); err != nil {
-				return fmt.Errorf("offset %d: %w", rec.Offset, err)
-			}
-		}
-	}
-	return it.Err()
 }
 
 // snapshotWriter writes the batches of a snapshot.

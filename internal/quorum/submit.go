@@ -43,7 +43,7 @@ func Ask[R any](ctx context.Context, door Door, cmd controller.Command, principa
 func (q *Quorum) Submit(ctx context.Context, cmd controller.Command, _ auth.Principal) (any, error) {
 	result, full, err := q.submit(ctx, cmd)
 	if _, deletion := cmd.(controller.DeleteTopics); deletion && full && err == nil {
-		q.awaitRoom(ctx)
+		q.awaitSpace(ctx)
 	}
 	return result, err
 }
@@ -59,25 +59,25 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 		return nil, false, ctx.Err()
 	}
 	defer func() { q.turn <- struct{}{} }()
-	if !q.settle() && q.failure == nil && !fitsInMemory(cmd) {
+	if !q.settle() && q.failure == nil && !allowedWhenFull(cmd) {
 		return nil, false, fmt.Errorf("the metadata cannot be changed now: %w", commitlog.ErrDiskFull)
 	}
 	if q.failure != nil {
 		return nil, false, q.failure
 	}
-	result, err = q.take(cmd)
-	if vfs.IsFull(err) && q.failure == nil && fitsInMemory(cmd) {
+	result, err = q.execute(cmd)
+	if vfs.IsFull(err) && q.failure == nil && allowedWhenFull(cmd) {
 		if err := q.switchToMemory(err); err != nil {
 			q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
 			return nil, false, q.failure
 		}
-		result, err = q.take(cmd)
+		result, err = q.execute(cmd)
 	}
 	return result, q.unwritten.disk != nil, err
 }
 
 // execute decides a command, appends its records and publishes the new image.
-func (q *Quorum) take(cmd controller.Command) (any, error) {
+func (q *Quorum) execute(cmd controller.Command) (any, error) {
 	d, err := q.decide(cmd)
 	if err != nil {
 		return nil, err
@@ -186,21 +186,6 @@ func (q *Quorum) batchOptions() record.BuilderOptions {
 	return o
 }
 
-// appendLeaderChange writes the first batch of an epoch. If the log is empty, the batch also repeats the voters from
-// the snapshot.
-func (q *Quorum) appendLeaderChange() error {
-	self := []record.Voter{{ID: q.o.NodeID}}
-	messages := []record.ControlMessage{record.LeaderChange{LeaderID: q.o.NodeID, Voters: self, GrantingVoters: self}}
-	if q.log.EndOffset() == 0 {
-		messages = append(messages, q.voters.messages()...)
-	}
-	batch, err := record.ControlBatch(q.batchOptions(), q.o.Clock().UnixMilli(), messages...)
-	if err != nil {
-		return err
-	}
-	return q.appendBatch(batch)
-}
-
 // appendBatch replays a batch before appending it, so that the log never holds a batch that a start cannot replay. It
 // syncs every batch, because refuseDamage relies on that.
 func (q *Quorum) appendBatch(batch record.Batch) error {
@@ -252,14 +237,6 @@ func (q *Quorum) publish(d *metadata.Delta) {
 	for _, s := range q.subscribers {
 		s.f(d, image)
 	}
-}
-
-// Err is why commands are refused: nil, or an error that wraps ErrFailed or
-// ErrClosed. It waits for the command in progress.
-func (q *Quorum) Err() error {
-	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
-	return q.failure
 }
 
 // IsFailure reports whether err means that the quorum has failed or is closed.

@@ -211,27 +211,27 @@ func (p *Partition) advance() {
 		return
 	}
 	p.hwMu.Lock()
-	mark := log.EndOffset()
+	hw := log.EndOffset()
 	for _, id := range isr {
 		if f := p.followers[id]; f != nil {
-			mark = min(mark, f.logEnd)
+			hw = min(hw, f.logEnd)
 		}
 	}
-	if mark > p.hw.Load() {
-		p.setHighWatermark(log, mark)
+	if hw > p.hw.Load() {
+		p.setHighWatermark(log, hw)
 	}
 	p.hwMu.Unlock()
 	p.mu.RUnlock()
 	p.notify()
 }
 
-func (p *Partition) setHighWatermark(log *commitlog.Log, mark int64) {
-	p.hw.Store(mark)
-	log.UpdateHighWatermark(mark)
+func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
+	p.hw.Store(hw)
+	log.UpdateHighWatermark(hw)
 }
 
 // updateFollower records a follower's log end offset.
-func (p *Partition) reported(replica int32, logEnd int64) {
+func (p *Partition) updateFollower(replica int32, logEnd int64) {
 	p.hwMu.Lock()
 	f := p.followers[replica]
 	moved := f != nil && logEnd > f.logEnd

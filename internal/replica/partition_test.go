@@ -156,7 +156,7 @@ func TestLegacyOffsetsAreCutAtTheHighWatermark(t *testing.T) {
 		for _, n := range example.batches {
 			produceSmall(t, p, n)
 		}
-		p.reported(other, example.hw)
+		p.updateFollower(other, example.hw)
 		got, err := p.LegacyOffsets(Latest, 10, Consumer)
 		if err != nil || !slices.Equal(got, example.want) {
 			t.Errorf("batches %v, high watermark %d: got %v, %v, want %v", example.batches, example.hw, got, err,

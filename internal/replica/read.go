@@ -45,7 +45,7 @@ type ReadResult struct {
 func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 	result, err := p.read(r)
 	if err == nil && r.Replica >= 0 && result.Diverging == nil {
-		p.reported(r.Replica, r.Offset)
+		p.updateFollower(r.Replica, r.Offset)
 	}
 	return result, err
 }

@@ -73,7 +73,7 @@ func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout tim
 	for _, p := range partitions {
 		p.Watch(&op.watcher)
 	}
-	if op.over() {
+	if op.tryFinish() {
 		return
 	}
 	stopTimer := m.opts.Timer(timeout, op.expired)
@@ -89,12 +89,12 @@ func (op *parked) moved() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if !op.finished {
-		op.over()
+		op.tryFinish()
 	}
 }
 
 // tryFinish ends the operation if it is ready or the broker is stopping. The caller holds mu.
-func (op *parked) over() bool {
+func (op *parked) tryFinish() bool {
 	ready := op.ready()
 	if !ready && !op.ending.Load() {
 		return false
@@ -140,4 +140,10 @@ func (op *parked) finish() {
 	if op.stop != nil {
 		op.stop()
 	}
+}
+
+// RealTimer is a Timer that uses the real clock.
+func RealTimer(d time.Duration, f func()) (stop func()) {
+	t := time.AfterFunc(d, f)
+	return func() { t.Stop() }
 }

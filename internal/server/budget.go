@@ -17,7 +17,7 @@ type budget struct {
 	waiting list.List // of *reservation
 }
 
-type claim struct {
+type reservation struct {
 	n       int64
 	granted chan struct{}
 }
@@ -30,7 +30,7 @@ func (b *budget) acquire(ctx context.Context, n int64) error {
 		b.mu.Unlock()
 		return nil
 	}
-	c := &claim{n: n, granted: make(chan struct{})}
+	c := &reservation{n: n, granted: make(chan struct{})}
 	e := b.waiting.PushBack(c)
 	b.mu.Unlock()
 	select {
@@ -69,7 +69,7 @@ func (b *budget) fits(n int64) bool {
 // grant serves the waiting reservations in order.
 func (b *budget) grant() {
 	for e := b.waiting.Front(); e != nil; e = b.waiting.Front() {
-		c := e.Value.(*claim)
+		c := e.Value.(*reservation)
 		if !b.fits(c.n) {
 			return
 		}

@@ -24,7 +24,7 @@ const (
 	nextChunk = 64 << 10
 	// A frame of up to maxUpfront bytes gets all its memory at once if the connection has already completed a frame of
 	// that size.
-	maxTrusted = 2 << 20
+	maxUpfront = 2 << 20
 )
 
 var errTruncated = errors.New("connection ended inside a frame")
@@ -58,7 +58,7 @@ type frameReader struct {
 	in      *bufio.Reader
 	limit   int32
 	budget  *budget
-	trusted int
+	upfront int
 	inside  bool // between the first byte of a frame and its last
 }
 
@@ -80,7 +80,7 @@ func (r *frameReader) next(ctx context.Context) (*buffer, error) {
 		return nil, err
 	}
 	r.inside = false
-	r.trusted = max(r.trusted, min(size, maxTrusted))
+	r.upfront = max(r.upfront, min(size, maxUpfront))
 	return buf, nil
 }
 
@@ -117,7 +117,7 @@ func (r *frameReader) body(ctx context.Context, size int) (*buffer, error) {
 	}
 	var whole *buffer
 	var err error
-	if size <= r.trusted {
+	if size <= r.upfront {
 		whole = newBuffer(size)
 		n := copy(whole.b, first.b)
 		first.free()

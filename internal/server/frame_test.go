@@ -45,7 +45,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add(append(frame(make([]byte, firstChunk+nextChunk)...), frame(make([]byte, nextChunk)...)...), true)
 	f.Fuzz(func(t *testing.T, stream []byte, slowly bool) {
 		const limit = 100 << 20
-		const bound = 2 * maxTrusted
+		const bound = 2 * maxUpfront
 		var in io.Reader = bytes.NewReader(stream)
 		if slowly {
 			in = iotest.HalfReader(in)

@@ -119,15 +119,17 @@ func (l *limits) excess(r *rate, now int64, bound int) time.Duration {
 }
 
 // errTooMany refuses a connection whose address has reached its limit.
-var errTooMany = errors.New("too many from its address")
+var errTooMany = errors.New("too many connections from this address (max.connections.per.ip)")
 
 // errNoDescriptors refuses a connection for which the process would need more descriptors.
-var errNoDescriptors = errors.New("the process may not have more files open: raise its limit (ulimit -n)")
+var errNoDescriptors = errors.New("the process has too many open files: raise its limit (ulimit -n)")
 
 // tooFastError refuses a connection whose address exceeds its rate. The caller closes the connection after delay.
 type tooFastError struct{ delay time.Duration }
 
-func (e *tooFastError) Error() string { return "its address makes connections too fast" }
+func (e *tooFastError) Error() string {
+	return "this address exceeds its connection_creation_rate quota"
+}
 
 // admit counts a new connection, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. As in Kafka, a
 // connection above max.connections waits, whereas a connection above max.connections.per.ip is refused. If ctx ends
@@ -161,7 +163,7 @@ func (l *limits) countLocked(listener string, ip netip.Addr) error {
 	if !below(l.total, l.bounds.Descriptors) {
 		return errNoDescriptors
 	}
-	if wait := l.hastyLocked(listener, ip); wait > 0 {
+	if wait := l.ipDelayLocked(listener, ip); wait > 0 {
 		return &tooFastError{wait}
 	}
 	limit, ok := l.bounds.PerIPOverrides[ip]
@@ -179,7 +181,7 @@ func (l *limits) countLocked(listener string, ip netip.Addr) error {
 
 // ipDelayLocked counts a connection against the rate of its address. If it exceeds that rate, the connection is removed
 // from all rates and the result is positive.
-func (l *limits) hastyLocked(listener string, ip netip.Addr) time.Duration {
+func (l *limits) ipDelayLocked(listener string, ip netip.Addr) time.Duration {
 	bound, ok := l.bounds.IPCreationRates[ip]
 	if !ok {
 		bound = l.bounds.IPCreationRate

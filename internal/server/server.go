@@ -24,7 +24,7 @@ type Server struct {
 	budget    budget
 	diskReads chan struct{} // limits concurrent reads from the disk
 	nextID    atomic.Uint64
-	crowd     crowd
+	refusals  refusalLog
 	ctx       context.Context // ends with Close
 	cancel    context.CancelFunc
 	stop      context.CancelFunc // cancels stopping
@@ -133,7 +133,7 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 	var fast *tooFastError
 	if errors.Is(why, errNoDescriptors) {
 		_ = nc.Close()
-		s.crowd.refused(s, l.Name, remote, why)
+		s.refusals.refused(s, l.Name, remote, why)
 		return
 	}
 	if !errors.As(why, &fast) {
@@ -151,20 +151,20 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 
 // refusalLog logs connections that found no free descriptor. Refused clients retry quickly, so after the first refusal
 // it logs at most one line per refusalLogInterval, with a count.
-type crowd struct {
+type refusalLog struct {
 	mu    sync.Mutex
 	last  time.Time
 	since int // refused connections since the last line
 }
 
-const crowdPace = 10 * time.Second
+const refusalLogInterval = 10 * time.Second
 
-func (c *crowd) refused(s *Server, listener string, client netip.AddrPort, why error) {
+func (c *refusalLog) refused(s *Server, listener string, client netip.AddrPort, why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.since++
 	now := s.opts.Now()
-	if !c.last.IsZero() && now.Sub(c.last) < crowdPace {
+	if !c.last.IsZero() && now.Sub(c.last) < refusalLogInterval {
 		return
 	}
 	s.opts.Logger.Warn("connections refused", "connections", c.since, "listener", listener, "client", client, "error", why)

@@ -346,6 +346,7 @@ func TestStalledFrame(t *testing.T) {
 
 // A client that does not read its responses is dropped and does not delay other clients.
 func TestSlowReader(t *testing.T) {
+	t.Parallel()
 	big := make([]byte, 8<<20)
 	s := start(t, func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
 		if len(r.Body) > 0 {
@@ -420,6 +421,7 @@ func TestShutdownGivesUp(t *testing.T) {
 
 // Waiting requests do not wake any goroutine of the server.
 func TestParkedRequestsDoNotWake(t *testing.T) {
+	t.Parallel()
 	const n = 1000
 	quiet := 5 * time.Second
 	if testing.Short() || raceEnabled {

@@ -58,7 +58,7 @@ func (s *socket) Read(p []byte) (int, error) {
 func (s *socket) read(fd uintptr) bool {
 	enough := 1
 	if len(s.into) >= largeRead {
-		s.tellAt(fd, wakeAt)
+		s.setWakeThreshold(fd, wakeAt)
 		enough = min(len(s.into), wakeAt)
 	}
 	for {
@@ -66,7 +66,7 @@ func (s *socket) read(fd uintptr) bool {
 		switch {
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EAGAIN):
-			s.tellAt(fd, enough)
+			s.setWakeThreshold(fd, enough)
 			return false
 		default:
 			s.n, s.err = max(n, 0), err
@@ -75,9 +75,9 @@ func (s *socket) read(fd uintptr) bool {
 	}
 }
 
-// tellAt sets SO_RCVLOWAT, so that the kernel wakes the reader only after n bytes have arrived. If that fails, the
-// reader just wakes more often.
-func (s *socket) tellAt(fd uintptr, n int) {
+// setWakeThreshold sets SO_RCVLOWAT, so that the kernel wakes the reader only after n bytes have arrived.
+// If that fails, the reader just wakes more often.
+func (s *socket) setWakeThreshold(fd uintptr, n int) {
 	if s.lowat == n || s.lowat == 0 && n == 1 {
 		return
 	}

@@ -7,10 +7,11 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/layout"
 )
 
 // unserved tracks the folders that the directories hold but do not serve. Set.mu guards it.
-type aside struct {
+type unserved struct {
 	// copies holds the logs of -future folders. Kafka leaves such a copy if it stops while it moves a partition to
 	// another directory, and resumes the move at its next start. Tidemark never appends to a copy.
 	copies map[checkpoint.TopicPartition]*entry
@@ -26,8 +27,8 @@ type away struct {
 	err error
 }
 
-func newAside() aside {
-	return aside{copies: map[checkpoint.TopicPartition]*entry{}, away: map[checkpoint.TopicPartition]*away{},
+func newUnserved() unserved {
+	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, away: map[checkpoint.TopicPartition]*away{},
 		unclean: map[*directory]string{}}
 }
 
@@ -43,20 +44,20 @@ func (s *Set) leaveUnclean(d *directory, folder string) {
 func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []found) {
 	served := map[checkpoint.TopicPartition]bool{}
 	for _, f := range folders {
-		if f.mark == "" {
+		if f.state == layout.Live {
 			served[f.tp] = true
 		}
 	}
 	for _, f := range folders {
 		switch {
 		case s.failed(f.dir):
-		case f.mark == deleteMark:
+		case f.state == layout.Deleted:
 			s.removeLater(f.dir, f.path(), s.removalDelay(f.dir, s.settings().DeleteDelay))
 		case f.broken != nil:
 			s.noteBroken(f)
-		case f.mark == "":
+		case f.state == layout.Live:
 			partitions = append(partitions, f)
-		case f.mark == futureMark && !served[f.tp] && s.promote(&f, assign):
+		case f.state == layout.Future && !served[f.tp] && s.promote(&f, assign):
 			served[f.tp] = true
 			partitions = append(partitions, f)
 		default:
@@ -72,13 +73,13 @@ func (s *Set) noteBroken(f found) {
 	if !f.dir.clean.Found {
 		s.leaveUnclean(f.dir, f.folder)
 	}
-	if f.mark == "" {
+	if f.state == layout.Live {
 		s.mu.Lock()
 		s.away[f.tp] = &away{dir: f.dir, err: f.broken}
 		s.mu.Unlock()
 	}
-	s.opts.Logger.Error("the folder of a partition is a link that cannot be followed: the partition is offline until a "+
-		"start finds what it leads to", "partition", f.tp.String(), "folder", f.path(), "error", f.broken)
+	s.opts.Logger.Error("partition is offline because its folder is a link that cannot be followed; "+
+		"mount the disk or fix the link, then restart", "partition", f.tp.String(), "folder", f.path(), "error", f.broken)
 }
 
 // outOfReach returns an *OfflineError if the partition's folder is a broken link.
@@ -107,9 +108,9 @@ func (s *Set) promote(f *found, assign Assign) bool {
 		s.fail(f.dir, err)
 		return false
 	}
-	s.opts.Logger.Warn("a partition is served from its copy in the log directory that it was being moved to: there is no "+
-		"other log of it", "partition", f.tp.String(), "folder", plain)
-	f.folder, f.mark = f.tp.String(), ""
+	s.opts.Logger.Warn("partition is served from the copy of an unfinished move between log directories, "+
+		"because the original is missing", "partition", f.tp.String(), "folder", plain)
+	f.folder, f.state = f.tp.String(), layout.Live
 	return true
 }
 
@@ -124,10 +125,10 @@ func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
 		return nil
 	}
 	a, err := s.assignment(f, assign)
-	copied := err == nil && f.mark == futureMark && a.Assigned
+	copied := err == nil && f.state == layout.Future && a.Assigned
 	if copied {
-		s.opts.Logger.Warn("a partition was being moved to another log directory: the copy stays as it is until Kafka "+
-			"goes on with it", "partition", f.tp.String(), "folder", f.path())
+		s.opts.Logger.Warn("a partition was being moved to another log directory: the copy is kept unchanged, "+
+			"so that Kafka can finish the move", "partition", f.tp.String(), "folder", f.path())
 	} else {
 		s.opts.Logger.Warn("folder left alone: it holds no partition of this node", "dir", f.dir.path, "folder", f.folder)
 	}
@@ -162,15 +163,15 @@ func (s *Set) keepCopy(f found, e *entry) error {
 	original, twice := s.logs[f.tp], s.copies[f.tp] != nil
 	s.mu.RUnlock()
 	if bad, damaged := e.log.FirstDamage(); damaged {
-		if original == nil || !isWhole(original.log, e.log.EndOffset()) {
+		if original == nil || !isIntact(original.log, e.log.EndOffset()) {
 			_ = e.log.Abandon()
-			return fmt.Errorf("it is damaged at offset %d, and the original has not all of it", bad)
+			return fmt.Errorf("the copy is damaged at offset %d, and the original is missing, damaged or shorter", bad)
 		}
 		if err := e.log.TruncateTo(bad); err != nil {
 			_ = e.log.Abandon()
 			return err
 		}
-		s.opts.Logger.Warn("a copy in progress was cut where it is damaged; the original has the records",
+		s.opts.Logger.Warn("unfinished copy was truncated at damage; the original still has the records",
 			"partition", f.tp.String(), "folder", f.path(), "offset", bad)
 	}
 	if twice {
@@ -183,7 +184,7 @@ func (s *Set) keepCopy(f found, e *entry) error {
 }
 
 // isIntact reports whether a log reaches the offset and has no known damage.
-func isWhole(log *commitlog.Log, to int64) bool {
+func isIntact(log *commitlog.Log, to int64) bool {
 	_, damaged := log.FirstDamage()
 	return !damaged && log.EndOffset() >= to
 }
@@ -204,7 +205,7 @@ func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 // DropCopy cancels the move of a partition to another log directory by deleting the copy. It reports whether a copy
 // existed.
 func (s *Set) DropCopy(tp checkpoint.TopicPartition) (bool, error) {
-	d, err := s.withdrawCopy(tp, deleteMark)
+	d, err := s.withdrawCopy(tp)
 	if err == nil && d != nil {
 		err = s.syncRenamed(d)
 	}
@@ -212,7 +213,7 @@ func (s *Set) DropCopy(tp checkpoint.TopicPartition) (bool, error) {
 }
 
 // withdrawCopy is like withdraw for a -future copy. It returns a nil directory if there is no copy.
-func (s *Set) withdrawCopy(tp checkpoint.TopicPartition, mark string) (*directory, error) {
+func (s *Set) withdrawCopy(tp checkpoint.TopicPartition) (*directory, error) {
 	s.mu.Lock()
 	e := s.copies[tp]
 	if e != nil && e.dir.failure != nil {
@@ -225,41 +226,5 @@ func (s *Set) withdrawCopy(tp checkpoint.TopicPartition, mark string) (*director
 	if e == nil {
 		return nil, nil
 	}
-	return e.dir, s.rename(tp, e, mark)
-}
-
-// checkpointed returns the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
-// copies, unless the same directory also serves the partition.
-func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
-	logs := s.online(d)
-	for tp, log := range s.Copies(d.path) {
-		if logs[tp] == nil {
-			logs[tp] = log
-		}
-	}
-	return logs
-}
-
-// startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
-// their old entries, because their deleted records would otherwise reappear.
-func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
-	starts := checkpoint.Offsets{}
-	for tp, log := range s.checkpointed(d) {
-		if start := log.StartOffset(); start > log.FirstBaseOffset() {
-			starts[tp] = start
-		}
-	}
-	for tp, e := range s.inMemory() {
-		if start := e.log.StartOffset(); e.dir == d && start > 0 {
-			starts[tp] = start // the segments on the disk may begin earlier
-		}
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for tp, a := range s.away {
-		if start, known := d.startOffsets[tp]; known && a.dir == d {
-			starts[tp] = start
-		}
-	}
-	return starts
+	return e.dir, s.discard(tp, e)
 }

@@ -6,11 +6,9 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
-	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -46,10 +44,8 @@ func (r *storedReader) read() error {
 	snapshots := snapshotsOf(entries)
 	var bases []int64
 	for _, e := range entries {
-		if digits, ok := strings.CutSuffix(e.Name(), segment.LogSuffix); ok && len(digits) == 20 {
-			if base, err := strconv.ParseUint(digits, 10, 63); err == nil {
-				bases = append(bases, int64(base))
-			}
+		if base, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Log {
+			bases = append(bases, base)
 		}
 	}
 	slices.Sort(bases)
@@ -59,10 +55,10 @@ func (r *storedReader) read() error {
 			continue
 		}
 		if base > r.next {
-			gap := fmt.Errorf("%s: the log begins at offset %d, and what comes before ends at %d", r.dir, base, r.next)
+			gap := fmt.Errorf("%s: the log begins at offset %d, but the earlier records end at %d", r.dir, base, r.next)
 			return errors.Join(damaged, gap)
 		}
-		if err := r.segment(filepath.Join(r.dir, segment.Name(base, segment.LogSuffix)), i+1 == len(bases)); err != nil {
+		if err := r.segment(filepath.Join(r.dir, layout.FileName(base, layout.Log)), i+1 == len(bases)); err != nil {
 			return err
 		}
 	}
@@ -75,7 +71,7 @@ func (r *storedReader) read() error {
 // snapshot loads the newest readable snapshot. It returns the errors of the newer snapshots.
 func (r *storedReader) snapshot(list []SnapshotID) (damaged error) {
 	for _, id := range slices.Backward(list) {
-		reader := snapshotReader{name: filepath.Join(r.dir, id.FileName()), maxBatch: maxBatchBytes, unknown: r.passOver}
+		reader := snapshotReader{name: filepath.Join(r.dir, id.FileName()), maxBatch: maxBatchBytes, unknown: r.skipUnknown}
 		content, err := reader.read(r.fs)
 		if err == nil {
 			r.loader, r.next = metadata.NewLoader(content.at(id)), id.EndOffset
@@ -87,7 +83,7 @@ func (r *storedReader) snapshot(list []SnapshotID) (damaged error) {
 }
 
 // skipUnknown remembers the first record from a newer Kafka and lets the replay continue.
-func (r *storedReader) passOver(err error) error {
+func (r *storedReader) skipUnknown(err error) error {
 	if r.unknown == nil {
 		r.unknown = fmt.Errorf("%s: %w", r.dir, err)
 	}
@@ -100,7 +96,7 @@ func (r *storedReader) segment(name string, last bool) error {
 		if h.LastOffset < r.next {
 			return nil
 		}
-		b, err := decodeBatch(h, entry, func(record.ControlMessage) error { return nil }, r.passOver)
+		b, err := decodeBatch(h, entry, func(record.ControlMessage) error { return nil }, r.skipUnknown)
 		if err == nil {
 			err = r.loader.Replay(b)
 		}

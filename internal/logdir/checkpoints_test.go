@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
-	"tidemark/internal/segment"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -62,7 +62,7 @@ func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 		appendOne(t, log, "v")
 	}
 	must(t, s.Close(1))
-	name := "/data/a-0/" + segment.Name(0, segment.LogSuffix)
+	name := "/data/a-0/" + layout.FileName(0, layout.Log)
 	data := mustRead(t, fsys, name)
 	data[len(data)/4+record.HeaderSize] ^= 1
 	writeFile(t, fsys, name, data)

@@ -19,7 +19,7 @@ var errNoIdentity = errors.New("it has no " + checkpoint.MetaPropertiesFile)
 // LookAgain retries the directories that were offline at the start, and brings the usable ones online.
 func (s *Set) LookAgain() {
 	for _, d := range s.all() {
-		if !s.mayReturn(d) {
+		if !s.retryDue(d) {
 			continue
 		}
 		returned, err := s.openReturned(d)
@@ -36,15 +36,15 @@ func (s *Set) LookAgain() {
 }
 
 // retryDue reports whether to retry a directory now, and counts down its back-off.
-func (s *Set) mayReturn(d *directory) bool {
+func (s *Set) retryDue(d *directory) bool {
 	s.mu.RLock()
-	returns := d.failure != nil && d.returns && !s.closed
+	retry := d.failure != nil && d.retry && !s.closed
 	s.mu.RUnlock()
-	if returns && d.wait > 0 {
+	if retry && d.wait > 0 {
 		d.wait--
 		return false
 	}
-	return returns
+	return retry
 }
 
 // openReturned reopens an offline directory and checks that it belongs to this node.
@@ -87,7 +87,7 @@ func (s *Set) stayOffline(d *directory, cause error) {
 // loadReturned opens the logs of a reopened directory and brings it online.
 func (s *Set) loadReturned(old, d *directory) error {
 	s.abandon(old)
-	if err := d.begin(s.opts.Logger); err != nil {
+	if err := d.readCheckpoints(s.opts.Logger); err != nil {
 		return fmt.Errorf("read checkpoints: %w", err)
 	}
 	folders, err := s.listDirectory(d)
@@ -112,7 +112,7 @@ func (s *Set) loadReturned(old, d *directory) error {
 		s.abandon(d)
 		return err
 	}
-	s.takeIn(old, d)
+	s.bringOnline(old, d)
 	return nil
 }
 
@@ -132,52 +132,17 @@ func (s *Set) abandon(d *directory) {
 }
 
 // bringOnline replaces the offline directory with its reopened version.
-func (s *Set) takeIn(old, d *directory) {
+func (s *Set) bringOnline(old, d *directory) {
 	s.mu.Lock()
 	dirs := slices.Clone(s.dirs)
 	dirs[slices.Index(dirs, old)] = d
 	s.dirs = dirs
-	in := s.heldBy(d)
+	in := s.partitionsIn(d)
 	s.mu.Unlock()
 	s.opts.Logger.Info("log directory is online again", "dir", d.path, "partitions", len(in))
 	if s.opts.Online != nil {
 		s.opts.Online(d.path, in)
 	}
-}
-
-// withoutReplaced renames folders to -stray if their partitions were created elsewhere while this directory was
-// offline.
-func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
-	for _, f := range folders {
-		s.mu.RLock()
-		other := s.logs[f.tp]
-		s.mu.RUnlock()
-		if other != nil && f.mark == "" {
-			if f, err = s.strandReplaced(f, other.log.Dir()); err != nil {
-				return nil, err
-			}
-		}
-		left = append(left, f)
-	}
-	return left, nil
-}
-
-// setReplacedStray renames a folder to -stray because another directory serves its partition. It keeps the files and
-// returns the renamed folder.
-func (s *Set) strandReplaced(f found, other string) (found, error) {
-	stray := f
-	stray.folder, stray.mark = markedFolder(f.tp, s.opts.NewID(), strayMark), strayMark
-	marked := stray.path()
-	err := s.renameFolder(f.path(), marked)
-	if err == nil {
-		err = s.opts.FS.SyncDir(f.dir.path)
-	}
-	if err != nil {
-		return f, err
-	}
-	s.opts.Logger.Warn("partition is in two log directories: the folder that the cluster does not know any more was "+
-		"renamed, nothing was removed", "partition", f.tp.String(), "folder", marked, "used", other)
-	return stray, nil
 }
 
 // StopLoading cancels any loading by LookAgain. Call [Set.Close] after the scheduler has stopped.

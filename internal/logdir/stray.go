@@ -2,8 +2,11 @@ package logdir
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
+	"tidemark/internal/layout"
 )
 
 // withoutDuplicates resolves partitions that are in two log directories. That happens when a disk comes back after its
@@ -14,8 +17,8 @@ func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 	var single []found
 	for _, f := range folders {
 		i, twice := at[f.tp]
-		if !twice || f.mark != "" {
-			if f.mark == "" {
+		if !twice || f.state != layout.Live {
+			if f.state == layout.Live {
 				at[f.tp] = len(single)
 			}
 			single = append(single, f)
@@ -31,7 +34,7 @@ func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 				"to have failed recently.", f.tp, f.path(), single[i].path())
 		}
 		single[i] = used
-		stray, err := s.strandReplaced(other, used.path())
+		stray, err := s.setReplacedStray(other, used.path())
 		if err != nil {
 			s.fail(other.dir, err)
 			continue
@@ -62,4 +65,59 @@ func (s *Set) assignmentOf(f found) Assignment {
 		return s.assign(f.tp, [16]byte{})
 	}
 	return a
+}
+
+// setStray closes the log of a partition that does not belong to this node and renames its folder to -stray.
+func (s *Set) setStray(f found, log *commitlog.Log) error {
+	if err := log.Close(); err != nil {
+		s.fail(f.dir, fmt.Errorf("close stray %s: %w", f.tp, err))
+		return nil
+	}
+	renamed := filepath.Join(f.dir.path, folderName(f.tp, s.opts.NewID(), layout.Stray))
+	err := s.renameFolder(f.path(), renamed)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		s.fail(f.dir, err)
+		return nil
+	}
+	s.opts.Logger.Warn("partition is not assigned to this node: its folder was renamed, nothing was removed",
+		"partition", f.tp.String(), "folder", renamed)
+	return nil
+}
+
+// withoutReplaced renames folders to -stray if their partitions were created elsewhere while this directory was
+// offline.
+func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
+	for _, f := range folders {
+		s.mu.RLock()
+		other := s.logs[f.tp]
+		s.mu.RUnlock()
+		if other != nil && f.state == layout.Live {
+			if f, err = s.setReplacedStray(f, other.log.Dir()); err != nil {
+				return nil, err
+			}
+		}
+		left = append(left, f)
+	}
+	return left, nil
+}
+
+// setReplacedStray renames a folder to -stray because another directory serves its partition. It keeps the files and
+// returns the renamed folder.
+func (s *Set) setReplacedStray(f found, other string) (found, error) {
+	stray := f
+	stray.folder, stray.state = folderName(f.tp, s.opts.NewID(), layout.Stray), layout.Stray
+	renamed := stray.path()
+	err := s.renameFolder(f.path(), renamed)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		return f, err
+	}
+	s.opts.Logger.Warn("partition is in two log directories: the folder that the cluster no longer uses "+
+		"was renamed, nothing was removed", "partition", f.tp.String(), "folder", renamed, "used", other)
+	return stray, nil
 }

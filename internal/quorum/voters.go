@@ -1,0 +1,73 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	"tidemark/internal/metadata"
+	"tidemark/record"
+)
+
+// maxKRaftVersion is the highest supported level of kraft.version.
+const maxKRaftVersion = 1
+
+// voters holds the quorum's membership, as recorded in control records. With kraft.version 0, the voters are stored in
+// quorum-state instead.
+type voters struct {
+	kraftVersion int16
+	list         *record.Voters
+	last         []int32 // the voters in the last leader change
+}
+
+// note applies a control record.
+func (v *voters) note(m record.ControlMessage) {
+	switch m := m.(type) {
+	case record.KRaftVersion:
+		v.kraftVersion = m.KRaftVersion
+	case record.Voters:
+		v.list = &m
+	case record.LeaderChange:
+		v.last = v.last[:0]
+		for _, voter := range m.Voters {
+			v.last = append(v.last, voter.ID)
+		}
+	}
+}
+
+// messages returns the control records that recreate this state.
+func (v *voters) messages() []record.ControlMessage {
+	if v.kraftVersion == 0 {
+		return nil
+	}
+	list := []record.ControlMessage{record.KRaftVersion{KRaftVersion: v.kraftVersion}}
+	if v.list != nil {
+		list = append(list, *v.list)
+	}
+	return list
+}
+
+// checkVoters returns an error unless this node is the only voter.
+func (q *Quorum) checkVoters(state electionState, known bool) error {
+	if q.voters.kraftVersion == 0 {
+		list := state.Voters
+		if !known {
+			list = q.voters.last
+		}
+		if len(list) > 0 && !slices.Equal(list, []int32{q.o.NodeID}) {
+			return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, list)
+		}
+		return nil
+	}
+	if q.voters.list == nil {
+		return fmt.Errorf("%w: kraft.version is %d and no voters are known", ErrNotSoleVoter, q.voters.kraftVersion)
+	}
+	if q.voters.kraftVersion > maxKRaftVersion {
+		return fmt.Errorf("kraft.version %d is not known: a newer Kafka has led this cluster", q.voters.kraftVersion)
+	}
+	for _, v := range q.voters.list.Voters {
+		if v.ID != q.o.NodeID || v.DirectoryID != q.o.DirectoryID {
+			return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
+		}
+	}
+	return nil
+}

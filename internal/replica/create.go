@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
+	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
+)
+
+// createAll creates or finds the logs of all partitions that are new to the manager. The partitions of the first image
+// existed before this start, so if their log directory is offline, they must not be created in another one.
+func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
+	a.created = map[checkpoint.TopicPartition]logdir.Created{}
+	var all []logdir.New
+	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
+		for _, tp := range list {
+			name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+			if _, err := m.Partition(name.Topic, name.Partition); err == nil {
+				continue
+			}
+			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log,
+				Known: !m.applied, Directory: m.directoryOf(tp)})
+		}
+	}
+	for some := range slices.Chunk(all, createdTogether) {
+		made := make([]logdir.Created, len(some))
+		if m.ending.Load() {
+			for i := range made {
+				made[i].Err = logdir.ErrNoDirectory // the next start creates them
+			}
+		} else {
+			made = m.opts.Dirs.CreateAll(some)
+		}
+		for i := range some {
+			a.created[some[i].Partition] = made[i]
+		}
+	}
+	a.beginEpochs(changes.Leaders)
+}
+
+// createdTogether is the number of logs created between two checks whether the broker is stopping.
+const createdTogether = 250
+
+// directoryOf returns the id of the log directory in which the cluster knows this broker's replica, or the zero id.
+func (m *Manager) directoryOf(tp metadata.LocalPartition) metadata.UUID {
+	if dir, ok := tp.Partition.Directory(m.opts.NodeID); ok && !dir.Reserved() {
+		return dir
+	}
+	return metadata.ZeroUUID
+}
+
+// epochsAtOnce limits how many logs write their leader epochs at the same time. They mostly wait for the disk.
+const epochsAtOnce = 16
+
+// beginEpochs writes the leader epochs of new logs that this broker leads. It ignores errors, because the same write is
+// repeated when the partition gets its role.
+func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for _, tp := range leaders {
+		made := a.created[checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}]
+		if made.Log != nil && made.Err == nil {
+			group.Go(func() error {
+				_ = made.Log.AssignEpoch(tp.Partition.LeaderEpoch)
+				return nil
+			})
+		}
+	}
+	_ = group.Wait()
+}
+
+func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, error) {
+	name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+	m.mu.RLock()
+	p := m.partitions[name]
+	m.mu.RUnlock()
+	if p != nil {
+		return p, nil
+	}
+	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
+	log, err := a.created[name].Log, a.created[name].Err
+	var offline *logdir.OfflineError
+	switch {
+	case errors.As(err, &offline) || errors.Is(err, logdir.ErrNoDirectory):
+		p.offline, p.config = err, m.config(a, tp.Topic.Name)
+		m.createLater(p, err)
+	case err != nil:
+		return nil, fmt.Errorf("create log of %s: %w", name, err)
+	default:
+		p.open(log, m.opts.Dirs.HighWatermark(name))
+	}
+	m.mu.Lock()
+	m.partitions[name] = p
+	m.byID[idPartition{p.TopicID, p.ID}] = p
+	m.mu.Unlock()
+	return p, nil
+}
+
+// createRetryInterval is the time between attempts to create a log on a full disk.
+const createRetryInterval = 2 * time.Second
+
+// createLater schedules another attempt to create a log if the first one failed because the disk was full.
+func (m *Manager) createLater(p *Partition, err error) {
+	if commitlog.IsFull(err) {
+		m.opts.Timer(createRetryInterval, func() { m.tryAgain(p) })
+	}
+}
+
+// tryAgain creates the log of a partition that found the disk full, and sets the partition's role.
+func (m *Manager) tryAgain(p *Partition) {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if known, err := m.Partition(p.Topic, p.ID); err != nil || known != p {
+		return // deleted meanwhile
+	}
+	p.mu.RLock()
+	config := p.config
+	p.mu.RUnlock()
+	log, err := m.opts.Dirs.Create(p.Name(), p.TopicID, config.Log)
+	if err != nil {
+		m.createLater(p, err)
+		return
+	}
+	if m.begin(p, log) {
+		m.opts.Logger.Info("partition created after disk space was freed", "partition", p.Name().String())
+	}
+}
