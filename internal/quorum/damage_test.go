@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -83,5 +84,37 @@ func TestBootstrapFromACopy(t *testing.T) {
 		if records, err := readBootstrap(fsys, "/data"); err != nil || len(records) == 0 {
 			t.Errorf("copy %v: the file was not written again: %v", copied, err)
 		}
+	}
+}
+
+// Whichever header byte of the last but one batch is damaged, Open must not drop the acknowledged batch after it.
+func TestDamagedHeaderLosesNoTopic(t *testing.T) {
+	for i := range record.HeaderSize {
+		mem, c := vfs.NewMem(), newClock()
+		q := mustOpen(t, testOptions(mem, c))
+		start(t, q, -1)
+		pos, err := q.Log().SizeBytes()
+		if err != nil {
+			t.Fatal(err)
+		}
+		create(t, q, "damaged", 1)
+		create(t, q, "after", 1)
+		mustClose(t, q)
+		name := filepath.Join(q.dir, layout.FileName(0, layout.Log))
+		data, err := vfs.ReadFile(mem, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		data[int(pos)+i] ^= 0x18
+		if err := vfs.WriteFileAtomic(mem, name, data); err != nil {
+			t.Fatal(err)
+		}
+		if q, err = Open(testOptions(mem, c)); err != nil {
+			continue
+		}
+		if n := q.Image().NumTopics(); n != 2 {
+			t.Errorf("byte %d: opened with %d of 2 topics", i, n)
+		}
+		mustClose(t, q)
 	}
 }

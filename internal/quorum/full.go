@@ -120,8 +120,9 @@ func (q *Quorum) hasSpace() bool {
 }
 
 // persist opens the log on disk and appends the missing batches.
-func (q *Quorum) persist(kept unwritten) (log *commitlog.Log, err error) {
-	if log, err = commitlog.Open(q.logOptions(false)); err != nil {
+func (q *Quorum) persist(kept unwritten) (_ *commitlog.Log, err error) {
+	log, err := commitlog.Open(q.logOptions(false))
+	if err != nil {
 		return nil, err
 	}
 	defer func() {

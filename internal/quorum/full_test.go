@@ -135,3 +135,34 @@ func TestStartOnAFullDisk(t *testing.T) {
 		mustClose(t, q)
 	}
 }
+
+// The disk may fill up again at any write of Settle. A later call must then finish the work.
+func TestDiskFillsUpDuringSettle(t *testing.T) {
+	mem, c := vfs.NewMem(), newClock()
+	free := 1 << 30 // writes that still succeed
+	q := mustOpen(t, testOptions(faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if op != faultfs.WriteAt {
+			return nil
+		}
+		if free--; free >= 0 {
+			return nil
+		}
+		return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+	})), c))
+	start(t, q, -1)
+	create(t, q, "a", 1)
+	free = 0
+	ask[controller.DeleteTopicsResult](t, q, controller.DeleteTopics{Names: []string{"a"}})
+	for writes := 1; !q.Settle(); writes++ {
+		if q.Err() != nil || writes > 100 {
+			t.Fatalf("not settled with %d writes: %v", writes, q.Err())
+		}
+		free = writes
+	}
+	mustClose(t, q)
+	q = mustOpen(t, testOptions(mem, c))
+	if q.Image().Topic("a") != nil {
+		t.Error("the deleted topic is back after a restart")
+	}
+	mustClose(t, q)
+}
