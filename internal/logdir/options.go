@@ -73,7 +73,6 @@ type Settings struct {
 	ProducerIDExpirationInterval time.Duration // producer.id.expiration.check.interval.ms
 	VerifyTransactions           bool          // transaction.partition.verification.enable
 	DeleteDelay                  time.Duration // log.segment.delete.delay.ms, also for deleted partitions
-	ReturnInterval               time.Duration // between looks at directories that were offline at the start
 	ScrubInterval                time.Duration // tidemark.scrub.interval.ms, between scrubs; 0: none
 	ScrubBytesPerSecond          int64         // tidemark.scrub.bytes.per.second
 	ScrubSealedInterval          time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
@@ -94,7 +93,6 @@ func DefaultSettings() Settings {
 		ProducerIDExpirationInterval: 10 * time.Minute,
 		VerifyTransactions:           true,
 		DeleteDelay:                  time.Minute,
-		ReturnInterval:               5 * time.Second,
 		ScrubInterval:                time.Hour,
 		ScrubBytesPerSecond:          20 << 20,
 		ScrubSealedInterval:          30 * 24 * time.Hour,

@@ -6,9 +6,13 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"time"
 
 	"tidemark/internal/checkpoint"
 )
+
+// retryInterval is the time between calls of LookAgain.
+const retryInterval = 5 * time.Second
 
 // maxPause limits how many calls of LookAgain skip a directory after its logs failed to load.
 const maxPause = 64
