@@ -22,7 +22,7 @@ var (
 //	tool option 'quoted option' …
 //	----
 //
-// and shows the outputs, each line behind its stream, and the exit status. "help" in
+// and shows the outputs, each line after its stream, and the exit status. "help" in
 // place of "run" shows the usage text too. The texts of errors are Kafka's.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
@@ -76,4 +76,18 @@ func splitWords(line string) ([]string, error) {
 		return nil, fmt.Errorf("a quote is not closed in %q", line)
 	}
 	return words, nil
+}
+
+func TestZookeeperNamesItsReplacement(t *testing.T) {
+	for _, tool := range tools {
+		if tool.Name == "kafka-server-start" { // not a client
+			continue
+		}
+		_, errs, _ := call(t, "", tool.Name, "--zookeeper", "localhost:2181")
+		kafkas, advice, _ := strings.Cut(errs, "tidemark: ")
+		offline := tool.Name == "kafka-dump-log" || tool.Name == "kafka-storage"
+		if !strings.Contains(kafkas, "zookeeper") || strings.Contains(advice, "--bootstrap-server") == offline {
+			t.Errorf("%s: %s", tool.Name, errs)
+		}
+	}
 }

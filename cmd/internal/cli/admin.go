@@ -49,9 +49,9 @@ type Offset struct {
 	Err    *Failure
 }
 
-// ListOffsets looks up one timestamp (or special value below 0) in each partition.
-// Partitions whose leader moves or is missing are asked again until the API timeout, which is their error then.
-// The answers come in the order of the partitions.
+// ListOffsets looks up one timestamp, or a negative special value, in each partition and returns the answers in the
+// same order. If a leader is missing or moves, it retries until the API timeout and then reports the timeout for that
+// partition.
 func (a *Admin) ListOffsets(ctx context.Context, partitions []Partition, timestamp int64) ([]Offset, error) {
 	found := make([]Offset, len(partitions))
 	open := make([]int, len(partitions))

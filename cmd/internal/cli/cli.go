@@ -1,12 +1,10 @@
-// Package cli is the client side of Tidemark's copies of Kafka's command lines: how
-// options are read, how usage, errors and log lines are printed, and how a broker is
-// asked. It owns no file and no message of its own.
+// Package cli holds the shared parts of Tidemark's versions of Kafka's command lines: parsing options, printing usage,
+// errors and log lines, and talking to brokers.
 //
-// What it prints follows the tools of Apache Kafka 4.3.1, with two deliberate
-// differences: the description of each option is worded anew, and stack traces are cut
-// to their first line, as there is no Java stack to show.
+// The output follows the tools of Apache Kafka 4.3.1, with three deliberate differences. Options have their own
+// descriptions. Stack traces have no frames, because there is no Java stack. Extra advice starts with "tidemark: ".
 //
-// A Parser and an Admin belong to one goroutine.
+// A Parser and an Admin are not safe for concurrent use.
 package cli
 
 import (
@@ -19,8 +17,8 @@ import (
 // Version is the Kafka release whose command lines are copied.
 const Version = "4.3.1"
 
-// Env is what a tool may touch of its surroundings. Stderr is written to by several
-// goroutines at once: a client warns of brokers that it cannot reach.
+// Env gives a tool its streams and its clock. Stderr must be safe for concurrent use, because the client's goroutines
+// warn about unreachable brokers.
 type Env struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

@@ -211,8 +211,7 @@ func TestBackoff(t *testing.T) {
 	}
 }
 
-// TestUnreachable: a broker that is not there is warned of, and named in the error at
-// the end of the API timeout.
+// An unreachable broker causes warnings, and an error after the API timeout.
 func TestUnreachable(t *testing.T) {
 	var errs lockedBuffer
 	env := &Env{Stderr: &errs, Now: func() time.Time { return time.UnixMilli(0).UTC() }}

@@ -33,10 +33,9 @@ var (
 	LegacyAdminClient = Kind{name: "LegacyAdminClient"}
 )
 
-// NewClient makes a client from Kafka client settings (bootstrap.servers or, of an
-// AdminClient, bootstrap.controllers, client.id,
-// security.*, sasl.*, ssl.*). Nothing is connected yet. It fails with a Failure when a
-// setting makes no sense. The caller closes the client.
+// NewClient creates a client from Kafka client settings, without connecting. It reads bootstrap.servers, client.id,
+// security.*, sasl.*, ssl.* and, for an AdminClient, bootstrap.controllers. An invalid setting returns a Failure. The
+// caller closes the client.
 func NewClient(env *Env, kind Kind, settings Properties, more ...kgo.Opt) (*kgo.Client, error) {
 	client, err := newClient(env, kind, settings, more)
 	if err != nil && kind.failed != "" {
@@ -91,7 +90,7 @@ func groupOf(kind Kind, settings Properties) string {
 	return ", groupId=" + settings["group.id"]
 }
 
-// Backoff is how long to wait after the n-th failed try, n ≥ 1.
+// Backoff returns the pause after a number of failed tries, which is at least 1.
 func Backoff(tries int) time.Duration {
 	return min(maxBackoff, minBackoff<<min(tries-1, 10))
 }
@@ -122,7 +121,7 @@ func parseBootstrap(env *Env, list string) ([]string, error) {
 	return seeds, nil
 }
 
-// HostPort takes "host:port", "[v6]:port" or either with a protocol before it apart.
+// HostPort splits "host:port" or "[v6]:port", with an optional protocol prefix.
 func HostPort(item string) (host string, port int, ok bool) {
 	if _, rest, found := strings.Cut(item, "://"); found {
 		item = rest
@@ -177,7 +176,7 @@ func (c *connectLog) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _
 	}
 }
 
-// networkClient is the Java class that logs troubles of connections.
+// networkClient is the Java class that logs connection problems.
 const networkClient = "org.apache.kafka.clients.NetworkClient"
 
 func bootstrapLost(prefix, host string, port int) string {
@@ -224,12 +223,11 @@ func NewAdmin(env *Env, settings Properties) (*Admin, error) {
 // Close ends the connections.
 func (a *Admin) Close() { a.client.Close() }
 
-// Timeout is for how long a question is asked again.
+// Timeout returns how long a request is retried.
 func (a *Admin) Timeout() time.Duration { return a.timeout }
 
-// Ask sends a request to whichever broker takes it and returns the answer. Network
-// troubles are tried again until the API timeout; then it fails with a Failure that
-// names the call.
+// Ask sends a request to a suitable broker and returns the response. It retries network errors until the API timeout,
+// and then returns a Failure that names the call.
 func Ask[R kmsg.Response](ctx context.Context, a *Admin, call string, request kmsg.Request) (R, error) {
 	return askWith[R](ctx, a, call, func(ctx context.Context) (kmsg.Response, error) {
 		if a.controllers != nil {
@@ -239,7 +237,7 @@ func Ask[R kmsg.Response](ctx context.Context, a *Admin, call string, request km
 	})
 }
 
-// AskBroker is Ask, of one broker.
+// AskBroker is like Ask, for a specific broker.
 func AskBroker[R kmsg.Response](ctx context.Context, a *Admin, node int32, call string, r kmsg.Request) (R, error) {
 	return askWith[R](ctx, a, call, func(ctx context.Context) (kmsg.Response, error) {
 		return a.client.Broker(int(node)).Request(ctx, r)
@@ -257,7 +255,7 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 		if err == nil {
 			typed, ok := response.(R)
 			if !ok {
-				return none, fmt.Errorf("%s: answer of type %T", call, response)
+				return none, fmt.Errorf("%s: unexpected response of type %T", call, response)
 			}
 			return typed, nil
 		}

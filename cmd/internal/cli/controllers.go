@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// controllers are the nodes of a metadata quorum that is asked itself, without brokers (KIP-919).
+// controllers sends requests directly to the nodes of a metadata quorum (KIP-919).
 type controllers struct {
 	env    *Env
 	prefix string                // of log lines
@@ -49,7 +49,7 @@ func (c *controllers) ask(ctx context.Context, client *kgo.Client, call string, 
 	}
 	node, ok := c.nodes[id]
 	if !ok {
-		c.nodes = nil // it may come
+		c.nodes = nil // look again on the next try, because the node may still join
 		return nil, errNoNode
 	}
 	return node.Request(ctx, r)
@@ -57,7 +57,7 @@ func (c *controllers) ask(ctx context.Context, client *kgo.Client, call string, 
 
 var errNoNode = errors.New("no such controller")
 
-// learn asks the first controller that answers for all of them.
+// learn fetches the list of controllers from the first one that answers.
 func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.EndpointType = endpointOfController

@@ -48,7 +48,7 @@ func (f *Failure) String() string {
 	return f.Class + ": " + f.Message
 }
 
-// Trace is what Java prints as the stack trace of the failure, without the frames.
+// Trace returns the failure's Java stack trace, without the frames.
 func (f *Failure) Trace() string {
 	var text strings.Builder
 	for prefix := ""; f != nil; f, prefix = f.Cause, "Caused by: " {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ReadText reads a text file, without the byte order mark that editors of Windows put before it.
+// ReadText reads a text file and strips the byte order mark that Windows editors add.
 func ReadText(name string) (string, error) {
 	data, err := os.ReadFile(name)
 	return strings.TrimPrefix(string(data), "\xef\xbb\xbf"), err

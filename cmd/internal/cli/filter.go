@@ -31,8 +31,7 @@ func WholeMatch(text string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + text + `)\z`)
 }
 
-// Pattern is a regular expression that is compiled when it is first asked for: the many
-// tools of the binary have more of them than any one needs.
+// Pattern compiles a regular expression on first use, so that one tool does not pay for the expressions of all others.
 func Pattern(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// javaDuration is what java.time.Duration takes.
+// javaDuration matches the syntax of java.time.Duration.
 var javaDuration = Pattern(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?` +
 	`(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
 

@@ -2,8 +2,7 @@ package cli
 
 import "unicode/utf8"
 
-// JavaString decodes UTF-8 as Java does and gives the text as UTF-8 again: each longest
-// piece that could have begun a character, but did not go on as one, becomes U+FFFD.
+// JavaString decodes UTF-8 as Java does: each maximal invalid sequence becomes one U+FFFD.
 func JavaString(b []byte) string { return string(JavaText(b)) }
 
 // JavaText is JavaString without a copy: b itself when it is valid UTF-8.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Refusal returns the failure behind an error that another attempt cannot cure: the broker refused the login, or one
-// side did not accept the other's certificate. It returns nil for everything else, such as a broker that is down.
+// Refusal returns a Failure for an error that a retry cannot fix: the broker refused the login, or one side rejected
+// the other's certificate. It returns nil for other errors, such as a broker that is down.
 //
 // Kafka: ChannelState.AUTHENTICATION_FAILED.
 func Refusal(err error) *Failure {
@@ -121,7 +121,7 @@ func CheckLogin(ctx context.Context, env *Env, kind Kind, settings Properties) *
 	return nil
 }
 
-// LoginRefused returns the failure behind an error if it is a [Refusal], and logs it as Kafka's clients do.
+// LoginRefused is like [Refusal], but also logs the failure as Kafka's clients do.
 func LoginRefused(ctx context.Context, env *Env, kind Kind, settings Properties, err error) *Failure {
 	f := Refusal(err)
 	if f == nil {

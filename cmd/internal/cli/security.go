@@ -52,7 +52,7 @@ func tlsConfig(settings Properties) (*tls.Config, error) {
 	if trust != nil {
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(trust) {
-			return nil, Fail(classKafka, "No certificate in the trust store; only the type PEM is known")
+			return nil, Fail(classKafka, "No certificate in the trust store; only PEM stores are supported")
 		}
 	}
 	if config.InsecureSkipVerify {
@@ -87,7 +87,7 @@ func addClientCertificate(config *tls.Config, settings Properties) error {
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return Fail(classKafka, "Failed to read the key store; only the type PEM is known: %s", err)
+		return Fail(classKafka, "Failed to read the key store; only PEM stores are supported: %s", err)
 	}
 	config.Certificates = []tls.Certificate{pair}
 	return nil
@@ -124,6 +124,6 @@ func saslMechanism(settings Properties) (sasl.Mechanism, error) {
 	case "SCRAM-SHA-512":
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
 	default:
-		return nil, Fail(classConfig, "The SASL mechanism %s is not known; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", name)
+		return nil, Fail(classConfig, "SASL mechanism %s is not supported; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", name)
 	}
 }

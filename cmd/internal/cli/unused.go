@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// alwaysUsed are settings that every client of the tools heeds, or that name a family of them.
+// alwaysUsed lists the settings, and prefixes of settings, that every tool supports.
 var alwaysUsed = []string{
 	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
 	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
 }
 
-// WarnUnused names the settings that a client of Kafka's would heed and this tool does not, so that they are not
-// dropped in silence.
+// WarnUnused logs the settings that Kafka's client would use but this tool ignores.
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 	var unused []string
 	for key := range settings {

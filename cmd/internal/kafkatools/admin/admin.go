@@ -1,3 +1,5 @@
+// Package admin holds the small administration tools: kafka-broker-api-versions, kafka-cluster, kafka-delete-records,
+// kafka-get-offsets, kafka-leader-election, kafka-log-dirs and kafka-metadata-quorum.
 package admin
 
 import (

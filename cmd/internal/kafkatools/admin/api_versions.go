@@ -94,7 +94,8 @@ func findBrokers(ctx context.Context, env *cli.Env, client *kgo.Client, settings
 			seeds = append(seeds, nodeText(kmsg.MetadataResponseBroker{NodeID: int32(-1 - i), Host: host, Port: int32(port)}))
 		}
 	}
-	return nil, cli.Fail("java.lang.RuntimeException", "Request METADATA failed on brokers [%s]", strings.Join(seeds, ", "))
+	return nil, cli.Fail("java.lang.RuntimeException", "Request METADATA failed on brokers [%s]",
+		strings.Join(seeds, ", "))
 }
 
 func nodeText(b kmsg.MetadataResponseBroker) string {

@@ -1,5 +1,3 @@
-// Package admin holds the small administration tools: kafka-delete-records, kafka-get-offsets, kafka-leader-election,
-// kafka-log-dirs and kafka-metadata-quorum.
 package admin
 
 import (
@@ -36,9 +34,9 @@ func newDeleteRecordsOptions() *deleteRecordsOptions {
 	o := &deleteRecordsOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "server(s) to use for bootstrapping", "REQUIRED: Brokers to ask first.")
+	o.bootstrap = p.Text("bootstrap-server", "server(s) to use for bootstrapping", "REQUIRED: Brokers to connect to.")
 	o.offsetFile = p.Text("offset-json-file", "Offset json file path",
-		"REQUIRED: JSON file with an offset for each partition, below which the records go; -1 for all of them:\n"+
+		"REQUIRED: JSON file with an offset per partition. Records below it are deleted; -1 deletes all:\n"+
 			"{\"partitions\":\n  [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}],\n \"version\":1\n}")
 	o.commandFile = p.Text("command-config", "command config property file path", "File with settings for the client.")
 	return o

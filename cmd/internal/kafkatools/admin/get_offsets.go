@@ -15,7 +15,7 @@ import (
 // GetOffsetsTool is Kafka's GetOffsetShell: offsets of partitions by time.
 var GetOffsetsTool = cli.Tool{
 	Name:    "kafka-get-offsets",
-	Short:   "Offsets of partitions: first, last, or by time",
+	Short:   "Show the first or last offset of partitions, or look one up by time",
 	Run:     runGetOffsets,
 	Options: func() *cli.Parser { return &newGetOffsetsOptions().parser },
 }
@@ -37,22 +37,22 @@ func newGetOffsetsOptions() *getOffsetsOptions {
 	p := &o.parser
 	p.AddHelp()
 	o.bootstrap = p.Text("bootstrap-server", "HOST1:PORT1,...,HOST3:PORT3",
-		"REQUIRED. Brokers to ask first, as HOST1:PORT1,HOST2:PORT2.")
+		"REQUIRED. Brokers to connect to, as HOST1:PORT1,HOST2:PORT2.")
 	o.topicPartitions = p.Text("topic-partitions", "topic1:1,topic2:0-3,topic3,topic4:5-,topic5:-3",
 		"Which partitions to show, as a comma separated list of TOPIC:PARTITIONS. TOPIC is a regular expression, any "+
-			"topic when left out. PARTITIONS is one number, a range FROM-TO without TO itself, FROM- or -TO; all "+
-			"partitions when left out.")
+			"topic by default. PARTITIONS is one number, a range FROM-TO without TO itself, FROM- or -TO; all "+
+			"partitions by default.")
 	o.topic = p.Text("topic", "topic",
-		"The topic, or a regular expression for several. All topics when left out. Not together with --topic-partitions.")
+		"The topic, or a regular expression for several. All topics by default. Conflicts with --topic-partitions.")
 	o.partitions = p.Text("partitions", "partition ids",
-		"Comma separated list of partition numbers. All partitions when left out. Not together with --topic-partitions.")
+		"Comma separated list of partition numbers. All partitions by default. Conflicts with --topic-partitions.")
 	o.time = p.Text("time", "<timestamp> / -1 or latest / -2 or earliest / -3 or max-timestamp / -4 or earliest-local / "+
 		"-5 or latest-tiered / -6 or earliest-pending-upload",
-		"A time in milliseconds: the first offset whose record is not older; nothing is shown for a partition without "+
-			"such a record. Or one of the special values.")
+		"A time in milliseconds, or a special value. "+
+			"Shows the first offset with a timestamp at or after that time, and omits partitions that have none.")
 	o.time.Default = "latest"
 	o.commandConfig = p.Text("command-config", "config file", "File with settings for the client.")
-	o.excludeInternal = p.Flag("exclude-internal-topics", "Leave internal topics out.")
+	o.excludeInternal = p.Flag("exclude-internal-topics", "Omit internal topics.")
 	return o
 }
 
@@ -144,11 +144,11 @@ func (o *getOffsetsOptions) timestamp() (int64, error) {
 	return timestamp, nil
 }
 
-// partitionFilter tells which partitions to show: those that any of its rules takes.
+// partitionFilter selects the partitions that match any of its rules.
 type partitionFilter []partitionRule
 
-// partitionRule takes topics by pattern, and of those the partitions from ≤ p < to, or
-// those listed when ids is not nil.
+// partitionRule matches topics by pattern. It selects their partitions in [from, to), or the ones in ids if that is not
+// nil.
 type partitionRule struct {
 	topic    *cli.TopicPattern
 	from, to int64

@@ -11,7 +11,7 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// LeaderElectionTool is Kafka's LeaderElectionCommand: has partitions elect their leaders.
+// LeaderElectionTool is Kafka's LeaderElectionCommand.
 var LeaderElectionTool = cli.Tool{
 	Name:    "kafka-leader-election",
 	Short:   "Elect leaders of partitions",
@@ -42,7 +42,7 @@ func newElectionOptions() *electionOptions {
 	o := &electionOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "host:port", "Brokers to ask first. REQUIRED.")
+	o.bootstrap = p.Text("bootstrap-server", "host:port", "Brokers to connect to. REQUIRED.")
 	o.adminFile = p.Text("admin.config", "config file", "(DEPRECATED) As --command-config.")
 	o.commandFile = p.Text("command-config", "Config file", "File with settings for the client.")
 	o.jsonFile = p.Text("path-to-json-file", "Path to JSON file", "JSON file that names the partitions:\n"+
@@ -50,8 +50,8 @@ func newElectionOptions() *electionOptions {
 	o.topic = p.Text("topic", "topic name", "Topic of the partition.")
 	o.partition = p.Number("Integer", "partition", "partition id", "Number of the partition. REQUIRED with --topic.", "")
 	o.allTopicPartitions = p.Flag("all-topic-partitions", "All partitions that need an election.")
-	o.electionType = p.Text("election-type", "election type", "preferred: the first replica shall lead; unclean: where "+
-		"nobody leads, any replica shall. REQUIRED.")
+	o.electionType = p.Text("election-type", "election type", "preferred elects the first replica; "+
+		"unclean elects any replica if the partition has no leader. REQUIRED.")
 	o.electionType.Type = "[PREFERRED,UNCLEAN]"
 	return o
 }

@@ -17,7 +17,7 @@ import (
 // LogDirsTool is Kafka's LogDirsCommand: what the log directories of brokers hold.
 var LogDirsTool = cli.Tool{
 	Name:    "kafka-log-dirs",
-	Short:   "Sizes of partitions in the log directories",
+	Short:   "Show the sizes of partitions in each log directory",
 	Run:     runLogDirs,
 	Options: func() *cli.Parser { return &newLogDirsOptions().parser },
 }
@@ -33,11 +33,11 @@ func newLogDirsOptions() *logDirsOptions {
 	o := &logDirsOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "The server(s) to use for bootstrapping", "REQUIRED: Brokers to ask first.")
+	o.bootstrap = p.Text("bootstrap-server", "The server(s) to use for bootstrapping", "REQUIRED: Brokers to connect to.")
 	o.commandFile = p.Text("command-config", "Admin client property file", "File with settings for the client.")
 	o.describe = p.Flag("describe", "REQUIRED: Show the log directories.")
-	o.topics = p.Text("topic-list", "Topic list", "Topics to show, separated by commas; all when left out.")
-	o.brokerList = p.Text("broker-list", "Broker list", "Ids of brokers, separated by commas; all when left out.")
+	o.topics = p.Text("topic-list", "Topic list", "Topics to show, separated by commas; all by default.")
+	o.brokerList = p.Text("broker-list", "Broker list", "Ids of brokers, separated by commas; all by default.")
 	return o
 }
 

@@ -13,12 +13,13 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/layout"
 )
 
-// QuorumTool is Kafka's MetadataQuorumCommand, as far as it describes: adding and removing controllers is not built.
+// QuorumTool is Kafka's MetadataQuorumCommand. Only its command describe is built.
 var QuorumTool = cli.Tool{
 	Name:    "kafka-metadata-quorum",
-	Short:   "State of the metadata quorum",
+	Short:   "Show the state of the metadata quorum",
 	Run:     runQuorum,
 	Options: quorumParser.Options,
 }
@@ -42,7 +43,7 @@ var quorumParser = argparse.Parser{
 	},
 }
 
-// quorumLine is what a command line asks for.
+// quorumLine holds the parsed command line.
 type quorumLine struct {
 	serversKey, servers        string // the setting and its value
 	commandFile                string
@@ -98,7 +99,7 @@ func askQuorum(ctx context.Context, admin *cli.Admin) (p quorumPartition, leader
 	err error,
 ) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
-	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: layout.MetadataTopic,
 		Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}}}}
 	response, err := cli.Ask[*kmsg.DescribeQuorumResponse](ctx, admin, "describeMetadataQuorum", request)
 	if err != nil {

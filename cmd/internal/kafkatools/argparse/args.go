@@ -116,7 +116,8 @@ type Stop struct {
 	help, version bool
 }
 
-// Parse reads a command line. Without a command there is nothing more to do than to end with the status.
+// Parse reads a command line. If command is nil, Parse has printed help or an error, and the tool must exit with
+// status.
 func (p *Parser) Parse(env *cli.Env, args []string) (command *Command, values Values, status int) {
 	values = Values{}
 	rest, stop := p.take(p.Args, args, values, p.Version)
@@ -257,7 +258,7 @@ func IsFlag(word string) bool {
 	return err != nil // a negative number is a value
 }
 
-// OptionsNamed are the options of a name, or, when there is none, those that begin with it.
+// OptionsNamed returns the option with exactly this name, or else all options that start with it.
 func OptionsNamed(options []Option, name string, version bool) (found []string) {
 	names := []string{"--help"}
 	if version {

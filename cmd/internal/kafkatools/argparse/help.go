@@ -24,7 +24,7 @@ const (
 	kafkaCommit = "26b251a451ce941d" // of the release whose tool is copied
 )
 
-// end prints what a command line that asks for no work is answered with, and returns the exit status.
+// end prints help, the version or an error, and returns the exit status.
 func (p *Parser) end(env *cli.Env, command *Command, stop *Stop) int {
 	switch {
 	case stop.version:
@@ -145,7 +145,7 @@ func HelpRow(name, help string) string {
 	return row + Justify(help, argColumn, indent) + "\n"
 }
 
-// Justify breaks text into lines that end at argWidth, with wider blanks; the first line begins at column.
+// Justify wraps text and pads its spaces so that lines end at Width. The first line starts at column.
 func Justify(text string, column int, indent string) string {
 	var out, line strings.Builder
 	width := column
@@ -162,7 +162,7 @@ func Justify(text string, column int, indent string) string {
 	return out.String() + line.String()
 }
 
-// breakPieces cuts text where a line may end: behind blanks, and behind hyphens before a letter.
+// breakPieces splits text where a line may end: after spaces, and between a hyphen and a letter.
 func breakPieces(text string) (pieces []string) {
 	start, runes := 0, []rune(text)
 	for i := 1; i < len(runes); i++ {
@@ -175,8 +175,7 @@ func breakPieces(text string) (pieces []string) {
 	return append(pieces, string(runes[start:]))
 }
 
-// spread widens the blanks of a line that ends at width so that it ends at the edge: all of them evenly, and those in
-// the middle by one more for what is left over.
+// spread pads the spaces of a line evenly so that it ends at edge instead of width. The middle gaps take the remainder.
 func spread(line string, edge, width int) string {
 	trimmed := strings.Trim(line, " ")
 	width -= len([]rune(line)) - len([]rune(trimmed))

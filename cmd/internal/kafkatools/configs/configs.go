@@ -63,17 +63,17 @@ func newConfigsOptions() *configsOptions {
 	o := &configsOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "Brokers to ask first.")
-	o.controller = p.Text("bootstrap-controller", "controller to connect to", "Controllers to ask first.")
+	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "Brokers to connect to.")
+	o.controller = p.Text("bootstrap-controller", "controller to connect to", "Controllers to connect to.")
 	o.commandConfig = p.Text("command-config", "command config property file", "File with settings for the client.")
 	o.alter = p.Flag("alter", "Change settings of the entity.")
 	o.describe = p.Flag("describe", "Show settings of the entity.")
-	o.all = p.Flag("all", "With --describe: settings from every source, not only those of the entity itself.")
+	o.all = p.Flag("all", "With --describe: also show inherited and default settings.")
 	o.entityType = p.Text("entity-type", "",
 		"Kind of entity (topics/clients/users/brokers/broker-loggers/ips/client-metrics/groups)")
 	o.entityName = p.Text("entity-name", "",
 		"Name of the entity: topic, client id, user principal, broker id, IP, client metrics or group id.")
-	o.entityDefault = p.Flag("entity-default", "The defaults of the kind: clients, users, brokers or ips.")
+	o.entityDefault = p.Flag("entity-default", "Use the defaults of the entity type: clients, users, brokers or ips.")
 	o.addConfig = p.Text("add-config", "", addConfigHelp())
 	o.addConfigFile = p.Text("add-config-file", "", "Properties file with the settings to set; see --add-config.")
 	o.deleteConfig = p.Add(cli.Option{Name: "delete-config", Arity: cli.RequiredArg, Separator: ",",
@@ -84,7 +84,7 @@ func newConfigsOptions() *configsOptions {
 
 func (o *configsOptions) addEntities(p *cli.Parser) {
 	o.broker = p.Text("broker", "", "Id of the broker.")
-	o.brokerLogger = p.Text("broker-logger", "", "Id of the broker whose loggers are meant.")
+	o.brokerLogger = p.Text("broker-logger", "", "Id of the broker whose loggers to show or change.")
 	o.ip = p.Text("ip", "", "The IP address.")
 	o.names = []entityFlag{
 		{p.Text("topic", "", "Name of the topic."), topicEntity},
@@ -112,7 +112,7 @@ func addConfigHelp() string {
 		"For clients:" + cli.NameList(quotas) +
 		"For ips:" + cli.NameList([]string{"connection_creation_rate"}) +
 		"For client-metrics:" + cli.NameList([]string{"interval.ms", "match", "metrics"}) +
-		"For brokers and groups: what --describe --all shows.\n" +
+		"For brokers and groups: see --describe --all.\n" +
 		"A user and a client together stand for that client of that user."
 }
 
@@ -167,7 +167,7 @@ type configsCommand struct {
 	*configsOptions
 	env         *cli.Env
 	admin       *cli.Admin
-	kinds       []string // as entities tells
+	kinds       []string // as returned by entities
 	entityNames []string
 }
 

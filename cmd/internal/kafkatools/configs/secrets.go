@@ -26,7 +26,7 @@ func (c *configsCommand) isSecretSetting(name string) bool {
 	return config.IsSecret(config.BrokerResource, name)
 }
 
-// shownArgs are the arguments as an error may repeat them. Kafka's tool shows passwords too.
+// shownArgs returns the arguments for an error message. Unlike Kafka's tool, it hides passwords.
 func (c *configsCommand) shownArgs(args []string) string {
 	text := strings.Join(args, " ")
 	for _, added := range c.addConfig.Values() {
@@ -51,7 +51,8 @@ func (c *configsCommand) withoutSecrets(text string) string {
 	return strings.Join(items, ",")
 }
 
-// shownName is the name of a setting as an error may show it: beside a secret it may be a piece of that.
+// shownName returns a setting's name for an error message. A name next to a secret may really be a piece of that
+// secret.
 func (c *configsCommand) shownName(name string, beside []setting) string {
 	if slices.ContainsFunc(beside, func(s setting) bool { return s.name != name && c.isSecretSetting(s.name) }) {
 		return hidden

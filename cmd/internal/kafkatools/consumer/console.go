@@ -64,33 +64,33 @@ func newConsumerOptions() *consumerOptions {
 	o.commandProperty = p.Text("command-property", "consumer_prop", "Setting of the consumer, as key=value.")
 	o.consumerConfig = p.Text("consumer.config", "config file", "(DEPRECATED) The same as --command-config.")
 	o.commandConfig = p.Text("command-config", "config file",
-		"File with settings of the consumer; [command-property] wins.")
+		"File with settings of the consumer; [command-property] overrides it.")
 	o.addFormatting(p)
-	o.fromBeginning = p.Flag("from-beginning", "Start at the first record where the group has no offset yet.")
-	o.maxMessages = p.Number("Integer", "max-messages", "num_messages", "How many records to show; all when left out.", "")
-	o.timeout = p.Number("Long", "timeout-ms", "timeout_ms", "End when no record came for so long.", "")
-	o.skipOnError = p.Flag("skip-message-on-error", "Leave out records that cannot be shown, instead of ending.")
-	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to ask first.")
-	o.systest = p.Flag("enable-systest-events", "Say when the tool ends.")
+	o.fromBeginning = p.Flag("from-beginning", "Start at the first record if the group has no offset yet.")
+	o.maxMessages = p.Number("Integer", "max-messages", "num_messages", "How many records to show; all by default.", "")
+	o.timeout = p.Number("Long", "timeout-ms", "timeout_ms", "Exit if no record arrives within this time.", "")
+	o.skipOnError = p.Flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting.")
+	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
+	o.systest = p.Flag("enable-systest-events", "Print a line when the tool exits.")
 	o.isolation = p.Text("isolation-level", "",
-		"read_committed to leave out what is not committed, else read_uncommitted.")
+		"read_committed hides aborted and open transactions; read_uncommitted shows them.")
 	o.isolation.Default = "read_uncommitted"
 	o.group = p.Text("group", "consumer group id", "The consumer group to join.")
 	return o
 }
 
 func (o *consumerOptions) addFormatting(p *cli.Parser) {
-	o.formatter = p.Text("formatter", "class", "Class that shows the records.")
+	o.formatter = p.Text("formatter", "class", "Class that formats the records.")
 	o.formatter.Default = formatterPackage + "DefaultMessageFormatter"
 	o.property = p.Text("property", "prop", "(DEPRECATED) The same as --formatter-property.")
 	o.formatterProperty = p.Text("formatter-property", "prop", formatterPropertyHelp)
 	o.formatterConfig = p.Text("formatter-config", "config file",
-		"File with settings of the formatter; [formatter-property] wins.")
+		"File with settings of the formatter; [formatter-property] overrides it.")
 	o.keyDeserializer = p.Text("key-deserializer", "deserializer for keys", "Class that reads the keys.")
 	o.valueDeserializer = p.Text("value-deserializer", "deserializer for values", "Class that reads the values.")
 }
 
-// consumption is what the command line asks for.
+// consumption holds the parsed command line.
 type consumption struct {
 	topic, include string // one of them
 	partition      int32  // −1 = all
@@ -106,7 +106,7 @@ type consumption struct {
 
 func runConsoleConsumer(ctx context.Context, env *cli.Env, args []string) int {
 	ctx, interrupted := cli.Interruptible(ctx)
-	signal.Ignore(syscall.SIGPIPE) // a closed output is told as Kafka's tool tells it
+	signal.Ignore(syscall.SIGPIPE) // report a closed output as Kafka's tool does
 	o := newConsumerOptions()
 	c, err := o.read(env, args)
 	if err != nil {

@@ -30,7 +30,7 @@ type consumer struct {
 	seen   int   // metadata troubles logged so far
 }
 
-// consume runs to the end and is the exit status.
+// consume runs the tool and returns the exit status.
 func consume(ctx context.Context, env *cli.Env, what consumption) int {
 	c := &consumer{consumption: what, env: env, out: bufio.NewWriterSize(env.Stdout, 64<<10)}
 	options, err := c.clientOptions()
@@ -185,7 +185,7 @@ func (c *consumer) metadataTrouble(topic, code string) {
 		c.settings["client.id"], c.settings["group.id"], c.seen, topic, code))
 }
 
-// trouble logs what the broker refused and goes on, or is the error that ends the run.
+// trouble logs recoverable fetch errors and returns a fatal one.
 func (c *consumer) trouble(fetches kgo.Fetches) (fatal error) {
 	fetches.EachError(func(topic string, _ int32, err error) {
 		var coded *kerr.Error
@@ -200,8 +200,7 @@ func (c *consumer) trouble(fetches kgo.Fetches) (fatal error) {
 	return fatal
 }
 
-// show writes records out. With skip-message-on-error only the log tells of those that
-// cannot be shown.
+// show prints records. With --skip-message-on-error, it logs and skips a record that cannot be formatted.
 func (c *consumer) show(fetches kgo.Fetches) error {
 	for iterator := fetches.RecordIter(); !iterator.Done(); {
 		r := iterator.Next()

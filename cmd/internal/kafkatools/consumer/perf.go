@@ -15,7 +15,7 @@ import (
 // PerfTool is Kafka's ConsumerPerformance: how fast topics are read.
 var PerfTool = cli.Tool{
 	Name:    "kafka-consumer-perf-test",
-	Short:   "Consume records and say how fast that went",
+	Short:   "Consume records and measure the throughput",
 	Run:     runConsumerPerf,
 	Options: func() *cli.Parser { return &newConsumerPerfOptions().parser },
 }
@@ -34,34 +34,34 @@ func newConsumerPerfOptions() *consumerPerfOptions {
 	o := &consumerPerfOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to ask first.")
+	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
 	o.topic = p.Text("topic", "topic", "The topic to read.")
 	o.include = p.Text("include", "Java regex (String)", "Regular expression for the topics to read.")
-	o.group = p.Text("group", "gid", "The consumer group to join; one with a random number when left out.")
-	o.fetchSize = p.Number("Integer", "fetch-size", "size", "At most so many bytes of a partition at once.", "1048576")
+	o.group = p.Text("group", "gid", "The consumer group to join; a random name by default.")
+	o.fetchSize = p.Number("Integer", "fetch-size", "size", "Maximum bytes per partition in one fetch.", "1048576")
 	o.commandProperty = p.Text("command-property", "prop1=val1",
-		"Setting of the consumer, as key=value; it goes before those of a file.")
-	o.fromLatest = p.Flag("from-latest", "Start at the end where the group has no offset yet, not at the first record.")
-	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Taken and not heeded.", "2097152")
+		"Setting of the consumer, as key=value; overrides the settings file.")
+	o.fromLatest = p.Flag("from-latest", "Start at the end if the group has no offset yet.")
+	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Accepted but ignored.", "2097152")
 	o.consumerConfig = p.Text("consumer.config", "config file", "(DEPRECATED) The same as --command-config.")
 	o.commandConfig = p.Text("command-config", "config file", "File with settings of the consumer.")
-	o.printMetrics = p.Flag("print-metrics", "At the end print the metrics that this consumer has: those of versions, "+
+	o.printMetrics = p.Flag("print-metrics", "At the end, print the metrics for versions, "+
 		"connections, requests, bytes and\nrecords of Kafka's consumer, as totals, averages and maxima. Not printed: "+
 		"rates, ratios, and all metrics of the\ncoordinator, polls, authentication, throttling, lag, partitions and nodes.")
-	o.detailed = p.Flag("show-detailed-stats", "Tell of the progress every reporting-interval, not of the end.")
-	o.timeout = p.Add(cli.Option{Name: "timeout", Help: "End when no record came for so long.", ArgName: "milliseconds",
+	o.detailed = p.Flag("show-detailed-stats", "Print periodic progress reports instead of a summary.")
+	o.timeout = p.Add(cli.Option{Name: "timeout", Help: "Exit if no record arrives within this time.", ArgName: "milliseconds",
 		Arity: cli.OptionalArg, Type: "Long", Default: "10000"})
 	o.messages = p.Number("Long", "messages", "count", "(DEPRECATED) The same as --num-records.", "")
 	o.records = p.Number("Long", "num-records", "count", "REQUIRED: How many records to read.", "")
-	o.interval = p.Number("Long", "reporting-interval", "interval_ms", "Tell of the progress every so many milliseconds.",
+	o.interval = p.Number("Long", "reporting-interval", "interval_ms", "Milliseconds between progress reports.",
 		"5000")
-	o.date = p.Text("date-format", "date format", "The form of times, in the letters of Java's SimpleDateFormat.")
+	o.date = p.Text("date-format", "date format", "Format of times, as a pattern of Java's SimpleDateFormat.")
 	o.date.Default = "yyyy-MM-dd HH:mm:ss:SSS"
-	o.hideHeader = p.Flag("hide-header", "Leave out the line with the names of the columns.")
+	o.hideHeader = p.Flag("hide-header", "Omit the header line.")
 	return o
 }
 
-// consumerPerf is what a command line asks for. Times are ms.
+// consumerPerf holds the parsed command line. Times are in milliseconds.
 type consumerPerf struct {
 	topic, include    string // one of them
 	settings          cli.Properties

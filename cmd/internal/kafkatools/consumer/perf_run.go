@@ -142,7 +142,7 @@ func (r *perfReading) consume(ctx context.Context) error {
 	return nil
 }
 
-// take counts records, and tells of the progress.
+// take counts records and prints the progress.
 func (r *perfReading) take(fetches kgo.Fetches, now int64) {
 	fetches.EachRecord(func(one *kgo.Record) {
 		r.records++
@@ -162,7 +162,7 @@ func (r *perfReading) take(fetches kgo.Fetches, now int64) {
 	})
 }
 
-// fatalFetch is an error that no waiting helps against.
+// fatalFetch returns a fetch error that a retry cannot fix.
 func fatalFetch(fetches kgo.Fetches) (fatal error) {
 	fetches.EachError(func(_ string, _ int32, err error) {
 		var coded *kerr.Error

@@ -10,7 +10,7 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// usedSettings are the consumer settings that this package heeds.
+// usedSettings lists the consumer settings that this package supports.
 var usedSettings = []string{
 	"allow.auto.create.topics", "auto.offset.reset", "client.rack", "enable.auto.commit", "fetch.max.bytes",
 	"fetch.max.wait.ms", "fetch.min.bytes", "group.id", "group.instance.id", "group.protocol", "group.remote.assignor",

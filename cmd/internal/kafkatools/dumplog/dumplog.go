@@ -47,7 +47,7 @@ func newDumpOptions() *dumpOptions {
 	o := &dumpOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.print = p.Flag("print-data-log", "Show keys and values of records. Any option of a decoder implies it.")
+	o.print = p.Flag("print-data-log", "Show keys and values of records. Any decoder option implies it.")
 	o.verifyOnly = p.Flag("verify-index-only", "Compare indexes with the log, without showing their entries.")
 	o.sanityOnly = p.Flag("index-sanity-check", "Only check indexes as a broker does when it starts.")
 	o.files = p.Text("files", "file1, file2, ...", "REQUIRED: The files to show, separated by commas.")
@@ -55,14 +55,14 @@ func newDumpOptions() *dumpOptions {
 	o.maxBytes = p.Number("Integer", "max-bytes", "size", "How much of a log to read.", maxInt32)
 	o.deep = p.Flag("deep-iteration", "Show records, not only batches. --print-data-log implies it.")
 	o.valueDecoder = p.Add(cli.Option{Name: "value-decoder-class", Arity: cli.OptionalArg, Default: defaultDecoder,
-		Help: "Class that reads the values; Kafka's own are known."})
+		Help: "Class that reads the values; only Kafka's built-in classes work."})
 	o.keyDecoder = p.Add(cli.Option{Name: "key-decoder-class", Arity: cli.OptionalArg, Default: defaultDecoder,
-		Help: "Class that reads the keys; Kafka's own are known."})
-	o.offsets = p.Flag("offsets-decoder", "Read records as those of __consumer_offsets.")
-	o.transactions = p.Flag("transaction-log-decoder", "Read records as those of __transaction_state.")
-	o.cluster = p.Flag("cluster-metadata-decoder", "Read records as those of the cluster's metadata.")
-	o.remote = p.Flag("remote-log-metadata-decoder", "Read records as metadata of tiered storage.")
-	o.share = p.Flag("share-group-state-decoder", "Read records as those of __share_group_state.")
+		Help: "Class that reads the keys; only Kafka's built-in classes work."})
+	o.offsets = p.Flag("offsets-decoder", "Decode records of __consumer_offsets.")
+	o.transactions = p.Flag("transaction-log-decoder", "Decode records of __transaction_state.")
+	o.cluster = p.Flag("cluster-metadata-decoder", "Decode records of the cluster's metadata.")
+	o.remote = p.Flag("remote-log-metadata-decoder", "Decode records as metadata of tiered storage.")
+	o.share = p.Flag("share-group-state-decoder", "Decode records of __share_group_state.")
 	o.skipMetadata = p.Flag("skip-record-metadata", "Show only keys and values of records, and no control records.")
 	return o
 }
@@ -140,7 +140,7 @@ func (d *dumper) logSettings() (err error) {
 	return err
 }
 
-// dump shows one file, by the kind that its name tells.
+// dump prints one file according to its suffix.
 func (d *dumper) dump(name string) error {
 	fmt.Fprintf(d.out, "Dumping %s\n", name)
 	switch filepath.Ext(name) {
@@ -188,7 +188,7 @@ func find(all []fileFindings, name string, pair [2]int64) []fileFindings {
 	return append(all, fileFindings{path, [][2]int64{pair}})
 }
 
-// report tells what was found wrong in all files.
+// report prints the findings for all files.
 func (d *dumper) report() {
 	d.reportOn(d.mismatches, "Mismatches in :%s\n", "  Index offset: %d, log offset: %d\n")
 	d.reportOn(d.time.mismatches, "Found timestamp mismatch in :%s\n", "  Index timestamp: %d, log timestamp: %d\n")
@@ -227,7 +227,8 @@ func sibling(name, suffix string) string {
 	return filepath.Dir(absolute(name)) + string(filepath.Separator) + base + suffix
 }
 
-// baseOffset is the number that a file's name starts with.
+// baseOffset parses the number at the start of a file name. It does not use package layout, because Kafka's tool
+// accepts any number of digits and has its own error.
 func baseOffset(name string) (int64, error) {
 	text, _, _ := strings.Cut(filepath.Base(name), ".")
 	offset, err := strconv.ParseInt(text, 10, 64)

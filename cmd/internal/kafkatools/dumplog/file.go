@@ -20,8 +20,8 @@ const (
 	positionOfMagic   = 16
 )
 
-// logFile is a .log read as Kafka's FileRecords reads one: entry by entry, by the length
-// that each tells, and no further than the first that is not whole.
+// logFile reads a .log file like Kafka's FileRecords: it follows the length of each entry and stops at the first
+// incomplete one.
 type logFile struct {
 	name   string // as messages show it
 	file   *os.File

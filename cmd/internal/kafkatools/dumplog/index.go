@@ -197,7 +197,7 @@ func lastOfEach(pairs [][2]int64) [][2]int64 {
 	return unique
 }
 
-// timeFindings is what was found wrong in time indexes.
+// timeFindings collects the problems found in time indexes.
 type timeFindings struct{ mismatches, disorder, notFound []fileFindings }
 
 func (d *dumper) dumpTimeIndex(name string) error {

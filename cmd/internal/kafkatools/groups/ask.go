@@ -81,7 +81,7 @@ func groupFailure(code int16, message *string) error {
 	return nil
 }
 
-// askCoordinator asks a group's coordinator, and again as long as it says that it is not, or not yet.
+// askCoordinator sends a request to a group's coordinator, and retries while the coordinator is moving or loading.
 func askCoordinator[R kmsg.Response](ctx context.Context, c *consumerGroupsCommand, call, group string,
 	request kmsg.Request, code func(R) int16) (response R, node coordinatorNode, err error) {
 	timeout, err := c.timeout.Int()
@@ -101,7 +101,7 @@ func askCoordinator[R kmsg.Response](ctx context.Context, c *consumerGroupsComma
 	}
 }
 
-// coordinatorMoved tells whether an error code means to find the coordinator again.
+// coordinatorMoved reports whether an error code calls for finding the coordinator again.
 func coordinatorMoved(code int16) bool {
 	const loading, notAvailable, notCoordinator = 14, 15, 16
 	return code == loading || code == notAvailable || code == notCoordinator
@@ -284,7 +284,7 @@ func fetchedGroup(r *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
 	return g
 }
 
-// topicNames finds the names of topics that an answer tells by their ids alone.
+// topicNames resolves the topic ids in a response to names.
 func (c *consumerGroupsCommand) topicNames(ctx context.Context, g kmsg.OffsetFetchResponseGroup,
 ) (func(kmsg.OffsetFetchResponseGroupTopic) string, error) {
 	byID := map[[16]byte]string{}

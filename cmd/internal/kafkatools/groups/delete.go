@@ -85,7 +85,7 @@ func (c *consumerGroupsCommand) deleteGroupOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.tellDeletion(id, top)
+	c.printDeletion(id, top)
 	c.printDeleted(append(outcomes, deleted...))
 	return nil
 }
@@ -139,8 +139,8 @@ func deletedCode(r *kmsg.OffsetDeleteResponse, p cli.Partition) int16 {
 	return -1
 }
 
-// tellDeletion prints how the deletion went as a whole.
-func (c *consumerGroupsCommand) tellDeletion(id string, top *cli.Failure) {
+// printDeletion prints how the deletion went as a whole.
+func (c *consumerGroupsCommand) printDeletion(id string, top *cli.Failure) {
 	const invalidGroup, groupForbidden, notEmpty = 24, 30, 68
 	const subscribed, topicForbidden = 86, 29
 	if top == nil {

@@ -54,7 +54,7 @@ func (c *consumerGroupsCommand) describeGroups(ctx context.Context) error {
 	return nil
 }
 
-// worthShowing tells of the state of a group, and whether there is more to show.
+// worthShowing prints a note about the group's state, and reports whether a table should follow.
 func (c *consumerGroupsCommand) worthShowing(g describedGroup, rows int) (bool, error) {
 	switch g.state {
 	case "Dead":
@@ -81,7 +81,8 @@ type offsetRow struct {
 	consumer, host, client                     string
 }
 
-// offsetRows are the partitions of members, of those with most first, and then the partitions that nobody has.
+// offsetRows lists the partitions of each member, starting with the member that has the most, and then the unassigned
+// partitions.
 func (c *consumerGroupsCommand) offsetRows(ctx context.Context, g describedGroup) ([]offsetRow, error) {
 	committed, err := c.committed(ctx, g.id)
 	if err != nil {

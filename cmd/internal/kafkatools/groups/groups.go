@@ -47,27 +47,27 @@ func newConsumerGroupsOptions() *consumerGroupsOptions {
 	p := &o.parser
 	p.AddHelp()
 	o.bootstrap = p.Text("bootstrap-server", "server to connect to",
-		"REQUIRED, but for --validate-regex: Brokers to ask first.")
+		"REQUIRED except with --validate-regex: Brokers to connect to.")
 	o.commandConfig = p.Text("command-config", "command config property file", "File with settings for the client.")
 	o.timeout = p.Number("Long", "timeout", "timeout (ms)", "How long to try, in milliseconds.", "30000")
-	o.group = p.Text("group", "consumer group", "The group, or several by several options.")
+	o.group = p.Text("group", "consumer group", "The group. Repeat the option for several groups.")
 	o.allGroups = p.Flag("all-groups", "All groups.")
 	o.topic = p.Text("topic", "topic", "The topic whose offsets to reset or delete: NAME, or NAME:0,1,2 for some of "+
 		"its partitions. May be given several times.")
 	o.allTopics = p.Flag("all-topics", "With --reset-offsets: all partitions for which the group has offsets.")
 	o.list = p.Flag("list", "Show the names of groups.")
-	o.describe = p.Flag("describe", "Show a group: its offsets and how far behind they are, its members or its state.")
+	o.describe = p.Flag("describe", "Show a group: its offsets and lag, its members or its state.")
 	o.delete = p.Flag("delete", "Delete groups with all their offsets.")
 	o.deleteOffsets = p.Flag("delete-offsets", "Delete offsets of a group for --topic.")
-	o.validateRegex = p.Text("validate-regex", "regex", "Tell whether a regular expression is one for topic "+
-		"subscriptions (RE2).")
-	o.members = p.Flag("members", "With --describe: the members.")
-	o.offsets = p.Flag("offsets", "With --describe: the offsets; this is what is shown anyway.")
-	o.verbose = p.Flag("verbose", "With --describe: more columns.")
-	o.state = p.Add(cli.Option{Name: "state", Arity: cli.OptionalArg, Help: "With --describe: the state. With --list: " +
-		"the states too, or only groups in the states given, as stable,empty."})
-	o.kind = p.Add(cli.Option{Name: "type", Arity: cli.OptionalArg, Help: "With --list: the protocols too, or " +
-		"only groups of the protocols given, as classic,consumer."})
+	o.validateRegex = p.Text("validate-regex", "regex", "Check whether a regular expression is valid for "+
+		"topic subscriptions (RE2).")
+	o.members = p.Flag("members", "With --describe: show the members.")
+	o.offsets = p.Flag("offsets", "With --describe: show the offsets (the default).")
+	o.verbose = p.Flag("verbose", "With --describe: show more columns.")
+	o.state = p.Add(cli.Option{Name: "state", Arity: cli.OptionalArg, Help: "With --describe: show the state. " +
+		"With --list: add a state column, and optionally filter by states such as stable,empty."})
+	o.kind = p.Add(cli.Option{Name: "type", Arity: cli.OptionalArg, Help: "With --list: add a type column, " +
+		"and optionally filter by types such as classic,consumer."})
 	o.addReset(p)
 	return o
 }
@@ -78,16 +78,16 @@ func (o *consumerGroupsOptions) addReset(p *cli.Parser) {
 	o.dryRun = p.Flag("dry-run", "With --reset-offsets: change nothing.")
 	o.execute = p.Flag("execute", "With --reset-offsets: change the offsets.")
 	o.export = p.Flag("export", "With --reset-offsets: show the new offsets as CSV, for --from-file.")
-	o.toOffset = p.Number("Long", "to-offset", "offset", "This offset.", "")
-	o.fromFile = p.Text("from-file", "path to CSV file", "The offsets in a file: lines TOPIC,PARTITION,OFFSET, with "+
+	o.toOffset = p.Number("Long", "to-offset", "offset", "Reset to this offset.", "")
+	o.fromFile = p.Text("from-file", "path to CSV file", "Reset to the offsets in a file: TOPIC,PARTITION,OFFSET, with "+
 		"several groups GROUP,TOPIC,PARTITION,OFFSET.")
-	o.toDatetime = p.Text("to-datetime", "datetime", "The first record of a time or later: YYYY-MM-DDThh:mm:ss.sss, "+
+	o.toDatetime = p.Text("to-datetime", "datetime", "Reset to this time: YYYY-MM-DDThh:mm:ss.sss, "+
 		"in UTC unless a zone follows: Z, +hh or +hh:mm.")
-	o.byDuration = p.Text("by-duration", "duration", "The first record of so long ago or later: PnDTnHnMnS.")
-	o.toEarliest = p.Flag("to-earliest", "The first offset.")
-	o.toLatest = p.Flag("to-latest", "The end.")
-	o.toCurrent = p.Flag("to-current", "The present offset; the end where there is none.")
-	o.shiftBy = p.Number("Long", "shift-by", "number-of-offsets", "So many offsets on, or back when negative.", "")
+	o.byDuration = p.Text("by-duration", "duration", "Reset to this long before now: PnDTnHnMnS.")
+	o.toEarliest = p.Flag("to-earliest", "Reset to the first offset.")
+	o.toLatest = p.Flag("to-latest", "Reset to the log end offset.")
+	o.toCurrent = p.Flag("to-current", "Keep the current offset, or use the end if there is none.")
+	o.shiftBy = p.Number("Long", "shift-by", "number-of-offsets", "Move forward by this much, or back if negative.", "")
 }
 
 func (o *consumerGroupsOptions) actions() []*cli.Option {
@@ -134,7 +134,7 @@ func (c *consumerGroupsCommand) finish(err error) error {
 	return nil
 }
 
-// failed prints an error and, when there is one, what is behind it.
+// failed prints an error and its cause, if it has one.
 func (c *consumerGroupsCommand) failed(message string, f *cli.Failure) {
 	fmt.Fprintln(c.env.Stdout, "\nError: "+message)
 	if f != nil {

@@ -181,7 +181,7 @@ func (c *consumerGroupsCommand) leaders(ctx context.Context, partitions []cli.Pa
 // noPartition stands for the leader of a partition that does not exist; -1 is none.
 const noPartition = math.MinInt32
 
-// checkPartitions tells whether partitions exist and are led; it returns them with their leaders.
+// checkPartitions returns the partitions with their leaders. It fails if a partition does not exist or has no leader.
 func (c *consumerGroupsCommand) checkPartitions(ctx context.Context, partitions []cli.Partition,
 ) ([]cli.Partition, error) {
 	if len(partitions) == 0 {

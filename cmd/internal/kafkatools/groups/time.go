@@ -31,7 +31,7 @@ func (c *consumerGroupsCommand) timestamp() (int64, error) {
 	return c.env.Now().Add(-d).UnixMilli(), nil
 }
 
-// datetime is what Kafka's format takes: numbers of any length, and a zone as Z, +hh or +hh:mm.
+// datetime matches Kafka's format: numbers of any length, and a zone as Z, +hh or +hh:mm.
 var datetime = cli.Pattern(`^(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)\.(\d+)(Z|[+-]\d\d(?::\d\d)?)`)
 
 // parseDatetime reads a time of --to-datetime; without a zone it is in UTC. Fractions are whole milliseconds: .5 is

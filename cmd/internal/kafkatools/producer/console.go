@@ -37,7 +37,7 @@ type producerOptions struct {
 
 const readerPropertyHelp = "Setting of the line reader, as key=value:\n" +
 	" parse.key=false\n parse.headers=false\n ignore.error=false\n key.separator=\\t\n headers.delimiter=\\t\n" +
-	" headers.separator=,\n headers.key.separator=:\n null.marker=   (what equals it is null)\n" +
+	" headers.separator=,\n headers.key.separator=:\n null.marker=   (this text is read as null)\n" +
 	"With headers and key a line is \"h1:v1,h2:v2...\\tkey\\tvalue\"."
 
 func newProducerOptions() *producerOptions {
@@ -46,31 +46,31 @@ func newProducerOptions() *producerOptions {
 	p.AddHelp()
 	o.topic = p.Text("topic", "topic", "REQUIRED: The topic to write to.")
 	o.bootstrap = p.Text("bootstrap-server", "server to connect to",
-		"REQUIRED: Brokers to ask first, as HOST1:PORT1,HOST2:PORT2.")
-	o.sync = p.Flag("sync", "Wait for the answer to each record before the next.")
+		"REQUIRED: Brokers to connect to, as HOST1:PORT1,HOST2:PORT2.")
+	o.sync = p.Flag("sync", "Wait until each record is acknowledged before sending the next.")
 	o.codec = p.Add(cli.Option{Name: "compression-codec", ArgName: "compression-codec", Arity: cli.OptionalArg,
 		Help: "How to compress: 'none', 'gzip', 'snappy', 'lz4' or 'zstd'; 'gzip' when no name is given."})
 	o.batchSize = p.Number("Integer", "batch-size", "size", "Bytes of records to gather before a batch is sent "+
-		"(batch.size); --max-partition-memory-bytes wins over it.", "16384")
-	o.retries = p.Number("Integer", "message-send-max-retries", "", "How often to send again what failed (retries).", "3")
-	o.backoff = p.Number("Long", "retry-backoff-ms", "", "How long to wait before that (retry.backoff.ms).", "100")
+		"(batch.size); --max-partition-memory-bytes overrides it.", "16384")
+	o.retries = p.Number("Integer", "message-send-max-retries", "", "How often to retry a failed send (retries).", "3")
+	o.backoff = p.Number("Long", "retry-backoff-ms", "", "Pause before a retry (retry.backoff.ms).", "100")
 	o.linger = p.Number("Long", "timeout", "timeout_ms",
-		"How long a record waits for others of its batch (linger.ms).", "1000")
-	o.acks = p.Text("request-required-acks", "request required acks", "Which answer to wait for (acks).")
+		"How long a record waits for its batch to fill (linger.ms).", "1000")
+	o.acks = p.Text("request-required-acks", "request required acks", "Required acknowledgements (acks).")
 	o.acks.Default = "-1"
 	o.requestTimeout = p.Number("Integer", "request-timeout-ms", "request timeout ms",
 		"How long to wait for an answer (request.timeout.ms).", "1500")
 	o.metadataAge = p.Number("Long", "metadata-expiry-ms", "metadata expiration interval",
-		"When to ask for the partitions again (metadata.max.age.ms).", "300000")
+		"How often to refresh metadata (metadata.max.age.ms).", "300000")
 	o.maxBlock = p.Number("Long", "max-block-ms", "max block on send",
-		"How long a record waits to be taken (max.block.ms).", "60000")
-	o.maxMemory = p.Number("Long", "max-memory-bytes", "total memory in bytes", "Bytes of records not sent yet "+
+		"How long a send may block (max.block.ms).", "60000")
+	o.maxMemory = p.Number("Long", "max-memory-bytes", "total memory in bytes", "Memory for unsent records "+
 		"(buffer.memory).", "33554432")
 	o.maxPartitionMemory = p.Number("Integer", "max-partition-memory-bytes", "memory in bytes per partition",
 		"(Deprecated) The same as --batch-size.", "16384")
-	o.reader = p.Text("line-reader", "reader_class", "Class that reads the input; only the one here is known.")
+	o.reader = p.Text("line-reader", "reader_class", "Class that reads the input; only the default works.")
 	o.reader.Default = lineReaderClass
-	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Taken, and without effect (send.buffer.bytes).",
+	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Accepted but ignored (send.buffer.bytes).",
 		"102400")
 	o.addProperties(p)
 	return o
@@ -80,12 +80,12 @@ func (o *producerOptions) addProperties(p *cli.Parser) {
 	o.property = p.Text("property", "prop", "(DEPRECATED) The same as --reader-property.")
 	o.readerProperty = p.Text("reader-property", "prop", readerPropertyHelp)
 	o.readerConfig = p.Text("reader-config", "config file",
-		"File with settings of the line reader; [reader-property] wins.")
+		"File with settings of the line reader; [reader-property] overrides it.")
 	o.producerProperty = p.Text("producer-property", "producer_prop", "(DEPRECATED) The same as --command-property.")
 	o.commandProperty = p.Text("command-property", "producer_prop", "Setting of the producer, as key=value.")
 	o.producerConfig = p.Text("producer.config", "config file", "(DEPRECATED) The same as --command-config.")
 	o.commandConfig = p.Text("command-config", "config file",
-		"File with settings of the producer; [command-property] wins.")
+		"File with settings of the producer; [command-property] overrides it.")
 }
 
 func runConsoleProducer(ctx context.Context, env *cli.Env, args []string) int {
@@ -240,7 +240,7 @@ func (o *producerOptions) compression() (string, error) {
 	return name, err
 }
 
-// producerSettings are the settings that this producer heeds, checked.
+// producerSettings holds the validated settings that this producer supports.
 type producerSettings struct {
 	codec                                  record.Codec
 	level                                  int

@@ -18,48 +18,48 @@ import (
 // PerfTool is Kafka's ProducerPerformance: how fast a topic takes records.
 var PerfTool = cli.Tool{
 	Name:    "kafka-producer-perf-test",
-	Short:   "Produce records and say how fast that went",
+	Short:   "Produce records and measure the throughput",
 	Run:     runProducerPerf,
 	Options: producerPerfOptions,
 }
 
-// producerPerfArgs are the options in the order in which Kafka's tool tells them; the last ones exclude each other.
+// producerPerfArgs lists the options in the order of Kafka's help. The last ones are mutually exclusive.
 var producerPerfArgs = []perfArg{
-	{name: "--bootstrap-server", help: "Brokers to ask first; goes before bootstrap.servers among the settings."},
+	{name: "--bootstrap-server", help: "Brokers to connect to; overrides bootstrap.servers."},
 	{name: "--topic", required: true, help: "The topic to produce to."},
 	{name: "--num-records", required: true, kind: argparse.Long, help: "How many records to produce."},
 	{name: "--payload-delimiter", def: `\n`,
-		help: "What parts the payloads in a --payload-file: a regular expression; a new line when left out."},
+		help: "Regular expression that separates the payloads in --payload-file; a newline by default."},
 	{name: "--throughput", required: true, kind: argDouble,
-		help: "Produce about this many records a second; -1: as many as go."},
+		help: "Produce about this many records a second; -1 means no limit."},
 	{name: "--producer-props", metavar: "PROP-NAME=PROP-VALUE", many: true,
 		help: "(DEPRECATED) The same as --command-property."},
 	{name: "--command-property", metavar: "PROP-NAME=PROP-VALUE", many: true,
-		help: "Settings of the producer, as linger.ms=10 batch.size=32768; they go before those of a file."},
+		help: "Settings of the producer, as linger.ms=10 batch.size=32768; they override the settings file."},
 	{name: "--producer.config", metavar: "CONFIG-FILE", help: "(DEPRECATED) The same as --command-config."},
 	{name: "--command-config", metavar: "CONFIG-FILE", help: "File with settings of the producer."},
 	{name: "--print-metrics", flag: true, def: "false",
-		help: "At the end print the metrics that this producer has: those of versions, connections, requests, bytes, " +
+		help: "At the end, print the metrics for versions, connections, requests, bytes, " +
 			"batches and records of Kafka's producer, as totals, averages and maxima. Not printed: rates, ratios, and " +
 			"all metrics of buffers, time in the network thread, authentication, throttling, the age of metadata, " +
 			"transactions' times, and those of each node."},
 	{name: "--transactional-id",
-		help: "Produce in transactions of this id; it goes before transactional.id among the settings. A random one " +
-			"when only --transaction-duration-ms is given."},
+		help: "Produce in transactions with this id, which overrides transactional.id. " +
+			"A random id is used if only --transaction-duration-ms is given."},
 	{name: "--transaction-duration-ms", metavar: "TRANSACTION-DURATION", kind: argparse.Long,
 		help: "Commit when a transaction has lasted this long; 3000 when only an id is given."},
 	{name: "--warmup-records", kind: argparse.Long, def: "0",
 		help: "How many records at the beginning are left out of a second summary, which is printed at the end."},
 	{name: "--reporting-interval", metavar: "INTERVAL-MS", kind: argparse.Long, def: "5000",
-		help: "Tell of the progress every so many milliseconds."},
+		help: "Milliseconds between progress reports."},
 	{name: "--record-size", kind: argparse.Integer, exclusive: true, help: "Size of each record's value in bytes."},
-	{name: "--payload-file", exclusive: true, help: "File of UTF-8 text with values, of which one is drawn each time."},
+	{name: "--payload-file", exclusive: true, help: "File of UTF-8 text from which each value is picked at random."},
 	{name: "--payload-monotonic", flag: true, exclusive: true, def: "false", help: "The values are 0, 1, 2, …"},
 }
 
 var producerPerfParser = perfParser{
 	program: "kafka-producer-perf-test",
-	about: "Produces records and says how fast that went. Records are produced in transactions when there is a " +
+	about: "Produces records and measures the throughput. Records are produced in transactions when there is a " +
 		"transactional id (--transactional-id, or transactional.id among the settings) or --transaction-duration-ms.",
 	args:     producerPerfArgs,
 	required: []string{"--throughput", "--num-records", "--topic"},
@@ -74,7 +74,7 @@ func producerPerfOptions() *cli.Parser {
 	return p
 }
 
-// producerPerf is what a command line asks for.
+// producerPerf holds the parsed command line.
 type producerPerf struct {
 	topic                  string
 	records, warmup        int64
@@ -208,8 +208,8 @@ func (p *producerPerf) chooseTransaction(v perfValues) {
 	}
 }
 
-// readPayloads reads the values in a file, parted by a regular expression. As Java's Scanner reads them: what parts
-// values at the beginning and at the end of the file has no empty one beside it.
+// readPayloads splits a file at a regular expression. Like Java's Scanner, it yields no empty value for a delimiter at
+// the start or end of the file.
 func readPayloads(env *cli.Env, name, delimiter string) ([][]byte, error) {
 	if name == "" {
 		return nil, nil

@@ -23,7 +23,7 @@ type perfArg struct {
 	exclusive                bool // one of these options has to be given, and no two
 }
 
-// placeholder is what stands for the value in help.
+// placeholder returns the word for the value in help texts.
 func (o *perfArg) placeholder() string {
 	switch {
 	case o.flag:
@@ -42,7 +42,7 @@ func (o *perfArg) form() string {
 	return o.name + o.placeholder()
 }
 
-// check tells why a value is not of the option's type; "" when it is.
+// check returns why a value is not of the option's type, or "".
 func (o *perfArg) check(value string) string {
 	if o.kind != argDouble {
 		plain := argparse.Option{Name: o.name, Kind: o.kind}
@@ -103,10 +103,10 @@ func (v perfValues) double(name string) float64 {
 type perfParser struct {
 	program, about string
 	args           []perfArg
-	required       []string // names, in the order in which a missing one is told
+	required       []string // names, in the order in which they are checked
 }
 
-// parse reads a command line; when it asks for no work, or makes no sense, that is told and ok is false.
+// parse reads a command line. If ok is false, it has printed help or an error.
 func (p *perfParser) parse(env *cli.Env, args []string) (values perfValues, status int, ok bool) {
 	if len(args) == 0 {
 		fmt.Fprint(env.Stdout, p.usage()+p.help())
@@ -126,7 +126,10 @@ func (p *perfParser) parse(env *cli.Env, args []string) (values perfValues, stat
 			return nil, 1, false
 		}
 		if refused != "" {
-			return nil, p.refuse(env, refused), false
+			status = p.refuse(env, refused)
+			option, _, _ := strings.Cut(strings.TrimLeft(args[0], "-"), "=")
+			producerPerfOptions().SuggestReplacement(env, option)
+			return nil, status, false
 		}
 		given[name], args = true, rest
 	}
@@ -136,7 +139,7 @@ func (p *perfParser) parse(env *cli.Env, args []string) (values perfValues, stat
 	return values, 0, true
 }
 
-// refuse tells why a command line makes no sense.
+// refuse prints why a command line is invalid.
 func (p *perfParser) refuse(env *cli.Env, why string) int {
 	fmt.Fprint(env.Stderr, p.usage()+argparse.Justify(p.program+": error: "+why+"\n", 0, ""))
 	return 1
@@ -213,7 +216,7 @@ func (p *perfParser) arg(name string) *perfArg {
 	return nil
 }
 
-// excluded tells which option that was given forbids another one.
+// excluded returns the error text if o conflicts with an option that was already given.
 func (p *perfParser) excluded(o *perfArg, given map[string]bool) string {
 	for _, other := range p.args {
 		if o.exclusive && other.exclusive && other.name != o.name && given[other.name] {

@@ -201,7 +201,7 @@ func (r *perfRun) next(i int64) []byte {
 	return value
 }
 
-// produce hands a record to the client. What becomes of it is told by the statistics, or on the error output.
+// produce passes a record to the client. A success goes into the statistics, and a failure to the error output.
 func (r *perfRun) produce(ctx context.Context, value []byte, at int64) {
 	one := timedRecord{newRecord{value: value}, at}
 	if size := one.maxSize(); int64(size) > r.meta.maxRequestBytes {

@@ -22,7 +22,7 @@ const (
 	codeInvalidRecord     = 87
 )
 
-// topicMeta is what the producer knows of its topic.
+// topicMeta holds the partitions and leaders of the producer's topic.
 type topicMeta struct {
 	id      [16]byte
 	ids     []int32         // partition numbers, ascending
@@ -110,7 +110,7 @@ func (s *sender) askMeta(ctx context.Context) (code int16, err error) {
 	}
 	response, ok := answer.(*kmsg.MetadataResponse)
 	if !ok || len(response.Topics) != 1 {
-		return 0, fmt.Errorf("metadata of one topic: answer %T", answer)
+		return 0, fmt.Errorf("unexpected %T in response to Metadata", answer)
 	}
 	t := response.Topics[0]
 	if t.ErrorCode != 0 {
@@ -197,7 +197,7 @@ func (s *sender) attempt(ctx context.Context, partition int32, records []timedRe
 		return &kmsg.ProduceResponseTopicPartition{}, nil
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return nil, errors.New("produce: answer without the partition")
+		return nil, errors.New("the Produce response omits the partition")
 	}
 	return &response.Topics[0].Partitions[0], nil
 }
@@ -225,7 +225,7 @@ func (s *sender) askIdentity(ctx context.Context) error {
 	}
 	response, ok := answer.(*kmsg.InitProducerIDResponse)
 	if !ok {
-		return fmt.Errorf("producer id: answer %T", answer)
+		return fmt.Errorf("unexpected %T in response to InitProducerId", answer)
 	}
 	if f := cli.APIFailure(response.ErrorCode, nil); f != nil {
 		return f
@@ -235,8 +235,7 @@ func (s *sender) askIdentity(ctx context.Context) error {
 	return nil
 }
 
-// refused reports records of a batch that the broker did not take. It may have said
-// which ones are to blame.
+// refused reports the records of a rejected batch. The broker may have named the invalid ones.
 func (s *sender) refused(records []timedRecord, answer *kmsg.ProduceResponseTopicPartition) error {
 	top := cli.APIFailure(answer.ErrorCode, answer.ErrorMessage)
 	if len(answer.ErrorRecords) == 0 {

@@ -21,12 +21,9 @@ const (
 	classRecordTooLong = "org.apache.kafka.common.errors.RecordTooLargeException"
 )
 
-// sender gathers records into batches, one open batch a partition, and sends them, one
-// request at a time, so that the order of a partition is kept. Batches have the shape
-// that Kafka's own producer gives them: up to batch.size, compressed as told, with
-// producer id and sequence when idempotent.
-//
-// It is used by one goroutine.
+// sender collects records into one open batch per partition. It sends one request at a time, which keeps each partition
+// in order. Its batches look like those of Kafka's producer: up to batch.size, compressed as configured, and with
+// producer id and sequence if idempotent. It is not safe for concurrent use.
 type sender struct {
 	producerSettings
 	env         *cli.Env
@@ -44,7 +41,7 @@ type sender struct {
 	denied      *cli.Failure // why the broker refused the login; every record gets it
 }
 
-// openBatch is what waits for one partition.
+// openBatch holds the unsent records of one partition.
 type openBatch struct {
 	records []timedRecord
 	bytes   int
@@ -215,7 +212,7 @@ func (s *sender) failed(r timedRecord, f *cli.Failure) error {
 // producer uses.
 func (r timedRecord) maxSize() int { return record.HeaderSize + recordOverheadMax + r.bodySize() }
 
-// size is what the record adds to a batch.
+// size returns the bytes that the record adds to a batch.
 func (r timedRecord) size(batch *openBatch) int {
 	timestampDelta, offsetDelta := int64(0), 0
 	if batch != nil {

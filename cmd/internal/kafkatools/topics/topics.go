@@ -40,41 +40,41 @@ func newTopicsOptions() *topicsOptions {
 	o := &topicsOptions{}
 	p := &o.parser
 	p.AddHelp()
-	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to ask first.")
+	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
 	o.commandConfig = p.Text("command-config", "command config property file", "File with settings for the client.")
 	o.list = p.Flag("list", "Show the names of topics.")
-	o.create = p.Flag("create", "Make a topic.")
+	o.create = p.Flag("create", "Create a topic.")
 	o.delete = p.Flag("delete", "Delete topics.")
 	o.alter = p.Flag("alter", "Add partitions to topics."+topicConfigHint)
 	o.describe = p.Flag("describe", "Show topics and their partitions.")
 	o.topic = p.Text("topic", "topic",
-		"The topic; with every action but --create, or a regular expression for several.")
+		"The topic. Except with --create, it may be a regular expression.")
 	o.topicID = p.Text("topic-id", "topic-id", "The id of the topic to describe.")
 	o.config = p.Text("config", "name=value", "A setting of the topic to create. Settings are:"+
 		cli.NameList(cli.TopicConfigNames)+"Only with --create."+topicConfigHint)
-	o.deleteConfig = p.Text("delete-config", "name", "Without effect since 4.0.")
+	o.deleteConfig = p.Text("delete-config", "name", "Ignored since Kafka 4.0.")
 	o.partitions = p.Number("Integer", "partitions", "# of partitions",
-		"How many partitions the topic shall have. With --create the cluster's default when left out. More partitions "+
+		"The number of partitions. With --create, it defaults to the cluster's setting. More partitions "+
 			"change which keys go to which partition.", "")
 	o.replicationFactor = p.Number("Integer", "replication-factor", "replication factor",
-		"How many copies of each partition to create. The cluster's default when left out.", "")
+		"The number of replicas of each partition. Defaults to the cluster's setting.", "")
 	o.replicaAssignment = p.Text("replica-assignment", "broker_id_for_part1_replica1 : broker_id_for_part1_replica2 , "+
-		"broker_id_for_part2_replica1 : broker_id_for_part2_replica2 , ...", "The brokers of each partition, by hand.")
+		"broker_id_for_part2_replica1 : broker_id_for_part2_replica2 , ...", "Assign each partition to these brokers.")
 	o.addFilters(p)
 	return o
 }
 
 func (o *topicsOptions) addFilters(p *cli.Parser) {
-	o.underReplicated = p.Flag("under-replicated-partitions", "With --describe: only partitions that lack a copy in sync.")
+	o.underReplicated = p.Flag("under-replicated-partitions", "With --describe: only partitions with a lagging replica.")
 	o.unavailable = p.Flag("unavailable-partitions", "With --describe: only partitions without a live leader.")
 	o.underMinISR = p.Flag("under-min-isr-partitions",
-		"With --describe: only partitions with fewer copies in sync than the configured minimum.")
+		"With --describe: only partitions with fewer in-sync replicas than the configured minimum.")
 	o.atMin = p.Flag("at-min-isr-partitions",
-		"With --describe: only partitions with exactly the configured minimum of copies in sync.")
+		"With --describe: only partitions with exactly the configured minimum of in-sync replicas.")
 	o.overrides = p.Flag("topics-with-overrides", "With --describe: only topics with settings of their own.")
-	o.ifExists = p.Flag("if-exists", "With --alter, --delete or --describe: no error when the topic is not there.")
-	o.ifNotExists = p.Flag("if-not-exists", "With --create: no error when the topic is there already.")
-	o.excludeInternal = p.Flag("exclude-internal", "With --list or --describe: leave internal topics out.")
+	o.ifExists = p.Flag("if-exists", "With --alter, --delete or --describe: succeed if the topic does not exist.")
+	o.ifNotExists = p.Flag("if-not-exists", "With --create: succeed if the topic already exists.")
+	o.excludeInternal = p.Flag("exclude-internal", "With --list or --describe: omit internal topics.")
 	o.partitionSizeLimit = p.Number("Integer", "partition-size-limit-per-response",
 		"maximum number of partitions per response", "How many partitions to ask for at once.", "")
 }
@@ -104,7 +104,7 @@ type topicsCommand struct {
 	admin *cli.Admin
 }
 
-// finish reports what went wrong in an action, and is the exit status.
+// finish prints an action's error and returns the exit status.
 func (c *topicsCommand) finish(err error) int {
 	if err == nil {
 		return 0

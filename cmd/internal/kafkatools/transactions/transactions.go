@@ -13,7 +13,7 @@ import (
 // Tool is Kafka's TransactionsCommand: producers and transactions of a cluster.
 var Tool = cli.Tool{
 	Name:    "kafka-transactions",
-	Short:   "Transactions: list, describe, find hanging ones, abort",
+	Short:   "List, describe or abort transactions, and find hanging ones",
 	Run:     runTransactions,
 	Options: transactionsParser.Options,
 }
@@ -46,7 +46,7 @@ var transactionsCommands = []argparse.Command{
 			{Name: "--topic", Required: true, Help: "The topic."},
 			{Name: "--partition", Kind: argparse.Integer, Required: true, Help: "The partition's number."},
 			{Name: "--start-offset", Kind: argparse.Long, Group: "Brokers on versions 3.0 and above",
-				Help: "Offset of the transaction's first record; the rest is asked of the broker."},
+				Help: "Offset of the transaction's first record; the broker supplies the rest."},
 			{Name: "--producer-id", Kind: argparse.Long, Group: "Brokers on versions older than 3.0", Help: "The producer id."},
 			{Name: "--producer-epoch", Kind: argparse.Short, Group: "Brokers on versions older than 3.0",
 				Help: "The producer's epoch."},
@@ -59,7 +59,7 @@ var transactionsCommands = []argparse.Command{
 		Args: []argparse.Option{
 			{Name: "--broker-id", Kind: argparse.Integer, Help: "Look at the partitions of this broker."},
 			{Name: "--max-transaction-timeout", Kind: argparse.Integer, Default: "15",
-				Help: "Pass over transactions whose last record is at most this many minutes old; 15 when left out."},
+				Help: "Skip transactions whose last record is at most this many minutes old; 15 by default."},
 			{Name: "--topic", Help: "Look at this topic only; --partition needs it."},
 			{Name: "--partition", Kind: argparse.Integer, Help: "Look at this partition only."},
 		},
@@ -73,12 +73,12 @@ var transactionsCommands = []argparse.Command{
 
 var transactionsParser = argparse.Parser{
 	Program: "kafka-transactions.sh",
-	About: "Shows transactions and the producers that write them, and ends transactions that nobody else will " +
-		"end, so that readers of committed records can go on.",
+	About: "Shows transactions and the producers that write them, and aborts hanging transactions, " +
+		"which block read_committed consumers.",
 	Args: []argparse.Option{
 		{Name: "--command-config", Metavar: "FILE", Help: "File with settings for the client."},
 		{Name: "--bootstrap-server", Metavar: "host:port", Required: true,
-			Help: "Brokers to ask first, as host:port, several with commas between them."},
+			Help: "Brokers to connect to, as host:port, separated by commas."},
 	},
 	Commands:   transactionsCommands,
 	Version:    true,

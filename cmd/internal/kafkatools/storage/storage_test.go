@@ -1,0 +1,80 @@
+package storage
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/tidemarktest"
+	"tidemark/vfs"
+)
+
+// expect runs a command line and looks for want in its output, with all white space reduced to single spaces.
+func expect(t *testing.T, line string, status int, want string) {
+	t.Helper()
+	var out strings.Builder
+	got := Tool.Run(t.Context(), &cli.Env{Stdout: &out, Stderr: &out, Now: time.Now}, strings.Fields(line))
+	if got != status || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		t.Errorf("%s: status %d, want %d and %q in:\n%s", line, got, status, want, &out)
+	}
+}
+
+// configFile writes a configuration as a Windows editor saves it.
+func configFile(t *testing.T) (file, dir string) {
+	file, dir = filepath.Join(t.TempDir(), "server.properties"), filepath.Join(t.TempDir(), "data")
+	text := "\ufefflog.dirs=" + dir + "\r\nnode.id=7\r\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\r\n"
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return file, dir
+}
+
+func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
+	for options, level := range map[string]int16{"": metadata.MaxMetadataVersion, "-s -r 4.0": 25, "-r 3.7": 19} {
+		file, dir := configFile(t)
+		format := "format -t my-cluster -c " + file + " " + options
+		expect(t, format, 0, "directory "+dir)
+		b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
+		if err := errors.Join(b.CreateTopic(t.Context(), "orders", 1, nil), b.Restart()); err != nil {
+			t.Fatalf("%s: %v", format, err)
+		}
+		expect(t, format, 1, "already formatted")
+		expect(t, format+" -g", 0, "All of the log directories")
+		expect(t, "info -c "+file, 0, "cluster.id=my-cluster")
+		image, err := quorum.ReadImage(vfs.OS(), dir)
+		if err != nil || image.MetadataVersion() != level || image.Broker(7) == nil {
+			t.Errorf("%s: level %d, broker %v, error %v", format, image.MetadataVersion(), image.Broker(7), err)
+		}
+	}
+}
+
+func TestRefusalsWriteNothing(t *testing.T) {
+	file, dir := configFile(t)
+	for options, want := range map[string]string{
+		"-S secret": "--add-scram is not built", "-f a=1": "--feature is not built", "--cluster-id=": "is empty",
+		"-N": "--no-initial-controllers is not built", "-I 1": "--initial-controllers is not built",
+		"-r 4": "Unknown metadata.version", "-c /dev/null": "set log.dirs",
+	} {
+		expect(t, "format -t id -c "+file+" "+options, 1, want)
+	}
+	expect(t, "version-mapping -r 4.0", 1, "version-mapping is not built")
+	expect(t, "info -c "+file, 1, dir+" does not exist")
+}
+
+func TestRandomUUID(t *testing.T) {
+	var out strings.Builder
+	for range 2 {
+		Tool.Run(t.Context(), &cli.Env{Stdout: &out}, []string{"random-uuid"})
+	}
+	ids := strings.Fields(out.String())
+	if _, err := checkpoint.ParseID(ids[0]); err != nil || ids[0] == ids[1] {
+		t.Errorf("ids %q: %v", ids, err)
+	}
+}
