@@ -46,6 +46,8 @@ func TestRefusedLogins(t *testing.T) {
 		{"kafka-topics", "--bootstrap-server", secured, "--list", "--command-config", wrong},
 		{"kafka-topics", "--bootstrap-server", secured, "--list", "--command-config", other},
 		{"kafka-topics", "--bootstrap-server", plain, "--list", "--command-config", wrong},
+		{"kafka-consumer-perf-test", "--bootstrap-server", secured, "--topic", "t", "--num-records", "1", "--group", "g",
+			"--command-config", wrong},
 		{"kafka-get-offsets", "--bootstrap-server", secured, "--command-config", wrong},
 		{"kafka-console-consumer", "--bootstrap-server", secured, "--topic", "t", "--command-config", wrong},
 		{"kafka-console-producer", "--bootstrap-server", secured, "--topic", "t", "--command-config", wrong},

@@ -146,7 +146,7 @@ func runScript(t *testing.T, kafka *oracle.Kafka, lines [][2]string, dir string)
 // maxTries is how often a line that only reads is tried. What a server answers right after a change may be older.
 const maxTries = 10
 
-// onlyReads tells whether a command line changes nothing, so that it may be run again.
+// onlyReads reports whether a command line changes nothing, so that it may be run again.
 func onlyReads(args []string) bool {
 	return slices.Contains([]string{"kafka-get-offsets", "kafka-console-consumer"}, args[0]) &&
 		!slices.Contains(args, "--group") || slices.Contains(args, "--describe") || slices.Contains(args, "--list")

@@ -159,7 +159,7 @@ func hang(ctx context.Context, t *testing.T, addr string) {
 	}
 }
 
-// hangingBatch is one record of a transaction that nobody began.
+// hangingBatch returns one record of a transaction that no coordinator knows.
 func hangingBatch(t *testing.T) []byte {
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 4000, 0, 0, true

@@ -3,6 +3,7 @@ package cli
 import (
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,13 +31,20 @@ func MergeOption(p Properties, key string, o *Option) error {
 	return nil
 }
 
+// longSettings lists the numeric client settings that Kafka declares as LONG. The others are INT.
+var longSettings = []string{"buffer.memory", "linger.ms", "max.block.ms", "metadata.max.age.ms", "retry.backoff.ms"}
+
 // Number returns a setting that must be a whole number and at least least.
 func Number(p Properties, key, def string, least int64) (int64, error) {
 	text := strings.TrimSpace(p.Get(key, def))
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, Fail(ClassConfigException, "Invalid value %s for configuration %s: Not a number of type LONG",
-			text, key)
+		kind := "INT"
+		if slices.Contains(longSettings, key) {
+			kind = "LONG"
+		}
+		return 0, Fail(ClassConfigException, "Invalid value %s for configuration %s: Not a number of type %s",
+			text, key, kind)
 	}
 	if n < least {
 		return 0, Fail(ClassConfigException, "Invalid value %s for configuration %s: Value must be at least %d",

@@ -46,6 +46,9 @@ func (c *consumerPerf) run(ctx context.Context, env *cli.Env) error {
 		return err
 	}
 	defer r.client.Close()
+	if f := cli.CheckLogin(ctx, env, cli.Consumer, r.settings); f != nil {
+		return f
+	}
 	start := r.nowMs()
 	r.joins.began = start
 	if err := r.consume(ctx); err != nil {

@@ -86,7 +86,7 @@ func (r *perfRun) connect(ctx context.Context) error {
 	if r.client, err = cli.NewClient(r.env, cli.Producer, r.settings, options...); err != nil {
 		return err
 	}
-	r.meta = &sender{producerSettings: parsed, env: r.env, client: r.client, topic: r.topic,
+	r.meta = &sender{producerSettings: parsed, env: r.env, client: r.client, topic: r.topic, given: r.settings,
 		clientID: r.settings["client.id"]}
 	if !r.transactional {
 		return nil
