@@ -7,14 +7,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
-
-// lockFile is locked exclusively while a directory is in use.
-const lockFile = ".lock"
 
 // directory is one entry of log.dirs.
 type directory struct {
@@ -32,6 +31,8 @@ type directory struct {
 	retry bool
 	// The back-off of Set.LookAgain: wait counts the calls left to skip, and pause is the value it started from.
 	wait, pause int
+	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
+	full atomic.Bool
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown
@@ -59,7 +60,10 @@ func makeDirectory(fsys vfs.FS, path string) error {
 
 // openDirectory locks an existing directory and reads its meta.properties.
 func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
-	lock, err := fsys.Lock(filepath.Join(path, lockFile))
+	lock, err := fsys.Lock(filepath.Join(path, layout.LockFile))
+	if err != nil && !errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("lock log directory: %w", err)
+	}
 	if err != nil {
 		//nolint:staticcheck // Kafka's text
 		return nil, fmt.Errorf("Failed to acquire lock on file .lock in %s. A Kafka instance in another process or "+

@@ -105,15 +105,19 @@ func (l *life) check(fsys vfs.FS) error {
 // TestEachFailure fails each file system call once, while two directories are opened, filled, checkpointed and closed,
 // and one partition is deleted. The next start must succeed and find everything that was acknowledged.
 func TestEachFailure(t *testing.T) {
+	step := int64(1)
+	if testing.Short() {
+		step = 3
+	}
 	for _, sticky := range []bool{false, true} {
 		var mem *vfs.Mem
 		runs := 0
-		for n := int64(1); ; n++ {
+		for n := int64(1); ; n += step {
 			mem = vfs.NewMem()
 			l := &life{acked: map[checkpoint.TopicPartition][]string{}, deleted: map[checkpoint.TopicPartition]bool{}}
 			injected := &faultfs.Nth{N: n, Sticky: sticky}
 			err := l.run(faultfs.Wrap(mem, injected))
-			runs++
+			runs = int(n)
 			if !injected.Fired() {
 				if err != nil {
 					t.Fatalf("without a failure: %v", err)

@@ -70,6 +70,7 @@ func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 		return nil, err
 	}
 	disk.full.Store(true)
+	f.dir.full.Store(true)
 	return &entry{log: log, dir: f.dir, memory: &f, first: log.FirstBaseOffset()}, nil
 }
 
@@ -134,7 +135,14 @@ func (s *Set) persistInMemory() {
 			s.fail(e.dir, fmt.Errorf("load %s: %w", tp, err))
 		}
 	}
-	if len(s.inMemory()) < len(waiting) {
+	left, full := s.inMemory(), map[*directory]bool{}
+	for _, e := range left {
+		full[e.dir] = true
+	}
+	for _, d := range s.all() {
+		d.full.Store(full[d])
+	}
+	if len(left) < len(waiting) {
 		s.Checkpoint() // otherwise deleted records would reappear after a crash
 	}
 }
@@ -228,7 +236,7 @@ func (s *Set) isNearlyFull(d *directory) bool {
 
 // removalDelay returns how long to keep deleted files: the usual delay, or zero on a full disk.
 func (s *Set) removalDelay(d *directory, delay time.Duration) time.Duration {
-	if s.isNearlyFull(d) {
+	if d.full.Load() || s.isNearlyFull(d) {
 		return 0
 	}
 	return delay

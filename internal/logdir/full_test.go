@@ -5,11 +5,14 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -114,4 +117,29 @@ func countSegments(t *testing.T, fsys vfs.FS) (n int) {
 		}
 	}
 	return n
+}
+
+// A disk without inodes still reports free bytes, but deleting files is just as urgent.
+func TestNoRemovalDelayWhileLogsAreInMemory(t *testing.T) {
+	mem := vfs.NewMem()
+	fillPartition(t, mem, checkpoint.TopicPartition{Topic: "a"}, 3, "/data")
+	for _, name := range []string{".kafka_cleanshutdown", "a-0/" + layout.FileName(0, layout.TimeIndex)} {
+		if err := mem.Remove("/data/" + name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var freed atomic.Bool
+	s := openSet(t, testOptions(faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && !freed.Load() {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}
+		return nil
+	})), &byHand{}, "/data"))
+	for _, want := range []time.Duration{0, time.Minute} {
+		if got := s.removalDelay(s.dirs[0], time.Minute); got != want {
+			t.Errorf("with %d logs in memory: delay %v, want %v", len(s.inMemory()), got, want)
+		}
+		freed.Store(true)
+		s.persistInMemory()
+	}
 }

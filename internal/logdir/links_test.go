@@ -105,7 +105,7 @@ func TestPartitionWithABrokenLinkIsOffline(t *testing.T) {
 	}
 }
 
-func TestLogDirectoryBehindABrokenLink(t *testing.T) {
+func TestLogDirectoryThatIsABrokenLink(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.Symlink("/nowhere/data", dir); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestLogDirectoryBehindABrokenLink(t *testing.T) {
 	if err == nil {
 		err = errors.Join(s.Format("testcluster", 1), s.Close(-1))
 	}
-	if err == nil || !strings.Contains(err.Error(), dir+" is a link that leads nowhere") {
+	if err == nil || !strings.Contains(err.Error(), dir+" is a broken link") {
 		t.Errorf("got %v, want an error that says what to mend", err)
 	}
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -315,5 +317,16 @@ func TestForeignFolderStopsLoading(t *testing.T) {
 	var name *NameError
 	if !errors.As(err, &name) || name.Name != "lost+found" {
 		t.Errorf("got %v, want *NameError for lost+found", err)
+	}
+}
+
+func TestOnlyAHeldLockNamesAnotherProcess(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(testOptions(vfs.OS(), &byHand{}, file))
+	if !errors.Is(err, syscall.ENOTDIR) || strings.Contains(err.Error(), "another process") {
+		t.Errorf("opening a plain file: %v", err)
 	}
 }

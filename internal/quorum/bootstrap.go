@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/controller"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -55,7 +56,7 @@ func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
 }
 
 // BootstrapFile is the file in each log directory that holds the first records of a new cluster.
-const BootstrapFile = "bootstrap.checkpoint"
+const BootstrapFile = layout.BootstrapFile
 
 // bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
 // another log directory, or else by Kafka's defaults.

@@ -48,7 +48,7 @@ func TestVotersOfALostState(t *testing.T) {
 	_, err = q.log.AppendAsLeader(batch, commitlog.AppendOptions{LeaderEpoch: q.epoch, Origin: commitlog.OriginRaft})
 	must(t, err)
 	mustClose(t, q)
-	must(t, vfs.WriteFileAtomic(fsys, filepath.Join("/data", folder, stateFile), nil))
+	must(t, vfs.WriteFileAtomic(fsys, filepath.Join("/data", folder, layout.QuorumStateFile), nil))
 	if _, err := Open(testOptions(fsys, c)); !errors.Is(err, ErrNotSoleVoter) {
 		t.Errorf("opened with %v", err)
 	}

@@ -8,10 +8,9 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
-
-const stateFile = "quorum-state"
 
 // electionState holds the content of quorum-state, which is one line of JSON. Version 1 of the file belongs to a quorum
 // that stores its voters in the log (KIP-853).
@@ -46,7 +45,7 @@ type stateV1 struct {
 
 // readState reads quorum-state and reports whether it exists. Errors: *checkpoint.MalformedError, I/O errors.
 func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
-	name := filepath.Join(dir, stateFile)
+	name := filepath.Join(dir, layout.QuorumStateFile)
 	text, err := vfs.ReadFile(fsys, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return electionState{}, false, nil
@@ -94,7 +93,7 @@ func (e electionState) encode() []byte {
 }
 
 func (e electionState) write(fsys vfs.FS, dir string) error {
-	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, stateFile), e.encode())
+	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, layout.QuorumStateFile), e.encode())
 }
 
 // readState reads quorum-state. It can set a malformed file aside, because the log also records the leader epochs and
@@ -104,5 +103,5 @@ func (q *Quorum) readState() (electionState, bool, error) {
 	if !errors.As(err, new(*checkpoint.MalformedError)) {
 		return state, known, err
 	}
-	return electionState{}, false, q.setAside(filepath.Join(q.dir, stateFile), err)
+	return electionState{}, false, q.setAside(filepath.Join(q.dir, layout.QuorumStateFile), err)
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
@@ -45,7 +46,7 @@ func FuzzReadState(f *testing.F) {
 		`"data_version":1}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fsys := vfs.NewMem()
-		if err := vfs.WriteFileAtomic(fsys, "/"+stateFile, data); err != nil {
+		if err := vfs.WriteFileAtomic(fsys, "/"+layout.QuorumStateFile, data); err != nil {
 			t.Fatal(err)
 		}
 		s, known, err := readState(fsys, "/")

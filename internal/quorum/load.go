@@ -22,7 +22,7 @@ func (q *Quorum) load() error {
 	}
 	err = q.replayAll(list, q.o.Clean)
 	var damage *record.CorruptError
-	inLog := errors.As(err, &damage) && filepath.Ext(damage.File) != snapshotSuffix
+	inLog := errors.As(err, &damage) && filepath.Ext(damage.File) != layout.MetadataSnapshot
 	if q.o.Clean && q.log != nil && inLog {
 		q.o.Logger.Warn("metadata log is damaged despite a clean stop; recovering it", "error", err)
 		if err := q.log.Abandon(); err != nil {
