@@ -20,7 +20,7 @@ const (
 // warningKey identifies the cause of a retention warning.
 type warningKey struct {
 	tp      checkpoint.TopicPartition
-	kind    commitlog.DoubtKind
+	kind    commitlog.WarningKind
 	segment int64
 }
 
@@ -50,7 +50,7 @@ func (w *retentionWarnings) end(logger *slog.Logger) {
 // check logs the warnings for one log. It must run before retention deletes the log's old segments.
 func (w *retentionWarnings) check(logger *slog.Logger, tp checkpoint.TopicPartition, log *commitlog.Log,
 	now time.Time) {
-	found, err := log.RetentionDoubts(now)
+	found, err := log.RetentionWarnings(now)
 	if err != nil && !errors.Is(err, commitlog.ErrClosed) {
 		logger.Debug("cannot check for retention warnings", "partition", tp.String(), "error", err)
 	}
@@ -72,7 +72,8 @@ func (w *retentionWarnings) check(logger *slog.Logger, tp checkpoint.TopicPartit
 	}
 }
 
-func warningFields(tp checkpoint.TopicPartition, log *commitlog.Log, w commitlog.Doubt, now time.Time) []any {
+func warningFields(tp checkpoint.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
+	now time.Time) []any {
 	retentionMs := log.Config().RetentionMs
 	fields := []any{"topic", tp.Topic, "partition", tp.Partition,
 		"segment", layout.FileName(w.Segment, layout.Log), "offset", w.Offset,

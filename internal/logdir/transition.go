@@ -1,8 +1,0 @@
-package logdir
-
-import (
-	"tidemark/internal/layout"
-)
-
-// MetadataFolder is the old name of layout.MetadataFolder.
-const MetadataFolder = layout.MetadataFolder
