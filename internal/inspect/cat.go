@@ -42,7 +42,7 @@ func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Re
 	if err != nil {
 		return err
 	}
-	defer log.Abandon() //nolint:errcheck // nothing was written
+	defer log.Close() //nolint:errcheck // nothing was written
 	c := &catter{fs: fsys, target: t, log: log, o: o, each: each, aborted: make(map[int64]bool)}
 	if o.Warn == nil {
 		c.o.Warn = func(string) {}
@@ -65,7 +65,7 @@ func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Re
 }
 
 // bounds resolves a range to the offsets [from, to).
-func bounds(log *commitlog.Log, r Range) (from, to int64, err error) {
+func bounds(log *commitlog.Reader, r Range) (from, to int64, err error) {
 	from, to = log.StartOffset(), log.EndOffset()
 	if r.FromOffset != nil {
 		from = max(from, *r.FromOffset)
@@ -100,7 +100,7 @@ func bounds(log *commitlog.Log, r Range) (from, to int64, err error) {
 type catter struct {
 	fs       vfs.FS
 	target   Target
-	log      *commitlog.Log
+	log      *commitlog.Reader
 	o        CatOptions
 	each     func(Record) error
 	from, to int64
@@ -167,7 +167,7 @@ func (c *catter) run(consume func(data []byte, at int64) (next int64, err error)
 func (c *catter) bytes(slice *commitlog.Slice) ([]byte, error) {
 	defer slice.Release()
 	if c.reading != slice.SegmentBase {
-		if err := c.log.RestSegment(c.reading); err != nil {
+		if err := c.log.UnloadSegment(c.reading); err != nil {
 			return nil, err
 		}
 		c.reading = slice.SegmentBase

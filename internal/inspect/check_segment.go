@@ -105,7 +105,7 @@ const checksInUse = 3
 
 // check checks the segment. If a running broker has deleted it, the report is empty.
 func (p *segmentPlan) check() (r segmentReport, err error) {
-	for look := 1; ; look++ {
+	for attempt := 1; ; attempt++ {
 		r, err = checkSegment(p)
 		if !p.inUse || err == nil && len(r.findings) == 0 {
 			return r, err
@@ -116,7 +116,7 @@ func (p *segmentPlan) check() (r segmentReport, err error) {
 			return r, listErr
 		case !there:
 			return segmentReport{base: p.base, firstOffset: -1, next: p.base, damaged: true}, nil
-		case look == checksInUse:
+		case attempt == checksInUse:
 			return r, err
 		}
 	}

@@ -67,7 +67,7 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 	if err != nil {
 		return nil, err
 	}
-	defer log.Abandon() //nolint:errcheck // nothing was written
+	defer log.Close() //nolint:errcheck // nothing was written
 	f := &FindResult{
 		Type: "none", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Query: q,
 		Start: log.StartOffset(), End: log.EndOffset(),
@@ -78,7 +78,7 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 	return f, f.byTime(log, explain)
 }
 
-func (f *FindResult) byTime(log *commitlog.Log, explain bool) error {
+func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	var trace commitlog.Trace
 	var found commitlog.Found
 	var ok bool
@@ -87,8 +87,8 @@ func (f *FindResult) byTime(log *commitlog.Log, explain bool) error {
 		if err = log.LoadMaxima(); err == nil {
 			found, ok, err = log.MaxTimestamp(log.EndOffset())
 		}
-	} else if err = log.PassOver(*f.Query.Time); err == nil {
-		found, ok, err = log.OffsetForTime(*f.Query.Time, log.EndOffset(), &trace)
+	} else {
+		found, ok, err = log.OffsetForTimeOnce(*f.Query.Time, &trace)
 	}
 	if err != nil {
 		return err
@@ -102,14 +102,14 @@ func (f *FindResult) byTime(log *commitlog.Log, explain bool) error {
 	}
 	f.Explain = &Explanation{
 		SegmentsConsidered: trace.SegmentsConsidered, SegmentBase: trace.SegmentBase,
-		TimeEntry:      &TimeEntry{trace.TimeEntryTimestamp, trace.TimeEntryOffset},
-		OffsetEntry:    OffsetEntry{trace.OffsetEntryOffset, trace.Position},
+		TimeEntry:      &TimeEntry{trace.TimeEntry.Timestamp, trace.TimeEntry.Offset},
+		OffsetEntry:    OffsetEntry{trace.OffsetEntry.Offset, trace.OffsetEntry.Pos},
 		BatchesScanned: trace.BatchesScanned, BatchesDecoded: trace.BatchesDecoded, BytesScanned: trace.BytesScanned,
 	}
 	return f.listSegments(log)
 }
 
-func (f *FindResult) byOffset(log *commitlog.Log, explain bool) error {
+func (f *FindResult) byOffset(log *commitlog.Reader, explain bool) error {
 	offset := *f.Query.Offset
 	if offset >= f.Start && offset < f.End {
 		f.show(log, offset, Record{Offset: -1, Timestamp: -1})
@@ -124,7 +124,7 @@ func (f *FindResult) byOffset(log *commitlog.Log, explain bool) error {
 	f.Explain = &Explanation{SegmentBase: -1}
 	if ok {
 		f.Explain = &Explanation{
-			SegmentBase: trace.SegmentBase, OffsetEntry: OffsetEntry{trace.IndexEntryOffset, trace.Position},
+			SegmentBase: trace.SegmentBase, OffsetEntry: OffsetEntry{trace.OffsetEntry.Offset, trace.OffsetEntry.Pos},
 			BatchesScanned: trace.BatchesScanned, BatchesDecoded: 1, BytesScanned: trace.BytesScanned,
 		}
 	}
@@ -132,7 +132,7 @@ func (f *FindResult) byOffset(log *commitlog.Log, explain bool) error {
 }
 
 // show reads the record that was found. If it is unreadable, the result holds only the fields in known.
-func (f *FindResult) show(log *commitlog.Log, offset int64, known Record) {
+func (f *FindResult) show(log *commitlog.Reader, offset int64, known Record) {
 	r, ok, err := recordAt(log, offset)
 	var outside *commitlog.OffsetOutOfRangeError
 	switch {
@@ -149,7 +149,7 @@ func (f *FindResult) show(log *commitlog.Log, offset int64, known Record) {
 	}
 }
 
-func (f *FindResult) listSegments(log *commitlog.Log) error {
+func (f *FindResult) listSegments(log *commitlog.Reader) error {
 	segments, err := log.Segments()
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 func (v *verifier) noSegment(p *partitionCheck) error {
 	t := p.target
 	f := p.folder.folder
-	for look := 1; p.folder.inUse; look++ {
+	for attempt := 1; p.folder.inUse; attempt++ {
 		now, err := readFolder(v.fs, t.Dir)
 		if isAbsent(err) || err == nil && len(now.logs) > 0 {
 			return nil // the broker was creating or deleting the folder
@@ -21,7 +21,7 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 		if err != nil {
 			return err
 		}
-		if f = now; look == checksInUse {
+		if f = now; attempt == checksInUse {
 			break
 		}
 		if err := v.pause(); err != nil {

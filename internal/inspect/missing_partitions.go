@@ -178,7 +178,7 @@ func (t evidence) since(from int64) string {
 func (v *verifier) missingFrom(dir string) (*inventory, error) {
 	var missing []missingPartition
 	var seen *inventory
-	for look := 1; ; look++ {
+	for attempt := 1; ; attempt++ {
 		inUse, _, err := lockHolder(v.fs, Target{LogDir: dir})
 		if err != nil {
 			return nil, err
@@ -188,14 +188,14 @@ func (v *verifier) missingFrom(dir string) (*inventory, error) {
 			return nil, err
 		}
 		now := seen.missingPartitions()
-		if look > 1 {
+		if attempt > 1 {
 			now = slices.DeleteFunc(now, func(a missingPartition) bool {
 				return !slices.ContainsFunc(missing, func(b missingPartition) bool {
 					return a.TopicPartition == b.TopicPartition && a.id == b.id
 				})
 			})
 		}
-		if missing = now; !inUse || len(missing) == 0 || look == checksInUse {
+		if missing = now; !inUse || len(missing) == 0 || attempt == checksInUse {
 			break
 		}
 		if err := v.pause(); err != nil {

@@ -67,7 +67,7 @@ func (c *folderCheck) keptCut(base int64) bool {
 // so the check is repeated for a directory in use.
 func (c *folderCheck) missingStart(a surroundings) error {
 	f, known := c.expectedStart(a)
-	for look := 1; known.file != "" && c.inUse && look < checksInUse; look++ {
+	for attempt := 1; known.file != "" && c.inUse && attempt < checksInUse; attempt++ {
 		if err := c.pause(); err != nil {
 			return err
 		}

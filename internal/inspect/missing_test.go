@@ -116,13 +116,6 @@ func removals(t *testing.T) (out []removal) {
 	)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // removeFiles removes the files in a folder that match one of the patterns.
 func removeFiles(t *testing.T, fsys vfs.FS, dir string, patterns ...string) {
 	t.Helper()

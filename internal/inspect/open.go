@@ -13,8 +13,8 @@ import (
 )
 
 // openLog opens the log of a target for reading.
-func openLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Log, error) {
-	log, err := commitlog.OpenTolerant(options(fsys, t, cfg))
+func openLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, error) {
+	log, err := commitlog.OpenReader(options(fsys, t, cfg))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Dir, err)
 	}

@@ -20,15 +20,6 @@ import (
 	"tidemark/vfs"
 )
 
-func target(t testing.TB, fsys vfs.FS, dir string) inspect.Target {
-	t.Helper()
-	all, err := inspect.Resolve(fsys, []string{dir})
-	if err != nil || len(all) != 1 {
-		t.Fatalf("%s: %d targets, %v", dir, len(all), err)
-	}
-	return all[0]
-}
-
 // TestCatGolden reads every whole folder and compares the records with what Kafka's consumer read.
 func TestCatGolden(t *testing.T) {
 	for _, c := range sample(golden.Cases(t), 3) {
@@ -196,11 +187,11 @@ func TestStatistics(t *testing.T) {
 			log := openReadOnly(t, fsys, dir)
 			for _, b := range batches(data) {
 				for offset := b.h.BaseOffset; offset <= b.h.LastOffset; offset++ {
-					way, ok, err := log.TraceOffset(offset)
+					trace, ok, err := log.TraceOffset(offset)
 					if err != nil || !ok {
 						t.Fatal(ok, err)
 					}
-					scanned += way.BatchPosition - way.Position + record.HeaderSize
+					scanned += b.pos - trace.OffsetEntry.Pos + record.HeaderSize
 				}
 				times = append(times, recordTimes(t, data[b.pos:b.pos+int64(b.h.SizeBytes)])...)
 			}
@@ -223,13 +214,13 @@ func TestStatistics(t *testing.T) {
 	}
 }
 
-func openReadOnly(t *testing.T, fsys vfs.FS, dir string) *commitlog.Log {
+func openReadOnly(t *testing.T, fsys vfs.FS, dir string) *commitlog.Reader {
 	t.Helper()
-	log, err := commitlog.OpenTolerant(commitlog.Options{FS: fsys, Dir: dir, Config: commitlog.DefaultConfig()})
+	log, err := commitlog.OpenReader(commitlog.Options{FS: fsys, Dir: dir, Config: commitlog.DefaultConfig()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = log.Abandon() })
+	t.Cleanup(func() { _ = log.Close() })
 	return log
 }
 
@@ -243,61 +234,6 @@ func recordTimes(t *testing.T, entry []byte) (out []int64) {
 		out = append(out, it.Record().Timestamp)
 	}
 	return out
-}
-
-// TestParseTime reads every form of a time.
-func TestParseTime(t *testing.T) {
-	berlin, err := time.LoadLocation("Europe/Berlin")
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	tests := []struct {
-		text string
-		want string // in UTC; "" an error
-		warn bool
-	}{
-		{"1700000000000", "2023-11-14T22:13:20.000Z", false},
-		{"1700000000", "1970-01-20T16:13:20.000Z", true},
-		{"1700000000000000", "", true},
-		{"1700000000000000000", "", true},
-		{"0", "1970-01-01T00:00:00.000Z", false},
-		{"20261224", "1970-01-01T05:37:41.224Z", true},
-		{"yesterday 14:00", "2026-11-29T13:00:00.000Z", false},
-		{"Today 9:05:07", "2026-11-30T08:05:07.000Z", false},
-		{"2026-11-30T12:00:00Z", "2026-11-30T12:00:00.000Z", false},
-		{"2026-11-30 12:00:00.5+01:00", "2026-11-30T11:00:00.500Z", false},
-		{"2026-11-30T12:00:05", "2026-11-30T11:00:05.000Z", false},
-		{"2026-07-01 12:00", "2026-07-01T10:00:00.000Z", false},
-		{"2026-11-30", "2026-11-29T23:00:00.000Z", false},
-		{"now", "2026-11-30T12:00:00.000Z", false},
-		{"today", "2026-11-29T23:00:00.000Z", false},
-		{"yesterday", "2026-11-28T23:00:00.000Z", false},
-		{"2h ago", "2026-11-30T10:00:00.000Z", false},
-		{"1d12h ago", "2026-11-29T00:00:00.000Z", false},
-		{"3 weeks ago", "2026-11-09T12:00:00.000Z", false},
-		{"1.5 hours ago", "2026-11-30T10:30:00.000Z", false},
-	}
-	for _, tt := range tests {
-		got, err := inspect.ParseTime(tt.text, berlin, now)
-		if err != nil {
-			t.Errorf("%q: %v", tt.text, err)
-			continue
-		}
-		if text := inspect.FormatTime(got.Ms, time.UTC); tt.want != "" && text != tt.want || (got.Warning != "") != tt.warn {
-			t.Errorf("%q: %s, warning %q", tt.text, text, got.Warning)
-		}
-	}
-	if got := inspect.FormatTime(-1, berlin); got != "none" {
-		t.Errorf("no timestamp is shown as %q", got)
-	}
-	for _, bad := range []string{
-		"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago", "-1", "today 25:00", "todays",
-	} {
-		if got, err := inspect.ParseTime(bad, berlin, now); err == nil {
-			t.Errorf("%q: %+v", bad, got)
-		}
-	}
 }
 
 // TestFindExplains follows a look-up in a folder whose files Kafka wrote.

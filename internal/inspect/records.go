@@ -65,7 +65,7 @@ func viewRecord(h record.Header, r *record.Record) Record {
 }
 
 // recordAt returns the first record at or after an offset, and false if there is none.
-func recordAt(log *commitlog.Log, offset int64) (Record, bool, error) {
+func recordAt(log *commitlog.Reader, offset int64) (Record, bool, error) {
 	for offset < log.EndOffset() {
 		r, next, ok, err := recordInBatch(log, offset)
 		if err != nil || ok {
@@ -80,7 +80,7 @@ func recordAt(log *commitlog.Log, offset int64) (Record, bool, error) {
 }
 
 // recordInBatch searches only the first batch at or after offset. next is the offset after that batch.
-func recordInBatch(log *commitlog.Log, offset int64) (r Record, next int64, ok bool, err error) {
+func recordInBatch(log *commitlog.Reader, offset int64) (r Record, next int64, ok bool, err error) {
 	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
 	if err != nil {
 		return r, 0, false, err

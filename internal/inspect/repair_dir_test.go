@@ -11,22 +11,9 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/inspect"
-	"tidemark/test/golden"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
-
-// loadData copies a log directory that Kafka wrote into memory.
-func loadData(t *testing.T) *vfs.Mem {
-	t.Helper()
-	fsys := vfs.NewMem()
-	golden.Load(t, "13-data").CopyTo(t, fsys, golden.Data, "/data")
-	return fsys
-}
-
-func hasFinding(found []inspect.Finding, kind inspect.Kind, file string) bool {
-	return slices.ContainsFunc(found, func(f inspect.Finding) bool { return f.Kind == kind && f.File == file })
-}
 
 // TestTopicIDs removes, corrupts and swaps a topic id. Kafka then treats the folder as a stray, fails to open it, or
 // serves nothing. Repair fixes the first two cases from the metadata log.

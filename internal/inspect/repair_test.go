@@ -1,7 +1,6 @@
 package inspect_test
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -17,32 +16,6 @@ import (
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
-
-// repair repairs a folder and returns the actions and the remaining findings.
-func repair(t testing.TB, fsys vfs.FS, dir string, apply bool) (*inspect.RepairSummary, []inspect.Action,
-	[]inspect.Finding, error) {
-	t.Helper()
-	targets, err := inspect.Resolve(fsys, []string{dir})
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	var actions []inspect.Action
-	var left []inspect.Finding
-	var overrides map[string]string
-	if strings.Contains(dir, "missing-all-indexes") { // there is no index to infer the interval from
-		overrides = map[string]string{"index.interval.bytes": "250"}
-	}
-	s, err := inspect.NewSettings(fsys, nil, overrides)
-	if err != nil {
-		t.Fatal(err)
-	}
-	summary, err := inspect.Repair(context.Background(), fsys, targets, inspect.RepairOptions{
-		Settings: s, Apply: apply,
-		Report: func(a inspect.Action) { actions = append(actions, a) },
-		Left:   func(f inspect.Finding) { left = append(left, f) },
-	})
-	return summary, actions, left, err
-}
 
 // cannotMend lists the cases that repair cannot fix, with the findings that must remain. Removing the evidence of
 // missing records would make a copy look whole.

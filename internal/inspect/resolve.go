@@ -109,5 +109,5 @@ func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
 }
 
 func newTarget(dir string, f layout.Folder) Target {
-	return Target{Dir: dir, Topic: f.Topic, Partition: f.Partition, State: f.State, Mark: f.State}
+	return Target{Dir: dir, Topic: f.Topic, Partition: f.Partition, State: f.State}
 }

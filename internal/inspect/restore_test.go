@@ -49,15 +49,6 @@ func TestRepairRestores(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, fsys vfs.FS, dir, file string) []byte {
-	t.Helper()
-	data, err := vfs.ReadFile(fsys, filepath.Join(dir, file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
-}
-
 // fileVersions holds a file before the damage, after it, and after the repair.
 type fileVersions struct {
 	file, what        string

@@ -19,7 +19,6 @@ type Target struct {
 	LogDir string `json:"logDir,omitempty"`
 	// State is the suffix of the folder's name, if any.
 	State layout.State `json:"mark,omitempty"`
-	Mark  layout.State `json:"-"` // the old name of State
 	// Segments holds the base offsets of the selected segments; nil selects all.
 	Segments []int64 `json:"segments,omitempty"`
 

@@ -1,13 +1,8 @@
 package inspect_test
 
 import (
-	"context"
-	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"io/fs"
-	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,66 +10,9 @@ import (
 	"testing"
 
 	"tidemark/internal/inspect"
-	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
-
-// sample returns all elements or, with -short, every n-th.
-func sample[T any](all []T, n int) (out []T) {
-	for i, v := range all {
-		if !testing.Short() || i%n == 0 {
-			out = append(out, v)
-		}
-	}
-	return out
-}
-
-// load copies a tree of a golden case into memory and returns the folder.
-func load(t testing.TB, c golden.Case, tree golden.Tree) (*vfs.Mem, string) {
-	t.Helper()
-	fsys := vfs.NewMem()
-	dir := "/data/" + c.PartitionName()
-	c.CopyTo(t, fsys, tree, dir)
-	return fsys, dir
-}
-
-func settings(t testing.TB, fsys vfs.FS, overrides map[string]string) *inspect.Settings {
-	t.Helper()
-	s, err := inspect.NewSettings(fsys, nil, overrides)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// verify checks a folder and returns what it found.
-func verify(t testing.TB, fsys vfs.FS, dir string) []inspect.Finding {
-	t.Helper()
-	targets, err := inspect.Resolve(fsys, []string{dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var found []inspect.Finding
-	summary, err := inspect.Verify(context.Background(), fsys, targets, inspect.VerifyOptions{
-		Settings: settings(t, fsys, nil), Report: func(f inspect.Finding) { found = append(found, f) },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if int(summary.Found()) != len(found) {
-		t.Errorf("the summary counts %d findings, %d were reported", summary.Found(), len(found))
-	}
-	return found
-}
-
-func texts(found []inspect.Finding) string {
-	var b strings.Builder
-	for _, f := range found {
-		fmt.Fprintf(&b, "%s %s %s@%d offset %d: %s\n", f.Severity, f.Kind, filepath.Base(f.File), f.Pos, f.Offset, f.What)
-	}
-	return b.String()
-}
 
 // TestVerifySilent checks every folder that Kafka left whole: after a clean stop, and after a kill without damage.
 func TestVerifySilent(t *testing.T) {
@@ -185,12 +123,6 @@ func TestVerifyInUse(t *testing.T) {
 	}
 }
 
-// change makes one change to the bytes of a file.
-type change struct {
-	what string
-	data func(old []byte) []byte
-}
-
 // TestVerifyGeneratedDamage damages each file of a small folder. Every change must be found or be harmless.
 func TestVerifyGeneratedDamage(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
@@ -208,65 +140,6 @@ func TestVerifyGeneratedDamage(t *testing.T) {
 	if tried < least {
 		t.Errorf("only %d changes tried", tried)
 	}
-}
-
-// eachChange calls do for every step-th change of every file in a folder. With -short it runs one in eleven of these.
-func eachChange(t *testing.T, base vfs.FS, dir string, seed uint64, step int,
-	do func(fsys vfs.FS, file, what string, changed []byte)) {
-	t.Helper()
-	rng := rand.New(rand.NewPCG(seed, seed))
-	entries, err := base.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := 0
-	for _, e := range entries {
-		name := filepath.Join(dir, e.Name())
-		if e.IsDir() {
-			continue
-		}
-		old, err := vfs.ReadFile(base, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i, ch := range changes(rng, len(old)) {
-			changed := ch.data(slices.Clone(old))
-			if i%step != 0 || string(changed) == string(old) {
-				continue
-			}
-			if n++; testing.Short() && n%11 != 1 {
-				continue
-			}
-			fsys := vfs.Overlay(base)
-			replace(t, fsys, name, changed)
-			do(fsys, e.Name(), ch.what, changed)
-		}
-	}
-}
-
-// changes returns bit flips, truncations, deletions, zeros and insertions spread over n bytes.
-func changes(rng *rand.Rand, n int) (out []change) {
-	if n == 0 {
-		return nil
-	}
-	for range min(n, 60) {
-		at, bit := rng.IntN(n), byte(1)<<rng.IntN(8)
-		out = append(out, change{fmt.Sprintf("bit %#x of byte %d flipped", bit, at),
-			func(b []byte) []byte { b[at] ^= bit; return b }})
-	}
-	for range min(n, 8) {
-		at, size := rng.IntN(n), 1+rng.IntN(40)
-		end := min(n, at+size)
-		other := rng.IntN(n)
-		out = append(out,
-			change{fmt.Sprintf("cut to %d bytes", at), func(b []byte) []byte { return b[:at] }},
-			change{fmt.Sprintf("bytes %d to %d zero", at, end), func(b []byte) []byte { clear(b[at:end]); return b }},
-			change{fmt.Sprintf("bytes %d to %d removed", at, end), func(b []byte) []byte { return slices.Delete(b, at, end) }},
-			change{fmt.Sprintf("bytes %d to %d put in at %d", at, end, other), func(b []byte) []byte {
-				return slices.Insert(b, other, slices.Clone(b[at:end])...)
-			}})
-	}
-	return out
 }
 
 // harmless reports whether a changed file still gives correct look-ups, or cannot be checked offline.
@@ -330,38 +203,6 @@ func goodTimes(data, log []byte, base int64) bool {
 	}
 	return len(data) == 0
 }
-
-type placed struct {
-	h   record.Header
-	pos int64
-}
-
-func batches(log []byte) (out []placed) {
-	for pos := int64(0); ; {
-		h, entry, rest, err := record.NextEntry(log)
-		if err != nil {
-			return out
-		}
-		out = append(out, placed{h, pos})
-		pos, log = pos+int64(len(entry)), rest
-	}
-}
-
-func replace(t *testing.T, fsys vfs.FS, name string, data []byte) {
-	t.Helper()
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_TRUNC, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt(data, 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func hash(data []byte) string { return fmt.Sprintf("%d %x", len(data), sha256.Sum256(data)) }
 
 // cutLate simulates a broker that trims an index at a roll: Stat still returns the old length.
 type cutLate struct {
