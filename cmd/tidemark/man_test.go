@@ -47,7 +47,7 @@ func TestManPages(t *testing.T) {
 		for _, part := range parts {
 			found := strings.Index(page[at:], part)
 			if found < 0 {
-				t.Errorf("%s: no %s behind byte %d", manName(c), part, at)
+				t.Errorf("%s: no %s after byte %d", manName(c), part, at)
 				return
 			}
 			at += found
