@@ -24,7 +24,7 @@ import (
 // initName is the name under which the test binary sets up a container.
 const initName = "container-init"
 
-// spec is what "docker run" would get. Empty fields take the image's defaults.
+// spec holds the arguments of "docker run". Empty fields take the image's defaults.
 type spec struct {
 	Command  []string
 	Env      []string

@@ -55,6 +55,8 @@ func TestDataSurvivesRestarts(t *testing.T) {
 		"bitnami": {spec{User: "1001", Volumes: []string{"/bitnami/kafka"}, Command: []string{"/entrypoint.sh", "/run.sh"}},
 			"/bitnami/kafka/data"},
 		"log.dirs": {spec{Env: []string{"KAFKA_LOG_DIRS=/data/a,/data/b"}}, "/data/b"},
+		"new id on every start": {spec{Command: []string{"sh", "-c",
+			addFormatStep("$(kafka-storage random-uuid)") + "\nexec " + confluent + "run"}}, data},
 		"by hand": {spec{Command: []string{"sh", "-ec", `cd /opt/kafka
 			bin/kafka-storage.sh format --standalone -g -t 4L6g3nShT-eMCtK--X86sw -c config/server.properties
 			exec bin/kafka-server-start.sh config/server.properties --override num.partitions=2`}}, data},

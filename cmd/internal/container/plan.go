@@ -26,7 +26,7 @@ type input struct {
 	shell     func(command string) (output string, err error)
 }
 
-// plan is what the variables ask for.
+// plan holds the result of translating the variables.
 type plan struct {
 	properties map[string]string
 	origin     map[string]string // the variable that set each key
