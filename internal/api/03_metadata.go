@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
 	"tidemark/internal/metadata"
+	"tidemark/internal/protocol"
 )
 
 // Metadata (3).
@@ -21,11 +22,31 @@ import (
 // notAsked is the bit field of authorized operations that were not asked for.
 const notAsked = math.MinInt32
 
-func (a *API) metadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {
-	response := answerTo[*kmsg.MetadataResponse](request)
+// metadataBuilders is how many Metadata responses are built at a time. A request of a few bytes can ask for every
+// partition, and the response takes several times its encoded size until it is encoded.
+const metadataBuilders = 4
+
+func (a *API) metadata(c *call) {
+	decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	request := decoded.(*kmsg.MetadataRequest)
 	if request.Version < 4 || request.AllowAutoTopicCreation {
 		a.createMissing(c, request)
 	}
+	c.reply(a.encodeMetadata(c, request))
+}
+
+func (a *API) encodeMetadata(c *call, request *kmsg.MetadataRequest) protocol.Response {
+	a.buildingMetadata <- struct{}{}
+	defer func() { <-a.buildingMetadata }()
+	return protocol.Reply(a.buildMetadata(c, request))
+}
+
+func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {
+	response := answerTo[*kmsg.MetadataResponse](request)
 	image := a.Metadata.Image()
 	a.fillBrokers(c, image, response)
 	response.AuthorizedOperations = notAsked
@@ -179,6 +200,7 @@ func (a *API) describeTopic(c *call, request *kmsg.MetadataRequest, image *metad
 	if request.IncludeTopicAuthorizedOperations {
 		out.AuthorizedOperations = a.operations(c, topicOperations, auth.Topic(name))
 	}
+	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, topic.NumPartitions())
 	for id, p := range topic.Partitions() {
 		out.Partitions = append(out.Partitions, a.describePartition(c, request.Version, image, id, p))
 	}

@@ -56,6 +56,8 @@ type Options struct {
 	Loggers Loggers
 	// Memory is where conversions to and from old message formats take their memory; nil: not bounded together.
 	Memory record.Memory
+	// FetchSessionBytes limits the memory of all fetch sessions together. 0 means no limit.
+	FetchSessionBytes int64
 	// A look-up by time that takes at least SlowLookup is logged with its trace. A negative value turns this off.
 	SlowLookup time.Duration
 }
@@ -74,6 +76,8 @@ type API struct {
 	table    *protocol.Table
 	handlers map[int16]handler
 	sessions *fetchSessions
+	// buildingMetadata holds one token for each Metadata response that is being built.
+	buildingMetadata chan struct{}
 	// creations are those of topics that clients asked for.
 	creations creations
 }
@@ -118,7 +122,8 @@ func New(o Options) *API {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
-		creations: creations{ends: map[string]chan struct{}{}}}
+		buildingMetadata: make(chan struct{}, metadataBuilders),
+		creations:        creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
 	for _, h := range handlers() {
 		a.handlers[h.Key] = h

@@ -49,6 +49,7 @@ type fetchSession struct {
 	order      *list.List
 	byKey      map[partitionKey]*list.Element
 	created    time.Time
+	bytes      int64 // reserved in sessionMemory
 	used       time.Time
 	// running is the connection whose fetch is being answered, nil: none is; its next fetches wait in queue. A fetch
 	// on another connection overtakes it, and makes its answer an error.
@@ -73,6 +74,7 @@ const (
 type sessionShard struct {
 	number int
 	limit  func() int
+	memory *sessionMemory
 	clock  func() time.Time
 	rand   func() uint64
 
@@ -82,9 +84,11 @@ type sessionShard struct {
 
 func newFetchSessions(o Options) *fetchSessions {
 	s := &fetchSessions{}
+	memory := &sessionMemory{limit: o.FetchSessionBytes}
 	for i := range s.shards {
 		s.shards[i] = sessionShard{number: i, clock: o.Clock, rand: o.Rand, byID: map[int32]*fetchSession{},
-			limit: func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
+			memory: memory,
+			limit:  func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
 	}
 	return s
 }
@@ -169,7 +173,7 @@ func (s *fetchSessions) begin(f *fetching) int16 {
 	f.session.shard = shard
 	if f.c.version() < sessionFetch || r.SessionEpoch == initialEpoch || r.SessionEpoch == finalEpoch {
 		if r.SessionID != 0 {
-			delete(shard.byID, r.SessionID)
+			shard.remove(r.SessionID)
 		}
 		f.session.wantsNew = f.c.version() >= sessionFetch && r.SessionEpoch == initialEpoch
 		if f.session.wantsNew {
@@ -220,9 +224,13 @@ func (s *sessionShard) continueSession(f *fetching) int16 {
 		return kerr.FetchSessionTopicIDError.Code
 	}
 	session.update(r)
+	if !s.resize(session) {
+		s.remove(session.id)
+		return kerr.FetchSessionIDNotFound.Code // the client starts over with a full fetch
+	}
 	session.used = s.clock()
 	if session.order.Len() == 0 {
-		delete(s.byID, session.id)
+		s.remove(session.id)
 	} else {
 		session.epoch = nextEpoch(session.epoch)
 		f.session.session, f.session.incremental = session, true
@@ -346,7 +354,11 @@ func (s *sessionShard) create(f *fetching) *fetchSession {
 	if len(s.byID) >= s.limit() && !s.evict(now, privileged, len(f.wanted)) {
 		return nil
 	}
-	session := &fetchSession{id: s.newID(), epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
+	bytes, ok := s.reserveFor(f.wanted, now, privileged)
+	if !ok {
+		return nil
+	}
+	session := &fetchSession{id: s.newID(), bytes: bytes, epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
 		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now}
 	for i := range f.wanted {
 		w := &f.wanted[i]
@@ -390,6 +402,6 @@ func (s *sessionShard) evict(now time.Time, privileged bool, size int) bool {
 	if victim == nil {
 		return false
 	}
-	delete(s.byID, victim.id)
+	s.remove(victim.id)
 	return true
 }

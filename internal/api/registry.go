@@ -8,7 +8,7 @@ func handlers() []handler {
 		{protocol.Range{Key: 0, Min: 0, Max: 13}, (*API).produce},
 		{protocol.Range{Key: 1, Min: 0, Max: 18}, (*API).fetch},
 		message(2, 0, 11, (*API).listOffsets),
-		message(3, 0, 13, (*API).metadata),
+		{protocol.Range{Key: 3, Min: 0, Max: 13}, (*API).metadata},
 		later(8, 0, 10, (*API).offsetCommit),
 		later(9, 0, 10, (*API).offsetFetch),
 		message(10, 0, 6, (*API).findCoordinator),

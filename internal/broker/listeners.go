@@ -92,7 +92,7 @@ func (b *Broker) serve(context.Context) error {
 		Authorizer: b.authorizer(), Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.api(),
 		Features: b.features, ConsumerGroups: b.consumerGroups,
-		SlowLookup: c.LookupSlow, Memory: b.decompression,
+		SlowLookup: c.LookupSlow, Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Groups: b.groups})
 	var handler protocol.Handler = b.api

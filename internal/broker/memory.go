@@ -11,11 +11,12 @@ import (
 
 // Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests that are queued or in
 // progress (queued.max.request.bytes overrides this), a quarter for decompression, and an eighth for index pages and
-// time steps. The last eighth is left for connections and fetch sessions.
+// time steps. The last eighth is for fetch sessions.
 const (
 	requestShare    = 2 // each value divides the budget
 	decompressShare = 4
 	pageShare       = 8
+	sessionShare    = 8
 )
 
 // queuedBytes returns the limit on the bytes of requests in memory.

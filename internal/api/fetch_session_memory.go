@@ -1,0 +1,66 @@
+package api
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// sessionPartitionBytes is what a session takes for one partition, apart from the topic name: a sessionPartition, a
+// list element and a map entry.
+const sessionPartitionBytes = 256
+
+// sessionMemory is the budget that the fetch sessions of all shards share. The number of slots alone bounds nothing,
+// because a session can name any number of partitions, even partitions that do not exist.
+type sessionMemory struct {
+	limit int64 // 0 means no limit
+	used  atomic.Int64
+}
+
+func (m *sessionMemory) exceeds(bytes int64) bool { return m.limit > 0 && bytes > m.limit }
+
+// reserve takes bytes from the budget if they fit. A negative number returns bytes.
+func (m *sessionMemory) reserve(bytes int64) bool {
+	for {
+		used := m.used.Load()
+		if m.exceeds(used + bytes) {
+			return false
+		}
+		if m.used.CompareAndSwap(used, used+bytes) {
+			return true
+		}
+	}
+}
+
+// reserveFor reserves the memory for a new session. It evicts sessions by the same rules as for a slot.
+func (s *sessionShard) reserveFor(partitions []wanted, now time.Time, privileged bool) (bytes int64, ok bool) {
+	for i := range partitions {
+		bytes += sessionPartitionBytes + int64(len(partitions[i].topic))
+	}
+	for !s.memory.reserve(bytes) {
+		if s.memory.exceeds(bytes) || !s.evict(now, privileged, len(partitions)) {
+			return 0, false
+		}
+	}
+	return bytes, true
+}
+
+// resize adjusts the reservation of a session after an incremental fetch. It reports whether the session still fits.
+func (s *sessionShard) resize(session *fetchSession) bool {
+	var bytes int64
+	for e := session.order.Front(); e != nil; e = e.Next() {
+		bytes += sessionPartitionBytes + int64(len(e.Value.(*sessionPartition).key.topic))
+	}
+	if bytes != session.bytes && !s.memory.reserve(bytes-session.bytes) {
+		return false
+	}
+	session.bytes = bytes
+	return true
+}
+
+// remove ends a session, if it exists, and returns its memory.
+func (s *sessionShard) remove(id int32) {
+	if session := s.byID[id]; session != nil {
+		s.memory.used.Add(-session.bytes)
+		delete(s.byID, id)
+	}
+}

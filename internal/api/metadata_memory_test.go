@@ -1,0 +1,46 @@
+package api
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/metadata"
+)
+
+// heldImage blocks every reader of the image until release is closed.
+type heldImage struct {
+	Metadata
+	readers atomic.Int32
+	release chan struct{}
+}
+
+func (h *heldImage) Image() *metadata.Image {
+	h.readers.Add(1)
+	<-h.release
+	return h.Metadata.Image()
+}
+
+func TestFewMetadataResponsesAreBuiltAtOnce(t *testing.T) {
+	w := newWorld(t)
+	synctest.Test(t, func(t *testing.T) {
+		const clients = 20
+		held := &heldImage{Metadata: w, release: make(chan struct{})}
+		w.Metadata = held
+		w.API = New(w.Options)
+		for range clients {
+			go w.send(t.Context(), kmsg.NewPtrMetadataRequest())
+		}
+		synctest.Wait()
+		if n := held.readers.Load(); n != metadataBuilders {
+			t.Errorf("%d responses are built at once, want %d", n, metadataBuilders)
+		}
+		close(held.release)
+		synctest.Wait()
+		if n := held.readers.Load(); n != clients {
+			t.Errorf("%d responses were built, want %d", n, clients)
+		}
+	})
+}
