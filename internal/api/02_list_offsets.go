@@ -120,7 +120,7 @@ func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string
 	return out
 }
 
-// lookUp asks the partition, measures look-ups by time and logs slow ones with the way they took.
+// lookUp asks the partition, measures look-ups by time and logs slow ones with their trace.
 func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Found, error) {
 	if q.Timestamp < 0 {
 		return p.ListOffset(q)
@@ -137,8 +137,8 @@ func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Fou
 		a.Logger.Warn("slow look-up by time", "partition", p.Name().String(), "timestamp", q.Timestamp,
 			"took", took, "offset", found.Offset, "segments_considered", trace.SegmentsConsidered,
 			"segments_searched", trace.SegmentsSearched, "segment", trace.SegmentBase,
-			"time_entry", trace.TimeEntryTimestamp, "time_entry_offset", trace.TimeEntryOffset,
-			"offset_entry", trace.OffsetEntryOffset, "position", trace.Position,
+			"time_entry", trace.TimeEntry.Timestamp, "time_entry_offset", trace.TimeEntry.Offset,
+			"offset_entry", trace.OffsetEntry.Offset, "position", trace.OffsetEntry.Pos,
 			"batches_scanned", trace.BatchesScanned, "bytes_scanned", trace.BytesScanned)
 	}
 	return found, err

@@ -48,7 +48,6 @@ var neverAnswered = map[string]string{
 	"producerstate.UnknownTxnError":      "a broken invariant",
 	"commitlog.ErrOffsetsOutOfOrder":     "follower only",
 	"commitlog.ErrUnexpectedOffset":      "follower only",
-	"commitlog.ErrReadOnly":              "offline tools only",
 	"commitlog.AppendError":              "wraps its reason",
 	"logdir.ErrUnknownPartition":         "a broken invariant",
 	"logdir.NameError":                   "start only",

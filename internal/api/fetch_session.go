@@ -32,7 +32,7 @@ type partitionKey struct {
 	partition int32
 }
 
-// sessionPartition is what a session remembers of one partition: what to fetch, and what was last answered.
+// sessionPartition is a session's state for one partition: the fetch parameters and the values of the last response.
 type sessionPartition struct {
 	key            partitionKey
 	name           string // of the topic, once its id was known; a session with ids only
@@ -114,8 +114,8 @@ type sessionContext struct {
 	held *fetchSession
 }
 
-// enter tells whether a fetch may start. It may not when the same connection has one of the same session that is not
-// answered yet: Kafka handles one request of a connection at a time. leave gives it back when its turn comes.
+// enter reports whether a fetch may start now. Kafka handles one request of a connection at a time, so a second fetch
+// of the session on that connection waits for the first. leave returns the waiting fetch when its turn comes.
 func (s *fetchSessions) enter(f *fetching) bool {
 	r := &f.request
 	if f.c.version() < sessionFetch || r.SessionID == 0 {
@@ -328,7 +328,7 @@ func addToTopic(response *protocol.FetchResponse, w *wanted, kept []protocol.Fet
 	topic.Partitions = kept[len(kept)-len(topic.Partitions)-1:]
 }
 
-// note remembers what is answered and tells whether it is new.
+// note records the values of a response and reports whether the client needs them.
 func (p *sessionPartition) note(read *protocol.FetchPartitionResponse) bool {
 	changed := read.Records.SizeBytes() > 0 || read.DivergingEpoch != nil || read.PreferredReadReplica >= 0
 	if read.HighWatermark != p.highWatermark {
@@ -358,8 +358,9 @@ func (s *sessionShard) create(f *fetching) *fetchSession {
 	if !ok {
 		return nil
 	}
-	session := &fetchSession{id: s.newID(), bytes: bytes, epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
-		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now}
+	session := &fetchSession{id: s.newID(), epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
+		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now,
+		bytes: bytes}
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		w.cached = session.put(partitionKey{w.topic, w.topicID, w.in.Index}, w.in)

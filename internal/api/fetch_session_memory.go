@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// sessionPartitionBytes is what a session takes for one partition, apart from the topic name: a sessionPartition, a
+// sessionPartitionBytes estimates the memory for one partition, apart from the topic name: a sessionPartition, a
 // list element and a map entry.
 const sessionPartitionBytes = 256
 

@@ -70,7 +70,7 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 		if err != nil {
 			continue // Kafka will report the broken file
 		}
-		log, err := commitlog.OpenTolerant(commitlog.Options{FS: b.opts.FS, Dir: f.Path, Topic: f.Partition.Topic,
+		log, err := commitlog.OpenReader(commitlog.Options{FS: b.opts.FS, Dir: f.Path, Topic: f.Partition.Topic,
 			Partition: f.Partition.Partition, Config: commitlog.DefaultConfig()})
 		if err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 		if base := log.FirstBaseOffset(); base > 0 && known && first.StartOffset >= base {
 			cut = append(cut, name)
 		}
-		if err := log.Abandon(); err != nil {
+		if err := log.Close(); err != nil {
 			return nil, err
 		}
 	}

@@ -1,15 +1,11 @@
 package commitlog
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"tidemark/vfs"
 )
-
-// ErrReadOnly moves to the root package.
-var ErrReadOnly = errors.New("log is open for reading only")
 
 // Former names.
 type (
