@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,16 +17,16 @@ import (
 func ExampleBroker_Inject() {
 	kafka, err := tidemarktest.New(tidemarktest.Options{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer func() { _ = kafka.Close() }()
 	ctx := context.Background()
 	if err := kafka.CreateTopic(ctx, "orders", 1, nil); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr()), kgo.DefaultProduceTopic("orders"))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer client.Close()
 
@@ -46,17 +45,17 @@ func ExampleBroker_Inject() {
 func ExampleBroker_Inject_lostResponse() {
 	kafka, err := tidemarktest.New(tidemarktest.Options{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer func() { _ = kafka.Close() }()
 	ctx := context.Background()
 	if err := kafka.CreateTopic(ctx, "orders", 1, nil); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr()), kgo.DefaultProduceTopic("orders"),
 		kgo.DisableIdempotentWrite(), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer client.Close()
 
@@ -70,16 +69,16 @@ func ExampleBroker_Inject_lostResponse() {
 func ExampleBroker_Inject_hook() {
 	kafka, err := tidemarktest.New(tidemarktest.Options{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer func() { _ = kafka.Close() }()
 	ctx := context.Background()
 	if err := kafka.CreateTopic(ctx, "orders", 1, nil); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka.Addr()), kgo.DefaultProduceTopic("orders"))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	defer client.Close()
 

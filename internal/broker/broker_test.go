@@ -161,7 +161,7 @@ func TestScrubProves(t *testing.T) {
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if _, body := get(t, b, "/metrics"); strings.Contains(body, "tidemark_seals_total 9\n") &&
 			strings.Contains(body, "tidemark_segments_unproven 1\n") {
-			return // all but the one that is appended to
+			return // all but the active segment
 		}
 	}
 	_, body := get(t, b, "/metrics")

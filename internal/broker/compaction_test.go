@@ -16,7 +16,7 @@ import (
 	"tidemark/vfs"
 )
 
-// TestCompactionByConfigs compacts topics of a running broker when configs say so: of a topic, and of the broker.
+// Changing topic and broker configs starts compaction in a running broker.
 func TestCompactionByConfigs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -66,7 +66,7 @@ func TestCompactionByConfigs(t *testing.T) {
 	}
 }
 
-// wait waits until something is the case.
+// wait polls until a condition holds.
 func wait(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {

@@ -10,8 +10,7 @@ import (
 	"tidemark/vfs"
 )
 
-// TestDescriptorsAreShared: whatever the limit, what everybody may have together fits it, there is room for clients and
-// for files, and files give way to clients.
+// For any limit, the shares fit within it, clients and files both get some, and clients have priority.
 func TestDescriptorsAreShared(t *testing.T) {
 	for _, limit := range []int{64, 128, 256, 550, 1024, 4096, 20_000, 1 << 20, 1<<31 - 1} {
 		for _, openFiles := range []int{0, 16, 4096} {
@@ -37,7 +36,7 @@ func TestDescriptorsAreShared(t *testing.T) {
 	}
 }
 
-// TestWaitForDescriptor: a broker that serves waits as long as it takes, one that starts or stops does not.
+// A serving broker waits indefinitely for a descriptor. A starting or stopping broker gives up.
 func TestWaitForDescriptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -57,7 +56,7 @@ func TestWaitForDescriptor(t *testing.T) {
 	})
 }
 
-// TestTooFewDescriptorsForPartitions asks for what Kafka needs.
+// The warning asks for as many descriptors as Kafka needs.
 func TestTooFewDescriptorsForPartitions(t *testing.T) {
 	var log bytes.Buffer
 	d := &descriptors{limit: 549, log: slog.New(slog.NewTextHandler(&log, nil))}

@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// TestFlushMsWithoutEffectIsNamed: flush.ms does nothing as long as no log is looked at for it, which is the default. A
-// warning says so once for each setting, and names the one that is missing.
+// By default the check for flush.ms never runs. Each ineffective setting gets one warning that names the missing key.
 func TestFlushMsWithoutEffectIsNamed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -53,7 +52,7 @@ func TestFlushMsWithoutEffectIsNamed(t *testing.T) {
 	}
 }
 
-// setFlushMs sets it for two topics, one of them twice, and for all of the broker's.
+// setFlushMs sets flush.ms for two topics, twice for one of them, and sets the broker's default.
 func setFlushMs(t *testing.T, b *Broker) {
 	t.Helper()
 	admin := kadm.NewClient(client(t, b))

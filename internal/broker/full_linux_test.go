@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// mountSmall makes a file system of 16 MB, where this process may: the same is checked without it.
+// mountSmall mounts a file system of 16 MB if the process is allowed to. The test also runs on a simulated disk.
 func mountSmall(t *testing.T) (smallDisk, bool) {
 	dir := t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=16m"); err != nil {
@@ -25,7 +25,7 @@ func mountSmall(t *testing.T) (smallDisk, bool) {
 	})
 	n := 0
 	return smallDisk{dir: dir, fsys: vfs.OS(), fill: func(t *testing.T) {
-		// The larger part goes with the topic to be deleted, the rest stays.
+		// Deleting the topic frees the larger filler; the other one stays.
 		block := bytes.Repeat([]byte{1}, 4096)
 		n++
 		into := []string{filepath.Join(dir, "data", "gone-0", fmt.Sprintf("filler-%d", n)),
@@ -40,7 +40,7 @@ func mountSmall(t *testing.T) (smallDisk, bool) {
 					break
 				}
 			}
-			_ = f.Close() // what fits counts
+			_ = f.Close() // errors are expected on a full disk
 		}
 	}}, true
 }

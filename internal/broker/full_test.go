@@ -26,7 +26,7 @@ type smallDisk struct {
 	fill func(t *testing.T)
 }
 
-// fullByCalls fails what needs room, until a folder of a deleted partition is removed.
+// fullByCalls fails every call that needs space, until the folder of a deleted partition is removed.
 func fullByCalls(t *testing.T) smallDisk {
 	var full atomic.Bool
 	fsys := faultfs.Wrap(vfs.OS(), faultfs.Func(func(op faultfs.Op, name string) error {
@@ -53,8 +53,8 @@ func isWritten(name string) bool {
 	return false
 }
 
-// TestFullDisk stops and starts a broker whose disk is full. It serves what is there and takes the deletion of
-// records and of topics; when that has made room, records are taken again, and nothing is lost.
+// A broker with a full disk can stop, start, serve its data, and delete records and topics. Once that has freed space,
+// it accepts records again and has lost nothing.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	disks := map[string]smallDisk{"calls that fail": fullByCalls(t)}

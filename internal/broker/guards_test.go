@@ -16,8 +16,8 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// startsWith starts a broker whose ports are all taken, and returns why it ended. One that gets as far as to open a
-// socket ends with an error of the network.
+// startsWith starts a broker on ports that are already taken and returns its error. A network error means that the
+// start passed every check and tried to open a socket.
 func startsWith(t *testing.T, o Options, more map[string]string) (log string, err error) {
 	t.Helper()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,7 +78,7 @@ func TestSecureListenersStayClosed(t *testing.T) {
 	}
 }
 
-// What is stored counts as what is in the file; the directory is not touched then.
+// Stored configs count like those in the file, and a refused start leaves the log directory untouched.
 func TestStoredGuardsKeepFromStarting(t *testing.T) {
 	dir := t.TempDir()
 	b := startBroker(t, dir, map[string]string{"tidemark.without.guards": "ssl.client.auth"})
@@ -164,7 +164,7 @@ func TestManyUnknownKeysAreSummedUp(t *testing.T) {
 	}
 }
 
-// A change that is stored and has no effect is warned of, one that is only checked is not.
+// A change without effect causes a warning when it is stored, but not when it is only validated.
 func TestSubscriptionsOfClientMetricsAreWarnedOf(t *testing.T) {
 	var log bytes.Buffer
 	b, err := Start(t.Context(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Properties: map[string]string{

@@ -64,7 +64,7 @@ func TestMissingPartitionIsNamed(t *testing.T) {
 	}
 }
 
-// The copy that Kafka had begun for another log directory is shown as such, and goes when the partition is to stay.
+// A copy that Kafka began in another log directory is listed as a future log. Cancelling the move deletes it.
 func TestHalfMovedPartition(t *testing.T) {
 	t.Parallel()
 	dirs := usedDirs(t, "d", "e")
@@ -132,7 +132,7 @@ func TestLinkedPartitionIsServed(t *testing.T) {
 	}
 }
 
-// A partition whose disk is not mounted is offline, beside others, and is there again when the disk is.
+// If a partition's disk is not mounted, only that partition is offline, and it returns with the disk.
 func TestPartitionWithoutItsDisk(t *testing.T) {
 	t.Parallel()
 	dirs := usedDirs(t, "d", "e")

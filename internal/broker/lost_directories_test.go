@@ -129,10 +129,10 @@ func move(t *testing.T, from, to string) {
 type lossCase struct {
 	name string
 	lose func(t *testing.T, dir string) // after the directory was moved aside
-	disk *brokenDisk                    // instead
+	disk *brokenDisk                    // used instead of lose
 }
 
-// One of two disks is lost: the broker serves the other, makes nothing again, and takes the disk in when it is back.
+// If one of two disks is lost, the broker serves the other, recreates nothing, and uses the disk again when it returns.
 func TestOneDiskOfTwoIsLost(t *testing.T) {
 	t.Parallel()
 	for _, c := range []lossCase{
@@ -217,7 +217,7 @@ func ask(t *testing.T, b *Broker, path string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// A broker all of whose disks fail while it runs is alive and not ready.
+// If all disks fail at run time, the broker is live but not ready.
 func TestNotReadyWithoutADisk(t *testing.T) {
 	t.Parallel()
 	d := makeTwoDisks(t)
@@ -242,7 +242,7 @@ func TestNotReadyWithoutADisk(t *testing.T) {
 	if code, body := ask(t, b, "/live"); code != http.StatusOK || body != "live\n" {
 		t.Errorf("/live: %d %s", code, body)
 	}
-	_ = b.Stop(t.Context()) // it cannot write what a clean stop has to
+	_ = b.Stop(t.Context()) // a clean stop cannot write its files
 }
 
 // checkNotMade looks for partitions of the second disk on the first.
@@ -320,8 +320,8 @@ func TestLostLogsAreAccepted(t *testing.T) {
 	}
 }
 
-// Without the directory of the metadata log there is no start, not even when losses are accepted. The refusal names the
-// command that serves the rest for reading.
+// Without the directory of the metadata log the broker does not start, even if losses are accepted. The refusal names
+// the command that serves the rest read-only.
 func TestLostMetadataDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

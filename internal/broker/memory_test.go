@@ -10,8 +10,8 @@ import (
 
 func TestDecompressionWaitsForItsShareOfTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDecompression(&config.Broker{MemoryBytes: 4000}) // a quarter of it
-		for _, n := range []int64{700, 5000} {                   // 5000 is more than there ever is
+		d := newDecompression(&config.Broker{MemoryBytes: 4000}) // decompression gets a quarter
+		for _, n := range []int64{700, 5000} {                   // 5000 exceeds the whole budget
 			d.Acquire(n)
 			done := make(chan struct{})
 			go func() {
@@ -25,7 +25,7 @@ func TestDecompressionWaitsForItsShareOfTheBudget(t *testing.T) {
 			default:
 			}
 			if n > 1000 {
-				d.Acquire(1000) // the others go on beside a large one
+				d.Acquire(1000) // an oversized batch does not block others
 				d.Release(1000)
 			}
 			d.Release(n)

@@ -11,9 +11,8 @@ import (
 	"tidemark/vfs"
 )
 
-// TestMalformedFilesOfANode damages the small files that say what node and what cluster this is. The broker starts with
-// all topics and records, knows each partition where it was, keeps the old file, and writes one that the next start can
-// read.
+// When a file that identifies the node or cluster is damaged, the broker still starts with every partition in its
+// place. It keeps the damaged file and writes one that the next start can read.
 func TestMalformedFilesOfANode(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"first/__cluster_metadata-0/quorum-state", "first/bootstrap.checkpoint",
@@ -72,7 +71,7 @@ func TestMissingIdentityOfOneDirectory(t *testing.T) {
 	}
 }
 
-// The only meta.properties cannot be made up for: the cluster's id is nowhere else.
+// The only meta.properties cannot be restored, because no other file holds the cluster id.
 func TestOnlyIdentityIsNeeded(t *testing.T) {
 	t.Parallel()
 	dirs := usedDirs(t, "d")

@@ -81,7 +81,7 @@ func kafkaDir(t *testing.T, strayed bool) string {
 	return dir
 }
 
-// appendMetadata puts a record at the end of the metadata log of a directory that was closed in good order.
+// appendMetadata appends a record to the metadata log of a cleanly closed log directory.
 func appendMetadata(t *testing.T, dir string, value []byte) {
 	t.Helper()
 	path := filepath.Join(dir, "__cluster_metadata-0", "00000000000000000000.log")
@@ -113,10 +113,10 @@ func featureLevel(t *testing.T, name string, level int16) []byte {
 	return value
 }
 
-// refusedCase is a directory that must not be led.
+// refusedCase is a log directory that the broker must refuse.
 type refusedCase struct {
 	name  string
-	dirs  []string // made by a broker of ours, with the topic "a"; nil: setUp makes it
+	dirs  []string // written by Tidemark, with the topic "a"; if nil, setUp creates it
 	setUp func(t *testing.T, dirs []string) (start []string, more map[string]string)
 	want  string
 }
@@ -152,7 +152,7 @@ func (c refusedCase) check(t *testing.T) {
 	}
 }
 
-// What a newer Kafka may have written is not led.
+// Metadata that a newer Kafka may have written is refused.
 func TestUnknownMetadataIsRefusedUntouched(t *testing.T) {
 	t.Parallel()
 	level := func(name string, level int16) func(t *testing.T) []byte {
@@ -178,7 +178,7 @@ func TestUnknownMetadataIsRefusedUntouched(t *testing.T) {
 	}
 }
 
-// A directory that is not this node's alone is not led.
+// A log directory that does not belong to this node alone is refused.
 func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 	t.Parallel()
 	for _, c := range []refusedCase{
@@ -230,7 +230,7 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 	}
 }
 
-// runNamedCommand does what the command line in a refusal does: partitions are served.
+// runNamedCommand checks that the command in a refusal really serves the partitions.
 func runNamedCommand(t *testing.T, err error) {
 	t.Helper()
 	var refused *RefusedError
@@ -248,8 +248,8 @@ func runNamedCommand(t *testing.T, err error) {
 	}
 }
 
-// Folders of partitions that the metadata does not know are renamed at the first start after another program's only
-// when that is wanted; a directory of this program's needs no word for it.
+// The first start after another program renames unknown folders only with AcceptStrays. After Tidemark ran last, the
+// option is not needed.
 func TestStraysAfterAdoption(t *testing.T) {
 	t.Parallel()
 	dir := kafkaDir(t, true)

@@ -56,7 +56,7 @@ func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 		}
 		conns[i] = c
 	}
-	// Each connection has run once at least, and for a second none has.
+	// Wait until every connection has run at least once and all have been quiet for a second.
 	settled, still := b.server.Wakeups(), 0
 	for deadline := time.Now().Add(time.Minute); still < 5 && time.Now().Before(deadline); {
 		time.Sleep(200 * time.Millisecond)

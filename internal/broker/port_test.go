@@ -25,9 +25,8 @@ import (
 
 const portPartitions = 8
 
-// TestPortOpensWhenAllPartitionsAnswer holds up the loading of one partition of several: until it is let go the client
-// port refuses connections and the admin port says so; the first request that gets through is answered for every
-// partition.
+// While one partition is still loading, the client port refuses connections and the admin port reports "not ready". The
+// first request that gets through is answered for every partition.
 func TestPortOpensWhenAllPartitionsAnswer(t *testing.T) {
 	dir := t.TempDir()
 	fillPartitions(t, dir)

@@ -28,7 +28,7 @@ import (
 	"tidemark/vfs"
 )
 
-// readOnlyDisk is the operating system's file system as a read-only mount has it; it notes what was tried all the same.
+// readOnlyDisk behaves like a read-only mount and records every attempt to write.
 type readOnlyDisk struct {
 	vfs.FS
 	mu    sync.Mutex
@@ -57,7 +57,7 @@ func (d *readOnlyDisk) Chtimes(name string, _ time.Time) error       { return d.
 func (d *readOnlyDisk) Lock(name string) (io.Closer, error)          { return nil, d.refuse("lock", name) }
 func (d *readOnlyDisk) Locked(name string) (*vfs.LockedError, error) { return vfs.Locked(d.FS, name) }
 
-// startReadOnly serves what is below the paths; at the end nothing may have been changed, or tried to be.
+// startReadOnly serves the paths, and fails the test if the broker tries to change anything.
 func startReadOnly(t *testing.T, paths ...string) *Broker {
 	t.Helper()
 	before := treeHash(t, paths...)
@@ -97,8 +97,8 @@ func readAll(t *testing.T, b *Broker, topic string, n int) []*kgo.Record {
 	return all
 }
 
-// writtenDirs makes log directories with a topic "a" of four partitions and n records in each, whose times are their
-// offsets plus 1000. End is how the broker ended.
+// writtenDirs creates log directories with a topic "a" of four partitions and n records in each. A record's timestamp
+// is its offset plus 1000. With kill, the files look as they do after SIGKILL.
 func writtenDirs(t *testing.T, n int, kill bool, names ...string) []string {
 	t.Helper()
 	base := t.TempDir()
@@ -329,7 +329,7 @@ func TestReadOnlyGoesOnWithoutWhatCannotBeRead(t *testing.T) {
 		"replication-offset-checkpoint", "a-1/partition.metadata", "a-3/leader-epoch-checkpoint"} {
 		write(t, filepath.Join(dir, name), "no such thing\n")
 	}
-	folder := filepath.Join(dir, "a-2/leader-epoch-checkpoint") // that is no file
+	folder := filepath.Join(dir, "a-2/leader-epoch-checkpoint") // a directory in place of the file
 	if err := errors.Join(os.Remove(folder), os.Mkdir(folder, 0o755)); err != nil {
 		t.Fatal(err)
 	}
@@ -359,7 +359,7 @@ func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
 	}
 }
 
-// The directories of a broker of ZooKeeper's time say whose they are in another way.
+// A broker in ZooKeeper mode stores its identity in another format.
 func TestReadOnlyServesZooKeeperDirectories(t *testing.T) {
 	t.Parallel()
 	dir := writtenDirs(t, 20, false, "d")[0]
@@ -460,7 +460,7 @@ func TestReadOnlyReadsTheMetadataLog(t *testing.T) {
 	}
 }
 
-// Without a metadata log, or with that of another topic of the same name, a line of the log says what is not known.
+// If the metadata log is missing or describes another topic of the same name, the broker logs what it cannot know.
 func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
 	t.Parallel()
 	start := func(dir string) (*Broker, string) {

@@ -57,8 +57,7 @@ func TestSchedulerBoundsTasksAtOnce(t *testing.T) {
 	})
 }
 
-// TestSchedulerKeepsLanesApart: what waits for the disk holds up nothing else, and is dropped at the end if it has not
-// begun.
+// Disk tasks do not delay other tasks, and a stop drops those that have not begun.
 func TestSchedulerKeepsLanesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScheduler(2)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What a broker logs, answers and counts shows none of the secrets in its configs, static and dynamic ones.
+// Logs, responses and metrics never show a secret from the static or dynamic configs.
 func TestSecretsAreNeverShown(t *testing.T) {
 	t.Parallel()
 	const secret = "topsecret"

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// dial opens a connection of a client that speaks for itself.
+// dial opens a raw connection to the broker.
 func dial(t *testing.T, b *Broker) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", b.Addresses()[0])
@@ -73,7 +73,7 @@ func TestStopAnswersAWaitingFetch(t *testing.T) {
 	}
 }
 
-// A client that does not read its answers does not hold up the stop, which is in good order all the same.
+// A client that does not read its responses cannot prevent a clean stop.
 func TestStopCutsOffAClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)
@@ -153,7 +153,7 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 	}
 }
 
-// The first answer for a topic that it creates names the leader, which takes records at once.
+// The Metadata response that creates a topic already names the leader, which accepts records at once.
 func TestMetadataNamesTheLeaderOfANewTopic(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, t.TempDir(), nil)

@@ -40,7 +40,7 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 	}
 }
 
-// A topic that was tiered once is none any more: Kafka has deleted what was in remote storage.
+// A topic whose tiered storage was turned off is served, because Kafka has deleted its remote data.
 func TestFormerTieredTopicIsServed(t *testing.T) {
 	t.Parallel()
 	dirs := usedDirs(t, "d")
@@ -49,7 +49,7 @@ func TestFormerTieredTopicIsServed(t *testing.T) {
 	startBroker(t, dirs[0], nil)
 }
 
-// Leader epochs that were cut are named before Kafka starts on the directory and deletes what is in remote storage.
+// The refusal warns about missing leader epochs, because Kafka would delete remote data at its next start.
 func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 	t.Parallel()
 	dir := usedDirs(t, "d")[0]

@@ -54,7 +54,7 @@ func TestParsePropertiesKeepsFewUnknownKeys(t *testing.T) {
 	}
 	got, remarks, err := ParseProperties([]byte(file.String() + "num.partitions=3\n"))
 	if err != nil || len(got) != maxUnknown+1 || got["num.partitions"] != "3" || len(remarks) != 1 ||
-		!strings.HasPrefix(remarks[0], "2000 keys") {
+		!strings.HasPrefix(remarks[0], "2000 more unknown keys") {
 		t.Errorf("%d keys, %q, %v", len(got), remarks, err)
 	}
 }

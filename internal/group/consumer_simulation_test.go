@@ -149,7 +149,7 @@ type consumerClient struct {
 	dead       bool
 	asked      int
 	full       bool // send all fields, because an answer was lost
-	respond       string
+	respond    string
 	takes      int // of what it has; of several that are under way the last counts
 }
 
