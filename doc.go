@@ -1,9 +1,9 @@
-// Package tidemark keeps logs in Kafka's own format inside a Go program, without a broker: append records, read them
-// from an offset, and find the first record that is not earlier than a time.
+// Package tidemark stores logs in Kafka's format inside a Go program, without a broker. You can append records, read
+// them from an offset, and find the first record at or after a given time.
 //
-// A [Store] is a log directory, as log.dirs of Kafka names it; a [Log] is one partition in it. What a Store writes is
-// byte for byte what Kafka 4.3.1 would write, so Kafka's kafka-dump-log and Tidemark's offline tools read it.
-// [OpenReadOnly] looks into the directories of Kafka and Tidemark brokers, also of running ones, and changes nothing.
+// A [Store] is a log directory, like an entry of Kafka's log.dirs, and a [Log] is one partition in it. A Store writes
+// the same bytes as Kafka 4.3.1, so kafka-dump-log and Tidemark's offline tools can read its files. [OpenReadOnly]
+// reads the directory of a Kafka or Tidemark broker, even a running one, without changing it.
 //
 //	store, err := tidemark.Open("events", tidemark.Options{})
 //	log, err := store.Create("orders", 0)
@@ -11,10 +11,10 @@
 //	found, ok, err := log.OffsetForTime(time.Now().Add(-time.Hour))
 //	for r, err := range log.Read(found.Offset) { … }
 //
-// Concurrency: all methods may be called by any goroutine. Readers do not wait for appends.
+// All methods are safe for concurrent use, and readers do not wait for appends.
 //
-// Durability: Append reaches the page cache of the operating system and survives the end of the process; [Log.Flush]
-// and [Store.Close] make it survive a power loss. Segments are flushed when they are full.
+// An appended record is in the operating system's page cache, so it survives a crash of the process. It survives a
+// power loss after [Log.Flush] or [Store.Close]. Full segments are flushed in the background.
 //
 // To run a whole broker in a test, see package tidemarktest.
 package tidemark

@@ -17,24 +17,24 @@ type Header = record.RecordHeader
 
 // Record is one record of a log.
 type Record struct {
-	Offset int64 // given by Append
-	// Time has milliseconds. Append takes the present for the zero Time, and for all with
-	// message.timestamp.type=LogAppendTime. Records without a timestamp are read with the zero Time.
+	Offset int64 // set by Read; Append ignores it and assigns the next offset
+	// Time is stored with millisecond precision. Append uses the current time if Time is zero or if
+	// message.timestamp.type is LogAppendTime. A record without a timestamp is read with the zero Time.
 	Time       time.Time
-	Key, Value []byte // nil: null
+	Key, Value []byte // nil means null, which differs from empty
 	Headers    []Header
 }
 
-// Found is the answer of a look-up by time.
+// Found is the result of [Log.OffsetForTime].
 type Found struct {
 	Offset int64
 	Time   time.Time
 }
 
-// readChunk is how many bytes of a log are read at once, in bytes; a larger batch is read as a whole.
+// readChunk is the size of one read in bytes. A larger batch is still read whole.
 const readChunk = 1 << 20
 
-// Log is the log of one partition, of a [Store].
+// Log is the log of one partition. Get it from [Store.Create] or [Store.Log].
 type Log struct {
 	reader          *commitlog.Reader
 	writer          *commitlog.Log // nil in a read-only store
@@ -43,17 +43,18 @@ type Log struct {
 
 func writableLog(log *commitlog.Log) *Log { return &Log{reader: &log.Reader, writer: log} }
 
-// StartOffset is the offset of the first record that can be read.
+// StartOffset returns the first offset that can be read.
 func (l *Log) StartOffset() int64 { return l.reader.StartOffset() }
 
-// EndOffset is the offset that the next record gets.
+// EndOffset returns the offset that the next record will get.
 func (l *Log) EndOffset() int64 { return l.reader.EndOffset() }
 
-// Append appends records as one batch, compressed as compression.type says, and returns the offset of the first.
-// Either all are appended or none.
+// Append appends the records as one batch and returns the offset of the first record. It appends either all records or
+// none, and compresses them according to compression.type.
 //
-// Errors: [ErrReadOnly], [ErrClosed], [ErrDiskFull]; what Kafka would refuse (max.message.bytes, a timestamp too far
-// ahead), with its text; the disk's, after which the log takes no more records until the store is opened again.
+// It can fail with [ErrReadOnly], [ErrClosed] or [ErrDiskFull]. If Kafka would refuse the batch, for example because it
+// exceeds max.message.bytes or has a timestamp too far ahead, the error has Kafka's text. After any other I/O error,
+// the log refuses appends until the store is reopened.
 func (l *Log) Append(records ...Record) (offset int64, err error) {
 	if l.writer == nil {
 		return 0, ErrReadOnly
@@ -81,7 +82,7 @@ func (l *Log) Append(records ...Record) (offset int64, err error) {
 	return info.BaseOffset, nil
 }
 
-// refusal adds to an error what is wrong with the first of the records at fault.
+// appendError adds the fault of the first invalid record, because Kafka's text for the batch may not name it.
 func appendError(err error) error {
 	var refused *commitlog.AppendError
 	if errors.As(err, &refused) && len(refused.RecordErrors) > 0 {
@@ -91,7 +92,8 @@ func appendError(err error) error {
 	return fmt.Errorf("append: %w", err)
 }
 
-// raise lets the log know that nobody else has to have its records. Of two appends at once the later one's end stays.
+// advanceHighWatermark moves the high watermark to the log end, because an embedded log has no replicas to wait for.
+// The lock keeps a concurrent append from moving it back.
 func (l *Log) advanceHighWatermark() {
 	l.highWatermarkMu.Lock()
 	defer l.highWatermarkMu.Unlock()
@@ -105,9 +107,10 @@ func codec(t commitlog.CompressionType) record.Codec {
 	return record.Codec(t)
 }
 
-// Flush makes everything appended so far survive a power loss.
+// Flush writes all appended records to disk, so that they survive a power loss.
 //
-// Errors: [ErrReadOnly]; the disk's, after which the log takes no more records until the store is opened again.
+// It returns [ErrReadOnly] in a read-only store. After an I/O error, the log refuses appends until the store is
+// reopened.
 func (l *Log) Flush() error {
 	if l.writer == nil {
 		return ErrReadOnly
@@ -115,9 +118,8 @@ func (l *Log) Flush() error {
 	return l.writer.Flush()
 }
 
-// OffsetForTime finds the first record, by offset, that is not earlier than t; false: there is none.
-//
-// Errors: [ErrClosed], the disk's.
+// OffsetForTime returns the first record, in offset order, whose time is t or later. It returns false if there is none.
+// It can fail with [ErrClosed] or an I/O error.
 func (l *Log) OffsetForTime(t time.Time) (Found, bool, error) {
 	found, ok, err := l.reader.OffsetForTime(t.UnixMilli(), l.EndOffset(), nil)
 	if !ok || err != nil {
@@ -133,10 +135,10 @@ func timeOf(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// Read reads the records from an offset to the end that the log has now, oldest first, those of aborted and of open
-// transactions included. The bytes of a Record are the caller's. After an error there are no more records.
+// Read iterates over the records from offset up to the end that the log has when the iteration starts. It includes the
+// records of aborted and open transactions. The caller may keep and modify the bytes of a Record.
 //
-// Errors: *[OffsetOutOfRangeError], [ErrCorrupt], [ErrClosed], the disk's.
+// An error ends the iteration. It is an *[OffsetOutOfRangeError], [ErrCorrupt], [ErrClosed] or an I/O error.
 func (l *Log) Read(offset int64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		end := l.EndOffset()
@@ -155,7 +157,7 @@ func (l *Log) Read(offset int64) iter.Seq2[Record, error] {
 	}
 }
 
-// read reads at least one batch from an offset on, unless the log has no more below end.
+// read returns at least one whole batch, unless there is none between offset and end.
 func (l *Log) read(offset, end int64) ([]byte, error) {
 	slice, err := l.reader.Read(offset, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true, UpTo: end})
 	if err != nil {
@@ -165,7 +167,7 @@ func (l *Log) read(offset, end int64) ([]byte, error) {
 	return slice.Bytes()
 }
 
-// visit yields the records of the whole batches of a set, from an offset on, and returns the offset after them.
+// visit yields the records at or after from in the complete batches of set, and returns the offset to read next.
 func visit(set []byte, next, from int64, yield func(Record, error) bool) (after int64, more bool, err error) {
 	for first := true; len(set) > 0; first = false {
 		h, entry, rest, err := record.NextEntry(set)
@@ -173,7 +175,7 @@ func visit(set []byte, next, from int64, yield func(Record, error) bool) (after 
 			if first {
 				return next, false, err
 			}
-			return next, true, nil // the last batch is cut, and read again from its start
+			return next, true, nil // the last batch is incomplete; the next read starts with it
 		}
 		set, next = rest, h.LastOffset+1
 		if h.IsControl() {
@@ -200,7 +202,7 @@ func visitBatch(entry []byte, from int64, yield func(Record, error) bool) (more 
 	return true, it.Err()
 }
 
-// own copies a record out of its iterator.
+// cloneRecord copies a record, because the iterator reuses its buffers.
 func cloneRecord(r *record.Record) Record {
 	out := Record{Offset: r.Offset, Time: timeOf(r.Timestamp), Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)}
 	for _, h := range r.Headers {

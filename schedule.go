@@ -13,10 +13,10 @@ type schedule struct {
 	running sync.WaitGroup
 }
 
-// Background runs a task on another goroutine; after end it is dropped.
+// Background runs a task on another goroutine, unless the schedule has ended.
 func (s *schedule) Background(task func()) { s.After(0, task) }
 
-// After runs a task once a delay has passed, unless the end comes first.
+// After runs a task after a delay, unless the schedule ends first.
 func (s *schedule) After(delay time.Duration, task func()) {
 	s.start(func() {
 		if s.wait(delay) {
@@ -25,7 +25,7 @@ func (s *schedule) After(delay time.Duration, task func()) {
 	})
 }
 
-// Every runs a task again and again, the first time after delay.
+// Every runs a task after delay and then repeats it with pauses of period.
 func (s *schedule) Every(delay, period time.Duration, task func()) {
 	s.start(func() {
 		for ok := s.wait(delay); ok; ok = s.wait(period) {
@@ -42,7 +42,7 @@ func (s *schedule) start(run func()) {
 	}
 }
 
-// wait tells whether a time has passed before the end came.
+// wait sleeps for d. It returns false if the schedule ends first.
 func (s *schedule) wait(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -54,7 +54,7 @@ func (s *schedule) wait(d time.Duration) bool {
 	}
 }
 
-// end drops what has not begun and waits for what has.
+// end cancels the waiting tasks and waits for the running ones.
 func (s *schedule) end() {
 	s.mu.Lock()
 	if !s.ended {

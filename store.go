@@ -23,37 +23,39 @@ import (
 	"tidemark/vfs"
 )
 
-// Errors of a [Store] and its logs, to be asked for with errors.Is.
+// Errors of a [Store] and its logs. Test for them with [errors.Is].
 var (
-	// ErrOfNode is returned by [Open] for a directory that belongs to a Kafka node: its metadata decides what is in it.
+	// ErrOfNode means that [Open] was given the directory of a Kafka node. The node's metadata determines which
+	// partitions belong there, so use [OpenReadOnly] or a broker instead.
 	ErrOfNode = errors.New("the directory belongs to a Kafka node: serve it, or open it for reading only")
 	// ErrUnknownPartition is returned for a partition that the store does not hold.
 	ErrUnknownPartition = logdir.ErrUnknownPartition
-	// ErrReadOnly is returned for every change of a store that is open for reading only.
+	// ErrReadOnly is returned for any attempt to change a store from [OpenReadOnly].
 	ErrReadOnly = errors.New("log is open for reading only")
-	// ErrLocked is wrapped by the error of [Open] when another process has the directory.
+	// ErrLocked means that [Open] found the directory locked by another process.
 	ErrLocked = vfs.ErrLocked
-	// ErrDiskFull is wrapped by the error of an append for which there was no room. Nothing was appended; later ones
-	// succeed when there is room again.
+	// ErrDiskFull means that an append ran out of disk space. Nothing was appended, and appends succeed again once
+	// space is free.
 	ErrDiskFull = commitlog.ErrDiskFull
-	// ErrCorrupt is wrapped by the error of a read at an offset whose batch is damaged, and with it a
-	// *record.CorruptError that tells where. What is behind can be read from a later offset on.
+	// ErrCorrupt means that a read reached a damaged batch. The error also wraps a *record.CorruptError with the
+	// location. The records after the damage can still be read from a later offset.
 	ErrCorrupt = commitlog.ErrCorruptMessage
-	// ErrClosed is returned by a store that is closed, and by its logs.
+	// ErrClosed is returned by a closed store and by its logs.
 	ErrClosed = commitlog.ErrClosed
 )
 
-// OffsetOutOfRangeError is a read below the start or above the end of a log.
+// OffsetOutOfRangeError reports a read before the start or after the end of a log.
 type OffsetOutOfRangeError = commitlog.OffsetOutOfRangeError
 
-// Options say how a store is opened.
+// Options configures a [Store]. The zero value is valid.
 type Options struct {
-	// Config are Kafka's topic configs, for every log of the store: segment.bytes, retention.ms, compression.type….
-	// What is not given is Kafka's default; retention.ms, for one, is a week. They are not stored.
+	// Config holds Kafka topic configs, such as segment.bytes or compression.type, for all logs in the store. Missing
+	// keys have Kafka's defaults; in particular, retention.ms is one week. The configs are not saved, so pass them each
+	// time you open the store.
 	Config map[string]string
-	// Logger is told of recovery and of failures; nil: nobody.
+	// Logger receives messages about recovery and failures. If it is nil, nothing is logged.
 	Logger *slog.Logger
-	// FS is where the files are; nil: the operating system's.
+	// FS is the file system. If it is nil, the store uses the operating system's.
 	FS vfs.FS
 }
 
@@ -67,9 +69,9 @@ type Partition struct {
 type Store struct {
 	dir      string
 	fs       vfs.FS
-	files    *filecache.Cache // that all logs open their files through
+	files    *filecache.Cache // shared by all logs
 	config   commitlog.Config
-	set      *logdir.Set // nil: open for reading only
+	set      *logdir.Set // nil in a read-only store
 	schedule *schedule
 
 	mu     sync.Mutex
@@ -77,14 +79,13 @@ type Store struct {
 	closed bool
 }
 
-// openFiles is how many log and index files a store keeps open, unless the process may have few.
+// openFiles limits the open log and index files of a store. A low descriptor limit reduces it further.
 const openFiles = 1024
 
-// Open opens a log directory for reading and appending, and makes it when it is absent. Logs that were not closed in
-// good order are recovered; nothing that recovery cuts is lost, it is kept beside the log. Retention runs in the
-// background.
+// Open opens a log directory for reading and appending, and creates it if needed. It recovers logs that were not closed
+// cleanly, and keeps any bytes that it cuts from a log in a file next to that log. Retention runs in the background.
 //
-// Errors: [ErrOfNode], [ErrLocked], a config that Kafka refuses, the disk's.
+// It can fail with [ErrOfNode], [ErrLocked], an invalid config or an I/O error.
 func Open(dir string, o Options) (*Store, error) {
 	s, err := newStore(dir, o)
 	if err != nil {
@@ -114,7 +115,7 @@ func Open(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// takeOn lets every log know that nobody else has to have its records.
+// advanceHighWatermarks moves each high watermark to the log end, because there are no replicas to wait for.
 func (s *Store) advanceHighWatermarks() error {
 	for _, tp := range s.set.Partitions() {
 		log, err := s.set.Log(tp)
@@ -126,10 +127,10 @@ func (s *Store) advanceHighWatermarks() error {
 	return nil
 }
 
-// OpenReadOnly opens a log directory to look into it, also one that a broker has in use. Nothing in it is changed:
-// indexes that are missing or wrong are mended in memory. A log ends where it ended when it was first asked for.
+// OpenReadOnly opens a log directory for reading, even while a broker uses it. It changes nothing on disk: missing or
+// wrong indexes are rebuilt in memory. Each log shows the records that existed when [Store.Log] first returned it.
 //
-// Errors: a config that Kafka refuses; a partition's own folder instead of the directory around it; the disk's.
+// It fails if a config is invalid, if dir is the folder of a single partition, or on an I/O error.
 func OpenReadOnly(dir string, o Options) (*Store, error) {
 	s, err := newStore(dir, o)
 	if err != nil {
@@ -163,13 +164,14 @@ func newStore(dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
-// openFilesOn has all logs open their files through one cache.
+// openFilesOn creates the file cache that all logs share.
 func (s *Store) openFilesOn(fsys vfs.FS) {
 	s.files = filecache.New(fsys, min(vfs.Descriptors()/4, openFiles))
 	s.fs = s.files.FS()
 }
 
-// refuseNode refuses the directory of a node: what its metadata does not know it would put aside.
+// refuseNode refuses the directory of a Kafka node. At its next start, the node would set aside any partition created
+// here.
 func (s *Store) refuseNode() error {
 	for _, name := range []string{layout.MetaPropertiesFile, layout.MetadataFolder} {
 		if _, err := s.fs.Stat(filepath.Join(s.dir, name)); err == nil {
@@ -184,9 +186,8 @@ func newID() (id [16]byte) {
 	return id
 }
 
-// Partitions lists the logs of the store, by topic and number.
-//
-// Errors: [ErrClosed]; the disk's, of a store that is open for reading only.
+// Partitions returns the partitions in the store, sorted by topic and number. It can fail with [ErrClosed] or, in a
+// read-only store, with an I/O error.
 func (s *Store) Partitions() ([]Partition, error) {
 	if err := s.checkOpen(); err != nil {
 		return nil, err
@@ -214,15 +215,16 @@ func (s *Store) Partitions() ([]Partition, error) {
 	return out, nil
 }
 
-// parsePartition reads the name of a partition's folder. Folders that wait for deletion have no such name.
+// parsePartition parses the name of a folder. It rejects deleted, future and stray folders.
 func parsePartition(folder string) (Partition, bool) {
 	f, ok := layout.ParseFolder(folder)
 	return Partition{f.Topic, f.Partition}, ok && f.State == layout.Live
 }
 
-// Create makes the log of a partition, or returns the one that exists.
+// Create creates the log of a partition, or returns the existing log.
 //
-// Errors: [ErrReadOnly], [ErrClosed]; a topic name that Kafka refuses or keeps for itself; the disk's.
+// It can fail with [ErrReadOnly], [ErrClosed] or an I/O error. It also refuses a negative partition, and a topic name
+// that is invalid or reserved in Kafka.
 func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if err := s.checkOpen(); err != nil {
 		return nil, err
@@ -247,9 +249,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	return s.keep(Partition{topic, partition}, writableLog(log)), nil
 }
 
-// Log is the log of a partition.
-//
-// Errors: [ErrUnknownPartition], [ErrClosed]; the disk's.
+// Log returns the log of an existing partition. It can fail with [ErrUnknownPartition], [ErrClosed] or an I/O error.
 func (s *Store) Log(topic string, partition int32) (*Log, error) {
 	if err := s.checkOpen(); err != nil {
 		return nil, err
@@ -293,7 +293,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 	return &Log{reader: reader}, nil
 }
 
-// keep remembers a log; of two that were opened at the same time the first stays.
+// keep caches a log. If two goroutines opened the same log at once, the first one wins.
 func (s *Store) keep(p Partition, log *Log) *Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -312,10 +312,8 @@ func (s *Store) checkOpen() error {
 	return nil
 }
 
-// Close makes everything durable, leaves the directory in good order and unlocks it. What is asked of the store or its
-// logs later answers [ErrClosed]; further calls of Close do nothing.
-//
-// Errors: the disk's; the logs are recovered at the next opening then.
+// Close flushes and closes all logs and unlocks the directory. After that, the store and its logs return [ErrClosed],
+// and Close does nothing. If Close returns an I/O error, the next [Open] recovers the logs.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	closed := s.closed

@@ -23,7 +23,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// disk is what most tests write to.
+// disk is shared by most tests.
 var disk = vfs.NewMem()
 
 // files counts those that write made.

@@ -15,20 +15,17 @@ const (
 	UndefinedOffset int64 = -1
 )
 
-// EpochEntry says that the leader of Epoch wrote from StartOffset on.
+// EpochEntry records the first offset of a leader epoch.
 type EpochEntry struct {
 	Epoch       int32
 	StartOffset int64
 }
 
-// LeaderEpochs is the history of leader epochs of one partition, in memory and in
-// its file (leader-epoch-checkpoint, lines of "epoch startOffset"). Epochs and
-// start offsets increase from entry to entry.
+// LeaderEpochs is the history of a partition's leader epochs, in memory and in leader-epoch-checkpoint, which has lines
+// of "epoch startOffset". Both numbers increase from entry to entry.
 //
-// Assign writes the file before it returns. Note and the truncations change the
-// memory only and leave the file behind until Flush: after truncations a stale file
-// holds entries too many, which loading the log cuts off; one that lacks an entry
-// gets it from the batches of the epoch, when they are recovered.
+// Assign writes the file before it returns. Note and the truncations change only the memory until Flush is called. A
+// stale file is safe: opening the log drops surplus entries, and recovery finds missing ones in the batches.
 type LeaderEpochs struct {
 	fsys vfs.FS
 
@@ -40,9 +37,8 @@ type LeaderEpochs struct {
 	dirty   bool         // the file differs
 }
 
-// OpenLeaderEpochs reads the file; an absent one, or one of no bytes, has no
-// entries. Entries that break the order are dropped as Assign would. Errors:
-// *MalformedError, or those of the disk.
+// OpenLeaderEpochs reads the file. A missing or empty file has no entries, and entries out of order are dropped as in
+// Assign. The error is a *MalformedError or an I/O error.
 func OpenLeaderEpochs(fsys vfs.FS, name string) (*LeaderEpochs, error) {
 	l := &LeaderEpochs{fsys: fsys, name: name}
 	n := 0
@@ -76,13 +72,12 @@ func parseEpochEntry(fields []string) (EpochEntry, error) {
 	return EpochEntry{Epoch: int32(epoch), StartOffset: start}, nil
 }
 
-// NewLeaderEpochs starts from the entries given, in order, instead of those of the
-// file, which is written at the first change or Flush.
+// NewLeaderEpochs starts from the given sorted entries and ignores the file, which the next Flush overwrites.
 func NewLeaderEpochs(fsys vfs.FS, name string, entries []EpochEntry) *LeaderEpochs {
 	return &LeaderEpochs{fsys: fsys, name: name, entries: slices.Clone(entries), dirty: true}
 }
 
-// Assign is Note, and writes and syncs the file if that changed anything.
+// Assign calls Note and, if anything changed, Flush.
 func (l *LeaderEpochs) Assign(epoch int32, start int64) (changed bool, err error) {
 	changed, err = l.Note(epoch, start)
 	if changed && err == nil {
@@ -91,9 +86,8 @@ func (l *LeaderEpochs) Assign(epoch int32, start int64) (changed bool, err error
 	return changed, err
 }
 
-// Note notes that epoch starts at offset start, in memory, unless the latest entry
-// already covers it (same epoch, start not later). Entries that contradict it
-// (epoch or start not smaller) are dropped. A negative epoch or start is an error.
+// Note records in memory that epoch begins at start, unless the latest entry already covers that. It drops entries
+// whose epoch or start is not smaller. A negative epoch or start is an error.
 func (l *LeaderEpochs) Note(epoch int32, start int64) (changed bool, err error) {
 	if epoch < 0 || start < 0 {
 		return false, fmt.Errorf("assign leader epoch %d at offset %d: negative", epoch, start)
@@ -116,7 +110,7 @@ func assign(entries []EpochEntry, e EpochEntry) ([]EpochEntry, bool) {
 	return append(slices.Clone(entries[:n]), e), true
 }
 
-// TruncateFromEnd drops the entries that start at or behind end, in memory.
+// TruncateFromEnd drops the entries that start at or after end, in memory.
 func (l *LeaderEpochs) TruncateFromEnd(end int64) (changed bool) {
 	return l.change(func(entries []EpochEntry) []EpochEntry {
 		n := len(entries)
@@ -127,8 +121,7 @@ func (l *LeaderEpochs) TruncateFromEnd(end int64) (changed bool) {
 	})
 }
 
-// TruncateFromStart makes start the start of the epoch it lies in and drops the
-// epochs before, in memory.
+// TruncateFromStart moves the beginning of the history up to the offset start, in memory.
 func (l *LeaderEpochs) TruncateFromStart(start int64) (changed bool) {
 	return l.change(func(entries []EpochEntry) []EpochEntry {
 		n := 0
@@ -159,8 +152,7 @@ func (l *LeaderEpochs) change(f func([]EpochEntry) []EpochEntry) (changed bool) 
 	return changed
 }
 
-// Flush writes and syncs the file if the memory changed since it was last
-// written. It may run beside the other methods.
+// Flush writes and syncs the file if the entries have changed. Other methods may run at the same time.
 func (l *LeaderEpochs) Flush() error {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -184,14 +176,14 @@ func (l *LeaderEpochs) Flush() error {
 	return nil
 }
 
-// Behind reports whether the memory has changes that the file has not.
+// Dirty reports whether there are changes that Flush has not written.
 func (l *LeaderEpochs) Behind() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.dirty
 }
 
-// SetName tells that the partition's folder was renamed.
+// SetName updates the path after the partition's folder was renamed.
 func (l *LeaderEpochs) SetName(newName string) {
 	l.fileMu.Lock()
 	defer l.fileMu.Unlock()
@@ -207,7 +199,7 @@ func (l *LeaderEpochs) Entries() []EpochEntry {
 	return slices.Clip(l.entries)
 }
 
-// Latest is the newest entry.
+// Latest returns the newest entry.
 func (l *LeaderEpochs) Latest() (EpochEntry, bool) {
 	entries := l.Entries()
 	if len(entries) == 0 {
@@ -216,7 +208,7 @@ func (l *LeaderEpochs) Latest() (EpochEntry, bool) {
 	return entries[len(entries)-1], true
 }
 
-// Earliest is the oldest entry.
+// Earliest returns the oldest entry.
 func (l *LeaderEpochs) Earliest() (EpochEntry, bool) {
 	entries := l.Entries()
 	if len(entries) == 0 {
@@ -245,10 +237,9 @@ func (l *LeaderEpochs) EpochForOffset(offset int64) (int32, bool) {
 	return entries[i-1].Epoch, true
 }
 
-// EndOffsetFor answers OffsetForLeaderEpoch: the largest known epoch ≤ the one
-// asked for, and the offset where it ends. For the latest epoch that is logEnd.
-// For an epoch before all known ones it is the asked one and the start of the
-// first known. For a later or negative one it is (UndefinedEpoch, UndefinedOffset).
+// EndOffsetFor answers OffsetForLeaderEpoch with the largest known epoch that is at most epoch, and its end offset. The
+// latest epoch ends at logEnd. An epoch before all known ones ends where the first known epoch starts. A later or
+// undefined epoch gives (UndefinedEpoch, UndefinedOffset).
 func (l *LeaderEpochs) EndOffsetFor(epoch int32, logEnd int64) (int32, int64) {
 	entries := l.Entries()
 	i := sort.Search(len(entries), func(i int) bool { return entries[i].Epoch > epoch })

@@ -43,7 +43,7 @@ func TestCheckpointSurvives(t *testing.T) {
 	})
 }
 
-// A mark that was taken does not come back after a power loss.
+// A removed clean marker does not come back after a power loss.
 func TestCleanShutdownIsTakenOnce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var disk *vfs.Mem

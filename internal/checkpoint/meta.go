@@ -10,15 +10,15 @@ import (
 
 const metaVersion = 1
 
-// MetaProperties is the content of meta.properties: whose log directory it is.
+// MetaProperties is the content of meta.properties, which identifies the owner of a log directory.
 type MetaProperties struct {
 	ClusterID   string
 	NodeID      int32
 	DirectoryID [16]byte // of this log directory; zero: none given
 }
 
-// ReadMetaProperties reads meta.properties. Errors: fs.ErrNotExist,
-// *MalformedError, or those of the disk. Keys that are not known are ignored.
+// ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *MalformedError or
+// another I/O error.
 func ReadMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	data, err := vfs.ReadFile(fsys, name)
 	if err != nil {
@@ -31,8 +31,8 @@ func ReadMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	return m, nil
 }
 
-// ReadAnyMetaProperties reads of a meta.properties of any version what is in it, that of a broker in ZooKeeper mode
-// included; NodeID is -1 where there is none. Errors as [ReadMetaProperties].
+// ReadAnyMetaProperties is like [ReadMetaProperties] but accepts any version, including that of ZooKeeper mode. NodeID
+// is -1 if the file has none.
 func ReadAnyMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	m := MetaProperties{NodeID: -1}
 	data, err := vfs.ReadFile(fsys, name)

@@ -23,9 +23,8 @@ func (tp TopicPartition) String() string {
 // Offsets are the entries of an offset checkpoint.
 type Offsets map[TopicPartition]int64
 
-// ReadOffsets reads an offset checkpoint, with lines of "topic partition offset".
-// An absent file, or one of no bytes, has no entries; a later line of the same
-// partition wins. Errors: *MalformedError, or those of the disk.
+// ReadOffsets reads a checkpoint with lines of "topic partition offset". A missing or empty file has no entries, and
+// the last line for a partition wins. The error is a *MalformedError or an I/O error.
 func ReadOffsets(fsys vfs.FS, name string) (Offsets, error) {
 	o := make(Offsets)
 	err := readText(fsys, name, 3, o.parse)

@@ -83,8 +83,7 @@ func WritePartitionMetadata(fsys vfs.FS, name string, id [16]byte) error {
 	return putPartitionMetadata(fsys, name, id, vfs.WriteFileAtomic)
 }
 
-// AddPartitionMetadata writes partition.metadata into a new folder. It is whole or
-// not there, and durable once the folder is synced.
+// AddPartitionMetadata atomically writes partition.metadata into a new folder. The caller must sync the folder.
 func AddPartitionMetadata(fsys vfs.FS, name string, id [16]byte) error {
 	return putPartitionMetadata(fsys, name, id, vfs.ReplaceFile)
 }

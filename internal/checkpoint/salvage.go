@@ -10,12 +10,12 @@ import (
 	"tidemark/vfs"
 )
 
-// Salvage returns the entries of a malformed offset checkpoint that are still of use. end returns where the log of a
-// partition ends, and false when that is not known.
+// Salvage returns the usable entries of a malformed offset checkpoint. end returns the log end offset of a partition,
+// or false if it is unknown.
 //
-// A line counts when it is whole; of two for the same partition the smaller offset does. A line that points behind the
-// end of its log is wrong, and with a log start offset Kafka would begin the log again there. Recovery points are not
-// taken over at all: without one all of a log is read after an unclean stop.
+// Only complete lines count, and the smallest offset for a partition wins. An offset past the log end is dropped,
+// because as a log start offset it would make Kafka restart the log there. Recovery points are always dropped, which
+// only means that recovery reads the whole log.
 func Salvage(name string, data []byte, end func(TopicPartition) (int64, bool)) Offsets {
 	out := make(Offsets)
 	if filepath.Base(name) == RecoveryPointFile {
@@ -45,8 +45,8 @@ func Salvage(name string, data []byte, end func(TopicPartition) (int64, bool)) O
 	return out
 }
 
-// MendOffsets is [ReadOffsets] for the owner of an offset checkpoint. A malformed file is set aside, and replaced by
-// one with what [Salvage] returns; kept is its new name. On a full disk the file is written with the next change.
+// MendOffsets is [ReadOffsets] for the owner of the file. It renames a malformed file to kept and writes the result of
+// [Salvage] in its place. If the disk is full, the next change writes the file.
 func MendOffsets(fsys vfs.FS, name string, end func(TopicPartition) (int64, bool)) (o Offsets, kept string, err error) {
 	o, err = ReadOffsets(fsys, name)
 	if !errors.As(err, new(*MalformedError)) {

@@ -14,15 +14,14 @@ import (
 // UnknownBrokerEpoch stands for a broker epoch that was not kept.
 const UnknownBrokerEpoch int64 = -1
 
-// CleanShutdown is what .kafka_cleanshutdown told: that all logs of the directory
-// were flushed, closed and checkpointed. Its being there is what counts.
+// CleanShutdown describes the clean marker, .kafka_cleanshutdown. If the file exists, all logs of the directory were
+// flushed, closed and checkpointed, whatever its content.
 type CleanShutdown struct {
 	Found       bool
-	BrokerEpoch int64 // UnknownBrokerEpoch when the file is odd
+	BrokerEpoch int64 // UnknownBrokerEpoch if the content is not understood
 }
 
-// TakeCleanShutdown reads and removes the mark of a clean shutdown, durably, so
-// that a crash from now on counts as one. Errors are those of the disk.
+// TakeCleanShutdown reads the clean marker and durably removes it, so that the next start notices a crash.
 func TakeCleanShutdown(fsys vfs.FS, dir string) (CleanShutdown, error) {
 	name := filepath.Join(dir, CleanShutdownFile)
 	data, err := vfs.ReadFile(fsys, name)
@@ -53,8 +52,8 @@ func parseCleanShutdown(data []byte) int64 {
 	return *content.BrokerEpoch
 }
 
-// WriteCleanShutdown marks the directory as cleanly closed, durably. It is the
-// last thing a stop does there, and must not happen after any flush failed.
+// WriteCleanShutdown durably writes the clean marker. It must be the last write of a stop, and must not follow a failed
+// flush.
 func WriteCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	data := fmt.Sprintf(`{"version":%d,"brokerEpoch":%d}`, textVersion, brokerEpoch)
 	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dir, CleanShutdownFile), []byte(data)); err != nil {

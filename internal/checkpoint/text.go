@@ -55,7 +55,7 @@ func parseText(name, data string, nFields int, parse func(fields []string) error
 	} else if version != textVersion {
 		return malformed(0, fmt.Sprintf("unknown version, expected %d", textVersion))
 	}
-	// Kafka: CheckpointFile takes a file that ends after the version for empty.
+	// Kafka's CheckpointFile treats a file that ends after the version as empty.
 	if len(lines) == 1 {
 		return nil
 	}

@@ -23,8 +23,8 @@ const (
 	codecEnv = "TIDEMARK_CLEANER_CODEC"
 )
 
-// BenchmarkRound compacts a log on the disk in which each key has two records of 100 bytes, in batches of 100, and
-// tells the speed, by the bytes of the log, and the memory that the round takes.
+// BenchmarkRound reports the speed and memory of compacting a log on disk. Each key has two records of 100 bytes, in
+// batches of 100.
 func BenchmarkRound(b *testing.B) {
 	keys, size := int(proc.Number(b, keysEnv, 1_000_000)), int(proc.Number(b, valueEnv, 100))
 	codec, ok := record.ParseCodec(os.Getenv(codecEnv))
@@ -104,7 +104,7 @@ func writeKeys(b *testing.B, root string, keys, size int, codec record.Codec) *c
 	return log
 }
 
-// cpuTime is what the process has used so far.
+// cpuTime returns the CPU time that the process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))

@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// checkpoints are the files with the first dirty offsets, one in each log directory. They are read at the first use.
+// checkpoints caches the first dirty offsets. Each log directory has one file, which is read on first use.
 type checkpoints struct {
 	fs     vfs.FS
 	logger *slog.Logger
@@ -24,8 +24,7 @@ func (c *checkpoints) file(dir string) string {
 	return filepath.Join(dir, checkpoint.CleanerOffsetFile)
 }
 
-// of is the first dirty offset of a partition; false when the file has no line of it. Errors are
-// the disk's.
+// of returns the first dirty offset of a partition, or false if the file has no entry for it.
 func (c *checkpoints) of(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +41,7 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 	if all, ok := c.known[dir]; ok {
 		return all, nil
 	}
-	// An offset behind the end of its log does not count; see firstDirty.
+	// The log ends are not needed here, because firstDirty ignores an offset outside the log.
 	unknown := func(checkpoint.TopicPartition) (int64, bool) { return 0, false }
 	all, kept, err := checkpoint.MendOffsets(c.fs, c.file(dir), unknown)
 	if err != nil {
@@ -59,10 +58,8 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 	return all, nil
 }
 
-// change replaces the file of a directory by one that a function has changed, without the partitions that are gone.
-// After an error it is as it was.
-//
-// Kafka: lines of partitions that are gone go with the next change.
+// change applies to to a copy of the offsets and writes the result. As in Kafka, it also drops the entries of deleted
+// partitions. After an error nothing has changed.
 func (c *checkpoints) change(
 	dir string, there func(checkpoint.TopicPartition) bool, to func(checkpoint.Offsets),
 ) error {

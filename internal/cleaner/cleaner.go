@@ -23,27 +23,27 @@ type Config struct {
 	Backoff           time.Duration // log.cleaner.backoff.ms, when there was nothing to do
 }
 
-// DefaultConfig are Kafka's defaults.
+// DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
 	return Config{Threads: 1, DedupeBufferBytes: 128 << 20, LoadFactor: 0.9, IOBufferBytes: 512 << 10,
 		Backoff: 15 * time.Second}
 }
 
-// Options say what a cleaner works on. FS, Clock, Sleep and Logs are required.
+// Options configures a cleaner. FS, Clock, Sleep and Logs are required.
 type Options struct {
 	FS     vfs.FS
 	Config Config
 	Clock  func() time.Time
-	// Sleep returns after a time, or with an error when the context ends before.
+	// Sleep waits for d. It returns an error if the context ends first.
 	Sleep  func(ctx context.Context, d time.Duration) error
 	Logger *slog.Logger // nil: silent
 	// Logs lists the logs that can be worked on, whatever their cleanup.policy.
 	Logs func() []Partition
-	// Failed is told of an error of a directory's checkpoint file; the log itself tells of others. May be nil.
+	// Failed, if set, receives errors of a directory's checkpoint file. Each log reports its own errors.
 	Failed func(dir string, err error)
 	// MaxDecompressedBytes bounds what one batch may decompress to; 0: 256 MiB.
 	MaxDecompressedBytes int64
-	Memory               record.Memory // that decompression takes its memory from; nil: not bounded together
+	Memory               record.Memory // budget for decompression; nil means no limit
 }
 
 // Cleaner compacts logs in the background. Make it with [New].
@@ -58,10 +58,10 @@ type Cleaner struct {
 	busy        map[checkpoint.TopicPartition]*job
 	paused      map[checkpoint.TopicPartition]int
 	uncleanable map[checkpoint.TopicPartition]Uncleanable
-	leftOut     map[checkpoint.TopicPartition]reasons // of segments
-	stop        context.CancelFunc                    // of the threads; nil: they do not run
+	leftOut     map[checkpoint.TopicPartition]reasons // segments that rounds skip
+	stop        context.CancelFunc // stops the threads; nil if they are not running
 	ctx         context.Context                       // of the threads
-	rest        context.Context                       // of those that have nothing to do; it ends when configs change
+	rest        context.Context // idle threads sleep on it; a change of configs cancels it
 	wake        context.CancelFunc                    // ends rest
 	running     int
 	threads     sync.WaitGroup
@@ -73,7 +73,7 @@ type job struct {
 	done   chan struct{}
 }
 
-// Uncleanable is a partition that is not compacted any more until the next start, and why.
+// Uncleanable is a partition whose compaction is suspended until the next start.
 type Uncleanable struct {
 	Name   checkpoint.TopicPartition
 	Dir    string // the log directory
@@ -96,7 +96,7 @@ func New(o Options) *Cleaner {
 	return c
 }
 
-// Start lets the threads run.
+// Start starts the threads.
 func (c *Cleaner) Start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *Cleaner) Start() {
 	c.startThreads()
 }
 
-// startThreads starts those that are missing. The caller holds mu.
+// startThreads starts threads up to the configured number. The caller holds mu.
 func (c *Cleaner) startThreads() {
 	for ; c.running < c.cfg.Threads; c.running++ {
 		ctx := c.ctx
@@ -116,7 +116,7 @@ func (c *Cleaner) startThreads() {
 	}
 }
 
-// Stop ends the rounds under way, as a crash would but without leftovers, and waits for the threads.
+// Stop cancels the running rounds, which remove their unfinished files, and waits for the threads.
 func (c *Cleaner) Stop() {
 	c.mu.Lock()
 	stop := c.stop
@@ -131,8 +131,7 @@ func (c *Cleaner) Stop() {
 	c.running = 0
 }
 
-// Configure puts other configs in force: the rate at once, the rest with the next round of each thread. Threads that
-// rest begin one.
+// Configure changes the configs and wakes idle threads. The rate applies at once, and the rest from the next round.
 func (c *Cleaner) Configure(cfg Config) {
 	c.throttle.setRate(cfg.BytesPerSecond)
 	c.mu.Lock()
@@ -142,7 +141,7 @@ func (c *Cleaner) Configure(cfg Config) {
 	}
 	c.cfg = cfg
 	maps.DeleteFunc(c.uncleanable, func(_ checkpoint.TopicPartition, u Uncleanable) bool {
-		return errors.Is(u.Reason, errNoRoom) // there may be some now
+		return errors.Is(u.Reason, errNoRoom) // the buffer may be large enough now
 	})
 	if c.stop != nil {
 		c.wake()
@@ -151,14 +150,13 @@ func (c *Cleaner) Configure(cfg Config) {
 	}
 }
 
-// config returns the configs in force.
 func (c *Cleaner) config() Config {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cfg
 }
 
-// work is a thread: it compacts the dirtiest log, again and again, and rests when there is none.
+// work is the loop of one thread. It compacts the dirtiest log, or sleeps if no log is due.
 func (c *Cleaner) work(ctx context.Context) {
 	for ctx.Err() == nil && c.needed() {
 		if c.Pass(ctx) {
@@ -167,11 +165,11 @@ func (c *Cleaner) work(ctx context.Context) {
 		c.mu.Lock()
 		rest, backoff := c.rest, c.cfg.Backoff
 		c.mu.Unlock()
-		_ = c.o.Sleep(rest, backoff) // the loop asks ctx
+		_ = c.o.Sleep(rest, backoff) // the loop checks ctx
 	}
 }
 
-// needed reports whether a thread is to go on; when there are too many it counts as ended.
+// needed reports whether the calling thread should continue. If not, it no longer counts as running.
 func (c *Cleaner) needed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,8 +180,8 @@ func (c *Cleaner) needed() bool {
 	return true
 }
 
-// Pause ends the round on a partition, if one is under way, waits until it is over, and keeps further ones away until
-// resume is called, once.
+// Pause cancels a running round on a partition and waits for it. No new round starts until the caller calls resume,
+// which it must do exactly once.
 func (c *Cleaner) Pause(tp checkpoint.TopicPartition) (resume func()) {
 	c.mu.Lock()
 	c.paused[tp]++
@@ -202,7 +200,7 @@ func (c *Cleaner) Pause(tp checkpoint.TopicPartition) (resume func()) {
 	}
 }
 
-// begin takes a partition for work; false when somebody else has it, or it is paused. Its end must be told.
+// begin reserves a partition until the returned function is called. It fails if the partition is busy or paused.
 func (c *Cleaner) begin(ctx context.Context, tp checkpoint.TopicPartition) (context.Context, func(), bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,8 +219,7 @@ func (c *Cleaner) begin(ctx context.Context, tp checkpoint.TopicPartition) (cont
 	}, true
 }
 
-// Forget drops what is known of partitions that were in a log directory: they are gone. Errors of the checkpoint file
-// are told to Options.Failed.
+// Forget drops the state of partitions that were deleted from a log directory. Errors go to Options.Failed.
 func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
 	c.mu.Lock()
 	for _, tp := range tps {

@@ -254,10 +254,8 @@ func TestLags(t *testing.T) {
 	}
 }
 
-// TestOverflowedSegmentIsSplit has a segment as old brokers made them, with offsets that its base cannot tell in 31
-// bits. It has its indexes and was closed in good order, so that no start splits it.
-//
-// Kafka: it is split first, and then compacted.
+// TestOverflowedSegmentIsSplit uses a segment from an old broker whose relative offsets exceed 31 bits. It has indexes
+// and was closed cleanly, so Open does not split it. Kafka splits it first and then compacts it.
 func TestOverflowedSegmentIsSplit(t *testing.T) {
 	w := newWorld(t, smallLog())
 	far := int64(1<<31 + 10)

@@ -1,24 +1,21 @@
-// Package cleaner compacts logs: of the records with one key only the last stays, and no record of an aborted
-// transaction.
+// Package cleaner compacts logs: it keeps only the last record of each key and removes aborted transactions.
 //
-// A round works on one log. It reads the dirty part, which no round has seen yet, into a map from key to last offset,
-// and then writes the segments from the start of the log up to the end of the map anew, without the records that the
-// map has a later one for. Segments that became small are put together.
+// A round works on one log. It reads the dirty part, which no earlier round has seen, into a map from key to last
+// offset. It then rewrites the segments up to the end of that map without the superseded records, and merges small
+// segments.
 //
-// A segment that is damaged, or cannot be decoded, stays as it is. The round passes it by and takes note of what it
-// holds, for the others must keep what its records need: markers, and tombstones of its keys.
+// A segment that is damaged or cannot be decoded is left out and stays unchanged. The round still reads it, because
+// later segments must keep the markers of its transactions and the tombstones of its keys.
 //
-// What stays besides: tombstones and transaction markers for delete.retention.ms after the first round that could have
-// dropped them; the last batch of each producer that the log knows, as a bare header; the last batch of a round.
+// Tombstones and markers stay for delete.retention.ms after the first round that could have removed them. The last
+// batch of each known producer and the last batch of a round stay at least as a header.
 //
-// Files owned: cleaner-offset-checkpoint in each log directory, with the first dirty offset of each log. The segments
-// belong to package commitlog.
+// The package owns cleaner-offset-checkpoint, which holds the first dirty offset of each log in a log directory. It is
+// written after a round, so a crash only causes the round to be repeated. For the durability of segments, see
+// commitlog.Log.ReplaceSegments.
 //
-// Concurrency: a [Cleaner] has log.cleaner.threads goroutines between Start and Stop; each works on another log. Its
-// methods may be called by any goroutine. Its lock is never held over work on a log.
+// Between Start and Stop, a [Cleaner] runs log.cleaner.threads goroutines, each on a different log. Its methods are
+// safe for concurrent use, and its lock is never held during work on a log.
 //
-// Durability: see commitlog.Log.ReplaceSegments. The checkpoint is written after a round; when a crash is faster, the
-// round is done again, to the same end.
-//
-// Source: Kafka 4.3.1 LogCleaner, Cleaner, LogCleanerManager, MemoryRecords.filterTo; KIP-534 (delete horizons).
+// The behavior follows LogCleaner, Cleaner, LogCleanerManager and MemoryRecords.filterTo of Kafka 4.3.1, and KIP-534.
 package cleaner

@@ -7,18 +7,18 @@ import (
 	"tidemark/record"
 )
 
-// filter decides what stays of each batch of a round, and writes it.
+// filter decides which records of each batch to keep, and encodes them.
 type filter struct {
 	offsets     *offsetMap
 	nowMs       int64
 	retentionMs int64 // delete.retention.ms
-	end         int64 // the first offset that the round leaves alone: the batch before it stays, be it as a header
+	end         int64 // the first offset after the round; the batch before it keeps at least its header
 	producers   map[int64]commitlog.LastRecord
 	txns        *transactions
 	options     record.IterOptions
 	stats       *Stats
 
-	// older are the keys of records in segments before the present one that the round leaves as they are.
+	// older holds the keys in earlier segments that were left out.
 	older keySet
 	// oldDeletes keeps the tombstones of a segment's batches of magic 0 and 1, which cannot hold a delete horizon.
 	oldDeletes bool
@@ -28,14 +28,14 @@ type filter struct {
 	keeps   []bool // for each record of a batch
 }
 
-// verdict is what a batch holds that stays.
+// verdict summarizes which records of a batch are kept.
 type verdict struct {
 	kept       int
-	dropped    bool // a record goes
+	dropped    bool // at least one record is removed
 	tombstones bool
 }
 
-// batch appends what stays of an entry to dst: the entry itself, one made anew, a bare header, or nothing.
+// batch appends the compacted form of an entry to dst: the entry itself, a rebuilt batch, a bare header, or nothing.
 func (f *filter) batch(dst []byte, h record.Header, entry []byte) ([]byte, error) {
 	useless, err := f.follow(h, entry)
 	if err != nil {
@@ -68,7 +68,7 @@ func (f *filter) batch(dst []byte, h record.Header, entry []byte) ([]byte, error
 	}
 }
 
-// follow takes note of a batch's transaction: useless says that the batch was aborted, or is a marker of nothing.
+// follow tracks the transaction of a batch. useless means that the batch was aborted, or is a marker without data.
 func (f *filter) follow(h record.Header, entry []byte) (useless bool, err error) {
 	if h.IsControl() {
 		return f.txns.control(h, entry, &f.it)
@@ -76,14 +76,13 @@ func (f *filter) follow(h record.Header, entry []byte) (useless bool, err error)
 	return f.txns.data(h), nil
 }
 
-// past reports whether a batch has a delete horizon, and the time has come.
+// past reports whether the delete horizon of a batch has passed.
 func (f *filter) past(h record.Header) bool {
 	return h.HasDeleteHorizon() && h.BaseTimestamp <= f.nowMs
 }
 
-// needsHeader reports whether the header of a batch stays whatever becomes of its records: it tells the last sequence
-// number of a producer or, of one without data, its epoch; or it is the last of the round, so that the offset behind
-// it stays known.
+// needsHeader reports whether a batch must keep its header even without records. The last batch of a producer preserves
+// its sequence number or, if it has no data, its epoch. The last batch of the round preserves the next offset.
 func (f *filter) needsHeader(h record.Header) bool {
 	if last, ok := f.producers[h.ProducerID]; ok && h.HasProducerID() {
 		if last.Offset >= 0 && h.LastOffset == last.Offset ||
@@ -139,10 +138,8 @@ func (f *filter) keepsRecord(h record.Header, r *record.Record) bool {
 	return !f.past(h)
 }
 
-// write appends the records that stay: the entry as it is if all do, and nothing has to be noted in it. The first round
-// that keeps a tombstone, or a marker of nothing, notes when it may go.
-//
-// Kafka: batches of magic 0 and 1 are always made anew, with magic 2.
+// write appends the kept records, and copies the entry if nothing changes. The first round that keeps a tombstone or a
+// marker without data sets the delete horizon. As in Kafka, batches of magic 0 and 1 are always rebuilt with magic 2.
 func (f *filter) write(dst []byte, h record.Header, entry []byte, v verdict, marker bool) ([]byte, error) {
 	horizon := (v.tombstones || marker) && !h.HasDeleteHorizon()
 	if !v.dropped && !horizon && h.Magic >= 2 {
@@ -177,7 +174,7 @@ func (f *filter) write(dst []byte, h record.Header, entry []byte, v verdict, mar
 	return append(dst, f.builder.Bytes()...), nil
 }
 
-// rebuilt is what the batch made anew of another is like. Of magic 0 and 1 it starts with the first record that stays.
+// rebuilt returns the options for rebuilding a batch. A batch of magic 0 or 1 starts at its first kept record.
 func (f *filter) rebuilt(h record.Header, first int64, horizon bool) record.BuilderOptions {
 	o := record.BuilderOptions{
 		Codec: h.Codec(), TimestampType: h.TimestampType(), BaseOffset: h.BaseOffset, LeaderEpoch: h.LeaderEpoch,
@@ -199,7 +196,7 @@ func (f *filter) rebuilt(h record.Header, first int64, horizon bool) record.Buil
 	return o
 }
 
-// addMs adds times; the sum of large ones is the largest there is.
+// addMs adds two times and saturates instead of overflowing.
 func addMs(a, b int64) int64 {
 	if b > math.MaxInt64-a {
 		return math.MaxInt64

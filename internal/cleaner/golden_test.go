@@ -123,8 +123,7 @@ func TestGoldenSurvives(t *testing.T) {
 	}
 }
 
-// recoveredProducers opens a log as after a kill, without its producer snapshots, and shows what the batches tell of
-// producers.
+// recoveredProducers opens a log as after a kill, without snapshots, and prints the replayed producer state.
 func recoveredProducers(t *testing.T, g *goldenLog) string {
 	t.Helper()
 	must(t, g.log.Abandon())

@@ -6,14 +6,13 @@ import (
 	"tidemark/internal/segment"
 )
 
-// limits bound the segments that are put together, by what they have before the round.
+// limits caps the merging of segments, measured by their sizes before the round.
 type limits struct {
 	logBytes   int64 // segment.bytes
 	indexBytes int64 // segment.index.bytes
 }
 
-// group counts the first of the segments that go into one: as many as fit, one at least. end is the first offset that
-// the round leaves alone: no record of the last segment reaches it.
+// group returns how many of the first segments fit into one, at least 1. All their offsets are below end.
 func (l limits) group(segments []*segment.Segment, end int64) (int, error) {
 	var sum sums
 	if err := sum.add(segments[0]); err != nil {
@@ -29,7 +28,7 @@ func (l limits) group(segments []*segment.Segment, end int64) (int, error) {
 		if n+1 < len(segments) {
 			next = segments[n+1].BaseOffset()
 		}
-		// An empty segment has no offset that would have to be told from the base of the group.
+		// An empty segment has no offsets that must fit into the index of the group.
 		far := sum.log > before.log && next-1-segments[0].BaseOffset() > math.MaxInt32
 		if sum.log > l.logBytes || sum.offsets > l.indexBytes || sum.times > l.indexBytes || far {
 			break

@@ -10,8 +10,7 @@ import (
 	"tidemark/record"
 )
 
-// badSegment is an error that one segment is to blame for: its log is damaged, or holds a batch that cannot be decoded.
-// A round leaves such a segment as it is and compacts the others.
+// badSegment reports a segment that is damaged or holds an undecodable batch. A round leaves it out and continues.
 type badSegment struct {
 	segment *segment.Segment
 	cause   error
@@ -23,11 +22,10 @@ func (e *badSegment) Error() string {
 
 func (e *badSegment) Unwrap() error { return e.cause }
 
-// reasons tell why segments are left as they are, by base offset.
+// reasons records why segments are left out, by base offset.
 type reasons map[int64]error
 
-// blame makes an error that tells what is wrong with a segment a *badSegment; errors of the disk, and that the round
-// was stopped, stay what they are.
+// asBadSegment wraps err in a *badSegment, unless it is nil, an I/O error or errStopped.
 func blame(s *segment.Segment, err error) error {
 	if err == nil || errors.Is(err, errStopped) || isDisk(err) {
 		return err
@@ -35,7 +33,7 @@ func blame(s *segment.Segment, err error) error {
 	return &badSegment{s, err}
 }
 
-// leaveOut takes a segment out of the round. All of it is read, so that the log knows each damage and serves none.
+// leaveOut excludes a segment from the round. It rereads the segment, so that the log finds all damage and serves none.
 func (r *round) leaveOut(bad *badSegment) error {
 	r.leftOut[bad.segment.BaseOffset()] = bad.cause
 	return r.plan.Log.Reread(bad.segment, r.pace)
@@ -46,14 +44,13 @@ func (r *round) isLeftOut(s *segment.Segment) bool {
 	return ok
 }
 
-// eachGood calls a function for the batches of a segment that is left out, from the one that holds an offset on, damage
-// passed over.
+// eachGood calls each for the good batches of a left-out segment, starting with the batch that holds offset.
 func (r *round) eachGood(s *segment.Segment, offset int64, each func(h record.Header, entry []byte) error) error {
 	size, err := s.Size()
 	if err != nil {
 		return err
 	}
-	more := false // damage than is known
+	more := false // found damage that the segment does not know yet
 	err = s.Batches(offset, size, func(h record.Header, entry func() ([]byte, error)) error {
 		data, err := entry()
 		if err != nil {
@@ -77,7 +74,7 @@ func (r *round) eachGood(s *segment.Segment, offset int64, each func(h record.He
 	return err
 }
 
-// mapLeftOut reads the good batches of a segment that is left out into the map: older records of their keys may go.
+// mapLeftOut adds the good batches of a left-out segment to the map, because they still supersede older records.
 func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions) (full bool, err error) {
 	var it record.Iterator
 	defer it.Close()
@@ -86,7 +83,7 @@ func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions)
 			return nil
 		}
 		r.stats.MapBytes += int64(len(entry))
-		// What cannot be decoded leaves its older records alone.
+		// A batch that cannot be decoded supersedes nothing.
 		if full, _ = r.mapBatch(h, entry, &it, txns); !full {
 			r.offsets.latest = h.LastOffset
 		}
@@ -95,8 +92,8 @@ func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions)
 	return full, err
 }
 
-// passBy takes note of what a segment holds that is left as it is, while the others are rewritten: markers of its
-// transactions stay, and so do tombstones of its keys, or the records there would come back.
+// passBy records the transactions and keys of a left-out segment. Later segments must keep the matching markers and
+// tombstones, or else deleted records would reappear.
 func (r *round) passBy(i int) error {
 	segments, f := r.plan.held.Segments, &r.filter
 	aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, segments[i+1].BaseOffset())
@@ -114,7 +111,7 @@ func (r *round) passBy(i int) error {
 	})
 }
 
-// keySet holds the keys of records, or all keys when it cannot tell them.
+// keySet is a set of keys. If it overflows or a batch cannot be decoded, it contains every key.
 type keySet struct {
 	keys *offsetMap
 	all  bool
@@ -138,7 +135,7 @@ func (s *keySet) addAll(entry []byte, it *record.Iterator, o record.IterOptions)
 
 func (s *keySet) has(key []byte) bool { return s.all || s.keys.get(key) >= 0 }
 
-// progress is what a round returns to when a group of segments turns out to hold a bad one.
+// progress is the state to which a round returns if a group turns out to contain a bad segment.
 type progress struct {
 	txns  *transactions
 	stats Stats
@@ -148,7 +145,6 @@ func (r *round) progress() progress { return progress{r.filter.txns.clone(), r.s
 
 func (r *round) goBack(to progress) { r.filter.txns, r.stats = to.txns, to.stats }
 
-// clone copies what is known of the transactions.
 func (t *transactions) clone() *transactions {
 	c := &transactions{ahead: slices.Clone(t.ahead), aborted: make(map[int64]*abortedTxn, len(t.aborted)),
 		committed: maps.Clone(t.committed)}

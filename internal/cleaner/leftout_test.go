@@ -67,7 +67,7 @@ func readable(log *commitlog.Log, each func(entry record.Batch, aborted func(off
 	return nil
 }
 
-// state is what such a reader knows of each key at the end.
+// state returns the last value that such a reader sees for each key.
 func state(log *commitlog.Log) (string, error) {
 	got := map[string]string{}
 	err := readable(log, func(b record.Batch, aborted func(int64) bool) error {
@@ -99,7 +99,7 @@ func (w *world) wantState(when, want string) {
 	}
 }
 
-// sealed appends a batch of each row and ends the segment.
+// addSegment appends one batch for each row and rolls.
 func (w *world) sealed(rows ...kv) {
 	w.t.Helper()
 	for _, r := range rows {
@@ -186,8 +186,8 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 	}
 }
 
-// TestBatchOverTheBoundIsLeftOut has a batch that decompresses to more than is allowed: nobody can tell its keys, so
-// its segment stays, and with it every tombstone behind.
+// TestBatchOverTheBoundIsLeftOut uses a batch that decompresses to more than the limit. Its keys are unknown, so its
+// segment and every later tombstone must stay.
 func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
 	cfg := smallLog()
 	cfg.DeleteRetentionMs = 0

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Metrics count what a cleaner has done; all of them may be read at any time.
+// Metrics counts the work of a cleaner. It may be read at any time.
 type Metrics struct {
 	Rounds         atomic.Int64
 	BytesRead      atomic.Int64 // for the map and for the rewriting
@@ -23,7 +23,7 @@ type Metrics struct {
 	tookNs      atomic.Int64
 }
 
-// Metrics are the cleaner's.
+// Metrics returns the cleaner's metrics.
 func (c *Cleaner) Metrics() *Metrics { return &c.metrics }
 
 func (m *Metrics) sawDirt(ratio float64, delayMs int64, due int) {
@@ -43,28 +43,27 @@ func (m *Metrics) add(s *Stats) {
 	m.tookNs.Store(int64(s.Took))
 }
 
-// Dirtiest is the largest dirty part of a log at the last look, 0 to 1 (Kafka: max-dirty-percent).
+// Dirtiest returns the highest dirty ratio in the last pass, from 0 to 1 (Kafka: max-dirty-percent).
 func (m *Metrics) Dirtiest() float64 { return math.Float64frombits(m.dirtiest.Load()) }
 
-// MaxDelay is by how much the most overdue log is past max.compaction.lag.ms (Kafka: max-compaction-delay-secs).
+// MaxDelay returns how far the most overdue log is past max.compaction.lag.ms (Kafka: max-compaction-delay-secs).
 func (m *Metrics) MaxDelay() time.Duration {
 	return time.Duration(min(m.delayMs.Load(), int64(math.MaxInt64/time.Millisecond))) * time.Millisecond
 }
 
-// Due is how many logs were due at the last look.
+// Due returns how many logs were due in the last pass.
 func (m *Metrics) Due() int64 { return m.due.Load() }
 
-// BufferUtilization is how full the map of the last round was, 0 to 1 (Kafka: max-buffer-utilization-percent).
+// BufferUtilization returns how full the last map was, from 0 to 1 (Kafka: max-buffer-utilization-percent).
 func (m *Metrics) BufferUtilization() float64 { return math.Float64frombits(m.utilization.Load()) }
 
-// Recopied is what the last round wrote of what it read, 0 to 1 (Kafka: cleaner-recopy-percent).
+// Recopied returns the ratio of bytes written to bytes read in the last round (Kafka: cleaner-recopy-percent).
 func (m *Metrics) Recopied() float64 { return math.Float64frombits(m.recopied.Load()) }
 
-// Took is how long the last round took (Kafka: max-clean-time-secs).
+// Took returns the duration of the last round (Kafka: max-clean-time-secs).
 func (m *Metrics) Took() time.Duration { return time.Duration(m.tookNs.Load()) }
 
-// LastPass is when a thread last looked for a log that is due; zero before the first time (Kafka:
-// time-since-last-run-ms).
+// LastPass returns when the last pass began, or the zero time (Kafka: time-since-last-run-ms).
 func (m *Metrics) LastPass() time.Time {
 	if ms := m.lastPassMs.Load(); ms != 0 {
 		return time.UnixMilli(ms)

@@ -12,7 +12,7 @@ import (
 	"tidemark/record"
 )
 
-// model is what is known of a log: all records ever written, and what has become of their transactions.
+// model holds all records ever written and the outcomes of their transactions.
 type model struct {
 	*world
 	written []written
@@ -63,8 +63,8 @@ func (m *model) write(r *rapid.T, id int64, transactional bool) {
 	}
 }
 
-// forgetDeleted starts the sequence numbers of a producer anew when all its records lie below the log start: after a
-// kill nobody knows them.
+// forgetDeleted restarts the sequence of a producer whose records are all below the log start, because the log forgets
+// it after a kill.
 func (m *model) forgetDeleted(id int64) {
 	for _, w := range m.written {
 		if w.producer == id && w.offset >= m.log.StartOffset() {
@@ -330,7 +330,7 @@ func (m *model) step(r *rapid.T) {
 		m.must(r, m.reopen(true))
 	case "kill":
 		m.must(r, m.reopen(false))
-		m.out.Reset() // recovery is told of
+		m.out.Reset() // recovery logs messages
 	default:
 		m.other(r)
 	}

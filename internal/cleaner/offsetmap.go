@@ -5,32 +5,32 @@ import (
 	"math/bits"
 )
 
-// slotBytes is what one key takes in an offset map, as in Kafka: a hash of 16 bytes and an offset.
+// slotBytes is the size of one key in the map, as in Kafka: a 16-byte hash and an offset.
 const slotBytes = 24
 
 // maxMapBytes bounds the map of one thread, as in Kafka.
 const maxMapBytes = 1<<31 - 1
 
-// offsetMap maps keys to offsets, by their hashes alone: two keys of one hash would be taken for one. Both halves of
-// the hash have seeds of their own, drawn for each map, so that nobody can make such keys.
+// offsetMap maps keys to offsets. It stores only a 128-bit hash, so colliding keys would count as one. Each map draws
+// random seeds, so that a producer cannot construct a collision. Kafka uses MD5; the surviving records are the same.
 //
-// Kafka: hashes are MD5. Which records survive does not depend on it.
+// The table uses open addressing and is allocated in chunks. It keeps two invariants:
+//   - The keys are sorted by hash.
+//   - Each key is in its home slot, or after it with no free slot in between.
 //
-// The slots are one table with open addressing, in chunks: keys lie in the order of their hashes, each at its home or
-// behind it with no free slot between. Where a key is at home grows with its hash, so the table becomes larger in
-// place: chunks are added, the keys move to the end, and from there, in order, to their new places. It never takes
-// more memory than what it has, and no more than the bytes that it is given, but for two chunks at most.
+// The home slot rises with the hash, so the order of the keys is the same at every table size. That lets the table grow
+// in place, without a second copy, and exceed its memory limit by two chunks at most.
 type offsetMap struct {
 	seeds    [2]maphash.Seed
 	chunks   [][]slot
-	homes    int   // slots in which a key can be at home: the first ones
-	most     int   // homes that the table may grow to
-	capacity int   // keys that it takes
-	size     int   // keys in it
-	latest   int64 // the offset up to which the log is in the map; -1: nothing is
+	homes    int // the first homes slots can be home slots; the rest takes the overflow
+	most     int // upper limit for homes
+	capacity int // upper limit for size
+	size     int // number of keys
+	latest   int64 // the last offset that the map covers, or -1
 }
 
-// slot is a key; offset is one more than the key's, 0 in a free slot.
+// slot holds the hash of a key and its offset plus one, so that the zero value is a free slot.
 type slot struct {
 	a, b   uint64
 	offset int64
@@ -42,12 +42,12 @@ const (
 	firstHomes = chunkSlots / 2
 )
 
-// newOffsetMap makes a map that takes as many keys as fit into bytes when a part loadFactor of it is used.
+// newOffsetMap returns a map whose capacity is the fraction loadFactor of the slots that fit into bytes.
 func newOffsetMap(bytes int64, loadFactor float64) *offsetMap {
 	slots := int(max(min(bytes, maxMapBytes)/slotBytes, 0))
 	m := &offsetMap{capacity: int(float64(slots) * loadFactor), latest: -1}
-	// Two chunks are kept for the last one that is not full, and for keys behind the last home. A sixteenth of the
-	// homes must stay free, or it takes too long to find one.
+	// Reserve two chunks, for rounding up and for the overflow. A sixteenth of the home slots must stay free, because
+	// otherwise the search for a free slot takes too long.
 	m.most = max(slots-2*chunkSlots, m.capacity+m.capacity/15, 1)
 	m.seeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 	return m
@@ -57,17 +57,15 @@ func (m *offsetMap) hash(key []byte) (a, b uint64) {
 	return maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)
 }
 
-// put notes the offset of a key's latest record. It is false, and nothing is noted, when the map is full: also for a
-// key that it has.
+// put records the latest offset of a key. If the map is full it returns false, even for a key that it holds.
 func (m *offsetMap) put(key []byte, offset int64) bool { return m.add(m.slotOf(key, offset)) }
 
-// slotOf is what add takes for a key.
 func (m *offsetMap) slotOf(key []byte, offset int64) slot {
 	a, b := m.hash(key)
 	return slot{a, b, offset + 1}
 }
 
-// add is put for a key that slotOf was asked for.
+// add is put for a key that is already hashed.
 func (m *offsetMap) add(one slot) bool {
 	if m.size >= m.capacity {
 		return false
@@ -80,7 +78,7 @@ func (m *offsetMap) add(one slot) bool {
 	return true
 }
 
-// get is the offset of a key's latest record in the dirty part; -1 when it has none there.
+// get returns the latest offset of a key, or -1.
 func (m *offsetMap) get(key []byte) int64 {
 	if m.size == 0 {
 		return -1
@@ -97,14 +95,13 @@ func (m *offsetMap) get(key []byte) int64 {
 	return -1
 }
 
-// utilization is the part of the capacity that is used.
 func (m *offsetMap) utilization() float64 { return float64(m.size) / float64(max(m.capacity, 1)) }
 
 func (m *offsetMap) slots() int { return len(m.chunks) << chunkBits }
 
 func (m *offsetMap) at(i int) *slot { return &m.chunks[i>>chunkBits][i&(chunkSlots-1)] }
 
-// home is the first slot in which a hash may be.
+// home returns the first slot that may hold a hash.
 func (m *offsetMap) home(a uint64) int {
 	high, _ := bits.Mul64(a, uint64(m.homes))
 	return int(high)
@@ -112,10 +109,9 @@ func (m *offsetMap) home(a uint64) int {
 
 func (m *offsetMap) addChunk() { m.chunks = append(m.chunks, make([]slot, chunkSlots)) }
 
-// less tells whether the hash of s is before another.
 func (s *slot) less(a, b uint64) bool { return s.a < a || s.a == a && s.b < b }
 
-// insert puts a key into its place and those behind it one further, up to the next free slot.
+// insert puts a key in its sorted place and shifts the following keys up to the next free slot.
 func (m *offsetMap) insert(one slot) {
 	i := m.home(one.a)
 	for ; i < m.slots(); i++ {
@@ -140,17 +136,19 @@ func (m *offsetMap) insert(one slot) {
 	*m.at(i) = one
 }
 
-// grow makes the table half as large again, up to what it may have.
+// grow enlarges the table by half, up to its limit. It first packs all keys at the end of the table. It then moves each
+// key, in order, to its new home or to the slot after the previous key. In this second step keys only move toward the
+// front, so none overwrites a key that is still waiting.
 func (m *offsetMap) grow() {
 	m.homes = min(max(m.homes+m.homes/2, firstHomes), m.most)
 	used := m.slots()
 	for m.slots() < m.homes {
 		m.addChunk()
 	}
-	next := 0 // the first slot that is free for those that follow
+	next := 0 // the slot after the last key placed
 	for i := m.moveBack(0, used); i < m.slots(); i++ {
 		to := max(m.home(m.at(i).a), next)
-		for to > i { // those that are left need more room
+		for to > i { // the target holds a waiting key, so move those further back
 			m.addChunk()
 			i = m.moveBack(i, m.slots()-chunkSlots)
 		}
@@ -161,7 +159,7 @@ func (m *offsetMap) grow() {
 	}
 }
 
-// moveBack moves the keys in the slots from…to to the end of the table, in their order. It returns where they begin.
+// moveBack packs the keys in the slots [from, to) at the end of the table, in order, and returns their first slot.
 func (m *offsetMap) moveBack(from, to int) int {
 	end := m.slots()
 	for i := to - 1; i >= from; i-- {

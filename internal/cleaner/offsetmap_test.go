@@ -43,8 +43,7 @@ func TestOffsetMap(t *testing.T) {
 	}
 }
 
-// TestOffsetMapMemory fills maps and watches that they never take more than they are given: what they have is added to
-// and never made anew.
+// TestOffsetMapMemory checks that a map stays within its memory limit, even while it grows.
 func TestOffsetMapMemory(t *testing.T) {
 	for _, given := range []int64{0, 1, 1000, 100_000, 4 << 20, 16 << 20} {
 		m := newOffsetMap(given, 0.9)

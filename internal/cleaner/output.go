@@ -11,8 +11,7 @@ import (
 	"tidemark/record"
 )
 
-// output writes the batches that stay of a group of segments into the segment that takes their place; into more than
-// one where offsets lie too far apart for one.
+// output writes the kept batches of a group into a replacement segment, or into several if they do not fit into one.
 type output struct {
 	log     *commitlog.Log
 	room    int // bytes gathered for one write
@@ -32,7 +31,7 @@ func (o *output) open(base int64) error {
 	return err
 }
 
-// add takes the bytes that a filter made of one entry: batches of magic 2.
+// add appends one magic-2 batch from the filter.
 func (o *output) add(batch []byte) error {
 	h, err := record.ParseHeader(batch)
 	if err != nil {
@@ -60,7 +59,7 @@ func (o *output) add(batch []byte) error {
 	return nil
 }
 
-// flush writes what was gathered. An index that is full takes no more entries: look-ups scan the rest.
+// flush writes the buffer. A full index is no error, because look-ups scan the part that it does not cover.
 func (o *output) flush() error {
 	if len(o.batches) == 0 {
 		return nil
@@ -78,7 +77,6 @@ func (o *output) flush() error {
 	return nil
 }
 
-// finish ends the present segment.
 func (o *output) finish() error {
 	if err := o.flush(); err != nil {
 		return err
@@ -90,7 +88,7 @@ func (o *output) finish() error {
 	return nil
 }
 
-// setTime gives the segments a time of last change, in whole milliseconds.
+// setTime sets the modification time of the segments, in whole milliseconds.
 func (o *output) setTime(t time.Time) error {
 	for _, s := range o.done {
 		if err := s.SetLastModified(time.UnixMilli(t.UnixMilli())); err != nil {

@@ -13,8 +13,8 @@ import (
 	"tidemark/record"
 )
 
-// Pass compacts the dirtiest of the logs that are due, and then deletes the old segments of all compacted logs, as
-// retention and the log start offset say. cleaned is false when no log was due.
+// Pass compacts the dirtiest log that is due and then applies retention to all compacted logs. It reports whether it
+// completed a round.
 func (c *Cleaner) Pass(ctx context.Context) (cleaned bool) {
 	c.metrics.lastPassMs.Store(c.o.Clock().UnixMilli())
 	if p, job, end := c.choose(ctx); p != nil {
@@ -25,7 +25,7 @@ func (c *Cleaner) Pass(ctx context.Context) (cleaned bool) {
 	return cleaned
 }
 
-// choose makes the plans for all logs, and takes the one with the largest dirty part, by name among equals.
+// choose plans all logs and reserves the one with the highest dirty ratio. Ties are broken by name.
 func (c *Cleaner) choose(ctx context.Context) (*plan, context.Context, func()) {
 	var wanted []*plan
 	dirtiest, delay := 0.0, int64(0)
@@ -83,7 +83,7 @@ func (c *Cleaner) isUncleanable(tp checkpoint.TopicPartition) bool {
 	return broken
 }
 
-// plan looks at one log; nil when it cannot be worked on.
+// plan returns the plan for one log, or nil if the log cannot be compacted now.
 func (c *Cleaner) plan(part Partition) *plan {
 	if to, ok := part.Log.TruncatedTo(); ok {
 		c.note(part.Dir, func(all checkpoint.Offsets) {
@@ -111,7 +111,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 		return nil
 	}
 	if p.reset {
-		// Kafka: with retention that is the way of things, and nothing is said.
+		// Retention routinely overtakes the checkpoint, so Kafka does not warn in that case.
 		if !p.cfg.CleanupPolicy.Delete() || checkpointed > p.held.End {
 			c.o.Logger.Warn("the first dirty offset is not in the log: all of it counts as dirty",
 				"partition", part.Name.String(), "offset", checkpointed, "start", p.held.Start, "end", p.held.End)
@@ -121,7 +121,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 	return p
 }
 
-// clean does a round, and reports whether it came to its end.
+// clean runs a round and reports whether it completed.
 func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	defer p.release()
 	cfg := c.config()
@@ -155,7 +155,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	return false
 }
 
-// giveUp marks a partition as one that is not compacted any more.
+// giveUp makes a partition uncleanable.
 func (c *Cleaner) giveUp(part Partition, reason error) {
 	c.o.Logger.Error("a log cannot be compacted; it stays as it is until the next start, all else goes on",
 		"partition", part.Name.String(), "dir", part.Log.Dir(), "reason", reason)
@@ -164,7 +164,7 @@ func (c *Cleaner) giveUp(part Partition, reason error) {
 	c.uncleanable[part.Name] = Uncleanable{Name: part.Name, Dir: part.Dir, Reason: reason}
 }
 
-// leftOutOf are the segments of a log that earlier rounds have left out, or that are known to be damaged, and why.
+// leftOutOf returns the segments that earlier rounds left out or that have known damage.
 func (c *Cleaner) leftOutOf(p *plan) reasons {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +179,7 @@ func (c *Cleaner) leftOutOf(p *plan) reasons {
 	return known
 }
 
-// noteLeftOut keeps what a round has left out, for the next one, and tells what is new.
+// noteLeftOut remembers the left-out segments for the next round and logs the new ones.
 func (c *Cleaner) noteLeftOut(part Partition, now reasons) {
 	c.mu.Lock()
 	before := c.leftOut[part.Name]
@@ -195,8 +195,7 @@ func (c *Cleaner) noteLeftOut(part Partition, now reasons) {
 	}
 }
 
-// LeftOut counts the segments that stay as they are though their logs are compacted: they are damaged, or cannot be
-// decoded.
+// LeftOut returns the number of segments that compaction skips because they are damaged or cannot be decoded.
 func (c *Cleaner) LeftOut() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,7 +220,7 @@ func (c *Cleaner) Uncleanable() []Uncleanable {
 	return out
 }
 
-// UncleanableBytes are the dirty bytes of the partitions that are not compacted any more.
+// UncleanableBytes returns the dirty bytes of the uncleanable partitions.
 func (c *Cleaner) UncleanableBytes() int64 {
 	total := int64(0)
 	broken := c.Uncleanable()
@@ -244,10 +243,10 @@ func (c *Cleaner) UncleanableBytes() int64 {
 	return total
 }
 
-// Retain deletes the old segments of the compacted logs that nobody works on, whether they can be compacted or not.
+// Retain applies retention to the compacted logs that are not busy, including uncleanable ones.
 //
-// Kafka: the cleaner does it, so that it does not meet the retention of other logs; it leaves out the logs that it
-// cannot compact, and all of them when log.cleaner.enable is false.
+// As in Kafka, the cleaner does this itself so that it does not collide with the retention of other logs. Kafka,
+// however, skips uncleanable logs, and all compacted logs if log.cleaner.enable is false.
 func (c *Cleaner) Retain(ctx context.Context) {
 	for _, part := range c.compacted() {
 		if ctx.Err() != nil {

@@ -14,24 +14,24 @@ import (
 type Partition struct {
 	Name checkpoint.TopicPartition
 	Log  *commitlog.Log
-	Dir  string // the log directory that it lies in
+	Dir  string // its log directory
 }
 
-// plan is what a round on one log would do.
+// plan describes the work of a round on one log.
 type plan struct {
 	Partition
 	held *commitlog.Held
 	cfg  commitlog.Config
 
-	firstDirty int64 // no round has seen what lies from here on
+	firstDirty int64 // the first offset that no round has seen
 	end        int64 // base of the first segment that the round leaves alone
-	reset      bool  // the checkpoint was of no use; firstDirty is the log start
+	reset      bool // the checkpoint was outside the log, so firstDirty is the log start
 
 	cleanBytes, dirtyBytes int64
-	delayMs                int64 // by how much max.compaction.lag.ms is over; 0: it is not
+	delayMs                int64 // time past max.compaction.lag.ms, or 0
 }
 
-// ratio is the dirty part of what a round would read.
+// ratio returns the dirty fraction of the bytes that a round would read.
 func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanBytes+p.dirtyBytes) }
 
 // wanted reports whether the log is to be compacted now.
@@ -40,8 +40,8 @@ func (p *plan) wanted() bool {
 		(p.delayMs > 0 && p.dirtyBytes > 0 || p.ratio() > p.cfg.MinCleanableDirtyRatio)
 }
 
-// makePlan looks at a log whose line in the checkpoint is checkpointed; known is false when it has none. The caller
-// releases what the plan holds. Errors: commitlog.ErrClosed, those of the disk.
+// makePlan plans a round. known is false if the log has no checkpointed offset. The caller must release the plan. The
+// error is commitlog.ErrClosed or an I/O error.
 func makePlan(part Partition, checkpointed int64, known bool, now time.Time) (*plan, error) {
 	held, err := part.Log.Hold()
 	if err != nil {
@@ -58,7 +58,7 @@ func makePlan(part Partition, checkpointed int64, known bool, now time.Time) (*p
 
 func (p *plan) release() { p.held.Release(len(p.held.Segments)) }
 
-// firstDirty is where the dirty part of a log begins. A checkpoint that lies outside of the log does not count.
+// firstDirty returns where the dirty part begins. It ignores a checkpoint outside the log.
 func firstDirty(h *commitlog.Held, checkpointed int64, known bool) (offset int64, reset bool) {
 	switch {
 	case !known:
@@ -102,10 +102,8 @@ func (p *plan) measure(nowMs int64) error {
 	return err
 }
 
-// sizes is how many bytes the segments have from the one that holds an offset up to the one that begins at or behind
-// another.
-//
-// Kafka: so a segment that is partly clean counts as clean and as dirty.
+// sizes adds up the segments that overlap [first, end). As in Kafka, a partly clean segment therefore counts as both
+// clean and dirty.
 func sizes(segments []*segment.Segment, first, end int64) (int64, error) {
 	total := int64(0)
 	for _, s := range segments[from(segments, first):] {
@@ -121,7 +119,7 @@ func sizes(segments []*segment.Segment, first, end int64) (int64, error) {
 	return total, nil
 }
 
-// firstYoung is the first of the dirty segments that min.compaction.lag.ms protects; nil when none is.
+// firstYoung returns the first dirty segment that min.compaction.lag.ms protects, or nil.
 func (p *plan) firstYoung(dirty []*segment.Segment, nowMs int64) (*segment.Segment, error) {
 	if p.cfg.MinCompactionLagMs <= 0 {
 		return nil, nil
@@ -145,10 +143,10 @@ func (p *plan) firstYoung(dirty []*segment.Segment, nowMs int64) (*segment.Segme
 	return nil, nil
 }
 
-// delay is for how long the oldest dirty segment has been due by max.compaction.lag.ms, told by its first batch.
+// delay returns how far the oldest dirty segment is past max.compaction.lag.ms, judged by its first batch.
 func (p *plan) delay(dirty []*segment.Segment, nowMs int64) (int64, error) {
 	due := nowMs - max(p.cfg.MaxCompactionLagMs, 0)
-	if due < 0 { // it is no time that a record can have
+	if due < 0 { // no record is that old
 		return 0, nil
 	}
 	delay := int64(0)
@@ -164,7 +162,7 @@ func (p *plan) delay(dirty []*segment.Segment, nowMs int64) (int64, error) {
 	return delay, nil
 }
 
-// from is the index of the segment that holds an offset, 0 when it lies before the first one.
+// from returns the index of the segment that holds offset, or 0 if offset precedes all segments.
 func from(segments []*segment.Segment, offset int64) int {
 	n := sort.Search(len(segments), func(i int) bool { return segments[i].BaseOffset() > offset })
 	return max(n-1, 0)

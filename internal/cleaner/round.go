@@ -25,13 +25,13 @@ type round struct {
 	room     int // bytes gathered for one write
 	throttle *throttle
 	stats    Stats
-	out      []byte // what stays of the present batch
-	keys     []slot // of the present batch, on their way into the map
+	out      []byte // the compacted form of the current batch
+	keys     []slot // of the current batch, not yet in the map
 	leftOut  reasons
-	older    *offsetMap // for the keys in what is left out
+	older    *offsetMap // the keys in left-out segments
 }
 
-// Stats tell what a round did.
+// Stats summarizes a round.
 type Stats struct {
 	MapBytes, MapRecords          int64 // read for the map
 	BytesRead, BytesWritten       int64 // by the rewriting
@@ -43,16 +43,14 @@ type Stats struct {
 	SegmentsBefore, SegmentsAfter int64
 }
 
-// errStopped ends a round that is not wanted any more.
+// errStopped ends a canceled round.
 var errStopped = errors.New("compaction was stopped")
 
-// errNoRoom is a map that takes no key.
+// errNoRoom means that the map cannot hold a single key.
 var errNoRoom = errors.New("the map of keys has no room: log.cleaner.dedupe.buffer.size is too small for the threads")
 
-// run does the round and returns the first offset that is dirty after it.
-//
-// Errors: errStopped; commitlog.ErrClosed and ErrChanged; those of the disk, as commitlog.Log.ReplaceFailed has them;
-// others tell what of the log cannot be compacted.
+// run compacts the log and returns the new first dirty offset. The error is errStopped, commitlog.ErrClosed,
+// commitlog.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
 func (r *round) run(now func() time.Time) (int64, error) {
 	began := now()
 	r.nowMs = began.UnixMilli()
@@ -72,7 +70,7 @@ func (r *round) run(now func() time.Time) (int64, error) {
 	return end, nil
 }
 
-// classify tells an error of the disk to the log, unless that has it already.
+// classify reports an I/O error to the log, unless it came from the log.
 func (r *round) classify(err error) error {
 	known := errors.Is(err, commitlog.ErrFailed) || errors.Is(err, commitlog.ErrClosed)
 	if !known && isDisk(err) {
@@ -81,7 +79,7 @@ func (r *round) classify(err error) error {
 	return err
 }
 
-// isDisk reports whether the disk is to blame for an error, not what is on it.
+// isDisk reports whether err is an I/O error rather than bad content.
 func isDisk(err error) bool { return errors.As(err, new(*fs.PathError)) }
 
 // fillMap reads the dirty part into the map, until that is full.
@@ -117,8 +115,8 @@ func (r *round) fillMap() error {
 	return nil
 }
 
-// mapSegment reads one segment into the map; full says that not all of it found room there. What is wrong with the
-// segment is a *badSegment, and the source is behind the last batch that was read.
+// mapSegment adds one segment to the map, until the map is full. If it returns a *badSegment, r.src.next is the offset
+// after the last batch read.
 func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) (full bool, err error) {
 	r.src.next = s.BaseOffset()
 	pos := int64(0)
@@ -158,8 +156,8 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 	return false, blame(s, r.src.failure())
 }
 
-// mapBatch takes note of the keys of a batch, when it turned out that all of it can be decoded: else it may be of no
-// use to readers, and the older records of its keys are.
+// mapBatch adds the keys of a batch only after decoding it. If readers cannot decode the batch, they still need the
+// older records of its keys.
 func (r *round) mapBatch(
 	h record.Header, entry []byte, it *record.Iterator, txns *transactions,
 ) (full bool, err error) {
@@ -192,7 +190,7 @@ func (r *round) mapBatch(
 // maxKeys bounds the keys that are held back until their batch is decoded.
 const maxKeys = 1 << 16
 
-// mapKeys is false when the map is full.
+// mapKeys moves the held-back keys into the map. It returns false if the map is full.
 func (r *round) mapKeys() bool {
 	for _, one := range r.keys {
 		if !r.offsets.add(one) {
@@ -211,7 +209,7 @@ func (r *round) pace(bytes int) error {
 	return r.throttle.wait(r.ctx, bytes)
 }
 
-// rewrite makes the segments below end anew, group by group.
+// rewrite compacts the segments below end, group by group.
 func (r *round) rewrite(end int64) error {
 	p := r.plan
 	legacy, err := r.oldDeleteHorizon()
@@ -235,8 +233,7 @@ func (r *round) rewrite(end int64) error {
 	return nil
 }
 
-// rewriteFrom makes the next segments anew that go together, of those in [i, n), or passes one by that is left out. It
-// returns where to go on.
+// rewriteFrom compacts the next group in [i, n) or skips a left-out segment. It returns the index to continue with.
 func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
 	p := r.plan
 	if r.isLeftOut(p.held.Segments[i]) {
@@ -262,8 +259,8 @@ func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
 	return i + size, err
 }
 
-// oldDeleteHorizon is the time at which tombstones of magic 0 and 1 go: a segment that was last changed later keeps
-// them. It is delete.retention.ms before the end of what was clean before this round.
+// oldDeleteHorizon returns the horizon for tombstones of magic 0 and 1: a segment modified after it keeps them. It is
+// delete.retention.ms before the modification time of the last clean segment.
 func (r *round) oldDeleteHorizon() (int64, error) {
 	p := r.plan
 	if p.held.Segments[0].BaseOffset() >= p.firstDirty {
@@ -274,7 +271,7 @@ func (r *round) oldDeleteHorizon() (int64, error) {
 	return modified.UnixMilli() - p.cfg.DeleteRetentionMs, err
 }
 
-// rewriteGroup makes the segments [i, j) anew as one.
+// rewriteGroup compacts the segments [i, j) into one.
 func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	group := r.plan.held.Segments[i:j]
 	out := &output{log: r.plan.Log, room: r.room}

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// blocked is a sleep that lasts until the context ends; it tells of each.
+// blocked returns a Sleep that reports each call and lasts until the context ends.
 func blocked(asleep chan<- time.Duration) func(context.Context, time.Duration) error {
 	return func(ctx context.Context, d time.Duration) error {
 		asleep <- d

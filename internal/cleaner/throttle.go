@@ -7,27 +7,26 @@ import (
 	"time"
 )
 
-// throttle holds back all threads together so that they read and write at most a number of bytes per second.
+// throttle limits the bytes per second that all threads together read and write.
 type throttle struct {
 	now   func() time.Time
 	sleep func(ctx context.Context, d time.Duration) error
 
 	mu   sync.Mutex
 	rate float64   // bytes per second
-	due  time.Time // when what was let through is paid for
+	due  time.Time // when the rate catches up with the bytes taken so far
 }
 
 // throttleSlack is how far the bytes may run ahead of the rate before a thread has to wait.
 const throttleSlack = 50 * time.Millisecond
 
-// setRate changes the rate, also for those who wait.
 func (t *throttle) setRate(bytesPerSecond float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.rate = bytesPerSecond
 }
 
-// wait lets n bytes through, when their time has come. The error is errStopped.
+// wait blocks until the rate allows n more bytes. The only error is errStopped.
 func (t *throttle) wait(ctx context.Context, n int) error {
 	d := t.take(n)
 	if d <= throttleSlack {

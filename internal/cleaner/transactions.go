@@ -7,20 +7,20 @@ import (
 	"tidemark/record"
 )
 
-// transactions follows the transactions of a log while its batches go by, and tells what of them may go.
+// transactions tracks transactions during a scan, to decide which batches and markers can be removed.
 type transactions struct {
 	ahead     abortedHeap // aborted transactions that have not begun yet
 	aborted   map[int64]*abortedTxn
 	committed map[int64]bool // producers whose open transaction has data here, not aborted
-	// keep is told of an aborted transaction of which data was met before its marker: a reader must know of it as long as
-	// the data is there. nil: nobody is.
+	// keep, if set, receives each aborted transaction whose data preceded its marker in this scan. Readers need its
+	// index entry for as long as that data exists.
 	keep func(index.AbortedTxn) error
 }
 
 // abortedTxn is an aborted transaction that has begun.
 type abortedTxn struct {
 	index.AbortedTxn
-	seen bool // a batch of it was met
+	seen bool // the scan has seen one of its batches
 }
 
 func newTransactions() *transactions {
@@ -34,8 +34,8 @@ func (t *transactions) add(txns []index.AbortedTxn) {
 	}
 }
 
-// begin moves on to an offset. Of several transactions of one producer the first one counts until its marker, or until
-// the offset of it: damage may have taken the marker itself.
+// begin starts the aborted transactions up to offset. A producer's earlier transaction stays current until its marker,
+// or until the marker's offset, because damage may have destroyed the marker.
 func (t *transactions) begin(offset int64) {
 	for len(t.ahead) > 0 && t.ahead[0].FirstOffset <= offset {
 		one := heap.Pop(&t.ahead).(index.AbortedTxn)
@@ -45,7 +45,7 @@ func (t *transactions) begin(offset int64) {
 	}
 }
 
-// data takes in a batch that is no control batch, and reports whether it was aborted.
+// data records a data batch and reports whether it was aborted.
 func (t *transactions) data(h record.Header) bool {
 	t.begin(h.LastOffset)
 	if !h.IsTransactional() {
@@ -59,8 +59,8 @@ func (t *transactions) data(h record.Header) bool {
 	return false
 }
 
-// control takes in a control batch, and reports whether no data of its transaction was met: then it is of no use any
-// more. Control records that end no transaction stay.
+// control records a control batch. A marker is useless if no data of its transaction is left. Other control records
+// always stay.
 func (t *transactions) control(h record.Header, entry []byte, it *record.Iterator) (useless bool, err error) {
 	t.begin(h.LastOffset)
 	if err := it.Reset(entry, record.IterOptions{}); err != nil {
@@ -68,7 +68,7 @@ func (t *transactions) control(h record.Header, entry []byte, it *record.Iterato
 	}
 	defer it.Close()
 	if !it.Next() {
-		return true, it.Err() // it was emptied before
+		return true, it.Err() // an earlier round removed the record
 	}
 	kind, err := record.ParseControlKey(it.Record().Key)
 	if err != nil {
@@ -101,10 +101,10 @@ func (h abortedHeap) Len() int           { return len(h) }
 func (h abortedHeap) Less(i, j int) bool { return h[i].FirstOffset < h[j].FirstOffset }
 func (h abortedHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 
-// Push is of heap.Interface.
+// Push implements heap.Interface.
 func (h *abortedHeap) Push(x any) { *h = append(*h, x.(index.AbortedTxn)) }
 
-// Pop is of heap.Interface.
+// Pop implements heap.Interface.
 func (h *abortedHeap) Pop() any {
 	last := len(*h) - 1
 	x := (*h)[last]

@@ -12,10 +12,9 @@ import (
 	"tidemark/vfs"
 )
 
-// aborted collects the aborted transactions for a read that starts at offset and ends at the position pos of
-// segment i.
+// abortedForRead returns the aborted transactions for a read that starts at offset and ends at pos in segment i.
 //
-// Kafka: the upper bound is taken from the offset index, so the list may hold transactions behind the data returned.
+// As in Kafka, the upper bound comes from the offset index, so the list may include transactions after the data.
 func (r *Reader) abortedForRead(v *view, i int, offset, pos int64) ([]index.AbortedTxn, error) {
 	upper, ok, err := v.segments[i].UpperBound(pos)
 	if err != nil {
@@ -30,13 +29,13 @@ func (r *Reader) abortedForRead(v *view, i int, offset, pos int64) ([]index.Abor
 	return r.collectAborted(v.segments[i:], offset, upper)
 }
 
-// collectAborted lists the aborted transactions that touch [from, to) and end in one of these segments, the first of
-// which holds from.
+// collectAborted returns the aborted transactions that overlap [from, to) and end in one of the segments. The first
+// segment must contain from.
 func (r *Reader) collectAborted(segments []*segment.Segment, from, to int64) ([]index.AbortedTxn, error) {
 	out := []index.AbortedTxn{}
 	for n, s := range segments {
 		if n > 0 && s.BaseOffset() >= to && !s.TxnsReady() && r.oldestOpenTxn(s) >= to {
-			break // no transaction of the data is open here, so that its end need not be looked for
+			break // every transaction in the range has ended, so the indexes of this segment need no check
 		}
 		txns, done, err := s.CollectAborted(from, to)
 		if err != nil {
@@ -50,8 +49,9 @@ func (r *Reader) collectAborted(segments []*segment.Segment, from, to int64) ([]
 	return out, nil
 }
 
-// openedBefore is the first offset of the oldest transaction that was open at the start of a segment, told by the
-// producer snapshot there: math.MaxInt64 when there was none, -1 when that is not known.
+// oldestOpenTxn returns the first offset of the oldest transaction that was open at the start of s: math.MaxInt64 if
+// none was, or -1 if that is unknown. The first call for a segment reads its producer snapshot, which spares a fetch
+// the check of every later transaction index.
 func (r *Reader) oldestOpenTxn(s *segment.Segment) int64 {
 	if first, known := s.OpenTxn(); known {
 		return first
@@ -76,8 +76,8 @@ func (r *Reader) oldestOpenTxn(s *segment.Segment) int64 {
 	return first
 }
 
-// abortedIn replays the batches of a segment, which each goes through, and returns the aborted transactions that end
-// there. Nothing on disk is changed.
+// abortedIn replays the batches of s and returns the aborted transactions that end in it. A segment calls it to rebuild
+// its transaction index. The replay runs on an overlay, so the snapshots on disk stay as they are.
 func (r *Reader) abortedIn(s *segment.Segment, each func(segment.Each) error) ([]index.AbortedTxn, error) {
 	found, err := r.list()
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"tidemark/record"
 )
 
-// Origin says who appends: it decides which checks a batch must pass.
+// Origin identifies the source of a batch, which determines the checks it must pass.
 type Origin uint8
 
 // The origins of a batch.
 const (
 	OriginClient      Origin = iota // a produce request: every check
-	OriginCoordinator               // a group or transaction coordinator, markers among them
-	OriginRaft                      // the leader of the metadata log: the epoch in the batch must be the caller's
+	OriginCoordinator // a group or transaction coordinator; may write markers
+	OriginRaft // the leader of the metadata log; the batch must carry its epoch
 )
 
 // AppendOptions describe one append on the leader.
@@ -25,27 +25,26 @@ type AppendOptions struct {
 	// VerifiedTransaction says that the transaction coordinator confirmed this partition as part of the
 	// producer's open transaction.
 	VerifiedTransaction bool
-	// TransactionVersion is the version of the transaction that a marker ends; from 2 on its epoch must be above
-	// the producer's last (KIP-890). The log does not tell it.
+	// TransactionVersion is the version of the transaction that a marker ends; the marker itself does not store it.
+	// From version 2 on, the marker's epoch must be higher than the producer's last epoch (KIP-890).
 	TransactionVersion int16
 }
 
-// AppendInfo tells what became of appended batches. On an error every offset in it is -1 except LogStartOffset.
+// AppendInfo is the result of an append. After an error, every offset except LogStartOffset is -1.
 type AppendInfo struct {
 	BaseOffset     int64
 	LastOffset     int64
-	LogAppendTime  int64 // ms; -1 on CreateTime topics, except for duplicates: the stored batch's largest timestamp
+	LogAppendTime  int64 // ms; -1 on CreateTime topics; for a duplicate, the stored batch's largest timestamp
 	LogStartOffset int64
-	MaxTimestamp   int64 // ms, the largest timestamp stored; -1: none
-	LeaderEpoch    int32 // of the last batch; -1: none
+	MaxTimestamp   int64 // ms; the largest timestamp stored, or -1
+	LeaderEpoch    int32 // of the last batch, or -1
 	SizeBytes      int   // appended to the log; 0 for a duplicate
-	// Duplicate says that the batch had been appended before; the offsets are those of the stored batch.
+	// Duplicate means that the log already holds the batch. The offsets then refer to the stored batch.
 	Duplicate bool
 	// RecordErrors are the records for which the batch was refused, in order.
 	RecordErrors []RecordError
 }
 
-// noInfo is the result of an append that failed.
 func (l *Log) failedInfo() AppendInfo {
 	return AppendInfo{
 		BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, MaxTimestamp: -1, LeaderEpoch: -1,
@@ -53,13 +52,12 @@ func (l *Log) failedInfo() AppendInfo {
 	}
 }
 
-// AppendAsLeader checks one magic-2 batch, gives it offsets and appends it. The bytes of batch are rewritten: base
-// offset, leader epoch and, where the topic asks for it, timestamp; they are not kept.
+// AppendAsLeader validates one magic-2 batch, assigns its offsets and appends it. It overwrites the base offset, the
+// leader epoch and, if the topic requires it, the timestamp in batch. It keeps no reference to batch.
 //
-// A batch that its producer sent before is not appended again: the result tells of the first time. A refused batch
-// is an *AppendError, or a *producerstate error for its sequence number, epoch or transaction; nothing was appended
-// then, though a segment may have been rolled. After an error of the disk, see [ErrFailed]. It blocks while another
-// append is under way.
+// If the producer has sent the batch before, the result describes the stored batch. A refusal is an *AppendError, or a
+// producerstate error about the sequence number, epoch or transaction. Nothing is appended then, although a segment may
+// have been rolled. For I/O errors, see [ErrFailed]. Concurrent appends wait for each other.
 func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) {
 	cfg := l.cfg.Load()
 	c := checker{cfg: cfg, name: l.name, opts: o, nowMs: l.now(),
@@ -81,7 +79,7 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 	return l.appendChecked(good, o, cfg)
 }
 
-// appendChecked gives a batch what depends on the log, and stores it.
+// appendChecked sets the offsets, leader epoch and timestamp of a valid batch and stores it. The caller holds mu.
 func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo, error) {
 	info := l.failedInfo()
 	b := g.batch
@@ -119,9 +117,8 @@ func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo
 	return info, nil
 }
 
-// duplicate is the answer for a batch that was appended before.
-//
-// Kafka: the append time is the stored batch's largest timestamp, on CreateTime topics too.
+// duplicate returns the result for a batch that the log already holds. As in Kafka, the append time is the largest
+// timestamp of the stored batch, even on CreateTime topics.
 func (l *Log) duplicate(stored producerstate.StoredBatch, info AppendInfo) AppendInfo {
 	info.Duplicate = true
 	info.BaseOffset, info.LastOffset = stored.BaseOffset(), stored.LastOffset
@@ -130,20 +127,20 @@ func (l *Log) duplicate(stored producerstate.StoredBatch, info AppendInfo) Appen
 	return info
 }
 
-// write is one append of whole batches that have their offsets.
+// write is one append of whole batches whose offsets are assigned.
 type write struct {
 	bytes      []byte
 	first      record.Header
 	lastOffset int64
-	maxTs      int64 // the largest of the batches
-	lastEpoch  int32 // leader epoch of the last batch; a follower's only
+	maxTs      int64 // over all batches
+	lastEpoch  int32 // leader epoch of the last batch; set only on a follower
 	nowMs      int64
 	segment    *segment.Segment
 	pos        int64
 }
 
-// before does what comes before the producers' turn: the leader epoch is noted, the batches have a segment to go to. A
-// batch that is refused after it has left these traces, as in Kafka.
+// prepareWrite records the leader epoch and rolls the segment if needed. As in Kafka, both stay in effect even if the
+// producer checks then refuse the batch.
 func (l *Log) prepareWrite(w *write, cfg *Config) error {
 	if err := l.noteEpochs(w); err != nil {
 		return l.failUnlessFull("append to "+l.name, err)
@@ -160,8 +157,8 @@ func (l *Log) prepareWrite(w *write, cfg *Config) error {
 	return nil
 }
 
-// store writes the batches and makes them visible. The log end offset moves before the transaction index is written,
-// so that an error there cannot make offsets be given twice.
+// store writes the batches and makes them visible. The log end offset moves before the transaction index is written, so
+// that an error in that step cannot cause offsets to be assigned twice.
 func (l *Log) store(w *write, update *producerstate.Update) error {
 	what := "append to " + l.name
 	savepoint, err := w.segment.Savepoint()
@@ -197,7 +194,7 @@ func (l *Log) store(w *write, update *producerstate.Update) error {
 	return nil
 }
 
-// index enters every batch of a write into the indexes.
+// index adds every batch of a write to the indexes.
 func (l *Log) index(w *write, pos int64) error {
 	for rest := w.bytes; len(rest) > 0; {
 		h, _, more, err := record.NextEntry(rest)

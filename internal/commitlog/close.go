@@ -2,12 +2,11 @@ package commitlog
 
 import "fmt"
 
-// Close ends the indexes, writes a producer snapshot at the log end offset and makes everything durable: what a clean
-// stop leaves. When it returns an error, the log directory must not be marked as closed in good order.
+// Close finishes the indexes, writes a producer snapshot at the log end offset and makes everything durable. If it
+// fails, the caller must not write the clean marker.
 func (l *Log) Close() error { return l.close(true) }
 
-// CloseUnsynced is Close for a caller that makes everything durable itself, by a sync of the whole file system, before
-// it marks the log directory.
+// CloseUnsynced is Close for a caller that syncs the whole file system before it writes the clean marker.
 func (l *Log) CloseUnsynced() error { return l.close(false) }
 
 func (l *Log) close(durable bool) error {
@@ -19,7 +18,7 @@ func (l *Log) close(durable bool) error {
 	err := l.writable()
 	if err == nil {
 		if err = l.finish(durable); IsFull(err) {
-			err = fmt.Errorf("close log %s: %w", l.name, err) // the next opening recovers it
+			err = fmt.Errorf("close log %s: %w", l.name, err) // the next Open recovers the log
 		} else if err != nil {
 			err = l.fail("close log "+l.name, err)
 		}
@@ -56,7 +55,7 @@ func (l *Log) finish(durable bool) error {
 	return l.o.FS.SyncDir(l.Dir())
 }
 
-// Abandon closes the log without leaving it in good order, as a crash would: the next opening must recover it.
+// Abandon closes the log as a crash would, without writing anything. The next Open must recover it.
 func (l *Log) Abandon() error {
 	l.lockAll()
 	defer l.unlockAll()
@@ -66,7 +65,7 @@ func (l *Log) Abandon() error {
 	return nil
 }
 
-// releaseAll drops the references of the view; files close when the last reader is done.
+// releaseAll drops the log's references on its segments. Their files close when the last reader is done.
 func (l *Log) releaseAll() {
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil

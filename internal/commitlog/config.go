@@ -15,7 +15,7 @@ const (
 	CleanupCompact
 )
 
-// Delete reports whether old segments go by time and size.
+// Delete reports whether old segments are deleted by time and size.
 func (p CleanupPolicy) Delete() bool { return p&CleanupDelete != 0 }
 
 // Compact reports whether only the last record of each key is kept.
@@ -34,8 +34,7 @@ const (
 	CompressionZstd         CompressionType = CompressionType(record.Zstd)
 )
 
-// Config holds the topic configs that a log obeys, resolved: topic override, broker default or built-in default.
-// The field names are Kafka's keys in camel case. Times are milliseconds, sizes bytes, as the keys say.
+// Config holds the effective topic configs of a log. The fields have the names and units of Kafka's keys.
 type Config struct {
 	CleanupPolicy          CleanupPolicy
 	CompressionGzipLevel   int // -1 or 1…9
@@ -63,7 +62,7 @@ type Config struct {
 	SegmentJitterMs        int64
 	SegmentMs              int64
 
-	// A record whose timestamp lies more than this before or after the clock is refused (CreateTime topics).
+	// On CreateTime topics, a record is refused if its timestamp is further than this from the current time.
 	MessageTimestampAfterMaxMs  int64
 	MessageTimestampBeforeMaxMs int64
 
@@ -100,7 +99,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// maxSegmentMs is the age in record time at which a segment is rolled.
+// maxSegmentMs returns the age, in record time, at which a segment is rolled.
 func (c *Config) maxSegmentMs() int64 {
 	if c.CleanupPolicy.Compact() {
 		return min(c.SegmentMs, c.MaxCompactionLagMs)
@@ -108,7 +107,7 @@ func (c *Config) maxSegmentMs() int64 {
 	return c.SegmentMs
 }
 
-// targetCodec is the codec in which a batch that came in source is stored.
+// targetCodec returns the codec for storing a batch that arrived in the codec source.
 func (c *Config) targetCodec(source record.Codec) record.Codec {
 	if c.CompressionType == CompressionProducer {
 		return source
@@ -116,7 +115,7 @@ func (c *Config) targetCodec(source record.Codec) record.Codec {
 	return record.Codec(c.CompressionType)
 }
 
-// compressionLevel is the level to use when the broker itself compresses with a codec; 0 where it has none.
+// compressionLevel returns the level for recompressing with codec, or 0 if the codec has no levels.
 func (c *Config) compressionLevel(codec record.Codec) int {
 	switch codec {
 	case record.Gzip:

@@ -53,8 +53,8 @@ func TestProducerSettingsChange(t *testing.T) {
 	must(t, w.log.Abandon())
 }
 
-// TestProducerSettingsChangeBesideReads is for the race detector: a fetch that builds a transaction index anew replays
-// the state of producers, under the settings in force.
+// TestProducerSettingsChangeBesideReads is for the race detector: a fetch that rebuilds a transaction index replays the
+// producer state and reads the current settings.
 func TestProducerSettingsChangeBesideReads(t *testing.T) {
 	w := newWorld(smallConfig())
 	must(t, w.open())

@@ -8,12 +8,11 @@ import (
 	"tidemark/vfs"
 )
 
-// crowdedBytes is how much of a segment is copied at most where a reader need not get anything.
+// maxCopyBytes limits copyOut, unless the reader needs a first batch that is larger.
 const maxCopyBytes = 16 << 10
 
-// copyOut reads the bytes of a slice into memory, so that it keeps no file open while a client takes its time. It is
-// for times at which many files are in use: readers who hold them all could wait for each other. To bound the memory it
-// gives less than was asked for: the first batch if there must be one, else no more than crowdedBytes.
+// copyOut reads a slice into memory, so that a slow client keeps no file open. It is used when descriptors are scarce,
+// because readers that pin all of them could wait for each other. To limit memory, it may return less than size.
 func (r *Reader) copyOut(out *Slice, s *segment.Segment, first segment.Location, size int64, minOneBatch bool) error {
 	if limit := int64(maxCopyBytes); size > limit {
 		if size = limit; first.SizeBytes > limit {
@@ -38,7 +37,7 @@ func (r *Reader) copyOut(out *Slice, s *segment.Segment, first segment.Location,
 	return nil
 }
 
-// copied is a range of a file in memory, with the positions of the file. It can only be read.
+// memoryRange is a read-only copy of a part of a file, addressed by the positions in that file.
 type memoryRange struct {
 	content *bytes.Reader
 	from    int64

@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/segment"
 )
 
-// dropZeros cuts what lies behind the good batches of a segment if it is nothing but zeros: the rest of a preallocated
-// file, or what a crash left of a longer one.
+// dropZeros removes the bytes after the last good batch if they are all zero. Preallocation and crashes leave such
+// tails, and they hold nothing worth keeping.
 func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, err error) {
 	if r.CutBytes == 0 {
 		return false, nil
@@ -23,7 +23,7 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, er
 	return true, s.Cut(r.SizeBytes)
 }
 
-// cut shortens a segment to its good batches, after the bytes behind them were copied to a file of their own.
+// cut moves the bytes after the last good batch of a segment to a cut-* file.
 func (l *Log) cut(s *segment.Segment, r segment.Recovered) error {
 	if zeros, err := l.dropZeros(s, r); zeros || err != nil {
 		return err
@@ -39,7 +39,7 @@ func (l *Log) cut(s *segment.Segment, r segment.Recovered) error {
 	return s.Cut(r.SizeBytes)
 }
 
-// asideName is a free name for the log of a segment that is taken out.
+// asideName returns an unused cut-* name for a whole segment.
 func (l *Log) asideName(base int64) (string, error) {
 	plain := segment.CutName(base, 0)
 	name := plain
@@ -55,8 +55,8 @@ func (l *Log) asideName(base int64) (string, error) {
 	}
 }
 
-// setAsideFrom takes the segments from i on out of the log: their logs get the names of cut files, and their indexes
-// and snapshots are removed. One that holds nothing, or nothing but the zeros of a preallocated file, is removed whole.
+// setAsideFrom takes the segments from i on out of the log. It renames their .log files to cut-* and removes their
+// indexes and snapshots. A .log file that is empty or all zeros is removed too.
 func (l *Log) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segment, error) {
 	for _, s := range segments[i:] {
 		if err := l.setAside(s); err != nil {

@@ -2,9 +2,9 @@ package commitlog
 
 import "sync/atomic"
 
-// Kafka's recovery begins with the segment that holds the recovery point, and deletes all from the first bad batch on.
-// So damage that is known must lie in a segment below that one, on the disk too: appends go on in a new segment, and
-// what lies before it is made durable, so that the recovery point can move there.
+// Kafka's recovery starts at the segment that holds the recovery point and deletes everything from the first bad batch
+// on. To keep the directory safe for Kafka, the log isolates known damage: it rolls a damaged active segment, flushes
+// the older segments and has the new recovery point checkpointed.
 
 // damageState records how far the known damage has been isolated. It needs no lock.
 type damageState struct {
@@ -12,7 +12,7 @@ type damageState struct {
 	savedRecoveryPoint atomic.Int64 // the last recovery point known to be in the checkpoint file
 }
 
-// pastDamage does so for what an opening has found. After a clean stop all is durable already.
+// isolateDamageAtOpen moves the recovery point past damage that Open found. After a clean stop it is there already.
 func (l *Log) isolateDamageAtOpen() error {
 	l.damage.noticed.Store(l.env.Damages())
 	l.damage.savedRecoveryPoint.Store(l.o.RecoveryPoint)
@@ -22,7 +22,7 @@ func (l *Log) isolateDamageAtOpen() error {
 	return l.Flush()
 }
 
-// damagedFrom reports whether damage is known in the segment that holds an offset, or behind it.
+// damagedFrom reports whether the segment that holds offset, or a later segment, has known damage.
 func (l *Log) damagedFrom(offset int64) bool {
 	v := l.view.Load()
 	for _, s := range v.segments[max(v.floor(offset), 0):] {
@@ -33,7 +33,7 @@ func (l *Log) damagedFrom(offset int64) bool {
 	return false
 }
 
-// notice has the background leave damage behind that a reader has come upon. The caller holds no lock.
+// noticeDamage schedules isolateDamage if a reader has found new damage. The caller holds no lock.
 func (l *Log) noticeDamage() {
 	seen := l.env.Damages()
 	if l.damage.noticed.Load() == seen || l.damage.noticed.Swap(seen) == seen || l.o.Gapless {
@@ -42,8 +42,6 @@ func (l *Log) noticeDamage() {
 	l.background([]func(){l.isolateDamage})
 }
 
-// leaveDamage starts a new segment when the active one is damaged, makes the others durable, and has the recovery point
-// written down.
 func (l *Log) isolateDamage() {
 	if !l.damagedFrom(l.damage.savedRecoveryPoint.Load()) {
 		return
@@ -62,7 +60,7 @@ func (l *Log) isolateDamage() {
 	l.damage.savedRecoveryPoint.Store(l.RecoveryPoint())
 }
 
-// leaveActive rolls the active segment if it is damaged, and returns the base of the one that is active then.
+// rollIfDamaged returns the base offset of the segment that is active afterwards.
 func (l *Log) rollIfDamaged() (int64, error) {
 	l.mu.Lock()
 	defer l.unlock()
@@ -76,7 +74,6 @@ func (l *Log) rollIfDamaged() (int64, error) {
 	return l.view.Load().active().BaseOffset(), nil
 }
 
-// rollDamaged rolls the active segment if it is damaged. The caller holds mu.
 func (l *Log) rollIfDamagedLocked() error {
 	v := l.view.Load()
 	if l.o.Gapless || v.endPos == 0 || !v.active().Damaged() {

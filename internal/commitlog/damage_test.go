@@ -41,7 +41,7 @@ func kafkaLeaves(w *world, point int64) (kept []int64, err error) {
 			case recovers:
 				return kept, nil
 			default:
-				rest = rest[1:] // what stays as it is has its good batches behind damage, too
+				rest = rest[1:] // an unchanged segment also keeps the good batches after its damage
 			}
 		}
 	}
@@ -157,8 +157,8 @@ func (w *world) checkAfter(t *testing.T, bad []int64) {
 	}
 }
 
-// TestDamageFoundWhileRunning has a reader come upon damage in the segment that is appended to. The records behind it,
-// and those to come, must survive Kafka's recovery at once.
+// In TestDamageFoundWhileRunning, a reader finds damage in the active segment. From then on, the records after the
+// damage and all new records must survive Kafka's recovery.
 func TestDamageFoundWhileRunning(t *testing.T) {
 	finders := map[string]func(l *Log) error{
 		"read": func(l *Log) error {
@@ -177,7 +177,7 @@ func TestDamageFoundWhileRunning(t *testing.T) {
 					appendOne(t, w, "v")
 				}
 				must(t, w.close())
-				spoilBatch(t, w, 0, 2, 10) // its length: headers alone tell
+				spoilBatch(t, w, 0, 2, 10) // its length, so that a scan of the headers notices
 				w.point = point
 				must(t, w.open())
 				appendOne(t, w, "behind")
@@ -266,7 +266,7 @@ func TestCleanEndStays(t *testing.T) {
 	}
 }
 
-// leaveOnly takes away what tells where a log ended, but for one witness.
+// leaveOnly removes every record of where the log ended, except one.
 func (w *world) leaveOnly(t *testing.T, tells string) {
 	t.Helper()
 	if tells == "all" {

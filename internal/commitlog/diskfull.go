@@ -7,24 +7,22 @@ import (
 	"tidemark/vfs"
 )
 
-// ErrDiskFull is wrapped by the error of a change for which the disk had no room. Nothing was changed; the log goes on,
-// and the same change succeeds when there is room again. It wraps [ErrFailed], for it has the same Kafka error code
-// (KAFKA_STORAGE_ERROR).
+// ErrDiskFull is wrapped by the error of a change that ran out of disk space. The log is unchanged and stays usable, so
+// the caller can retry later. It wraps [ErrFailed] because both map to KAFKA_STORAGE_ERROR.
 var ErrDiskFull = fmt.Errorf("%w: the disk is full", ErrFailed)
 
-// noDescriptor is [ErrDiskFull] for a change that lacked a file descriptor: what callers do about the two is the same.
+// noDescriptor reports a lack of file descriptors. It wraps [ErrDiskFull] because callers handle both alike.
 type noDescriptor struct{}
 
 func (noDescriptor) Error() string { return ErrFailed.Error() + ": too many files are open" }
 func (noDescriptor) Unwrap() error { return ErrDiskFull }
 
-// IsFull reports whether an error says that the disk has no room, or that no file could be opened because too many are:
-// nothing is wrong with the disk.
+// IsFull reports whether err means a lack of disk space or of file descriptors, rather than a broken disk.
 func IsFull(err error) bool {
 	return vfs.IsFull(err) || vfs.NoDescriptor(err)
 }
 
-// failUnlessFull is fail, but a full disk is no failure. What was done until then must have been undone.
+// failUnlessFull is like fail, but leaves the log usable if [IsFull] holds. The caller must have undone its change.
 func (l *Log) failUnlessFull(what string, err error) error {
 	if !IsFull(err) {
 		return l.fail(what, err)
@@ -40,14 +38,14 @@ func (l *Log) failUnlessFull(what string, err error) error {
 	return fmt.Errorf("%s: %w: %w", what, ErrDiskFull, err)
 }
 
-// roomAgain notes a change that succeeded.
 func (l *Log) clearDiskFull() {
 	if l.full.Load() && l.full.CompareAndSwap(true, false) {
 		l.o.Logger.Info("the disk has room again")
 	}
 }
 
-// undo takes back what a failed append wrote, and tells how the append failed. An error while it does is final.
+// undo handles a failed write. If the disk was full, it returns the segment to the savepoint. Any other cause, or an
+// error during the undo, fails the log.
 func (l *Log) undo(w *write, savepoint segment.Savepoint, what string, cause error) error {
 	if !IsFull(cause) {
 		return l.fail(what, cause)

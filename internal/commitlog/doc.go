@@ -1,29 +1,36 @@
-// Package commitlog is the log of one partition: batches in segments, found by
-// offset and by time.
+// Package commitlog implements the log of one partition: batches in segments, found by offset and by time. A [Reader]
+// reads a log; a [Log] embeds a Reader and adds the writer.
 //
-// Files owned, in the partition's folder: the segments (package segment), the
-// producer snapshots (producerstate), leader-epoch-checkpoint and
-// partition.metadata (checkpoint), cut-* (bytes that recovery cut from a log;
-// Kafka ignores them, nothing removes them) and tidemark.seals (see [SealsFile]).
+// # Files
 //
-// Append, on the leader: check the batch without a lock, then, under the one
-// lock of the log: offsets, leader epoch, roll, producer state, one write, index
-// entries, transaction index. Followers store batches as they come.
+// The package owns these files in the partition's folder: the segments (package segment), the producer snapshots
+// (producerstate), leader-epoch-checkpoint and partition.metadata (checkpoint), [SealsFile], and cut-* files. A cut-*
+// file keeps bytes that recovery cut from the log; Kafka ignores it and nothing removes it.
 //
-// Read: a reader takes the current view, an immutable list of segments with the
-// end of the log, and never waits for an append. A [Slice] holds a reference on
-// its segment, so its bytes stay while segments are rolled, truncated or deleted.
+// # Appends
 //
-// Concurrency: all methods of [Log] may be called at any time by any goroutine.
-// Locks, in the order in which they are taken: Log.flushMu, Log.dropMu, Log.mu, maxima.mu,
-// then those of the packages below. Options.Background and Options.After are
-// called without a lock; Clock, Rand and Failed may be called with one.
+// The leader validates a batch without a lock (validate.go). Under Log.mu it then assigns offsets, records the leader
+// epoch, rolls if needed, checks the producer, writes once and updates the indexes (append.go). A follower stores
+// batches unchanged.
 //
-// Durability: an append reaches the page cache. Flush, Close, the background
-// flush of rolled segments and flush.messages make it durable; what is below
-// [Log.RecoveryPoint] survives a power loss. After the first error of the disk
-// while something is changed, the log refuses every change ([ErrFailed]). A full
-// disk is no such error: the change is undone ([ErrDiskFull]).
+// # Reads and look-ups
 //
-// Source: Kafka 4.3.1 UnifiedLog, LocalLog, LogLoader, LogValidator.
+// A reader loads the current view, an immutable list of segments with the end of the log, and so never waits for an
+// append (view.go). A [Slice] holds a reference on its segment, so its bytes stay valid while segments are rolled,
+// truncated or deleted. A look-up by time picks a segment by binary search and lets that segment search its indexes
+// (lookup.go).
+//
+// # Concurrency
+//
+// Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,
+// deletionQueues.renameMu, Log.mu, Reader.truncateMu, maxima.mu, and then the locks of lower packages.
+// Options.Background and Options.After are called without a lock; Clock, Rand and Failed may be called with one.
+//
+// # Durability
+//
+// An append reaches the page cache. It becomes durable through Flush, Close, flush.messages or the background flush
+// after a roll. Everything below [Log.RecoveryPoint] survives a power loss. If a change meets an I/O error, the log
+// refuses all further changes ([ErrFailed]). If the disk is merely full, the change is undone ([ErrDiskFull]).
+//
+// The behavior follows UnifiedLog, LocalLog, LogLoader and LogValidator of Kafka 4.3.1.
 package commitlog

@@ -2,8 +2,8 @@ package commitlog
 
 import "tidemark/record"
 
-// AssignEpoch notes that this log's leader has a new epoch from the log end offset on, and makes that durable. It is
-// called on becoming leader, whether or not anything is appended then.
+// AssignEpoch durably records that a new leader epoch starts at the log end offset. Call it on becoming leader, even if
+// no append follows.
 func (l *Log) AssignEpoch(epoch int32) error {
 	changed, err := l.noteEpoch(epoch)
 	if err != nil || !changed {
@@ -25,7 +25,7 @@ func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
 	return changed, nil
 }
 
-// flushEpochsAside writes the leader epochs while appends go on.
+// flushEpochsUnlocked writes the leader epochs without holding mu, so that appends continue.
 func (l *Log) flushEpochsUnlocked(what string) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -45,14 +45,14 @@ func (l *Log) flushEpochsUnlocked(what string) error {
 	return nil
 }
 
-// LatestEpoch is the newest leader epoch known; false when none is.
+// LatestEpoch returns the newest leader epoch, or false if none is known.
 func (l *Log) LatestEpoch() (int32, bool) {
 	e, ok := l.epochs.Latest()
 	return e.Epoch, ok
 }
 
-// StartEpoch is the leader epoch that ListOffsets gives beside the log start offset: the oldest one known, unless it
-// began later than that; -1 then.
+// StartEpoch returns the leader epoch that ListOffsets reports with the log start offset: the oldest known epoch, or -1
+// if that epoch began later.
 func (l *Log) StartEpoch() int32 {
 	if e, ok := l.epochs.Earliest(); ok && e.StartOffset <= l.StartOffset() {
 		return e.Epoch
@@ -60,14 +60,14 @@ func (l *Log) StartEpoch() int32 {
 	return -1
 }
 
-// EpochEnd answers OffsetForLeaderEpoch: the largest leader epoch known that is not above epoch, and the offset at
-// which the next one began, or the log end offset for the newest. (-1, -1): not known.
+// EpochEnd answers OffsetForLeaderEpoch. It returns the largest known epoch that is at most epoch, and the offset at
+// which the next epoch began. The newest epoch ends at the log end offset. An unknown epoch gives (-1, -1).
 func (l *Log) EpochEnd(epoch int32) (int32, int64) {
 	return l.epochs.EndOffsetFor(epoch, l.EndOffset())
 }
 
-// noteEpochs enters the leader epochs of the batches into the epoch cache. A batch of an old magic has none: the
-// cache is emptied then, as it could not tell where such data ends.
+// noteEpochs adds the leader epochs of the batches to the epoch cache. A batch in an old format has no epoch and clears
+// the cache, because the cache could not say where such data ends.
 func (l *Log) noteEpochs(w *write) error {
 	if l.writer.epochsPending {
 		if err := l.epochs.Flush(); err != nil {
@@ -82,7 +82,7 @@ func (l *Log) noteEpochs(w *write) error {
 		}
 		rest = more
 		if h.Magic >= 2 && h.LeaderEpoch < 0 {
-			continue // a copy of a log that never had a leader; leaders write theirs
+			continue // copied from a log that never had a leader; a leader always writes its epoch
 		}
 		if h.Magic >= 2 {
 			if _, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset); err != nil {
@@ -103,8 +103,8 @@ func (l *Log) noteEpochs(w *write) error {
 	return nil
 }
 
-// flushEpochs writes the leader epochs, if need be. A full disk puts it off to the next append: the file is behind the
-// log then, which a recovery makes up for. The caller holds mu.
+// flushEpochs writes the leader epochs if they have changed. If the disk is full, the next append tries again. The
+// delay is safe because recovery finds missing epochs in the batches. The caller holds mu.
 func (l *Log) flushEpochs() error {
 	err := l.epochs.Flush()
 	l.writer.epochsPending = err != nil

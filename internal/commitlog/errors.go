@@ -19,27 +19,27 @@ var (
 	ErrUnexpectedOffset   = errors.New("unexpected offset in append")       // follower append only
 )
 
-// ErrFailed is wrapped by every error after the disk failed an append, a flush, a roll or a truncation: the log
-// takes no further change (KAFKA_STORAGE_ERROR), unless the error also wraps [ErrDiskFull].
+// ErrFailed is wrapped by the I/O error of an append, flush, roll or truncation (KAFKA_STORAGE_ERROR). The log then
+// refuses all further changes, unless the error also wraps [ErrDiskFull].
 var ErrFailed = errors.New("log failed")
 
 // ErrClosed is returned by a closed log.
 var ErrClosed = errors.New("log is closed")
 
-// AppendError is a refused batch. Nothing was appended.
+// AppendError reports a refused batch. Nothing was appended.
 type AppendError struct {
 	Reason error  // one of the Err… variables above
 	Text   string // Kafka's text, word for word
-	// OnWire says that Kafka puts Text into the response; elsewhere its broker only logs it.
+	// OnWire means that Kafka sends Text in the response. Otherwise Kafka only logs it.
 	OnWire bool
-	// RecordErrors are the records at fault, in order; empty when the batch as a whole is.
+	// RecordErrors lists the invalid records in order. It is empty if the batch as a whole is invalid.
 	RecordErrors []RecordError
 }
 
-// Error is Kafka's text.
+// Error returns Kafka's text.
 func (e *AppendError) Error() string { return e.Text }
 
-// Unwrap is the reason.
+// Unwrap returns the reason.
 func (e *AppendError) Unwrap() error { return e.Reason }
 
 // RecordError is one record for which a batch was refused.
@@ -48,7 +48,7 @@ type RecordError struct {
 	Message    string
 }
 
-// OffsetOutOfRangeError is a read below the log start offset or above the log end offset.
+// OffsetOutOfRangeError reports an offset below the log start offset or above the log end offset.
 type OffsetOutOfRangeError struct {
 	Requested, Start, End int64
 }
@@ -57,7 +57,7 @@ func (e *OffsetOutOfRangeError) Error() string {
 	return fmt.Sprintf("offset %d is out of range: the log holds [%d, %d)", e.Requested, e.Start, e.End)
 }
 
-// reject makes an AppendError whose text only Kafka's own log shows.
+// reject returns an AppendError whose text Kafka logs but does not send.
 func reject(reason error, format string, args ...any) *AppendError {
 	return &AppendError{Reason: reason, Text: fmt.Sprintf(format, args...)}
 }

@@ -58,7 +58,7 @@ func (w *world) withFlip(t *testing.T, name string, at int, bit byte, clean bool
 	if kind == layout.Log { // all batches have the same size
 		hurt = base + int64(at/(len(data)/3))
 		if hurt == 8 && at%(len(data)/3) < 8 {
-			return nil // the base offset of the very last batch: nothing behind it tells that it is wrong
+			return nil // the base offset of the last batch, which no later batch can contradict
 		}
 	}
 	if err := after.open(); err != nil {

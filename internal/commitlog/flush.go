@@ -9,13 +9,13 @@ import (
 // Flush makes everything appended so far durable and moves the recovery point to the log end offset.
 func (l *Log) Flush() error { return l.flushTo(l.EndOffset(), true) }
 
-// flushTo makes every batch below offset durable, and the active segment too when all is set. It works beside
-// appends: what they add meanwhile is not covered.
+// flushTo makes every batch below offset durable and, if all is set, the active segment too. Appends continue in the
+// meantime and are not covered.
 func (l *Log) flushTo(offset int64, all bool) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if l.closed.Load() {
-		return nil // the end of the log has seen to it, or nobody wants it any more
+		return nil // Close has flushed the log, or it was abandoned
 	}
 	if offset <= l.RecoveryPoint() && !all {
 		return nil
@@ -32,7 +32,7 @@ func (l *Log) flushTo(offset int64, all bool) error {
 	return nil
 }
 
-// FlushAll is [Log.Flush] of many logs by one call of sync, which makes all files of theirs durable.
+// FlushAll flushes many logs with one call of sync, which must make all their files durable.
 func FlushAll(logs []*Log, sync func() error) error {
 	var segments []*segment.Segment
 	ends := make([]int64, len(logs))
@@ -61,7 +61,8 @@ func FlushAll(logs []*Log, sync func() error) error {
 	return nil
 }
 
-// flushHeld is flushTo for callers that hold mu: it does not wait for a flush under way.
+// flushLocked is flushTo for a caller that holds mu. It cannot wait for a running flush, because flushMu comes before
+// mu in the lock order.
 func (l *Log) flushLocked(offset int64) error {
 	segments := l.unflushed(offset, true)
 	defer release(segments)
@@ -72,8 +73,8 @@ func (l *Log) flushLocked(offset int64) error {
 	return nil
 }
 
-// unflushed lists the segments with batches in [recovery point, offset), with a reference on each; the active one
-// always when all is set.
+// unflushed acquires and returns the segments with batches in [recovery point, offset). If all is set, it includes an
+// empty active segment too.
 func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 	v := l.view.Load()
 	var out []*segment.Segment
@@ -83,15 +84,15 @@ func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 		if s.BaseOffset() >= offset && !(all && last) {
 			break
 		}
-		if s.Acquire() { // else it was deleted meanwhile, and needs no flush
+		if s.Acquire() { // a deleted segment needs no flush
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// flushSegments makes segments durable that follow each other, and before them the leader epochs: below the recovery
-// point nobody looks for epochs in the batches.
+// flushSegments makes consecutive segments durable. It writes the leader epochs first, because recovery does not look
+// for epochs in batches below the recovery point.
 func (l *Log) flushSegments(segments []*segment.Segment) error {
 	l.o.Metrics.Flushes.Add(1)
 	if err := l.epochs.Flush(); err != nil && !IsFull(err) {
@@ -113,11 +114,11 @@ func (l *Log) flushSegments(segments []*segment.Segment) error {
 	return nil
 }
 
-// syncsAtOnce is how many files are synced side by side: journals of file systems take many in one commit.
+// parallelSyncs limits concurrent syncs. Running several at once lets a journaling file system share one commit.
 const parallelSyncs = 8
 
-// flushed moves the recovery point, unless a truncation moved the log end below it meanwhile, or the disk had no room
-// for the leader epochs: a recovery finds them in the batches from that point on only.
+// advanceRecoveryPoint moves the recovery point up to offset, or to the log end if a truncation has lowered that. If
+// the leader epochs are not on disk, the recovery point stays, so that recovery can still find them in the batches.
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
 	if l.epochs.Behind() {

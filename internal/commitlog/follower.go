@@ -9,16 +9,15 @@ import (
 	"tidemark/record"
 )
 
-// AppendAsFollower appends batches as the leader stored them: only their order, checksums and frames are checked. Bytes
-// of a last batch that is not whole are left out, for a fetch may end anywhere. Errors: *AppendError with
-// ErrCorruptMessage, ErrOffsetsOutOfOrder or ErrUnexpectedOffset; errors of the disk as for [Log.AppendAsLeader].
+// AppendAsFollower appends batches exactly as the leader stored them, and checks only framing, checksums and order. It
+// ignores an incomplete last batch, because a fetch may end anywhere. A refusal is an *AppendError with
+// ErrCorruptMessage, ErrOffsetsOutOfOrder or ErrUnexpectedOffset. For I/O errors, see [ErrFailed].
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
 	return l.AppendFetched(batches, math.MaxInt32)
 }
 
-// AppendFetched is AppendAsFollower for what was fetched in a leader epoch. The first batch of a higher epoch and all
-// behind it are left out: the leader that sent them had lost its leadership meanwhile, and may have taken records from
-// another one.
+// AppendFetched is AppendAsFollower for batches fetched in the given leader epoch. It stops before the first batch with
+// a higher epoch, because the sender had lost its leadership by then and may have copied records from another leader.
 func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	w, err := l.followerWrite(batches, epoch)
 	if err != nil || len(w.bytes) == 0 {
@@ -50,7 +49,7 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	return info, nil
 }
 
-// followerWrite checks batches that a leader sent, and takes the whole ones up to a leader epoch.
+// followerWrite checks the batches and selects the complete ones up to the given leader epoch.
 func (l *Log) followerWrite(batches []byte, epoch int32) (write, error) {
 	w := write{lastOffset: -1, maxTs: record.NoTimestamp, nowMs: l.now()}
 	for rest := batches; len(rest) > 0; {

@@ -7,9 +7,8 @@ import (
 	"tidemark/record"
 )
 
-// SingleBatch takes the one magic-2 batch out of what a produce request of a version sends for a partition. Bytes of
-// a second batch that is not complete are dropped; a second batch is refused. The result aliases records. All errors
-// are *AppendError.
+// SingleBatch extracts the one magic-2 batch that a produce request may hold for a partition. It ignores an incomplete
+// second batch and refuses a complete one. The result aliases records. Every error is an *AppendError.
 func SingleBatch(records []byte, version int16) ([]byte, error) {
 	size, magic, err := nextEntry(records)
 	if err != nil {
@@ -41,21 +40,21 @@ func rejectProduce(reason error, version int16, why string) error {
 	return reject(reason, "Produce requests with version %d %s", version, why)
 }
 
-// CheckFirst refuses records whose first entry has a size or a magic that cannot be, with ErrCorruptMessage. Kafka
-// refuses a whole produce request for that, whatever its other partitions hold.
+// CheckFirst returns ErrCorruptMessage if the first entry has an impossible size or magic. Kafka refuses the whole
+// produce request in that case, including its other partitions.
 func CheckFirst(records []byte) error {
 	_, _, err := nextEntry(records)
 	return err
 }
 
-// The frame of an entry: 8 bytes offset, 4 bytes size of what follows, 4 bytes CRC or epoch, 1 byte magic.
+// An entry starts with its offset (8 bytes), the size of the rest (4), a CRC or epoch (4) and the magic (1).
 const (
 	frameBytes   = 12
 	toMagicBytes = 17
-	minEntrySize = 14 // of what follows the frame; the magics ask for more later
+	minEntrySize = 14 // after the size field; the larger minimum of each magic is checked later
 )
 
-// nextEntry is the size in bytes and the magic of the entry that b starts with; 0 when it is not complete.
+// nextEntry returns the size and magic of the first entry in b. The size is 0 if the entry is incomplete.
 func nextEntry(b []byte) (size int, magic int8, err error) {
 	if len(b) < frameBytes {
 		return 0, 0, nil

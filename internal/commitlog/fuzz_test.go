@@ -63,8 +63,8 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// lookAround reads the whole log and asks for times; records need not decode, as their batches may have been made up.
-// A damaged batch with whole ones behind it stays, and is not served.
+// lookAround reads the whole log and looks up times. Fuzzed records need not decode. A damaged batch before good
+// batches stays but is not served.
 func lookAround(t *testing.T, l *Log) {
 	for offset, n := l.StartOffset(), 0; offset < l.EndOffset() && n < 100; n++ {
 		s, err := l.Read(offset, ReadOptions{MaxBytes: 1000, MinOneBatch: true, UpTo: l.EndOffset()})

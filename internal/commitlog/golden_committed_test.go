@@ -62,8 +62,8 @@ func readCommitted(t *testing.T, l *Log, maxBytes int) (all []golden.Record, abo
 	return all, aborted
 }
 
-// withoutAborted drops the batches of aborted transactions, as a consumer does: one is open from its first offset to
-// the producer's next marker. It returns the offset behind the batches as well.
+// withoutAborted drops aborted batches as a consumer does: a transaction lasts from its first offset to the producer's
+// next marker. It also returns the offset after the batches.
 func withoutAborted(t *testing.T, data []byte, first map[int64][]int64) (kept []byte, next int64) {
 	t.Helper()
 	open := map[int64]bool{}

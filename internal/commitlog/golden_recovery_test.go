@@ -10,9 +10,8 @@ import (
 	"tidemark/test/golden"
 )
 
-// TestGoldenRecovery opens folders of killed and of spoiled brokers. After a crash the logs must be what Kafka made of
-// them, and end where Kafka's do, unless Kafka dropped good batches behind damage: they must be there. After a clean
-// stop Kafka looks at nothing, and this log may find more.
+// TestGoldenRecovery opens crashed and damaged folders. After a crash, the log must match Kafka's, except that it keeps
+// the good batches that Kafka drops after damage. After a clean stop Kafka checks nothing, so this log may find more.
 func TestGoldenRecovery(t *testing.T) {
 	for _, c := range golden.Cases(t, "10-crash-", "10-clean-") {
 		t.Run(c.Name, func(t *testing.T) {

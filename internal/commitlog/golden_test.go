@@ -182,7 +182,7 @@ func checkRecords(t *testing.T, c golden.Case, l *Log) {
 	}
 }
 
-// decodeRecords decodes the records at or behind an offset and returns the offset to go on with.
+// decodeRecords decodes the records at or after from and returns the next offset.
 func decodeRecords(t *testing.T, data []byte, from int64) ([]golden.Record, int64) {
 	t.Helper()
 	var out []golden.Record

@@ -50,8 +50,8 @@ func TestGoldenRebuild(t *testing.T) {
 	}
 }
 
-// leaveOutInterrupted drops the indexes of a segment that Kafka filled in two runs: after a start it counts the bytes
-// since the last entry from 0, so the positions of the entries cannot be told from the log.
+// leaveOutInterrupted drops the indexes of a segment that Kafka filled in two runs. A restart resets Kafka's count of
+// bytes since the last entry, so the entries cannot be derived from the log.
 func leaveOutInterrupted(t *testing.T, c golden.Case, want, got map[string]string) {
 	t.Helper()
 	if !c.Has(golden.Before) {
@@ -254,7 +254,7 @@ func compareHeaders(t *testing.T, want, got map[string]string) {
 	}
 }
 
-// TestGoldenIndexesRebuiltInPlace spoils the indexes of cleanly closed folders: the first look-up makes them anew.
+// TestGoldenIndexesRebuiltInPlace damages the indexes of cleanly closed folders. The first look-up must rebuild them.
 func TestGoldenIndexesRebuiltInPlace(t *testing.T) {
 	damages := []string{"missing", "garbage", "empty", "zeros"}
 	if testing.Short() {

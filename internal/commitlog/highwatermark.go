@@ -1,7 +1,7 @@
 package commitlog
 
-// UpdateHighWatermark tells the log how far its records are replicated. Retention stays below it, and transactions
-// that ended above it still hold back the last stable offset.
+// UpdateHighWatermark records how far the log is replicated. Retention deletes only below hw, and a transaction that
+// ended above hw still holds back the last stable offset.
 func (l *Log) UpdateHighWatermark(hw int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -10,7 +10,7 @@ func (l *Log) UpdateHighWatermark(hw int64) {
 	l.refreshFirstUnstable()
 }
 
-// LastStableOffset is the offset below which every transaction is decided, at most the high watermark hw.
+// LastStableOffset returns the offset below which every transaction is decided, capped at the high watermark hw.
 func (l *Log) LastStableOffset(hw int64) int64 {
 	if first := l.firstUnstable.Load(); first >= 0 && first < hw {
 		return first
@@ -18,7 +18,7 @@ func (l *Log) LastStableOffset(hw int64) int64 {
 	return hw
 }
 
-// refreshFirstUnstable takes the first unstable offset over from the producer state. The caller holds mu.
+// refreshFirstUnstable publishes the first unstable offset, so that readers need no lock. The caller holds mu.
 func (l *Log) refreshFirstUnstable() {
 	first, ok := l.writer.producers.FirstUnstableOffset()
 	if !ok {

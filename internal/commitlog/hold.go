@@ -7,17 +7,17 @@ import (
 	"tidemark/internal/segment"
 )
 
-// Held is a log at one moment, for compaction. Its segments keep their bytes until they are released.
+// Held is the state of a log at one moment, for compaction. Its segments keep their bytes until they are released.
 type Held struct {
-	Segments   []*segment.Segment // oldest first; the last one is appended to
+	Segments   []*segment.Segment // oldest first; the last one is active
 	Start, End int64              // log start and log end offset
-	LastStable int64              // below it every transaction is decided, and nothing above the high watermark lies
+	LastStable int64 // last stable offset, at most the high watermark
 
 	log      *Log
 	released int
 }
 
-// Hold takes a reference on every segment. The caller must call [Held.Release]. The error is ErrClosed.
+// Hold takes a reference on every segment. The caller must call [Held.Release]. The only error is ErrClosed.
 func (l *Log) Hold() (*Held, error) {
 	for !l.closed.Load() {
 		v := l.view.Load()
@@ -42,20 +42,19 @@ func (l *Log) Hold() (*Held, error) {
 	return nil, ErrClosed
 }
 
-// drop releases what was acquired, from the end of the list, when not all could be.
+// drop releases the segments that an unsuccessful attempt of Hold has acquired.
 func (h *Held) drop() {
 	release(h.Segments[h.released:])
 }
 
-// Release lets go of the first n segments, or of all when there are fewer; those released already count.
+// Release releases the first n segments, except those that an earlier call released. n may exceed their number.
 func (h *Held) Release(n int) {
 	for ; h.released < min(n, len(h.Segments)); h.released++ {
 		h.Segments[h.released].Release()
 	}
 }
 
-// Aborted lists the aborted transactions that touch [from, to) and end in segment i or a later one. Errors are the
-// disk's.
+// Aborted returns the aborted transactions that overlap [from, to) and end in segment i or later.
 func (h *Held) Aborted(i int, from, to int64) ([]index.AbortedTxn, error) {
 	return h.log.collectAborted(h.Segments[i:], from, to)
 }

@@ -11,8 +11,8 @@ import (
 	"tidemark/vfs"
 )
 
-// TestCutBytesAreWhole has recovery cut a torn batch whose last bytes are zeros, as those of every record without
-// headers are, once with the rest of a preallocated file behind. Mended and copied back, the batch is served again.
+// TestCutBytesAreWhole cuts a torn batch that ends in zeros, as every record without headers does, with and without
+// preallocated space after it. Once repaired and copied back, the batch must be served again.
 func TestCutBytesAreWhole(t *testing.T) {
 	for _, zeros := range []int64{0, 1 << 20} {
 		w := newWorld(smallConfig())

@@ -10,10 +10,11 @@ import (
 	"tidemark/internal/segment"
 )
 
-// finishSwap removes what an interrupted deletion or cleaning left, and completes one whose new files were whole.
+// finishSwap removes the leftovers of an interrupted deletion or compaction, and completes a replacement whose new
+// files are complete.
 //
-// Kafka: .cleaned files are not trusted, and neither are .swap files from the lowest .cleaned one on, which belong to
-// an unfinished split; any other .swap file replaces the segments in its range of offsets.
+// As in Kafka, .cleaned files are incomplete. So are the .swap files from the lowest .cleaned file on, because they
+// belong to an unfinished split. Any other .swap file replaces the segments in its offset range.
 func (r *Reader) finishSwap(found *listing) (*listing, error) {
 	leftovers, swaps := r.classifyLeftovers(found)
 	for _, name := range leftovers {
@@ -42,7 +43,7 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 		}
 		swap := layout.FileName(base, layout.Log+segment.SwapSuffix)
 		if kind == layout.Snapshot && slices.Contains(swaps, swap) {
-			continue // the state of producers there is that at the start of the replacement
+			continue // the snapshot is also valid for the start of the replacement
 		}
 		r.o.Logger.Info("remove a file that was replaced", "file", name)
 		if err := r.o.FS.Remove(r.path(name)); err != nil {
@@ -61,7 +62,7 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 	return r.list()
 }
 
-// sortLeftovers tells files to remove from .swap files to complete.
+// classifyLeftovers separates the files to remove from the .swap files to complete.
 func (r *Reader) classifyLeftovers(found *listing) (leftovers, swaps []string) {
 	lowestCleaned := int64(-1)
 	for _, name := range found.others {
@@ -75,7 +76,7 @@ func (r *Reader) classifyLeftovers(found *listing) (leftovers, swaps []string) {
 		}
 	}
 	for _, name := range found.others {
-		if !isLeftover(name) { // most are not
+		if !isLeftover(name) {
 			continue
 		}
 		base, _, numbered := layout.ParseFile(name)
@@ -97,22 +98,21 @@ func (r *Reader) classifyLeftovers(found *listing) (leftovers, swaps []string) {
 	return leftovers, swaps
 }
 
-// isLeftover tells names that may be leftovers by their ends.
+// isLeftover is a quick test by suffix that spares parsing most names.
 func isLeftover(name string) bool {
 	return strings.HasSuffix(name, segment.TemporarySuffix) || strings.HasSuffix(name, segment.CleanedSuffix) ||
 		strings.HasSuffix(name, segment.DeletedSuffix) || strings.HasSuffix(name, segment.SwapSuffix)
 }
 
-// isTemporary recognises copies that did not come to their end: of a truncation, and of bytes that are kept.
+// isTemporary recognizes the unfinished copies that a truncation or a cut can leave.
 func isTemporary(name string) bool {
 	_, kind, ok := layout.ParseFile(name)
 	return ok && kind == layout.Log+segment.TemporarySuffix ||
 		strings.HasPrefix(name, "cut-") && strings.HasSuffix(name, segment.TemporarySuffix)
 }
 
-// swapRange is the range of offsets [from, to) that .swap logs cover.
-//
-// Kafka: an empty one covers nothing there, so that a transaction index of the segment it replaces stays behind.
+// swapRange returns the offsets [from, to) that the .swap logs cover. An empty log covers its base offset. In Kafka it
+// covers nothing, so that the transaction index of the replaced segment survives by mistake.
 func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 	from, to = int64(1)<<62, -1
 	for _, name := range swaps {

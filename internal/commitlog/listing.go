@@ -9,12 +9,12 @@ import (
 	"tidemark/vfs"
 )
 
-// listing is what one reading of the folder showed.
+// listing holds the names in a partition's folder, sorted by kind.
 type listing struct {
 	logs      []int64 // base offsets with a .log, ascending
 	present   map[int64]segment.Present
 	snapshots []int64
-	others    []string // the other names
+	others    []string
 }
 
 var indexKinds = map[string]segment.Present{
@@ -56,7 +56,7 @@ func (r *Reader) openSegments(found *listing) []*segment.Segment {
 	return out
 }
 
-// openSegment makes the segment of the i-th log of a listing, without looking at it.
+// openSegment returns segment i of a listing without touching its files.
 func (r *Reader) openSegment(found *listing, i int) *segment.Segment {
 	c := r.segmentConfig(r.cfg.Load())
 	c.PreallocateBytes = 0

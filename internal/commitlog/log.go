@@ -49,10 +49,9 @@ type Log struct {
 	scrub    scrubState
 }
 
-// failure is the first error of the disk.
+// failure holds the I/O error that failed the log.
 type failure struct{ err error }
 
-// newLog makes a log without segments.
 func newLog(o Options) *Log {
 	l := new(Log)
 	l.init(o)
@@ -64,7 +63,7 @@ func newLog(o Options) *Log {
 	return l
 }
 
-// SetDir takes note that the partition's folder was renamed.
+// SetDir updates all paths after the caller has renamed the partition's folder.
 func (l *Log) SetDir(dir string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,20 +75,19 @@ func (l *Log) SetDir(dir string) {
 	l.epochs.SetName(filepath.Join(dir, checkpoint.LeaderEpochFile))
 }
 
-// UpdateConfig puts other configs in force. What is laid down when a segment is made (index interval, index size,
-// jitter, preallocation) changes with the next one.
+// UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
 func (l *Log) UpdateConfig(c Config) { l.cfg.Store(&c) }
 
-// RecoveryPoint is the offset below which everything is durable.
+// RecoveryPoint returns the offset below which everything is durable.
 func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }
 
-// LastFlush is when the log was last made durable as a whole, or opened.
+// LastFlush returns when the log was last flushed, or else when it was opened.
 func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.lastFlushMs.Load()) }
 
-// UnflushedMessages is the number of offsets not yet durable.
+// UnflushedMessages returns the number of offsets that are not durable yet.
 func (l *Log) UnflushedMessages() int64 { return l.EndOffset() - l.RecoveryPoint() }
 
-// writable says why the log takes no change. The caller holds mu.
+// writable returns an error if the log has failed or is closed. The caller holds mu.
 func (l *Log) writable() error {
 	if f := l.failure.Load(); f != nil {
 		return fmt.Errorf("%w: %w", ErrFailed, f.err)
@@ -100,7 +98,7 @@ func (l *Log) writable() error {
 	return nil
 }
 
-// fail takes note of an error of the disk and returns it as what callers see. The log refuses changes from now on.
+// fail records an I/O error and returns it wrapped in ErrFailed. The log refuses changes from now on.
 func (l *Log) fail(what string, err error) error {
 	err = fmt.Errorf("%s: %w", what, err)
 	if l.failure.CompareAndSwap(nil, &failure{err}) {
@@ -112,7 +110,7 @@ func (l *Log) fail(what string, err error) error {
 	return fmt.Errorf("%w: %w", ErrFailed, err)
 }
 
-// TopicID is the id in partition.metadata; all zero when there is none.
+// TopicID returns the id in partition.metadata, or Options.TopicID if that file does not exist.
 func (l *Log) TopicID() ([16]byte, error) {
 	id, err := checkpoint.ReadPartitionMetadata(l.o.FS, l.path(checkpoint.PartitionMetadataFile))
 	if errors.Is(err, fs.ErrNotExist) {

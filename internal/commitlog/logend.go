@@ -5,8 +5,9 @@ import (
 	"tidemark/internal/segment"
 )
 
-// knownEnd is an offset that the log is known to have reached, 0 when nothing tells. After a clean stop it is where the
-// log ended; else it is the recovery point, for what lies below was durable.
+// knownEnd returns an offset that the log is known to have reached, or 0. After a clean stop, the checkpoints and
+// snapshots show where the log ended. After a crash only the recovery point counts, because later records may never
+// have reached the disk.
 func (l *Log) knownEnd(found *listing) int64 {
 	if l.o.Gapless {
 		return 0
@@ -25,22 +26,20 @@ func (l *Log) knownEnd(found *listing) int64 {
 	return known
 }
 
-// ending is how a log ends.
+// logEnd describes the end of a log that is being opened.
 type logEnd struct {
 	offset int64 // the log end offset
 	pos    int64 // the length of the last segment
-	// leave says that appends must not go on in the last segment: records are missing at its end, or it is damaged.
-	//
-	// Kafka: a recovery begins with the segment that holds the recovery point, and deletes all from the first bad batch
-	// on.
+	// needsRoll means that the last segment is damaged or lacks records at its end, so appends need a new segment.
+	// Otherwise Kafka's recovery, which deletes everything from the first bad batch on, could delete them.
 	needsRoll bool
 }
 
-// findEnd finds out how a log ends whose segments are in order. It is never below what the log is known to have
-// reached after a clean stop: offsets are not given out twice.
+// establishEnd determines where the log ends. If the last segment ends in bad bytes, it recovers that segment, which
+// may cut it. After a clean stop the result is never below knownEnd, so that no offset is assigned twice.
 //
-// Kafka: it ends where the headers of the last batches say, and at the base of the last segment when the offset index
-// reaches further than the batches do.
+// Kafka takes the end from the last batch headers, or uses the base offset of the last segment if the offset index
+// points past the batches.
 func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 	e.offset = l.o.StartOffset
 	if len(segments) > 0 {
@@ -74,15 +73,15 @@ func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e 
 	return l.keepOrCutTail(last, r)
 }
 
-// judgeTail decides about the bytes behind the last good batch of a log. Where records are known to have been there
-// they are damage, and stay; else they are cut.
+// keepOrCutTail handles the bytes after the last good batch. If records are known to have been there, the bytes stay as
+// damage. Otherwise they are cut.
 func (l *Log) keepOrCutTail(last *segment.Segment, r segment.Recovered) (logEnd, error) {
 	e := logEnd{offset: r.NextOffset, pos: r.SizeBytes}
 	if r.CutBytes == 0 {
 		return e, nil
 	}
 	reached := l.opening.knownEnd
-	if l.o.Clean && reached < r.NextOffset { // nothing tells where the log ended, but the batches themselves
+	if l.o.Clean && reached < r.NextOffset { // only the batches themselves show where the log ended
 		reached = endByHeaders(last, r)
 	}
 	if reached > r.NextOffset {
@@ -92,8 +91,8 @@ func (l *Log) keepOrCutTail(last *segment.Segment, r segment.Recovered) (logEnd,
 	return e, l.cut(last, r)
 }
 
-// endByHeaders is the offset behind the last batch of a segment whose last batches are whole, but have wrong checksums;
-// 0 when something else lies there.
+// endByHeaders returns the offset after the last batch if the tail consists of complete batches with wrong checksums,
+// and 0 otherwise.
 func endByHeaders(s *segment.Segment, r segment.Recovered) int64 {
 	end := r.SizeBytes + r.CutBytes
 	var batches batchlog.Reader
@@ -108,7 +107,7 @@ func endByHeaders(s *segment.Segment, r segment.Recovered) int64 {
 	return next
 }
 
-// addSegment makes the segment that appends go on in.
+// addSegment creates a new active segment during Open.
 func (l *Log) addSegment(segments []*segment.Segment, base int64) ([]*segment.Segment, error) {
 	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
 	if err != nil {

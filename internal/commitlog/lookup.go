@@ -10,18 +10,17 @@ import (
 // Found is the result of a look-up by time.
 type Found = segment.Found
 
-// maxima caches, for the sealed segments of a log, the largest timestamp in each segment and those before it. They
-// rise, so that the first segment with a large enough timestamp is found by binary search.
+// maxima caches, for each inactive segment, the largest timestamp in that segment and all earlier ones. Timestamps can
+// go back, but these running maxima cannot, so they allow a binary search.
 type maxima struct {
 	mu         sync.Mutex
-	generation uint64           // of the views that the values fit
-	lowered    int64            // changes when a segment told too much
-	first      *segment.Segment // the one that values[0] is of
+	generation uint64 // of the views for which values is valid
+	lowered    int64 // Env.Lowered; changes when a segment corrects its largest timestamp downward
+	first      *segment.Segment // the segment of values[0]; changes with retention
 	values     []int64
 }
 
-// of returns the running maxima of the sealed segments of a view. Each segment is asked once, by reading its last time
-// index entry.
+// of returns the running maxima for a view. It reads the last time index entry of each segment only once.
 func (m *maxima) of(v *view, lowered int64) ([]int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -45,12 +44,15 @@ func (m *maxima) of(v *view, lowered int64) ([]int64, error) {
 	return m.values[:len(inactive)], nil
 }
 
-// OffsetForTime finds the first record, by offset, whose timestamp is at least ts (ms) and whose offset lies in
-// [log start offset, upTo). false: there is none. It reads the index pages of one segment, at most one index interval
-// of its log, and one batch; the first look-up of all reads the last time index entry of each segment besides.
+// OffsetForTime returns the record with the lowest offset in [log start offset, upTo) whose timestamp is at least ts
+// (ms), or false if there is none. trace may be nil.
 //
-// Kafka stops at the first segment whose largest timestamp is large enough, even when the record there lies below the
-// log start offset; this look-up goes on, and so never misses a record that is there.
+// It finds the first segment with a large enough timestamp by binary search. There it reads a few index pages, at most
+// one index interval of the log, and one batch. The first look-up also reads the last time index entry of every
+// segment.
+//
+// Kafka stops at that segment even if its matching records are below the log start offset. This look-up continues with
+// the next segment, so it never misses a record.
 func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error) {
 	if trace == nil {
 		trace = new(Trace)
@@ -96,14 +98,14 @@ func (r *Reader) searchFrom(v *view, first int, ts, upTo int64, trace *Trace) (F
 		if err != nil {
 			return Found{}, false, err
 		}
-		if ok { // a later record of that age has a larger offset
+		if ok { // if this record is not visible yet, later ones are not either
 			return f, f.Offset < upTo, nil
 		}
 	}
 	return Found{}, false, nil
 }
 
-// firstFor is the number of segments at the start of a view that are too old.
+// firstCandidate returns the index of the first segment that can hold a timestamp of at least ts.
 func (r *Reader) firstCandidate(v *view, ts int64, trace *Trace) (int, error) {
 	running, err := r.maxima.of(v, r.env.Lowered())
 	if err != nil {
@@ -131,10 +133,10 @@ func (r *Reader) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Fo
 	return s.OffsetForTime(ts, from, end, &trace.Trace)
 }
 
-// MaxTimestamp finds the first record that has the largest timestamp of the log; false when the log has no records,
-// or when that record lies at or above upTo.
+// MaxTimestamp returns the first record with the largest timestamp in the log. It returns false if the log is empty or
+// that record is at or above upTo.
 //
-// Kafka: records below the log start offset count, as long as their bytes are there.
+// As in Kafka, records below the log start offset count until their segment is deleted.
 func (r *Reader) MaxTimestamp(upTo int64) (Found, bool, error) {
 	for {
 		v := r.view.Load()

@@ -84,9 +84,9 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// beyondModel says that a power loss left a whole batch behind a lost one, which is damage that stays: the model does
-// not read around it, as TestCrashesAtEverySync does. Or that a whole batch is left but for its base offset, which no
-// checksum covers: behind other damage it is another batch then, and nobody can tell.
+// beyondModel reports two results of a power loss that the model cannot follow. One is a good batch after a lost one;
+// TestCrashesAtEverySync covers that. The other is a batch that lost only its base offset, which no checksum covers and
+// which cannot be detected after other damage.
 func (w *world) beyondModel(after *world) bool {
 	names, err := w.mem.ReadDir(worldDir)
 	if err != nil {
@@ -143,7 +143,7 @@ func drawAppend(t *rapid.T, w *world) error {
 		if rapid.IntRange(0, 9).Draw(t, "no timestamp") == 0 {
 			rows[i].ts = record.NoTimestamp
 		} else if w.cfg.CompressionType != CompressionProducer {
-			rows[i].ts = max(rows[i].ts, 0) // negative ones are refused where the batch is built anew
+			rows[i].ts = max(rows[i].ts, 0) // negative timestamps are refused if the batch is rebuilt
 		}
 	}
 	_, err := w.append(record.Codec(rapid.Int8Range(0, 4).Draw(t, "codec")), -1, rows)

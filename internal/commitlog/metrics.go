@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/segment"
 )
 
-// Metrics count what logs do; one may serve many logs. All of it may be read at any time.
+// Metrics counts the activity of one or more logs. Its fields may be read at any time.
 type Metrics struct {
 	Segment segment.Metrics
 
@@ -18,9 +18,9 @@ type Metrics struct {
 	Flushes            atomic.Int64
 	SegmentsRecovered  atomic.Int64
 	SegmentsDeleted    atomic.Int64
-	SegmentsCompacted  atomic.Int64 // replaced by what compaction left of them
-	RecoveryBytes      atomic.Int64 // of segments that recovery found to be read
-	RecoveryBytesRead  atomic.Int64 // of these, what it has done with
+	SegmentsCompacted  atomic.Int64 // segments that compaction replaced
+	RecoveryBytes      atomic.Int64 // bytes that recovery has to read
+	RecoveryBytesRead  atomic.Int64 // bytes that recovery has read so far
 	CutBytes           atomic.Int64 // cut by recovery and kept in cut-* files
 	Seals              atomic.Int64 // segments sealed
 	Reread             atomic.Int64 // sealed segments read again

@@ -9,15 +9,12 @@ import (
 	"tidemark/vfs"
 )
 
-// OpenTolerant opens the log in a partition's folder to be looked into, also while a broker has it in use. Nothing on
-// disk is changed, and damage is no error: what opening would mend (indexes that are missing or wrong, a replacement of
-// segments that was not completed) is mended in memory, and what cannot be read is passed over. The state of producers
-// is not loaded: [Log.ActiveProducers] has none, and transactions do not hold back [Log.LastStableOffset].
+// OpenReader opens the log in a partition's folder for reading, even while a broker uses it. It changes nothing on
+// disk: it rebuilds bad indexes and completes interrupted replacements in memory, and it skips damage. The log ends
+// after the last good batch of the last segment. OpenReader returns only I/O errors.
 //
-// The log ends at the first bytes of its last segment that are no batch. Errors are the disk's.
-//
-// Options.Files, when given, must be on a [vfs.Overlay], which is then used in place of Options.FS: several logs share
-// the descriptors so.
+// To share descriptors between logs, set Options.Files to a cache on a [vfs.Overlay]. That overlay then replaces
+// Options.FS.
 func OpenReader(o Options) (*Reader, error) {
 	r := newOffline(o)
 	if err := r.loadOffline(); err != nil {
@@ -54,7 +51,7 @@ func (r *Reader) loadOffline() error {
 	return nil
 }
 
-// listTolerant lists the folder as its owner would find it after a start: with one segment at least.
+// listOffline lists the folder as Open would leave it, so the listing has at least one segment.
 func (r *Reader) listOffline() (*listing, error) {
 	found, err := r.list()
 	if err != nil {
@@ -71,7 +68,7 @@ func (r *Reader) listOffline() (*listing, error) {
 	return r.list()
 }
 
-// endOf is the offset and the position behind the last batch of a log's last segment.
+// endOf returns the offset and the position after the last batch of the last segment.
 func endOf(last *segment.Segment) (end, pos int64, err error) {
 	size, err := last.Size()
 	if err != nil {
@@ -81,9 +78,8 @@ func endOf(last *segment.Segment) (end, pos int64, err error) {
 	return end, pos, err
 }
 
-// EachSegment calls a function for each segment of the log in a partition's folder, oldest first, with what
-// [Log.Segments] tells of a log opened with [OpenTolerant]; but memory does not grow with the segments, apart from
-// their base offsets. It returns where the log starts and ends. It ends with the function's error.
+// EachSegment calls each for every segment in a partition's folder, oldest first, until each fails. It returns the log
+// start and end offsets. Unlike [Reader.Segments], it keeps only the base offsets of the other segments in memory.
 func EachSegment(o Options, each func(SegmentInfo) error) (start, end int64, err error) {
 	o.Files = nil
 	r := newOffline(o)
@@ -105,7 +101,6 @@ func EachSegment(o Options, each func(SegmentInfo) error) (start, end int64, err
 	return start, end, nil
 }
 
-// lookAt describes one segment of a listing.
 func (r *Reader) describeListed(found *listing, i int) (SegmentInfo, error) {
 	s := r.openSegment(found, i)
 	defer s.Release()
@@ -126,8 +121,8 @@ func (r *Reader) describeListed(found *listing, i int) (SegmentInfo, error) {
 	return info, errors.Join(err, s.Unload())
 }
 
-// RestSegment closes the files of the segment with a base offset and drops what was mended of it in memory, for one who
-// reads a log opened with [OpenTolerant] alone and from front to back. Errors are the disk's.
+// UnloadSegment closes the files of an inactive segment and frees its indexes if they were rebuilt in memory. Use it
+// when one goroutine reads a log from [OpenReader] front to back. On a [Log] it does nothing.
 func (r *Reader) UnloadSegment(base int64) error {
 	v := r.view.Load()
 	if i := v.floor(base); r.offline && i >= 0 && i < len(v.segments)-1 && v.segments[i].BaseOffset() == base {
@@ -136,8 +131,8 @@ func (r *Reader) UnloadSegment(base int64) error {
 	return nil
 }
 
-// LoadMaxima reads the largest timestamp of every segment, several side by side, so that a look-up of the largest does
-// not read them one after another. Errors are the disk's.
+// LoadMaxima loads the largest timestamps of all segments in parallel, to speed up a following [Reader.MaxTimestamp].
+// It unloads the segments, so it is only for a Reader from [OpenReader] that no other goroutine uses.
 func (r *Reader) LoadMaxima() error {
 	segments := r.view.Load().segments
 	return inParallel(parallelReads, len(segments), func(i int) error {
@@ -148,7 +143,7 @@ func (r *Reader) LoadMaxima() error {
 	})
 }
 
-// maximaReaders is how many segments are read at once.
+// parallelReads limits how many segments are read at once.
 const parallelReads = 4
 
 // OffsetForTimeOnce is [Reader.OffsetForTime] over the whole log, for a caller of [OpenReader] that makes a single

@@ -17,8 +17,8 @@ import (
 	"tidemark/vfs"
 )
 
-// unsealedWorlds are folders without seals whose segments are passed over by what their time indexes claim: of rising
-// times, with times that go back within a segment, and with an outlier, in the first segment's middle or at its end.
+// unsealedWorlds returns logs without seals. Their timestamps rise, go back within a segment, or have an outlier in the
+// middle or at the end of the first segment.
 func unsealedWorlds(t *testing.T) map[string]*world {
 	worlds := make(map[string]*world)
 	for name, times := range map[string][]int64{
@@ -133,7 +133,7 @@ func (w *world) checkOffsetForTimeOnce(what ...string) error {
 	return nil
 }
 
-// TestOffsetForTimeOnceReadsLittle proves that intact, rising segments are passed over by their time indexes alone.
+// TestOffsetForTimeOnceReadsLittle checks that intact segments with rising times are skipped with few reads.
 func TestOffsetForTimeOnceReadsLittle(t *testing.T) {
 	w := unsealedWorlds(t)["rising"]
 	fsys := &openCounter{FS: w.mem}
@@ -144,7 +144,7 @@ func TestOffsetForTimeOnceReadsLittle(t *testing.T) {
 		t.Fatalf("%d older segments, error %v", n, err)
 	}
 	slices.Sort(fsys.opened)
-	want := []string{ // each file once; of the segment that is not passed over only the claim
+	want := []string{ // each file once, and only the time index of the segment that is not skipped
 		layout.FileName(0, layout.OffsetIndex), layout.FileName(0, layout.Log), layout.FileName(0, layout.TimeIndex),
 		layout.FileName(3, layout.OffsetIndex), layout.FileName(3, layout.Log), layout.FileName(3, layout.TimeIndex),
 		layout.FileName(6, layout.TimeIndex),

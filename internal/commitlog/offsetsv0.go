@@ -12,30 +12,30 @@ const (
 	EarliestTimestamp = -2
 )
 
-// LegacySegment is what ListOffsets v0 knows of a segment.
+// LegacySegment describes a segment for ListOffsets v0.
 type LegacySegment struct {
 	BaseOffset     int64
 	LastModifiedMs int64
 	SizeBytes      int64
 }
 
-// LegacyQuery is one query of ListOffsets v0 about segments in order, oldest first, at least one.
+// LegacyQuery is a ListOffsets v0 query. It needs at least one segment, and the oldest comes first.
 type LegacyQuery struct {
 	Segments  []LegacySegment
 	LogStart  int64
 	LogEnd    int64
 	NowMs     int64
 	Timestamp int64 // ms, or LatestTimestamp or EarliestTimestamp
-	Max       int   // of offsets in the answer
-	// HighWatermark bounds the answer of a consumer; -1: the asker is a replica.
+	Max       int // maximum number of offsets in the answer
+	// HighWatermark limits the answer for a consumer. It is -1 for a replica.
 	HighWatermark int64
 }
 
-// LegacyOffsets answers ListOffsets v0: the base offsets of the segments last changed at or before a time, newest
-// first, before them the log end offset, with the present as its time, when the last segment is not empty. Offsets
-// above the high watermark are dropped, and the high watermark put first when any was.
+// LegacyOffsets answers ListOffsets v0 with the base offsets of the segments last modified at or before a time, newest
+// first. If the last segment is not empty, the log end offset counts as a segment modified now. Offsets above the high
+// watermark are replaced by a single entry for the high watermark.
 //
-// Kafka: UnifiedLog.legacyFetchOffsetsBefore, removed in 4.0; the times are those of the files, not of the records.
+// This follows UnifiedLog.legacyFetchOffsetsBefore, which Kafka removed in 4.0. It uses file times, not record times.
 func LegacyOffsets(q LegacyQuery) []int64 {
 	type pair struct{ offset, time int64 }
 	pairs := make([]pair, 0, len(q.Segments)+1)
@@ -77,8 +77,8 @@ func belowHighWatermark(offsets []int64, highWatermark int64) []int64 {
 	return append([]int64{highWatermark}, offsets[n:]...)
 }
 
-// LegacyOffsets answers ListOffsets v0 about this log; see the function of that name. ts is in ms or special, limit
-// the number of offsets wanted, hw the high watermark, or -1 for a replica. It asks the disk for the files' times.
+// LegacyOffsets applies the function [LegacyOffsets] to this log; see [LegacyQuery] for the arguments. It reads the
+// modification time of every segment from disk.
 func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	for {
 		v := r.view.Load()

@@ -11,10 +11,9 @@ import (
 	"tidemark/internal/segment"
 )
 
-// Open opens the log in a partition's folder, making an empty one when there is none; the folder itself must be
-// there. After a clean stop it lists the folder and looks at the last segment only. Otherwise every batch from the
-// segment that holds the recovery point on is read and checked: the log ends behind the last good one. What lies there
-// is kept in cut-* files. Errors are the disk's.
+// Open opens the log in an existing folder, or creates an empty log there. After a clean stop it lists the folder and
+// reads only the last segment. Otherwise it checks every batch, starting at the segment that holds the recovery point,
+// and moves the bytes after the last good batch to cut-* files. It returns only I/O errors.
 func Open(o Options) (*Log, error) {
 	l := newLog(o)
 	if err := l.load(); err != nil {
@@ -25,7 +24,6 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-// load does all of Open.
 func (l *Log) load() error {
 	found, err := l.list()
 	if err != nil {
@@ -51,9 +49,8 @@ func (l *Log) load() error {
 	return l.finishOpen(segments)
 }
 
-// makeSmallFiles writes partition.metadata and an empty leader-epoch-checkpoint into a folder that has none, so that
-// the topic id is on disk before any data is. In a new folder both names become durable with the first flush of data,
-// which syncs the folder.
+// makeSmallFiles creates partition.metadata and an empty leader-epoch-checkpoint if they are missing, so that the topic
+// id is on disk before any data. A new folder is not synced here, because the first flush of data syncs it.
 func (l *Log) makeSmallFiles(found *listing) error {
 	if !slices.Contains(found.others, checkpoint.PartitionMetadataFile) && l.o.TopicID != [16]byte{} {
 		write := checkpoint.WritePartitionMetadata
@@ -74,8 +71,8 @@ func (l *Log) makeSmallFiles(found *listing) error {
 	return f.Close()
 }
 
-// openAll opens the segments of a listing, recovers them unless the log was closed in good order, and splits those
-// whose offsets lie too far apart, as often as it takes.
+// openAll opens the segments and, unless the last stop was clean, recovers them. If the offsets of a segment span more
+// than an index can hold, it splits the segment and starts over.
 func (l *Log) openAll(found *listing) (segments []*segment.Segment, err error) {
 	var split []int64 // bases of segments that have no indexes yet
 	for {
@@ -114,7 +111,7 @@ func (l *Log) openAll(found *listing) (segments []*segment.Segment, err error) {
 	}
 }
 
-// settle finds the ends of a log whose segments are in order, and makes the last one fit for appends.
+// finishOpen establishes the start and end of the log, publishes the first view and prepares for appends.
 func (l *Log) finishOpen(segments []*segment.Segment) error {
 	e, err := l.establishEnd(segments)
 	if err != nil {
@@ -161,8 +158,8 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	return l.isolateDamageAtOpen()
 }
 
-// sealRecovered seals the segments that recovery proved. Older seals of theirs must not be taken for true: where the
-// new ones cannot be stored, all go.
+// sealRecovered seals the segments that recovery has proven. Their old seals may describe the files before recovery, so
+// if a new seal cannot be written, the whole seal file is removed.
 func (l *Log) sealRecovered(segments []*segment.Segment) error {
 	for _, s := range segments {
 		if !s.Proven() {

@@ -10,68 +10,66 @@ import (
 	"tidemark/vfs"
 )
 
-// Options say how a log is opened. FS, Dir, Topic and Config are required.
+// Options configures a log. FS, Dir, Topic and Config are required.
 type Options struct {
 	FS        vfs.FS
 	Dir       string // the partition's folder
 	Topic     string
 	Partition int32
-	TopicID   [16]byte // written to partition.metadata before the first append; all zero: not known
+	TopicID   [16]byte // written to partition.metadata before the first append; zero if unknown
 	Config    Config
 
 	Clock  func() time.Time // required by appends and retention
-	Rand   func() uint64    // segment.jitter.ms is drawn from it; nil: no jitter
-	Logger *slog.Logger     // nil: silent
+	Rand   func() uint64 // source for segment.jitter.ms; nil turns jitter off
+	Logger *slog.Logger // may be nil
 
-	// RecoveryPoint and StartOffset are this partition's lines of the checkpoint files, 0 where there is none.
+	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
 	RecoveryPoint int64
 	StartOffset   int64
-	// HighWatermark is the partition's line of that checkpoint. After a clean stop the log does not end below it.
+	// HighWatermark comes from its checkpoint file. After a clean stop, the log never ends below it.
 	HighWatermark int64
-	// Clean says that the log directory was closed in good order: nothing is scanned or checked at opening.
+	// Clean means that the last stop was clean, so Open skips recovery.
 	Clean bool
 
-	// Gapless is for the metadata log, in which no offset may be missing: it is cut at bad bytes with no good batch behind
-	// them, whatever it is known to have held.
+	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
+	// cut there, even if it is known to have been longer.
 	Gapless bool
 
-	Files *filecache.Cache // bounds the open descriptors; nil: the log has one of its own
-	Pages *index.Cache     // index pages; nil: the log has one of its own
+	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
+	Pages *index.Cache // caches index pages; if nil, the log creates its own
 
-	// SyncAll makes durable whatever was written to the file system, and costs as much as is dirty there; it is used
-	// instead of Many syncs of files or more. nil: every file is synced by itself.
+	// SyncAll syncs the whole file system. Its cost depends on all dirty data there, so it is used only when at least
+	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.
 	SyncAll         func() error
-	SyncAllMinFiles int // 0: 64
+	SyncAllMinFiles int // 0 means 64
 
-	// Background runs a task soon, on another goroutine: the flush after a roll. It must not run it before it
-	// returns. nil: the task is run before the append that caused it returns.
+	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
+	// it is nil, the task runs before the call that caused it returns.
 	Background func(task func())
-	// After runs a task once a delay has passed: the removal of files marked .deleted. nil: the file is removed
-	// at once.
+	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
-	// Failed is called at most once, with the first error of the disk that an append, a flush, a roll or a
-	// truncation met. The log is locked then: it must not be called from there. May be nil.
+	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is
+	// locked during the call, so Failed must not call back into it.
 	Failed func(error)
 
-	// Save is called when damage was found in a part of the log that the next recovery would read, and the recovery point
-	// has moved past it: it is to be written down soon, for Kafka's recovery deletes all from damage on. It is called
-	// without a lock. May be nil.
+	// Save, if set, is called when the recovery point has moved past damage. The caller should checkpoint it soon,
+	// because Kafka's recovery deletes everything from the first damage on. No lock is held during the call.
 	Save func()
 
-	Metrics *Metrics // nil: not counted
+	Metrics *Metrics // may be nil
 
-	// MaxDecompressedBytes bounds what one batch may decompress to, of producers and of the log; 0: 256 MiB.
+	// MaxDecompressedBytes limits the decompressed size of a batch, whether incoming or stored; 0 means 256 MiB.
 	MaxDecompressedBytes int64
-	// Memory is what decompression takes its memory from, shared by all logs of a process; nil: it is not bounded.
+	// Memory is the budget for decompression, shared by all logs of a process; nil means no limit.
 	Memory record.Memory
 
-	// RereadAfter is how old the seal of a segment becomes before [Log.Scrub] reads the segment again; 0: it never does.
+	// RereadAfter is the age of a seal at which [Log.Scrub] reads the segment again; 0 means never.
 	RereadAfter time.Duration
 
-	// MarkedBytes is the least size of a batch whose marks look-ups by time keep among Pages; 0: 16 KiB.
+	// TimeStepsMinBytes is the batch size from which look-ups by time cache time steps in Pages; 0 means 16 KiB.
 	TimeStepsMinBytes int32
 
-	// ProducerIDExpirationMs is producer.id.expiration.ms; 0: Kafka's default of a day.
+	// ProducerIDExpirationMs is producer.id.expiration.ms; 0 means Kafka's default of one day.
 	ProducerIDExpirationMs int64
 	// VerifyTransactions refuses transactional batches that open a transaction without
 	// [AppendOptions.VerifiedTransaction] (transaction.partition.verification.enable).

@@ -8,23 +8,23 @@ import (
 	"tidemark/internal/segment"
 )
 
-// rolled is what a roll leaves to be made durable in the background. The old segment may lie below the recovery point,
-// but its end was written since.
+// pendingFlush is a rolled segment whose files may not be on disk yet. It is flushed even if it is below the recovery
+// point, because finishing it wrote to its files again.
 type pendingFlush struct {
-	segment     *segment.Segment // that was ended
-	next        int64            // base offset of the one behind it
-	snapshot    int64            // offset of the producer snapshot
-	hasSnapshot bool             // there is one
+	segment     *segment.Segment
+	next        int64 // base offset of the following segment
+	snapshot    int64 // offset of the producer snapshot, if hasSnapshot
+	hasSnapshot bool
 }
 
-// rolledAtOnce is how many rolls are made durable together: flushes of another kind wait as long.
+// maxPerFlush limits how many segments are flushed together, because other flushes of the log must wait for them.
 const maxPerFlush = 1024
 
-// flushLater has the background make a roll durable, together with those that wait already: one task for a log, however
-// many rolls there are. The caller holds mu.
+// flushLater queues a segment after a roll. One background task per log empties the queue, so that many rolls in a row
+// share their syncs. The caller holds mu.
 func (l *Log) flushLater(r pendingFlush) {
 	if !r.segment.Acquire() {
-		return // it is gone, and with it what there was to flush
+		return // a deleted segment needs no flush
 	}
 	l.writer.pending = append(l.writer.pending, r)
 	if !l.writer.flushing {
@@ -33,7 +33,7 @@ func (l *Log) flushLater(r pendingFlush) {
 	}
 }
 
-// flushRolled makes the rolls durable that wait, and seals their segments.
+// flushPending flushes and seals the queued segments.
 func (l *Log) flushPending() {
 	for work := l.takePending(maxPerFlush); len(work) > 0; work = l.takePending(maxPerFlush) {
 		err := l.flushWork(work)
@@ -44,7 +44,7 @@ func (l *Log) flushPending() {
 	}
 }
 
-// takeRolled takes the oldest rolls that wait; none ends the background's task.
+// takePending dequeues the oldest entries. If there are none, the background task must end.
 func (l *Log) takePending(most int) []pendingFlush {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,12 +56,12 @@ func (l *Log) takePending(most int) []pendingFlush {
 	return work
 }
 
-// flushWork makes rolls durable and moves the recovery point to the base of the segment behind the last one.
+// flushWork makes the segments and their snapshots durable and moves the recovery point past them.
 func (l *Log) flushWork(work []pendingFlush) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
 	if l.closed.Load() {
-		return nil // the folder may have another name by now, or be gone
+		return nil // the folder may have been renamed or removed
 	}
 	if f := l.failure.Load(); f != nil {
 		return l.fail("flush "+l.name, f.err)
@@ -80,7 +80,7 @@ func (l *Log) flushWork(work []pendingFlush) error {
 	return nil
 }
 
-// withRolled adds the segments of rolls to a list that is in order, each once.
+// withPending merges the segments of work into a sorted list, without duplicates.
 func withPending(segments []*segment.Segment, work []pendingFlush) []*segment.Segment {
 	all := slices.Clone(segments)
 	for _, r := range work {
@@ -90,7 +90,6 @@ func withPending(segments []*segment.Segment, work []pendingFlush) []*segment.Se
 	return slices.Compact(all)
 }
 
-// syncSnapshots makes the producer snapshots of rolls durable.
 func (l *Log) syncSnapshots(work []pendingFlush) error {
 	var offsets []int64
 	for _, r := range work {
@@ -106,7 +105,7 @@ func (l *Log) syncSnapshots(work []pendingFlush) error {
 	})
 }
 
-// sealRolled seals the segments of rolls, if all is well with them, and lets go of them.
+// sealAndRelease releases queued segments. It seals them first if they are durable.
 func (l *Log) sealAndRelease(work []pendingFlush, durable bool) {
 	for _, r := range work {
 		if durable {

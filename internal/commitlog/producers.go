@@ -11,15 +11,14 @@ import (
 	"tidemark/vfs"
 )
 
-// Producer is what the log knows of a producer; not ok: nothing.
+// Producer returns the state of a producer, or false if the producer is unknown.
 func (l *Log) Producer(id int64) (e producerstate.Entry, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writer.producers.Get(id)
 }
 
-// ConfigureProducers puts other settings in force: how long a producer is known (producer.id.expiration.ms, 0 for
-// Kafka's default), and whether transactions are verified ([Options.VerifyTransactions]).
+// ConfigureProducers changes [Options.ProducerIDExpirationMs] and [Options.VerifyTransactions] of an open log.
 func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -31,27 +30,27 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	l.writer.producers.SetExpiration(expirationMs)
 }
 
-// ActiveProducers lists the producers that the log knows, by id.
+// ActiveProducers returns the known producers, sorted by id.
 func (l *Log) ActiveProducers() []producerstate.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writer.producers.ActiveProducers()
 }
 
-// ExpireProducers forgets the producers without an open transaction that were idle too long, and returns how many.
+// ExpireProducers removes producers that have been idle too long and have no open transaction. It returns their number.
 func (l *Log) ExpireProducers(now time.Time) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writer.producers.Expire(now.UnixMilli())
 }
 
-// LastRecord is what the log remembers of a producer's last batch with data.
+// LastRecord describes the last data batch of a producer.
 type LastRecord struct {
-	Offset int64 // the batch's last; -1: there is none
-	Epoch  int16 // the producer's
+	Offset int64 // last offset of the batch, or -1 if there is none
+	Epoch  int16 // producer epoch
 }
 
-// LastRecords tells the last batch of each producer that the log knows, by the producer's id.
+// LastRecords returns the last data batch of each known producer, by producer id.
 func (l *Log) LastRecords() map[int64]LastRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,7 +62,7 @@ func (l *Log) LastRecords() map[int64]LastRecord {
 	return out
 }
 
-// newProducers makes an empty state of producers that knows of these snapshots.
+// newProducers returns an empty producer state that can load the given snapshots.
 func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Manager {
 	return producerstate.New(producerstate.Options{
 		FS: fsys, Dir: r.Dir(), Topic: r.o.Topic, Partition: r.o.Partition,
@@ -71,7 +70,8 @@ func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Man
 	}, snapshots)
 }
 
-// producerBatch is what the producer state needs to know of a batch.
+// ProducerBatch extracts the fields that the producer state needs. It reads entry only for a control batch, and fails
+// if the control record is malformed.
 func ProducerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
 	b := producerstate.Batch{
 		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch,
@@ -87,7 +87,7 @@ func ProducerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
 	return b, err
 }
 
-// marker is the end of a transaction that a control batch tells of; nil when compaction took its record.
+// parseMarker decodes the transaction marker in a control batch. It returns nil if compaction removed the record.
 func parseMarker(entry []byte) (*producerstate.Marker, error) {
 	it, err := record.NewIterator(entry, record.IterOptions{})
 	if err != nil {
@@ -111,7 +111,7 @@ func parseMarker(entry []byte) (*producerstate.Marker, error) {
 	}, nil
 }
 
-// producerUpdate checks a batch against what is known of its producer. nil: the batch has no producer.
+// producerUpdate checks a batch against the state of its producer. It returns nil if the batch has no producer id.
 func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producerstate.Update, error) {
 	if b.ProducerID < 0 {
 		return nil, nil
@@ -130,8 +130,8 @@ func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producers
 	return update, nil
 }
 
-// opensTransaction tells whether a batch would begin a transaction in this partition. A batch of an epoch that is
-// over does not: it is refused for its epoch.
+// opensTransaction reports whether a batch would begin a transaction in this partition. A batch with an old epoch does
+// not count, so that it is refused for its epoch instead.
 func (l *Log) opensTransaction(b producerstate.Batch) bool {
 	e, known := l.writer.producers.Get(b.ProducerID)
 	return !known || b.ProducerEpoch > e.ProducerEpoch ||
@@ -158,7 +158,6 @@ func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) e
 	return l.writer.producers.CompleteTxn(done)
 }
 
-// abortedTxn is the transaction index entry of a transaction that ended.
 func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.AbortedTxn {
 	return index.AbortedTxn{
 		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,

@@ -20,35 +20,35 @@ const (
 	ReadCommitted   Isolation = 1
 )
 
-// ReadOptions bound one [Log.Read].
+// ReadOptions limits one [Reader.Read].
 type ReadOptions struct {
 	MaxBytes int
-	// MinOneBatch raises MaxBytes to the size of the first batch, so that a reader always gets on.
+	// MinOneBatch raises MaxBytes to the size of the first batch, so that a reader always makes progress.
 	MinOneBatch bool
-	// UpTo bounds what is visible, exclusive: high watermark, last stable offset or log end offset. Data ends at
-	// the first batch that reaches it.
+	// UpTo is the first offset that the reader may not see: the high watermark, last stable offset or log end offset.
+	// The data ends before the first batch that reaches it.
 	UpTo int64
-	// Isolation ReadCommitted also collects the aborted transactions; the bound is the caller's all the same.
+	// With ReadCommitted, the read also collects the aborted transactions. The caller must still set UpTo.
 	Isolation Isolation
 }
 
-// Slice is a range of a segment's bytes: whole batches, but for the last one, which may be cut. It stays valid until
-// Release, whatever happens to the log.
+// Slice is a byte range in a segment. It starts with a batch, and its last batch may be incomplete. It stays valid
+// until Release, whatever happens to the log.
 type Slice struct {
-	File        vfs.File // nil when SizeBytes is 0; to be read below Pos + SizeBytes only
+	File        vfs.File // nil if SizeBytes is 0; read only below Pos + SizeBytes
 	Pos         int64
 	SizeBytes   int
 	SegmentBase int64 // base offset of the segment, -1 when none was read
-	// FirstBatchCut says that not even the first batch is whole: MaxBytes was below its size, and MinOneBatch not set.
+	// FirstBatchCut means that even the first batch is incomplete: it exceeds MaxBytes and MinOneBatch was not set.
 	FirstBatchCut bool
-	// AbortedTxns are the aborted transactions that a read_committed reader needs to know, by their markers; perhaps
-	// some more. nil for ReadUncommitted, not nil for ReadCommitted.
+	// AbortedTxns lists at least the aborted transactions that overlap the data, in the order of their markers. It is
+	// nil for ReadUncommitted and never nil for ReadCommitted.
 	AbortedTxns []index.AbortedTxn
 
 	segment *segment.Segment
 }
 
-// Release ends the use of the bytes. It may be called more than once.
+// Release gives up the segment. It may be called more than once.
 func (s *Slice) Release() {
 	if s.segment == nil {
 		return
@@ -77,13 +77,13 @@ func (s *Slice) AppendTo(dst []byte) ([]byte, error) {
 // Bytes reads the bytes.
 func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
 
-// Read returns the batches from the one that holds offset on, or from the next one where compaction left a gap. The
-// bytes end with the segment, at the bounds of o or, in the middle of a batch, at MaxBytes. They are not read: the
-// caller sends or reads the Slice, and releases it.
+// Read returns the batches that start with the one holding offset, or with the next one if compaction left a gap. The
+// range ends at the end of the segment, at UpTo, or at MaxBytes, which may be inside a batch. The caller sends or reads
+// the Slice and then releases it.
 //
-// An offset in [log start offset, log end offset] at or above UpTo gives an empty slice; another is an
-// *[OffsetOutOfRangeError]. At an offset whose batch is damaged the error wraps [ErrCorruptMessage] and a
-// *record.CorruptError; reads from before it end there. Other errors are the disk's.
+// An offset outside [log start offset, log end offset] gives an *[OffsetOutOfRangeError]. Any other offset at or above
+// UpTo gives an empty slice. If the batch at offset is damaged, the error wraps [ErrCorruptMessage] and a
+// *record.CorruptError; a read that starts earlier ends before the damage. All other errors are I/O errors.
 func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
 	for {
 		v := r.view.Load()
@@ -117,12 +117,12 @@ func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
 	return empty, nil
 }
 
-// readSegment reads from segment i. found is false when it holds no batch at or behind offset.
+// readSegment reads from segment i. found is false if the segment has no batch at or after offset.
 func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (out Slice, found bool, err error) {
 	s := v.segments[i]
 	out = Slice{SegmentBase: s.BaseOffset()}
 	if !r.acquire(v, s) {
-		return out, false, errGone // deleted: the log start offset has moved past it
+		return out, false, errGone
 	}
 	defer func() {
 		if out.segment == nil {
@@ -157,8 +157,8 @@ func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) 
 	return out, true, nil
 }
 
-// findIn finds the batch of segment i that a read begins with, and how many bytes from there on may be given. The
-// batch is empty when there is none.
+// findIn returns the first batch of a read in segment i, and how many bytes from there are visible and proven. The
+// Location is zero if there is no such batch.
 func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (segment.Location, int64, error) {
 	s := v.segments[i]
 	for bad := int64(-1); ; {
@@ -190,11 +190,11 @@ func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) 
 				File: s.LogName(), Pos: at.Pos, Offset: at.BaseOffset, Reason: "the batch cannot be read",
 			})
 		}
-		bad = at.Pos // and Find knows it by now
+		bad = at.Pos // Prove has recorded the damage, so the next Find takes it into account
 	}
 }
 
-// damaged marks the error of a read that found damage.
+// damaged wraps a *record.CorruptError in ErrCorruptMessage and returns other errors unchanged.
 func damaged(err error) error {
 	if errors.As(err, new(*record.CorruptError)) {
 		return fmt.Errorf("%w: %w", ErrCorruptMessage, err)
@@ -202,14 +202,14 @@ func damaged(err error) error {
 	return err
 }
 
-// visibleEnd is where in segment i the first batch that reaches upTo starts; end when there is none.
+// visibleEnd returns the position of the first batch in segment i that reaches upTo, or end if there is none.
 func (r *Reader) visibleEnd(v *view, i int, upTo, end int64) (int64, error) {
 	if upTo >= v.end || (i+1 < len(v.segments) && v.segments[i+1].BaseOffset() <= upTo) {
 		return end, nil
 	}
 	at, found, err := v.segments[i].Find(upTo, end)
 	var c *record.CorruptError
-	if errors.As(err, &c) && c.Pos >= 0 { // the bound lies in damage
+	if errors.As(err, &c) && c.Pos >= 0 { // upTo is inside damage
 		return min(c.Pos, end), nil
 	}
 	if err != nil || !found {

@@ -65,31 +65,29 @@ func (r *Reader) Close() error {
 	return nil
 }
 
-// Dir is the partition's folder at present.
+// Dir returns the current path of the partition's folder.
 func (r *Reader) Dir() string { return r.env.Dir() }
 
-// path is a file in the partition's folder.
 func (r *Reader) path(name string) string { return filepath.Join(r.env.Dir(), name) }
 
 func (r *Reader) now() int64 { return r.o.Clock().UnixMilli() }
 
-// Config returns the configs in force.
+// Config returns the current configs.
 func (r *Reader) Config() Config { return *r.cfg.Load() }
 
-// StartOffset is the log start offset: the first offset that readers may ask for.
+// StartOffset returns the log start offset, the first offset that readers may ask for.
 func (r *Reader) StartOffset() int64 { return r.start.Load() }
 
-// EndOffset is the log end offset: the one that the next record gets.
+// EndOffset returns the log end offset, which the next record will get.
 func (r *Reader) EndOffset() int64 { return r.view.Load().end }
 
-// FirstBaseOffset is the base offset of the first segment: without a checkpointed log start offset, the log starts
-// there.
+// FirstBaseOffset returns the base offset of the first segment. Without a checkpoint, the log starts there.
 func (r *Reader) FirstBaseOffset() int64 { return r.view.Load().segments[0].BaseOffset() }
 
-// ActiveBaseOffset is the base offset of the segment that is appended to.
+// ActiveBaseOffset returns the base offset of the active segment.
 func (r *Reader) ActiveBaseOffset() int64 { return r.view.Load().active().BaseOffset() }
 
-// FirstDamage is the lowest offset from which on records are known to be damaged; false when none are known to be.
+// FirstDamage returns the lowest offset that is known to be damaged, or false if no damage is known.
 func (r *Reader) FirstDamage() (offset int64, found bool) {
 	for _, s := range r.view.Load().segments {
 		if damage := s.Damage(); len(damage) > 0 {
@@ -99,7 +97,7 @@ func (r *Reader) FirstDamage() (offset int64, found bool) {
 	return 0, false
 }
 
-// SizeBytes is the total size of the segments. Segments that were not used yet are asked for their size once.
+// SizeBytes returns the total size of the segments. It reads the size of each unused segment from disk once.
 func (r *Reader) SizeBytes() (int64, error) {
 	total := int64(0)
 	v := r.view.Load()
@@ -118,13 +116,13 @@ type SegmentInfo struct {
 	BaseOffset       int64
 	NextOffset       int64 // the base of the next segment, or the log end offset
 	SizeBytes        int64
-	LargestTimestamp int64 // ms; the .log file's time of last change where no record has a timestamp ≥ 0
+	LargestTimestamp int64 // ms; the modification time of the .log file if no record has a timestamp ≥ 0
 	LastModified     time.Time
 	Active           bool
 }
 
-// Segments describes the segments, oldest first. It asks the disk for what is not known yet. In a log opened with
-// [OpenTolerant], which nobody else may use meanwhile, it keeps no file open.
+// Segments describes the segments, oldest first, and may read from disk. On a Reader from [OpenReader] it unloads each
+// inactive segment afterwards, so no other goroutine may use that Reader during the call.
 func (r *Reader) Segments() ([]SegmentInfo, error) {
 	v := r.view.Load()
 	out := make([]SegmentInfo, 0, len(v.segments))
@@ -152,7 +150,6 @@ func (r *Reader) Segments() ([]SegmentInfo, error) {
 	return out, nil
 }
 
-// infoOf tells what a segment knows of itself.
 func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
 	modified, err := s.LastModified()
 	if err != nil {

@@ -5,9 +5,8 @@ import (
 	"tidemark/record"
 )
 
-// recoverSegments checks the segments of a log that was not closed in good order, from the one that holds the recovery
-// point on. What is damaged but has good batches behind it, in its segment or a later one, stays where it is, and so
-// does what was durable. The rest of the log behind the last good batch is cut, or set aside.
+// recoverSegments checks the segments from index from on, after a crash. Bad bytes stay as damage if a good batch
+// follows anywhere in the log, or if they were durable. Everything else after the last good batch is cut or set aside.
 func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
 	if from > 0 && segments[from].BaseOffset() == l.o.RecoveryPoint {
 		segments[from-1].RequireRebuild()
@@ -19,7 +18,7 @@ func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment
 	last, next := from, int64(-1)
 	for i := from; i < len(segments); i++ {
 		s := segments[i]
-		if next >= 0 && s.BaseOffset() < next { // it is empty, or the batches reaching into it had been refused
+		if next >= 0 && s.BaseOffset() < next { // s is empty, or else the overlapping batches would have been refused
 			l.o.Logger.Warn("a segment begins below the end of the one before", "segment", s.BaseOffset(), "end", next)
 			var err error
 			if segments, err = l.setAsideFrom(segments, i); err != nil {
@@ -42,7 +41,7 @@ func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment
 	return l.endRecovery(segments, results, from, last)
 }
 
-// announce tells how much recovery will read.
+// countRecoveryBytes publishes the total in advance, so that progress can be shown.
 func (l *Log) countRecoveryBytes(segments []*segment.Segment) error {
 	for _, s := range segments {
 		size, err := s.Size()
@@ -54,7 +53,7 @@ func (l *Log) countRecoveryBytes(segments []*segment.Segment) error {
 	return nil
 }
 
-// nextBase is the base offset of the segment behind segment i, 0 when that is empty or i the last.
+// nextBase returns the base offset of segment i+1, or 0 if that segment is empty or does not exist.
 func nextBase(segments []*segment.Segment, i int) (int64, error) {
 	if i+1 >= len(segments) {
 		return 0, nil
@@ -66,14 +65,14 @@ func nextBase(segments []*segment.Segment, i int) (int64, error) {
 	return segments[i+1].BaseOffset(), nil
 }
 
-// endRecovery judges the tails that recovery found: last is the last segment that has good batches.
+// endRecovery keeps or cuts the bad tail of each recovered segment. last is the last segment with a good batch.
 func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recovered, from, last int) (
 	[]*segment.Segment, error,
 ) {
 	for i := from; i < last; i++ {
 		next := segments[i+1].BaseOffset()
 		zeros := false
-		if results[i].NextOffset == next { // no offset is missing: it was not trimmed when it was ended
+		if results[i].NextOffset == next { // no offset is missing, so the tail may be preallocated space
 			var err error
 			if zeros, err = l.dropZeros(segments[i], results[i]); err != nil {
 				return nil, err
@@ -102,9 +101,11 @@ func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recover
 	return segments, nil
 }
 
-// recoverSegment checks one segment and builds its indexes anew, with the state of producers as it was at its start:
-// that comes from the segments before. all are those that the log is known to have; limit is the base offset of the
-// next one, 0 when there is none.
+// recoverSegment checks one segment and rebuilds its indexes. It derives the producer state at the start of s from the
+// segments in before. all lists every segment of the log, and limit is the next base offset, or 0.
+//
+// Because it writes and deletes producer snapshots, it also replaces writer.producers with an empty state that knows
+// the new set of snapshots. loadProducers fills that state at the end of Open.
 func (l *Log) recoverSegment(
 	s *segment.Segment, before, all []*segment.Segment, limit int64,
 ) (segment.Recovered, error) {
@@ -134,7 +135,6 @@ func (l *Log) recoverSegment(
 	if _, _, err := producers.Snapshot(true); err != nil {
 		return r, err
 	}
-	// The next segment, and the log itself, start from the snapshots that are there now.
 	l.writer.producers = l.newProducers(l.o.FS, producers.Snapshots())
 	return r, nil
 }

@@ -19,15 +19,15 @@ type deletionQueues struct {
 	toRemove []removedSegment // file.delete.delay.ms has passed
 }
 
-// taken is a segment that retention has taken off the list, and its producer snapshot. After a crash they are found
-// under their names, and go again.
+// removedSegment is a segment that retention took out of the view. If the process crashes before the files are renamed,
+// the next start loads the segment and retention removes it again.
 type removedSegment struct {
 	segment  *segment.Segment
-	snapshot string // path; "": none
+	snapshot string // path of its producer snapshot, or ""
 }
 
-// dropTaken gives the files of the segments taken names that end in .deleted, and returns those that are done. One
-// whose files cannot be renamed now, and those behind it, are tried again the next time. The caller holds dropMu.
+// renameRemoved renames the files of removed segments to *.deleted and returns the segments it has finished. It stops
+// at the first failure; the next call tries the rest. The caller holds renameMu.
 func (l *Log) renameRemoved() (done []removedSegment, err error) {
 	for len(l.deleting.toRename) > 0 {
 		one := l.deleting.toRename[0]
@@ -47,8 +47,8 @@ func (l *Log) renameRemoved() (done []removedSegment, err error) {
 	return done, nil
 }
 
-// removedAtOnce is how many segments are removed at once, and removalPauseMs what lies between: a file system may let
-// appends wait that come while it writes down many removals.
+// Files are removed in small groups with pauses, because a file system may stall appends while it commits many
+// removals.
 const (
 	maxPerRemoval  = 16
 	removalPauseMs = 10
@@ -70,7 +70,7 @@ func (l *Log) removeLater(done []removedSegment) {
 	})
 }
 
-// removeSome removes what has waited longest, and arranges for the rest.
+// removeSome removes the oldest group in the queue and schedules the next group.
 func (l *Log) removeSome() {
 	for {
 		l.deleting.removeMu.Lock()
@@ -96,14 +96,14 @@ func (l *Log) removeSome() {
 	}
 }
 
-// removeQuietly removes a file whose time has come; the next start removes it if this fails.
+// removeQuietly only logs a failure, because the next start removes *.deleted files anyway.
 func (l *Log) removeQuietly(name string) {
 	if err := l.o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.o.Logger.Warn("remove a deleted file", "file", name, "error", err)
 	}
 }
 
-// dropSegment dooms a segment and its snapshot.
+// dropSegment deletes a segment and its producer snapshot.
 func (l *Log) dropSegment(s *segment.Segment) error {
 	if err := l.deleteFiles(s); err != nil {
 		return err
@@ -111,8 +111,8 @@ func (l *Log) dropSegment(s *segment.Segment) error {
 	return l.dropSnapshot(s.BaseOffset())
 }
 
-// doom takes a segment out of use: its files are renamed now and removed after file.delete.delay.ms, when the last
-// reader is done. The reference of the list passes to the delayed removal.
+// deleteFiles renames the files of s to *.deleted. The view's reference is released after file.delete.delay.ms, and the
+// last reference removes the files.
 func (l *Log) deleteFiles(s *segment.Segment) error {
 	if err := s.Delete(); err != nil {
 		return err

@@ -11,12 +11,12 @@ import (
 	"tidemark/internal/segment"
 )
 
-// ErrChanged is returned by [Log.ReplaceSegments] when the segments to be replaced are no longer those of the log:
-// retention or a truncation was there first. Nothing was changed.
+// ErrChanged is returned by [Log.ReplaceSegments] if retention or a truncation has removed or changed the old segments
+// in the meantime. The log is left as it was.
 var ErrChanged = errors.New("segments of the log have changed")
 
-// NewReplacement makes an empty segment that [Log.ReplaceSegments] may put in the place of others. Its files end in
-// .cleaned; a start removes them. Errors are the disk's; tell them to [Log.ReplaceFailed].
+// NewReplacement creates an empty segment for [Log.ReplaceSegments]. Its files end in .cleaned, so Open removes them
+// after a crash. The caller passes I/O errors to [Log.ReplaceFailed].
 func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
 	if l.closed.Load() {
 		return nil, ErrClosed
@@ -24,9 +24,8 @@ func (l *Log) NewReplacement(base int64) (*segment.Segment, error) {
 	return segment.CreateCleaned(l.env, base, l.segmentConfig(l.cfg.Load()))
 }
 
-// ReplaceFailed takes note of an error of the disk that the making of a replacement met, and returns it as what
-// callers see: an error that wraps ErrDiskFull when there was no room, else one that wraps ErrFailed: the log takes no
-// more changes. A closed log stays as it is.
+// ReplaceFailed reports an I/O error that occurred while writing a replacement. If the disk is full, the result wraps
+// ErrDiskFull. Otherwise the log fails and the result wraps ErrFailed. A closed log just returns ErrClosed.
 func (l *Log) ReplaceFailed(err error) error {
 	if l.closed.Load() {
 		return ErrClosed
@@ -34,19 +33,19 @@ func (l *Log) ReplaceFailed(err error) error {
 	return l.failUnlessFull("compact "+l.name, err)
 }
 
-// ReplaceSegments puts the segments fresh, which [Log.NewReplacement] made and [segment.Segment.Finish] ended, in the
-// place of the segments old, which follow each other in the log and are not appended to. All are in order; the first
-// of both begin at the same offset. The old ones are removed after file.delete.delay.ms, when their last reader is
-// done. Producer snapshots at bases that are gone go, too.
+// ReplaceSegments replaces old, a run of consecutive inactive segments, with fresh. The fresh segments must come from
+// [Log.NewReplacement] and be finished. Both lists are sorted and start at the same offset. The old files are removed
+// after file.delete.delay.ms, once their last reader is done, and so are producer snapshots that no longer match a base
+// offset.
 //
-// Each step leaves a folder that Kafka and [Open] make whole: up to the renaming of the last .cleaned file nothing has
-// happened; from then on the new segments stand and the old ones go. The steps are made durable one by one.
+// Each step is durable before the next begins, so both Kafka and [Open] can recover from a crash at any point. The
+// replacement takes effect when the last .cleaned file is renamed to .swap.
 //
-// The fresh segments are the log's from the call on, also after an error: it removes them, unless the disk may hold
-// them as trusted already; then the next start decides.
+// The log owns the fresh segments even if the call fails. It removes them, unless they may already be valid .swap files
+// on disk; in that case the next Open decides.
 //
-// Errors: ErrChanged, ErrClosed; those of the disk, as [Log.ReplaceFailed] has them, from the first renaming on as
-// ErrFailed.
+// The error is ErrChanged, ErrClosed, or an I/O error as from [Log.ReplaceFailed]. From the first rename on, a full
+// disk fails the log too.
 func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
@@ -81,8 +80,8 @@ func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 	return nil
 }
 
-// prepareReplacement makes replacements durable, and removes what earlier attempts left: a start would not trust .swap
-// files beside it.
+// prepareReplacement makes the fresh segments durable. It also removes the .cleaned files of earlier attempts, because
+// they would make Open discard the new .swap files.
 func (l *Log) prepareReplacement(old, fresh []*segment.Segment) error {
 	l.mu.Lock()
 	err := l.replaceable(old)
@@ -119,12 +118,11 @@ func (l *Log) removeCleaned(fresh []*segment.Segment) error {
 	return nil
 }
 
-// startsAt reports whether one of the segments has a base offset.
 func startsAt(segments []*segment.Segment, base int64) bool {
 	return slices.ContainsFunc(segments, func(s *segment.Segment) bool { return s.BaseOffset() == base })
 }
 
-// replaceable says why segments cannot be replaced. The caller holds mu.
+// replaceable returns an error unless old is still a run of inactive segments in the log. The caller holds mu.
 func (l *Log) replaceable(old []*segment.Segment) error {
 	if err := l.writable(); err != nil {
 		return err
@@ -135,7 +133,7 @@ func (l *Log) replaceable(old []*segment.Segment) error {
 	return nil
 }
 
-// indexOf is where in the view these segments are; -1 when they are not there, one behind the other.
+// indexOf returns the index at which the view holds exactly this run of segments, or -1.
 func (l *Log) indexOf(some []*segment.Segment) int {
 	segments := l.view.Load().segments
 	i := slices.Index(segments, some[0])
@@ -145,13 +143,13 @@ func (l *Log) indexOf(some []*segment.Segment) int {
 	return i
 }
 
-// offer renames the files of replacements from .cleaned to .swap, durably: from here on they are trusted.
+// renameToSwap durably renames the fresh segments to .swap. After that, Open would complete the replacement.
 func (l *Log) renameToSwap(fresh []*segment.Segment) error {
 	return l.renameAllToSwap(len(fresh), func(i int) error { return fresh[i].Rename(segment.SwapSuffix) })
 }
 
-// offerAll renames n replacements, in order of their bases, from .cleaned to .swap. A start does not trust .swap files
-// from the lowest .cleaned one on: so the first replacement gets its name last, when those of the others are durable.
+// renameAllToSwap renames n replacements, sorted by base offset, from .cleaned to .swap. Open discards the .swap files
+// from the lowest .cleaned file on. Renaming the first replacement last therefore commits all of them at once.
 func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 	for i := n - 1; i >= 0; i-- {
 		if i == 0 && n > 1 {
@@ -166,8 +164,7 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 	return l.o.FS.SyncDir(l.Dir())
 }
 
-// putInPlace puts the replacements into the view and marks the old files .deleted. After an error the replacements are
-// not in the view.
+// putInPlace renames the old files to *.deleted and publishes the replacements. On error, the view is unchanged.
 func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 	l.mu.Lock()
 	defer l.unlock()
@@ -193,7 +190,7 @@ func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 	return nil
 }
 
-// dropReplaced dooms a segment, and its producer snapshot unless a replacement begins there.
+// dropReplaced deletes a segment. Its producer snapshot stays if a replacement has the same base offset.
 func (l *Log) dropReplaced(s *segment.Segment, fresh []*segment.Segment) error {
 	if startsAt(fresh, s.BaseOffset()) {
 		return l.deleteFiles(s)
@@ -201,7 +198,7 @@ func (l *Log) dropReplaced(s *segment.Segment, fresh []*segment.Segment) error {
 	return l.dropSegment(s)
 }
 
-// withdraw takes back an offer, before anything was done to the old segments.
+// renameToCleaned undoes renameToSwap. The old segments must still be untouched.
 func (l *Log) renameToCleaned(fresh []*segment.Segment) error {
 	var err error
 	for _, s := range fresh {
@@ -213,7 +210,7 @@ func (l *Log) renameToCleaned(fresh []*segment.Segment) error {
 	return nil
 }
 
-// settleReplaced gives replacements their plain names, after it is durable that the old files have others.
+// renameToPlain gives the replacements their final names, once the renaming of the old files is durable.
 func (l *Log) renameToPlain(fresh []*segment.Segment) error {
 	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
 		return err

@@ -14,11 +14,11 @@ import (
 type replayer struct {
 	log        *Reader
 	producers  *producerstate.Manager
-	snapshotAt []int64 // base offsets at which it takes a snapshot in passing
+	snapshotAt []int64 // base offsets at which to write a snapshot during the replay
 }
 
-// lastBases are the base offsets of the last two segments: Kafka takes snapshots there, which spare a truncation soon
-// after the scan of all.
+// lastBases returns the base offsets of the last two segments. Kafka writes snapshots there, so that a truncation near
+// the end need not replay the whole log.
 func lastBases(segments []*segment.Segment) []int64 {
 	var out []int64
 	for _, s := range segments[max(len(segments)-2, 0):] {
@@ -27,7 +27,7 @@ func lastBases(segments []*segment.Segment) []int64 {
 	return out
 }
 
-// batch takes in one batch. aborted is told of an aborted transaction that it ends; it may be nil.
+// batch replays one batch. If the batch aborts a transaction and aborted is not nil, it calls aborted.
 func (r *replayer) batch(h record.Header, entry func() ([]byte, error), aborted func(index.AbortedTxn) error) error {
 	if !h.HasProducerID() {
 		r.producers.SetEndOffset(h.NextOffset())
@@ -54,7 +54,7 @@ func (r *replayer) batch(h record.Header, entry func() ([]byte, error), aborted 
 	return nil
 }
 
-// load makes the state fit the end offset end, from the newest snapshot on, and takes a snapshot there.
+// load restores the newest usable snapshot, replays the batches up to end and writes a snapshot there.
 func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
 	if err := r.producers.TruncateAndReload(start, end, r.log.now()); err != nil {
 		return err
@@ -73,10 +73,10 @@ func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
 	return err
 }
 
-// errStop ends a walk over batches before the last one.
+// errStop ends an iteration over batches early.
 var errStop = errors.New("no more batches are wanted")
 
-// segment replays the batches of segment i in [what the state covers, end). Damage is passed over.
+// segment replays the batches of segment i that are below end and not yet part of the state. It skips damage.
 func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64) error {
 	s := segments[i]
 	from := max(s.BaseOffset(), r.producers.EndOffset(), start)
@@ -110,10 +110,10 @@ func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64)
 	return err
 }
 
-// loadProducers brings the producer state to the log end offset and takes a snapshot there.
+// loadProducers brings the producer state up to the log end offset and writes a snapshot there.
 //
-// Kafka: without any snapshot after a clean stop, the log is taken for one of an old version, and the state for empty.
-// Here it is replayed from the start of the log, lest the records of open transactions be given out.
+// If there is no snapshot after a clean stop, Kafka assumes an old log and starts with an empty state. This code
+// replays the whole log instead, because otherwise consumers could see records of open transactions.
 func (l *Log) loadProducers(end int64) error {
 	v := l.view.Load()
 	var bases []int64

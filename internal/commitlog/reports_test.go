@@ -177,8 +177,8 @@ func TestTrimmedInsideABatch(t *testing.T) {
 	must(t, w.log.Abandon())
 }
 
-// TestSearchGoesOn has a first segment whose largest timestamp belongs to a record that was trimmed. Kafka answers
-// "none" then, though a record behind it matches.
+// In TestSearchGoesOn, the largest timestamp of the first segment is below the log start offset. Kafka then finds
+// nothing, although a later record matches.
 func TestSearchGoesOn(t *testing.T) {
 	w := newWorld(smallConfig())
 	must(t, w.open())

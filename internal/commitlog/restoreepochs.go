@@ -14,9 +14,8 @@ import (
 	"tidemark/vfs"
 )
 
-// RestoreEpochs finds the leader epochs of a partition in the batches of its folder. Of old, the content of a
-// leader-epoch-checkpoint that is malformed, it takes the epoch in which nothing was appended yet. Errors are the
-// disk's.
+// RestoreEpochs derives the leader epochs of a partition from its batches. old is the content of the malformed
+// leader-epoch-checkpoint; it supplies the latest epoch if that epoch has no batch yet. It returns only I/O errors.
 func RestoreEpochs(fsys vfs.FS, dir string, old []byte) ([]checkpoint.EpochEntry, error) {
 	r := epochReader{fs: fsys, dir: dir, end: -1}
 	if err := r.read(); err != nil {
@@ -33,11 +32,11 @@ type epochReader struct {
 	fs      vfs.FS
 	dir     string
 	entries []checkpoint.EpochEntry
-	end     int64 // behind the last batch read; -1: none was
+	end     int64 // offset after the last batch read, or -1
 }
 
-// read goes through the segments. Leader epochs never go down, so that all batches of a segment have the same when its
-// first one and the first one of the next segment do.
+// read collects the epochs of all segments. Leader epochs never decrease, so a segment needs no scan if it starts with
+// the same epoch as the next segment.
 func (r *epochReader) read() error {
 	var bases []int64
 	err := vfs.EachEntry(r.fs, r.dir, func(e fs.DirEntry) error {
@@ -73,7 +72,7 @@ func (r *epochReader) path(base int64) string {
 	return filepath.Join(r.dir, layout.FileName(base, layout.Log))
 }
 
-// first is the header of a segment's first batch; the zero value where there is none.
+// first returns the header of the first batch in a segment, or the zero value if there is none.
 func (r *epochReader) first(base int64) (record.Header, error) {
 	var head [record.HeaderSize]byte
 	n, err := vfs.ReadPart(r.fs, r.path(base), head[:], 0)
@@ -87,7 +86,7 @@ func (r *epochReader) first(base int64) (record.Header, error) {
 	return h, nil
 }
 
-// segment notes all batches of a segment up to the first damage.
+// segment collects the epochs of a segment, up to the first unreadable header.
 func (r *epochReader) segment(first, base int64) error {
 	f, err := r.fs.Open(r.path(base))
 	if err != nil {
@@ -108,11 +107,11 @@ func (r *epochReader) segment(first, base int64) error {
 	return sc.Err()
 }
 
-// note takes the epoch of a batch; first is where the log begins.
+// note records the epoch of a batch. first is the base offset of the log.
 func (r *epochReader) note(first int64, h record.Header) {
 	if n := len(r.entries); h.LeaderEpoch >= 0 && (n == 0 || r.entries[n-1].Epoch < h.LeaderEpoch) {
 		start := h.BaseOffset
-		if r.end < 0 { // no other epoch is known of what compaction took out before it
+		if r.end < 0 { // the first epoch also covers earlier records that compaction removed
 			start = min(start, first)
 		}
 		r.entries = append(r.entries, checkpoint.EpochEntry{Epoch: h.LeaderEpoch, StartOffset: start})
@@ -120,7 +119,7 @@ func (r *epochReader) note(first int64, h record.Header) {
 	r.end = h.NextOffset()
 }
 
-// emptyEpoch finds the epoch in a checkpoint that begins at the end of the log.
+// emptyEpoch searches the text of a checkpoint for an epoch that begins at the end of the log.
 func emptyEpoch(data []byte, end int64) (e checkpoint.EpochEntry, ok bool) {
 	for line := range strings.Lines(string(data)) {
 		fields := strings.Fields(line)
@@ -136,10 +135,10 @@ func emptyEpoch(data []byte, end int64) (e checkpoint.EpochEntry, ok bool) {
 	return e, ok
 }
 
-// openEpochs reads leader-epoch-checkpoint. One that is malformed, or that lacks the epochs of the batches, is written
-// again from these; a malformed one is kept beside.
+// openEpochs reads leader-epoch-checkpoint. If the file is malformed, or is empty although the batches have epochs, it
+// restores the epochs from the batches. A malformed file is kept under another name.
 //
-// Kafka: a malformed one takes the log directory offline, an empty one stays so.
+// Kafka takes the log directory offline for a malformed file, and leaves an empty file empty.
 func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
 	name := l.path(checkpoint.LeaderEpochFile)
 	epochs, err := checkpoint.OpenLeaderEpochs(l.o.FS, name)
@@ -169,7 +168,7 @@ func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
 	return checkpoint.NewLeaderEpochs(l.o.FS, name, entries), nil
 }
 
-// hasEpochs tells whether the last batches have leader epochs. The last segment may be empty.
+// hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty.
 func (l *Log) hasEpochs(found *listing) bool {
 	r := epochReader{fs: l.o.FS, dir: l.Dir()}
 	for _, base := range found.logs[max(len(found.logs)-2, 0):] {

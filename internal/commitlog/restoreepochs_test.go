@@ -10,8 +10,8 @@ import (
 	"tidemark/vfs"
 )
 
-// TestEpochsAreRestored writes logs of several segments under changing leaders, with and without batches in an epoch,
-// and damages leader-epoch-checkpoint: the epochs are those that the batches tell.
+// TestEpochsAreRestored writes several segments under changing leaders, some without batches, and damages
+// leader-epoch-checkpoint. The restored epochs must match the batches.
 func TestEpochsAreRestored(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 1))
 	for round := range 30 {

@@ -8,16 +8,16 @@ import (
 	"tidemark/internal/segment"
 )
 
-// Candidate is what retention knows of a segment.
+// Candidate describes a segment for the retention rules.
 type Candidate struct {
 	SizeBytes        int64
 	LargestTimestamp int64 // ms
-	// NextBase is the base offset of the next segment, the log end offset for the last one.
+	// NextBase is the base offset of the next segment, or the log end offset for the last segment.
 	NextBase int64
 	Last     bool
 }
 
-// Retention is what decides which segments go.
+// Retention applies the retention rules. It does no I/O, so the offline tools can use it for predictions.
 type Retention struct {
 	NowMs         int64
 	StartOffset   int64
@@ -25,18 +25,18 @@ type Retention struct {
 	Config        *Config
 }
 
-// Reason tells why a segment goes.
+// Reason names the rule under which a segment is deleted.
 type Reason string
 
-// The reasons, in the order in which they are asked.
+// The reasons, in the order in which they are checked.
 const (
 	BelowStart Reason = "log start offset"
 	TooLarge   Reason = "retention.bytes"
 	TooOld     Reason = "retention.ms"
 )
 
-// Expired returns how many segments go for one reason, counted from the oldest: the first that does not qualify ends
-// it. Nothing at or above the high watermark goes, and neither does an empty last segment.
+// Expired returns how many of the oldest segments can be deleted for one reason. It stops at the first segment that
+// must stay. Records at or above the high watermark always stay, and so does an empty last segment.
 func (r Retention) Expired(why Reason, segments []Candidate) int {
 	goes := r.rule(why, segments)
 	n := 0
@@ -60,7 +60,7 @@ func (r Retention) rule(why Reason, segments []Candidate) func(Candidate) bool {
 			excess += c.SizeBytes
 		}
 		return func(c Candidate) bool {
-			excess -= c.SizeBytes // what remains must not fall below the limit
+			excess -= c.SizeBytes // the remaining size must not fall below the limit
 			return excess >= 0
 		}
 	case why == TooOld && r.Config.RetentionMs >= 0:
@@ -69,12 +69,12 @@ func (r Retention) rule(why Reason, segments []Candidate) func(Candidate) bool {
 	return func(Candidate) bool { return false }
 }
 
-// deletedAtOnce is how many segments go in one step; appends wait while they are taken off the list, not while their
-// files are renamed.
+// maxPerDeletion limits the segments deleted in one step, because appends wait while they are taken out of the view.
+// Appends do not wait for the renaming of their files.
 const maxPerDeletion = 64
 
-// DeleteOldSegments removes the segments that retention no longer keeps, and returns how many. When all of them go,
-// a new one is rolled first. The log start offset moves to the first segment that stays.
+// DeleteOldSegments deletes the expired segments and returns their number. If all have expired, it rolls first. The log
+// start offset moves up to the first remaining segment.
 func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	total := 0
 	for _, why := range []Reason{BelowStart, TooLarge, TooOld} {
@@ -88,7 +88,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 }
 
 func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error) {
-	// Asks the segments what has to be asked of the disk, while appends are not held up.
+	// Load sizes and timestamps now, so that appends need not wait for that I/O later.
 	_, _ = l.expired(why, now, math.MaxInt)
 	for more := true; more && err == nil; {
 		var n int
@@ -97,13 +97,13 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 	}
 	if total > 0 {
 		l.o.Logger.Info("segments deleted", "count", total, "reason", string(why))
-		// Until then the file names offsets that are gone, which does no harm.
+		// Writing the epochs once at the end is enough: entries for deleted offsets do no harm.
 		err = errors.Join(err, l.flushEpochsUnlocked("delete segments of "))
 	}
 	return total, err
 }
 
-// deleteSomeExpired removes what goes for one reason, as much as one step may; more says that there may be more.
+// deleteSomeExpired deletes up to maxPerDeletion segments. If more is true, the caller should call it again.
 func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, err error) {
 	l.deleting.renameMu.Lock()
 	var done []removedSegment
@@ -117,7 +117,7 @@ func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, er
 	return n, err == nil && n >= maxPerDeletion, err
 }
 
-// takeExpired takes what goes for one reason off the list of segments. The caller holds dropMu.
+// takeExpired takes expired segments out of the view. The caller holds renameMu.
 func (l *Log) takeExpired(why Reason, now time.Time) (int, error) {
 	l.mu.Lock()
 	defer l.unlock()
@@ -135,11 +135,11 @@ func (l *Log) takeExpired(why Reason, now time.Time) (int, error) {
 	return n, nil
 }
 
-// expired is how many segments go for a reason; no more than most are looked at where the others do not matter.
+// expired returns how many segments have expired for a reason. It may stop counting at most.
 func (l *Log) expired(why Reason, now time.Time, most int) (int, error) {
 	cfg := l.cfg.Load()
 	if why == TooLarge && cfg.RetentionBytes < 0 || why == TooOld && cfg.RetentionMs < 0 {
-		return 0, nil // spare the disk
+		return 0, nil // the rule is off, so avoid the I/O
 	}
 	segments, err := l.candidates(why, now.UnixMilli()-cfg.RetentionMs, most)
 	if err != nil {
@@ -150,9 +150,8 @@ func (l *Log) expired(why Reason, now time.Time, most int) (int, error) {
 	}.Expired(why, segments), nil
 }
 
-// candidates asks the segments for what a reason needs: sizes for one, times for the other. A segment behind one that
-// has a timestamp of at least since stays whatever its own is, and is not asked. Sizes are asked of all segments, times
-// of the first ones, as many as most.
+// candidates loads only the facts that a reason needs. TooLarge needs the size of every segment. TooOld needs the
+// timestamps of up to most segments, and none after the first that reaches since, because later segments stay anyway.
 func (l *Log) candidates(why Reason, since int64, most int) ([]Candidate, error) {
 	v := l.view.Load()
 	if why == TooLarge {
@@ -185,7 +184,7 @@ func (l *Log) candidates(why Reason, since int64, most int) ([]Candidate, error)
 	return out, nil
 }
 
-// largestOrModified is a segment's largest timestamp, or its file's time of last change when it has none.
+// largestOrModified returns the largest timestamp of a segment or, if it has none, the modification time of its file.
 func largestOrModified(s *segment.Segment) (int64, error) {
 	largest, err := s.Largest()
 	if err != nil || largest >= 0 {
@@ -195,12 +194,12 @@ func largestOrModified(s *segment.Segment) (int64, error) {
 	return modified.UnixMilli(), err
 }
 
-// takeFirst takes the first n segments off the list, but for the last one of the log when there is no room for a new
-// one, and returns how many; readers see the later log start offset before they go.
+// takeFirst takes the first n segments out of the view and returns how many it took. It raises the log start offset
+// first, so that a reader never finds a valid offset without its segment.
 func (l *Log) takeFirst(n int) (int, error) {
 	if v := l.view.Load(); n == len(v.segments) {
 		if err := l.roll(v.end); IsFull(err) {
-			n-- // the last one goes when there is room for a new one
+			n-- // keep the active segment until there is space for a new one
 		} else if err != nil {
 			return 0, err
 		}
@@ -220,9 +219,9 @@ func (l *Log) takeFirst(n int) (int, error) {
 	return n, nil
 }
 
-// SetStartOffset moves the log start offset up, for DeleteRecords or as the leader says; a lower one than the present
-// changes nothing. Segments below it go with the next [Log.DeleteOldSegments]. An offset above the log end offset is
-// an *[OffsetOutOfRangeError].
+// SetStartOffset raises the log start offset, for DeleteRecords or to follow the leader. It ignores a lower offset, and
+// returns an *[OffsetOutOfRangeError] for an offset above the log end. The next [Log.DeleteOldSegments] deletes the
+// segments below it.
 func (l *Log) SetStartOffset(offset int64) error {
 	l.mu.Lock()
 	defer l.unlock()

@@ -6,48 +6,48 @@ import (
 	"tidemark/internal/segment"
 )
 
-// DoubtKind says what is odd about retention by time.
+// WarningKind is the cause of a [RetentionWarning], worded as a log message.
 type WarningKind string
 
-// The kinds of doubts.
+// The kinds of retention warnings.
 const (
-	// FutureTimestamp: the oldest segment has a record of a time to come, and with it all segments stay until that
-	// time and retention.ms have passed.
+	// FutureTimestamp means that the oldest segment has a timestamp in the future. No segment is deleted until
+	// retention.ms after that time.
 	FutureTimestamp WarningKind = "a record with a timestamp in the future holds back deletion"
-	// YoungRecord: a record of the oldest segment is younger than all of the next one, which is old enough to go.
+	// YoungRecord means that one record keeps the oldest segment alive, although the next segment has expired.
 	YoungRecord WarningKind = "a record that is younger than those behind it holds back deletion"
-	// OldOnArrival: the segment goes though it was written to less than retention.ms ago.
+	// OldOnArrival means that a segment is deleted although it was written less than retention.ms ago.
 	OldOnArrival WarningKind = "records go early: their timestamps are older than their arrival"
-	// NoTimestamp: no record of the segment has a timestamp, and the file's time of last change counts.
+	// NoTimestamp means that no record in the segment has a timestamp, so the file's modification time counts.
 	NoTimestamp WarningKind = "no record has a timestamp: the file's time of last change decides on deletion"
 )
 
-// Doubt is why retention by time does what may be unexpected.
+// RetentionWarning explains a surprising effect of retention by time.
 type RetentionWarning struct {
 	Kind      WarningKind
 	Segment   int64 // base offset
-	Offset    int64 // of the record with the segment's largest timestamp, the one that decides; else the segment's first
-	Timestamp int64 // ms, of that record, or of the file's last change
+	Offset    int64 // of the record with the largest timestamp, or the base offset if there is none
+	Timestamp int64 // ms; of that record, or the file's modification time
 	Unit      string
 }
 
-// retainTimes is what the doubts are worked out from.
+// retentionClock compares timestamps with retention.ms at one moment.
 type retentionClock struct {
 	nowMs, retentionMs int64
 }
 
 func (t retentionClock) old(largest int64) bool { return t.nowMs-largest > t.retentionMs }
 
-// muchLater reports whether a time is later than another by more than clocks and networks may differ: a tenth of
-// retention.ms, at least a minute.
+// muchLater reports whether ms is later by more than clock skew and network delay can explain: a tenth of retention.ms,
+// and at least a minute.
 func (t retentionClock) muchLater(ms, than int64) bool {
 	return ms > than && ms-than > max(t.retentionMs/10, time.Minute.Milliseconds())
 }
 
-// RetentionDoubts looks at what [Log.DeleteOldSegments] will do for reasons of time, and tells what is odd about it. It
-// holds up nobody; the log may change meanwhile.
+// RetentionWarnings predicts which segments [Log.DeleteOldSegments] will delete by time and reports any surprise. It
+// does not block appends, so the log may change in the meantime.
 //
-// Kafka: the rules are the same, but for one of them (a timestamp in the future) nothing is said.
+// Kafka applies the same rules, but warns only about timestamps in the future.
 func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
 	cfg := l.cfg.Load()
 	if cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() {
@@ -78,8 +78,8 @@ func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
 	return warnings, nil
 }
 
-// doubtGone looks at the newest of the segments before i, which go: if it was written to long enough ago, so were the
-// others.
+// warnOfDeleted examines the segments before i, which have expired. The newest is enough: if it was written long enough
+// ago, so were the others.
 func (l *Log) warnOfDeleted(v *view, i int, t retentionClock) (*RetentionWarning, error) {
 	if i == 0 {
 		return nil, nil
@@ -102,7 +102,7 @@ func (l *Log) warnOfDeleted(v *view, i int, t retentionClock) (*RetentionWarning
 	return l.newWarning(OldOnArrival, v, i-1)
 }
 
-// doubtKept looks at the first segment that stays.
+// warnOfKept examines segment i, the first that has not expired.
 func (l *Log) warnOfKept(v *view, i int, t retentionClock) (*RetentionWarning, error) {
 	if i >= len(v.segments) {
 		return nil, nil
@@ -131,12 +131,12 @@ func (l *Log) warnOfKept(v *view, i int, t retentionClock) (*RetentionWarning, e
 	return l.newWarning(YoungRecord, v, i)
 }
 
-// doubt makes a doubt about a segment, with the record that decides.
+// newWarning builds a warning about segment i that names the record responsible.
 func (l *Log) newWarning(kind WarningKind, v *view, i int) (*RetentionWarning, error) {
 	s := v.segments[i]
 	w := &RetentionWarning{Kind: kind, Segment: s.BaseOffset(), Offset: s.BaseOffset()}
 	if !l.acquire(v, s) {
-		return nil, nil // it went meanwhile
+		return nil, nil // the log has changed in the meantime
 	}
 	defer s.Release()
 	if kind == NoTimestamp {
@@ -160,8 +160,8 @@ func (l *Log) newWarning(kind WarningKind, v *view, i int) (*RetentionWarning, e
 	return w, err
 }
 
-// unitOf guesses the unit of a timestamp that makes no sense in ms: "seconds", "microseconds" or "nanoseconds"; "" when
-// it does make sense, or none of them does.
+// unitOf guesses the unit of a timestamp that is implausible as milliseconds. It returns "" if milliseconds are
+// plausible or no unit is.
 func unitOf(ts, nowMs int64) string {
 	const year = 365 * 24 * int64(time.Hour/time.Millisecond)
 	plausible := func(ms int64) bool { return ms > nowMs-20*year && ms < nowMs+year }

@@ -9,7 +9,6 @@ import (
 	"tidemark/record"
 )
 
-// segmentConfig is what a new segment is made with.
 func (r *Reader) segmentConfig(cfg *Config) segment.Config {
 	c := segment.Config{
 		IndexIntervalBytes: int64(cfg.IndexIntervalBytes), MaxIndexBytes: int64(cfg.SegmentIndexBytes),
@@ -35,9 +34,8 @@ func (l *Log) maybeRoll(w *write, cfg *Config) error {
 	return l.roll(l.rollOffset(w))
 }
 
-// rollOffset is the base of the segment that batches go into.
-//
-// Kafka: old formats do not tell a batch's first offset without decompressing it, so the lowest possible one is taken.
+// rollOffset returns the base offset for the segment that will take w. A compressed batch in an old format hides its
+// first offset, so the lowest possible offset is used, as in Kafka.
 func (l *Log) rollOffset(w *write) int64 {
 	end := l.EndOffset()
 	if w.first.Magic >= 2 || w.first.Codec() == record.None {
@@ -46,7 +44,7 @@ func (l *Log) rollOffset(w *write) int64 {
 	return max(w.lastOffset-(1<<31-1), end)
 }
 
-// Roll starts a new segment at the log end offset. An empty active segment there is made anew.
+// Roll starts a new segment at the log end offset. If the active segment is empty, Roll recreates it.
 func (l *Log) Roll() error {
 	l.mu.Lock()
 	defer l.unlock()
@@ -59,8 +57,8 @@ func (l *Log) Roll() error {
 	return nil
 }
 
-// roll makes a new active segment from base on, ends the old one, takes a producer snapshot and has the background
-// make the old segment durable. When the disk is full, all is as before. The caller holds mu.
+// roll creates an active segment at base, writes a producer snapshot, finishes the old segment and queues it for a
+// flush. If the disk is full, the log stays as it was. The caller holds mu.
 func (l *Log) roll(base int64) error {
 	v := *l.view.Load()
 	old := v.active()
@@ -102,14 +100,14 @@ func (l *Log) roll(base int64) error {
 	return nil
 }
 
-// snapshotAt takes a producer snapshot for a new segment, not durable yet.
+// snapshotAt writes the producer snapshot for a new segment without syncing it.
 func (l *Log) snapshotAt(base int64) (offset int64, hasSnapshot bool, err error) {
 	l.writer.producers.SetEndOffset(base)
 	return l.writer.producers.Snapshot(false)
 }
 
-// replaceEmpty puts a new segment in the place of the empty active one. A full disk makes it fail for good: the old
-// files have other names by then.
+// replaceEmpty recreates the empty active segment. Even a full disk fails the log here, because the old files have
+// already been renamed.
 func (l *Log) replaceEmpty(v *view, base int64) error {
 	old := v.active()
 	if err := l.deleteFiles(old); err != nil {
@@ -123,7 +121,7 @@ func (l *Log) replaceEmpty(v *view, base int64) error {
 	return nil
 }
 
-// removeLeftovers removes files that have the names of a segment to be made though no segment has them.
+// removeLeftovers removes stray files that have the names that a new segment at base needs.
 func (l *Log) removeLeftovers(base int64) error {
 	for _, suffix := range []string{
 		layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex,

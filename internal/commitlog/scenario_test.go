@@ -193,7 +193,7 @@ func (w *world) runTime(c command) (string, error) {
 		trace.BatchesScanned, trace.BatchesDecoded), nil
 }
 
-// spoil changes a file behind the log's back: "file", and "at" with "xor", or "append" hex bytes, or "size".
+// spoil changes a file directly: "file", and "at" with "xor", or "append" hex bytes, or "size".
 func (w *world) spoil(c command) error {
 	f, err := w.mem.OpenFile(worldDir+"/"+c.args["file"], os.O_RDWR, 0)
 	if err != nil {
@@ -222,7 +222,7 @@ func (w *world) spoil(c command) error {
 	return errors.Join(err, f.Close())
 }
 
-// script is what the tests with failures and crashes run: appends over several segments, with all that a log does.
+// script drives the failure and crash tests through every operation of a log, over several segments.
 var script = []command{
 	{"open", nil},
 	{"append", map[string]string{"ts": "100,90", "size": "40", "times": "12", "step": "10", "pid": "7"}},
@@ -379,8 +379,8 @@ func (w *world) checkAcknowledged() error {
 	return w.checkTimes(got)
 }
 
-// checkHoles checks a log after a power loss: what lies below the offset durable is there, more may be, and where
-// bytes were lost that had others behind them, reads say so.
+// checkHoles checks a log after a power loss. Everything below durable must be there, and reads must report any hole in
+// the rest.
 func (w *world) checkHoles(durable int64) error {
 	got, err := w.readAround()
 	if err != nil {
@@ -409,7 +409,7 @@ func (w *world) compareHoles(got []row, durable int64) error {
 	return nil
 }
 
-// readAround is readAll, but goes on behind damage.
+// readAround is like readAll but continues after damage.
 func (w *world) readAround() ([]row, error) {
 	var all []row
 	for offset := w.log.StartOffset(); offset < w.log.EndOffset(); {

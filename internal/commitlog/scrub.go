@@ -17,11 +17,11 @@ type scrubState struct {
 	unreadable sync.Map         // base offsets of the segments to skip
 }
 
-// sealCheckCost is what a scrub counts for opening a segment, in bytes.
+// sealCheckCost is charged to the budget of a scrub for opening a segment, in bytes.
 const sealCheckCost = 32 << 10
 
-// seal stores the seal of a segment that takes no more appends, if all of it is proven. A seal that cannot be stored
-// costs no more than the next first use.
+// seal stores the seal of an inactive segment if the whole segment is proven. A failure is harmless: without a seal,
+// the segment is checked again when it is first used after a restart.
 func (l *Log) seal(s *segment.Segment) {
 	if s.Sealed() || !l.sealable(s) {
 		return
@@ -42,7 +42,8 @@ func (l *Log) sealable(s *segment.Segment) bool {
 	return !s.Deleted() && !l.closed.Load() && l.failure.Load() == nil
 }
 
-// sealAgain replaces the seal of a segment that was read again. The old one must not outlive what was found.
+// reseal replaces the seal of a segment that was read again. If no new seal can be made, it voids the old seal, which
+// would otherwise hide the new findings after a restart.
 func (l *Log) reseal(s *segment.Segment) {
 	if !l.sealable(s) {
 		return
@@ -59,10 +60,12 @@ func (l *Log) reseal(s *segment.Segment) {
 	}
 }
 
-// Scrub reads the segments that take no more appends, oldest first: what was not read yet, and whole those that were
-// sealed longer than [Options.RereadAfter] ago. It seals them. It reads about budget bytes and returns how many it
-// read, the opening of a segment counted as some; done says that nothing is left to read. A segment that cannot be
-// read is passed over until the log is opened again. Errors are the disk's. Only one goroutine may scrub a log.
+// Scrub checks and seals the inactive segments, oldest first. It reads the parts that are not proven yet, and the whole
+// segment if its seal is older than [Options.RereadAfter].
+//
+// It stops after about budget bytes and returns the bytes read, including a fixed cost for each segment. done means
+// that nothing is left. After an I/O error, the segment is skipped until the log is reopened. Only one goroutine may
+// scrub a log.
 func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	if l.closed.Load() {
 		return 0, true, ErrClosed
@@ -97,14 +100,14 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	return read, true, nil
 }
 
-// scrubSegment reads up to budget bytes of a segment; whole says that nothing of it is left to read.
+// scrubSegment reads up to budget bytes of a segment. whole means that the segment is finished.
 func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole bool, err error) {
 	if !s.Sealed() {
 		if read, whole, err = s.Scrub(budget); err != nil || !whole {
 			return read, false, err
 		}
 		l.seal(s)
-		if !s.Sealed() || !l.rereadDue(s) { // else it had a seal, which is old
+		if !s.Sealed() || !l.rereadDue(s) { // s.Scrub may have accepted a stored seal that is too old
 			return read, true, nil
 		}
 	}
@@ -120,9 +123,9 @@ func (l *Log) scrubSegment(s *segment.Segment, budget int64) (read int64, whole 
 	return read + n, whole, err
 }
 
-// due reports whether a sealed segment is to be read again. Segments that were sealed together, as at the first start
-// over a directory, come up over a quarter of the time, and so ever further apart. One that is dated in the future was
-// sealed under a wrong clock.
+// rereadDue reports whether a sealed segment should be read again. A hash of its name shortens the interval by up to a
+// quarter, so that segments sealed together, as at the first start, drift apart. A date in the future means that the
+// clock was wrong, so that segment is due too.
 func (l *Log) rereadDue(s *segment.Segment) bool {
 	after := l.o.RereadAfter.Milliseconds()
 	if after <= 0 {
@@ -134,9 +137,8 @@ func (l *Log) rereadDue(s *segment.Segment) bool {
 	return age < 0 || age >= after-int64(earlier)
 }
 
-// Reread reads a segment as if nothing was known of it, for somebody who found damage there: [segment.Segment.Damage]
-// then tells all of it. pace is called with each number of bytes read; its error ends the reading. Other errors are
-// the disk's.
+// Reread checks a whole segment again after the caller has found damage in it, so that [segment.Segment.Damage] is
+// complete. It calls pace with the size of each step and stops if pace fails. Other errors are I/O errors.
 func (l *Log) Reread(s *segment.Segment, pace func(bytes int) error) error {
 	r := s.Recheck()
 	for whole := false; !whole; {
@@ -153,11 +155,11 @@ func (l *Log) Reread(s *segment.Segment, pace func(bytes int) error) error {
 	return nil
 }
 
-// rereadStep is how many bytes Reread reads at once.
+// rereadStep is the number of bytes that Reread reads between two calls of pace.
 const rereadStep = 1 << 20
 
-// Proven counts the segments of which every batch is known to have the right checksum, or to be damaged, and all. A
-// segment whose seal nobody has asked for yet does not count.
+// Proven returns the number of proven segments and of all segments. A segment with a stored seal counts only once that
+// seal has been loaded.
 func (l *Log) Proven() (proven, total int) {
 	v := l.view.Load()
 	for _, s := range v.segments {

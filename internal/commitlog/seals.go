@@ -14,7 +14,7 @@ import (
 	"tidemark/vfs"
 )
 
-// SealsFile holds the seals of a partition's segments. Kafka passes over a file of this name and keeps it.
+// SealsFile holds the seals of a partition's segments. Kafka ignores the file and leaves it in place.
 const SealsFile = "tidemark.seals"
 
 const (
@@ -27,8 +27,8 @@ const (
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
 
-// seals is the file of seals: appended to, read once when the first segment asks, written anew when most of it is of
-// segments that are gone.
+// seals manages [SealsFile]. The file is read once, when the first segment needs its seal. New entries are appended,
+// and the file is rewritten when most of its entries are obsolete.
 //
 //	 0           8
 //	+-----------+-------+-----------+------+-------+-----------+------+ …
@@ -36,34 +36,34 @@ var crcTable = crc32.MakeTable(crc32.Castagnoli)
 //	| 1         | int32 | of seal   |      | 16    | of date   |      |
 //	+-----------+-------+-----------+------+-------+-----------+------+ …
 //
-// The last seal of a segment counts, and its last date. Reading ends at the first bytes that are neither.
+// For each segment, the last seal and the last date count. Reading stops at the first invalid entry.
 //
-// A date is the inverted base offset of a segment (^base, so it is negative) and when all of the segment was last
-// read, in ms; both int64. The first release writes no dates and passes over them: to it they are seals of segments
-// that are not there. Eight bytes that are a base offset alone say that the segment has no seal any more.
+// A date consists of two int64: the inverted base offset (^base, which is negative) and the time of the last full read
+// in ms. The first release knows no dates and skips them as seals of unknown segments. An entry that holds only a base
+// offset voids the seal of that segment.
 //
-// The file is not synced: a seal that a power loss takes is made again, and one of a segment whose data was lost is not
-// asked for, since recovery makes a new one.
+// The file is not synced. If a power loss destroys a seal, the segment is checked again. If it destroys data of a
+// segment, recovery replaces the seal.
 type seals struct {
 	log *Reader
 
 	mu     sync.Mutex
 	loaded bool
-	unread map[int64][]byte // encoded, of segments that did not ask yet
-	dates  map[int64]int64  // by base offset; none: never, as far as is known
-	end    int64            // of the file
-	n      int              // seals and dates in it
+	unread map[int64][]byte // encoded seals that their segments have not taken yet
+	dates  map[int64]int64 // by base offset; missing if no full read is known
+	end    int64 // length of the valid part of the file
+	n      int // entries in the file
 }
 
-// sealsFile is what the file holds.
+// sealsFile is the decoded content of the file.
 type sealsFile struct {
 	seals map[int64][]byte // encoded, by base offset
 	dates map[int64]int64
-	end   int64 // where what can be read ends
+	end   int64 // length of the valid part
 	n     int
 }
 
-// of gives the seal of a segment, once.
+// take returns the seal of a segment and drops it from memory, because the segment keeps its own state from then on.
 func (s *seals) take(base int64) (segment.Seal, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,14 +104,14 @@ func (s *seals) load() error {
 	return nil
 }
 
-// forget starts over without a file.
+// forget resets the state after the file was removed.
 func (s *seals) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.loaded, s.unread, s.dates, s.end, s.n = true, nil, make(map[int64]int64), 0, 0
 }
 
-// date is when all of a sealed segment was last read, in ms; 0 when that is not known.
+// date returns when a sealed segment was last read in full, in ms, or 0 if that is unknown.
 func (s *seals) date(base int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,8 +129,8 @@ func readBounded(fsys vfs.FS, name string) ([]byte, error) {
 	return vfs.ReadFile(fsys, name)
 }
 
-// ReadSeals reads the seals of a partition's folder, by the base offsets of their segments; none where there is no
-// file, or one that is no seals'. Whether a seal still fits its segment it does not say. Errors are the disk's.
+// ReadSeals returns the seals in a partition's folder, by base offset. A missing or unrecognized file has no seals.
+// ReadSeals does not check whether a seal still matches its segment. It returns only I/O errors.
 func ReadSeals(fsys vfs.FS, dir string) (map[int64]segment.Seal, error) {
 	data, err := readBounded(fsys, filepath.Join(dir, SealsFile))
 	if err != nil {
@@ -185,19 +185,18 @@ func appendDate(dst []byte, base, ms int64) []byte {
 	return appendFrame(dst, binary.BigEndian.AppendUint64(body, uint64(ms)))
 }
 
-// put stores a seal, with the time at which all of the segment was read. An error leaves the file as it was, or with
-// a part of this at its end, which is overwritten later.
+// put stores a seal and the time of the check. A failure may leave a partial entry, which the next write overwrites.
 func (s *seals) put(seal segment.Seal, now int64) error {
 	data := appendFrame(nil, seal.AppendTo(nil))
 	return s.append(seal.BaseOffset, appendDate(data, seal.BaseOffset, now), 2, now)
 }
 
-// void takes back the seal of a segment.
+// void withdraws the seal of a segment.
 func (s *seals) void(base, now int64) error {
 	return s.append(base, appendFrame(nil, binary.BigEndian.AppendUint64(nil, uint64(base))), 1, now)
 }
 
-// append adds n seals and dates of a segment to the file.
+// append writes data, which holds n entries for one segment, to the end of the file.
 func (s *seals) append(base int64, data []byte, n int, date int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +204,7 @@ func (s *seals) append(base int64, data []byte, n int, date int64) error {
 		return err
 	}
 	delete(s.unread, base)
-	s.dates[base] = date // if it cannot be stored, the next start has the old one
+	s.dates[base] = date // if the write fails, the old date applies again after a restart
 	if s.n > 4*len(s.log.currentSegments())+maxStrayEntries {
 		if err := s.rewrite(); err != nil {
 			return err
@@ -227,7 +226,7 @@ func (s *seals) append(base int64, data []byte, n int, date int64) error {
 	return nil
 }
 
-// rewrite drops what is of segments that are gone, and what does not count any more.
+// rewrite drops superseded entries and the entries of deleted segments.
 func (s *seals) rewrite() error {
 	name := s.log.path(SealsFile)
 	data, err := readBounded(s.log.o.FS, name)

@@ -10,11 +10,12 @@ import (
 	"tidemark/vfs"
 )
 
-// findWide finds a segment whose offsets lie too far apart for one index, among those that Kafka reads at a start: from
-// the one at index from on, and those without an offset index. The others are served as they are. nil: there is none.
+// findWide returns a segment whose offsets span more than an index can hold, or nil. It examines only the segments that
+// Kafka reads at startup: those from index from on, and those without an offset index. Other wide segments are served
+// as they are.
 func (l *Log) findWide(found *listing, segments []*segment.Segment, from int) (*segment.Segment, error) {
 	if vfs.IsOverlay(l.o.FS) {
-		return nil, nil // the copies would take memory
+		return nil, nil // an overlay would hold the copies in memory
 	}
 	for i, s := range segments {
 		if i < from && found.present[s.BaseOffset()]&segment.HasIndex != 0 {
@@ -31,11 +32,10 @@ func (l *Log) findWide(found *listing, segments []*segment.Segment, from int) (*
 	return nil, nil
 }
 
-// split copies the parts of a segment whose offsets lie too far apart into segments of their own, and offers these in
-// its place: [Log.finishSwap] completes it, now or after a crash. It returns their bases; none when there is no room
-// for the copies: the segment is served as it is.
+// split copies a wide segment into several .swap segments, which [Reader.finishSwap] puts in place, now or after a
+// crash. It returns their base offsets. If the disk is full it returns none, and the segment is served as it is.
 //
-// Kafka: it leaves the same files (LocalLog.splitOverflowedSegment).
+// The resulting files match those of Kafka's LocalLog.splitOverflowedSegment.
 func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 	parts, err := s.Parts()
 	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == s.BaseOffset() {
@@ -72,8 +72,8 @@ func (l *Log) removeCopies(parts []segment.Part) error {
 	return nil
 }
 
-// renameLog gives a segment the name of its first record, where it has another, so that what replaces it covers it: a
-// start removes what lies in the range of .swap files. Its indexes are told from the old base, and go before.
+// renameLog names a segment after its first record, because finishSwap removes it only if its name is in the range of
+// the .swap files. The indexes are relative to the old base offset, so they are removed first.
 func (l *Log) renameLog(from, to int64) error {
 	if from == to {
 		return nil
@@ -86,7 +86,7 @@ func (l *Log) renameLog(from, to int64) error {
 	return l.o.FS.Rename(l.path(layout.FileName(from, layout.Log)), l.path(layout.FileName(to, layout.Log)))
 }
 
-// recoverParts builds the indexes of segments that a split has made, unless recovery comes to them anyway.
+// recoverParts builds the indexes of the segments that a split created. some holds the segments that recovery skips.
 func (l *Log) recoverParts(some, all []*segment.Segment, made []int64) error {
 	for i, s := range some {
 		if !slices.Contains(made, s.BaseOffset()) {

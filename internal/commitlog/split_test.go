@@ -16,10 +16,10 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// farOffsets are those of a segment that no index can tell from its base.
+// farOffsets span more than one index can hold.
 var farOffsets = []int64{0, 1, 2147483646, 2147483647, 2147483648, 3000000000, 3000000001, 9000000000}
 
-// farWorld has a log of one such segment, and of another one behind it if more is set. Every batch has one record.
+// farWorld returns a log with one wide segment and, if more is set, a second segment. Every batch has one record.
 func farWorld(t *testing.T, offsets []int64, more bool) *world {
 	t.Helper()
 	cfg := smallConfig()
@@ -41,8 +41,8 @@ func farWorld(t *testing.T, offsets []int64, more bool) *world {
 	return w
 }
 
-// splitByKafka is what Kafka 4.3.1 leaves of farOffsets after a start and a clean stop, the logs by their size and the
-// indexes by their bytes.
+// splitByKafka lists the files that Kafka 4.3.1 makes of farOffsets after a start and a clean stop: the sizes of the
+// logs and the bytes of the indexes.
 const splitByKafka = `00000000000000000000.index 7ffffffe0000008c
 00000000000000000000.log 280
 00000000000000000000.timeindex 0000018bcfe568027ffffffe0000018bcfe568037fffffff
@@ -54,7 +54,7 @@ const splitByKafka = `00000000000000000000.index 7ffffffe0000008c
 00000000009000000000.timeindex 0000018bcfe5680700000000
 `
 
-// splitByKafka2 is what comes after it where another segment follows.
+// splitByKafka2 continues the list if a second segment follows.
 const splitByKafka2 = `00000000009000000005.index 
 00000000009000000005.log 70
 00000000009000000005.timeindex 0000018bcfe5680800000000

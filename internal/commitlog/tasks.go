@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// afterUnlock keeps a task for the time after mu is unlocked.
+// afterUnlock queues a background task, which starts once mu is released.
 func (l *Log) afterUnlock(task func()) { l.writer.afterUnlock = append(l.writer.afterUnlock, task) }
 
-// unlock unlocks mu and hands the tasks that came up to the background.
+// unlock releases mu and starts the queued tasks.
 func (l *Log) unlock() {
 	tasks := l.writer.afterUnlock
 	l.writer.afterUnlock = nil
@@ -18,14 +18,13 @@ func (l *Log) unlock() {
 	l.background(tasks)
 }
 
-// lockAll keeps flushes and removals away too.
+// lockAll blocks appends, flushes and the renaming of removed segments.
 func (l *Log) lockAll() {
 	l.flushMu.Lock()
 	l.deleting.renameMu.Lock()
 	l.mu.Lock()
 }
 
-// unlockAll ends lockAll.
 func (l *Log) unlockAll() {
 	tasks := l.writer.afterUnlock
 	l.writer.afterUnlock = nil
@@ -35,7 +34,7 @@ func (l *Log) unlockAll() {
 	l.background(tasks)
 }
 
-// background runs tasks where [Options] say. The caller holds no lock.
+// background passes tasks to Options.Background, or runs them inline if that is nil. The caller holds no lock.
 func (l *Log) background(tasks []func()) {
 	for _, t := range tasks {
 		if l.o.Background != nil {
@@ -46,7 +45,7 @@ func (l *Log) background(tasks []func()) {
 	}
 }
 
-// after runs a task when a delay has passed, at once where no scheduler is given.
+// after passes a task to Options.After, or runs it at once if that is nil.
 func (l *Log) after(ms int64, task func()) {
 	if l.o.After == nil {
 		task()
@@ -55,7 +54,7 @@ func (l *Log) after(ms int64, task func()) {
 	l.o.After(time.Duration(min(ms, int64(1<<62)/1e6))*time.Millisecond, task)
 }
 
-// inParallelBy is inParallel with so many at once at most.
+// inParallel calls each for 0 … n-1 on up to most goroutines and returns the first error.
 func inParallel(most, n int, each func(i int) error) error {
 	if n == 1 {
 		return each(0)

@@ -24,8 +24,8 @@ func (t *Trace) reset() {
 	t.fillFormer()
 }
 
-// TraceOffset finds the batch that a read from offset begins with and tells the way there: segment, index entry,
-// scan. false: no batch ends at or behind the offset. It is the same search that [Log.Read] makes, made twice.
+// TraceOffset returns the path to the first batch of a read at offset, or false if no batch ends at or after offset. It
+// repeats the search of [Reader.Read] to count the steps, so that ordinary reads need not count them.
 func (r *Reader) TraceOffset(offset int64) (Trace, bool, error) {
 	v := r.view.Load()
 	for i := max(v.floor(offset), 0); i < len(v.segments); i++ {

@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/segment"
 )
 
-// TruncateTo removes the records from offset on, as a follower does that has others than its leader. The log end
-// offset becomes offset, unless it is lower. Slices in flight keep their bytes.
+// TruncateTo removes the records from offset on, for a follower that has diverged from its leader. It never raises the
+// log end offset. Slices that are in use keep their bytes.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return fmt.Errorf("truncate log %s to offset %d: it is negative", l.name, offset)
@@ -27,11 +27,11 @@ func (l *Log) TruncateTo(offset int64) error {
 	return nil
 }
 
-// noteCut remembers where a truncation cuts. The caller holds mu.
+// noteTruncation records offset for TruncatedTo. The caller holds mu.
 func (l *Log) noteTruncation(offset int64) { l.truncatedTo.Store(min(l.truncatedTo.Load(), offset)) }
 
-// TruncatedTo is the lowest offset at which the log was cut since this was asked last; false when it was not. What is
-// known of offsets from there on is not true any more.
+// TruncatedTo returns the lowest offset to which the log was truncated since the last call, or false if it was not
+// truncated. The caller must discard its knowledge of the offsets from there on.
 func (l *Log) TruncatedTo() (int64, bool) {
 	to := l.truncatedTo.Swap(math.MaxInt64)
 	return to, to != math.MaxInt64
@@ -56,8 +56,8 @@ func (l *Log) truncateTo(offset int64) error {
 	if err != nil {
 		return err
 	}
-	// Readers of an older view start over, and those of this one see nothing that goes away. Who holds the segment by
-	// now keeps its file.
+	// Publish the shorter view before calling Shared; see acquire. Readers of an older view then start over, and
+	// readers of the new view see only bytes that stay. If a reader holds the segment, it keeps the old file.
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
 	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
@@ -83,8 +83,8 @@ func (l *Log) truncateTo(offset int64) error {
 	return l.afterTruncation(offset)
 }
 
-// afterTruncation brings what depends on the log's end in line with it, and makes the truncation durable: records that
-// come back after a power loss would contradict those that the leader sent since.
+// afterTruncation updates the state that depends on the log end and makes the truncation durable. Otherwise a power
+// loss could bring back records that contradict those fetched from the leader since.
 func (l *Log) afterTruncation(offset int64) error {
 	if err := l.view.Load().active().Flush(); err != nil {
 		return err
@@ -97,8 +97,8 @@ func (l *Log) afterTruncation(offset int64) error {
 		return err
 	}
 	l.start.Store(min(l.StartOffset(), offset))
-	// The cut may fall inside a batch, which is then gone as a whole, so the records need not reach up to offset. Nothing
-	// is missing below the recovery point, so it goes back to a place where the log certainly has all records.
+	// If offset was inside a batch, the whole batch is gone and the records end below offset. Recovery assumes that
+	// nothing is missing below the recovery point, so move that point back to the start of the segment.
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
 	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
 	segments := l.view.Load().segments
@@ -110,7 +110,7 @@ func (l *Log) afterTruncation(offset int64) error {
 	return nil
 }
 
-// TruncateFully removes all records and starts over at an offset, which becomes log start and log end offset.
+// TruncateFully removes all records and sets both the log start and the log end offset to start.
 func (l *Log) TruncateFully(start int64) error {
 	l.lockAll()
 	defer l.unlockAll()
@@ -126,7 +126,7 @@ func (l *Log) TruncateFully(start int64) error {
 
 func (l *Log) truncateFully(start int64) error {
 	v := l.view.Load()
-	for _, s := range v.segments { // renamed first: the new one may have the name of an old one
+	for _, s := range v.segments { // rename first, because the new segment may need the same name
 		if err := l.dropSegment(s); err != nil {
 			return err
 		}

@@ -9,15 +9,15 @@ import (
 	"tidemark/record"
 )
 
-// checker examines one batch on behalf of the leader. It needs no lock: nothing it asks depends on the log.
+// checker validates one batch for the leader. It needs no lock, because no check depends on the state of the log.
 type checker struct {
 	cfg    *Config
-	name   string // topic-partition, for texts
+	name   string // topic-partition, for error texts
 	opts   AppendOptions
 	nowMs  int64
 	decode record.IterOptions
 
-	rebuild *record.Builder // nil: the batch goes to the log as it came
+	rebuild *record.Builder // nil if the batch is stored as it arrived
 	inPlace bool
 	partial bool // keys and values are not read
 	maxTs   int64
@@ -26,14 +26,14 @@ type checker struct {
 	badTime bool // a record was refused for its timestamp
 }
 
-// checked is a batch that passed; it lacks what depends on the log: offsets, leader epoch, append time.
+// checked is a valid batch that still lacks its offsets, leader epoch and append time.
 type checked struct {
 	batch record.Batch
-	count int64 // records met
-	maxTs int64 // the largest CreateTime, -1: none
+	count int64 // number of records
+	maxTs int64 // the largest CreateTime, or -1
 }
 
-// frame checks what Kafka checks before it takes the log's lock.
+// frame runs the checks that Kafka runs before it locks the log.
 func (c *checker) frame(b []byte) (record.Batch, error) {
 	batch, err := record.ParseBatch(b)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *checker) header(b record.Batch) error {
 	return nil
 }
 
-// check runs all checks on a batch and brings it into the topic's codec.
+// check validates a batch and converts it to the topic's codec.
 func (c *checker) check(b []byte) (checked, error) {
 	batch, err := c.frame(b)
 	if err != nil {
@@ -105,7 +105,7 @@ func (c *checker) check(b []byte) (checked, error) {
 	}
 	source := batch.Codec()
 	target := c.cfg.targetCodec(source)
-	// Kafka: control records are not compressed unless they came so.
+	// As in Kafka, uncompressed control records stay uncompressed.
 	c.inPlace = source == target || (source == record.None && batch.IsControl())
 	c.partial = c.inPlace && source != record.None
 	c.maxTs = record.NoTimestamp
@@ -140,7 +140,7 @@ func (c *checker) rebuilt() (record.Batch, error) {
 	return b, nil
 }
 
-// mostBytes is the size that a batch may have; 0: any.
+// maxBatchBytes returns the size limit for a batch, or 0 for no limit.
 func (c *checker) maxBatchBytes() int {
 	if c.opts.Origin == OriginRaft {
 		return 0
@@ -148,8 +148,8 @@ func (c *checker) maxBatchBytes() int {
 	return max(int(c.cfg.MaxMessageBytes), 1)
 }
 
-// plain accepts records of which nothing has to be refused or rewritten, without decoding each. It says false when it
-// cannot tell.
+// acceptQuickly is the fast path for a valid batch that needs no rewriting: it avoids decoding each record. If it
+// returns false, the full check decides.
 func (c *checker) acceptQuickly(b record.Batch) bool {
 	if c.rebuild != nil {
 		return false
@@ -199,11 +199,11 @@ func (c *checker) records(b record.Batch) error {
 		return c.decodeError(err)
 	}
 	if c.rebuild != nil && negative < record.NoTimestamp && len(c.errs) == 0 {
-		// Kafka: its builder of batches takes none, though a batch that is stored as it came may have them.
+		// Kafka's batch builder refuses negative timestamps, although a batch stored unchanged may have them.
 		return reject(ErrUndecodable, "Invalid negative timestamp %d", negative)
 	}
 	if c.partial && !inOrder && len(c.errs) == 0 {
-		// Kafka: it would build the batch anew, from records whose keys and values it skipped, and fails.
+		// Kafka tries to rebuild such a batch and fails, because it has skipped the keys and values.
 		return reject(ErrUndecodable, "offsets in the compressed batch are not 0, 1, 2, … in topic partition %s", c.name)
 	}
 	return nil
@@ -222,8 +222,8 @@ func (c *checker) decodeError(err error) error {
 	return reject(ErrUndecodable, "%v", err)
 }
 
-// opensTooFar refuses a batch that decompresses to more than the limit. Kafka has no such limit; its clients split a
-// batch that is too large.
+// decompressesTooLarge refuses a batch that decompresses to more than the limit. Kafka has no such limit. The reason is
+// ErrMessageTooLarge because Kafka's clients then split the batch.
 func (c *checker) decompressesTooLarge() error {
 	bound := c.decode.MaxBytes
 	if bound <= 0 {
@@ -234,7 +234,7 @@ func (c *checker) decompressesTooLarge() error {
 		c.name, bound)}
 }
 
-// record checks one record; its key comes first.
+// record checks one record. A missing key takes precedence over a bad timestamp.
 func (c *checker) record(b record.Batch, r *record.Record) {
 	if text, badTime := c.recordFault(b, r); text != "" {
 		c.errs = append(c.errs, RecordError{BatchIndex: int32(c.count), Message: text})
@@ -263,13 +263,13 @@ func (c *checker) recordFault(b record.Batch, r *record.Record) (text string, ba
 	return "", false
 }
 
-// outOfRange compares with differences that wrap, as Java's do.
+// outOfRange lets the difference overflow, to match Java.
 func (c *checker) outOfRange(ts int64) bool {
 	diff := c.nowMs - ts
 	return diff > c.cfg.MessageTimestampBeforeMaxMs || -diff > c.cfg.MessageTimestampAfterMaxMs
 }
 
-// describe prints a record as Kafka does: from a compressed batch that stays as it is, it has read the sizes only.
+// describe formats a record as Kafka does. For a compressed batch that is stored unchanged, Kafka reads only the sizes.
 func (c *checker) describe(r *record.Record) string {
 	name, keyLen, valueLen := "DefaultRecord", max(r.KeySize, 0), max(r.ValueSize, 0)
 	if c.partial {
@@ -279,7 +279,7 @@ func (c *checker) describe(r *record.Record) string {
 		name, r.Offset, r.Timestamp, keyLen, valueLen)
 }
 
-// recordErrors is the refusal of a batch for its records.
+// recordErrors returns the error for a batch with invalid records.
 func (c *checker) recordErrors() error {
 	e := &AppendError{Reason: ErrInvalidRecord, OnWire: true, RecordErrors: c.errs}
 	if c.badTime {

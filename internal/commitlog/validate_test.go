@@ -18,7 +18,7 @@ import (
 
 const nowMs = 1_796_007_235_802
 
-// sealed computes the checksum of a batch whose bytes were changed.
+// withCRC recomputes the checksum of a changed batch.
 func sealed(b record.Batch) record.Batch {
 	max, kind := b.MaxTimestamp(), b.TimestampType()
 	attributes := b.Attributes()

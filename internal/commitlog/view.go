@@ -6,17 +6,17 @@ import (
 	"tidemark/internal/segment"
 )
 
-// view is what readers see: an immutable list of segments, in order, at least one, and where the log ends.
+// view is an immutable state of the log for readers: at least one segment, oldest first, and the end of the log.
 type view struct {
 	segments   []*segment.Segment
 	end        int64  // log end offset
 	endPos     int64  // bytes of batches in the last segment
-	generation uint64 // counts the truncations: a reader that sees it change starts over
+	generation uint64 // rises with each truncation or compaction; a reader that sees it change starts over
 }
 
 func (v *view) active() *segment.Segment { return v.segments[len(v.segments)-1] }
 
-// floor is the index of the last segment whose base is not above offset; -1 when there is none.
+// floor returns the index of the last segment whose base offset is at most offset, or -1.
 func (v *view) floor(offset int64) int {
 	lo, hi := 0, len(v.segments)
 	for lo < hi {
@@ -30,7 +30,7 @@ func (v *view) floor(offset int64) int {
 	return lo - 1
 }
 
-// endOf is the length of segment i in bytes.
+// endOf returns the length of segment i in bytes.
 func (v *view) endOf(i int) (int64, error) {
 	if i == len(v.segments)-1 {
 		return v.endPos, nil
@@ -38,7 +38,7 @@ func (v *view) endOf(i int) (int64, error) {
 	return v.segments[i].Size()
 }
 
-// errGone means that a segment of a view is no longer there: a newer view tells why.
+// errGone means that a segment cannot be acquired, because the view is out of date or the log is closed.
 var errGone = errors.New("segment is gone")
 
 // acquire takes a reference on a segment of view v. It returns false if the segment is gone or the view is out of date.
@@ -57,15 +57,14 @@ func (r *Reader) acquire(v *view, s *segment.Segment) bool {
 	return true
 }
 
-// release gives the references up that unflushed took.
 func release(segments []*segment.Segment) {
 	for _, s := range segments {
 		s.Release()
 	}
 }
 
-// outdated reports whether an answer from a view must not be used, and the look-up made again: the log was truncated
-// meanwhile, or a segment was deleted under it.
+// outdated reports whether the caller must discard a result from view v and try again: the log was truncated or
+// compacted in the meantime, or retention deleted a segment and may have caused err.
 func (r *Reader) outdated(v *view, err error) bool {
 	if err != nil { // a truncation in progress may be the cause, so wait for its final view
 		r.truncateMu.Lock()
@@ -75,7 +74,7 @@ func (r *Reader) outdated(v *view, err error) bool {
 	return now.generation != v.generation || err != nil && now.segments[0] != v.segments[0]
 }
 
-// closedError is what errGone means when the view has not changed.
+// closedError turns errGone into ErrClosed, the only cause left if the view is not outdated.
 func closedError(err error) error {
 	if errors.Is(err, errGone) {
 		return ErrClosed
@@ -83,7 +82,7 @@ func closedError(err error) error {
 	return err
 }
 
-// segmentsNow are the segments of the view, or those that Open has come to know.
+// currentSegments returns the segments of the view or, during Open, the segments found so far.
 func (r *Reader) currentSegments() []*segment.Segment {
 	if v := r.view.Load(); v != nil {
 		return v.segments

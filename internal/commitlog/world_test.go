@@ -31,9 +31,9 @@ type world struct {
 	logger *slog.Logger
 	start  int64
 	point  int64 // recovery point in the checkpoint
-	mark   int64 // high watermark in the checkpoint
+	mark   int64 // in the checkpoint
 	many   int   // so many files are synced by one sync of all; 0: none are
-	marked int32 // size of the batches that look-ups keep marks for: 1, all
+	marked int32 // Options.TimeStepsMinBytes; 1 covers every batch
 
 	acked []row   // records that an append has acknowledged, by offset
 	bases []int64 // base offsets of their batches

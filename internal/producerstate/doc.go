@@ -1,23 +1,17 @@
-// Package producerstate keeps, for one partition, what its log says about
-// idempotent and transactional producers: epochs, the last batches of each, open
-// transactions. It tells duplicates and gaps apart, and where the first
-// transaction begins that readers of committed records must not see yet.
+// Package producerstate tracks the idempotent and transactional producers of one partition: their epochs, last batches
+// and open transactions. It detects duplicates and sequence gaps, and finds the first unstable offset.
 //
-// Files owned: NNNNNNNNNNNNNNNNNNNN.snapshot, the state of all producers after
-// the records below offset N.
+// The package owns the .snapshot files. The snapshot named N holds the state after all records below offset N.
 //
-// The state is a function of the log: replaying the batches from a snapshot on
-// gives it again ([Manager.TruncateAndReload], [Manager.Replay]). A snapshot keeps
-// only the last batch of each producer, so after a restart a duplicate is known
-// one batch back, and up to [BatchesKept] back as new batches come.
+// The state can always be restored by replaying the log from a snapshot ([Manager.TruncateAndReload],
+// [Manager.Replay]). A snapshot keeps only the last batch of each producer, so after a restart only that batch is
+// recognized as a duplicate. New batches widen the window to [BatchesKept] again.
 //
-// Concurrency: none. The lock of the log guards its Manager.
+// A Manager is not safe for concurrent use; the log's lock guards it.
 //
-// Durability: a snapshot may be written without sync at a roll and synced later
-// ([Manager.SyncSnapshot]). One that is damaged or short is found by its checksum,
-// deleted, and the one before is used.
+// A roll writes its snapshot without a sync and calls [SyncSnapshot] later. If a snapshot fails its checksum, it is
+// deleted and the previous one is used.
 //
-// Source: Kafka 4.3.1 ProducerStateManager, ProducerAppendInfo,
-// ProducerStateEntry; KIP-98 (idempotence, transactions), KIP-360 (epoch bumps),
-// KIP-890 (transactions v2).
+// The behavior follows ProducerStateManager, ProducerAppendInfo and ProducerStateEntry of Kafka 4.3.1, and KIP-98,
+// KIP-360 and KIP-890.
 package producerstate

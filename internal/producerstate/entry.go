@@ -64,8 +64,7 @@ func emptyEntry(producerID int64) Entry {
 // epoch are kept.
 func (e *Entry) Batches() []StoredBatch { return slices.Clone(e.batches) }
 
-// LastBatch is the newest batch. Without one ok is false and the batch is what a
-// snapshot says then: sequence and offset -1, delta 0.
+// LastBatch returns the newest batch. If there is none, it returns false and the placeholder that snapshots store.
 func (e *Entry) LastBatch() (b StoredBatch, ok bool) {
 	if len(e.batches) == 0 {
 		return StoredBatch{LastSequence: NoSequence, LastOffset: NoOffset, Timestamp: NoTimestamp}, false
@@ -113,7 +112,7 @@ func (e *Entry) addBatch(s StoredBatch) {
 	e.batches = append(e.batches, s)
 }
 
-// merge takes in the outcome of an append, whose batches follow those known.
+// merge applies the result of an append.
 func (e *Entry) merge(next *Entry) {
 	e.setEpoch(next.ProducerEpoch)
 	for _, s := range next.batches {

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// place says where an append was refused; messages show it.
+// place locates a refused append for error messages.
 type place struct {
 	Topic      string
 	Partition  int32
@@ -24,7 +24,7 @@ type OutOfOrderSequenceError struct {
 	KnownEpoch   int16
 }
 
-// Error is Kafka's text, with its missing blank.
+// Error returns Kafka's text, including its missing space.
 func (e *OutOfOrderSequenceError) Error() string {
 	if e.Epoch != e.KnownEpoch {
 		return fmt.Sprintf("Invalid sequence number for new epoch of producer %dat offset %d in partition %s: "+
@@ -36,7 +36,7 @@ func (e *OutOfOrderSequenceError) Error() string {
 		e.ProducerID, e.Offset, e.partition(), e.Sequence, e.LastSequence)
 }
 
-// InvalidProducerEpochError is a batch or marker of an epoch that is over.
+// InvalidProducerEpochError reports a batch or marker with an old epoch.
 type InvalidProducerEpochError struct {
 	place
 	Epoch              int16

@@ -1,14 +1,11 @@
 package producerstate
 
-// longMap maps producer ids to values and iterates in the order that Java's
-// HashMap<Long, V> has after the same calls. A snapshot lists the producers in
-// that order, and equal state must give equal bytes.
+// longMap maps producer ids to values and iterates in the same order as Java's HashMap<Long, V> after the same calls.
+// Kafka writes snapshots in that order, and equal state must give equal bytes.
 //
-// The order is that of buckets, and within a bucket that of insertion. It depends
-// on the number of buckets, which only grows, so removed entries leave a trace.
-// Not followed: a bucket of nine and more entries in a table of 64 buckets and
-// more, which Java turns into a tree. Producer ids are given out in sequence, so
-// buckets stay short; if not, the snapshot is as valid, in another order.
+// The order is by bucket, then by insertion. The number of buckets never shrinks, so removed entries still affect it.
+// One case differs: in a table of 64 or more buckets, Java turns a bucket with nine or more entries into a tree.
+// Sequential producer ids keep buckets short, and a snapshot in another order is still valid.
 type longMap[V any] struct {
 	buckets []*longNode[V] // a power of two of them
 	size    int
@@ -22,7 +19,7 @@ type longNode[V any] struct {
 
 const (
 	longMapBuckets = 16
-	treeLength     = 8  // bucket length at which Java thinks of a tree,
+	treeLength     = 8 // bucket length at which Java builds a tree,
 	treeBuckets    = 64 // but doubles a smaller table instead
 )
 

@@ -37,9 +37,8 @@ type Manager struct {
 	lastEnd int64 // end at the last snapshot
 }
 
-// New makes the state of an empty log. snapshots are the offsets of the snapshot
-// files in the folder (see [ParseSnapshotName]); nothing is read until
-// [Manager.TruncateAndReload].
+// New returns the state of an empty log. snapshots lists the offsets of the snapshot files in the folder. Nothing is
+// read until [Manager.TruncateAndReload].
 func New(o Options, snapshots []int64) *Manager {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -61,8 +60,8 @@ func (m *Manager) Duplicate(b Batch) (StoredBatch, bool) {
 	return e.duplicate(b)
 }
 
-// Apply makes an Update part of the state, after its batches went to the log. The
-// end offset and the completed transactions are the caller's next steps.
+// Apply commits an Update after its batches were written. The caller then completes transactions and sets the end
+// offset.
 func (m *Manager) Apply(u *Update) {
 	for producerID, p := range u.pending.all {
 		if e, ok := m.producers.get(producerID); ok {
@@ -77,10 +76,9 @@ func (m *Manager) Apply(u *Update) {
 	}
 }
 
-// Replay takes in one batch of the log, which is never refused for epoch or
-// sequence, and moves the end offset behind it. When the batch ended a
-// transaction, done tells which, and lastStable the offset that a transaction
-// index entry of it needs. Errors: *InvalidTxnStateError, *UnknownTxnError.
+// Replay applies one stored batch and advances the end offset. It never refuses an epoch or sequence. If the batch ends
+// a transaction, it returns that transaction and the last stable offset for its index entry. The error is an
+// *InvalidTxnStateError or *UnknownTxnError.
 func (m *Manager) Replay(b Batch) (done *CompletedTxn, lastStable int64, err error) {
 	u := m.Begin(Replication)
 	if err := u.Add(b); err != nil {
@@ -98,13 +96,13 @@ func (m *Manager) Replay(b Batch) (done *CompletedTxn, lastStable int64, err err
 	return done, lastStable, nil
 }
 
-// SetEndOffset tells up to where the log was taken in, exclusive.
+// SetEndOffset records that the state covers all records below offset.
 func (m *Manager) SetEndOffset(offset int64) { m.end = offset }
 
-// EndOffset is the offset up to which the state covers the log, exclusive.
+// EndOffset returns the first offset that the state does not cover.
 func (m *Manager) EndOffset() int64 { return m.end }
 
-// Get is a copy of the state of one producer.
+// Get returns a copy of the state of one producer.
 func (m *Manager) Get(producerID int64) (Entry, bool) {
 	e, ok := m.producers.get(producerID)
 	if !ok {
@@ -113,7 +111,7 @@ func (m *Manager) Get(producerID int64) (Entry, bool) {
 	return e.clone(), true
 }
 
-// ActiveProducers is a copy of all states, in the order of a snapshot.
+// ActiveProducers returns a copy of all states, in snapshot order.
 func (m *Manager) ActiveProducers() []Entry {
 	out := make([]Entry, 0, m.producers.size)
 	for _, e := range m.producers.all {
@@ -128,13 +126,12 @@ func (m *Manager) Len() int { return m.producers.size }
 // IsEmpty says that neither a producer nor an unreplicated transaction is known.
 func (m *Manager) IsEmpty() bool { return m.producers.size == 0 && len(m.unreplicated) == 0 }
 
-// expired: the producer is idle, and its last record old, by the clock given. Note
-// that records may be old when they arrive.
+// expired uses the record's timestamp, so a producer that sends old records expires early.
 func (m *Manager) expired(e *Entry, nowMs int64) bool {
 	return e.CurrentTxnFirstOffset == NoOffset && nowMs-e.LastTimestamp >= m.o.ExpirationMs
 }
 
-// SetExpiration is ExpirationMs from now on.
+// SetExpiration changes Options.ExpirationMs.
 func (m *Manager) SetExpiration(ms int64) { m.o.ExpirationMs = ms }
 
 // Expire forgets the producers without an open transaction whose last timestamp
@@ -185,9 +182,8 @@ func (e *UnknownTxnError) Error() string {
 		e.Txn.ProducerID, e.Txn.FirstOffset, e.Topic, e.Partition, e.Txn.LastOffset)
 }
 
-// LastStableOffset is what the transaction index keeps beside an aborted
-// transaction: the first offset of the oldest open transaction of another
-// producer, else the offset behind the marker. It is asked for before CompleteTxn.
+// LastStableOffset returns the value for the index entry of an aborted transaction: the first offset of the oldest open
+// transaction of another producer, or else the offset after the marker. Call it before CompleteTxn.
 func (m *Manager) LastStableOffset(c CompletedTxn) int64 {
 	for _, t := range m.ongoing {
 		if t.producerID != c.ProducerID {
@@ -230,7 +226,7 @@ func (m *Manager) FirstUndecidedOffset() (int64, bool) {
 	return m.ongoing[0].firstOffset, true
 }
 
-// UpdateHighWatermark lets go of the transactions whose markers lie below it.
+// UpdateHighWatermark drops the completed transactions whose markers are below the high watermark.
 func (m *Manager) UpdateHighWatermark(highWatermark int64) {
 	m.unreplicated = slices.DeleteFunc(m.unreplicated, func(t ongoingTxn) bool {
 		return t.lastOffset < highWatermark

@@ -16,7 +16,7 @@ const DeletedSuffix = ".deleted"
 
 func (m *Manager) path(offset int64) string { return filepath.Join(m.o.Dir, SnapshotName(offset)) }
 
-// SetDir tells that the partition's folder was renamed.
+// SetDir updates the path after the partition's folder was renamed.
 func (m *Manager) SetDir(dir string) { m.o.Dir = dir }
 
 // Snapshots lists the offsets of the snapshot files, ascending.
@@ -38,8 +38,7 @@ func (m *Manager) OldestSnapshot() (int64, bool) {
 	return m.snapshots[0], true
 }
 
-// Snapshot writes the state to a file named by EndOffset, unless nothing came
-// since the last one, and syncs it if asked to. Errors are those of the disk.
+// Snapshot writes the state to a file named after EndOffset, unless the end has not moved since the last snapshot.
 func (m *Manager) Snapshot(sync bool) (offset int64, taken bool, err error) {
 	if m.end <= m.lastEnd {
 		return NoOffset, false, nil
@@ -61,8 +60,7 @@ func (m *Manager) Snapshot(sync bool) (offset int64, taken bool, err error) {
 	return m.end, true, nil
 }
 
-// writeSnapshot replaces a file in place: its checksum tells when that was cut
-// short, and then the snapshot before serves.
+// writeSnapshot needs no atomic rename: the checksum reveals a partial write, and the previous snapshot is used then.
 func writeSnapshot(fsys vfs.FS, name string, data []byte, sync bool) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -82,8 +80,7 @@ func writeSnapshot(fsys vfs.FS, name string, data []byte, sync bool) (err error)
 	return nil
 }
 
-// SyncSnapshot makes a snapshot file durable that was written without sync. One
-// that is gone is no error.
+// SyncSnapshot syncs a snapshot file. A missing file is not an error.
 func SyncSnapshot(fsys vfs.FS, dir string, offset int64) (err error) {
 	f, err := fsys.OpenFile(filepath.Join(dir, SnapshotName(offset)), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,11 +100,9 @@ func SyncSnapshot(fsys vfs.FS, dir string, offset int64) (err error) {
 	return nil
 }
 
-// TruncateAndReload makes the state fit a log of [logStart, logEnd): snapshots
-// beyond are deleted, and unless the state already ends at logEnd it is reset to
-// the newest snapshot that can be read (damaged ones are deleted), without the
-// producers that expired by nowMs. EndOffset then tells where to replay from: the
-// snapshot's offset, or logStart without one. Errors are those of the disk.
+// TruncateAndReload deletes the snapshots outside (logStart, logEnd]. Unless the state already ends at logEnd, it then
+// loads the newest readable snapshot without its expired producers, and deletes damaged snapshots on the way. The
+// caller must replay the log from EndOffset, which is logStart if no snapshot is left.
 func (m *Manager) TruncateAndReload(logStart, logEnd, nowMs int64) error {
 	for _, offset := range m.Snapshots() {
 		if offset > logEnd || offset <= logStart {
@@ -177,8 +172,7 @@ func (m *Manager) loadEntry(e Entry) {
 	}
 }
 
-// TruncateFully forgets all, deletes every snapshot, and starts again at offset.
-// Errors are those of the disk.
+// TruncateFully clears the state, deletes every snapshot and restarts at offset.
 func (m *Manager) TruncateFully(offset int64) error {
 	m.clear()
 	for _, s := range m.Snapshots() {
@@ -190,8 +184,7 @@ func (m *Manager) TruncateFully(offset int64) error {
 	return nil
 }
 
-// SetLogStartOffset tells that the log now starts at logStart. Producers stay
-// known even if their records are gone.
+// SetLogStartOffset records a new log start offset. Producers stay known even if their records are gone.
 func (m *Manager) SetLogStartOffset(logStart int64) {
 	m.UpdateHighWatermark(logStart)
 	m.end = max(m.end, logStart)
@@ -202,9 +195,8 @@ func (m *Manager) SetLogStartOffset(logStart int64) {
 	m.lastEnd = latest
 }
 
-// RemoveStraySnapshots deletes the snapshots that belong to no segment, except the
-// newest of them if it is not below the newest segment: a clean stop left it.
-// The base offsets ascend. Errors are those of the disk.
+// RemoveStraySnapshots deletes the snapshots that match none of the sorted base offsets. It keeps the newest such
+// snapshot if it is in the last segment, because a clean stop wrote it.
 func (m *Manager) RemoveStraySnapshots(segmentBases []int64) error {
 	var strays []int64
 	for _, s := range m.snapshots {
@@ -236,8 +228,7 @@ func (m *Manager) DeleteSnapshotsBefore(offset int64) error {
 	return nil
 }
 
-// DeleteSnapshot deletes one snapshot; an absent one is no error. Errors are those
-// of the disk.
+// DeleteSnapshot deletes one snapshot. A missing file is not an error.
 func (m *Manager) DeleteSnapshot(offset int64) error {
 	m.forget(offset)
 	if err := m.o.FS.Remove(m.path(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -246,8 +237,7 @@ func (m *Manager) DeleteSnapshot(offset int64) error {
 	return nil
 }
 
-// TakeSnapshot forgets one snapshot for a caller that renames or removes its file,
-// and returns the path, "" when there is none.
+// DetachSnapshot hands a snapshot over to the caller for removal. It returns the path, or "" if there is no snapshot.
 func (m *Manager) TakeSnapshot(offset int64) (path string) {
 	if !m.forget(offset) {
 		return ""
@@ -255,9 +245,7 @@ func (m *Manager) TakeSnapshot(offset int64) (path string) {
 	return m.path(offset)
 }
 
-// MarkDeleted renames a snapshot that was taken for removal later, when its segment
-// goes, and returns the new path, "" when the file is gone. Errors are those of the
-// disk.
+// MarkDeleted renames a detached snapshot to *.deleted. It returns the new path, or "" if the file is missing.
 func MarkDeleted(fsys vfs.FS, path string) (name string, err error) {
 	name = path + DeletedSuffix
 	switch err := fsys.Rename(path, name); {

@@ -1,6 +1,6 @@
 package producerstate
 
-// Origin says who appends, and so what is checked.
+// Origin identifies the source of an append, which determines the checks.
 type Origin int
 
 // Origins of an append.
@@ -11,7 +11,7 @@ const (
 	RaftLeader                // the metadata log, which has no producers
 )
 
-// Batch is what producer state needs to know of one batch in the log.
+// Batch holds the fields of a batch that affect the producer state.
 type Batch struct {
 	ProducerID    int64 // ≥ 0: batches of no producer are not passed here
 	ProducerEpoch int16
@@ -32,7 +32,7 @@ type Marker struct {
 	Abort              bool // else commit
 	CoordinatorEpoch   int32
 	Timestamp          int64 // of the record, ms
-	TransactionVersion int16 // that a coordinator wrote it with; the log does not tell
+	TransactionVersion int16 // supplied by the coordinator; not stored in the log
 }
 
 // CompletedTxn is a transaction that a marker ended.
@@ -43,9 +43,8 @@ type CompletedTxn struct {
 	Aborted     bool
 }
 
-// Update collects what the batches of one append change, without changing it yet:
-// every batch is checked against the state after those before it. It is used
-// once: [Manager.Begin], Add for each batch, write the log, [Manager.Apply].
+// Update collects the changes of one append without applying them, and checks each batch against the state after the
+// previous ones. Call [Manager.Begin], Add each batch, write the log, and then call [Manager.Apply] once.
 type Update struct {
 	m         *Manager
 	origin    Origin
@@ -69,9 +68,9 @@ func (m *Manager) Begin(origin Origin) *Update { return &Update{m: m, origin: or
 // [Manager.LastStableOffset], and then to [Manager.CompleteTxn], in order.
 func (u *Update) Completed() []CompletedTxn { return u.completed }
 
-// Add checks a batch and takes it in. After an error the Update is of no use.
-// Errors: *OutOfOrderSequenceError (Client only), *InvalidProducerEpochError and
-// *TransactionCoordinatorFencedError (not for Replication), *InvalidTxnStateError.
+// Add checks and records a batch. After an error, discard the Update. The error is an *InvalidTxnStateError, an
+// *OutOfOrderSequenceError (Client only), or an *InvalidProducerEpochError or *TransactionCoordinatorFencedError (not
+// for Replication).
 func (u *Update) Add(b Batch) error {
 	p, ok := u.pending.get(b.ProducerID)
 	if !ok {
@@ -192,7 +191,7 @@ func (u *Update) addMarker(p *pendingEntry, b Batch) error {
 	}
 	e := &p.updated
 	if first := e.CurrentTxnFirstOffset; first != NoOffset {
-		// A marker that ends no transaction leaves no trace in the index.
+		// Only a marker that ends an open transaction can get an index entry.
 		u.completed = append(u.completed, CompletedTxn{ProducerID: b.ProducerID, FirstOffset: first,
 			LastOffset: b.BaseOffset, Aborted: b.Marker.Abort})
 	}
