@@ -143,7 +143,7 @@ func OpenReadOnly(dir string, o Options) (*Store, error) {
 	}
 	for _, e := range entries {
 		if _, suffix, ok := layout.ParseFile(e.Name()); ok && suffix == layout.Log {
-			return nil, fmt.Errorf("open %s: it is the folder of one partition: open the directory around it", dir)
+			return nil, fmt.Errorf("open %s: this is the folder of one partition; open its parent directory", dir)
 		}
 	}
 	return s, nil
@@ -175,7 +175,7 @@ func (s *Store) openFilesOn(fsys vfs.FS) {
 func (s *Store) refuseNode() error {
 	for _, name := range []string{layout.MetaPropertiesFile, layout.MetadataFolder} {
 		if _, err := s.fs.Stat(filepath.Join(s.dir, name)); err == nil {
-			return fmt.Errorf("open %s: %s is there: %w", s.dir, name, ErrOfNode)
+			return fmt.Errorf("open %s: found %s: %w", s.dir, name, ErrOfNode)
 		}
 	}
 	return nil
@@ -233,13 +233,13 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 		return nil, ErrReadOnly
 	}
 	if topic == layout.MetadataTopic {
-		return nil, fmt.Errorf("create %s-%d: a folder of that name holds the metadata of a node", topic, partition)
+		return nil, fmt.Errorf("create %s-%d: the topic name is reserved for the metadata of a node", topic, partition)
 	}
 	if err := config.CheckTopicName(topic); err != nil {
 		return nil, err
 	}
 	if partition < 0 {
-		return nil, fmt.Errorf("create %s-%d: a partition's number is not negative", topic, partition)
+		return nil, fmt.Errorf("create %s-%d: the partition number must not be negative", topic, partition)
 	}
 	tp := checkpoint.TopicPartition{Topic: topic, Partition: partition}
 	log, err := s.set.Create(tp, newID(), s.config)

@@ -508,7 +508,7 @@ func TestStoreRefusesNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := OpenReadOnly("/store/t-0", Options{FS: fsys}); err == nil ||
-		!strings.Contains(err.Error(), "the directory around it") {
+		!strings.Contains(err.Error(), "its parent directory") {
 		t.Errorf("a partition's folder: %v", err)
 	}
 }

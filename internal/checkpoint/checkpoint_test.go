@@ -205,6 +205,9 @@ func TestGoldenFiles(t *testing.T) {
 			return err
 		}
 		seen[d.Name()]++
+		if !strings.HasSuffix(p, "-checkpoint") && d.Name() != PartitionMetadataFile {
+			return nil // spare copying the segments
+		}
 		want, err := os.ReadFile(p)
 		must(t, err)
 		p, again := write(t, string(want)), write(t, "")

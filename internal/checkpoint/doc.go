@@ -30,14 +30,16 @@
 // epoch at a clean shutdown).
 package checkpoint
 
+import "tidemark/internal/layout"
+
 // Names of the files, in a log directory unless said otherwise.
 const (
-	RecoveryPointFile     = "recovery-point-offset-checkpoint"
+	RecoveryPointFile     = layout.RecoveryPointFile
 	HighWatermarkFile     = "replication-offset-checkpoint"
 	LogStartOffsetFile    = "log-start-offset-checkpoint"
 	CleanerOffsetFile     = "cleaner-offset-checkpoint"
-	MetaPropertiesFile    = "meta.properties"
+	MetaPropertiesFile    = layout.MetaPropertiesFile
 	CleanShutdownFile     = ".kafka_cleanshutdown"
-	LeaderEpochFile       = "leader-epoch-checkpoint" // in a partition's folder
-	PartitionMetadataFile = "partition.metadata"      // in a partition's folder
+	LeaderEpochFile       = layout.LeaderEpochFile       // in a partition's folder
+	PartitionMetadataFile = layout.PartitionMetadataFile // in a partition's folder
 )

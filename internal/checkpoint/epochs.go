@@ -90,7 +90,7 @@ func (l *LeaderEpochs) Assign(epoch int32, start int64) (changed bool, err error
 // whose epoch or start is not smaller. A negative epoch or start is an error.
 func (l *LeaderEpochs) Note(epoch int32, start int64) (changed bool, err error) {
 	if epoch < 0 || start < 0 {
-		return false, fmt.Errorf("assign leader epoch %d at offset %d: negative", epoch, start)
+		return false, fmt.Errorf("assign leader epoch %d at offset %d: neither may be negative", epoch, start)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,7 +177,7 @@ func (l *LeaderEpochs) Flush() error {
 }
 
 // Dirty reports whether there are changes that Flush has not written.
-func (l *LeaderEpochs) Behind() bool {
+func (l *LeaderEpochs) Dirty() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.dirty
@@ -215,26 +215,6 @@ func (l *LeaderEpochs) Earliest() (EpochEntry, bool) {
 		return EpochEntry{}, false
 	}
 	return entries[0], true
-}
-
-// Previous is the newest entry of an epoch smaller than the one given.
-func (l *LeaderEpochs) Previous(epoch int32) (EpochEntry, bool) {
-	entries := l.Entries()
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].Epoch >= epoch })
-	if i == 0 {
-		return EpochEntry{}, false
-	}
-	return entries[i-1], true
-}
-
-// EpochForOffset is the epoch whose leader wrote, or will write, at offset.
-func (l *LeaderEpochs) EpochForOffset(offset int64) (int32, bool) {
-	entries := l.Entries()
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].StartOffset > offset })
-	if i == 0 {
-		return UndefinedEpoch, false
-	}
-	return entries[i-1].Epoch, true
 }
 
 // EndOffsetFor answers OffsetForLeaderEpoch with the largest known epoch that is at most epoch, and its end offset. The

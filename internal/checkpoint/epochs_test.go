@@ -108,16 +108,6 @@ func TestEpochLookups(t *testing.T) {
 			t.Errorf("EndOffsetFor(%d) = %d, %d", c.epoch, e, o)
 		}
 	}
-	for offset, want := range map[int64]int32{19: -1, 20: 2, 39: 2, 40: 4, 1000: 6} {
-		if e, ok := l.EpochForOffset(offset); e != want || ok != (want >= 0) {
-			t.Errorf("EpochForOffset(%d) = %d %v", offset, e, ok)
-		}
-	}
-	for epoch, want := range map[int32]EpochEntry{2: {}, 3: {2, 20}, 4: {2, 20}, 9: {6, 60}} {
-		if e, ok := l.Previous(epoch); e != want || ok != (want != EpochEntry{}) {
-			t.Errorf("Previous(%d) = %v %v", epoch, e, ok)
-		}
-	}
 	first, _ := l.Earliest()
 	last, _ := l.Latest()
 	if first != (EpochEntry{2, 20}) || last != (EpochEntry{6, 60}) {

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"fmt"
 	"time"
+	"unicode/utf16"
 
 	"tidemark/internal/properties"
 	"tidemark/vfs"
@@ -110,7 +111,7 @@ func escapeProperty(s string) string {
 		case r == ' ' && i == 0, r == '\\', r == '=', r == ':', r == '#', r == '!':
 			out = append(out, '\\', byte(r))
 		case r < ' ' || r > '~':
-			for _, u := range utf16Units(r) {
+			for _, u := range utf16.AppendRune(nil, r) {
 				out = fmt.Appendf(out, "\\u%04X", u)
 			}
 		default:

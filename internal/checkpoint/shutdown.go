@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"unicode/utf16"
 
 	"tidemark/vfs"
 )
@@ -29,13 +28,13 @@ func TakeCleanShutdown(fsys vfs.FS, dir string) (CleanShutdown, error) {
 		return CleanShutdown{BrokerEpoch: UnknownBrokerEpoch}, nil
 	}
 	if err != nil {
-		return CleanShutdown{}, fmt.Errorf("read clean shutdown mark: %w", err)
+		return CleanShutdown{}, fmt.Errorf("read clean marker: %w", err)
 	}
 	if err := fsys.Remove(name); err != nil {
-		return CleanShutdown{}, fmt.Errorf("remove clean shutdown mark: %w", err)
+		return CleanShutdown{}, fmt.Errorf("remove clean marker: %w", err)
 	}
 	if err := fsys.SyncDir(dir); err != nil {
-		return CleanShutdown{}, fmt.Errorf("remove clean shutdown mark: %w", err)
+		return CleanShutdown{}, fmt.Errorf("remove clean marker: %w", err)
 	}
 	return CleanShutdown{Found: true, BrokerEpoch: parseCleanShutdown(data)}, nil
 }
@@ -57,9 +56,7 @@ func parseCleanShutdown(data []byte) int64 {
 func WriteCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	data := fmt.Sprintf(`{"version":%d,"brokerEpoch":%d}`, textVersion, brokerEpoch)
 	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dir, CleanShutdownFile), []byte(data)); err != nil {
-		return fmt.Errorf("write clean shutdown mark: %w", err)
+		return fmt.Errorf("write clean marker: %w", err)
 	}
 	return nil
 }
-
-func utf16Units(r rune) []uint16 { return utf16.AppendRune(nil, r) }

@@ -48,7 +48,7 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 		return nil, fmt.Errorf("read first dirty offsets: %w", err)
 	}
 	if kept != "" {
-		c.logger.Warn("a checkpoint was malformed and is written again with the lines that can be used", "file", c.file(dir),
+		c.logger.Warn("a checkpoint was malformed; rewrote it with its usable lines", "file", c.file(dir),
 			"lines", len(all), "kept", kept)
 	}
 	if c.known == nil {
@@ -58,10 +58,10 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 	return all, nil
 }
 
-// change applies to to a copy of the offsets and writes the result. As in Kafka, it also drops the entries of deleted
+// change edits a copy of the offsets and writes the result. As in Kafka, it also drops the entries of deleted
 // partitions. After an error nothing has changed.
 func (c *checkpoints) change(
-	dir string, there func(checkpoint.TopicPartition) bool, to func(checkpoint.Offsets),
+	dir string, there func(checkpoint.TopicPartition) bool, edit func(checkpoint.Offsets),
 ) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,7 +71,7 @@ func (c *checkpoints) change(
 	}
 	next := maps.Clone(old)
 	maps.DeleteFunc(next, func(tp checkpoint.TopicPartition, _ int64) bool { return !there(tp) })
-	to(next)
+	edit(next)
 	if maps.Equal(old, next) {
 		return nil
 	}

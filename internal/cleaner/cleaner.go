@@ -59,9 +59,9 @@ type Cleaner struct {
 	paused      map[checkpoint.TopicPartition]int
 	uncleanable map[checkpoint.TopicPartition]Uncleanable
 	leftOut     map[checkpoint.TopicPartition]reasons // segments that rounds skip
-	stop        context.CancelFunc // stops the threads; nil if they are not running
+	stop        context.CancelFunc                    // stops the threads; nil if they are not running
 	ctx         context.Context                       // of the threads
-	rest        context.Context // idle threads sleep on it; a change of configs cancels it
+	rest        context.Context                       // idle threads sleep on it; a change of configs cancels it
 	wake        context.CancelFunc                    // ends rest
 	running     int
 	threads     sync.WaitGroup

@@ -26,7 +26,7 @@ func (e *badSegment) Unwrap() error { return e.cause }
 type reasons map[int64]error
 
 // asBadSegment wraps err in a *badSegment, unless it is nil, an I/O error or errStopped.
-func blame(s *segment.Segment, err error) error {
+func asBadSegment(s *segment.Segment, err error) error {
 	if err == nil || errors.Is(err, errStopped) || isDisk(err) {
 		return err
 	}

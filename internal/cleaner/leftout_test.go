@@ -100,7 +100,7 @@ func (w *world) wantState(when, want string) {
 }
 
 // addSegment appends one batch for each row and rolls.
-func (w *world) sealed(rows ...kv) {
+func (w *world) addSegment(rows ...kv) {
 	w.t.Helper()
 	for _, r := range rows {
 		w.mustAppend(r)
@@ -113,9 +113,9 @@ func (w *world) sealed(rows ...kv) {
 func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	w := newWorld(t, smallLog())
 	must(t, w.open())
-	w.sealed(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")}) // 0
-	w.sealed(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
-	w.sealed(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")}) // 0
+	w.addSegment(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
+	w.addSegment(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
 	must(t, w.flip(3, 70))
 	name := worldDir + "/" + layout.FileName(3, layout.Log)
 	spoiled, err := vfs.ReadFile(w.mem, name)
@@ -125,7 +125,7 @@ func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	}
 	w.wantState("after a round", "a:1 b:2 c:2 d:2") // the last a that can be read
 	for i := range 20 {
-		w.sealed(kv{"a", value("%d", i)}, kv{"c", value("%d", i)})
+		w.addSegment(kv{"a", value("%d", i)}, kv{"c", value("%d", i)})
 		if !pass(w) {
 			t.Fatal("nothing was compacted")
 		}
@@ -138,7 +138,7 @@ func TestDamagedSegmentIsLeftOut(t *testing.T) {
 	if string(now) != string(spoiled) || len(segments) > 4 {
 		t.Errorf("the damaged segment has changed, or the log has grown: %+v", segments)
 	}
-	for _, want := range []string{"all others are compacted", "a log is damaged"} {
+	for _, want := range []string{"compacts the others", "a log is damaged"} {
 		if n := strings.Count(w.out.String(), want); n != 1 || w.c.LeftOut() != 1 {
 			t.Errorf("%d segments left out, told %d times:\n%s", w.c.LeftOut(), n, w.out.String())
 		}
@@ -169,9 +169,9 @@ func TestUncleanableLogObeysRetention(t *testing.T) {
 			cfg.RetentionMs = 1000
 			w := newWorld(t, cfg)
 			must(t, w.open())
-			w.sealed(kv{"a", value("1")}, kv{"b", value("1")})
+			w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 			spoil(w)
-			w.sealed(kv{"a", value("2")})
+			w.addSegment(kv{"a", value("2")})
 			w.mustAppend(kv{"c", value("1")})
 			pass(w)
 			if n := len(w.c.Uncleanable()) + w.c.LeftOut(); n != 1 || w.log.StartOffset() != 0 {
@@ -194,15 +194,15 @@ func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
 	w := newWorld(t, cfg)
 	must(t, w.open())
 	w.c.o.MaxDecompressedBytes = 1000
-	w.sealed(kv{"a", value("1")}, kv{"b", value("1")})
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
 	_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
 	must(t, err)
 	must(t, w.log.Roll())
-	w.sealed(kv{"b", value("2")}, kv{"a", nil}, kv{"b", value("3")})
+	w.addSegment(kv{"b", value("2")}, kv{"a", nil}, kv{"b", value("3")})
 	for range 3 {
 		pass(w)
 		w.nowMs += 1000
-		w.sealed(kv{"z", value("1")})
+		w.addSegment(kv{"z", value("1")})
 	}
 	if len(w.c.Uncleanable()) > 0 || w.c.LeftOut() != 1 {
 		t.Errorf("uncleanable: %v, %d segments left out", w.c.Uncleanable(), w.c.LeftOut())
@@ -216,12 +216,12 @@ func TestTombstonesBehindALeftOutSegment(t *testing.T) {
 	cfg.DeleteRetentionMs = 0
 	w := newWorld(t, cfg)
 	must(t, w.open())
-	w.sealed(kv{"a", value("1")}, kv{"b", value("1")})
-	w.sealed(kv{"a", nil}, kv{"b", nil}, kv{"c", nil}) // 2
-	must(t, w.flip(0, 74+70))                          // the batch of b
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
+	w.addSegment(kv{"a", nil}, kv{"b", nil}, kv{"c", nil}) // 2
+	must(t, w.flip(0, 74+70))                              // the batch of b
 	for range 3 {
 		w.nowMs += 1000
-		w.sealed(kv{"z", value("1")})
+		w.addSegment(kv{"z", value("1")})
 		pass(w)
 	}
 	var tombstones []string
@@ -249,18 +249,18 @@ func TestMarkerOfALeftOutSegment(t *testing.T) {
 	must(t, w.open())
 	_, err := w.append(w.batchOptions(7, record.None, true), kv{"a", value("aborted")}) // 0
 	must(t, err)
-	w.sealed(kv{"x", value("1")}) // 1
+	w.addSegment(kv{"x", value("1")}) // 1
 	must(t, w.flip(0, 78+70))
-	must(t, w.end(7, false))             // 2
-	w.sealed(kv{"b", make([]byte, 500)}) // 3
-	w.sealed(kv{"c", make([]byte, 500)}, kv{"d", value("1")})
-	w.sealed(kv{"b", value("2")}, kv{"c", value("2")})
+	must(t, w.end(7, false))                 // 2
+	w.addSegment(kv{"b", make([]byte, 500)}) // 3
+	w.addSegment(kv{"c", make([]byte, 500)}, kv{"d", value("1")})
+	w.addSegment(kv{"b", value("2")}, kv{"c", value("2")})
 	pass(w)
 	w.wantState("before the second damage", "b:2 c:2 d:1")
 	must(t, w.flip(4, 70))
 	for range 4 {
 		w.nowMs += 1000
-		w.sealed(kv{"b", value("3")})
+		w.addSegment(kv{"b", value("3")})
 		pass(w)
 	}
 	if w.c.LeftOut() != 2 {

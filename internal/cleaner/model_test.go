@@ -294,7 +294,7 @@ func TestModel(t *testing.T) {
 		}
 		for _, line := range strings.Split(strings.TrimSpace(m.out.String()), "\n") {
 			expected := strings.Contains(line, "the offset index is missing") || // of an empty segment, after a kill
-				strings.Contains(line, "the first dirty offset is not in the log") // the start of the log has passed it
+				strings.Contains(line, "the first dirty offset is outside the log") // the start of the log has passed it
 			if line != "" && !expected {
 				r.Fatalf("warning: %s", line)
 			}

@@ -23,10 +23,10 @@ const maxMapBytes = 1<<31 - 1
 type offsetMap struct {
 	seeds    [2]maphash.Seed
 	chunks   [][]slot
-	homes    int // the first homes slots can be home slots; the rest takes the overflow
-	most     int // upper limit for homes
-	capacity int // upper limit for size
-	size     int // number of keys
+	homes    int   // the first homes slots can be home slots; the rest takes the overflow
+	most     int   // upper limit for homes
+	capacity int   // upper limit for size
+	size     int   // number of keys
 	latest   int64 // the last offset that the map covers, or -1
 }
 

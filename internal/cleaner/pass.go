@@ -104,7 +104,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 	case errors.Is(err, commitlog.ErrClosed):
 		return nil
 	case err != nil && isDisk(err):
-		c.o.Logger.Error("compaction", "partition", part.Name.String(), "error", part.Log.ReplaceFailed(err))
+		c.o.Logger.Error("compaction failed", "partition", part.Name.String(), "error", part.Log.ReplaceFailed(err))
 		return nil
 	case err != nil:
 		c.giveUp(part, err)
@@ -113,7 +113,7 @@ func (c *Cleaner) plan(part Partition) *plan {
 	if p.reset {
 		// Retention routinely overtakes the checkpoint, so Kafka does not warn in that case.
 		if !p.cfg.CleanupPolicy.Delete() || checkpointed > p.held.End {
-			c.o.Logger.Warn("the first dirty offset is not in the log: all of it counts as dirty",
+			c.o.Logger.Warn("the first dirty offset is outside the log; treating the whole log as dirty",
 				"partition", part.Name.String(), "offset", checkpointed, "start", p.held.Start, "end", p.held.End)
 		}
 		c.note(part.Dir, func(all checkpoint.Offsets) { all[part.Name] = p.firstDirty })
@@ -145,10 +145,10 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	case errors.Is(err, errStopped), errors.Is(err, commitlog.ErrClosed), errors.Is(err, commitlog.ErrChanged):
 		c.o.Logger.Debug("compaction was interrupted", "partition", p.Name.String(), "reason", err)
 	case errors.Is(err, commitlog.ErrDiskFull):
-		c.o.Logger.Warn("compaction needs more room on the disk; it is tried again", "partition", p.Name.String(),
+		c.o.Logger.Warn("compaction ran out of disk space and will be retried", "partition", p.Name.String(),
 			"error", err)
 	case errors.Is(err, commitlog.ErrFailed):
-		c.o.Logger.Error("compaction", "partition", p.Name.String(), "error", err)
+		c.o.Logger.Error("compaction failed", "partition", p.Name.String(), "error", err)
 	default:
 		c.giveUp(p.Partition, err)
 	}
@@ -157,7 +157,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 
 // giveUp makes a partition uncleanable.
 func (c *Cleaner) giveUp(part Partition, reason error) {
-	c.o.Logger.Error("a log cannot be compacted; it stays as it is until the next start, all else goes on",
+	c.o.Logger.Error("a log cannot be compacted; the cleaner skips it until the next start",
 		"partition", part.Name.String(), "dir", part.Log.Dir(), "reason", reason)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +189,7 @@ func (c *Cleaner) noteLeftOut(part Partition, now reasons) {
 	c.mu.Unlock()
 	for base, reason := range now {
 		if _, known := before[base]; !known {
-			c.o.Logger.Error("a segment cannot be compacted; it stays as it is, and all others are compacted",
+			c.o.Logger.Error("a segment cannot be compacted; the cleaner skips it and compacts the others",
 				"partition", part.Name.String(), "segment", layout.FileName(base, layout.Log), "reason", reason)
 		}
 	}
@@ -259,7 +259,7 @@ func (c *Cleaner) Retain(ctx context.Context) {
 		n, err := part.Log.DeleteOldSegments(c.o.Clock())
 		end()
 		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
-			c.o.Logger.Error("retention", "partition", part.Name.String(), "error", err)
+			c.o.Logger.Error("retention failed", "partition", part.Name.String(), "error", err)
 		}
 		if n > 0 {
 			c.o.Logger.Info("old segments deleted", "partition", part.Name.String(), "segments", n,

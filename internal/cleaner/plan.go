@@ -25,7 +25,7 @@ type plan struct {
 
 	firstDirty int64 // the first offset that no round has seen
 	end        int64 // base of the first segment that the round leaves alone
-	reset      bool // the checkpoint was outside the log, so firstDirty is the log start
+	reset      bool  // the checkpoint was outside the log, so firstDirty is the log start
 
 	cleanBytes, dirtyBytes int64
 	delayMs                int64 // time past max.compaction.lag.ms, or 0
@@ -73,10 +73,10 @@ func firstDirty(h *commitlog.Held, checkpointed int64, known bool) (offset int64
 // measure finds where the round must end, and counts what it would read.
 func (p *plan) measure(nowMs int64) error {
 	all := p.held.Segments
-	sealed, active := all[:len(all)-1], all[len(all)-1].BaseOffset()
+	inactive, active := all[:len(all)-1], all[len(all)-1].BaseOffset()
 	var dirty []*segment.Segment
 	if p.firstDirty < active {
-		dirty = sealed[from(sealed, p.firstDirty):]
+		dirty = inactive[from(inactive, p.firstDirty):]
 	}
 	end := min(p.held.LastStable, active)
 	young, err := p.firstYoung(dirty, nowMs)
@@ -87,14 +87,14 @@ func (p *plan) measure(nowMs int64) error {
 		end = min(end, young.BaseOffset())
 	}
 	p.end = active
-	if end = max(end, p.firstDirty); end < active && len(sealed) > 0 { // whole segments only
-		p.end = sealed[from(sealed, end)].BaseOffset()
+	if end = max(end, p.firstDirty); end < active && len(inactive) > 0 { // whole segments only
+		p.end = inactive[from(inactive, end)].BaseOffset()
 	}
 	if p.cleanBytes, err = sizes(all, math.MinInt64, p.firstDirty); err != nil {
 		return err
 	}
 	if p.firstDirty < p.end {
-		if p.dirtyBytes, err = sizes(sealed, p.firstDirty, p.end); err != nil {
+		if p.dirtyBytes, err = sizes(inactive, p.firstDirty, p.end); err != nil {
 			return err
 		}
 	}

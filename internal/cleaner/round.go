@@ -47,7 +47,7 @@ type Stats struct {
 var errStopped = errors.New("compaction was stopped")
 
 // errNoRoom means that the map cannot hold a single key.
-var errNoRoom = errors.New("the map of keys has no room: log.cleaner.dedupe.buffer.size is too small for the threads")
+var errNoRoom = errors.New("log.cleaner.dedupe.buffer.size is too small: raise it or lower log.cleaner.threads")
 
 // run compacts the log and returns the new first dirty offset. The error is errStopped, commitlog.ErrClosed,
 // commitlog.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
@@ -127,11 +127,11 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 		}
 		at, found, err := s.Find(first, size)
 		if err != nil || !found {
-			return false, blame(s, err)
+			return false, asBadSegment(s, err)
 		}
 		pos = at.Pos
 	}
-	if err := r.src.open(s, pos, limit, 0); err != nil {
+	if err := r.src.open(s, pos, limit); err != nil {
 		return false, err
 	}
 	var it record.Iterator
@@ -141,10 +141,10 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 			return false, err
 		}
 		r.stats.MapBytes += int64(len(r.src.entry))
-		h := r.src.sc.Header()
+		h := r.src.batches.Header()
 		full, err := r.mapBatch(h, r.src.entry, &it, txns)
 		if err != nil {
-			return false, blame(s, r.src.blame(err))
+			return false, asBadSegment(s, r.src.locate(err))
 		}
 		if full {
 			return true, nil
@@ -153,7 +153,7 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 			r.offsets.latest = h.LastOffset
 		}
 	}
-	return false, blame(s, r.src.failure())
+	return false, asBadSegment(s, r.src.failure())
 }
 
 // mapBatch adds the keys of a batch only after decoding it. If readers cannot decode the batch, they still need the
@@ -320,7 +320,7 @@ func (r *round) fillGroup(i, j int, legacy int64, out *output) error {
 }
 
 func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) error {
-	if err := r.src.open(s, 0, limit, 0); err != nil {
+	if err := r.src.open(s, 0, limit); err != nil {
 		return err
 	}
 	for r.src.scan() {
@@ -329,11 +329,11 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) err
 		}
 		r.stats.BytesRead += int64(len(r.src.entry))
 		var err error
-		if r.out, err = r.filter.batch(r.out[:0], r.src.sc.Header(), r.src.entry); err != nil {
+		if r.out, err = r.filter.batch(r.out[:0], r.src.batches.Header(), r.src.entry); err != nil {
 			if isDisk(err) {
 				return err
 			}
-			return blame(s, r.src.blame(err))
+			return asBadSegment(s, r.src.locate(err))
 		}
 		if len(r.out) == 0 {
 			continue
@@ -345,5 +345,5 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) err
 			return fmt.Errorf("write the compacted log: %w", err)
 		}
 	}
-	return blame(s, r.src.failure())
+	return asBadSegment(s, r.src.failure())
 }

@@ -1,79 +1,56 @@
 package cleaner
 
 import (
+	"cmp"
 	"fmt"
 
+	"tidemark/internal/batchlog"
 	"tidemark/internal/segment"
 	"tidemark/record"
 )
 
-// source reads the batches of a segment, and proves each: a round must not spread damage, nor take it for the end.
+// source reads the batches of a segment and verifies each checksum, because a round must neither copy damage nor
+// mistake it for the end of the segment.
 type source struct {
-	sc    record.Scanner
-	seg   *segment.Segment
-	size  int64
-	next  int64 // the least offset that the next batch may have
-	limit int64 // the first offset that it may not have: the base of the segment behind
-	entry []byte
-	err   error
+	batches batchlog.Reader
+	name    string
+	next    int64 // the offset after the last good batch
+	entry   []byte
+	err     error
 }
 
-// open starts with the batch at pos. Errors are the disk's.
-func (s *source) open(seg *segment.Segment, pos, limit int64, maxBatch int) error {
+// open starts at pos. limit is the base offset of the next segment.
+func (s *source) open(seg *segment.Segment, pos, limit int64) error {
 	size, err := seg.Size()
 	if err != nil {
 		return err
 	}
-	s.seg, s.size, s.next, s.limit, s.err = seg, size, seg.BaseOffset(), limit, nil
-	s.sc.File = seg.LogName()
-	s.sc.MaxBatchBytes = maxBatch
-	s.sc.Reset(seg.Log(), pos, size)
+	s.name, s.next, s.err = seg.LogName(), seg.BaseOffset(), nil
+	s.batches.Reset(seg.Log(), pos, size, batchlog.Options{Name: s.name, Base: seg.BaseOffset(), Limit: limit})
 	return nil
 }
 
-// scan goes to the next batch.
+// scan loads the next batch into entry. It verifies the loaded bytes itself, so that they are read only once.
 func (s *source) scan() bool {
-	if s.err != nil || !s.sc.Next() {
+	if s.err != nil || !s.batches.Next() {
 		return false
 	}
-	h := s.sc.Header()
-	switch {
-	case h.LastOffset < h.BaseOffset:
-		s.err = s.corrupt(fmt.Sprintf("last offset %d lies below base offset %d", h.LastOffset, h.BaseOffset))
-	case h.BaseOffset < s.next:
-		s.err = s.corrupt(fmt.Sprintf("base offset %d lies below %d, the offset behind the batch before",
-			h.BaseOffset, s.next))
-	case h.LastOffset >= s.limit:
-		s.err = s.corrupt(fmt.Sprintf("last offset %d reaches into the next segment, from %d", h.LastOffset, s.limit))
-	}
-	if s.err != nil {
-		return false
-	}
-	if s.entry, s.err = s.sc.Batch(); s.err != nil {
+	if s.entry, s.err = s.batches.Batch(); s.err != nil {
 		return false
 	}
 	if !record.ValidCRC(s.entry) {
-		s.err = s.corrupt("wrong checksum")
+		s.batches.Reject(batchlog.WrongChecksum)
 		return false
 	}
-	s.next = h.NextOffset()
+	s.next, _ = s.batches.NextOffset()
 	return true
 }
 
-// failure is why scan was false; nil at the end. Damage is a *record.CorruptError.
-func (s *source) failure() error {
-	if s.err != nil {
-		return s.err
-	}
-	return s.sc.Err()
-}
+// failure returns why scan stopped: nil at the end, a *record.CorruptError at damage, or an I/O error.
+func (s *source) failure() error { return cmp.Or(s.err, s.batches.Err()) }
 
-// corrupt is the error for the present batch.
-func (s *source) corrupt(reason string) error {
-	return &record.CorruptError{File: s.sc.File, Pos: s.sc.Pos(), Offset: s.sc.Header().BaseOffset, Reason: reason}
-}
-
-// blame says which batch an error in its records is of.
-func (s *source) blame(err error) error {
-	return fmt.Errorf("batch at byte %d (offset %d) of %s: %w", s.sc.Pos(), s.sc.Header().BaseOffset, s.sc.File, err)
+// locate adds the position of the current batch to an error in its records.
+func (s *source) locate(err error) error {
+	return fmt.Errorf("batch at byte %d (offset %d) of %s: %w",
+		s.batches.Pos(), s.batches.Header().BaseOffset, s.name, err)
 }

@@ -155,7 +155,7 @@ func TestCheckpointOutsideOfTheLog(t *testing.T) {
 	if !pass(w) || w.dirty() != 2 {
 		t.Errorf("first dirty offset: got %d, want 2", w.dirty())
 	}
-	if !strings.Contains(w.out.String(), "not in the log") {
+	if !strings.Contains(w.out.String(), "outside the log") {
 		t.Errorf("logged: %s", w.out.String())
 	}
 }

@@ -14,8 +14,8 @@ type Origin uint8
 // The origins of a batch.
 const (
 	OriginClient      Origin = iota // a produce request: every check
-	OriginCoordinator // a group or transaction coordinator; may write markers
-	OriginRaft // the leader of the metadata log; the batch must carry its epoch
+	OriginCoordinator               // a group or transaction coordinator; may write markers
+	OriginRaft                      // the leader of the metadata log; the batch must carry its epoch
 )
 
 // AppendOptions describe one append on the leader.

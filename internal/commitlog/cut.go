@@ -18,7 +18,7 @@ func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, er
 	if zeros, err = segment.ZerosOnly(s.Log(), r.SizeBytes, r.SizeBytes+r.CutBytes); !zeros || err != nil {
 		return false, err
 	}
-	l.o.Logger.Info("remove the zeros behind the last batch of a segment", "segment", s.BaseOffset(), "position",
+	l.o.Logger.Info("removing the zeros after the last batch of a segment", "segment", s.BaseOffset(), "position",
 		r.SizeBytes, "bytes", r.CutBytes)
 	return true, s.Cut(r.SizeBytes)
 }
@@ -93,9 +93,9 @@ func (l *Log) setAside(s *segment.Segment) error {
 		return err
 	}
 	if !empty {
-		l.o.Logger.Warn("set a segment aside: it lies behind the end of the log", "segment", s.BaseOffset(), "kept", name)
+		l.o.Logger.Warn("set aside a segment after the end of the log", "segment", s.BaseOffset(), "kept", name)
 	} else {
-		l.o.Logger.Info("remove a segment without batches behind the end of the log", "segment", s.BaseOffset())
+		l.o.Logger.Info("removing an empty segment after the end of the log", "segment", s.BaseOffset())
 		if err := l.o.FS.Remove(l.path(name)); err != nil {
 			return err
 		}

@@ -233,14 +233,14 @@ func TestCleanEndStays(t *testing.T) {
 		"behind": {func(_ int64, log []byte) []byte { return append(log, "garbage"...) }, nil, nil},
 	}
 	for name, d := range damages {
-		for _, tells := range []string{"all", "recovery point", "snapshot", "epoch", "high watermark"} {
-			t.Run(name+", by "+tells, func(t *testing.T) {
+		for _, witness := range []string{"all", "recovery point", "snapshot", "epoch", "high watermark"} {
+			t.Run(name+", by "+witness, func(t *testing.T) {
 				w := newWorld(smallConfig())
 				must(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
 				}
-				if tells == "epoch" || tells == "all" {
+				if witness == "epoch" || witness == "all" {
 					must(t, w.log.AssignEpoch(3))
 				}
 				must(t, w.close())
@@ -248,7 +248,7 @@ func TestCleanEndStays(t *testing.T) {
 				log, err := vfs.ReadFile(w.mem, file)
 				must(t, err)
 				must(t, vfs.WriteFileAtomic(w.mem, file, d.spoil(int64(len(log)/6), log)))
-				w.leaveOnly(t, tells)
+				w.leaveOnly(t, witness)
 				must(t, w.open())
 				if end := w.log.EndOffset(); end != 6 {
 					t.Fatalf("the log ends at %d", end)
@@ -267,20 +267,20 @@ func TestCleanEndStays(t *testing.T) {
 }
 
 // leaveOnly removes every record of where the log ended, except one.
-func (w *world) leaveOnly(t *testing.T, tells string) {
+func (w *world) leaveOnly(t *testing.T, witness string) {
 	t.Helper()
-	if tells == "all" {
+	if witness == "all" {
 		return
 	}
-	if tells != "recovery point" {
+	if witness != "recovery point" {
 		w.point = 0
 	}
-	if tells == "high watermark" {
-		w.mark = 6
+	if witness == "high watermark" {
+		w.highWatermark = 6
 	}
 	for name := range files(t, w.mem, worldDir) {
-		if strings.HasSuffix(name, ".snapshot") && tells != "snapshot" ||
-			name == checkpoint.LeaderEpochFile && tells != "epoch" {
+		if strings.HasSuffix(name, ".snapshot") && witness != "snapshot" ||
+			name == checkpoint.LeaderEpochFile && witness != "epoch" {
 			must(t, w.mem.Remove(filepath.Join(worldDir, name)))
 		}
 	}

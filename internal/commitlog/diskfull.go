@@ -28,19 +28,19 @@ func (l *Log) failUnlessFull(what string, err error) error {
 		return l.fail(what, err)
 	}
 	if vfs.NoDescriptor(err) {
-		l.o.Logger.Error("too many files are open: nothing can be changed until one is closed", "error", err)
+		l.o.Logger.Error("too many files are open: changes fail until one is closed; raise ulimit -n", "error", err)
 		return fmt.Errorf("%s: %w: %w", what, noDescriptor{}, err)
 	}
 	l.o.Metrics.DiskFull.Add(1)
 	if l.full.CompareAndSwap(false, true) {
-		l.o.Logger.Error("the disk is full: nothing can be appended until there is room", "error", err)
+		l.o.Logger.Error("the disk is full: appends fail until space is freed", "error", err)
 	}
 	return fmt.Errorf("%s: %w: %w", what, ErrDiskFull, err)
 }
 
 func (l *Log) clearDiskFull() {
 	if l.full.Load() && l.full.CompareAndSwap(true, false) {
-		l.o.Logger.Info("the disk has room again")
+		l.o.Logger.Info("the disk has free space again")
 	}
 }
 
@@ -51,7 +51,7 @@ func (l *Log) undo(w *write, savepoint segment.Savepoint, what string, cause err
 		return l.fail(what, cause)
 	}
 	if err := w.segment.Undo(savepoint, w.first.BaseOffset); err != nil {
-		return l.fail(what, fmt.Errorf("%w, and undo it: %w", cause, err))
+		return l.fail(what, fmt.Errorf("%w; undoing the append failed too: %w", cause, err))
 	}
 	return l.failUnlessFull(what, cause)
 }

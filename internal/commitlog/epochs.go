@@ -92,7 +92,7 @@ func (l *Log) noteEpochs(w *write) error {
 			continue
 		}
 		if _, ok := l.epochs.Latest(); ok {
-			l.o.Logger.Warn("forget leader epochs: a batch of an old format was appended", "magic", h.Magic)
+			l.o.Logger.Warn("leader epochs cleared because a batch in an old format was appended", "magic", h.Magic)
 			l.epochs.Clear()
 			if err := l.epochs.Flush(); err != nil {
 				l.writer.epochsPending = true
@@ -109,7 +109,7 @@ func (l *Log) flushEpochs() error {
 	err := l.epochs.Flush()
 	l.writer.epochsPending = err != nil
 	if IsFull(err) {
-		l.o.Logger.Warn("leader epochs are written later", "error", err)
+		l.o.Logger.Warn("cannot write leader epochs; the next append tries again", "error", err)
 		return nil
 	}
 	return err

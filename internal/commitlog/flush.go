@@ -121,7 +121,7 @@ const parallelSyncs = 8
 // the leader epochs are not on disk, the recovery point stays, so that recovery can still find them in the batches.
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	l.lastFlushMs.Store(l.now())
-	if l.epochs.Behind() {
+	if l.epochs.Dirty() {
 		return
 	}
 	for {

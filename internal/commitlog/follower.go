@@ -61,7 +61,7 @@ func (l *Log) followerWrite(batches []byte, epoch int32) (write, error) {
 			return w, reject(ErrCorruptMessage, "Record is corrupt in topic partition %s: %v", l.name, err)
 		}
 		if h.Magic >= 2 && h.LeaderEpoch > epoch {
-			l.o.Logger.Info("batches of a later leader epoch are not taken", "offset", h.BaseOffset,
+			l.o.Logger.Info("ignoring fetched batches from a later leader epoch", "offset", h.BaseOffset,
 				"epoch", h.LeaderEpoch, "fetched_in", epoch)
 			break
 		}

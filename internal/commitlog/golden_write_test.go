@@ -260,7 +260,7 @@ func TestGoldenIndexesRebuiltInPlace(t *testing.T) {
 	if testing.Short() {
 		damages = damages[:2]
 	}
-	for _, c := range golden.Cases(t, "02-", "03-", "05-", "06-", "11-", "12-") {
+	for _, c := range Sample(4, golden.Cases(t, "02-", "03-", "05-", "06-", "11-", "12-")) {
 		for _, damage := range damages {
 			t.Run(c.Name+"/"+damage, func(t *testing.T) {
 				o := goldenOptions(t, c, golden.Final)

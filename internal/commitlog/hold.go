@@ -11,7 +11,7 @@ import (
 type Held struct {
 	Segments   []*segment.Segment // oldest first; the last one is active
 	Start, End int64              // log start and log end offset
-	LastStable int64 // last stable offset, at most the high watermark
+	LastStable int64              // last stable offset, at most the high watermark
 
 	log      *Log
 	released int

@@ -18,7 +18,7 @@ import (
 func (r *Reader) finishSwap(found *listing) (*listing, error) {
 	leftovers, swaps := r.classifyLeftovers(found)
 	for _, name := range leftovers {
-		r.o.Logger.Info("remove a leftover file", "file", name)
+		r.o.Logger.Info("removing a leftover file", "file", name)
 		if err := r.o.FS.Remove(r.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -45,13 +45,13 @@ func (r *Reader) finishSwap(found *listing) (*listing, error) {
 		if kind == layout.Snapshot && slices.Contains(swaps, swap) {
 			continue // the snapshot is also valid for the start of the replacement
 		}
-		r.o.Logger.Info("remove a file that was replaced", "file", name)
+		r.o.Logger.Info("removing a file that was replaced", "file", name)
 		if err := r.o.FS.Remove(r.path(name)); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range swaps {
-		r.o.Logger.Info("complete a replacement", "file", name)
+		r.o.Logger.Info("completing an interrupted segment replacement", "file", name)
 		if err := r.o.FS.Rename(r.path(name), r.path(strings.TrimSuffix(name, segment.SwapSuffix))); err != nil {
 			return nil, err
 		}
@@ -140,7 +140,7 @@ func (r *Reader) removeOrphans(found *listing) error {
 				continue
 			}
 			name := layout.FileName(base, kind)
-			r.o.Logger.Warn("remove an index file without its log", "file", name)
+			r.o.Logger.Warn("removing an index file that has no log file", "file", name)
 			if err := r.o.FS.Remove(r.path(name)); err != nil {
 				return err
 			}

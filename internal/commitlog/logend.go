@@ -50,8 +50,8 @@ func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
 		e.needsRoll = last.Damaged() && !l.o.Gapless
 	}
 	if l.o.Clean && e.offset < l.opening.knownEnd {
-		l.o.Logger.Error("records are missing at the end of a log that was closed in good order; their offsets are not "+
-			"given out again", "first_offset", e.offset, "next_offset", l.opening.knownEnd)
+		l.o.Logger.Error("records are missing at the end of a log that was closed cleanly; their offsets will not "+
+			"be reused", "first_offset", e.offset, "next_offset", l.opening.knownEnd)
 		e.offset, e.needsRoll = l.opening.knownEnd, true
 	}
 	return e, nil

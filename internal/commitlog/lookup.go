@@ -14,8 +14,8 @@ type Found = segment.Found
 // go back, but these running maxima cannot, so they allow a binary search.
 type maxima struct {
 	mu         sync.Mutex
-	generation uint64 // of the views for which values is valid
-	lowered    int64 // Env.Lowered; changes when a segment corrects its largest timestamp downward
+	generation uint64           // of the views for which values is valid
+	lowered    int64            // Env.Lowered; changes when a segment corrects its largest timestamp downward
 	first      *segment.Segment // the segment of values[0]; changes with retention
 	values     []int64
 }

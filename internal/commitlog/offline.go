@@ -91,7 +91,7 @@ func EachSegment(o Options, each func(SegmentInfo) error) (start, end int64, err
 	for i, base := range found.logs {
 		info, err := r.describeListed(found, i)
 		if err != nil {
-			return 0, 0, fmt.Errorf("look at segment %020d: %w", base, err)
+			return 0, 0, fmt.Errorf("describe segment %020d: %w", base, err)
 		}
 		if err := each(info); err != nil {
 			return 0, 0, err

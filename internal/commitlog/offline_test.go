@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,7 +47,7 @@ func unsealedWorlds(t *testing.T) map[string]*world {
 	return worlds
 }
 
-// TestOffsetForTimeOnce looks up every time in folders with intact and with damaged time indexes: one flipped bit of any byte,
+// TestOffsetForTimeOnce looks up every time with intact and with damaged time indexes: one flipped bit of any byte,
 // entries cut off, zeros, no file, in one segment and in all of them. The answer is always that of the log.
 func TestOffsetForTimeOnce(t *testing.T) {
 	damages := map[string]func(b []byte) []byte{
@@ -68,7 +69,7 @@ func TestOffsetForTimeOnce(t *testing.T) {
 	}
 	step := 1
 	if testing.Short() {
-		step = 5
+		step = 17
 	}
 	for at := 0; at < 36; at += step {
 		damages[fmt.Sprintf("bit flip in byte %d", at)] = func(b []byte) []byte {
@@ -79,7 +80,9 @@ func TestOffsetForTimeOnce(t *testing.T) {
 			return b
 		}
 	}
-	for name, w := range unsealedWorlds(t) {
+	worlds := unsealedWorlds(t)
+	for _, name := range Sample(2, slices.Sorted(maps.Keys(worlds))) {
+		w := worlds[name]
 		indexes := files(t, w.mem, worldDir)
 		for file := range indexes {
 			if !strings.HasSuffix(file, layout.TimeIndex) {

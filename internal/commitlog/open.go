@@ -118,7 +118,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		return err
 	}
 	if e.offset < l.o.StartOffset {
-		l.o.Logger.Warn("the log ends before its start offset; its segments are kept aside",
+		l.o.Logger.Warn("the log ends before its start offset; moving its segments to cut-* files",
 			"end", e.offset, "start", l.o.StartOffset)
 		if segments, err = l.setAsideAll(segments); err != nil {
 			return err

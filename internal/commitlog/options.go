@@ -20,8 +20,8 @@ type Options struct {
 	Config    Config
 
 	Clock  func() time.Time // required by appends and retention
-	Rand   func() uint64 // source for segment.jitter.ms; nil turns jitter off
-	Logger *slog.Logger // may be nil
+	Rand   func() uint64    // source for segment.jitter.ms; nil turns jitter off
+	Logger *slog.Logger     // may be nil
 
 	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
 	RecoveryPoint int64
@@ -36,7 +36,7 @@ type Options struct {
 	Gapless bool
 
 	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
-	Pages *index.Cache // caches index pages; if nil, the log creates its own
+	Pages *index.Cache     // caches index pages; if nil, the log creates its own
 
 	// SyncAll syncs the whole file system. Its cost depends on all dirty data there, so it is used only when at least
 	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.

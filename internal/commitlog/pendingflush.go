@@ -38,7 +38,7 @@ func (l *Log) flushPending() {
 	for work := l.takePending(maxPerFlush); len(work) > 0; work = l.takePending(maxPerFlush) {
 		err := l.flushWork(work)
 		if err != nil {
-			l.o.Logger.Warn("flush after a roll", "error", err)
+			l.o.Logger.Warn("flush after a roll failed", "error", err)
 		}
 		l.sealAndRelease(work, err == nil)
 	}

@@ -34,7 +34,8 @@ func openQueued(t *testing.T, w *world, many int) (queue *[]func(), syncs, whole
 	syncAll, err := w.syncAll()
 	must(t, err)
 	w.log, err = Open(Options{
-		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true, SyncAll: syncAll, SyncAllMinFiles: many,
+		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true,
+		SyncAll: syncAll, SyncAllMinFiles: many,
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		Background: func(task func()) { *queue = append(*queue, task) },
 		After:      func(_ time.Duration, task func()) { w.later = append(w.later, task) },

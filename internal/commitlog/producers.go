@@ -30,7 +30,7 @@ func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
 	l.writer.producers.SetExpiration(expirationMs)
 }
 
-// ActiveProducers returns the known producers, sorted by id.
+// ActiveProducers returns the known producers, in snapshot order.
 func (l *Log) ActiveProducers() []producerstate.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()

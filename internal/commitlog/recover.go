@@ -19,7 +19,7 @@ func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment
 	for i := from; i < len(segments); i++ {
 		s := segments[i]
 		if next >= 0 && s.BaseOffset() < next { // s is empty, or else the overlapping batches would have been refused
-			l.o.Logger.Warn("a segment begins below the end of the one before", "segment", s.BaseOffset(), "end", next)
+			l.o.Logger.Warn("a segment overlaps the previous segment", "segment", s.BaseOffset(), "end", next)
 			var err error
 			if segments, err = l.setAsideFrom(segments, i); err != nil {
 				return nil, err
@@ -109,7 +109,7 @@ func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recover
 func (l *Log) recoverSegment(
 	s *segment.Segment, before, all []*segment.Segment, limit int64,
 ) (segment.Recovered, error) {
-	l.o.Logger.Info("recover segment", "segment", s.BaseOffset())
+	l.o.Logger.Info("recovering segment", "segment", s.BaseOffset())
 	l.o.Metrics.SegmentsRecovered.Add(1)
 	producers := l.newProducers(l.o.FS, l.writer.producers.Snapshots())
 	replay := replayer{log: &l.Reader, producers: producers, snapshotAt: lastBases(all)}

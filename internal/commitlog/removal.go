@@ -99,7 +99,7 @@ func (l *Log) removeSome() {
 // removeQuietly only logs a failure, because the next start removes *.deleted files anyway.
 func (l *Log) removeQuietly(name string) {
 	if err := l.o.FS.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.o.Logger.Warn("remove a deleted file", "file", name, "error", err)
+		l.o.Logger.Warn("cannot remove a deleted file; the next start tries again", "file", name, "error", err)
 	}
 }
 
@@ -124,7 +124,7 @@ func (l *Log) deleteFiles(s *segment.Segment) error {
 
 // dropSnapshot renames a producer snapshot now and removes it later.
 func (l *Log) dropSnapshot(offset int64) error {
-	path := l.writer.producers.TakeSnapshot(offset)
+	path := l.writer.producers.DetachSnapshot(offset)
 	if path == "" {
 		return nil
 	}

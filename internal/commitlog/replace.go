@@ -13,7 +13,7 @@ import (
 
 // ErrChanged is returned by [Log.ReplaceSegments] if retention or a truncation has removed or changed the old segments
 // in the meantime. The log is left as it was.
-var ErrChanged = errors.New("segments of the log have changed")
+var ErrChanged = errors.New("the segments changed during compaction")
 
 // NewReplacement creates an empty segment for [Log.ReplaceSegments]. Its files end in .cleaned, so Open removes them
 // after a crash. The caller passes I/O errors to [Log.ReplaceFailed].

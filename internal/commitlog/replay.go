@@ -74,7 +74,7 @@ func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
 }
 
 // errStop ends an iteration over batches early.
-var errStop = errors.New("no more batches are wanted")
+var errStop = errors.New("stop iteration")
 
 // segment replays the batches of segment i that are below end and not yet part of the state. It skips damage.
 func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64) error {
@@ -99,7 +99,7 @@ func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64)
 		}
 		err := r.batch(h, entry, nil)
 		if errors.As(err, new(*record.CorruptError)) {
-			r.log.o.Logger.Warn("producer state: pass over a batch", "segment", s.BaseOffset(), "error", err)
+			r.log.o.Logger.Warn("skipping a batch while restoring producer state", "segment", s.BaseOffset(), "error", err)
 			return nil
 		}
 		return err

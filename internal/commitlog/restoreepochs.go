@@ -163,7 +163,7 @@ func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.o.Logger.Warn("the leader epochs could not be used and are written again from the batches", "file", name,
+	l.o.Logger.Warn("the leader epoch checkpoint is unusable; restoring it from the batches", "file", name,
 		"epochs", len(entries), "kept", kept)
 	return checkpoint.NewLeaderEpochs(l.o.FS, name, entries), nil
 }

@@ -214,7 +214,8 @@ func (l *Log) takeFirst(n int) (int, error) {
 	l.view.Store(&v)
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
-		l.deleting.toRename = append(l.deleting.toRename, removedSegment{segment: s, snapshot: l.writer.producers.TakeSnapshot(s.BaseOffset())})
+		snapshot := l.writer.producers.DetachSnapshot(s.BaseOffset())
+		l.deleting.toRename = append(l.deleting.toRename, removedSegment{segment: s, snapshot: snapshot})
 	}
 	return n, nil
 }

@@ -15,9 +15,9 @@ const (
 	// retention.ms after that time.
 	FutureTimestamp WarningKind = "a record with a timestamp in the future holds back deletion"
 	// YoungRecord means that one record keeps the oldest segment alive, although the next segment has expired.
-	YoungRecord WarningKind = "a record that is younger than those behind it holds back deletion"
+	YoungRecord WarningKind = "a record that is newer than the next segment holds back deletion"
 	// OldOnArrival means that a segment is deleted although it was written less than retention.ms ago.
-	OldOnArrival WarningKind = "records go early: their timestamps are older than their arrival"
+	OldOnArrival WarningKind = "records are deleted early: their timestamps are older than their arrival"
 	// NoTimestamp means that no record in the segment has a timestamp, so the file's modification time counts.
 	NoTimestamp WarningKind = "no record has a timestamp: the file's time of last change decides on deletion"
 )

@@ -10,8 +10,8 @@ import (
 	"tidemark/record"
 )
 
-// TestRetentionDoubts has what people report about retention by time: it works as Kafka's does, and is explained.
-func TestRetentionDoubts(t *testing.T) {
+// TestRetentionWarnings checks that surprising cases of retention by time behave as in Kafka and get a warning.
+func TestRetentionWarnings(t *testing.T) {
 	const minute, day = 60_000, 86_400_000
 	type segment struct{ ts, arrived []int64 }
 	at := func(ts int64) segment { return segment{ts: []int64{ts}} }

@@ -67,7 +67,7 @@ func (l *Log) roll(base int64) error {
 	var err error
 	if old.BaseOffset() == base {
 		if v.endPos > 0 {
-			return errors.New("a segment of that base offset exists and is not empty")
+			return errors.New("a segment with that base offset exists and is not empty")
 		}
 		if snapshot, hasSnapshot, err = l.snapshotAt(base); err != nil {
 			return err
@@ -132,7 +132,7 @@ func (l *Log) removeLeftovers(base int64) error {
 			continue
 		}
 		if err == nil {
-			l.o.Logger.Warn("remove a file in the way of a new segment", "file", name)
+			l.o.Logger.Warn("removing a stray file that has the name of a new segment", "file", name)
 			err = l.o.FS.Remove(name)
 		}
 		if err != nil {

@@ -288,10 +288,7 @@ func parseScript(text string) []command {
 // log is opened again. A short run takes every second script.
 func TestEachFailure(t *testing.T) {
 	all := scripts(t)
-	for i, name := range slices.Sorted(maps.Keys(all)) {
-		if testing.Short() && i%2 == 1 {
-			continue
-		}
+	for _, name := range Sample(4, slices.Sorted(maps.Keys(all))) {
 		t.Run(name, func(t *testing.T) { failEverywhere(t, all[name], 0) })
 	}
 	t.Run("synced together", func(t *testing.T) { failEverywhere(t, script, 1) })

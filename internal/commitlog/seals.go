@@ -50,9 +50,9 @@ type seals struct {
 	mu     sync.Mutex
 	loaded bool
 	unread map[int64][]byte // encoded seals that their segments have not taken yet
-	dates  map[int64]int64 // by base offset; missing if no full read is known
-	end    int64 // length of the valid part of the file
-	n      int // entries in the file
+	dates  map[int64]int64  // by base offset; missing if no full read is known
+	end    int64            // length of the valid part of the file
+	n      int              // entries in the file
 }
 
 // sealsFile is the decoded content of the file.

@@ -44,7 +44,7 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 	for i, p := range parts {
 		err := s.CopyPart(p)
 		if IsFull(err) {
-			l.o.Logger.Warn("a segment whose offsets lie far apart is not split: the disk is full", "segment", s.BaseOffset())
+			l.o.Logger.Warn("disk is full; cannot split a segment with too wide an offset range", "segment", s.BaseOffset())
 			return nil, l.removeCopies(parts[:i])
 		}
 		if err != nil {
@@ -52,7 +52,7 @@ func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
 		}
 		bases = append(bases, p.Base)
 	}
-	l.o.Logger.Info("split a segment whose offsets lie too far apart for one index", "segment", s.BaseOffset(),
+	l.o.Logger.Info("splitting a segment whose offset range is too wide for one index", "segment", s.BaseOffset(),
 		"into", bases)
 	if err := l.renameLog(s.BaseOffset(), bases[0]); err != nil {
 		return nil, err

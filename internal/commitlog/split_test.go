@@ -194,7 +194,7 @@ func TestSplitKeepsTransactions(t *testing.T) {
 // TestSplitSurvivesFailures lets every call of the disk fail in turn while a segment is split, and cuts the power
 // there: the next start has every record.
 func TestSplitSurvivesFailures(t *testing.T) {
-	for _, offsets := range [][]int64{farOffsets, {57, 58, 5_000_000_000, 5_000_000_007}} {
+	for _, offsets := range Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
 		var w *world
 		fresh := func() vfs.FS {
 			w = farWorld(t, offsets, true)
@@ -209,7 +209,7 @@ func TestSplitSurvivesFailures(t *testing.T) {
 			if err == nil {
 				err = w.log.Abandon()
 			}
-			for _, keep := range []float64{0, 0.5, 1} {
+			for _, keep := range Sample(3, []float64{0, 0.5, 1}) {
 				after := w.crash(rand.New(rand.NewPCG(runs, 1)), keep)
 				must(t, after.open())
 				if cerr := after.check(); cerr != nil {

@@ -12,7 +12,7 @@ import (
 // log end offset. Slices that are in use keep their bytes.
 func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
-		return fmt.Errorf("truncate log %s to offset %d: it is negative", l.name, offset)
+		return fmt.Errorf("truncate log %s: offset %d is negative", l.name, offset)
 	}
 	l.lockAll()
 	defer l.unlockAll()

@@ -19,7 +19,7 @@ import (
 const nowMs = 1_796_007_235_802
 
 // withCRC recomputes the checksum of a changed batch.
-func sealed(b record.Batch) record.Batch {
+func withCRC(b record.Batch) record.Batch {
 	max, kind := b.MaxTimestamp(), b.TimestampType()
 	attributes := b.Attributes()
 	b.SetMaxTimestamp(max-1, kind)
@@ -55,7 +55,7 @@ func at(codec record.Codec, timestamps ...int64) record.Batch {
 // with changes fields of a batch and computes its checksum.
 func with(b record.Batch, change func(b record.Batch)) record.Batch {
 	change(b)
-	return sealed(b)
+	return withCRC(b)
 }
 
 func put16(pos int, v uint16) func(record.Batch) {
@@ -74,7 +74,7 @@ func put64(pos int, v uint64) func(record.Batch) {
 func body(records string) record.Batch {
 	b := append(kv(record.None, []byte("k"))[:record.HeaderSize:record.HeaderSize], records...)
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-	return sealed(b)
+	return withCRC(b)
 }
 
 func invalidRecord(text string) *AppendError {

@@ -28,12 +28,12 @@ type world struct {
 	log   *Log
 	clean bool // how the log was closed last
 	// logger is the log's; nil: silent
-	logger *slog.Logger
-	start  int64
-	point  int64 // recovery point in the checkpoint
-	mark   int64 // in the checkpoint
-	many   int   // so many files are synced by one sync of all; 0: none are
-	marked int32 // Options.TimeStepsMinBytes; 1 covers every batch
+	logger        *slog.Logger
+	start         int64
+	point         int64 // recovery point in the checkpoint
+	highWatermark int64 // in the checkpoint
+	many          int   // so many files are synced by one sync of all; 0: none are
+	stepsMinBytes int32 // Options.TimeStepsMinBytes; 1 covers every batch
 
 	acked []row   // records that an append has acknowledged, by offset
 	bases []int64 // base offsets of their batches
@@ -57,7 +57,7 @@ type held struct {
 const worldDir = "/data/t-0"
 
 func newWorld(cfg Config) *world {
-	w := &world{mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, marked: 1, seq: make(map[int64]int32)}
+	w := &world{mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, stepsMinBytes: 1, seq: make(map[int64]int32)}
 	w.fs = w.mem
 	w.mem.SetClock(w.clock)
 	_ = w.mem.MkdirAll(worldDir, 0o755)
@@ -97,7 +97,8 @@ func (w *world) open() error {
 	l, err := Open(Options{
 		SyncAll: syncAll, SyncAllMinFiles: w.many,
 		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
-		TimeStepsMinBytes: w.marked, RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean, HighWatermark: w.mark,
+		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
+		Clean: w.clean, HighWatermark: w.highWatermark,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,

@@ -51,7 +51,7 @@ func TestSnapshotsSurvive(t *testing.T) {
 			entries, rerr := clone.ReadDir("/p")
 			must(t, rerr)
 			for _, e := range entries {
-				if offset, ok := ParseSnapshotName(e.Name()); ok {
+				if offset, ok := parseSnapshotName(e.Name()); ok {
 					found = append(found, offset)
 				}
 			}
@@ -82,7 +82,7 @@ func writeSnapshots(t testing.TB, m *Manager, fsys vfs.FS) error {
 	if err := m.DeleteSnapshotsBefore(5); err != nil {
 		return err
 	}
-	_, err := MarkDeleted(fsys, m.TakeSnapshot(5))
+	_, err := MarkDeleted(fsys, m.DetachSnapshot(5))
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -29,7 +30,7 @@ func must(t testing.TB, err error) {
 func goldenSnapshots(t testing.TB) (out []string) {
 	t.Helper()
 	err := filepath.WalkDir(golden.Dir(), func(p string, d os.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.HasSuffix(p, SnapshotSuffix) {
+		if err == nil && !d.IsDir() && strings.HasSuffix(p, layout.Snapshot) {
 			out = append(out, p)
 		}
 		return err
@@ -209,7 +210,7 @@ func lastSnapshot(t *testing.T, dir string) (last int64) {
 	entries, err := os.ReadDir(dir)
 	must(t, err)
 	for _, e := range entries {
-		if offset, ok := ParseSnapshotName(e.Name()); ok {
+		if offset, ok := parseSnapshotName(e.Name()); ok {
 			last = offset
 		}
 	}

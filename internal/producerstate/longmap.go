@@ -19,7 +19,7 @@ type longNode[V any] struct {
 
 const (
 	longMapBuckets = 16
-	treeLength     = 8 // bucket length at which Java builds a tree,
+	treeLength     = 8  // bucket length at which Java builds a tree,
 	treeBuckets    = 64 // but doubles a smaller table instead
 )
 

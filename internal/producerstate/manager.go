@@ -9,19 +9,14 @@ import (
 	"tidemark/vfs"
 )
 
-// lateTxnBufferMs is granted to a transaction beyond the largest timeout before it
-// counts as left hanging.
-const lateTxnBufferMs = 5 * 60 * 1000
-
 // Options describe the partition of a Manager.
 type Options struct {
-	FS              vfs.FS
-	Dir             string // the partition's folder
-	Topic           string
-	Partition       int32
-	ExpirationMs    int64        // producer.id.expiration.ms
-	MaxTxnTimeoutMs int64        // transaction.max.timeout.ms
-	Logger          *slog.Logger // nil: silent
+	FS           vfs.FS
+	Dir          string // the partition's folder
+	Topic        string
+	Partition    int32
+	ExpirationMs int64        // producer.id.expiration.ms
+	Logger       *slog.Logger // nil: silent
 }
 
 // Manager is the state of all producers of one partition.
@@ -122,9 +117,6 @@ func (m *Manager) ActiveProducers() []Entry {
 
 // Len is the number of producers.
 func (m *Manager) Len() int { return m.producers.size }
-
-// IsEmpty says that neither a producer nor an unreplicated transaction is known.
-func (m *Manager) IsEmpty() bool { return m.producers.size == 0 && len(m.unreplicated) == 0 }
 
 // expired uses the record's timestamp, so a producer that sends old records expires early.
 func (m *Manager) expired(e *Entry, nowMs int64) bool {
@@ -231,14 +223,4 @@ func (m *Manager) UpdateHighWatermark(highWatermark int64) {
 	m.unreplicated = slices.DeleteFunc(m.unreplicated, func(t ongoingTxn) bool {
 		return t.lastOffset < highWatermark
 	})
-}
-
-// HasLateTxn says that the oldest open transaction is past the largest timeout by
-// more than five minutes: nobody will end it.
-func (m *Manager) HasLateTxn(nowMs int64) bool {
-	if len(m.ongoing) == 0 {
-		return false
-	}
-	e, ok := m.producers.get(m.ongoing[0].producerID)
-	return ok && e.LastTimestamp > 0 && nowMs-e.LastTimestamp > m.o.MaxTxnTimeoutMs+lateTxnBufferMs
 }

@@ -15,8 +15,7 @@ const day = 86400000
 
 func newTest(t testing.TB) *Manager {
 	t.Helper()
-	return New(Options{FS: vfs.OS(), Dir: t.TempDir(), Topic: "orders", Partition: 3, ExpirationMs: day,
-		MaxTxnTimeoutMs: 900000}, nil)
+	return New(Options{FS: vfs.OS(), Dir: t.TempDir(), Topic: "orders", Partition: 3, ExpirationMs: day}, nil)
 }
 
 // data is a batch of n records from a producer.
@@ -237,15 +236,6 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-func TestHasLateTxn(t *testing.T) {
-	m := newTest(t)
-	must(t, appendAs(m, Client, txn(data(1, 0, 0, 1, 0)))) // at 1000 ms
-	const limit = 1000 + 900000 + lateTxnBufferMs
-	if m.HasLateTxn(limit) || !m.HasLateTxn(limit+1) {
-		t.Error("wrong limit")
-	}
-}
-
 func TestExpire(t *testing.T) {
 	m := newTest(t)
 	must(t, appendAs(m, Client, data(1, 0, 0, 1, 0)))      // 1000 ms
@@ -265,7 +255,7 @@ func snapshotFiles(t *testing.T, m *Manager) (out []int64) {
 	entries, err := os.ReadDir(m.o.Dir)
 	must(t, err)
 	for _, e := range entries {
-		if offset, ok := ParseSnapshotName(e.Name()); ok {
+		if offset, ok := parseSnapshotName(e.Name()); ok {
 			out = append(out, offset)
 		}
 	}
@@ -385,7 +375,7 @@ func TestSnapshotRetention(t *testing.T) {
 	}
 	m := withSnapshots(t, 4)
 	must(t, m.DeleteSnapshotsBefore(3))
-	path := m.TakeSnapshot(3)
+	path := m.DetachSnapshot(3)
 	name, err := MarkDeleted(m.o.FS, path)
 	if err != nil || filepath.Base(name) != "00000000000000000003.snapshot.deleted" {
 		t.Error(path, name, err)
@@ -393,7 +383,7 @@ func TestSnapshotRetention(t *testing.T) {
 	if _, err := os.Stat(name); err != nil {
 		t.Error(err)
 	}
-	if again := m.TakeSnapshot(3); again != "" {
+	if again := m.DetachSnapshot(3); again != "" {
 		t.Error(again)
 	}
 	if gone, err := MarkDeleted(m.o.FS, path); gone != "" || err != nil {
@@ -414,7 +404,7 @@ func TestSnapshotNames(t *testing.T) {
 		"7.snapshot": -1, "00000000000000000007.snapshot.deleted": -1, "-0000000000000000007.snapshot": -1,
 		".snapshot": -1, "99999999999999999999.snapshot": -1, "00000000000000000007.log": -1,
 	} {
-		if got, ok := ParseSnapshotName(name); ok != (want >= 0) || ok && got != want {
+		if got, ok := parseSnapshotName(name); ok != (want >= 0) || ok && got != want {
 			t.Errorf("%s: %d %v", name, got, ok)
 		}
 	}

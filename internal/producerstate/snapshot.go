@@ -5,25 +5,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"iter"
-	"strconv"
-	"strings"
+
+	"tidemark/internal/layout"
 )
 
-// SnapshotSuffix ends the name of a snapshot file.
-const SnapshotSuffix = ".snapshot"
-
 // SnapshotName is the name of the snapshot at an offset, without its folder.
-func SnapshotName(offset int64) string { return fmt.Sprintf("%020d%s", offset, SnapshotSuffix) }
-
-// ParseSnapshotName is the inverse of SnapshotName; ok is false for other names.
-func ParseSnapshotName(name string) (offset int64, ok bool) {
-	digits, ok := strings.CutSuffix(name, SnapshotSuffix)
-	if !ok {
-		return 0, false
-	}
-	offset, err := strconv.ParseInt(digits, 10, 64)
-	return offset, err == nil && offset >= 0 && SnapshotName(offset) == name
-}
+func SnapshotName(offset int64) string { return layout.FileName(offset, layout.Snapshot) }
 
 // A snapshot:
 //

@@ -30,14 +30,6 @@ func (m *Manager) LatestSnapshot() (int64, bool) {
 	return m.snapshots[len(m.snapshots)-1], true
 }
 
-// OldestSnapshot is the offset of the oldest snapshot file.
-func (m *Manager) OldestSnapshot() (int64, bool) {
-	if len(m.snapshots) == 0 {
-		return NoOffset, false
-	}
-	return m.snapshots[0], true
-}
-
 // Snapshot writes the state to a file named after EndOffset, unless the end has not moved since the last snapshot.
 func (m *Manager) Snapshot(sync bool) (offset int64, taken bool, err error) {
 	if m.end <= m.lastEnd {
@@ -215,19 +207,6 @@ func (m *Manager) RemoveStraySnapshots(segmentBases []int64) error {
 	return nil
 }
 
-// DeleteSnapshotsBefore deletes the snapshots of smaller offsets. Errors are those
-// of the disk.
-func (m *Manager) DeleteSnapshotsBefore(offset int64) error {
-	for _, s := range m.Snapshots() {
-		if s < offset {
-			if err := m.DeleteSnapshot(s); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // DeleteSnapshot deletes one snapshot. A missing file is not an error.
 func (m *Manager) DeleteSnapshot(offset int64) error {
 	m.forget(offset)
@@ -238,7 +217,7 @@ func (m *Manager) DeleteSnapshot(offset int64) error {
 }
 
 // DetachSnapshot hands a snapshot over to the caller for removal. It returns the path, or "" if there is no snapshot.
-func (m *Manager) TakeSnapshot(offset int64) (path string) {
+func (m *Manager) DetachSnapshot(offset int64) (path string) {
 	if !m.forget(offset) {
 		return ""
 	}

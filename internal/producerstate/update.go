@@ -149,7 +149,7 @@ func (u *Update) checkEpoch(p *pendingEntry, b Batch, version int16) error {
 	err := &InvalidProducerEpochError{place: u.place(b), Epoch: b.ProducerEpoch, KnownEpoch: known,
 		TransactionVersion: version}
 	if u.origin == Replication {
-		u.m.o.Logger.Warn("producer epoch in the log goes back", "error", err)
+		u.m.o.Logger.Warn("producer epoch in the log decreases", "error", err)
 		return nil
 	}
 	return err
@@ -209,7 +209,7 @@ func (u *Update) checkCoordinator(p *pendingEntry, b Batch) error {
 	}
 	err := &TransactionCoordinatorFencedError{place: u.place(b), Epoch: b.Marker.CoordinatorEpoch, KnownEpoch: known}
 	if u.origin == Replication {
-		u.m.o.Logger.Info("coordinator epoch in the log goes back", "error", err)
+		u.m.o.Logger.Info("coordinator epoch in the log decreases", "error", err)
 		return nil
 	}
 	return err
