@@ -110,7 +110,7 @@ func (r *Reader) acquireBefore(s *segment.Segment) ([]*segment.Segment, error) {
 	for {
 		v := r.view.Load() // nil while the log is being opened
 		if v != nil && s.BaseOffset() > v.active().BaseOffset() {
-			return nil, errGone // a truncation removed s and may still be cutting the active segment
+			return nil, ErrChanged // a truncation removed s and may still be cutting the active segment
 		}
 		var before []*segment.Segment
 		for _, one := range r.currentSegments() {

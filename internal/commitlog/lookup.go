@@ -129,7 +129,6 @@ func (r *Reader) searchSegment(v *view, i int, ts, from int64, trace *Trace) (Fo
 	}
 	trace.SegmentsSearched++
 	trace.SegmentBase = s.BaseOffset()
-	defer trace.fillFormer()
 	return s.OffsetForTime(ts, from, end, &trace.Trace)
 }
 

@@ -15,13 +15,11 @@ type Trace struct {
 	SegmentsSearched   int   // segments whose indexes and log were read
 	SegmentBase        int64 // of the last segment searched, or -1
 	segment.Trace
-	formerTrace
 }
 
 func (t *Trace) reset() {
 	*t = Trace{SegmentBase: -1}
 	t.TimeEntry.Timestamp, t.TimeEntry.Offset, t.OffsetEntry.Offset = -1, -1, -1
-	t.fillFormer()
 }
 
 // TraceOffset returns the path to the first batch of a read at offset, or false if no batch ends at or after offset. It
@@ -57,7 +55,6 @@ func (r *Reader) traceIn(s *segment.Segment, offset int64, found segment.Locatio
 		return t, err
 	}
 	t.OffsetEntry = e
-	t.fillFormer()
 	sc := record.NewScanner(s.Log(), e.Pos, found.Pos+found.SizeBytes)
 	for sc.Next() {
 		t.BatchesScanned++
