@@ -189,7 +189,8 @@ func (w *world) runTime(c command) (string, error) {
 		out = fmt.Sprintf("offset %d timestamp %d", f.Offset, f.Timestamp)
 	}
 	return fmt.Sprintf("%s (%d segments considered, %d searched; from position %d of segment %d, "+
-		"%d batches, %d decoded)\n", out, trace.SegmentsConsidered, trace.SegmentsSearched, trace.Position, trace.SegmentBase,
+		"%d batches, %d decoded)\n", out, trace.SegmentsConsidered, trace.SegmentsSearched,
+		trace.OffsetEntry.Pos, trace.SegmentBase,
 		trace.BatchesScanned, trace.BatchesDecoded), nil
 }
 
