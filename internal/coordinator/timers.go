@@ -80,7 +80,12 @@ func (q *timerQueue) Pop() any {
 	return last
 }
 
-func (p *partition[S]) setTimer(key string, at time.Time) { p.timers.set(key, at) }
+// setTimer gives every deadline a monotonic reading. A deadline made from milliseconds has none. If the wall clock were
+// then set forward, the queue would lose its order, live members would expire early and dead ones late.
+func (p *partition[S]) setTimer(key string, at time.Time) {
+	now := p.now()
+	p.timers.set(key, now.Add(at.Sub(now)))
+}
 
 func (p *partition[S]) stopTimer(key string) { p.timers.remove(key) }
 

@@ -106,10 +106,11 @@ func (s *transactionShard) watchDeadline(id string) {
 }
 
 func (s *transactionShard) abortTimedOut(id string) {
+	now := s.nowMs()
 	var refused error
 	s.env.Run(func() *Write {
 		var w *txn.Write
-		w, refused = s.machine.AbortTimedOut(id, s.nowMs())
+		w, refused = s.machine.AbortTimedOut(id, now)
 		return s.write(w)
 	}, func(err error) {
 		if err = first(err, refused); err != nil {
@@ -117,7 +118,7 @@ func (s *transactionShard) abortTimedOut(id string) {
 			s.env.SetTimer(deadlineTimer+id, s.env.Now().Add(s.t.o.RetryAfter))
 		}
 	})
-	if ms, open := s.machine.Deadline(id); open && ms >= s.nowMs() {
+	if ms, open := s.machine.Deadline(id); open && ms >= now {
 		s.watchDeadline(id) // the clock woke us too early
 	}
 }

@@ -129,7 +129,7 @@ func (s *step) needsPatterns(next *consumerMember, refresh bool) bool {
 		last, version = r.timestampMs, r.version
 		break
 	}
-	if last != math.MinInt64 && now <= last+leastPatternRefreshMs {
+	if last != math.MinInt64 && last <= now && now <= last+leastPatternRefreshMs {
 		return false
 	}
 	return refresh || len(patterns) != len(c.regexes) || version < c.m.o.TopicsCreatedAt() ||
@@ -216,7 +216,9 @@ func (s *step) advance(next *consumerMember, bump bool) {
 func (s *step) aim(next *consumerMember) (target, int32) {
 	c := s.c
 	now, interval := c.m.host.NowMs(), int64(c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs)
-	if c.assignmentEpoch >= s.epoch || c.assignmentMs != 0 && interval != 0 && now < c.assignmentMs+interval {
+	// If the clock was set back, the last assignment lies in the future and must not hold up the next one.
+	recent := c.assignmentMs != 0 && c.assignmentMs <= now && now < c.assignmentMs+interval
+	if c.assignmentEpoch >= s.epoch || recent {
 		return c.lastTarget(next), c.assignmentEpoch
 	}
 	return s.retarget(next), s.epoch
