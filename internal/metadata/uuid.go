@@ -3,7 +3,6 @@ package metadata
 import (
 	"bytes"
 	"encoding/base64"
-	"fmt"
 )
 
 // UUID is Kafka's 16-byte identifier of topics, incarnations and directories.
@@ -32,17 +31,4 @@ func (u UUID) Reserved() bool {
 		}
 	}
 	return u[15] <= 100
-}
-
-// ParseUUID reads the form that [UUID.String] writes.
-func ParseUUID(s string) (UUID, error) {
-	var u UUID
-	if len(s) != 22 {
-		return u, fmt.Errorf("parse uuid %q: %d characters instead of 22", s, len(s))
-	}
-	b, err := base64.RawURLEncoding.DecodeString(s)
-	if err != nil {
-		return u, fmt.Errorf("parse uuid %q: %w", s, err)
-	}
-	return UUID(b), nil
 }
