@@ -13,6 +13,9 @@ import (
 // log directory the controller assigns it without being asked.
 func (b *Broker) assignDirectories(ctx context.Context) error {
 	image := b.quorum.Image()
+	if !metadata.SupportsDirectories(image.MetadataVersion()) {
+		return nil
+	}
 	command := controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch}
 	for _, p := range b.replicas.Partitions() {
 		dir, ok := b.dirs.DirectoryOf(p.Name())
