@@ -55,6 +55,7 @@ func TestKafkaStartsOnRepaired(t *testing.T) {
 		t.Fatalf("repair: status %d\n%s%s", status, out, errs)
 	}
 	dumpWritten(t, k, out)
+	acceptEmptySegment(t, out)
 	again := k.Start(t, oracle.NodeOptions{Dir: node.Dir, Properties: map[string]string{"log.retention.ms": "-1"}})
 	if complaints := again.Errors(); len(complaints) > 0 {
 		t.Errorf("Kafka complains: %s", strings.Join(complaints, "\n"))
@@ -76,6 +77,20 @@ func TestKafkaStartsOnRepaired(t *testing.T) {
 	dumpWhole(t, k, logs, "--deep-iteration")
 	again.Stop(t)
 	dumpWhole(t, k, indexes, "--verify-index-only")
+}
+
+// acceptEmptySegment follows the advice for the one log that lost all its bytes. Repair must keep its stale indexes,
+// because they are the only evidence of the loss, and leave the decision to the user.
+func acceptEmptySegment(t *testing.T, output string) {
+	t.Helper()
+	left := regexp.MustCompile(`(?m)^left: error segment-empty: (\S+)\.log .* to 0 bytes$`).
+		FindAllStringSubmatch(output, -1)
+	if len(left) != 1 {
+		t.Fatalf("repair reports %d empty segments, want 1:\n%s", len(left), output)
+	}
+	for _, index := range glob(t, "", left[0][1]+".*index") {
+		mustWrite(t, index, nil)
+	}
 }
 
 // written matches the output of repair for a file that it wrote.

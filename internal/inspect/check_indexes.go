@@ -27,7 +27,8 @@ func (c *segmentCheck) openIndexes() error {
 	if c.size == 0 && offsets.n+times.n > 0 && !(c.inUse && c.last()) {
 		c.add(Error, SegmentEmpty, -1, c.base,
 			fmt.Sprintf("the log is empty, but its indexes have %d and %d entries", offsets.n, times.n),
-			fmt.Sprintf("its records, from offset %d on, are gone", c.base), copyMissing).kept = true
+			fmt.Sprintf("its records, from offset %d on, are gone", c.base),
+			copyMissing+"; if there is no copy, accept the loss by truncating this segment's indexes to 0 bytes").kept = true
 		offsets.n, times.n = 0, 0
 		return nil
 	}

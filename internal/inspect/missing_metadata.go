@@ -68,7 +68,8 @@ func complete(dirs []*inventory) bool {
 
 func noMetadataLog(dir string) Finding {
 	return Finding{
-		Severity: Error, Kind: MetadataMissing, File: filepath.Join(dir, layout.MetadataFolder), Pos: -1, Offset: -1, base: -1,
+		Severity: Error, Kind: MetadataMissing, File: filepath.Join(dir, layout.MetadataFolder),
+		Pos: -1, Offset: -1, base: -1,
 		Type: "finding", Partition: -1, Count: 1,
 		What: fmt.Sprintf("the metadata log is missing: %s shows that this is a node's directory, and a node keeps "+
 			"its topics and their settings in %s", checkpoint.MetaPropertiesFile, layout.MetadataFolder),
@@ -129,7 +130,8 @@ func (o epochsAhead) finding() Finding {
 		more = fmt.Sprintf(" (and %d more partitions)", o.count-1)
 	}
 	return Finding{
-		Severity: Error, Kind: MetadataMissing, File: filepath.Join(o.logDir, layout.MetadataFolder), Pos: -1, Offset: -1, base: -1,
+		Severity: Error, Kind: MetadataMissing, File: filepath.Join(o.logDir, layout.MetadataFolder),
+		Pos: -1, Offset: -1, base: -1,
 		Type: "finding", Partition: -1, Count: 1, What: "the end of the metadata log is missing: " + o.what + more,
 		Breaks: metadataBreaks, Repair: copyMissing,
 	}
