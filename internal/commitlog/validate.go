@@ -230,7 +230,8 @@ func (c *checker) decompressesTooLarge() error {
 		bound = record.DefaultMaxBytes
 	}
 	return &AppendError{Reason: ErrMessageTooLarge, OnWire: true, Text: fmt.Sprintf("The record batch in the append to "+
-		"%s decompresses to more than %d bytes, the most that the broker takes: send fewer records in a batch.",
+		"%s decompresses to more than %d bytes or holds a record too large for tidemark.memory.bytes: "+
+		"send fewer records in a batch, or smaller ones.",
 		c.name, bound)}
 }
 
