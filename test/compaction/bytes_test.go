@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/cleaner"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/test/oracle"
@@ -211,7 +212,7 @@ func horizons(t *testing.T, folder string) map[int64]int64 {
 	t.Helper()
 	out := make(map[int64]int64)
 	for _, name := range filesOf(t, folder) {
-		if !strings.HasSuffix(name, segment.LogSuffix) {
+		if !strings.HasSuffix(name, layout.Log) {
 			continue
 		}
 		for _, b := range batchesOf(t, filepath.Join(folder, name)) {
@@ -260,7 +261,7 @@ func activeBase(t *testing.T, folder string) int64 {
 	base := int64(-1)
 	for _, name := range filesOf(t, folder) {
 		var n int64
-		if strings.HasSuffix(name, segment.LogSuffix) {
+		if strings.HasSuffix(name, layout.Log) {
 			if _, err := fmt.Sscanf(name, "%020d.log", &n); err != nil {
 				t.Fatal(err)
 			}

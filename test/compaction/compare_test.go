@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
 )
@@ -24,8 +25,8 @@ func compareFolders(t *testing.T, kafka, tidemark string) {
 		t.Fatalf("files:\nkafka    %v\ntidemark %v", want, got)
 	}
 	for _, name := range want {
-		if strings.HasSuffix(name, segment.LogSuffix) {
-			base := strings.TrimSuffix(name, segment.LogSuffix)
+		if strings.HasSuffix(name, layout.Log) {
+			base := strings.TrimSuffix(name, layout.Log)
 			compareSegment(t, filepath.Join(kafka, base), filepath.Join(tidemark, base))
 		}
 	}
@@ -50,17 +51,17 @@ func sealedFiles(t *testing.T, folder string, active int64) []string {
 // compareSegment compares the files of one segment, given by their paths without suffix.
 func compareSegment(t *testing.T, kafka, tidemark string) {
 	t.Helper()
-	same := compareLogs(t, kafka+segment.LogSuffix, tidemark+segment.LogSuffix)
-	for _, suffix := range []string{segment.IndexSuffix, segment.TimeSuffix, segment.TxnSuffix} {
+	same := compareLogs(t, kafka+layout.Log, tidemark+layout.Log)
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
 		want, werr := os.ReadFile(kafka + suffix)
 		got, gerr := os.ReadFile(tidemark + suffix)
 		if (werr == nil) != (gerr == nil) {
 			t.Errorf("%s%s: kafka %v, tidemark %v", filepath.Base(kafka), suffix, werr, gerr)
-		} else if (same || suffix == segment.TxnSuffix) && !bytes.Equal(got, want) {
+		} else if (same || suffix == layout.TxnIndex) && !bytes.Equal(got, want) {
 			t.Errorf("%s%s differs:\nkafka    %x\ntidemark %x", filepath.Base(kafka), suffix, want, got)
 		}
 	}
-	for _, suffix := range []string{segment.LogSuffix, segment.IndexSuffix, segment.TimeSuffix} {
+	for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
 		want, werr := os.Stat(kafka + suffix)
 		got, gerr := os.Stat(tidemark + suffix)
 		if werr != nil || gerr != nil || want.ModTime().UnixMilli() != got.ModTime().UnixMilli() {
