@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -48,10 +47,6 @@ var timeLayouts = []string{
 // or a day in zone with an optional time of day. A day is a date, "today" or "yesterday".
 func ParseTime(text string, zone *time.Location, now time.Time) (Instant, error) {
 	text = strings.TrimSpace(text)
-	if text == "-1" { // as a timestamp it would match the first record, the opposite of its meaning in Kafka
-		return Instant{}, errors.New(`-1 means the end of the log in Kafka's tools, but no record is there: ` +
-			`"tidemark log ls" shows the end offset, and "tidemark log find --time max" the newest record`)
-	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return Instant{Ms: ms, Warning: unitWarning(ms, zone)}, nil
 	}
@@ -136,6 +131,9 @@ func unitWarning(n int64, zone *time.Location) string {
 	var divisor int64
 	var unit string
 	switch guess := guessUnit(n); {
+	case n == -1:
+		return `-1 is read as a timestamp, not as Kafka's "latest": "tidemark log ls" shows the end offset, and ` +
+			`"tidemark log find --time max" the newest record`
 	case n >= -10 && n <= 0 || guess == time.Millisecond:
 		return ""
 	case guess == time.Second:

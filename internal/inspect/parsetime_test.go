@@ -24,6 +24,7 @@ func TestParseTime(t *testing.T) {
 		{"1700000000000000", "", true},
 		{"1700000000000000000", "", true},
 		{"0", "1970-01-01T00:00:00.000Z", false},
+		{"-1", "none", true},
 		{"20261224", "1970-01-01T05:37:41.224Z", true},
 		{"yesterday 14:00", "2026-11-29T13:00:00.000Z", false},
 		{"Today 9:05:07", "2026-11-30T08:05:07.000Z", false},
@@ -54,7 +55,7 @@ func TestParseTime(t *testing.T) {
 		t.Errorf("no timestamp is shown as %q", got)
 	}
 	for _, bad := range []string{
-		"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago", "-1", "today 25:00", "todays",
+		"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago", "today 25:00", "todays",
 	} {
 		if got, err := inspect.ParseTime(bad, berlin, now); err == nil {
 			t.Errorf("%q: %+v", bad, got)

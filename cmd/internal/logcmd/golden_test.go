@@ -66,7 +66,6 @@ func TestLogWrongInput(t *testing.T) {
 		{"ls " + missing, missing}, {"ls " + empty, empty}, {"verify " + missing, missing},
 		{"find --time 1 --offset 1 " + dir, "--offset"}, {"find " + dir, "--time"},
 		{"find --time yesteryear " + dir, "yesteryear"},
-		{"find --time -1 " + dir, "end of the log"},
 		{"find --offset -1 " + dir, "-1"}, {"cat --from x " + dir, "x"}, {"cat --format xml " + dir, "--format"},
 		{"cat --grep ( " + dir, "--grep"}, {"ls --sort age " + dir, "age"}, {"txns --state maybe " + dir, "maybe"},
 		{"ls --zone Mars " + dir, "Mars"}, {"ls --set nothing " + dir, "--set number 1"},
