@@ -26,7 +26,6 @@ type Env struct {
 	// TimeStepsMinBytes is the size of the smallest batch that gets time steps; 0 means 16 KiB. For a compressed
 	// batch, which costs more to read, an eighth of that size is enough.
 	TimeStepsMinBytes int32
-	MarkedBytes       int32 // the former name
 	// Aborted returns the aborted transactions that end in s; each iterates over the batches of s. A segment cannot
 	// work them out alone, because a transaction may begin in an earlier segment. If Aborted is nil, transaction
 	// indexes are never rebuilt.

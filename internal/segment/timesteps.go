@@ -39,7 +39,7 @@ const (
 )
 
 func (e *Env) wantsTimeSteps(h record.Header) bool {
-	least := max(e.TimeStepsMinBytes, e.MarkedBytes)
+	least := e.TimeStepsMinBytes
 	if least == 0 {
 		least = defaultStepsMinBytes
 	}
