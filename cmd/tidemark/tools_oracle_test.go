@@ -131,6 +131,9 @@ func runScript(t *testing.T, kafka *oracle.Kafka, lines [][2]string, dir string)
 		difference := ""
 		for tries := range maxTries {
 			theirs, ours := twice(t, kafka, line[1], args)
+			if strings.Contains(line[0], "--consumer-property a.b=c --consumer.config") {
+				theirs.Err = slices.Insert(theirs.Err, 0, unusedWarning)
+			}
 			if difference = cmp.Diff(theirs, ours); difference == "" || !onlyReads(args) {
 				break
 			}
@@ -142,6 +145,10 @@ func runScript(t *testing.T, kafka *oracle.Kafka, lines [][2]string, dir string)
 		}
 	}
 }
+
+// unusedWarning is a deliberate difference from Kafka: our consumer names the settings that it ignores.
+const unusedWarning = "[TIME] WARN [Consumer clientId=console-consumer, groupId=console-consumer-N] These settings " +
+	"have no effect in this tool: a.b, default.api.timeout.ms, request.timeout.ms (tidemark)"
 
 // maxTries is how often a line that only reads is tried. What a server answers right after a change may be older.
 const maxTries = 10
