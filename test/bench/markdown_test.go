@@ -139,7 +139,7 @@ group does not wait for more members. One client loads them in turn while the ot
 share the cores, except where a row says *broker on one core*.
 
 Kafka runs each headline load for a minute before the count begins, so that its code is compiled. The numbers are means
-of the rounds. CPU is what the broker's process used on all cores, by the kernel's clock of that process. A GB is 10⁹
+of the rounds. CPU time counts the broker's process on all cores, by the kernel's clock of that process. A GB is 10⁹
 bytes of values (produce) or of batches (consume). Latencies are the client's. Resident memory is the largest of samples
 taken every 100 ms; for a start, the sample 5 s after the first record.
 
