@@ -49,8 +49,8 @@ func newConsumerPerfOptions() *consumerPerfOptions {
 		"connections, requests, bytes and\nrecords of Kafka's consumer, as totals, averages and maxima. Not printed: "+
 		"rates, ratios, and all metrics of the\ncoordinator, polls, authentication, throttling, lag, partitions and nodes.")
 	o.detailed = p.Flag("show-detailed-stats", "Print periodic progress reports instead of a summary.")
-	o.timeout = p.Add(cli.Option{Name: "timeout", Help: "Exit if no record arrives within this time.", ArgName: "milliseconds",
-		Arity: cli.OptionalArg, Type: "Long", Default: "10000"})
+	o.timeout = p.Add(cli.Option{Name: "timeout", Help: "Exit if no record arrives within this time.",
+		ArgName: "milliseconds", Arity: cli.OptionalArg, Type: "Long", Default: "10000"})
 	o.messages = p.Number("Long", "messages", "count", "(DEPRECATED) The same as --num-records.", "")
 	o.records = p.Number("Long", "num-records", "count", "REQUIRED: How many records to read.", "")
 	o.interval = p.Number("Long", "reporting-interval", "interval_ms", "Milliseconds between progress reports.",
