@@ -27,3 +27,9 @@ func (r *Reader) Uvarlong() uint64 {
 // VarintBytes takes the byte field of a record: varint length, negative for
 // nil.
 func (r *Reader) VarintBytes() []byte { return r.bytesOrNil(max(int(r.Varint()), -1)) }
+
+// Varint takes a zig-zag variable-length int32.
+func (r *Reader) Varint() int32 {
+	u := r.Uvarint()
+	return int32(u>>1) ^ -int32(u&1)
+}

@@ -122,12 +122,6 @@ func (r *Reader) Uvarint() uint32 {
 	return v
 }
 
-// Varint takes a zig-zag variable-length int32.
-func (r *Reader) Varint() int32 {
-	u := r.Uvarint()
-	return int32(u>>1) ^ -int32(u&1)
-}
-
 func (r *Reader) took(n int) bool {
 	switch {
 	case n > 0:
