@@ -53,6 +53,14 @@ func TestTruncationEqualsAShorterSegment(t *testing.T) {
 	})
 }
 
+func TestTruncatedSegmentNeedsANewSeal(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		if truncate(sealed(t, written(t, 8)), 104).Sealed() {
+			t.Error("the seal of the longer segment still counts")
+		}
+	})
+}
+
 // The index leads straight to the cut, so the truncation itself is the first to meet the damage before it.
 func TestTruncationJustAfterUnknownDamage(t *testing.T) {
 	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
