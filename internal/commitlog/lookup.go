@@ -47,9 +47,9 @@ func (m *maxima) of(v *view, lowered int64) ([]int64, error) {
 // OffsetForTime returns the record with the lowest offset in [log start offset, upTo) whose timestamp is at least ts
 // (ms), or false if there is none. trace may be nil.
 //
-// It finds the first segment with a large enough timestamp by binary search. There it reads a few index pages, at most
-// one index interval of the log, and one batch. The first look-up also reads the last time index entry of every
-// segment.
+// It finds the first segment with a large enough timestamp by binary search. There it reads a few index pages, some
+// batch headers, and usually one batch. The scan covers about one index interval if timestamps rise, but up to the
+// whole segment if they stall or go back. The first look-up also reads the last time index entry of every segment.
 //
 // Kafka stops at that segment even if its matching records are below the log start offset. This look-up continues with
 // the next segment, so it never misses a record.

@@ -51,8 +51,8 @@ func timeOffsetOf(e TimeEntry) int64 { return e.Offset }
 // TimeIndex maps timestamps to offsets of one segment (".timeindex").
 //
 // Each entry is a sample of the running maximum: the largest timestamp so far, and the last offset of the first batch
-// that has it. A sample is taken with each offset index entry, and when the segment rolls or closes. The timestamps of
-// the entries therefore rise strictly, even if those of the records do not.
+// that has it. A sample is taken with each offset index entry, and when the segment rolls or closes, but is stored only
+// if the maximum has risen. The timestamps of the entries therefore rise strictly, even if those of the records do not.
 type TimeIndex struct{ preallocated[TimeEntry] }
 
 // OpenTimeIndex returns a time index without doing I/O. The first use creates a missing file at full size.

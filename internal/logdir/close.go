@@ -88,7 +88,7 @@ func (s *Set) entriesIn(d *directory) (all []*entry) {
 	return all
 }
 
-// From syncedTogether logs on, one sync of the whole file system replaces several syncs per log, if the platform
+// With syncedTogether or more logs, one sync of the whole file system replaces several syncs per log, if the platform
 // supports it.
 const syncedTogether = 32
 

@@ -36,7 +36,7 @@ func (s *Set) fail(d *directory, cause error) {
 	if !known {
 		return
 	}
-	s.opts.Logger.Error("log directory goes offline: its disk failed", "dir", d.path, "partitions", len(lost),
+	s.opts.Logger.Error("log directory goes offline after an error", "dir", d.path, "partitions", len(lost),
 		"error", cause)
 	if s.opts.Offline != nil {
 		s.opts.Offline(d.path, lost, cause)

@@ -11,7 +11,7 @@ import (
 	"tidemark/vfs"
 )
 
-// refuseDamage returns an error if good batches follow a bad one.
+// refuseDamage returns an error if a good batch or a non-empty segment follows a bad batch.
 //
 // Each batch is synced before the next is written, so a crash can only hurt the last batch, which recovery may cut. Any
 // other bad batch held acknowledged metadata. Kafka truncates the log there, but that turns the partitions of the lost

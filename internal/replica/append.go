@@ -10,7 +10,7 @@ type AppendOptions struct {
 	Origin commitlog.Origin
 	// AllInSync refuses the append when fewer replicas are in sync than min.insync.replicas (acks=all).
 	AllInSync bool
-	// LeaderEpoch is the leader epoch that the caller knows; NoEpoch: any.
+	// LeaderEpoch is the leader epoch that the caller knows. NoEpoch skips the check.
 	LeaderEpoch int32
 	// Verification allows a transactional batch to begin a transaction in the partition; see
 	// [Partition.BeginVerification].
@@ -54,8 +54,8 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 // Replicated reports whether all in-sync replicas have the records up to and including an offset. An error means that
 // waiting longer is of no use.
 //
-// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted; with true
-// ErrTooFewAfterAppend when fewer replicas than min.insync.replicas are in sync now.
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted. If the records are
+// replicated but fewer than min.insync.replicas are in sync now, it returns true and ErrTooFewAfterAppend.
 func (p *Partition) Replicated(offset int64) (bool, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -5,7 +5,7 @@
 // follows the log end at once. Consumers read below it (read_committed: below the last stable offset). Followers
 // read up to the log end; the offset that a follower asks for also reports how far it has copied.
 //
-// It owns one file of each log directory: replication-offset-checkpoint, with the high watermarks.
+// The package supplies the high watermarks that logdir writes to replication-offset-checkpoint.
 //
 // Concurrency: a [Manager] and a [Partition] may be used by any number of goroutines. Lock order: Partition.mu
 // (role and epochs), then Partition.hwMu (high watermark), then the log's own lock. Watchers are called with no

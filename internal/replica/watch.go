@@ -60,7 +60,7 @@ type parked struct {
 	stop     func()
 }
 
-// Park waits until ready reports true or the timeout passes, and then calls done, once, on a goroutine of its own.
+// Park returns immediately. When ready reports true or the timeout expires, done runs once in a new goroutine.
 // ready runs at once, and again after each change of one of the partitions, on the goroutine that made the change: it
 // must be quick and must not block. Between changes a parked operation costs nothing: no goroutine, no polling. If ctx
 // ends first, done is never called. After EndWaits the timeout is over at once.

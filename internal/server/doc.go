@@ -5,7 +5,7 @@
 // once. The writer sends later responses in the order of their requests. A waiting request, such as a parked fetch,
 // needs no goroutine or timer here and causes no wake-up.
 //
-// Every resource has a limit: the size of a frame, its memory before its bytes have arrived, requests in flight per
+// Every resource has a limit: the size of a frame, the memory of a frame that is still arriving, requests in flight per
 // connection, request bytes of all connections, connections in total and per address, the rate of new connections, and
 // concurrent reads from disk.
 //

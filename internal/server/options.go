@@ -26,7 +26,7 @@ type Listener struct {
 type Options struct {
 	Handler  protocol.Handler
 	Versions *protocol.Table
-	// Now is the clock. It must run with real time, because socket deadlines are derived from it.
+	// Now is the clock. It must follow the wall clock, because socket deadlines are derived from it.
 	Now func() time.Time
 	// Sleep waits until d is over or ctx ends. nil: a timer.
 	Sleep   func(ctx context.Context, d time.Duration)
