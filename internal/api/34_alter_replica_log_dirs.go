@@ -15,7 +15,7 @@ import (
 )
 
 // AlterReplicaLogDirs (34). A partition can be put where it is, which ends a move that Kafka had begun; to move it to
-// another log directory is not built.
+// another log directory is not supported.
 //
 // v0: KIP-113. v1: throttling. v2: flexible.
 

@@ -98,7 +98,7 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	}
 	for _, pattern := range unbuiltKeys {
 		if !slices.Contains(documented, pattern) {
-			t.Errorf("%s is not built, and doc/compat.md does not say so", pattern)
+			t.Errorf("%s is not supported, and doc/compat.md does not say so", pattern)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // A guard keeps clients out or checks what they do. A broker does not start when its configs ask for one that is not
 // built: it would be open to those whom the guard shuts out.
 
-// guardKey is a key that asks for a guard which is not built. To build the guard is to delete its row.
+// guardKey is a key that asks for a guard which is not supported. To build the guard is to delete its row.
 type guardKey struct {
 	key     string                 // with the prefix of a listener too; *.KEY stands for all that end so
 	asks    func(text string) bool // nil: every value but Kafka's default and none
@@ -81,14 +81,14 @@ func (g *guardKey) askedBy(text string) bool {
 	return text != "" && (def == nil || def.Null || text != def.Default)
 }
 
-// Guard is a guard that is asked for and not built.
+// Guard is a guard that is asked for and not supported.
 type Guard struct {
 	Key         string // that asks for it
 	Lost        string // what holds without it
 	ChangesOnly bool   // it concerns changes alone
 }
 
-// Guards returns the guards that the static configs ask for and that are not built, by key.
+// Guards returns the guards that the static configs ask for and that are not supported, by key.
 func (n *Node) Guards() []Guard { return n.guards(n.static) }
 
 // DynamicGuards returns those that are asked for only with stored dynamic configs over the static ones: cluster of the
@@ -140,7 +140,7 @@ func (n *Node) WithoutGuards(asked []Guard) (allowed []Guard, err error) {
 	return allowed, &GuardError{Missing: missing, named: named}
 }
 
-// GuardError refuses to start without guards that are asked for and not built.
+// GuardError refuses to start without guards that are asked for and not supported.
 type GuardError struct {
 	Missing []Guard
 	named   []string // in tidemark.without.guards
@@ -165,7 +165,7 @@ func (n *Node) UnknownWithoutGuards() []string {
 	})
 }
 
-// checkNewGuards refuses a dynamic change that asks for a guard which is not built: the broker would not start again.
+// checkNewGuards refuses a dynamic change that asks for a guard which is not supported: the broker would not start again.
 func (n *Node) checkNewGuards(next *Node) error {
 	_, err := n.WithoutGuards(added(n.guards(n.effective), next.guards(next.effective)))
 	var refused *GuardError

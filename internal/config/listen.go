@@ -18,7 +18,7 @@ func (b *Broker) clientListeners(plain bool) []Listener {
 	})
 }
 
-// closedListeners names the listeners for clients that ask for encryption or a login, which is not built.
+// closedListeners names the listeners for clients that ask for encryption or a login, which is not supported.
 func (b *Broker) closedListeners() string {
 	var names []string
 	for _, l := range b.clientListeners(false) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// unbuiltKeys are the keys of what is not built, though Kafka does what they say; a * stands for every ending. Those
+// unbuiltKeys are the keys of what is not supported, though Kafka does what they say; a * stands for every ending. Those
 // that ask for a guard are in guardKeys, those that one node has no use for in doc/compat.md alone.
 var unbuiltKeys = []string{
 	"config.providers", "connection.failed.authentication.delay.ms", "controller.quota.window.*", "delegation.token.*",
@@ -21,7 +21,7 @@ func isOneOf(patterns []string, name string) bool {
 	})
 }
 
-// WithoutEffect returns the static keys, sorted, that ask for something that is not built and no guard: those that are
+// WithoutEffect returns the static keys, sorted, that ask for something that is not supported and no guard: those that are
 // set to something else than Kafka's default.
 func (n *Node) WithoutEffect() []string {
 	var names []string

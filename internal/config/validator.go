@@ -144,7 +144,7 @@ func (n *Node) checkTopic(configs, old map[string]string) error {
 	if err := checkCompactionLags(values); err != nil {
 		return err
 	}
-	if values["remote.storage.enable"].b { // whatever remote.log.storage.system.enable says: it is not built
+	if values["remote.storage.enable"].b { // whatever remote.log.storage.system.enable says: it is not supported
 		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
 			"remote log storage.")
 	}

@@ -127,7 +127,7 @@ func (p *Parser) Parse(env *cli.Env, args []string) (command *Command, values Va
 	if stop == nil {
 		if command, stop = p.command(rest[0]); command != nil {
 			if command.Unsupported != "" {
-				fmt.Fprintf(env.Stderr, "%s is not built: %s\n", command.Name, command.Unsupported)
+				fmt.Fprintf(env.Stderr, "%s is not supported: %s\n", command.Name, command.Unsupported)
 				return nil, nil, 1
 			}
 			stop = p.readCommand(command, rest[1:], values)

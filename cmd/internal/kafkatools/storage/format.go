@@ -66,7 +66,7 @@ func format(env *cli.Env, n node, values argparse.Values) error {
 func (n node) checkOptions(values argparse.Values) error {
 	for _, option := range unsupported {
 		if values.Has(option[0]) {
-			return fmt.Errorf("%s is not built: %s", option[0], option[1])
+			return fmt.Errorf("%s is not supported: %s", option[0], option[1])
 		}
 	}
 	standalone, static := values.Has("--standalone"), len(n.QuorumVoters) > 0

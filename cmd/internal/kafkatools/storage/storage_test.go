@@ -59,13 +59,13 @@ func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
 func TestRefusalsWriteNothing(t *testing.T) {
 	file, dir := configFile(t)
 	for options, want := range map[string]string{
-		"-S secret": "--add-scram is not built", "-f a=1": "--feature is not built", "--cluster-id=": "is empty",
-		"-N": "--no-initial-controllers is not built", "-I 1": "--initial-controllers is not built",
+		"-S secret": "--add-scram is not supported", "-f a=1": "--feature is not supported", "--cluster-id=": "is empty",
+		"-N": "--no-initial-controllers is not supported", "-I 1": "--initial-controllers is not supported",
 		"-r 4": "Unknown metadata.version", "-c /dev/null": "set log.dirs",
 	} {
 		expect(t, "format -t id -c "+file+" "+options, 1, want)
 	}
-	expect(t, "version-mapping -r 4.0", 1, "version-mapping is not built")
+	expect(t, "version-mapping -r 4.0", 1, "version-mapping is not supported")
 	expect(t, "info -c "+file, 1, dir+" does not exist")
 }
 
