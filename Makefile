@@ -9,12 +9,13 @@ TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 
-# Tests and the binary share compiled packages only if they agree on this.
-export CGO_ENABLED = 0
+# Tests and the binary share compiled packages only if they agree on these.
+export CGO_ENABLED := 0
+export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The admin port needs no HTTP/2, which would add 350 KB.
-STRIPPED  := -trimpath -tags nethttpomithttp2 -ldflags '-s -w'
+STRIPPED  := -tags nethttpomithttp2 -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 
@@ -39,12 +40,13 @@ race: ## run the quick, load and crash tests with the race detector (needs a C c
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Python 3 with venv, Node.js with npm, and Maven
 	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
-lint: bin/golangci-lint ## go.mod is tidy, go vet, and golangci-lint in the version that tools/go.mod pins
+lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint
 	$(GO) mod tidy -diff
-	$(GO) vet -tags oracle,browser,long,dist ./...
-	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
+	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
 	bin/golangci-lint run ./...
-	cd test/clients/go && $(GO) mod tidy -diff && $(GO) vet ./... && ../../../bin/golangci-lint run ./...
+	cd test/clients/go && $(GO) mod tidy -diff && ../../../bin/golangci-lint run ./...
+	cd tools/dist && $(GO) mod tidy -diff && ../../bin/golangci-lint run ./...
+	cd tools && ../bin/golangci-lint run ./...
 
 bin/golangci-lint: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
@@ -67,9 +69,9 @@ bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (75 min; BENC
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth' -test.benchtime 1x \
 	  -out $(CURDIR) $(BENCHFLAGS)
 
--include packaging/packaging.mk
+include packaging/packaging.mk
 
-ci: ## what CI runs
+ci: ## run everything that CI runs
 	.ci/run
 
 clean: ## remove what was built
