@@ -37,7 +37,7 @@ func TestServeRefusesWhatIsNotBuilt(t *testing.T) {
 		if strings.Contains(errs, "topsecret") {
 			t.Errorf("%v: a secret is shown: %s", args, errs)
 		}
-		if !strings.Contains(errs, "ssl.keystore.password comes again in line 12") {
+		if !strings.Contains(errs, "ssl.keystore.password is set again in line 12") {
 			t.Errorf("%v: the key that comes twice is not named: %s", args, errs)
 		}
 	}
