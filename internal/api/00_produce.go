@@ -25,14 +25,14 @@ const (
 	acksAll    = -1
 )
 
-// The first Produce versions with a rule of their own.
+// The Produce versions that changed the rules.
 const (
 	firstBatchVersion    = 3  // record batches (magic 2)
 	leaderProduceVersion = 10 // the current leader with NOT_LEADER_OR_FOLLOWER
 	idProduceVersion     = 13 // topics by id
 )
 
-// producing is one produce request on its way to an answer.
+// producing is the state of one produce request.
 type producing struct {
 	c        *call
 	request  protocol.ProduceRequest
@@ -41,7 +41,6 @@ type producing struct {
 	appended []appended // what acks=all may have to wait for
 }
 
-// appended is a batch that was appended.
 type appended struct {
 	partition  *replica.Partition
 	lastOffset int64
@@ -84,8 +83,8 @@ func (a *API) admitProduce(p *producing) (admissions, error) {
 	return a.admitTransaction(p.c, &p.request)
 }
 
-// mergeRepeats keeps the last of the batches for a partition that is named again, as Kafka does, and puts the
-// partitions of a topic that is named again to the first place.
+// mergeRepeats merges duplicates in a request. If a partition appears twice, its last batch wins, as in Kafka. If a
+// topic appears twice, its partitions move to the first entry.
 func mergeRepeats(r *protocol.ProduceRequest) {
 	again := repeats(len(r.Topics), func(i int) topicKey { return topicKey{r.Topics[i].Name, r.Topics[i].ID} })
 	for _, t := range r.Topics {
@@ -138,7 +137,7 @@ func repeats[K comparable](n int, key func(int) K) bool {
 	return false
 }
 
-// makeAnswers makes room for the answers, one for each partition.
+// makeAnswers allocates one answer for each partition.
 func (p *producing) makeAnswers() {
 	n := 0
 	for i := range p.request.Topics {
@@ -238,7 +237,8 @@ func (a *API) producePartition(p *producing, topic *protocol.ProduceTopic, in *p
 	}
 }
 
-// checkProduce finds the partition and the batch in the records for it; nil when old messages hold none.
+// checkProduce returns the partition and the batch to append. The batch is nil if an old message set holds no whole
+// message.
 func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *protocol.ProducePartition,
 	admitted admission) (*replica.Partition, []byte, error) {
 	version := p.c.version()
@@ -271,7 +271,7 @@ func (a *API) partitionToProduce(version int16, topic *protocol.ProduceTopic, in
 	return a.partitionByName(topic.Name, index)
 }
 
-// append appends a batch and fills in its answer; where it is refused only the log start offset.
+// append appends a batch and fills in its answer. If the batch is refused, it sets only the log start offset.
 func (p *producing) append(partition *replica.Partition, batch []byte, verification *replica.Verification,
 	answer *protocol.ProducePartitionResponse) error {
 	info, err := partition.Append(batch, replica.AppendOptions{Origin: commitlog.OriginClient,

@@ -21,9 +21,9 @@ import (
 // v16: current leader (KIP-951). v17: directory id (KIP-853). v18: high watermark of the replica (KIP-1166).
 // Kafka 4 serves from v4 on; v0 to v3 are converted to the old message formats here.
 
-// The first Fetch versions with a rule of their own.
+// The Fetch versions that changed the rules.
 const (
-	boundedFetch = 3  // a batch larger than the limits comes whole, if it is the first
+	boundedFetch = 3  // the first batch is sent whole, even if it exceeds the limits
 	batchFetch   = 4  // record batches (magic 2)
 	storageFetch = 6  // KAFKA_STORAGE_ERROR
 	sessionFetch = 7  // sessions
@@ -44,14 +44,14 @@ type wanted struct {
 	sizeBytes int               // of records in the answer
 }
 
-// fetching is one fetch request on its way to an answer.
+// fetching is the state of one fetch request.
 type fetching struct {
 	c       *call
 	request protocol.FetchRequest
 	session sessionContext
 	wanted  []wanted
 	slices  []commitlog.Slice
-	// endpoints are where the leaders are that answers name.
+	// endpoints holds the addresses of the leaders that the response names.
 	endpoints []protocol.NodeEndpoint
 }
 
@@ -67,7 +67,7 @@ func (a *API) fetch(c *call) {
 	}
 }
 
-// startFetch reads what there is, and answers or waits.
+// startFetch reads the available records, and answers or waits.
 func (a *API) startFetch(f *fetching) {
 	if n := a.sessions.begin(f); n != none {
 		f.c.reply(protocol.Response{Body: (&protocol.FetchResponse{ErrorCode: n}).Encode(f.c.version())})
@@ -170,7 +170,7 @@ func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, 
 	return response, bytes, immediate
 }
 
-// failedAnswer is the answer for a partition that could not be read. KAFKA_STORAGE_ERROR came with v6.
+// failedAnswer returns the answer for a partition that could not be read. KAFKA_STORAGE_ERROR came with v6.
 func (a *API) failedAnswer(f *fetching, w *wanted, err error) protocol.FetchPartitionResponse {
 	n := a.failed(f.c, err)
 	if n == kerr.KafkaStorageError.Code && f.c.version() < storageFetch {
@@ -184,8 +184,8 @@ func (a *API) failedAnswer(f *fetching, w *wanted, err error) protocol.FetchPart
 	return out
 }
 
-// unreadAnswer is the answer for a partition that is not read. It differs from others in its empty list of aborted
-// transactions, which is null there.
+// unreadAnswer is the answer for a partition that is not read. Its list of aborted transactions is empty, whereas other
+// errors have null.
 func (a *API) unreadAnswer(f *fetching, w *wanted) protocol.FetchPartitionResponse {
 	out := protocol.FetchError(w.in.Index, a.failed(f.c, w.err))
 	out.AbortedTransactions = []protocol.AbortedTransaction{}
@@ -200,7 +200,7 @@ func (a *API) unreadAnswers(f *fetching) []protocol.FetchPartitionResponse {
 	return out
 }
 
-// refuseFetch refuses the whole request; before v13 with every partition of it.
+// refuseFetch refuses the whole request. Before v13, it repeats the error for every partition.
 func (a *API) refuseFetch(f *fetching, errorCode int16) {
 	response := &protocol.FetchResponse{ErrorCode: errorCode, SessionID: f.request.SessionID}
 	if f.c.version() < idFetch {
@@ -238,7 +238,7 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 	}
 	f.slices = append(f.slices, result.Slice)
 	if limit < 0 && result.Slice.SizeBytes > 0 {
-		return protocol.FetchPartitionResponse{}, kerr.UnknownServerError // there is something, and a negative limit
+		return protocol.FetchPartitionResponse{}, kerr.UnknownServerError // records are available, but the limit is negative
 	}
 	answer := protocol.FetchPartitionResponse{Index: w.in.Index, HighWatermark: result.HighWatermark,
 		LastStableOffset: result.LastStableOffset, LogStartOffset: result.LogStartOffset, PreferredReadReplica: -1}

@@ -58,7 +58,7 @@ func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Respon
 	return response
 }
 
-// askedOffset is a partition that a request asks about, once or again.
+// askedOffset is a requested partition. again is set if the request names it more than once.
 type askedOffset struct {
 	in    kmsg.ListOffsetsRequestTopicPartition
 	again bool
@@ -75,7 +75,7 @@ func askedOffsets(request *kmsg.ListOffsetsRequest) []topicOnce[askedOffset] {
 	return asked.topics
 }
 
-// noOffset is the answer without an offset.
+// noOffset returns the answer without an offset.
 func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in kmsg.ListOffsetsRequestTopicPartition, why error,
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := kmsg.NewListOffsetsResponseTopicPartition()

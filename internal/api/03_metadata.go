@@ -68,8 +68,8 @@ func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Respons
 	return response
 }
 
-// addAskedTopics answers for each topic asked for, once. As soon as one is asked for by its id, names do not count.
-// Order: unknown ids, topics there are, topics there are not.
+// addAskedTopics answers once for each requested topic. If any topic is requested by id, names are ignored. Unknown ids
+// come first, then existing topics, then missing topics.
 func (a *API) addAskedTopics(c *call, request *kmsg.MetadataRequest, image *metadata.Image,
 	response *kmsg.MetadataResponse) {
 	byID := slices.ContainsFunc(request.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} })
@@ -115,8 +115,8 @@ type topicKey struct {
 	id   metadata.UUID
 }
 
-// checkMetadataTopics refuses what the version cannot mean: until v12 every topic has a name and no id. A topic with
-// neither, unless ids are asked for, is a null that Kafka trips over.
+// checkMetadataTopics checks that before v12 every topic has a name and no id. Later, a null name is an internal error
+// in Kafka unless the request uses ids.
 func checkMetadataTopics(request *kmsg.MetadataRequest) error {
 	byID, nameless := false, false
 	for _, t := range request.Topics {
@@ -132,7 +132,7 @@ func checkMetadataTopics(request *kmsg.MetadataRequest) error {
 	return nil
 }
 
-// refuseMetadata refuses the whole request: every topic, and since v13 the whole as well.
+// refuseMetadata sets the error on every topic and, from v13 on, at the top level.
 func (a *API) refuseMetadata(c *call, request *kmsg.MetadataRequest, err error) kmsg.Response {
 	response := answerTo[*kmsg.MetadataResponse](request)
 	response.AuthorizedOperations = notAsked
@@ -167,7 +167,7 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 	response.ClusterID = &cluster
 }
 
-// unknownName answers for a name that is no topic, or none that the caller may know of.
+// unknownName answers for a topic that does not exist or that the caller may not describe.
 func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) kmsg.MetadataResponseTopic {
 	if !a.allowed(c, auth.Describe, auth.Topic(name)) {
 		return a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)

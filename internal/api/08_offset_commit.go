@@ -13,11 +13,11 @@ import (
 
 // OffsetCommit (8).
 //
-// v0: kept in ZooKeeper once; here as all others. v1: members, a time of the commit. v2: retention of the offsets.
-// v3: throttle time. v5: no retention. v6: leader epochs. v7: static members (KIP-345). v8: flexible. v9: consumer
-// groups (KIP-848). v10: topic ids.
+// v0: originally stored in ZooKeeper, here like any other version. v1: members, a time of the commit. v2: retention of
+// the offsets. v3: throttle time. v5: no retention. v6: leader epochs. v7: static members (KIP-345). v8: flexible. v9:
+// consumer groups (KIP-848). v10: topic ids.
 
-// idsInOffsets is the version of OffsetCommit and OffsetFetch from which on topics are named by their ids.
+// idsInOffsets is the first version of OffsetCommit and OffsetFetch that uses topic ids.
 const idsInOffsets = 10
 
 func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func(kmsg.Response)) {
@@ -57,7 +57,8 @@ func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func
 	})
 }
 
-// committable is the part of a topic that can be committed: existing partitions of a topic that the caller may read.
+// committable returns the part of a topic that can be committed: existing partitions of a topic that the caller may
+// read.
 func (a *API) committable(c *call, t kmsg.OffsetCommitRequestTopic, answer *commitAnswer) (group.CommitTopic, bool) {
 	image := a.Metadata.Image()
 	byID := c.version() >= idsInOffsets
@@ -96,7 +97,7 @@ func (a *API) existing(c *call, t kmsg.OffsetCommitRequestTopic, topic *metadata
 	return valid, len(valid.Partitions) > 0
 }
 
-// commitAnswer gathers the outcome of partitions by topic: those that were refused come first.
+// commitAnswer collects the results of partitions by topic. Refused partitions come first.
 //
 // Kafka: a topic that is named twice is answered twice if no partition of the request was refused before.
 type commitAnswer struct {
@@ -108,7 +109,7 @@ func (r *commitAnswer) set(topic string, id [16]byte, partition int32, code int1
 	t.Partitions = append(t.Partitions, committedPartition(partition, code))
 }
 
-// topic is the answer for a topic, valid until the next call; apart: always a new one.
+// topic returns the entry for a topic, which is valid until the next call. If apart is set, it always adds a new entry.
 func (r *commitAnswer) topic(topic string, id [16]byte, apart bool) *kmsg.OffsetCommitResponseTopic {
 	i := slices.IndexFunc(r.response.Topics, func(t kmsg.OffsetCommitResponseTopic) bool {
 		return t.Topic == topic && (t.TopicID == id || r.response.Version < idsInOffsets)

@@ -11,12 +11,12 @@ import (
 
 // OffsetFetch (9).
 //
-// v0: kept in ZooKeeper once; here as all others. v2: all topics by null, an error of the whole. v3: throttle time.
-// v5: leader epochs. v6: flexible. v7: only offsets that no open transaction can change (KIP-447). v8: several groups
-// (KIP-709). v9: consumer groups (KIP-848). v10: topic ids.
+// v0: originally stored in ZooKeeper, here like any other version. v2: null means all topics, top-level error. v3:
+// throttle time. v5: leader epochs. v6: flexible. v7: only offsets that no open transaction can change (KIP-447). v8:
+// several groups (KIP-709). v9: consumer groups (KIP-848). v10: topic ids.
 
 const (
-	groupErrorInFetch = 2 // the version from which on a group has an error of its own
+	groupErrorInFetch = 2 // the first version with an error code for the group
 	groupsInFetch     = 8
 )
 
@@ -38,7 +38,7 @@ func (a *API) offsetFetch(c *call, request *kmsg.OffsetFetchRequest, done func(k
 	}
 }
 
-// oneGroup is the request in the form of v8, whatever its version.
+// oneGroup converts an older request to the form of v8.
 func oneGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	asked := kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = request.Group
@@ -101,7 +101,7 @@ func (a *API) fetchGroup(c *call, asked kmsg.OffsetFetchRequestGroup, stable boo
 	})
 }
 
-// fetchable divides topics into those that can be asked for and the answers for the others.
+// fetchable returns the topics that may be fetched, and error answers for the rest.
 func (a *API) fetchable(c *call, asked []kmsg.OffsetFetchRequestGroupTopic) (topics []group.TopicPartitions,
 	refused []kmsg.OffsetFetchResponseGroupTopic) {
 	topics = []group.TopicPartitions{}

@@ -54,7 +54,7 @@ func (a *API) findCoordinator(c *call, request *kmsg.FindCoordinatorRequest) kms
 	return response
 }
 
-// messageOf is Kafka's text for an error code; that of success is "NONE".
+// messageOf returns Kafka's text for an error code, or "NONE" for success.
 func messageOf(err error) *string {
 	if err == nil {
 		return kmsg.StringPtr("NONE")
@@ -94,7 +94,7 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 	return found{node: leader.ID, host: endpoint.Host, port: int32(endpoint.Port)}
 }
 
-// leaderOf is the live broker that leads a partition; nil: there is none.
+// leaderOf returns the live broker that leads a partition, or nil.
 func (a *API) leaderOf(image *metadata.Image, t *metadata.Topic, partition int32) *metadata.Broker {
 	p := t.Partition(partition)
 	if p == nil {

@@ -84,7 +84,7 @@ func (a *API) createdTopic(c *call, asked kmsg.CreateTopicsRequestTopic, t contr
 	return out
 }
 
-// createdConfigs are the effective configs of a topic that was, or with ValidateOnly would be, created.
+// createdConfigs returns the effective configs of a topic that was, or with ValidateOnly would be, created.
 func (a *API) createdConfigs(asked kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopicConfig {
 	overrides := map[string]string{}
 	for _, entry := range asked.Configs {

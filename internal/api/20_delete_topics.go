@@ -73,7 +73,7 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 	return response
 }
 
-// askedDeletions is the request in the form of v6, whatever its version.
+// askedDeletions returns the requested topics in the form of v6.
 func askedDeletions(request *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsRequestTopic {
 	if request.Version >= 6 {
 		return request.Topics

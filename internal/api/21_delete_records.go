@@ -33,7 +33,7 @@ func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest) kmsg.Re
 	return response
 }
 
-// deleteUpTo moves the log start offset of a partition and returns it; -1 with an error.
+// deleteUpTo moves the log start offset of a partition and returns it. On error it returns -1.
 func (a *API) deleteUpTo(c *call, topic string, in kmsg.DeleteRecordsRequestTopicPartition) (int64, error) {
 	if !a.allowed(c, auth.Delete, auth.Topic(topic)) {
 		return -1, kerr.TopicAuthorizationFailed

@@ -12,7 +12,7 @@ import (
 //
 // v1: throttling. v2: flexible. v3: resumes an id and epoch (KIP-360). v4: PRODUCER_FENCED. v5: KIP-890.
 
-// resuming is the first version in which a producer names what it has.
+// resuming is the first version in which a producer sends its current id and epoch.
 const resuming = 3
 
 func (a *API) initProducerID(c *call, request *kmsg.InitProducerIDRequest, done func(kmsg.Response)) {
@@ -46,7 +46,7 @@ func (a *API) initProducerID(c *call, request *kmsg.InitProducerIDRequest, done 
 	}
 }
 
-// mayWriteIdempotently: the right to write idempotently comes with the right to write to any topic.
+// mayWriteIdempotently: also accepts the right to write to any topic, which implies the right to write idempotently.
 func (a *API) mayWriteIdempotently(c *call) bool {
 	if a.allowed(c, auth.IdempotentWrite, auth.Cluster) {
 		return true

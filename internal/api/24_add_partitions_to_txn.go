@@ -24,10 +24,9 @@ type addition struct {
 	id         string
 	producer   txn.Producer
 	verifyOnly bool
-	topics     []topicOnce[int16] // as asked for, without codes: here a topic may come twice, and a partition
+	topics     []topicOnce[int16] // as requested, without codes; may contain duplicates
 }
 
-// addTopic notes partitions that a request names.
 func (one *addition) addTopic(name string, partitions []int32) {
 	t := topicOnce[int16]{name: name}
 	for _, p := range partitions {
@@ -142,8 +141,8 @@ func (a *API) add(c *call, one addition, done func([]topicOnce[int16])) {
 // transactionsV2 is the level of transaction.version from which each end of a transaction raises the epoch.
 const transactionsV2 = 2
 
-// refusedPartitions are the codes of a transaction that is refused as a whole since it, or one of its partitions, may
-// not be written or does not exist; nil: all may.
+// refusedPartitions returns the error codes if the transactional id or any partition is unauthorized, or if a partition
+// does not exist. The whole transaction is then refused. Otherwise it returns nil.
 func (a *API) refusedPartitions(c *call, one addition) []topicOnce[int16] {
 	client := c.version() < brokersOnly
 	if client && !a.allowed(c, auth.Write, auth.TransactionalID(one.id)) {

@@ -33,7 +33,7 @@ func (a *API) addOffsetsToTxn(c *call, request *kmsg.AddOffsetsToTxnRequest, don
 	a.Transactions.Add(request.TransactionalID, producer, offsets, 0, answer)
 }
 
-// offsetsPartition is the partition of __consumer_offsets that a group belongs to.
+// offsetsPartition returns the partition of __consumer_offsets that a group belongs to.
 func (a *API) offsetsPartition(group string) checkpoint.TopicPartition {
 	n := a.Node().Broker().OffsetsTopic.NumPartitions
 	if topic := a.Metadata.Image().Topic(offsetsTopic); topic != nil {

@@ -13,7 +13,7 @@ import (
 // v1: throttling. v2: PRODUCER_FENCED. v3: flexible. v4: TRANSACTION_ABORTABLE. v5: the epoch is raised, and the
 // producer id and epoch of the next transaction are in the answer (KIP-890).
 
-// raisingEndTxn is the first version of clients that work by transactions v2.
+// raisingEndTxn is the first version that uses transactions v2.
 const raisingEndTxn = 5
 
 func (a *API) endTxn(c *call, request *kmsg.EndTxnRequest, done func(kmsg.Response)) {

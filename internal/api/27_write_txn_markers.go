@@ -73,7 +73,7 @@ func possibleMarkers(all []kmsg.WriteTxnMarkersRequestMarker, image *metadata.Im
 	return all, false
 }
 
-// refusedMarkers are the results of a request that is refused as a whole.
+// refusedMarkers returns the results of a request that is refused as a whole.
 func (a *API) refusedMarkers(c *call, markers []kmsg.WriteTxnMarkersRequestMarker, err error) []markerResults {
 	results := make([]markerResults, len(markers))
 	for i, m := range markers {
@@ -83,8 +83,8 @@ func (a *API) refusedMarkers(c *call, markers []kmsg.WriteTxnMarkersRequestMarke
 	return results
 }
 
-// markerCode is the code of a marker that was not written. The transaction coordinator that asks does not know the
-// errors of a group coordinator: they mean to it that the partition is not ready.
+// markerCode returns the error code for a marker. The transaction coordinator does not understand a group coordinator's
+// errors, so they are reported as a partition that is not ready.
 func (a *API) markerCode(c *call, err error) int16 {
 	if errors.Is(err, coordinator.ErrLoading) || errors.Is(err, coordinator.ErrNotAvailable) ||
 		errors.Is(err, coordinator.ErrNotCoordinator) {

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/txn"
 )
 
-// TxnOffsetCommit (28): offsets of a group that count when the producer's transaction commits.
+// TxnOffsetCommit (28) commits offsets that take effect when the producer's transaction commits.
 //
 // v1: throttling. v2: leader epochs, COORDINATOR_LOAD_IN_PROGRESS. v3: flexible, members of the group (KIP-447).
 // v4: TRANSACTION_ABORTABLE. v5: the request adds its partition of __consumer_offsets to the transaction (KIP-890).
@@ -71,7 +71,7 @@ func (a *API) txnOffsetCommit(c *call, request *kmsg.TxnOffsetCommitRequest, don
 	})
 }
 
-// committableInTxn is the part of a topic that can be committed; see committable.
+// committableInTxn returns the part of a topic that can be committed; see committable.
 func (a *API) committableInTxn(c *call, t kmsg.TxnOffsetCommitRequestTopic, answer *txnOffsetsAnswer,
 ) (group.CommitTopic, bool) {
 	topic := a.Metadata.Image().Topic(t.Topic)
@@ -120,7 +120,7 @@ func (a *API) admitOffsets(c *call, request *kmsg.TxnOffsetCommitRequest, produc
 	a.Transactions.Admit(question, func(each []error) { done(v, a.refusedOffsets(c, each[0])) })
 }
 
-// refusedOffsets says a coordinator's refusal in the terms of the client's version.
+// refusedOffsets converts a coordinator's error to one that the client's version knows.
 func (a *API) refusedOffsets(c *call, err error) error {
 	switch {
 	case errors.Is(err, txn.ErrFenced):

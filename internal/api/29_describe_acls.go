@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeAcls (29): there is no authorizer, and so there are no ACLs. Those that a metadata log holds stay there.
+// DescribeAcls (29) lists no ACLs, because there is no authorizer. ACLs in the metadata log are preserved.
 //
 // v1: kinds of patterns (KIP-290). v2: flexible. v3: user principals of delegation tokens (KIP-373).
 

@@ -51,14 +51,13 @@ func describable(kind kmsg.ConfigResourceType) bool {
 	return false
 }
 
-// describedResource is the answer for one resource before anything went wrong: the message is empty then, not null.
+// describedResource returns the initial answer for a resource. Without an error, the message is empty rather than null.
 func describedResource(r kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
 	out := kmsg.NewDescribeConfigsResponseResource()
 	out.ResourceType, out.ResourceName, out.ErrorMessage = r.ResourceType, r.ResourceName, kmsg.StringPtr("")
 	return out
 }
 
-// refuseDescription refuses the whole request.
 func (a *API) refuseDescription(c *call, request *kmsg.DescribeConfigsRequest, err error) kmsg.Response {
 	response := answerTo[*kmsg.DescribeConfigsResponse](request)
 	for _, r := range request.Resources {
@@ -69,7 +68,7 @@ func (a *API) refuseDescription(c *call, request *kmsg.DescribeConfigsRequest, e
 	return response
 }
 
-// describeErrorText: an unknown topic is only a code.
+// describeErrorText: is like errorText, but an unknown topic gets an empty message.
 func describeErrorText(err error) *string {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return kmsg.StringPtr("")
@@ -77,7 +76,7 @@ func describeErrorText(err error) *string {
 	return errorText(err)
 }
 
-// resourceConfigs are the effective configs of a resource.
+// resourceConfigs returns the effective configs of a resource.
 func (a *API) resourceConfigs(c *call, kind metadata.ResourceType, name string) ([]config.Entry, error) {
 	stored := a.Metadata.Image().Config(metadata.ConfigResource{Type: kind, Name: name}).Map()
 	switch kind {

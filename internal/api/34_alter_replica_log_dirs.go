@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/replica"
 )
 
-// AlterReplicaLogDirs (34). A partition can be put where it is, which ends a move that Kafka had begun; to move it to
-// another log directory is not supported.
+// AlterReplicaLogDirs (34). Moving a partition to another log directory is not supported. Naming its current directory
+// is allowed, and cancels a move that Kafka had begun.
 //
 // v0: KIP-113. v1: throttling. v2: flexible.
 

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslAuthenticate (36): no login is going on, whatever was answered before.
+// SaslAuthenticate (36) always answers with an error, because no login is ever in progress.
 //
 // v1: life of the session (KIP-368). v2: flexible.
 

@@ -44,7 +44,7 @@ func (a *API) electLeaders(c *call, request *kmsg.ElectLeadersRequest) kmsg.Resp
 	return response
 }
 
-// allRefused is a result with every partition asked for.
+// allRefused returns a result that lists every requested partition.
 func allRefused(topics []controller.PartitionsOf) (r controller.PartitionResults) {
 	for _, t := range topics {
 		out := controller.TopicPartitionsResult{Topic: t.Topic}
@@ -56,7 +56,7 @@ func allRefused(topics []controller.PartitionsOf) (r controller.PartitionResults
 	return r
 }
 
-// outcome is the code and text of one item: its own refusal, or the one of all.
+// outcome returns the code and text of an item's own error, or else of the error of the whole request.
 func (a *API) outcome(c *call, own *controller.Error, all error) (int16, *string) {
 	switch {
 	case own != nil:

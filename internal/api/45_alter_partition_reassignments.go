@@ -54,7 +54,7 @@ func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionA
 	return response
 }
 
-// refusedReassignments is a result with every partition asked for.
+// refusedReassignments returns a result that lists every requested partition.
 func refusedReassignments(request *kmsg.AlterPartitionAssignmentsRequest) (r controller.PartitionResults) {
 	for _, t := range request.Topics {
 		out := controller.TopicPartitionsResult{Topic: t.Topic}

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// ListPartitionReassignments (46): the partitions that are on their way to other replicas.
+// ListPartitionReassignments (46) lists the partitions that are being reassigned.
 //
 // v0: KIP-455.
 

@@ -38,7 +38,7 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 	})
 }
 
-// deletable are the partitions that exist and that the caller may read; the others are refused.
+// deletable returns the partitions that exist and that the caller may read; the others are refused.
 func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *kmsg.OffsetDeleteResponse,
 ) []group.TopicPartitions {
 	var valid []group.TopicPartitions
@@ -63,7 +63,8 @@ func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *km
 	return valid
 }
 
-// deletedOffsets is the answer for a topic, valid until the next call; apart: always a new one.
+// deletedOffsets returns the entry for a topic, which is valid until the next call. If apart is set, it always adds a
+// new entry.
 func deletedOffsets(response *kmsg.OffsetDeleteResponse, topic string, apart bool) *kmsg.OffsetDeleteResponseTopic {
 	i := slices.IndexFunc(response.Topics, func(t kmsg.OffsetDeleteResponseTopic) bool { return t.Topic == topic })
 	if i < 0 || apart {

@@ -57,7 +57,7 @@ func (a *API) quotaAlteration(c *call, e kmsg.AlterClientQuotasRequestEntry) con
 	return x
 }
 
-// warnUnenforced says that quotas of users and clients have no effect yet.
+// warnUnenforced logs that quotas of users and clients have no effect yet.
 func (a *API) warnUnenforced(r controller.AlterClientQuotasResult, validateOnly bool) {
 	for _, e := range r.Entities {
 		if e.Err == nil && !validateOnly && e.Entity[0].Type != "ip" {

@@ -42,7 +42,7 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 	return response
 }
 
-// everyUser has each user of a command that was refused as a whole, once.
+// everyUser lists each user of a refused command once.
 func everyUser(alter controller.AlterUserScramCredentials) (all controller.AlterScramResult) {
 	seen := map[string]bool{}
 	add := func(user string) {
@@ -60,7 +60,7 @@ func everyUser(alter controller.AlterUserScramCredentials) (all controller.Alter
 	return all
 }
 
-// warnUnchecked says that credentials have no effect yet.
+// warnUnchecked logs that credentials have no effect yet.
 func (a *API) warnUnchecked(r controller.AlterScramResult) {
 	for _, u := range r.Users {
 		if u.Err == nil {

@@ -17,7 +17,7 @@ import (
 type Quorum struct {
 	LeaderEpoch int32
 	EndOffset   int64
-	// DirectoryID is the voter's log directory where voters are known by it, else the zero id.
+	// DirectoryID is the id of the voter's log directory, or zero if voters are not identified by directory.
 	DirectoryID metadata.UUID
 }
 
@@ -59,7 +59,7 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 	return response
 }
 
-// refuseQuorum answers for everything but the one partition that there is.
+// refuseQuorum answers a request for anything other than the single metadata partition.
 func (a *API) refuseQuorum(c *call, request *kmsg.DescribeQuorumRequest, response *kmsg.DescribeQuorumResponse,
 ) kmsg.Response {
 	for _, t := range request.Topics {

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/txn"
 )
 
-// ListTransactions (66): what this broker coordinates.
+// ListTransactions (66) lists the transactions that this broker coordinates.
 //
 // v0: KIP-664. v1: by duration (KIP-994). v2: by pattern (KIP-1152).
 

@@ -10,7 +10,7 @@ import (
 
 // ConsumerGroupHeartbeat (68).
 //
-// v1: patterns of topics; members name themselves (KIP-848, KIP-1082).
+// v1: topic patterns; members choose their own ids (KIP-848, KIP-1082).
 
 const ownIDsInHeartbeat = 1
 

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// ListConfigResources (74): what has configs, or can have them.
+// ListConfigResources (74) lists the resources that have configs or can have them.
 //
 // v0: client metrics subscriptions (KIP-714). v1: all kinds (KIP-1142).
 
@@ -39,7 +39,7 @@ func (a *API) listConfigResources(c *call, request *kmsg.ListConfigResourcesRequ
 	return response
 }
 
-// resourceKinds are the kinds asked for, all that the version knows when none is named.
+// resourceKinds returns the requested kinds. If the request names none, it returns all kinds that its version knows.
 func resourceKinds(request *kmsg.ListConfigResourcesRequest) ([]int8, error) {
 	known := []int8{int8(metadata.ResourceClientMetrics)}
 	if request.Version >= 1 {

@@ -33,7 +33,7 @@ func (a *API) describeTopicPartitions(c *call, request *kmsg.DescribeTopicPartit
 		}
 	}
 	if len(names) > 0 && names[0] == "" && request.Cursor == nil {
-		return a.refusePage(c, request, kerr.UnknownServerError) // Kafka: it asks a cursor that there is not
+		return a.refusePage(c, request, kerr.UnknownServerError) // Kafka: it dereferences a null cursor
 	}
 	page.response.Topics = append(page.response.Topics, page.forbidden...)
 	return page.response
@@ -54,7 +54,6 @@ func checkCursor(request *kmsg.DescribeTopicPartitionsRequest, names []string) e
 	return nil
 }
 
-// refusePage refuses the whole request.
 func (a *API) refusePage(c *call, request *kmsg.DescribeTopicPartitionsRequest, err error) kmsg.Response {
 	response := answerTo[*kmsg.DescribeTopicPartitionsResponse](request)
 	for i := range request.Topics {
@@ -71,14 +70,14 @@ type partitionPage struct {
 	call          *call
 	image         *metadata.Image
 	response      *kmsg.DescribeTopicPartitionsResponse
-	forbidden     []kmsg.DescribeTopicPartitionsResponseTopic // what the caller may not know of
+	forbidden     []kmsg.DescribeTopicPartitionsResponseTopic // topics that the caller may not describe
 	everyone      bool                                        // all topics are asked for
 	left          int                                         // partitions that still fit
 	fromTopic     string
 	fromPartition int32
 }
 
-// names are the topics to describe, sorted, from the cursor's on; no topics asked for means all.
+// names returns the sorted topics to describe, starting at the cursor. An empty request means all topics.
 func (p *partitionPage) names(request *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	if p.everyone {
@@ -95,8 +94,8 @@ func (p *partitionPage) names(request *kmsg.DescribeTopicPartitionsRequest) []st
 	return names[first:]
 }
 
-// add describes a topic, as far as the page has room; false when the page is full. The next page may begin with a
-// topic that there is not.
+// add describes as much of a topic as fits, and returns false if the page is full. The next page may begin with a topic
+// that does not exist.
 func (p *partitionPage) add(name string) bool {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.IsInternal, out.AuthorizedOperations = &name, isInternal(name), notAsked
@@ -129,7 +128,7 @@ func (p *partitionPage) continueAt(topic string, partition int32) {
 	p.response.NextCursor = &next
 }
 
-// addPartitions adds the partitions of a topic that fit; false when there are more.
+// addPartitions adds the partitions of a topic that fit. It returns false if some are left.
 func (p *partitionPage) addPartitions(topic *metadata.Topic, out *kmsg.DescribeTopicPartitionsResponseTopic) bool {
 	for id, partition := range topic.Partitions() {
 		if topic.Name == p.fromTopic && id < p.fromPartition {

@@ -12,15 +12,15 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// alteration is the change of one resource's configs, and what came of it.
+// alteration is the change of one resource's configs, and its result.
 type alteration struct {
 	resource metadata.ConfigResource
 	ops      []controller.ConfigOp
 	err      error // nil: accepted so far
-	done     bool  // by this broker alone
+	done     bool  // applied locally, without the controller
 }
 
-// accepted are those that go to the controller, in order.
+// accepted returns the alterations that go to the controller, in order.
 func accepted(all []alteration) []alteration {
 	var out []alteration
 	for _, x := range all {
@@ -31,7 +31,7 @@ func accepted(all []alteration) []alteration {
 	return out
 }
 
-// takeOutcomes gives the accepted ones what the controller said, in the same order; err refuses them all.
+// takeOutcomes copies the controller's results to the accepted alterations, in order. If err is set, they all fail.
 func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err error) {
 	next := 0
 	for i := range all {
@@ -48,7 +48,7 @@ func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err er
 	}
 }
 
-// warnOfClientMetrics says that subscriptions of client metrics have no effect yet.
+// warnOfClientMetrics logs that subscriptions of client metrics have no effect yet.
 func (a *API) warnOfClientMetrics(all []alteration, validateOnly bool) {
 	for _, x := range all {
 		if x.err == nil && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
@@ -83,7 +83,7 @@ func (a *API) checkAlterations(c *call, all []alteration, whole, validateOnly bo
 	}
 }
 
-// checkKeys refuses keys that come twice and values that are null.
+// checkKeys refuses duplicate keys and null values.
 func checkKeys(ops []controller.ConfigOp) error {
 	seen := map[string]bool{}
 	var nulls []string
@@ -102,7 +102,7 @@ func checkKeys(ops []controller.ConfigOp) error {
 	return nil
 }
 
-// checkAlteration checks that the caller may, and that a broker can take on the changed values while it runs.
+// checkAlteration checks that the caller is authorized and that a running broker can apply the new values.
 func (a *API) checkAlteration(c *call, x *alteration, whole bool) error {
 	switch r := x.resource; {
 	case r.Type == metadata.ResourceBroker:

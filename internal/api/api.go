@@ -18,14 +18,13 @@ import (
 	"tidemark/record"
 )
 
-// Metadata is the cluster's metadata: the newest image and the door for changes.
+// Metadata provides the newest image of the cluster's metadata and accepts changes to it.
 type Metadata interface {
 	quorum.Door
 	Image() *metadata.Image
 }
 
-// Options are what the handlers work on. All but Logger, Loggers, Metrics and LookupHost are
-// required.
+// Options holds the dependencies of the handlers. All but Logger, Loggers, Metrics and LookupHost are required.
 type Options struct {
 	NodeID     int32
 	ClusterID  string
@@ -33,7 +32,7 @@ type Options struct {
 	Metadata   Metadata
 	Replicas   *replica.Manager
 	Dirs       *logdir.Set
-	Node       func() *config.Node // the broker's configs as they are now
+	Node       func() *config.Node // returns the broker's current configs
 	Authorizer auth.Authorizer
 	Clock      func() time.Time
 	Rand       func() uint64
@@ -48,13 +47,13 @@ type Options struct {
 	Transactions  *coordinator.Transactions
 	Markers       coordinator.Markers
 	Groups        *coordinator.Groups
-	// Quorum is the state of the metadata quorum now.
+	// Quorum returns the current state of the metadata quorum.
 	Quorum func() Quorum
 	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.
 	LookupHost func(ctx context.Context, host string) error
 	// Loggers are the loggers of the BROKER_LOGGER resource; nil: there is none.
 	Loggers Loggers
-	// Memory is where conversions to and from old message formats take their memory; nil: not bounded together.
+	// Memory is the budget for conversions to and from old message formats. If it is nil, they have no shared limit.
 	Memory record.Memory
 	// FetchSessionBytes limits the memory of all fetch sessions together. 0 means no limit.
 	FetchSessionBytes int64
@@ -62,7 +61,7 @@ type Options struct {
 	SlowLookup time.Duration
 }
 
-// Metrics counts what handlers see; nil fields are not counted.
+// Metrics holds the callbacks that record metrics. Nil fields are skipped.
 type Metrics struct {
 	// Error is called for each non-zero error code in a response.
 	Error func(key, code int16)
@@ -78,7 +77,7 @@ type API struct {
 	sessions *fetchSessions
 	// buildingMetadata holds one token for each Metadata response that is being built.
 	buildingMetadata chan struct{}
-	// creations are those of topics that clients asked for.
+	// creations tracks the automatic topic creations in progress.
 	creations creations
 }
 
@@ -94,7 +93,7 @@ type call struct {
 	request *protocol.Request
 	caller  auth.Context
 	send    func(protocol.Response)
-	// waitsSince is when the request began to wait for something to happen, waited for how long it has before.
+	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
 	waitsSince time.Time
 	waited     time.Duration
 }
@@ -104,14 +103,15 @@ func (c *call) reply(r protocol.Response) {
 	c.send(r)
 }
 
-// waits notes that the request waits from now on until something happens, and woken that it goes on.
+// waits records the start of a wait, and woken records its end.
 func (c *call) waits(now time.Time) { c.waitsSince = now }
 func (c *call) woken(now time.Time) { c.waited += now.Sub(c.waitsSince) }
 
 func (c *call) version() int16 { return c.request.Header.Version }
 func (c *call) key() int16     { return c.request.Header.Key }
 
-// within is for a change of the metadata that must begin within a time, as clients ask for it: at 0 nothing is done.
+// within returns the context for a metadata change that must begin within the client's time-out. If the time-out is 0,
+// the change is not made.
 func (c *call) within(ms int32) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.ctx, time.Duration(ms)*time.Millisecond)
 }
@@ -133,7 +133,7 @@ func New(o Options) *API {
 	return a
 }
 
-// Versions is the table of what is accepted and advertised.
+// Versions returns the table of accepted and advertised versions.
 func (a *API) Versions() *protocol.Table { return a.table }
 
 // Handle answers one request; see protocol.Handler. A request that cannot be decoded closes its connection.
@@ -160,7 +160,7 @@ func (a *API) malformed(c *call, err error) {
 	c.reply(protocol.Response{Close: true})
 }
 
-// message makes a handler of a function from a decoded request to a response.
+// message returns a handler that decodes the request, calls answer and sends its result.
 func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
 	serve := func(a *API, c *call) {
 		decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
@@ -173,12 +173,11 @@ func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API
 	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
 }
 
-// answerTo is the empty response to a request, in its version.
+// answerTo returns the empty response to a request, in its version.
 func answerTo[R kmsg.Response](request kmsg.Request) R {
 	return request.ResponseKind().(R)
 }
 
-// allowed asks the authorizer.
 func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
 	return a.Authorizer.Allowed(&c.caller, op, r)
 }

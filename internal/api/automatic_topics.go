@@ -17,8 +17,8 @@ import (
 
 // Topics that are created because a client asked for them.
 
-// maxAutomatic is how many records one command of an automatic creation makes: other changes of the metadata get their
-// turn between two commands, and one stays below the limits of CreateTopics (10 000 partitions, 10 000 records).
+// maxAutomatic limits the records of one automatic creation command. This lets other metadata changes run between
+// commands, and keeps each command below the limits of CreateTopics (10 000 partitions, 10 000 records).
 const maxAutomatic = 1000
 
 // creationPatience is how long a request waits for the topics that it has created.
@@ -32,7 +32,8 @@ type creations struct {
 }
 
 // createMissing creates the topics that a Metadata request names and that do not exist, if that is allowed, and waits
-// up to creationPatience for them, so that the answer names their leaders. Some clients give up on an answer without.
+// up to creationPatience for them, so that the answer names their leaders. Some clients give up if the answer has no
+// leader.
 func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 	if len(request.Topics) == 0 || !a.Node().Broker().AutoCreateTopicsEnable {
 		return
@@ -105,7 +106,7 @@ func (a *API) createAutomatic(names []string, who auth.Principal) []<-chan struc
 	return append(all, end)
 }
 
-// createAll creates topics, several with a command.
+// createAll creates topics, several per command.
 func (a *API) createAll(names []string, who auth.Principal) {
 	var create controller.CreateTopics
 	records := 0
@@ -124,7 +125,6 @@ func (a *API) createAll(names []string, who auth.Principal) {
 	a.createTogether(create, who)
 }
 
-// automaticPartitions is how many partitions a topic will have.
 func (a *API) automaticPartitions(t controller.NewTopic) int {
 	if t.Partitions < 0 {
 		return int(a.Node().Broker().NumPartitions)
@@ -155,8 +155,7 @@ func (a *API) logNotCreated(create controller.CreateTopics, result controller.Cr
 	}
 }
 
-// automaticTopic is a topic that is created because a client asked for it: the internal ones have configs of their
-// own.
+// automaticTopic returns the settings for an automatically created topic. Internal topics have their own configs.
 func (a *API) automaticTopic(name string) controller.NewTopic {
 	b := a.Node().Broker()
 	topic := controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}

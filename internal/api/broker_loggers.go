@@ -14,19 +14,19 @@ import (
 
 // Loggers are the broker's loggers by name. Their levels are TRACE, DEBUG, INFO, WARN, ERROR and FATAL.
 type Loggers interface {
-	// Levels are the levels from which on each logger logs.
+	// Levels returns the level of each logger.
 	Levels() map[string]string
-	// SetLevel gives a logger that there is a level that there is.
+	// SetLevel sets the level of a logger. Both name and level must be valid.
 	SetLevel(name, level string)
-	// UnsetLevel makes a logger other than root log from root's level on.
+	// UnsetLevel makes a logger other than root inherit root's level.
 	UnsetLevel(name string)
 }
 
-const rootLogger = "root" // its level is the others', as long as they have none of their own
+const rootLogger = "root" // loggers without a level inherit this logger's
 
 var logLevels = []string{"DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"}
 
-// describeLoggers are the levels of this broker's loggers.
+// describeLoggers returns the levels of this broker's loggers.
 func (a *API) describeLoggers(c *call, name string) ([]config.Entry, error) {
 	if !a.allowed(c, auth.DescribeConfigs, auth.Cluster) {
 		return nil, kerr.ClusterAuthorizationFailed

@@ -36,7 +36,7 @@ func errorText(err error) *string {
 	return usualText(code(err))
 }
 
-// ownText is the text that an error brings with it; nil: none.
+// ownText returns the message that an error carries, or nil.
 func ownText(err error) *string {
 	var texted *codedError
 	if errors.As(err, &texted) {
@@ -101,5 +101,5 @@ func wireError(code *kerr.Error, text string) error { return &codedError{code, t
 
 func (e *codedError) Error() string { return e.text }
 
-// Unwrap is the code.
+// Unwrap returns the code.
 func (e *codedError) Unwrap() error { return e.code }

@@ -29,9 +29,9 @@ type errorCode struct {
 	code int16
 }
 
-// codes maps the errors of the layers below to Kafka's error codes. The first that errors.Is counts.
+// codes maps the errors of the layers below to Kafka's error codes. The first match wins.
 var codes = []errorCode{
-	// These wrap those of the log.
+	// These come first, because they wrap the errors of the log.
 	{coordinator.ErrLoading, kerr.CoordinatorLoadInProgress.Code},
 	{coordinator.ErrNotAvailable, kerr.CoordinatorNotAvailable.Code},
 	{coordinator.ErrNotCoordinator, kerr.NotCoordinator.Code},
@@ -112,7 +112,7 @@ var codes = []errorCode{
 	{quorum.ErrNotSoleVoter, kerr.NotController.Code},
 }
 
-// code is Kafka's error code for an error of a lower layer; UNKNOWN_SERVER_ERROR for one that no rule knows.
+// code returns Kafka's code for an error of a lower layer, or UNKNOWN_SERVER_ERROR if no rule matches.
 func code(err error) int16 {
 	n, _ := findCode(err)
 	return n
@@ -138,7 +138,7 @@ func findCode(err error) (n int16, known bool) {
 	return n, n != kerr.UnknownServerError.Code
 }
 
-// codeOfType is code for the errors that are types.
+// codeOfType maps the errors that are matched by type rather than by value.
 func codeOfType(err error) int16 {
 	switch {
 	case isA[*commitlog.OffsetOutOfRangeError](err):
@@ -166,8 +166,8 @@ func isA[E error](err error) bool {
 	return errors.As(err, &e)
 }
 
-// failed counts and returns the code of an error. It logs UNKNOWN_SERVER_ERROR, because the answer contains no reason:
-// at level ERROR only what no rule maps to a code, because the rest are mistakes of clients.
+// failed counts and returns the code of an error. It logs UNKNOWN_SERVER_ERROR, because the answer contains no reason.
+// Only unmapped errors are logged at level ERROR, because the rest are mistakes of clients.
 func (a *API) failed(c *call, err error) int16 {
 	n, known := findCode(err)
 	if n == none {

@@ -16,7 +16,7 @@ import (
 // Fetch sessions (KIP-227): the server remembers the partitions of a consumer, which then names only what changed,
 // and answers only with partitions that have something new.
 
-// The session epochs with a meaning of their own.
+// Special session epochs.
 const (
 	initialEpoch = 0  // full fetch, asks for a session
 	finalEpoch   = -1 // full fetch, without a session
@@ -35,9 +35,9 @@ type partitionKey struct {
 // sessionPartition is a session's state for one partition: the fetch parameters and the values of the last response.
 type sessionPartition struct {
 	key            partitionKey
-	name           string // of the topic, once its id was known; a session with ids only
+	name           string // the resolved topic name, only in a session that uses ids
 	in             protocol.FetchPartition
-	highWatermark  int64 // -1: answer whatever it is
+	highWatermark  int64 // -1 forces the partition into the next response
 	logStartOffset int64
 }
 
@@ -51,8 +51,8 @@ type fetchSession struct {
 	created    time.Time
 	bytes      int64 // reserved in sessionMemory
 	used       time.Time
-	// running is the connection whose fetch is being answered, nil: none is; its next fetches wait in queue. A fetch
-	// on another connection overtakes it, and makes its answer an error.
+	// running is the connection whose fetch is in progress, or nil. Further fetches of that connection wait in queue. A
+	// fetch on another connection overtakes the running fetch, which then fails.
 	running *protocol.Conn
 	queue   []*fetching
 }
@@ -64,13 +64,12 @@ type fetchSessions struct {
 	next   atomic.Uint32
 }
 
-// sessionShards is how many shards there are, and idsOfShard how many session ids each has, from its number on.
+// Each shard owns idsOfShard session ids, starting at its number times idsOfShard.
 const (
 	sessionShards = 8
 	idsOfShard    = math.MaxInt32 / sessionShards
 )
 
-// sessionShard is a part of the cache.
 type sessionShard struct {
 	number int
 	limit  func() int
@@ -93,12 +92,12 @@ func newFetchSessions(o Options) *fetchSessions {
 	return s
 }
 
-// shardOf is the shard of a session id; any for an id that no session has.
+// shardOf returns the shard of a session id. An invalid id still maps to some shard.
 func (s *fetchSessions) shardOf(id int32) *sessionShard {
 	return &s.shards[min(max(id, 0)/idsOfShard, sessionShards-1)]
 }
 
-// nextShard is the shard for a new session.
+// nextShard returns the shard for a new session.
 func (s *fetchSessions) nextShard() *sessionShard {
 	return &s.shards[(s.next.Add(1)-1)%sessionShards]
 }
@@ -133,7 +132,7 @@ func (s *fetchSessions) enter(f *fetching) bool {
 	return true
 }
 
-// leave notes that a fetch was answered, and returns the one that waited for that, if any.
+// leave notes that a fetch was answered, and returns the next waiting fetch, if any.
 func (s *fetchSessions) leave(f *fetching) *fetching {
 	session := f.session.held
 	if session == nil {
@@ -155,7 +154,7 @@ func (s *fetchSessions) leave(f *fetching) *fetching {
 	return next
 }
 
-// nextFetch starts the fetch that waited for one that is answered now.
+// nextFetch starts the fetch that was waiting for answered.
 func (a *API) nextFetch(answered *fetching) {
 	if next := a.sessions.leave(answered); next != nil {
 		next.c.woken(a.Clock())
@@ -185,7 +184,7 @@ func (s *fetchSessions) begin(f *fetching) int16 {
 	return shard.continueSession(f)
 }
 
-// wantAll takes the partitions of a full fetch: one named again replaces the first.
+// wantAll collects the partitions of a full fetch. A duplicate replaces the earlier entry.
 func (f *fetching) wantAll() {
 	n := 0
 	for _, t := range f.request.Topics {
@@ -251,7 +250,7 @@ func nextEpoch(epoch int32) int32 {
 	return epoch + 1
 }
 
-// update takes over what an incremental fetch changes.
+// update applies the changes of an incremental fetch.
 func (session *fetchSession) update(r *protocol.FetchRequest) {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
@@ -280,9 +279,9 @@ func (session *fetchSession) put(key partitionKey, in protocol.FetchPartition) *
 	return p
 }
 
-// respond makes the answer: of a full fetch every partition, of an incremental one those with something new. A
-// partition that had records goes to the end of the session's order, so that a large one cannot starve the rest.
-// read is written over.
+// respond builds the response. A full fetch gets every partition, an incremental fetch only the changed ones. A
+// partition that had records goes to the end of the session's order, so that a large one cannot starve the rest. It
+// overwrites read.
 func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResponse) *protocol.FetchResponse {
 	s := x.shard
 	s.mu.Lock()
@@ -316,8 +315,8 @@ func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResp
 	return response
 }
 
-// addToTopic puts the last of all answers kept so far into the answer's last topic, or into a new one when it is of
-// another topic. The partitions of a topic are a part of kept.
+// addToTopic adds the last element of kept to the response's last topic, or starts a new topic if it belongs to
+// another. Each topic's partitions are a subslice of kept.
 func addToTopic(response *protocol.FetchResponse, w *wanted, kept []protocol.FetchPartitionResponse) {
 	n := len(response.Topics)
 	if n == 0 || response.Topics[n-1].Name != w.topic || response.Topics[n-1].ID != [16]byte(w.topicID) {
@@ -346,8 +345,8 @@ func (p *sessionPartition) note(read *protocol.FetchPartitionResponse) bool {
 	return changed
 }
 
-// create makes a session of a full fetch, if there is room or a session that may go; else nil, which is legal: the
-// client goes on with full fetches.
+// create creates a session for a full fetch. If there is no room and no session can be evicted, it returns nil. The
+// protocol allows that: the client continues with full fetches.
 func (s *sessionShard) create(f *fetching) *fetchSession {
 	now := s.clock()
 	privileged := f.request.ReplicaID >= 0
@@ -382,8 +381,9 @@ func (s *sessionShard) newID() int32 {
 	}
 }
 
-// evict makes room: of the sessions unused for long the oldest goes; else a smaller one, if it is not a follower's
-// or the new one is a follower's.
+// evict removes the stale session that has been unused longest. If none is stale, it removes the smallest session that
+// the new one outranks. A follower outranks a consumer; among equals, the victim must be smaller and older than
+// sessionEvictable.
 func (s *sessionShard) evict(now time.Time, privileged bool, size int) bool {
 	var stale, smaller *fetchSession
 	for _, one := range s.byID {

@@ -42,10 +42,10 @@ var groupCodes = []errorCode{
 var groupOperations = []auth.Operation{auth.Read, auth.Delete, auth.Describe, auth.DescribeConfigs,
 	auth.AlterConfigs}
 
-// clientHost is the address of a client as Kafka stores and shows it: as Java writes one without a host name.
+// clientHost returns the client's address as Kafka stores it, in Java's format for an address without a host name.
 func (c *call) clientHost() string { return "/" + javaAddress(c.request.Conn.Remote.Addr()) }
 
-// javaAddress is an address as Java's getHostAddress writes it: IPv6 without compression.
+// javaAddress formats an address like Java's getHostAddress, which does not compress IPv6.
 func javaAddress(a netip.Addr) string {
 	a = a.Unmap()
 	if !a.Is6() {
@@ -70,8 +70,8 @@ func orEmpty(s *string) string {
 	return *s
 }
 
-// gather returns where n answers are put, each once, in any order and from any goroutine. When all are there done gets
-// them, in the order of the questions; at once when there are none.
+// gather collects n answers and passes them to done, ordered by index. Call put once per index, in any order and from
+// any goroutine. If n is 0, done is called at once.
 func gather[T any](n int, done func([]T)) (put func(i int, answer T)) {
 	if n == 0 {
 		done(nil)

@@ -2,9 +2,8 @@ package api
 
 import "tidemark/internal/checkpoint"
 
-// What a request names twice. Where Kafka's handler keeps partitions in a map, each is answered once, with what was
-// said of it last, and a topic once with all its partitions. Where it answers from the request, all is answered as it
-// was asked.
+// Duplicates in a request. If Kafka's handler keeps partitions in a map, each topic and partition is answered once, and
+// the last entry for a partition wins. If the handler iterates over the request, the response repeats the duplicates.
 
 // topicOnce is a topic with its partitions, none of them twice.
 type topicOnce[V any] struct {
@@ -12,20 +11,20 @@ type topicOnce[V any] struct {
 	partitions []partitionOnce[V]
 }
 
-// partitionOnce is a partition with what was said of it.
+// partitionOnce is a partition with its last value.
 type partitionOnce[V any] struct {
 	id   int32
 	said V
 }
 
-// once gathers partitions by topic, in the order in which they come first.
+// once gathers partitions by topic, in order of first appearance.
 type once[V any] struct {
 	topics []topicOnce[V]
 	places map[checkpoint.TopicPartition][2]int
 	byName map[string]int
 }
 
-// put takes what is said of a partition, in place of what was said before.
+// put sets the value of a partition, replacing any earlier one.
 func (o *once[V]) put(topic string, partition int32, said V) {
 	if o.places == nil {
 		o.places, o.byName = map[checkpoint.TopicPartition][2]int{}, map[string]int{}

@@ -6,8 +6,8 @@ import (
 )
 
 // downConvert turns the batches read into the message sets that Fetch v0 and v1 (magic 0) and v2 and v3 (magic 1)
-// carry. Messages can be larger than what they come from: the set ends with the batch that reaches the size that was
-// read. Kafka dropped this in 4.0; it is the slow path.
+// carry. Messages can be larger than their batches, so the set ends with the batch that reaches the size that was read.
+// Kafka dropped this in 4.0; it is the slow path.
 //
 // Kafka: LazyDownConversionRecords 3.9, which cuts the last message, and fills a smaller set up with a cut one.
 func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.Memory) ([]byte, error) {
@@ -24,7 +24,7 @@ func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.M
 	for len(batches) > 0 {
 		_, batch, rest, err := record.NextEntry(batches)
 		if err != nil {
-			break // cut at its end
+			break // the last batch is incomplete
 		}
 		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: m}); err != nil {
 			return nil, err

@@ -10,7 +10,7 @@ var (
 		auth.DescribeConfigs, auth.AlterConfigs, auth.IdempotentWrite}
 )
 
-// operations is the bit field of what the caller may do: bit n for the operation of that number.
+// operations returns the caller's authorized operations. Bit n stands for operation n.
 func (a *API) operations(c *call, exist []auth.Operation, r auth.Resource) int32 {
 	var bits int32
 	for _, op := range exist {

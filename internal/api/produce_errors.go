@@ -10,7 +10,7 @@ import (
 	"tidemark/record"
 )
 
-// describeRefusal adds to an answer what Kafka says of a refused batch: for most errors nothing but the code.
+// describeRefusal adds the details that Kafka sends for a refused batch. Most errors have only a code.
 func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
 	switch answer.ErrorCode { // Kafka: ReplicaManager.appendToLocalLog omits the log start offset for these
 	case kerr.CorruptMessage.Code, kerr.MessageTooLarge.Code, kerr.RecordListTooLarge.Code,
@@ -32,8 +32,8 @@ func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
 	}
 }
 
-// singleBatch is the one magic-2 batch that a produce request holds for a partition. The message sets of version
-// 0 to 2 are converted to one; nil: there is no whole message in it, which is no error.
+// singleBatch returns the one magic-2 batch that a produce request holds for a partition. The message sets of version 0
+// to 2 are converted to a batch. If a set holds no whole message, it returns nil and no error.
 func singleBatch(records []byte, version int16, m record.Memory) ([]byte, error) {
 	if version >= firstBatchVersion {
 		return commitlog.SingleBatch(records, version)
@@ -83,7 +83,7 @@ func checkMessageSet(set []byte) (n int, err error) {
 	return n, nil
 }
 
-// refusedMessageSet is the refusal of a message set that cannot be converted.
+// refusedMessageSet returns the error for a message set that cannot be converted.
 func refusedMessageSet(err error) error {
 	reason := commitlog.ErrInvalidRecord
 	var corrupt *record.CorruptError

@@ -27,13 +27,13 @@ type partitionAt struct{ topic, partition int }
 type admission struct {
 	verification *replica.Verification
 	err          error
-	text         string // goes with the error; "": none
+	text         string // the error message, if any
 }
 
 // admissions are the partitions of a request whose producer begins a transaction in them.
 type admissions map[partitionAt]admission
 
-// transactionalBatch is the header of a transactional batch in a produce request.
+// transactionalBatch returns the header of a transactional batch in a produce request.
 func transactionalBatch(p *protocol.ProducePartition) (record.Batch, bool) {
 	if len(p.Records) < record.HeaderSize {
 		return nil, false
@@ -43,7 +43,7 @@ func transactionalBatch(p *protocol.ProducePartition) (record.Batch, bool) {
 }
 
 // admitTransaction asks the transaction coordinator about the partitions in which a transaction begins, and waits for
-// it: the requests of a connection go on in order. The error refuses the whole request.
+// the answer, so that the requests of a connection stay in order. The error refuses the whole request.
 //
 // Kafka: KafkaApis.handleProduceRequest, ReplicaManager.handleProduceAppend.
 func (a *API) admitTransaction(c *call, request *protocol.ProduceRequest) (admissions, error) {
@@ -90,7 +90,7 @@ func (a *API) askAdmission(c *call, request *protocol.ProduceRequest, batches ma
 		topic := request.Topics[at.topic]
 		p, err := a.partitionOf(topic.Name, topic.ID, topic.Partitions[at.partition].Index)
 		if err != nil {
-			continue // refused for that later
+			continue // the error is reported later
 		}
 		v, err := p.BeginVerification(question.Producer.ID, question.Producer.Epoch, b.BaseSequence(), question.Adding)
 		switch {
@@ -113,7 +113,7 @@ func (a *API) askAdmission(c *call, request *protocol.ProduceRequest, batches ma
 	return all
 }
 
-// waitAdmission is the coordinator's answer; the end of the connection ends the wait.
+// waitAdmission waits until the coordinator answers or the connection closes.
 func (a *API) waitAdmission(ctx context.Context, question coordinator.Admission) []error {
 	answer := make(chan []error, 1)
 	a.Transactions.Admit(question, func(each []error) { answer <- each })
@@ -129,8 +129,8 @@ func (a *API) waitAdmission(ctx context.Context, question coordinator.Admission)
 	}
 }
 
-// refusedAdmission says a coordinator's refusal in the terms of the client's version. Errors that pass become
-// NOT_ENOUGH_REPLICAS, with which every client tries again without looking for another leader.
+// refusedAdmission converts a coordinator's error to one that the client's version knows. Transient errors become
+// NOT_ENOUGH_REPLICAS, which every client retries without looking for another leader.
 func (a *API) refusedAdmission(c *call, err error) admission {
 	const unable = "Unable to verify the partition has been added to the transaction. Underlying error: "
 	switch {

@@ -2,7 +2,7 @@ package api
 
 import "tidemark/internal/protocol"
 
-// handlers lists what is built, by key. The versions are the widest; the profile narrows them.
+// handlers lists the implemented APIs, by key. The versions are the widest; the profile narrows them.
 func handlers() []handler {
 	return []handler{
 		{protocol.Range{Key: 0, Min: 0, Max: 13}, (*API).produce},

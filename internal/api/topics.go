@@ -32,7 +32,6 @@ func (a *API) partitionOf(name string, id metadata.UUID, partition int32) (*repl
 	return a.partitionByName(name, partition)
 }
 
-// partitionByName is partitionOf by name.
 func (a *API) partitionByName(name string, partition int32) (*replica.Partition, error) {
 	p, err := a.Replicas.Partition(name, partition)
 	if err == nil {
@@ -60,7 +59,7 @@ func (a *API) partitionByID(id metadata.UUID, partition int32) (*replica.Partiti
 	return nil, replica.ErrUnknownPartition
 }
 
-// currentLeader is who leads a partition, as the metadata says.
+// currentLeader returns a partition's leader according to the metadata.
 func (a *API) currentLeader(name string, id metadata.UUID, partition int32) *protocol.LeaderAndEpoch {
 	image := a.Metadata.Image()
 	topic := image.Topic(name)
@@ -74,7 +73,7 @@ func (a *API) currentLeader(name string, id metadata.UUID, partition int32) *pro
 	return &protocol.LeaderAndEpoch{LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch}
 }
 
-// addEndpoint adds where a broker can be reached, once, if it can.
+// addEndpoint adds a broker's address to list, unless it is already there or the broker is unreachable.
 func (a *API) addEndpoint(c *call, list []protocol.NodeEndpoint, broker int32) []protocol.NodeEndpoint {
 	known := slices.ContainsFunc(list, func(e protocol.NodeEndpoint) bool { return e.NodeID == broker })
 	b := a.Metadata.Image().Broker(broker)

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/txn"
 )
 
-// later makes a handler of a function that answers when it can, from any goroutine.
+// later is like message, but the function may answer later and from any goroutine.
 func later[Q kmsg.Request](key, minVersion, maxVersion int16,
 	answer func(a *API, c *call, request Q, done func(kmsg.Response))) handler {
 	serve := func(a *API, c *call) {
@@ -25,8 +25,8 @@ func later[Q kmsg.Request](key, minVersion, maxVersion int16,
 	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
 }
 
-// fencedSince is the error of a transactional request: before the version that brought PRODUCER_FENCED, clients know
-// INVALID_PRODUCER_EPOCH.
+// fencedSince returns the error code for a transactional request. Clients older than version do not know
+// PRODUCER_FENCED and get INVALID_PRODUCER_EPOCH.
 func (a *API) fencedSince(c *call, version int16, err error) int16 {
 	if errors.Is(err, txn.ErrFenced) && c.version() < version {
 		err = kerr.InvalidProducerEpoch
@@ -46,7 +46,7 @@ func topicPartitions[T any](topics []T, each func(T) (string, []int32)) []checkp
 	return all
 }
 
-// groupByTopic groups partitions by topic, in the order in which topics come first.
+// groupByTopic groups partitions by topic, in order of first appearance.
 func groupByTopic(all []checkpoint.TopicPartition) (names []string, byName map[string][]int) {
 	byName = map[string][]int{}
 	for i, tp := range all {
