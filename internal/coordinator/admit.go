@@ -17,8 +17,8 @@ type Admission struct {
 	Adding bool
 }
 
-// Admit is asked by the leader of partitions before the first records of a transaction are appended. While the
-// transaction before is being completed, it waits for a moment: the next one begins that early.
+// Admit is called by a partition leader before the first records of a transaction are appended. If the previous
+// transaction is still completing, Admit waits briefly, because a producer may begin the next one that early.
 //
 // The errors are those of Add or of Verify, one for each partition.
 //

@@ -18,11 +18,11 @@ var (
 	ErrNotAvailable = errors.New("coordinator is not available")
 	// ErrNotCoordinator: this broker does not lead the partition. NOT_COORDINATOR (16).
 	ErrNotCoordinator = errors.New("not the coordinator")
-	// ErrCannotWrite: the log refuses the records for good, as too large. UNKNOWN_SERVER_ERROR (-1).
+	// ErrCannotWrite: the log refuses the records permanently, because they are too large. UNKNOWN_SERVER_ERROR (-1).
 	ErrCannotWrite = errors.New("records of the coordinator cannot be written")
 )
 
-// appendError says in a coordinator's terms why an append was refused.
+// appendError converts the error of an append to a coordinator error.
 //
 // Kafka: TransactionStateManager.appendTransactionToLog, CoordinatorOperationExceptionHelper.
 func appendError(err error) error {

@@ -2,7 +2,7 @@ package coordinator
 
 import "sync"
 
-// gathering calls done when all of a number of results are in.
+// gathering calls done when all expected results have arrived.
 type gathering struct {
 	mu   sync.Mutex
 	errs []error

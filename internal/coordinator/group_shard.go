@@ -63,7 +63,7 @@ func (s *groupShard) Timeout(key string) {
 
 func (s *groupShard) expireLater() { s.env.SetTimer(expiryTimer, s.env.Now().Add(s.g.o.ExpireEvery)) }
 
-// write is the runtime's form of what the machine wants written.
+// write converts the machine's write for the runtime.
 func (s *groupShard) write(w *group.Write) *Write {
 	if w == nil {
 		return nil
@@ -75,7 +75,7 @@ func (s *groupShard) write(w *group.Write) *Write {
 	return &Write{Records: records, Apply: w.Apply}
 }
 
-// writeAll queues writes of the machine's own.
+// writeAll queues writes that the machine initiated.
 func (s *groupShard) writeAll(all []*group.Write) {
 	for _, w := range all {
 		s.env.Do("", func() *Write { return s.write(w) }, func(err error) {

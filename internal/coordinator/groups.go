@@ -14,20 +14,19 @@ import (
 	"tidemark/record"
 )
 
-// GroupsOptions are what the group coordinator needs. All but Go, Logger, LoadBytes and Loaded are required.
+// GroupsOptions configures the group coordinator. All but Go, Logger, LoadBytes and Loaded are required.
 type GroupsOptions struct {
 	// Machine configures the state machines. NewGroups sets its Image and TopicsCreatedAt.
 	Machine group.Options
-	// Image is the newest metadata.
+	// Image returns the newest metadata.
 	Image func() *metadata.Image
 	Clock func() time.Time
 	Timer replica.Timer
-	// ExpireEvery is the time between two looks for offsets and groups to forget
-	// (offsets.retention.check.interval.ms).
+	// ExpireEvery is the interval of the check for expired offsets and groups (offsets.retention.check.interval.ms).
 	ExpireEvery  time.Duration
 	WriteTimeout time.Duration // for the replication of a record (offsets.commit.timeout.ms)
 	LoadBytes    int           // read at once (offsets.load.buffer.size)
-	Codec        record.Codec  // of what is written, markers aside (offsets.topic.compression.codec)
+	Codec        record.Codec  // for all batches but markers (offsets.topic.compression.codec)
 	Go           func(task func())
 	Logger       *slog.Logger
 	Loaded       func(partition int32, records int, took time.Duration)
@@ -42,7 +41,7 @@ type Groups struct {
 	topicsCreated atomic.Int64 // offset of the metadata
 }
 
-// NewGroups makes a coordinator without partitions; Leadership brings them.
+// NewGroups makes a coordinator without partitions; Leadership adds them.
 func NewGroups(o GroupsOptions) *Groups {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -57,7 +56,7 @@ func NewGroups(o GroupsOptions) *Groups {
 	return g
 }
 
-// Leadership takes note of who leads a partition of any topic; see replica.Options.Leadership.
+// Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
 func (g *Groups) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
 	switch {
 	case p.Topic != OffsetsTopic:
@@ -68,10 +67,10 @@ func (g *Groups) Leadership(p *replica.Partition, leaderEpoch int32, leads bool)
 	}
 }
 
-// Close gives up all partitions; what waits is answered with ErrNotCoordinator.
+// Close gives up all partitions. Waiting requests fail with ErrNotCoordinator.
 func (g *Groups) Close() { g.runtime.Close() }
 
-// Partition is the partition of __consumer_offsets that a group belongs to; not ok when the topic does not exist.
+// Partition returns a group's partition of __consumer_offsets. ok is false if the topic does not exist.
 func (g *Groups) Partition(id string) (partition int32, ok bool) {
 	topic := g.o.Image().Topic(OffsetsTopic)
 	if topic == nil || topic.NumPartitions() == 0 {
@@ -108,7 +107,7 @@ func (g *Groups) commandOn(partition int32, key string, run func(m *group.Machin
 	})
 }
 
-// Join takes a member into a group; see group.Machine.Join. Other errors: those of group.JoinRequest.Check.
+// Join adds a member to a group; see group.Machine.Join. Other errors: those of group.JoinRequest.Check.
 func (g *Groups) Join(r *group.JoinRequest, done func(group.JoinResponse)) {
 	refuse := func(err error) {
 		done(group.JoinResponse{Err: err, MemberID: r.MemberID, Generation: group.NoGeneration})
@@ -145,7 +144,7 @@ func (g *Groups) Sync(r *group.SyncRequest, done func(group.SyncResponse)) {
 	})
 }
 
-// Heartbeat is a member's sign of life; see group.Machine.Heartbeat. While the partition is loaded all is well.
+// Heartbeat keeps a member's session alive; see group.Machine.Heartbeat. It succeeds while the partition is loading.
 // Other errors: group.ErrInvalidGroupID.
 func (g *Groups) Heartbeat(id, memberID string, instanceID *string, generation int32, done func(error)) {
 	if id == "" {
@@ -188,7 +187,7 @@ func (g *Groups) Commit(r *group.CommitRequest, done func(each []error, err erro
 	}, func(err error) { done(each, first(err, refused)) })
 }
 
-// Transaction is the transaction of which a commit of offsets is a part.
+// Transaction identifies the transaction that an offset commit belongs to.
 type Transaction struct {
 	ProducerID    int64
 	ProducerEpoch int16
@@ -225,7 +224,7 @@ func (g *Groups) CommitTransactional(r *group.CommitRequest, t Transaction, done
 	})
 }
 
-// EndTransaction writes the marker of a transaction to a partition of __consumer_offsets and takes note of it; see
+// EndTransaction writes the marker of a transaction to a partition of __consumer_offsets and applies it; see
 // LocalMarkers.Offsets. Errors: also those of replica.Partition.Append.
 func (g *Groups) EndTransaction(partition int32, m Marker, done func(error)) {
 	if m.Producer.ID == txn.NoProducerID || m.Producer.Epoch == txn.NoProducerEpoch {
@@ -251,7 +250,7 @@ func (g *Groups) Fetch(r *group.FetchRequest, done func([]group.FetchedTopic, er
 	}, func(err error) { done(fetched, first(err, refused)) })
 }
 
-// ConsumerHeartbeat takes a member of a consumer group a step on; see group.Machine.ConsumerHeartbeat. Other errors:
+// ConsumerHeartbeat handles a heartbeat of the consumer protocol; see group.Machine.ConsumerHeartbeat. Other errors:
 // those of group.ConsumerHeartbeat.Check.
 func (g *Groups) ConsumerHeartbeat(r *group.ConsumerHeartbeat, done func(group.ConsumerAnswer, error)) {
 	if err := r.Check(g.o.Machine.Config().ConsumerAssignors); err != nil {
@@ -339,7 +338,7 @@ func (g *Groups) List(f group.Filter, done func([]group.Listed, error)) {
 	}
 }
 
-// TopicsCreated takes note that the metadata at an offset brought topics, which patterns may match.
+// TopicsCreated records the metadata offset at which topics were created, because patterns may match them.
 func (g *Groups) TopicsCreated(offset int64) { g.topicsCreated.Store(offset) }
 
 // TopicsDeleted removes the offsets of topics that are gone.

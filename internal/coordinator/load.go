@@ -9,8 +9,8 @@ import (
 
 // load reads the log into the shard and begins to take commands.
 //
-// A log that cannot be read leaves the partition loading for good: its commands answer ErrLoading until another
-// election. Records that the shard does not understand are skipped.
+// A partition whose log cannot be read answers ErrLoading until the next election. Records that the shard does not
+// understand are skipped.
 func (p *partition[S]) load() {
 	start := p.now()
 	records, err := p.replayLog()
@@ -74,7 +74,7 @@ type loader[S Shard] struct {
 	records int
 }
 
-// batches replays whole batches; a cut one at the end is left.
+// batches replays whole batches and ignores an incomplete one at the end.
 func (l *loader[S]) batches(b []byte) error {
 	for len(b) > 0 {
 		h, entry, rest, err := record.NextEntry(b)

@@ -7,29 +7,29 @@ import (
 	"tidemark/internal/replica"
 )
 
-// Log is the log of one partition, as a coordinator needs it. [PartitionLog] makes one of a replica.
+// Log is the log of one partition, as a coordinator needs it. [PartitionLog] adapts a replica.
 type Log interface {
-	// Bounds are the offsets of the first record and after the last.
+	// Bounds returns the first offset and the offset after the last record.
 	Bounds() (start, end int64, err error)
-	// Read appends the bytes of batches from an offset on, at least one whole batch; the last may be cut.
+	// Read appends batches to dst, starting at offset. The first batch is whole; the last may be incomplete.
 	Read(dst []byte, offset int64, maxBytes int) ([]byte, error)
 	// Append appends one batch, which is rewritten in place, and returns the offsets of its first and last record.
 	Append(batch []byte, o AppendOptions) (base, last int64, err error)
 	HighWatermark() int64
-	// Watch has moved called at each movement of the high watermark, until stop; moved must not block.
+	// Watch calls moved whenever the high watermark moves, until stop is called. moved must not block.
 	Watch(moved func()) (stop func())
 }
 
 // AppendOptions describe an append of a coordinator.
 type AppendOptions struct {
-	// Verification is that of a transactional batch of a client; nil for others.
+	// Verification is set only for a client's transactional batch.
 	Verification *replica.Verification
 	// TransactionVersion is the version of the transaction that a marker ends.
 	TransactionVersion int16
 }
 
-// PartitionLog is the log of a partition that this broker leads in a leader epoch. Appends fail when it leads no
-// longer, or in a later epoch.
+// PartitionLog returns the log of a partition that this broker leads in a leader epoch. Appends fail once the broker
+// loses leadership or the epoch changes.
 func PartitionLog(p *replica.Partition, leaderEpoch int32) Log {
 	return partitionLog{p, leaderEpoch}
 }

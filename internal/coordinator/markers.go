@@ -23,14 +23,14 @@ type Marker struct {
 	Producer         txn.Producer
 	Commit           bool
 	CoordinatorEpoch int32
-	// Version is that of the transaction: from 2 on the epoch must be above the producer's last in the partition.
+	// Version is the transaction version. From 2 on, the epoch must exceed the producer's last epoch in the partition.
 	Version int16
 }
 
 // Markers writes markers to partitions.
 type Markers interface {
-	// Write writes one marker to each partition and calls done once, with one error for each, nil where it is on
-	// all in-sync replicas. It does not block; done may be called before it returns.
+	// Write writes one marker to each partition and calls done once, with one error per partition. A nil error means
+	// that the marker is on all in-sync replicas. It does not block; done may be called before it returns.
 	Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error))
 }
 
@@ -41,8 +41,8 @@ var ErrTimedOut = errors.New("not replicated in time")
 type LocalMarkers struct {
 	Replicas *replica.Manager
 	Clock    func() time.Time
-	// Offsets ends transactions in a partition of __consumer_offsets, where the group coordinator must take note of
-	// it; nil: they are written like any other.
+	// Offsets ends transactions in a partition of __consumer_offsets, where the group coordinator must see the marker.
+	// If Offsets is nil, such partitions are written like any other.
 	Offsets func(partition int32, m Marker, done func(error))
 	Timeout time.Duration // for the replication
 }

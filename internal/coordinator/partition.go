@@ -31,7 +31,7 @@ type partition[S Shard] struct {
 	spare   []func() // the queue's other array
 	running bool     // a goroutine works on the queue
 
-	// What follows belongs to the loop.
+	// Only the loop uses the following fields.
 	open      openWrites
 	builder   record.Builder // of the batches appended
 	timers    timers
@@ -40,7 +40,7 @@ type partition[S Shard] struct {
 	disarm    func() // stops the timer that is armed; nil: none
 	armedAt   time.Time
 
-	// firstWaiting is the last offset of the first of waiting, for the watcher; MaxInt64: none.
+	// firstWaiting mirrors waiting[0].last for the watcher. It is MaxInt64 if no write is waiting.
 	firstWaiting atomic.Int64
 }
 
@@ -85,7 +85,8 @@ func (p *partition[S]) enqueue(task func()) {
 	}
 }
 
-// drain runs tasks until there are none. What the tasks that were there at once want written is appended at their end.
+// drain runs tasks until the queue is empty. The writes of tasks that were queued together are appended after the last
+// of them.
 func (p *partition[S]) drain() {
 	for {
 		p.mu.Lock()
@@ -156,7 +157,7 @@ func answer(done func(error), err error) {
 
 func (p *partition[S]) now() time.Time { return p.o.Clock() }
 
-// do queues a command of the shard's own.
+// do queues a command that the shard initiated.
 func (p *partition[S]) do(key string, run func() *Write, done func(error)) {
 	if err := p.submit(func() { p.execute(key, run, done) }); err != nil {
 		answer(done, err)

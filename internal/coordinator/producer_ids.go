@@ -39,7 +39,7 @@ func (p *ProducerIDs) New() (int64, error) {
 	return id, nil
 }
 
-// brokerEpoch is the epoch of this broker's registration; -1 before it is registered.
+// brokerEpoch returns the epoch of this broker's registration, or -1 before it is registered.
 func (p *ProducerIDs) brokerEpoch() int64 {
 	if b := p.Image().Broker(p.NodeID); b != nil {
 		return b.Epoch

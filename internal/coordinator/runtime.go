@@ -10,19 +10,19 @@ import (
 	"tidemark/record"
 )
 
-// Options say how a [Runtime] works. NewShard, Clock and Timer are required.
+// Options configures a [Runtime]. NewShard, Clock and Timer are required.
 type Options[S Shard] struct {
 	Topic    string // of the partitions, for messages
 	NewShard func(e *Env) S
 	Clock    func() time.Time
 	Timer    replica.Timer
-	// Go runs a task soon, on another goroutine; nil: on one of the runtime's own.
+	// Go runs a task soon, on another goroutine. If it is nil, the runtime uses its own workers.
 	Go func(task func())
 	// WriteTimeout is how long a command waits for its write to be replicated; 0: 5 s.
 	WriteTimeout time.Duration
 	// LoadBytes is how much of a log is read at once; 0: 5 MiB.
 	LoadBytes int
-	Codec     record.Codec // of the batches written, markers aside
+	Codec     record.Codec // for all batches but markers
 	Logger    *slog.Logger // nil: silent
 	// Loaded, if set, is called after each completed load.
 	Loaded func(partition int32, records int, took time.Duration)
@@ -42,7 +42,7 @@ type Runtime[S Shard] struct {
 	partitions map[int32]*partition[S]
 }
 
-// NewRuntime makes a runtime without partitions; Elect brings them.
+// NewRuntime makes a runtime without partitions; Elect adds them.
 func NewRuntime[S Shard](o Options[S]) *Runtime[S] {
 	w := newWorkers()
 	if o.Go == nil {
@@ -60,8 +60,8 @@ func NewRuntime[S Shard](o Options[S]) *Runtime[S] {
 	return &Runtime[S]{o: o, workers: w, partitions: map[int32]*partition[S]{}}
 }
 
-// Elect begins to load a partition that this broker leads from now on, in the background. What there was of an
-// earlier epoch is unloaded; an epoch that is not later is ignored.
+// Elect begins to load a partition that this broker leads from now on, in the background. It unloads the state of an
+// earlier epoch. If leaderEpoch is not newer, it does nothing.
 func (r *Runtime[S]) Elect(id int32, leaderEpoch int32, log Log) {
 	r.mu.Lock()
 	old := r.partitions[id]
@@ -124,7 +124,7 @@ func (r *Runtime[S]) Do(id int32, c Command[S]) {
 	}
 }
 
-// PartitionFor is the partition of a group or transactional id among n.
+// PartitionFor maps a group or transactional id to one of n partitions.
 //
 // Kafka: Utils.abs(key.hashCode) % n, where abs of the smallest number is 0.
 func PartitionFor(key string, n int32) int32 {

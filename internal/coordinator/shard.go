@@ -7,22 +7,22 @@ import (
 	"tidemark/record"
 )
 
-// Shard is the state machine of one partition. Its methods are called by the partition's loop, one at a time; before
-// Loaded by the goroutine that loads it.
+// Shard is the state machine of one partition. Its methods are called by the partition's loop, one at a time. Before
+// Loaded, they are called by the goroutine that loads it.
 type Shard interface {
-	// Replay takes in one record of the log, in order. An error is logged and the record skipped.
+	// Replay applies one record of the log, in order. An error is logged and the record skipped.
 	Replay(r Replayed) error
-	// ReplayMarker takes in the end of a transaction of a producer.
+	// ReplayMarker applies the end of a transaction of a producer.
 	ReplayMarker(producerID int64, producerEpoch int16, commit bool)
 	// Loaded ends the loading; commands come after it.
 	Loaded()
 	// Timeout is called when a timer of [Env.SetTimer] goes off.
 	Timeout(key string)
-	// Unloaded ends the shard's life; timers and commands of its own are dropped from here on.
+	// Unloaded is the last call. The shard's timers and commands are dropped from then on.
 	Unloaded()
 }
 
-// Replayed is a record on its way into a shard. Key and Value are only valid during the call.
+// Replayed is a record that is passed to a shard. Key and Value are only valid during the call.
 type Replayed struct {
 	Offset        int64
 	Timestamp     int64 // ms
@@ -39,7 +39,7 @@ type Record struct {
 // Write holds the records that a command appends as one batch.
 type Write struct {
 	Records []Record
-	// ProducerID, when Transactional, is the producer in whose transaction the records are.
+	// If Transactional is set, the records belong to the transaction of ProducerID.
 	Transactional bool
 	ProducerID    int64
 	ProducerEpoch int16
@@ -48,22 +48,23 @@ type Write struct {
 	Marker             *record.EndTxn
 	TransactionVersion int16
 
-	// Apply takes what was appended into the shard; nil: the records or the marker are replayed.
+	// Apply updates the shard after the append. If it is nil, the records or the marker are replayed.
 	Apply func(base int64)
-	// Committed is called when the batch is on all in-sync replicas, which may be long after the command was
-	// answered; never when the partition is unloaded before. May be nil.
+	// Committed is called when the batch is on all in-sync replicas, which may be long after the command was answered.
+	// It is not called if the partition is unloaded first. It may be nil.
 	Committed func()
 }
 
-// Command is something to be done by a shard.
+// Command is an operation on a shard.
 type Command[S Shard] struct {
-	// Key names the part of the shard that the command looks at and changes, as a group or a transactional id; "": all
-	// of it. What commands of different keys want written may be appended as one batch, after all of them have run.
+	// Key names the part of the shard that the command reads and changes, such as a group or a transactional id. An
+	// empty key means the whole shard. Writes with different keys may be appended as one batch, after all their
+	// commands have run.
 	Key string
-	// Run decides; nil: there is nothing to write.
+	// Run executes the command and returns its write, or nil if there is nothing to write.
 	Run func(s S) *Write
-	// Done is called once: with nil when the write is on all in-sync replicas or there was none; else with one of
-	// the package's errors, or that of the log. May be nil.
+	// Done, if set, is called once. It gets nil when the write is on all in-sync replicas or if there was no write.
+	// Otherwise it gets an error of this package or of the log.
 	Done func(err error)
 }
 
@@ -83,24 +84,23 @@ type host interface {
 	execute(key string, run func() *Write, done func(error))
 }
 
-// Partition is the partition's number.
+// Partition returns the partition's number.
 func (e *Env) Partition() int32 { return e.partition }
 
-// LeaderEpoch is the leader epoch of the election; it is the coordinator epoch in markers.
+// LeaderEpoch returns the leader epoch of the election; it is the coordinator epoch in markers.
 func (e *Env) LeaderEpoch() int32 { return e.epoch }
 
-// Now is the time.
+// Now returns the current time.
 func (e *Env) Now() time.Time { return e.host.now() }
 
-// SetTimer has the shard's Timeout called with key at a time, once; a timer of that key that has not gone off is
-// replaced.
+// SetTimer schedules one call of the shard's Timeout with key. It replaces a pending timer with the same key.
 func (e *Env) SetTimer(key string, at time.Time) { e.host.setTimer(key, at) }
 
-// StopTimer forgets the timer of a key.
+// StopTimer cancels the timer of a key.
 func (e *Env) StopTimer(key string) { e.host.stopTimer(key) }
 
-// Do queues a command of the shard's own; see [Command]. It may be called from any goroutine.
+// Do queues a command that the shard initiated; see [Command]. It may be called from any goroutine.
 func (e *Env) Do(key string, run func() *Write, done func(error)) { e.host.do(key, run, done) }
 
-// Run runs a command of the shard's own at once. It is for Timeout alone.
+// Run runs a command at once. Only Timeout may call it.
 func (e *Env) Run(run func() *Write, done func(error)) { e.host.execute("", run, done) }

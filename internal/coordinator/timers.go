@@ -37,7 +37,7 @@ func (t *timers) remove(key string) {
 	}
 }
 
-// due takes the first timer that is not after now.
+// due removes and returns the earliest timer, if it is due.
 func (t *timers) due(now time.Time) (key string, ok bool) {
 	if len(t.queue) == 0 || t.queue[0].at.After(now) {
 		return "", false
@@ -47,7 +47,7 @@ func (t *timers) due(now time.Time) (key string, ok bool) {
 	return first.key, true
 }
 
-// next is the earliest time.
+// next returns the earliest time.
 func (t *timers) next() (at time.Time, ok bool) {
 	if len(t.queue) == 0 {
 		return time.Time{}, false
@@ -89,7 +89,7 @@ func (p *partition[S]) setTimer(key string, at time.Time) {
 
 func (p *partition[S]) stopTimer(key string) { p.timers.remove(key) }
 
-// arm has the clock wake the loop at the earliest timer. It is called when the tasks that were queued are done.
+// arm sets the clock to wake the loop at the earliest timer. It is called when the tasks that were queued are done.
 func (p *partition[S]) arm() {
 	at, ok := p.timers.next()
 	if ok && p.disarm != nil && p.armedAt.Equal(at) {
@@ -114,7 +114,7 @@ func (p *partition[S]) ring() {
 	}
 }
 
-// tick lets the timers that are due go off.
+// tick fires the timers that are due.
 func (p *partition[S]) tick() {
 	p.flush() // a timer may look at anything
 	p.disarm = nil

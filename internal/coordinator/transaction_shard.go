@@ -17,7 +17,7 @@ type transactionShard struct {
 	machine *txn.Machine
 }
 
-// The keys of timers: one for the shard, the others are followed by a transactional id.
+// Timer keys. All but expiryTimer are prefixes for a transactional id.
 const (
 	expiryTimer   = "expire"
 	deadlineTimer = "deadline " // of an open transaction
@@ -41,7 +41,7 @@ func (s *transactionShard) Replay(r Replayed) error {
 	return err
 }
 
-// ReplayMarker: there are no transactions in __transaction_state.
+// ReplayMarker: does nothing, because __transaction_state holds no transactional batches.
 func (s *transactionShard) ReplayMarker(int64, int16, bool) {}
 
 func (s *transactionShard) Loaded() {
@@ -72,7 +72,7 @@ func (s *transactionShard) Timeout(key string) {
 	}
 }
 
-// write is the runtime's form of what the machine wants written.
+// write converts the machine's write for the runtime.
 func (s *transactionShard) write(w *txn.Write) *Write {
 	if w == nil {
 		return nil
@@ -93,9 +93,9 @@ func (s *transactionShard) committed(w *txn.Write) {
 	}
 }
 
-// watchDeadline minds the time of an open transaction.
+// watchDeadline sets the timer that aborts an open transaction.
 //
-// Kafka looks every transaction.abort.timed.out.transaction.cleanup.interval.ms, so it may abort up to 10 s later.
+// Kafka checks every transaction.abort.timed.out.transaction.cleanup.interval.ms, so it may abort up to 10 s later.
 func (s *transactionShard) watchDeadline(id string) {
 	ms, open := s.machine.Deadline(id)
 	if !open {
@@ -157,16 +157,15 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 	})
 }
 
-// exists reports whether a partition is still there.
 func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
 	topic := s.t.o.Image().Topic(tp.Topic)
 	return topic != nil && topic.Partition(tp.Partition) != nil
 }
 
-// marked takes note of the markers that were written; when all are, it closes the transaction.
+// marked records the written markers and, after the last one, completes the transaction.
 //
-// A partition that knows a later epoch of the producer has had this transaction ended already. Kafka gives such a
-// transaction up and leaves its id blocked until the next load.
+// If a partition has a later producer epoch, the transaction has already ended there. Kafka gives such a transaction up
+// and leaves its id blocked until the next load.
 func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPartition, errs []error) *Write {
 	var fenced *producerstate.TransactionCoordinatorFencedError
 	var later *producerstate.InvalidProducerEpochError
@@ -197,7 +196,7 @@ func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPa
 	return s.write(s.machine.Complete(m.ID))
 }
 
-// complete closes a transaction of which every partition has its marker.
+// complete closes a transaction once every partition has its marker.
 func (s *transactionShard) complete(id string) {
 	s.env.Do(id, func() *Write { return s.write(s.machine.Complete(id)) }, func(err error) { s.retryUnless(id, err) })
 }

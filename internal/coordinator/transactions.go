@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/txn"
 )
 
-// TransactionsOptions are what the transaction coordinator needs. All but Go, Logger and Loaded are required.
+// TransactionsOptions configures the transaction coordinator. All but Go, Logger and Loaded are required.
 type TransactionsOptions struct {
 	Machine txn.Options
 	// Image returns the newest metadata. The coordinator needs it for the partition count of __transaction_state, and
@@ -22,14 +22,14 @@ type TransactionsOptions struct {
 	Markers Markers
 	Clock   func() time.Time
 	Timer   replica.Timer
-	// ExpireEvery is the time between two looks for ids to forget
+	// ExpireEvery is the interval of the check for expired ids
 	// (transaction.remove.expired.transaction.cleanup.interval.ms).
 	ExpireEvery time.Duration
-	// RetryAfter is the time after which what could not be written is tried again.
+	// RetryAfter is the delay before a failed write is retried.
 	RetryAfter   time.Duration
 	WriteTimeout time.Duration // for the replication of a record
-	// AdmitRetryAfter and AdmitRetryMax are how often and how long a produce request waits for the transaction
-	// before its own (add.partitions.to.txn.retry.backoff.ms, add.partitions.to.txn.retry.backoff.max.ms).
+	// AdmitRetryAfter and AdmitRetryMax are the retry interval and the time limit for a produce request that waits for
+	// the previous transaction (add.partitions.to.txn.retry.backoff.ms, add.partitions.to.txn.retry.backoff.max.ms).
 	AdmitRetryAfter, AdmitRetryMax time.Duration
 	LoadBytes                      int // how much of a log is read at once
 	Go                             func(task func())
@@ -44,7 +44,7 @@ type Transactions struct {
 	runtime *Runtime[*transactionShard]
 }
 
-// NewTransactions makes a coordinator without partitions; Leadership brings them.
+// NewTransactions makes a coordinator without partitions; Leadership adds them.
 func NewTransactions(o TransactionsOptions) *Transactions {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -60,7 +60,7 @@ func NewTransactions(o TransactionsOptions) *Transactions {
 	return t
 }
 
-// Leadership takes note of who leads a partition of any topic; see replica.Options.Leadership.
+// Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
 func (t *Transactions) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
 	switch {
 	case p.Topic != TransactionsTopic:
@@ -71,10 +71,10 @@ func (t *Transactions) Leadership(p *replica.Partition, leaderEpoch int32, leads
 	}
 }
 
-// Close gives up all partitions; what waits is answered with ErrNotCoordinator.
+// Close gives up all partitions. Waiting requests fail with ErrNotCoordinator.
 func (t *Transactions) Close() { t.runtime.Close() }
 
-// Partition is the partition of __transaction_state that an id belongs to; not ok when the topic does not exist.
+// Partition returns an id's partition of __transaction_state. ok is false if the topic does not exist.
 func (t *Transactions) Partition(id string) (partition int32, ok bool) {
 	topic := t.o.Image().Topic(TransactionsTopic)
 	if topic == nil || topic.NumPartitions() == 0 {
@@ -116,7 +116,7 @@ func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, d
 	})
 }
 
-// first is the error of the write, or else that of the command.
+// first returns the error of the write, or else that of the command.
 func first(written, refused error) error {
 	if written != nil {
 		return written

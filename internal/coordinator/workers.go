@@ -8,10 +8,10 @@ import (
 // maxIdleWorkers bounds the goroutines that wait for the next task.
 const maxIdleWorkers = 16
 
-// workers runs tasks on goroutines that are kept for the next ones: a new goroutine begins with a small stack, and to
-// let it grow for each command would cost as much as a tenth of the command.
+// workers runs tasks on reused goroutines. A new goroutine starts with a small stack, and growing it each time would
+// add about a tenth to the cost of a command.
 type workers struct {
-	next   chan func() // without a buffer: who sends has found a worker that is idle
+	next   chan func() // unbuffered, so a send succeeds only if a worker is idle
 	idle   atomic.Int32
 	closed chan struct{}
 	once   sync.Once
@@ -46,5 +46,5 @@ func (w *workers) work(task func()) {
 	}
 }
 
-// close ends the workers that are idle, and the others when they are. Tasks are run after it as before.
+// close stops each worker once it is idle. Later tasks still run.
 func (w *workers) close() { w.once.Do(func() { close(w.closed) }) }

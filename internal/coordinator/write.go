@@ -8,8 +8,8 @@ import (
 	"tidemark/record"
 )
 
-// run runs a command. What it wants written is appended with the writes of the commands around it; a command that
-// may see what they change has them appended first.
+// run runs a command. Its write shares a batch with those of neighbouring commands. If the command could see their
+// changes, they are appended first.
 func (p *partition[S]) run(c Command[S]) {
 	if c.Key == "" || p.open.keys[c.Key] {
 		p.flush()
@@ -32,7 +32,7 @@ func (p *partition[S]) run(c Command[S]) {
 	}
 }
 
-// execute runs a command of the shard's own.
+// execute runs a command that the shard initiated.
 func (p *partition[S]) execute(key string, run func() *Write, done func(error)) {
 	p.run(Command[S]{Key: key, Run: func(S) *Write { return run() }, Done: done})
 }
@@ -44,7 +44,7 @@ const maxJointBytes = 256 << 10
 // one producer.
 func (w *Write) joins() bool { return !w.Transactional && w.Marker == nil }
 
-// sizeBytes is about what a write's records take in a batch.
+// sizeBytes estimates the size of a write's records in a batch.
 func (w *Write) sizeBytes() int {
 	const overhead = 20
 	n := 0
@@ -54,9 +54,9 @@ func (w *Write) sizeBytes() int {
 	return n
 }
 
-// openWrites are the writes of commands that have run and are not appended yet. The shard has not taken them in, so
-// that nothing has to be undone when the append fails: no two are of the same key, and no command that could see their
-// outcome has run since.
+// openWrites are the writes of commands that have run and are not appended yet. They are not applied to the shard, so a
+// failed append needs no undo. This is safe because their keys differ and no command that could see their outcome has
+// run since.
 type openWrites struct {
 	writes    []openWrite
 	keys      map[string]bool
@@ -85,8 +85,8 @@ func (p *partition[S]) flush() {
 	p.open.writes, p.open.sizeBytes = p.open.writes[:0], 0
 }
 
-// append appends writes as one batch, takes them into the shard and has them wait for the high watermark; or it answers
-// them all with the error. Only writes that join may be more than one.
+// append appends writes as one batch, applies them to the shard and queues them to wait for the high watermark. On
+// error they all fail. If there are several writes, joins must be true for each.
 func (p *partition[S]) append(writes []openWrite) {
 	base, last, err := p.appendBatch(writes)
 	if errors.Is(err, ErrCannotWrite) && len(writes) > 1 {
@@ -151,7 +151,6 @@ func (p *partition[S]) batch(writes []openWrite) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// apply takes what was appended into the shard.
 func (p *partition[S]) apply(w *Write, base int64) {
 	switch {
 	case w.Apply != nil:
@@ -210,7 +209,8 @@ func (p *partition[S]) moved() {
 	}
 }
 
-// expireWaiting answers the writes that were not replicated in time. They stay appended and may still be.
+// expireWaiting answers the writes that were not replicated in time. They stay in the log and may still be replicated
+// later.
 func (p *partition[S]) expireWaiting() {
 	now := p.now()
 	for i := range p.waiting {

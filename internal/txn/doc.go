@@ -11,10 +11,10 @@
 //	  ▲                 ▲                                                                         │
 //	  └──── Init ───────┴──────────────────────── Add ────────────────────────────────────────────┘
 //
-// Committed of a Prepare state returns the [Markers] that must be written to every partition of the transaction;
-// the caller calls Marked after each one, and then Complete for the closing write. A machine that was loaded
-// from the log returns the markers of all transactions in a Prepare state from Loaded, so that every partition gets
-// its marker whatever was lost in between: a marker written twice does no harm.
+// For a Prepare state, Committed returns the [Markers] that must be written to every partition of the transaction; the
+// caller calls Marked after each one, and then Complete for the closing write. A machine that was loaded from the log
+// returns the markers of all transactions in a Prepare state from Loaded, so that every partition gets its marker
+// whatever was lost in between: a marker written twice does no harm.
 //
 // Two protocols live side by side, chosen by the version of the request (KIP-98, KIP-890): under transactions v2
 // (version 2 here) each end of a transaction raises the producer epoch, and partitions are added by the first

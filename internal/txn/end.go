@@ -6,9 +6,9 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// End settles the outcome of the producer's transaction. version is the transaction version by which the client
-// works; with 2 the answer holds the producer id and epoch of the next transaction, otherwise NoProducer. No Write
-// and no error: the outcome was settled so before, by a request whose answer was lost.
+// End settles the outcome of the producer's transaction. version is the client's transaction version. With version 2,
+// End returns the producer id and epoch for the next transaction, otherwise NoProducer. If an earlier request settled
+// the same outcome and its answer was lost, End returns no Write and no error.
 //
 // Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrInvalidState, those of
 // Options.NewProducerID.
@@ -27,7 +27,7 @@ func (m *Machine) End(id string, p Producer, commit bool, version int16, nowMs i
 	return m.endRaising(id, t, p, commit, nowMs)
 }
 
-// endClassic is the protocol of KIP-98: the epoch stays.
+// endClassic implements KIP-98, which leaves the epoch unchanged.
 func (m *Machine) endClassic(id string, t *txn, p Producer, commit bool, nowMs int64) (*Write, error) {
 	switch {
 	case t.ID != p.ID:
@@ -44,7 +44,7 @@ func (m *Machine) endClassic(id string, t *txn, p Producer, commit bool, nowMs i
 	return m.write(id, t.Value, t.prepared(commit, nowMs)), nil
 }
 
-// prepared is the state with a settled outcome, the producer unchanged.
+// prepared returns the Prepare state for an outcome. The producer is unchanged.
 func (v Value) prepared(commit bool, nowMs int64) Value {
 	v.State = PrepareAbort
 	if commit {
@@ -61,9 +61,9 @@ func completeState(commit bool) State {
 	return CompleteAbort
 }
 
-// endRaising is the protocol of KIP-890: the epoch is raised by each end, so that a request with the epoch before is
-// a repeated one whose answer was lost; so is one with the last epoch, when a new producer id took over. An abort
-// without a transaction is allowed: the producer may not know whether one was begun.
+// endRaising implements KIP-890, where each end raises the epoch. A request with the previous epoch is therefore a
+// retry after a lost answer. So is a request with the last epoch of a replaced producer id. An abort without a
+// transaction is allowed, because the producer may not know whether one was begun.
 func (m *Machine) endRaising(id string, t *txn, p Producer, commit bool, nowMs int64) (Producer, *Write, error) {
 	replaced := t.PreviousProducerID == p.ID && p.Epoch == maxEpoch-1 && t.Epoch == 0
 	repeated := t.State.complete() && (replaced || t.ID == p.ID && t.Epoch == p.Epoch+1)
@@ -103,7 +103,7 @@ func (m *Machine) raise(id string, v Value, startMs int64, commit bool, nowMs in
 	return next.completed(nowMs).Producer, m.write(id, v, next), nil
 }
 
-// completed is the state after the last marker.
+// completed returns the state after the last marker.
 func (v Value) completed(nowMs int64) Value {
 	v.State = completeState(v.State == PrepareCommit)
 	if v.ClientVersion >= version2 && v.NextProducerID != NoProducerID {
@@ -152,8 +152,8 @@ func (m *Machine) Marked(id string, p Producer, partition checkpoint.TopicPartit
 	return len(t.Partitions) == 0
 }
 
-// Complete makes the record that closes a settled transaction of which every partition has its marker. Nothing is
-// written when there is none.
+// Complete returns the write that closes a settled transaction once every partition has its marker. Otherwise it
+// returns nil.
 func (m *Machine) Complete(id string) *Write {
 	t := m.byID[id]
 	if t == nil || t.pending || !t.State.preparing() || len(t.Partitions) > 0 {

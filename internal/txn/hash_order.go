@@ -33,7 +33,7 @@ func byTopic(all []checkpoint.TopicPartition) []topicPartitions {
 	return inHashOrder(topics, func(t topicPartitions) int32 { return wire.JavaHash(t.name) })
 }
 
-// hashCode is that of Kafka's TopicPartition.
+// hashCode returns the Java hash code of Kafka's TopicPartition.
 func hashCode(tp checkpoint.TopicPartition) int32 {
 	return 31*(31+tp.Partition) + wire.JavaHash(tp.Topic)
 }

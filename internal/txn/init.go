@@ -41,7 +41,7 @@ func (m *Machine) Init(id string, timeoutMs int32, expected Producer, nowMs int6
 	return next.Producer, m.write(id, before, next), nil
 }
 
-// valueForInit is the state of an id, or that of a new one, which has a producer id and no epoch yet.
+// valueForInit returns the state of an id. A new id gets a producer id but no epoch yet.
 func (m *Machine) valueForInit(id string) (Value, error) {
 	if t := m.byID[id]; t != nil {
 		return t.Value, nil

@@ -13,18 +13,18 @@ const (
 	version2 = 2
 )
 
-// maxEpoch is the largest producer epoch. A client never gets it nor the one before, so that there is always one
-// left to fence the producer with.
+// maxEpoch is the largest producer epoch. A client never gets it, so that there is always one left to fence the
+// producer with.
 const maxEpoch = 1<<15 - 1
 
 // exhausted reports whether an epoch cannot be raised for a client any more.
 func exhausted(epoch int16) bool { return epoch >= maxEpoch-1 }
 
-// Options are what a machine needs to know. All are required.
+// Options configures a Machine. All fields are required.
 type Options struct {
 	MaxTimeoutMs int32 // transaction.max.timeout.ms
 	ExpirationMs int64 // transactional.id.expiration.ms
-	// Version is the finalized transaction.version as it is now.
+	// Version returns the current finalized transaction.version.
 	Version func() int16
 	// NewProducerID returns an unused producer id. It must not block for long.
 	NewProducerID func() (int64, error)
@@ -39,9 +39,9 @@ type Machine struct {
 // txn is one transactional id.
 type txn struct {
 	Value
-	// pending: a record of the id is appended and not yet on all in-sync replicas.
+	// pending is set while a record of the id is appended and not yet on all in-sync replicas.
 	pending bool
-	// completedMs is the time at which the outcome was settled; it becomes the closing record's.
+	// completedMs is the time at which the outcome was settled. The closing record carries this time.
 	completedMs int64
 }
 
@@ -63,14 +63,14 @@ type Write struct {
 	changes []change
 }
 
-// change is the new state of an id; removed: it is forgotten.
+// change is the new state of an id, or its removal.
 type change struct {
 	id      string
 	value   Value
 	removed bool
 }
 
-// IDs are the transactional ids that a write changes.
+// IDs returns the transactional ids that a write changes.
 func (w *Write) IDs() []string {
 	ids := make([]string, len(w.changes))
 	for i, c := range w.changes {
@@ -84,7 +84,7 @@ type Markers struct {
 	ID         string // transactional id
 	Producer   Producer
 	Commit     bool
-	Version    int16 // of the transaction: 2 asks partitions for the strict check of the epoch
+	Version    int16 // transaction version; with 2, partitions check the epoch strictly
 	Partitions []checkpoint.TopicPartition
 }
 
@@ -93,7 +93,7 @@ func New(o Options) *Machine {
 	return &Machine{o: o, byID: map[string]*txn{}}
 }
 
-// Replay takes in one record of the log while it is loaded; a nil value is a tombstone.
+// Replay applies one record of the log while it is loaded; a nil value is a tombstone.
 //
 // Errors: ErrUnknownKey and those of a malformed record; the machine has not changed then, and the caller may go on.
 func (m *Machine) Replay(key, value []byte) error {
@@ -136,7 +136,7 @@ func (m *Machine) write(id string, before, next Value) *Write {
 	}
 }
 
-// valueVersion is the version of the log's values: transaction.version 1 brought the flexible one.
+// valueVersion returns the version of the log's values: transaction.version 1 brought the flexible one.
 func (m *Machine) valueVersion() int16 {
 	if m.o.Version() >= version1 {
 		return flexibleVersion
@@ -144,7 +144,7 @@ func (m *Machine) valueVersion() int16 {
 	return classicVersion
 }
 
-// Apply takes on what was appended. The ids are pending until Committed.
+// Apply applies an appended write. The ids are pending until Committed.
 func (m *Machine) Apply(w *Write) {
 	for _, c := range w.changes {
 		t := m.byID[c.id]
@@ -159,8 +159,8 @@ func (m *Machine) Apply(w *Write) {
 	}
 }
 
-// Committed ends the wait of the ids of a write that is on all in-sync replicas. It returns the markers of
-// transactions whose outcome is settled by it.
+// Committed unblocks the ids of a write that is on all in-sync replicas. It returns the markers of the transactions
+// that the write settles.
 func (m *Machine) Committed(w *Write, nowMs int64) []Markers {
 	var all []Markers
 	for _, c := range w.changes {
@@ -185,8 +185,9 @@ func (t *txn) markers(id string) Markers {
 		Partitions: append([]checkpoint.TopicPartition(nil), t.Partitions...)}
 }
 
-// Unmarked returns the markers that the settled transaction of an id still lacks, to try again; not ok when there is
-// no settled transaction, or its closing record is under way. Without partitions, Complete is due.
+// Unmarked returns the markers that the settled transaction of an id still lacks, for a retry. ok is false if there is
+// no settled transaction or its closing record is being written. If no partitions are left, the caller must call
+// Complete.
 func (m *Machine) Unmarked(id string) (markers Markers, ok bool) {
 	t := m.byID[id]
 	if t == nil || t.pending || !t.State.preparing() {
@@ -195,7 +196,7 @@ func (m *Machine) Unmarked(id string) (markers Markers, ok bool) {
 	return t.markers(id), true
 }
 
-// Deadline is the time after which an open transaction is aborted, in ms.
+// Deadline returns the time after which an open transaction is aborted, in ms.
 func (m *Machine) Deadline(id string) (ms int64, open bool) {
 	t := m.byID[id]
 	if t == nil || t.State != Ongoing {

@@ -6,8 +6,8 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// Add adds partitions to the producer's transaction, which begins with the first. version is the transaction
-// version by which the client works. No Write and no error: they were all part of it already.
+// Add adds partitions to the producer's transaction; the first partition begins it. version is the client's transaction
+// version. If all partitions were already added, Add returns no Write and no error.
 //
 // Errors: ErrInvalidRequest, ErrConcurrent, ErrInvalidMapping, ErrFenced.
 func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartition, version int16,
@@ -38,7 +38,7 @@ func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartit
 	return m.write(id, t.Value, next), nil
 }
 
-// union is all of a and those of b that are not in a. a is not changed.
+// union returns a followed by the elements of b that a lacks. It does not change a.
 func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
 	seen := make(map[checkpoint.TopicPartition]bool, len(a)+len(b))
 	for _, tp := range a {

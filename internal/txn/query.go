@@ -13,7 +13,8 @@ type Description struct {
 	State     State
 	TimeoutMs int32
 	StartMs   int64
-	// Partitions are those of the transaction, in Kafka's order; while markers are written, those without one.
+	// Partitions lists the transaction's partitions in Kafka's order. While markers are written, it lists only the
+	// partitions that still lack one.
 	Partitions []checkpoint.TopicPartition
 }
 
@@ -35,7 +36,7 @@ func (m *Machine) Describe(id string) (Description, error) {
 // Filter picks ids for List; the zero value with MinDurationMs -1 picks all.
 type Filter struct {
 	States []State
-	// OnlyStates: States counts even when it is empty, since all the names that were asked for are unknown.
+	// OnlyStates: applies States even if it is empty, which happens when all requested state names are unknown.
 	OnlyStates    bool
 	ProducerIDs   []int64
 	MinDurationMs int64          // picks transactions that began longer ago; -1: all
@@ -76,7 +77,8 @@ func (f Filter) picks(id string, t *txn, nowMs int64) bool {
 	return true
 }
 
-// CompilePattern compiles a pattern that must match the whole of an id. The error is that of the pattern alone.
+// CompilePattern compiles a pattern that must match the whole of an id. An error refers to the pattern as given,
+// without the anchors.
 func CompilePattern(pattern string) (*regexp.Regexp, error) {
 	if _, err := regexp.Compile(pattern); err != nil {
 		return nil, err
@@ -84,8 +86,8 @@ func CompilePattern(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + pattern + `)\z`)
 }
 
-// Expire makes tombstones for the ids that no transaction has used for the time of expiration, in writes of about
-// maxBytes at most. Ids that are blocked stay.
+// Expire returns tombstones for the ids that have been unused for ExpirationMs, in writes of up to about maxBytes. It
+// skips blocked ids.
 func (m *Machine) Expire(nowMs int64, maxBytes int) []*Write {
 	var ids []string
 	for id, t := range m.byID {
@@ -107,5 +109,5 @@ func (m *Machine) Expire(nowMs int64, maxBytes int) []*Write {
 	return all
 }
 
-// tombstoneOverhead bounds what a tombstone takes beside its transactional id.
+// tombstoneOverhead bounds the size of a tombstone without its transactional id.
 const tombstoneOverhead = 40

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// State is where a transactional id stands; the numbers are those in the log.
+// State is the state of a transactional id, numbered as in the log.
 type State int8
 
 // States of a transactional id. Dead and PrepareEpochFence are never written.
@@ -61,7 +61,7 @@ type Producer struct {
 	Epoch int16
 }
 
-// NoProducer stands for none.
+// NoProducer means that there is no producer.
 var NoProducer = Producer{ID: NoProducerID, Epoch: NoProducerEpoch}
 
 // Value is the state of a transactional id, as stored in its last record.
@@ -69,7 +69,7 @@ type Value struct {
 	Producer
 	// PreviousProducerID is the producer id before the last change of the state; NoProducerID: not known.
 	PreviousProducerID int64
-	// NextProducerID takes over when the transaction is complete, since the epochs are used up.
+	// NextProducerID takes over when the transaction is complete, if the epochs are used up.
 	NextProducerID    int64
 	NextProducerEpoch int16
 	// LastEpoch is the epoch before the last raise, so that a repeated request is recognised. It is not stored.
@@ -79,7 +79,7 @@ type Value struct {
 	Partitions    []checkpoint.TopicPartition // in the order they were added
 	LastUpdateMs  int64
 	StartMs       int64 // -1: no transaction yet
-	ClientVersion int16 // transaction.version by which the client works; 0 or 2
+	ClientVersion int16 // the client's transaction version, 0 or 2
 }
 
 func newValue() Value {
