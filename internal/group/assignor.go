@@ -15,7 +15,7 @@ const (
 	RangeAssignor   = "range"
 )
 
-// assignors compute targets: every partition of a topic goes to one of those who are subscribed to it.
+// assignors compute targets: every partition of a topic goes to one of its subscribers.
 var assignors = map[string]func(*assignmentSpec) map[string]target{
 	UniformAssignor: assignUniform,
 	RangeAssignor:   assignRange,
@@ -32,18 +32,18 @@ type assignmentSpec struct {
 type assignee struct {
 	id         string
 	instanceID *string
-	topics     map[wire.UUID]bool // that exist
-	had        target             // of the last target
+	topics     map[wire.UUID]bool // existing topics only
+	had        target             // the previous target
 }
 
-// topicToAssign is a topic with who is subscribed to it.
+// topicToAssign is a topic with its subscribers.
 type topicToAssign struct {
 	id          wire.UUID
 	partitions  int32
 	subscribers []int // indices of members, ascending
 }
 
-// topics are all topics to assign, by id.
+// topics returns the topics to assign, sorted by id.
 func (s *assignmentSpec) topics() []topicToAssign {
 	byID := map[wire.UUID]*topicToAssign{}
 	for i, m := range s.members {
@@ -66,9 +66,9 @@ func (s *assignmentSpec) topics() []topicToAssign {
 	return all
 }
 
-// assignRange gives each subscriber of a topic a run of its partitions, so that partitions of the same number of
-// topics with as many partitions meet in one member. Members stand in order of their instance ids, those without
-// after them in order of their ids.
+// assignRange gives each subscriber a contiguous range of a topic's partitions. If topics have the same partition
+// count, a member therefore gets the same partition numbers of each. Members are sorted by instance id; members without
+// one follow, sorted by member id.
 func assignRange(s *assignmentSpec) map[string]target {
 	members := slices.Clone(s.members)
 	slices.SortFunc(members, func(a, b assignee) int {
@@ -109,8 +109,7 @@ func emptyTargets(members []assignee) map[string]target {
 	return targets
 }
 
-// assignUniform gives every member as many partitions as any other, as far as subscriptions allow, and leaves with
-// each what it had.
+// assignUniform spreads partitions as evenly as the subscriptions allow. Members keep their partitions where possible.
 func assignUniform(s *assignmentSpec) map[string]target {
 	u := newUniform(s)
 	u.keep()
@@ -144,7 +143,8 @@ func newUniform(s *assignmentSpec) *uniform {
 	return u
 }
 
-// keep leaves with members what they had and still want, up to an equal share where all want the same.
+// keep lets members keep the partitions that they still subscribe to. If all subscriptions are the same, each keeps at
+// most an equal share.
 func (u *uniform) keep() {
 	total := 0
 	for _, t := range u.topics {
@@ -192,13 +192,13 @@ func (u *uniform) fill() {
 	}
 }
 
-// balanceRounds bounds how often topics are gone through.
+// balanceRounds limits the passes over all topics.
 const balanceRounds = 16
 
-// balance moves partitions from those with most to those with fewest, topic by topic, until nothing moves.
+// balance moves partitions from the most loaded members to the least loaded, topic by topic, until nothing moves.
 func (u *uniform) balance() {
 	if u.s.homogeneous {
-		return // it is, by the shares
+		return // the quotas have already balanced it
 	}
 	for range balanceRounds {
 		moved := false
@@ -253,7 +253,7 @@ func (u *uniform) targets() map[string]target {
 	return targets
 }
 
-// loadQueue gives out the member with fewest partitions; of as few, the first.
+// loadQueue yields the member with the fewest partitions. The lowest index wins a tie.
 type loadQueue struct {
 	u       *uniform
 	members []int // a heap by load and index

@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// State is where a classic group stands.
+// State is the state of a classic group.
 type State uint8
 
 // States of classic groups. A group that does not exist is reported as Dead.
@@ -24,10 +24,10 @@ var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance
 // String returns the name of the state in DescribeGroups and ListGroups.
 func (s State) String() string { return stateNames[s] }
 
-// ConsumerProtocolType is the protocol type of consumers; others, as Kafka Connect's, have their own.
+// ConsumerProtocolType is the protocol type of consumers. Other clients, such as Kafka Connect, have their own.
 const ConsumerProtocolType = "consumer"
 
-// NoGeneration is the generation of who is in none.
+// NoGeneration is the generation of a client that is not a member.
 const NoGeneration = -1
 
 // classic is a group of the classic protocol.
@@ -55,7 +55,7 @@ type classic struct {
 	// A group that was empty waits for its first members in steps of the initial delay.
 	initialDelay   bool
 	delayMs        int32 // the step under way
-	remainingMs    int32 // what may follow it
+	remainingMs    int32 // the delay left after this step
 	newMemberAdded bool  // during the step
 }
 
@@ -73,7 +73,7 @@ type member struct {
 	isNew                bool               // since its first join, until the rebalance is done
 }
 
-// Protocol is a way of assigning partitions that a member offers, with what its leader needs to know.
+// Protocol is an assignment strategy that a member offers, with metadata for the group's leader.
 type Protocol struct {
 	Name     string
 	Metadata []byte
@@ -103,7 +103,6 @@ func (c *classic) stopTimers() {
 	}
 }
 
-// become changes the state.
 func (c *classic) become(s State) {
 	c.previous, c.state, c.stateMs = c.state, s, c.m.host.NowMs()
 }
@@ -189,7 +188,7 @@ func (one *member) answerSync(r SyncResponse) bool {
 	return true
 }
 
-// protocolNames are the names of the protocols, each once.
+// protocolNames returns the distinct protocol names.
 func (one *member) protocolNames() []string { return protocolNames(one.protocols) }
 
 func protocolNames(all []Protocol) []string {
@@ -233,9 +232,9 @@ func (c *classic) supports(protocolType string, protocols []Protocol) bool {
 	return slices.ContainsFunc(protocols, func(p Protocol) bool { return c.supporters[p.Name] == len(c.members) })
 }
 
-// selectProtocol is the protocol that most members prefer among those that all have.
+// selectProtocol returns the most preferred of the protocols that all members support.
 //
-// Kafka: of as many votes, the first in the order of a HashMap.
+// Kafka: in a tie, the first in HashMap order wins.
 func (c *classic) selectProtocol() *string {
 	votes := map[string]int{}
 	for _, one := range c.members {
@@ -272,7 +271,7 @@ func (c *classic) allJoined() bool {
 	return len(c.members) == c.waitingJoin && len(c.pendingJoin) == 0
 }
 
-// rebalanceTimeoutMs is the longest of the members.
+// rebalanceTimeoutMs returns the longest rebalance time-out of any member.
 func (c *classic) rebalanceTimeoutMs() int32 {
 	var longest int32
 	for _, one := range c.members {
@@ -298,7 +297,7 @@ func (c *classic) checkMember(id string, instanceID *string) error {
 	return nil
 }
 
-// expectHeartbeat gives a member so much time until its next sign of life.
+// expectHeartbeat requires the member's next heartbeat within timeoutMs.
 func (c *classic) expectHeartbeat(one *member, timeoutMs int32) {
 	c.expectSign(one.id, timeoutMs)
 }

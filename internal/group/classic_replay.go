@@ -1,6 +1,6 @@
 package group
 
-// replayClassic takes in the record of a classic group; a nil value: the group is gone.
+// replayClassic applies the record of a classic group. A nil value deletes the group.
 func (m *Machine) replayClassic(id string, value []byte) error {
 	if value == nil {
 		if g := m.groups[id]; g != nil {

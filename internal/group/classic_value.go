@@ -29,7 +29,7 @@ type classicMember struct {
 const (
 	classicWithRebalanceTimeout = 1
 	classicWithStateTime        = 2
-	classicWithInstance         = 3 // what is written
+	classicWithInstance         = 3 // the version that is written
 	classicFlexible             = 4
 	smallestMember              = 2 + 2 + 2 + 4 + 4 + 4
 	smallestFlexibleMember      = 1 + 1 + 1 + 1 + 4 + 4 + 1 + 1 + 1
@@ -120,7 +120,7 @@ func readClassicMember(r *wire.Reader, f framing, version int16) classicMember {
 	return m
 }
 
-// framing reads strings, bytes and arrays as a classic or a flexible version has them. Bytes are copies.
+// framing reads strings, bytes and arrays in the classic or flexible encoding. It copies bytes.
 type framing struct {
 	r        *wire.Reader
 	flexible bool

@@ -6,8 +6,8 @@ import (
 	"tidemark/internal/wire"
 )
 
-// CommitRequest commits offsets. Generation is negative of a consumer that is not a member, as one with partitions
-// of its own choice is not.
+// CommitRequest commits offsets. Generation is negative if the consumer is not a member, for example because it assigns
+// its own partitions.
 type CommitRequest struct {
 	Group       string
 	MemberID    string
@@ -18,7 +18,7 @@ type CommitRequest struct {
 	Topics      []CommitTopic
 }
 
-// CommitTopic are offsets for one topic.
+// CommitTopic holds the offsets for one topic.
 type CommitTopic struct {
 	Topic      string
 	TopicID    wire.UUID
@@ -34,7 +34,7 @@ type CommitPartition struct {
 	CommitMs    int64   // negative: now
 }
 
-// committer is who commits.
+// committer identifies the sender of a commit.
 type committer struct {
 	memberID      string
 	instanceID    *string
@@ -51,7 +51,7 @@ const versionWithGroupErrors = 9
 
 // Commit commits offsets. There is one error for each partition, in the order of the request.
 //
-// Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrRebalance, ErrNotFound. Of each:
+// Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrRebalance, ErrNotFound. Per partition:
 // ErrMetadataTooLarge.
 func (m *Machine) Commit(r *CommitRequest) (each []error, w *Write, err error) {
 	g := m.groups[r.Group]
@@ -80,10 +80,10 @@ func (m *Machine) Commit(r *CommitRequest) (each []error, w *Write, err error) {
 // noProducer stands for no transaction.
 const noProducer = -1
 
-// CommitTransactional commits offsets as a part of a producer's transaction: they count from its commit marker on.
+// CommitTransactional commits offsets as a part of a producer's transaction. They take effect at its commit marker.
 // RetentionMs, Version and topic ids are not used.
 //
-// Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration. Of each: ErrMetadataTooLarge.
+// Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration. Per partition: ErrMetadataTooLarge.
 func (m *Machine) CommitTransactional(r *CommitRequest, producer int64) (each []error, w *Write, err error) {
 	g := m.groups[r.Group]
 	switch {
@@ -121,7 +121,7 @@ func (m *Machine) checkPartitions(check commitCheck, r *CommitRequest) error {
 	return nil
 }
 
-// keptOffset is an offset on its way into the table.
+// keptOffset is an offset that is about to be stored.
 type keptOffset struct {
 	topic     string
 	partition int32
@@ -180,7 +180,7 @@ func (p *CommitPartition) offset(nowMs int64) Offset {
 	return o
 }
 
-// utf16Len is the length of a Java string.
+// utf16Len returns the length of a Java string.
 func utf16Len(s string) int {
 	n := 0
 	for _, r := range s {
@@ -212,10 +212,10 @@ func (c *classic) checkCommit(by *committer) (each commitCheck, err error) {
 	return nil, nil
 }
 
-// checkFetch: anybody may ask for the offsets of a classic group.
+// checkFetch: lets any client fetch the offsets of a classic group.
 func (c *classic) checkFetch(*string, int32) error { return nil }
 
-// committed takes a commit as a sign of life.
+// committed counts a commit as a heartbeat.
 func (c *classic) committed(memberID string) {
 	if one := c.byID[memberID]; one != nil && (c.state == Stable || c.state == PreparingRebalance) {
 		c.expectHeartbeat(one, one.sessionTimeoutMs)

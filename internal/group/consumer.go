@@ -8,12 +8,12 @@ import (
 	"tidemark/internal/wire"
 )
 
-// consumer is a group of the consumer protocol (KIP-848): the coordinator assigns the partitions, and each member
-// goes from what it has to what it is to have at its own pace.
+// consumer is a group of the consumer protocol (KIP-848): the coordinator assigns the partitions, and each member moves
+// from its current to its target assignment at its own pace.
 //
-// Its epoch rises with each change that asks for a new target assignment; a member's epoch is that of the target it
-// has reached. A partition goes to its new member when the old one has said that it gave it up. All of its state is
-// in the log: commands make records, which are replayed.
+// Its epoch rises with each change that requires a new target assignment. A member has the epoch of the target that it
+// has reached. A partition moves to its new member once the old one confirms the revocation. All state is in the log:
+// commands produce records, which are replayed.
 type consumer struct {
 	m  *Machine
 	id string
@@ -32,29 +32,29 @@ type consumer struct {
 	owners map[wire.UUID]map[int32]int32
 	// checked is the metadata to which the hash belongs.
 	checked *metadata.Image
-	// joinTimers are the members of the classic protocol that are to join again.
+	// joinTimers are the members of the classic protocol that must rejoin.
 	joinTimers map[string]bool
 }
 
 // The states of a member.
 const (
 	memberStable     int8 = 0
-	memberUnrevoked  int8 = 1 // is to give partitions up
+	memberUnrevoked  int8 = 1 // must revoke partitions
 	memberUnreleased int8 = 2 // waits for partitions that others have
 	memberUnknown    int8 = 127
 )
 
-// Member epochs with a meaning of their own.
+// Special member epochs.
 const (
 	joiningEpoch     = 0
 	leavingEpoch     = -1
 	staticLeaveEpoch = -2
 )
 
-// owned are partitions that a member has, with the epoch since which it has them.
+// owned maps a member's partitions to the epoch in which it received each.
 type owned map[wire.UUID]map[int32]int32
 
-// target are the partitions that a member is to have, sorted.
+// target holds the sorted partitions that a member should own.
 type target map[wire.UUID][]int32
 
 // consumerMember is a member of a consumer group. It is not changed once it is in the group.
@@ -93,7 +93,7 @@ func newConsumerMember(id string) *consumerMember {
 		revoking: owned{}}
 }
 
-// pattern is the pattern of topics; "" when there is none.
+// pattern returns the subscribed topic pattern, or "".
 func (m *consumerMember) pattern() string {
 	if m == nil || m.regex == nil {
 		return ""
@@ -245,14 +245,14 @@ func (c *consumer) unknownMember(id string) error {
 	return refuse(ErrUnknownMember, "Member %s is not a member of group %s.", id, c.id)
 }
 
-// memberIDs are the ids of the members, in order.
+// memberIDs returns the sorted member ids.
 func (c *consumer) memberIDs() []string { return slices.Sorted(maps.Keys(c.members)) }
 
 func (c *consumer) key(kind int16, member string) []byte {
 	return Key{Kind: kind, Group: c.id, Member: member}.AppendTo(nil)
 }
 
-// tombstones are the records that end the group.
+// tombstones returns the records that delete the group.
 func (c *consumer) tombstones() []Record { return c.tombstonesOf(c.memberIDs()) }
 
 func (c *consumer) tombstonesOf(members []string) []Record {
@@ -292,12 +292,12 @@ func (c *consumer) forgetMember(id string) {
 	}
 }
 
-// mind has a timer of a member go off in so many ms.
+// mind sets a member's timer to fire after ms.
 func (c *consumer) mind(kind byte, member string, ms int32) {
 	c.m.host.SetTimer(timerKey(kind, c.id, member), c.m.host.NowMs()+int64(ms))
 }
 
-// expectSession gives a member its session's time until the next sign of life.
+// expectSession restarts a member's session timer.
 func (c *consumer) expectSession(m *consumerMember) {
 	ms := c.m.o.ConsumerConfig(c.id).SessionTimeoutMs
 	if m.classic != nil {

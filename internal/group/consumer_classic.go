@@ -2,8 +2,8 @@ package group
 
 import "slices"
 
-// joinClassic takes a member of the classic protocol into a consumer group. It is answered at once, as a follower: the
-// coordinator assigns.
+// joinClassic adds a member of the classic protocol to a consumer group. The member is answered at once and as a
+// follower, because the coordinator computes the assignment.
 func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write {
 	s := &step{c: c, image: c.m.o.Image()}
 	next, downgrade, err := s.joinClassic(r)
@@ -100,7 +100,7 @@ func (r *JoinRequest) wishes(old *consumerMember, wanted subscription) *consumer
 	return &next
 }
 
-// supportsClassic reports whether all members of the classic protocol have one of the protocols.
+// supportsClassic reports whether all members of the classic protocol share one of the request's protocols.
 func (c *consumer) supportsClassic(r *JoinRequest) bool {
 	if r.ProtocolType != ConsumerProtocolType || len(r.Protocols) == 0 {
 		return false
@@ -115,7 +115,7 @@ func (c *consumer) supportsClassic(r *JoinRequest) bool {
 	})
 }
 
-// classicMemberFor finds the member that joins, or makes it; replaced is the static one in whose place it comes.
+// classicMemberFor finds or creates the joining member. replaced is the static member that it replaces, if any.
 func (s *step) classicMemberFor(r *JoinRequest, id string) (m, replaced *consumerMember, err error) {
 	if r.InstanceID == nil {
 		if m = s.c.members[id]; m == nil {
@@ -181,8 +181,8 @@ func (c *consumer) checkClassicSync(r *SyncRequest, m *consumerMember) error {
 	return nil
 }
 
-// heartbeatClassic is a sign of life of a member of the classic protocol. It learns that it has to join again when
-// there is something for it to give up or to get.
+// heartbeatClassic handles a heartbeat of the classic protocol. If the member has partitions to revoke or to receive,
+// it returns ErrRebalance, so that the member rejoins.
 func (c *consumer) heartbeatClassic(id string, instanceID *string, generation int32) error {
 	m, err := c.classicMember(id, instanceID)
 	if err != nil {
@@ -199,7 +199,7 @@ func (c *consumer) heartbeatClassic(id string, instanceID *string, generation in
 	return nil
 }
 
-// leaveClassic removes members that leave by the classic protocol; it may be of the others too.
+// leaveClassic handles a classic LeaveGroup request, which may also name members of the consumer protocol.
 func (c *consumer) leaveClassic(members []Leaving) (each []error, w *Write) {
 	var gone []*consumerMember
 	each = make([]error, len(members))
@@ -221,7 +221,8 @@ func (c *consumer) leaveClassic(members []Leaving) (each []error, w *Write) {
 	return each, c.fence(gone)
 }
 
-// startJoinTimer gives a member of the classic protocol its rebalance timeout to join again, unless it has it already.
+// startJoinTimer gives a member of the classic protocol its rebalance timeout to join again, unless the timer is
+// already running.
 func (c *consumer) startJoinTimer(m *consumerMember) {
 	if !c.joinTimers[m.id] {
 		c.joinTimers[m.id] = true

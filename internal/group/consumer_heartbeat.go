@@ -20,7 +20,7 @@ type ConsumerHeartbeat struct {
 	Regex                *string // "" for none
 	Assignor             *string
 	Owned                []OwnedPartitions // nil: not changed
-	// NeedsMemberID says that the member names itself (from v1 on).
+	// NeedsMemberID is set if the member must supply its own id (from v1 on).
 	NeedsMemberID bool
 	// Visible reports whether the member may see a topic that matches its pattern. If it is nil, all topics are
 	// visible.
@@ -95,8 +95,8 @@ func (m *Machine) ConsumerHeartbeat(r *ConsumerHeartbeat) (answer ConsumerAnswer
 	return answer, s.write(), nil
 }
 
-// consumerFor finds a consumer group. With create, one that does not exist is made, an empty classic one becomes one,
-// and a classic one with members is converted.
+// consumerFor finds a consumer group. With create, it creates a missing group, replaces an empty classic group and
+// converts a classic group that has members.
 func (m *Machine) consumerFor(id string, create bool) (*consumer, []Record, error) {
 	switch g := m.groups[id].(type) {
 	case *consumer:
@@ -116,13 +116,13 @@ func (m *Machine) consumerFor(id string, create bool) (*consumer, []Record, erro
 	return newConsumer(m, id), nil, nil
 }
 
-// step is one command on a consumer group: what it makes of the group is in its records.
+// step is one command on a consumer group. Its records hold all its changes to the group.
 type step struct {
 	c       *consumer
 	records []Record
 	image   *metadata.Image
-	epoch   int32    // of the group, after what the step changes
-	regexes bool     // patterns are to be resolved
+	epoch   int32    // the group's epoch after the step
+	regexes bool     // the patterns must be resolved
 	after   []func() // done once the records are appended
 }
 
@@ -147,7 +147,7 @@ func (s *step) appended() {
 	}
 }
 
-// later has something done once the records are appended.
+// later schedules do to run once the records are appended.
 func (s *step) later(do func()) { s.after = append(s.after, do) }
 
 func (s *step) put(kind int16, member string, value []byte) {
@@ -209,7 +209,7 @@ func (o owned) list() []OwnedPartitions {
 	return all
 }
 
-// wishes is a member with what the request changes of its wishes.
+// wishes returns a copy of the member, updated with the fields that the request sets.
 func (r *ConsumerHeartbeat) wishes(old *consumerMember) *consumerMember {
 	next := *old
 	if r.InstanceID != nil {
@@ -234,7 +234,7 @@ func (r *ConsumerHeartbeat) wishes(old *consumerMember) *consumerMember {
 	return &next
 }
 
-// memberFor finds the member that asks, or makes it.
+// memberFor finds or creates the member that sent the request.
 func (s *step) memberFor(r *ConsumerHeartbeat, id string) (*consumerMember, error) {
 	if r.InstanceID != nil {
 		return s.staticMemberFor(r, id)
@@ -354,7 +354,7 @@ func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, e
 	return answer, c.fence([]*consumerMember{one}), nil
 }
 
-// away is a static member that left for a while.
+// away returns the state of a static member that has left temporarily.
 func (m *consumerMember) away() *consumerMember {
 	next := *m
 	next.epoch, next.revoking, next.assigned = staticLeaveEpoch, owned{}, owned{}
@@ -367,7 +367,7 @@ func (m *consumerMember) away() *consumerMember {
 	return &next
 }
 
-// fence removes members, and has the others share what they had.
+// fence removes members, so that their partitions are reassigned to the others.
 func (c *consumer) fence(gone []*consumerMember) *Write {
 	if len(gone) == 0 {
 		return nil
@@ -408,7 +408,7 @@ func (c *consumer) timeout(kind byte, id string) *Write {
 	return w
 }
 
-// retryMs is when the removal of a member is tried again that could not be written.
+// retryMs is the delay before a member's removal is retried after a failed write.
 const retryMs = 500
 
 var timeoutReasons = map[byte]string{

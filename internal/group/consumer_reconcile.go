@@ -6,10 +6,10 @@ import (
 	"tidemark/internal/wire"
 )
 
-// reconcile takes a member as near to its target as it can get now, and writes that down.
+// reconcile moves a member as close to its target as is possible now, and records the result.
 //
-//	stable ── has something that is another's ──▶ unrevoked ── says that it gave it up ──▶ next epoch
-//	stable, unrevoked, unreleased ── something it is to have is still another's ──▶ unreleased, at the target's epoch
+//	stable ── owns another's partition ──▶ unrevoked ── confirms the revocation ──▶ next epoch
+//	stable, unrevoked, unreleased ── another member owns part of its target ──▶ unreleased, at the target's epoch
 //
 // Kafka: CurrentAssignmentBuilder.
 func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool, has []OwnedPartitions,
@@ -33,7 +33,7 @@ func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool
 	return next, nil
 }
 
-// mindRevocation gives a member that is to give partitions up its time.
+// mindRevocation starts the revocation timer if the member must revoke partitions, and stops it otherwise.
 func (c *consumer) mindRevocation(m *consumerMember) {
 	if m.state == memberUnrevoked {
 		c.mind(revocationTimer, m.id, m.rebalanceTimeoutMs)
@@ -52,7 +52,7 @@ type reconciler struct {
 	topics map[wire.UUID]bool
 }
 
-// next is the member's next state; nil: the same.
+// next returns the member's next state, or nil if it is unchanged.
 func (r *reconciler) next(changed bool) (*consumerMember, error) {
 	switch r.m.state {
 	case memberStable:
@@ -93,7 +93,7 @@ func (r *reconciler) owns(some owned) bool {
 	return false
 }
 
-// unsubscribe has the member give up the topics that it does not want any more.
+// unsubscribe revokes the topics that the member no longer subscribes to.
 func (r *reconciler) unsubscribe() *consumerMember {
 	keep, revoking := owned{}, owned{}
 	for id, partitions := range r.m.assigned {
@@ -120,14 +120,15 @@ func (r *reconciler) unsubscribe() *consumerMember {
 	return next
 }
 
-// moved is the member in an epoch.
+// moved returns a copy of the member with a new epoch.
 func (r *reconciler) moved(epoch int32) *consumerMember {
 	next := *r.m
 	next.previousEpoch, next.epoch = r.m.epoch, epoch
 	return &next
 }
 
-// toward gives the member what is free of its target, or has it give up first what is not in its target.
+// toward gives the member the free partitions of its target. If it owns partitions outside the target, it must revoke
+// them first.
 func (r *reconciler) toward(epoch int32) *consumerMember {
 	keep, revoking, free, waits := r.divide()
 	if len(revoking) > 0 && r.owns(revoking) {

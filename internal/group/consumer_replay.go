@@ -6,10 +6,10 @@ import (
 	"tidemark/internal/wire"
 )
 
-// replayConsumer takes in a record of a consumer group.
+// replayConsumer applies a record of a consumer group.
 //
-// Kafka: GroupMetadataManager.replay. A group that others records are of another kind is replaced by what the record
-// begins; so it is when groups change their protocol.
+// Kafka: GroupMetadataManager.replay. If the existing group is of another kind, the record replaces it. That
+// happens when a group changes its protocol.
 func (m *Machine) replayConsumer(key Key, value []byte) error {
 	c, ok := m.groups[key.Group].(*consumer)
 	if !ok {
@@ -110,7 +110,7 @@ func (c *consumer) replayRegex(regex string, value []byte) error {
 	return err
 }
 
-// copyOf is a member to change, a new one when there is none of the id.
+// copyOf returns a copy of a member for changing, or a new member if the id is unknown.
 func (c *consumer) copyOf(id string) *consumerMember {
 	m := c.members[id]
 	if m == nil {
@@ -120,7 +120,7 @@ func (c *consumer) copyOf(id string) *consumerMember {
 	return &next
 }
 
-// put sets a member.
+// put stores a member and records the partitions that it owns.
 func (c *consumer) put(m *consumerMember) {
 	if old := c.members[m.id]; old != nil {
 		c.release(old)
@@ -154,7 +154,7 @@ func (c *consumer) remove(id string) {
 	}
 }
 
-// release forgets that a member holds its partitions, those apart that another has taken since.
+// release ends a member's ownership of its partitions, unless another member has taken them since.
 func (c *consumer) release(m *consumerMember) {
 	for _, held := range []owned{m.assigned, m.revoking} {
 		for id, partitions := range held {
@@ -176,7 +176,7 @@ func (c *consumer) isHeld(id wire.UUID, partition int32) bool {
 	return ok
 }
 
-// loaded gives all members the time of a session.
+// loaded starts the timers of all members after a load.
 func (c *consumer) loaded() {
 	for _, m := range c.members {
 		c.expectSession(m)
@@ -186,7 +186,7 @@ func (c *consumer) loaded() {
 	}
 }
 
-// replayed is a write that is replayed into the machine as it is appended.
+// replayed returns a write whose records are replayed into the machine once they are appended.
 func (m *Machine) replayed(records []Record) *Write {
 	if len(records) == 0 {
 		return nil

@@ -12,10 +12,10 @@ import (
 	"tidemark/internal/wire"
 )
 
-// membership are the members of a consumer group as they will be after a step, by id.
+// membership holds the members of a consumer group after a step, sorted by id.
 type membership []*consumerMember
 
-// with are the members after one was put in its place: its own, or that of the static member it replaces.
+// with returns the members including next, which replaces any member with the same id or instance id.
 func (c *consumer) with(next *consumerMember) membership {
 	all := make(membership, 0, len(c.members)+1)
 	for _, id := range c.memberIDs() {
@@ -35,7 +35,7 @@ func (c *consumer) with(next *consumerMember) membership {
 	return all
 }
 
-// without are the members that are left when some are gone.
+// without returns all members that are not in gone.
 func (c *consumer) without(gone []*consumerMember) membership {
 	var all membership
 	for _, id := range c.memberIDs() {
@@ -50,7 +50,7 @@ func (all membership) wantsPattern(regex string) bool {
 	return slices.ContainsFunc(all, func(m *consumerMember) bool { return m.pattern() == regex })
 }
 
-// patterns are those that members are subscribed to, sorted.
+// patterns returns the subscribed patterns, sorted.
 func (all membership) patterns() []string {
 	found := map[string]bool{}
 	for _, m := range all {
@@ -61,7 +61,7 @@ func (all membership) patterns() []string {
 	return sortedKeys(found)
 }
 
-// topics are the names that members are subscribed to, those too that patterns match, sorted.
+// topics returns the sorted names of the subscribed topics, including the matches of patterns.
 func (all membership) topics(regexes map[string]resolved) []string {
 	found := map[string]bool{}
 	for _, m := range all {
@@ -79,13 +79,13 @@ func (all membership) topics(regexes map[string]resolved) []string {
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// leastPatternRefreshMs is the least time between two looks for the topics of patterns.
+// leastPatternRefreshMs is the minimum interval between two resolutions of the patterns.
 //
 // Kafka: GroupMetadataManager.REGEX_BATCH_REFRESH_MIN_INTERVAL_MS.
 const leastPatternRefreshMs = 10_000
 
-// takeWishes writes down what a member wishes. changed: it wants other topics than before; bump: the group needs
-// another target for that.
+// takeWishes records a member's metadata. changed reports whether its subscription changed, and bump whether the group
+// therefore needs a new target.
 func (s *step) takeWishes(old, next *consumerMember) (changed, bump bool, err error) {
 	if !old.sameWishes(next) {
 		s.put(kindMember, next.id, next.appendTo(nil))
@@ -154,8 +154,8 @@ func patternError(err error) string {
 	return err.Error()
 }
 
-// resolvePatterns looks for the topics that the members' patterns match. The group gets another target when they are
-// others than before.
+// resolvePatterns looks for the topics that the members' patterns match. If the matches changed, the group gets a new
+// target.
 func (c *consumer) resolvePatterns() *Write {
 	s := &step{c: c, image: c.m.o.Image()}
 	all := c.without(nil)
@@ -191,7 +191,7 @@ func (c *consumer) matching(image *metadata.Image, pattern string) []string {
 	return sortedTopics(topics)
 }
 
-// advance raises the group's epoch where the members' topics are others than before, or have other partitions.
+// advance raises the group's epoch if the subscribed topics or their partitions have changed.
 func (s *step) advance(next *consumerMember, bump bool) {
 	c := s.c
 	s.epoch = c.epoch
@@ -211,8 +211,8 @@ func (s *step) advance(next *consumerMember, bump bool) {
 	}
 }
 
-// aim finds the target of a member and its epoch. A new one is computed when the group's epoch has risen, but not
-// more often than the assignment interval allows.
+// aim returns a member's target and the epoch of that target. A new target is computed when the group's epoch has
+// risen, but not more often than the assignment interval allows.
 func (s *step) aim(next *consumerMember) (target, int32) {
 	c := s.c
 	now, interval := c.m.host.NowMs(), int64(c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs)
@@ -224,7 +224,7 @@ func (s *step) aim(next *consumerMember) (target, int32) {
 	return s.retarget(next), s.epoch
 }
 
-// lastTarget is the target of a member, or of the static one it replaces.
+// lastTarget returns the target of a member, or of the static one it replaces.
 func (c *consumer) lastTarget(m *consumerMember) target {
 	if m.instanceID != nil {
 		return c.targets[c.static[*m.instanceID]]
@@ -232,7 +232,7 @@ func (c *consumer) lastTarget(m *consumerMember) target {
 	return c.targets[m.id]
 }
 
-// retarget computes the target of all members and returns that of one.
+// retarget computes the targets of all members and returns the target of next.
 func (s *step) retarget(next *consumerMember) target {
 	c := s.c
 	members := c.with(next)
@@ -269,7 +269,7 @@ func isHomogeneous(all membership) bool {
 	return true
 }
 
-// assignorFor is the assignor that most members ask for; the first one that is offered when none does.
+// assignorFor returns the assignor that most members ask for. If none asks, it returns the first configured assignor.
 func (c *consumer) assignorFor(all membership) string {
 	votes := map[string]int{}
 	for _, m := range all {
@@ -292,7 +292,7 @@ func (c *consumer) assignorFor(all membership) string {
 	return best
 }
 
-// topicIDs are the topics that exist among those that a member is subscribed to.
+// topicIDs returns the ids of the existing topics that a member subscribes to.
 func (c *consumer) topicIDs(image *metadata.Image, m *consumerMember) map[wire.UUID]bool {
 	ids := map[wire.UUID]bool{}
 	add := func(names []string) {

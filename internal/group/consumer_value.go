@@ -64,7 +64,7 @@ func encodeTargetEpoch(epoch int32, atMs int64) []byte { return encodeEpoch(epoc
 
 func decodeTargetEpoch(b []byte) (epoch int32, atMs int64, err error) { return decodeEpoch(b) }
 
-// appendTo appends what is kept of a member's wishes:
+// appendTo appends the value of a member's metadata record:
 //
 //	int16 0 | STRING? instance id | STRING? rack | STRING client id | STRING client host | [] STRING topic
 //	| STRING? pattern | int32 rebalance time-out ms | STRING? assignor
@@ -98,7 +98,7 @@ func (m *consumerMember) appendTo(b []byte) []byte {
 	return wire.AppendTags(b, wire.Tag{Tag: tagClassicMember, Data: classic})
 }
 
-// decodeWishes reads what is kept of a member's wishes into m.
+// decodeWishes reads a member's metadata record into m.
 func (m *consumerMember) decodeWishes(b []byte) error {
 	r, f, err := valueReader(b)
 	if err != nil {
@@ -187,7 +187,7 @@ func readPartitions(r *wire.Reader, f framing) (partitions []int32) {
 // encodeCurrent makes the value of a member's current assignment:
 //
 //	int16 0 | int32 member epoch | int32 previous one | int8 state
-//	| twice, for what it has and what it is to give up: [] { UUID topic id, [] int32 partition,
+//	| twice, for assigned and for revoking partitions: [] { UUID topic id, [] int32 partition,
 //	  tag 0: [] int32 epoch since which it has the partition }
 func (m *consumerMember) encodeCurrent() []byte {
 	b := wire.AppendInt32(newValue(), m.epoch)
@@ -251,7 +251,7 @@ func readOwned(r *wire.Reader, f framing, epoch int32) owned {
 	return o
 }
 
-// resolved are the topics that match a pattern.
+// resolved holds the topics that match a pattern.
 type resolved struct {
 	topics      []string // sorted
 	version     int64    // of the metadata
@@ -284,7 +284,7 @@ func decodeResolved(b []byte) (p resolved, err error) {
 	return p, r.Err()
 }
 
-// sortedTopics is a set of names, in order.
+// sortedTopics returns the names sorted and without duplicates.
 func sortedTopics(names []string) []string {
 	names = slices.Clone(names)
 	slices.Sort(names)

@@ -7,9 +7,9 @@ import (
 	"tidemark/internal/wire"
 )
 
-// Delete removes groups with their offsets. There is one error for each, nil where it is gone.
+// Delete removes groups with their offsets. It returns one error per group, which is nil on success.
 //
-// Errors of each: ErrNotFound, ErrNotEmpty.
+// Errors per group: ErrNotFound, ErrNotEmpty.
 func (m *Machine) Delete(ids []string) (each []error, w *Write) {
 	var records []Record
 	each = make([]error, len(ids))
@@ -40,7 +40,7 @@ func (m *Machine) erase(records []Record) *Write {
 	}}
 }
 
-// groupTombstones are the records that end a group and all its offsets, those of open transactions too.
+// groupTombstones returns the records that delete a group and all its offsets, including offsets in open transactions.
 func (m *Machine) groupTombstones(id string, g group) []Record {
 	var records []Record
 	for _, topic := range slices.Sorted(maps.Keys(m.offsets[id])) {
@@ -67,7 +67,7 @@ func (c *classic) checkDelete() error {
 
 // DeleteOffsets removes offsets. There is one error for each partition, in the order of the request.
 //
-// Errors: ErrNotFound, ErrNotEmpty. Of each: ErrSubscribed.
+// Errors: ErrNotFound, ErrNotEmpty. Per partition: ErrSubscribed.
 func (m *Machine) DeleteOffsets(id string, topics []TopicPartitions) (each []error, w *Write, err error) {
 	g := m.groups[id]
 	if g == nil {
@@ -99,13 +99,13 @@ func (c *classic) checkOffsetDelete() error {
 	return nil
 }
 
-// DeletedTopic is a topic that is gone.
+// DeletedTopic identifies a deleted topic.
 type DeletedTopic struct {
 	Name string
 	ID   wire.UUID
 }
 
-// TopicsDeleted removes the offsets of topics that are gone, in writes of about batchBytes.
+// TopicsDeleted removes the offsets of deleted topics, in writes of about batchBytes.
 func (m *Machine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*Write {
 	var b batches
 	for _, id := range slices.Sorted(maps.Keys(m.groups)) {
@@ -118,7 +118,7 @@ func (m *Machine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*Write 
 	return m.eraseAll(b)
 }
 
-// partitionsOf are the partitions of a topic for which a group has an offset, in a transaction or not.
+// partitionsOf returns the partitions of a topic for which a group has an offset, in a transaction or not.
 func (m *Machine) partitionsOf(id string, t DeletedTopic) []int32 {
 	found := map[int32]bool{}
 	note := func(table offsetTable) {

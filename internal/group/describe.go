@@ -15,7 +15,7 @@ type Listed struct {
 	Kind         string // classic, consumer
 }
 
-// Filter chooses groups to list. Empty lists choose all; letters of states and kinds may be upper or lower case.
+// Filter selects the groups to list. An empty list matches all groups. States and kinds are case-insensitive.
 type Filter struct {
 	States, Kinds []string
 }

@@ -2,9 +2,9 @@
 // offsets that groups committed, and the records of __consumer_offsets in which both are kept.
 //
 // A [Machine] holds the groups of one partition of that topic. It is pure: no goroutine, no socket, no file; clock,
-// timers and random ids come from a [Host]. Requests that wait, as joining and syncing do, take a function that is
-// called with the answer, at once or later. A command that has something for the log returns a [Write]: the caller
-// appends its records, calls Apply, and Stored with the outcome when they are on all in-sync replicas, or cannot be.
+// timers and random ids come from a [Host]. Requests that wait, such as join and sync, take a function that is called
+// with the answer, at once or later. A command that must write to the log returns a [Write]: the caller appends its
+// records and calls Apply. It calls Stored when the records are on all in-sync replicas or the write has failed.
 //
 //	Empty ── first Join ──▶ PreparingRebalance ── all joined, or time is up ──▶ CompletingRebalance
 //	  ▲                         ▲  │                                               │
@@ -12,11 +12,11 @@
 //	                            │                                                  ▼
 //	                            └──── member joins, leaves or is lost ──────── Stable
 //
-// A group that was Empty waits for the initial rebalance delay, and as long again each time that members came, so
-// that the members of a new application are in one generation.
+// A group that was Empty waits for the initial rebalance delay, and repeats the delay while members keep arriving, so
+// that the members of a new application join the same generation.
 //
-// What a rebalance is made of (who has joined, who waits) is in memory alone: after another broker took over, the
-// members of the last stored generation go on, and all others find that they are unknown and join again.
+// The progress of a rebalance is kept only in memory. After another broker takes over, the members of the last stored
+// generation continue. All others find that they are unknown and join again.
 //
 // Offsets of a transaction are pending until the marker of its producer; see [Machine.ReplayMarker].
 //

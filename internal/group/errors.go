@@ -51,7 +51,7 @@ var (
 	ErrUnsupportedAssignor = errors.New("assignor is not offered")
 	// ErrStaleMemberEpoch: the member epoch is not the member's any more. STALE_MEMBER_EPOCH (113).
 	ErrStaleMemberEpoch = errors.New("member epoch is out of date")
-	// ErrInvalidRegex: the pattern of topics is none. INVALID_REGULAR_EXPRESSION (128).
+	// ErrInvalidRegex: the topic pattern is invalid. INVALID_REGULAR_EXPRESSION (128).
 	ErrInvalidRegex = errors.New("pattern of topics is not a regular expression")
 
 	// ErrUnknownRecord: the record is of a kind that this version does not know. Such records are skipped.
@@ -64,15 +64,14 @@ type Refusal struct {
 	Message string
 }
 
-// Error is the message.
+// Error returns the message.
 func (e *Refusal) Error() string { return e.Message }
 
-// Unwrap is the kind.
+// Unwrap returns the kind.
 func (e *Refusal) Unwrap() error { return e.Kind }
 
 func refuse(kind error, format string, args ...any) error {
 	return &Refusal{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }
 
-// notFound says that there is no such group.
 func notFound(id string) error { return refuse(ErrNotFound, "Group %s not found.", id) }

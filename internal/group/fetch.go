@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// FetchedTopic are the offsets of one topic.
+// FetchedTopic holds the offsets of one topic.
 type FetchedTopic struct {
 	Topic      string
 	TopicID    wire.UUID
@@ -34,7 +34,7 @@ type FetchRequest struct {
 	MemberID    *string // nil if not given
 	MemberEpoch int32   // -1 if not given
 	Topics      []TopicPartitions
-	All         bool // topics instead of Topics
+	All         bool // fetch all topics and ignore Topics
 	Stable      bool // an offset that an open transaction commits is ErrUnstableOffset
 }
 

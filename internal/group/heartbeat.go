@@ -1,6 +1,6 @@
 package group
 
-// Heartbeat is a member's sign of life.
+// Heartbeat keeps a member's session alive.
 //
 // Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrRebalance.
 func (m *Machine) Heartbeat(groupID, memberID string, instanceID *string, generation int32) error {

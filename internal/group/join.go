@@ -1,17 +1,17 @@
 package group
 
-// JoinRequest is a member's wish to be in the next generation.
+// JoinRequest asks to join the group's next generation.
 type JoinRequest struct {
 	Group                string
-	MemberID             string // "" of a new member
+	MemberID             string // "" for a new member
 	InstanceID           *string
 	ClientID, ClientHost string
 	SessionTimeoutMs     int32
 	RebalanceTimeoutMs   int32
 	ProtocolType         string
 	Protocols            []Protocol // by preference
-	Reason               string     // why, for the log
-	// NeedsMemberID sends a new member away to come again with the id it is given (KIP-394, from v4 on).
+	Reason               string     // for log messages
+	// NeedsMemberID makes a new member rejoin with the id that it is given (KIP-394, from v4 on).
 	NeedsMemberID bool
 	// CanSkipAssignment says that the leader understands SkipAssignment (KIP-814, from v9 on).
 	CanSkipAssignment bool
@@ -49,14 +49,14 @@ type JoinedMember struct {
 	Metadata   []byte
 }
 
-// Join takes a member into the group, or has it in the next generation. It is answered when the rebalance is done.
+// Join adds a new or existing member to the next generation. It is answered when the rebalance is done.
 //
 // Errors (in the answer): ErrUnknownMember, ErrMaxSize, ErrInconsistentProtocol, ErrMemberIDRequired,
 // ErrFencedInstance, ErrRebalance, ErrUnexpected; and the error of a write.
 func (m *Machine) Join(r *JoinRequest, answer func(JoinResponse)) *Write {
 	reply := onceJoin(answer)
 	refuse := func(id string, err error) { reply(JoinResponse{Err: err, MemberID: id, Generation: NoGeneration}) }
-	var ends []Record // of an empty consumer group
+	var ends []Record // the tombstones of an empty consumer group
 	switch g := m.groups[r.Group].(type) {
 	case *consumer:
 		if !g.isEmpty() {
@@ -103,7 +103,8 @@ func onceJoin(answer func(JoinResponse)) func(JoinResponse) {
 	}
 }
 
-// writeNew writes the record of a new group, so that it is there after a restart; before it the end of another.
+// writeNew writes the record of a new group, so that it survives a restart. ends holds the tombstones of the group that
+// it replaces, which are written first.
 func (c *classic) writeNew(ends []Record, reply func(JoinResponse)) *Write {
 	value := classicValue{currentStateMs: c.stateMs}
 	return &Write{

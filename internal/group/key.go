@@ -21,13 +21,13 @@ const (
 	kindRegex             = 16
 )
 
-// Key is the key of a record: what it is about.
+// Key is the decoded key of a record.
 type Key struct {
 	Kind      int16
 	Group     string
 	Topic     string // of an offset
 	Partition int32  // of an offset
-	Member    string // of what a consumer group keeps for a member
+	Member    string // of a consumer group's per-member records
 	Regex     string // of a pattern of topics
 }
 
@@ -87,9 +87,9 @@ func offsetKey(group, topic string, partition int32) []byte {
 	return Key{Kind: kindOffset, Group: group, Topic: topic, Partition: partition}.AppendTo(nil)
 }
 
-// offsetRecord is the record of an offset. Key and value share an array.
+// offsetRecord returns the record of an offset. Key and value share an array.
 func offsetRecord(group, topic string, partition int32, o Offset) Record {
-	const fixed = 80 // more than what takes the same in each
+	const fixed = 80 // an upper bound for the fields of fixed size
 	b := make([]byte, 0, fixed+len(group)+len(topic)+len(o.Metadata))
 	b = Key{Kind: kindOffset, Group: group, Topic: topic, Partition: partition}.AppendTo(b)
 	n := len(b)

@@ -2,16 +2,16 @@ package group
 
 import "strings"
 
-// Leaving names a member that is to leave: by its id, or a static one by its instance id alone.
+// Leaving names a member that leaves. For a static member, the instance id is enough.
 type Leaving struct {
 	MemberID   string
 	InstanceID *string
-	Reason     string // why, for the log
+	Reason     string // for log messages
 }
 
-// Leave removes members from a group. There is one error for each, nil where it left.
+// Leave removes members from a group. It returns one error per member, which is nil on success.
 //
-// Errors: ErrUnknownMember when there is no such group. Of each: ErrUnknownMember, ErrFencedInstance.
+// Errors: ErrUnknownMember when there is no such group. Per member: ErrUnknownMember, ErrFencedInstance.
 func (m *Machine) Leave(groupID string, members []Leaving) (each []error, w *Write, err error) {
 	if g, ok := m.groups[groupID].(*consumer); ok {
 		each, w = g.leaveClassic(members)

@@ -31,28 +31,28 @@ type ConsumerConfig struct {
 	AssignmentIntervalMs int32 // consumer.assignment.interval.ms
 }
 
-// newMemberJoinTimeoutMs is how long a member that has just joined may take until the rebalance is done.
+// newMemberJoinTimeoutMs limits how long a new member waits for the rebalance to complete.
 //
 // Kafka: GroupCoordinatorConfig.CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS.
 const newMemberJoinTimeoutMs = 5 * 60 * 1000
 
 // Host is a machine's interface to the outside.
 type Host interface {
-	// NowMs is the time, in ms since 1970.
+	// NowMs returns the current time, in ms since 1970.
 	NowMs() int64
-	// SetTimer has [Machine.Timeout] called with key at a time, once; a timer of that key is replaced.
+	// SetTimer schedules one call of [Machine.Timeout] with key. It replaces a timer with the same key.
 	SetTimer(key string, atMs int64)
-	// StopTimer forgets the timer of a key.
+	// StopTimer cancels the timer of a key.
 	StopTimer(key string)
 }
 
-// Options are what a machine needs. All but Logger are required.
+// Options configures a Machine. All but Logger are required.
 type Options struct {
-	Config func() Config // as it is now
+	Config func() Config // returns the current settings
 	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
 	ConsumerConfig func(group string) ConsumerConfig
 	Image          func() *metadata.Image // the newest metadata
-	// TopicsCreatedAt is the offset of the newest metadata that brought a topic.
+	// TopicsCreatedAt returns the metadata offset of the latest topic creation.
 	TopicsCreatedAt func() int64
 	NewID           func() string // a random UUID in its usual form of 36 characters
 	NewShortID      func() string // a random UUID in Kafka's form of 22 characters
@@ -68,14 +68,14 @@ type Machine struct {
 	offsets offsetTable
 	pending pendingOffsets
 	hashes  topicHashes
-	viewers map[string]func(topic string) bool // who asked for patterns last, by group
+	viewers map[string]func(topic string) bool // by group, the Visible function of the last member to request patterns
 }
 
 // group is a group, whatever its protocol.
 type group interface {
-	// stateName is the name of the state, as ListGroups has it.
+	// stateName returns the name of the state in ListGroups.
 	stateName() string
-	// kind is the name of the protocol, as ListGroups has it.
+	// kind returns the name of the protocol in ListGroups.
 	kind() string
 	protocolTypeName() string
 	isEmpty() bool
@@ -89,9 +89,8 @@ type group interface {
 	subscribes(topic string) bool
 	// retention returns a function that gives the start of an offset's retention, or false if offsets do not expire.
 	retention() (from func(o Offset) int64, ok bool)
-	// tombstones are the records that end the group.
+	// tombstones returns the records that delete the group.
 	tombstones() []Record
-	// stopTimers forgets all timers of the group.
 	stopTimers()
 }
 
@@ -109,14 +108,14 @@ type Write struct {
 	stored  func(err error)
 }
 
-// Apply takes on what was appended.
+// Apply updates the machine after the records were appended.
 func (w *Write) Apply(base int64) {
 	if w.apply != nil {
 		w.apply(base)
 	}
 }
 
-// Stored ends the write.
+// Stored reports the outcome of the write to the machine.
 func (w *Write) Stored(err error) {
 	if w.stored != nil {
 		w.stored(err)
@@ -132,14 +131,14 @@ func New(o Options, host Host) *Machine {
 		pending: newPendingOffsets(), hashes: topicHashes{}, viewers: map[string]func(string) bool{}}
 }
 
-// Replayed is a record on its way into a machine. Key and Value are only read during the call.
+// Replayed is a record that is passed to a machine. Key and Value are only read during the call.
 type Replayed struct {
 	Offset     int64
 	ProducerID int64 // of a transactional batch; else -1
 	Key, Value []byte
 }
 
-// Replay takes in one record of the log; a nil value is a tombstone.
+// Replay applies one record of the log; a nil value is a tombstone.
 //
 // Errors: ErrUnknownRecord and those of a malformed record; the machine has not changed then, and the caller may go
 // on.
@@ -162,8 +161,8 @@ func (m *Machine) Replay(r Replayed) error {
 	return nil
 }
 
-// Loaded ends the loading: from now on members have to give signs of life. It returns what a group that is larger
-// than it may be needs written.
+// Loaded ends the loading and starts the members' session timers. Groups above the size limit begin a rebalance, and
+// Loaded returns their writes.
 func (m *Machine) Loaded() []*Write {
 	var writes []*Write
 	for _, id := range sortedKeys(m.groups) {
@@ -179,7 +178,7 @@ func (m *Machine) Loaded() []*Write {
 	return writes
 }
 
-// loaded gives all members the time of a session. A group that is larger than it may be has to rebalance.
+// loaded starts the session timers of all members. A group above the size limit must rebalance.
 func (c *classic) loaded() *Write {
 	for _, one := range c.members {
 		c.expectHeartbeat(one, one.sessionTimeoutMs)
@@ -190,7 +189,7 @@ func (c *classic) loaded() *Write {
 	return nil
 }
 
-// Unloaded ends the machine's life: whatever waits is answered with an error.
+// Unloaded is the last call. It fails all waiting requests with err.
 func (m *Machine) Unloaded(err error) {
 	for _, g := range m.groups {
 		c, ok := g.(*classic)
@@ -204,7 +203,7 @@ func (m *Machine) Unloaded(err error) {
 	}
 }
 
-// classicGroup finds a classic group; nil when there is none.
+// classicGroup returns a classic group, or nil.
 func (m *Machine) classicGroup(id string) *classic {
 	c, _ := m.groups[id].(*classic)
 	return c

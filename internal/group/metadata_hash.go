@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// topicHashes are the hashes of topics' metadata, by name, for as long as a topic stays the same.
+// topicHashes caches the hash of each topic's metadata by name, until the topic changes.
 type topicHashes map[string]topicHash
 
 type topicHash struct {
@@ -16,7 +16,7 @@ type topicHash struct {
 	hash  uint64
 }
 
-// group is the hash of the metadata of topics that exist among the names, which are sorted; 0 when none does.
+// group hashes the metadata of the named topics. The names must be sorted. It returns 0 if none of the topics exists.
 //
 // Kafka: Utils.computeGroupHash.
 func (h topicHashes) group(image *metadata.Image, names []string) int64 {
@@ -70,7 +70,7 @@ func hashTopic(image *metadata.Image, t *metadata.Topic) uint64 {
 	return xxh3(b)
 }
 
-// racks are the racks of a partition's replicas, sorted.
+// racks returns the racks of a partition's replicas, sorted.
 func racks(image *metadata.Image, p *metadata.Partition) []string {
 	var all []string
 	for _, id := range p.Replicas {

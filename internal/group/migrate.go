@@ -16,8 +16,8 @@ const (
 	MigrateEither = "bidirectional"
 )
 
-// upgrade makes a consumer group of a classic one: its members stay, and are served by the classic protocol as long
-// as they speak it. The group is not in the machine until the records are.
+// upgrade converts a classic group to a consumer group. Its members stay and may keep using the classic protocol. The
+// new group enters the machine only when the records are replayed.
 func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
 	policy := m.o.Config().ConsumerMigration
 	const cannot = "Cannot upgrade classic group %s to consumer group because "
@@ -56,7 +56,7 @@ func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
 	return c, append(g.tombstones(), c.records()...), nil
 }
 
-// upgraded is a member of a classic group as one of a consumer group.
+// upgraded converts a member of a classic group to a member of a consumer group.
 func (g *classic) upgraded(one *member, image *metadata.Image) (*consumerMember, target, error) {
 	const cannot = "Cannot upgrade classic group %s to consumer group because "
 	s, ok := readSubscription(one.metadata(g.protocol), false)
@@ -87,7 +87,7 @@ func (g *classic) upgraded(one *member, image *metadata.Image) (*consumerMember,
 	return next, to, nil
 }
 
-// filled is a text, nil when it is empty.
+// filled turns an empty string into nil.
 func filled(s *string) *string {
 	if s != nil && *s == "" {
 		return nil
@@ -95,7 +95,7 @@ func filled(s *string) *string {
 	return s
 }
 
-// records are all records of a group.
+// records returns the records that recreate the group.
 func (c *consumer) records() []Record {
 	s := &step{c: c}
 	for _, id := range c.memberIDs() {
@@ -131,8 +131,8 @@ func (c *consumer) canDowngrade(gone []*consumerMember, replaced *consumerMember
 		(policy == MigrateDown || policy == MigrateEither) && size <= int(c.m.o.Config().MaxSize)
 }
 
-// downgrade makes a classic group of a consumer group: without those who go; with a static member of the classic
-// protocol that comes in the place of one.
+// downgrade converts a consumer group to a classic group, without the members in gone. If joins is set, it is a static
+// member of the classic protocol and replaces the member with its instance id.
 func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, rebalance bool, before ...Record) *Write {
 	g := newClassic(c.m, c.id)
 	g.state, g.generation = Stable, c.epoch
@@ -175,14 +175,14 @@ func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, reba
 	}}
 }
 
-// adopt takes a member of a consumer group, of the classic protocol, into a classic one.
+// adopt adds a member of a consumer group to the classic group. The member must use the classic protocol.
 func (g *classic) adopt(m *consumerMember) {
 	g.add(&member{id: m.id, instanceID: m.instanceID, clientID: m.clientID, clientHost: m.clientHost,
 		rebalanceTimeoutMs: m.rebalanceTimeoutMs, sessionTimeoutMs: m.classic.sessionTimeoutMs,
 		protocols: m.classic.protocols}, ConsumerProtocolType, nil)
 }
 
-// byName are the partitions of a target by the names of their topics.
+// byName returns the partitions of a target by the names of their topics.
 func (t target) byName(image *metadata.Image) []topicPartitionsByName {
 	var all []topicPartitionsByName
 	for _, id := range sortedIDs(t) {
@@ -202,7 +202,7 @@ func (o owned) target() target {
 	return t
 }
 
-// ownedByID are partitions by the ids of their topics; topics that do not exist are left out.
+// ownedByID replaces topic names with ids and omits topics that do not exist.
 func ownedByID(image *metadata.Image, all []topicPartitionsByName) []OwnedPartitions {
 	has := []OwnedPartitions{}
 	for _, t := range all {

@@ -20,7 +20,7 @@ type Offset struct {
 
 // Versions of an offset's value.
 const (
-	offsetWithExpiry   = 1 // what is written when the client asked for a retention of its own
+	offsetWithExpiry   = 1 // written if the client set its own retention
 	offsetWithEpoch    = 3
 	offsetFlexible     = 4
 	tagTopicID         = 0
@@ -29,7 +29,8 @@ const (
 	noExpiry           = -1
 )
 
-// AppendTo appends the value of an offset's record. Version 1 is written for one with a time of expiry, else 4:
+// AppendTo appends the value of an offset's record. It writes version 1 if the offset has an expiry time, otherwise
+// version 4:
 //
 //	int16 1 | int64 offset | STRING metadata | int64 commit ms | int64 expire ms
 //	int16 4 | int64 offset | int32 leader epoch | COMPACT_STRING metadata | int64 commit ms | tag 0: UUID topic id

@@ -127,8 +127,8 @@ func (m *Machine) replayOffset(key Key, r Replayed) error {
 	return nil
 }
 
-// keep takes on an offset; one of a transaction is pending until its end. A group that is not known becomes a simple
-// one: offsets without members.
+// keep stores an offset. A transactional offset stays pending until the transaction ends. If the group is unknown, keep
+// creates a simple group, which has offsets but no members.
 func (m *Machine) keep(group, topic string, partition int32, o Offset, producer int64) {
 	if m.groups[group] == nil {
 		m.groups[group] = newClassic(m, group)
@@ -140,14 +140,14 @@ func (m *Machine) keep(group, topic string, partition int32, o Offset, producer 
 	m.offsets.put(group, topic, partition, o)
 }
 
-// forget takes on the tombstone of an offset.
+// forget applies the tombstone of an offset.
 func (m *Machine) forget(group, topic string, partition int32) {
 	m.offsets.remove(group, topic, partition)
 	m.pending.remove(group, topic, partition)
 }
 
-// ReplayMarker ends the transaction of a producer: with a commit its offsets count, unless a later record has
-// overtaken them.
+// ReplayMarker ends a producer's transaction. On commit its offsets take effect, unless a later record has replaced
+// them.
 func (m *Machine) ReplayMarker(producer int64, commit bool) {
 	table := m.pending.take(producer)
 	if !commit {

@@ -10,7 +10,7 @@ func (c *classic) rebalanceOrComplete(why string) *Write {
 	return c.completeIfJoined()
 }
 
-// prepareRebalance has all members join again.
+// prepareRebalance makes all members join again.
 func (c *classic) prepareRebalance(why string) *Write {
 	if c.state == CompletingRebalance {
 		c.resetAssignments(ErrRebalance)
@@ -32,7 +32,7 @@ func (c *classic) prepareRebalance(why string) *Write {
 	return nil
 }
 
-// waitInitially waits a step for the first members of a group.
+// waitInitially starts one step of the initial delay.
 func (c *classic) waitInitially(delayMs, remainingMs int32) {
 	c.initialDelay, c.newMemberAdded = true, false
 	c.delayMs, c.remainingMs = delayMs, remainingMs
@@ -63,8 +63,8 @@ func (c *classic) completeIfJoined() *Write {
 	return c.completeJoin()
 }
 
-// completeJoin begins the next generation with those who joined. Dynamic members that did not are removed; static
-// ones keep their place until their session ends.
+// completeJoin begins the next generation with the members that joined. Dynamic members that did not are removed;
+// static ones keep their place until their session ends.
 func (c *classic) completeJoin() *Write {
 	c.m.host.StopTimer(timerKey(joinTimer, c.id, ""))
 	c.initialDelay = false
@@ -129,7 +129,7 @@ func (c *classic) electJoinedLeader() bool {
 	return false
 }
 
-// resetAssignments takes all assignments back and answers syncs that wait with an error.
+// resetAssignments clears all assignments and fails the waiting syncs with err.
 func (c *classic) resetAssignments(err error) {
 	for _, one := range c.members {
 		one.assignment = nil
@@ -139,7 +139,8 @@ func (c *classic) resetAssignments(err error) {
 	}
 }
 
-// heartbeatMissed removes a member that gave no sign of life, unless it is we who let it wait.
+// heartbeatMissed removes a member whose session timed out. A member that is waiting for the coordinator's answer
+// stays, unless it is new.
 func (c *classic) heartbeatMissed(id string) *Write {
 	one := c.byID[id]
 	switch {
@@ -190,7 +191,7 @@ func (c *classic) syncTimeIsUp() *Write {
 	return c.prepareRebalance("members did not fetch their assignments")
 }
 
-// record is the group's record, with the assignment of each member.
+// record returns the group's record, with the assignment of each member.
 func (c *classic) record(assignments map[string][]byte) Record {
 	v := classicValue{protocolType: c.protocolType, generation: c.generation, protocol: c.protocol,
 		leader: textOrNil(c.leader), currentStateMs: c.stateMs}

@@ -2,7 +2,7 @@ package group
 
 import "slices"
 
-// replaceStatic puts a static member that came back, under a new id, in its own old place.
+// replaceStatic gives a returning static member its old place under a new id.
 func (c *classic) replaceStatic(r *JoinRequest, oldID, newID string, reply func(JoinResponse)) *Write {
 	leader := c.leader
 	one := c.rename(*r.InstanceID, oldID, newID)
@@ -27,7 +27,7 @@ func (c *classic) replaceStatic(r *JoinRequest, oldID, newID string, reply func(
 	}
 }
 
-// rename gives a static member a new id. Who waits under the old one is fenced.
+// rename gives a static member a new id. Requests that wait under the old id are fenced.
 func (c *classic) rename(instanceID, oldID, newID string) *member {
 	old := c.byID[oldID]
 	c.answerJoin(old, JoinResponse{Err: ErrFencedInstance, MemberID: oldID, Generation: NoGeneration})
@@ -50,8 +50,8 @@ func (c *classic) rename(instanceID, oldID, newID string) *member {
 	return one
 }
 
-// writeReplaced stores the new id of a static member that does not change what the group does: no rebalance, and
-// everybody keeps the assignment.
+// writeReplaced stores the new id of a static member whose return needs no rebalance. All members keep their
+// assignments.
 func (c *classic) writeReplaced(r *JoinRequest, one *member, before member, oldID, leader string,
 	reply func(JoinResponse)) *Write {
 	assignments := map[string][]byte{}

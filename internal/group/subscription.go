@@ -12,7 +12,6 @@ type subscription struct {
 	rack   *string
 }
 
-// topicPartitionsByName are partitions of a topic.
 type topicPartitionsByName struct {
 	topic      string
 	partitions []int32
@@ -26,7 +25,8 @@ const (
 	rackInSubscription      = 3
 )
 
-// readSubscription reads a subscription; not ok when it is none. With topicsOnly what later versions added is left.
+// readSubscription parses a subscription and reports whether it is valid. With topicsOnly, it ignores the fields of
+// later versions.
 func readSubscription(b []byte, topicsOnly bool) (s subscription, ok bool) {
 	r := wire.NewReader(b)
 	version := r.Int16()
@@ -95,8 +95,8 @@ func (c *classic) subscribes(topic string) bool {
 	return c.protocolType == ConsumerProtocolType
 }
 
-// readAssignment reads the assignment of a consumer of the classic protocol; not ok when it is none, or has user data
-// that another protocol could not keep:
+// readAssignment reads the assignment of a consumer of the classic protocol. ok is false if it is malformed or has user
+// data that another protocol could not keep:
 //
 //	int16 version | [] { STRING topic, [] int32 partition } | BYTES? user data
 func readAssignment(b []byte) (all []topicPartitionsByName, ok bool) {
@@ -110,7 +110,7 @@ func readAssignment(b []byte) (all []topicPartitionsByName, ok bool) {
 	return all, r.Err() == nil && version >= 0 && len(userData) == 0
 }
 
-// newestAssignment is the last version of assignments; they are all alike.
+// newestAssignment is the last version of assignments. All versions have the same layout.
 const newestAssignment = 3
 
 // writeAssignment makes an assignment in the version of a subscription.

@@ -1,6 +1,6 @@
 package group
 
-// SyncRequest asks for a member's assignment; the leader's brings the assignments of all.
+// SyncRequest asks for a member's assignment. The leader's request carries the assignments of all members.
 type SyncRequest struct {
 	Group        string
 	MemberID     string
