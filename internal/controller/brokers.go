@@ -15,8 +15,7 @@ type Registration struct {
 	Features      []metadata.FeatureRange // must include metadata.version
 	Rack          *string
 	LogDirs       []metadata.UUID // all online directories
-	// PreviousEpoch is the broker epoch that the last clean stop wrote down, -1
-	// when the broker was not stopped cleanly.
+	// PreviousEpoch is the broker epoch that the last clean stop recorded, or -1 if the broker was not stopped cleanly.
 	PreviousEpoch int64
 }
 
@@ -24,7 +23,7 @@ type Registration struct {
 // result is a [BrokerRegistered].
 type RegisterBroker struct {
 	Registration
-	// HasSession means that another incarnation of the broker was heard of lately.
+	// HasSession means that another incarnation of the broker was in contact recently.
 	HasSession bool
 }
 
@@ -145,7 +144,7 @@ type BrokerHeartbeat struct {
 	WantFence     bool
 	WantShutdown  bool
 	OfflineDirs   []metadata.UUID
-	CordonedDirs  []metadata.UUID // nil = not said
+	CordonedDirs  []metadata.UUID // nil if not reported
 }
 
 // HeartbeatReply is the state a broker is in after its heartbeat.
@@ -222,7 +221,7 @@ func (d *decider) fence(b *metadata.Broker) {
 	d.add(0, &metadata.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, Fenced: metadata.Fence})
 }
 
-// beginShutdown moves all leaderships away from a broker, where they can go.
+// beginShutdown moves all leaderships away from a broker, where possible.
 func (d *decider) beginShutdown(b *metadata.Broker) {
 	if !b.InControlledShutdown {
 		d.add(1, &metadata.BrokerRegistrationChangeRecord{
@@ -279,8 +278,7 @@ func (c UnregisterBroker) decide(d *decider) (any, error) {
 	return nil, nil
 }
 
-// RegisterController says how this node is reached as a controller. It has no
-// result.
+// RegisterController records this node's endpoints as a controller. It has no result.
 type RegisterController struct {
 	ControllerID  int32
 	IncarnationID metadata.UUID

@@ -29,7 +29,7 @@ type ConfigOp struct {
 	Value *string
 }
 
-// AlterResource is the operations on one resource; all are done or none.
+// AlterResource holds the operations on one resource. Either all of them are applied, or none.
 type AlterResource struct {
 	Resource metadata.ConfigResource
 	Ops      []ConfigOp
@@ -96,7 +96,7 @@ func (c AlterConfigs) decide(d *decider) (any, error) {
 	})
 }
 
-// alterAll decides resource by resource; one that comes twice is refused.
+// alterAll decides each resource separately and refuses duplicates.
 func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly bool,
 	alter func(i int) ([]metadata.Record, error)) (any, error) {
 	count := map[metadata.ConfigResource]int{}
@@ -131,7 +131,7 @@ func storable(t metadata.ResourceType) bool {
 	return false
 }
 
-// checkOps refuses keys that come twice and values that are null.
+// checkOps refuses duplicate keys and null values.
 func checkOps(ops []ConfigOp) error {
 	seen := map[string]bool{}
 	var nulls []string
@@ -150,8 +150,8 @@ func checkOps(ops []ConfigOp) error {
 	return nil
 }
 
-// alterConfig returns the records of operations on one resource, which is new
-// when it comes into being with the same decision.
+// alterConfig returns the records of operations on one resource. isNew means that the same decision creates the
+// resource.
 func (d *decider) alterConfig(r metadata.ConfigResource, ops []ConfigOp, isNew bool) ([]metadata.Record, error) {
 	var changes []*metadata.ConfigRecord
 	for _, op := range ops {
@@ -169,7 +169,7 @@ func (d *decider) alterConfig(r metadata.ConfigResource, ops []ConfigOp, isNew b
 	return d.checkedChanges(r, changes, nil, isNew)
 }
 
-// applyOp returns the new value of a key, nil when it has none.
+// applyOp returns the new value of a key, or nil when it has none.
 func applyOp(r metadata.ConfigResource, op ConfigOp, current *string) (*string, error) {
 	before := map[string]string{}
 	if current != nil {
@@ -263,8 +263,8 @@ const (
 	uncleanKey     = "unclean.leader.election.enable"
 )
 
-// checkMinISR keeps min.insync.replicas the same for all brokers and always
-// there, as long as eligible leader replicas depend on it (KIP-966).
+// checkMinISR keeps min.insync.replicas the same for all brokers and always set, as long as eligible leader replicas
+// depend on it (KIP-966).
 func (d *decider) checkMinISR(c *metadata.ConfigRecord) error {
 	if c.Name != minISRKey || c.ResourceType != metadata.ResourceBroker || !d.elrEnabled() {
 		return nil
@@ -278,7 +278,7 @@ func (d *decider) checkMinISR(c *metadata.ConfigRecord) error {
 	return nil
 }
 
-// checkExists refuses topics and brokers that are not there.
+// checkExists refuses topics and brokers that do not exist.
 func (d *decider) checkExists(r metadata.ConfigResource) error {
 	switch {
 	case r.Type == metadata.ResourceTopic && d.Image.Topic(r.Name) == nil:
@@ -316,7 +316,7 @@ func (d *decider) clearELRAsNeeded(records []metadata.Record) []metadata.Record 
 	return out
 }
 
-// minISR is min.insync.replicas of a topic, at most its replication factor.
+// minISR returns min.insync.replicas of a topic, at most its replication factor.
 func (d *decider) minISR(t *metadata.Topic) int {
 	n := int(d.MinInsyncReplicas)
 	if text, ok := d.topicConfig(t.Name, minISRKey); ok {

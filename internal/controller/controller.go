@@ -12,8 +12,7 @@ import (
 // MaxRecords is how many records one command may produce.
 const MaxRecords = 10000
 
-// Options says what a Controller is to know of its node; [NodeOptions] fills it
-// in from the node's settings.
+// Options describes a Controller's node; [NodeOptions] fills it in from the node's settings.
 type Options struct {
 	ClusterID                string
 	NodeID                   int32
@@ -22,16 +21,14 @@ type Options struct {
 	MinInsyncReplicas        int32                   // min.insync.replicas, without dynamic configuration
 	UncleanLeaderElection    bool                    // unclean.leader.election.enable, likewise
 	NoTopicDeletion          bool                    // delete.topic.enable=false
-	Features                 []metadata.FeatureRange // what this node can follow
-	// Validate checks all of what a resource's configuration would be, before
-	// being what it is. An error that is no *Error is refused as ErrInvalidConfig
-	// with its text.
+	Features                 []metadata.FeatureRange // the levels that this node supports
+	// Validate checks a resource's whole configuration after a change; before is the current one. Any error other than
+	// an *Error becomes ErrInvalidConfig with the same text.
 	Validate func(r metadata.ConfigResource, after, before map[string]string) error
 }
 
-// NodeOptions returns the options for a node: static is its settings without
-// dynamic configuration, current those in force. The error is that of static's
-// topic defaults.
+// NodeOptions returns the options for a node. static holds its settings without dynamic configuration, and current
+// returns the effective settings. It fails if static's topic defaults are invalid.
 func NodeOptions(clusterID string, static *config.Node, current func() *config.Node) (Options, error) {
 	b := static.Broker()
 	topic, err := static.Topic(nil)
@@ -51,7 +48,7 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 	}, nil
 }
 
-// refusal gives a refusal of package config this package's reason.
+// refusal converts a *config.Error to an *Error.
 func refusal(err error) error {
 	var e *config.Error
 	if !errors.As(err, &e) {
@@ -89,7 +86,7 @@ type Decision struct {
 	Records []metadata.Record
 	// Atomic means that the records must be in one batch.
 	Atomic bool
-	// DryRun means that the records are not to be appended: the client wants to know whether they could be.
+	// DryRun means that the client only asked for validation, so the records must not be appended.
 	DryRun bool
 	// Result is the command's result, of the type that the command names.
 	Result any
@@ -100,8 +97,8 @@ type Command interface {
 	decide(*decider) (any, error)
 }
 
-// Decide works out a command. The error is an *[Error], or that of reading
-// State.Random; nothing is to be appended then.
+// Decide computes the records and the result of a command. An error is an *[Error] or comes from State.Random. After an
+// error, nothing must be appended.
 func (c *Controller) Decide(s State, cmd Command) (Decision, error) {
 	d := decider{Options: &c.o, State: s, level: s.Image.MetadataVersion(), atomic: true}
 	result, err := cmd.decide(&d)
@@ -122,7 +119,7 @@ type decider struct {
 	records []metadata.Record
 	atomic  bool
 	dryRun  bool // the records are not to be appended
-	// returned are log directories that the command brings back; the image does not have them among the broker's yet.
+	// returned holds the log directories that the command brings back online. The image does not list them yet.
 	returned []metadata.UUID
 }
 
@@ -134,9 +131,8 @@ func (d *decider) randomID() (metadata.UUID, error) {
 	return NewUUID(d.Random)
 }
 
-// NewUUID draws a version 4 id that is not reserved and does not begin with a
-// hyphen in its text form, as Kafka does it, so that it can stand on a command
-// line.
+// NewUUID draws a version 4 id that is not reserved and does not begin with a hyphen in its text form, as in Kafka, so
+// that it can be used on a command line.
 func NewUUID(random io.Reader) (metadata.UUID, error) {
 	for range 1000 {
 		var id metadata.UUID
@@ -162,8 +158,8 @@ func (d *decider) isActive(broker int32) bool {
 	return b != nil && b.Active()
 }
 
-// topicConfig resolves a topic configuration that has the same name as its
-// broker key; false when only the node's properties have it.
+// topicConfig resolves a topic configuration that has the same name as its broker key. It returns false if there is no
+// dynamic value, in which case the node's properties apply.
 func (d *decider) topicConfig(topic, key string) (string, bool) {
 	for _, r := range []metadata.ConfigResource{
 		metadata.TopicConfigs(topic),

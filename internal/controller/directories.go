@@ -13,8 +13,8 @@ type DirectoryAssignment struct {
 	Partition int32
 }
 
-// AssignReplicasToDirs writes down in which directories a broker put its
-// replicas. Its result is an [AssignReplicasToDirsResult].
+// AssignReplicasToDirs records in which directories a broker put its replicas. Its result is an
+// [AssignReplicasToDirsResult].
 type AssignReplicasToDirs struct {
 	BrokerID    int32
 	BrokerEpoch int64
@@ -71,8 +71,8 @@ func (d *decider) assignDirectory(b *metadata.Broker, a DirectoryAssignment) (*m
 	return p, nil
 }
 
-// DirectoriesOnline says which log directories of a broker are online, when one has come back that was offline at its
-// registration. The partitions in it that have no leader get one. It has no result.
+// DirectoriesOnline updates a broker's online log directories when a directory that was offline at registration comes
+// back. Its leaderless partitions get a leader. The command has no result.
 type DirectoriesOnline struct {
 	BrokerID    int32
 	BrokerEpoch int64

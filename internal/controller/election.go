@@ -6,8 +6,8 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// partitionChange works out the record that takes a partition to a new in-sync
-// set, electing a leader where the present one cannot stay.
+// partitionChange builds the record that gives a partition a new in-sync set. If the current leader cannot stay, it
+// elects another.
 type partitionChange struct {
 	d         *decider
 	topic     *metadata.Topic
@@ -15,32 +15,31 @@ type partitionChange struct {
 	partition *metadata.Partition
 	// acceptable says which brokers may lead.
 	acceptable func(broker int32) bool
-	// isr is the in-sync set to be.
+	// isr is the new in-sync set.
 	isr []int32
-	// directories, when not nil, are those of the replicas to be.
+	// directories,, if not nil, holds the replicas' new directories.
 	directories []metadata.UUID
-	// uncleanlyStopped are brokers that may have lost what they had.
+	// uncleanlyStopped are brokers that may have lost records.
 	uncleanlyStopped []int32
-	// election says who is to lead.
-	election electionKind
-	// assignment, when not nil, is the replicas to be.
+	election         electionKind
+	// assignment,, if not nil, holds the new replicas.
 	assignment *assignment
 
 	elr, lastKnown []int32
 	record         *metadata.PartitionChangeRecord
 }
 
-// electionKind says who is looked for.
+// electionKind selects the candidates for leader, and their order.
 type electionKind uint8
 
 const (
-	asConfigured   electionKind = iota // the leader that is, else one in sync, else as unclean.leader.election.enable says
+	asConfigured   electionKind = iota // electUnclean if unclean.leader.election.enable is set, else electClean
 	electPreferred                     // the first of the replicas, else one in sync
-	electClean                         // the leader that is, else one in sync
-	electUnclean                       // the leader that is, else one in sync, else anyone
+	electClean                         // the current leader, else a replica in sync
+	electUnclean                       // like electClean, else any replica
 )
 
-// change adds the record that c comes to, and reports whether it changes anything.
+// change adds the record for c, and reports whether it changes anything.
 func (d *decider) change(c partitionChange) bool {
 	c.d = d
 	c.record = metadata.NewPartitionChange(c.topic.ID, c.id)
@@ -76,8 +75,8 @@ func (d *decider) change(c partitionChange) bool {
 	return true
 }
 
-// targetELR moves brokers that leave the in-sync set below min.insync.replicas
-// to the eligible leader replicas: they have all that was committed (KIP-966).
+// targetELR moves brokers that leave the in-sync set below min.insync.replicas to the eligible leader replicas, because
+// they have all committed records (KIP-966).
 func (c *partitionChange) targetELR() {
 	if len(c.isr) >= c.d.minISR(c.topic) {
 		c.elr, c.lastKnown = nil, nil
@@ -152,7 +151,7 @@ func (c *partitionChange) elect() {
 }
 
 func (c *partitionChange) setELR() {
-	if c.record.ISR != nil || !c.d.elrEnabled() { // elected uncleanly, or no such thing
+	if c.record.ISR != nil || !c.d.elrEnabled() { // an unclean election, or ELR is disabled
 		c.elr = nil
 	}
 	if !slices.Equal(c.elr, c.partition.ELR) {
@@ -191,7 +190,7 @@ func without(list, remove []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(v int32) bool { return slices.Contains(remove, v) })
 }
 
-// union is the sorted set of both.
+// union returns the sorted set of both.
 func union(a, b []int32) []int32 {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
@@ -205,9 +204,9 @@ func notNil(list []int32) []int32 {
 	return list
 }
 
-// reassess looks again at every partition that affected picks: remove leaves the
-// in-sync sets, candidate counts as active though it is fenced, and stopped
-// leaves in-sync and eligible sets. NoLeader stands for none of each.
+// reassess recomputes every partition for which affected returns true. The broker remove leaves the in-sync sets,
+// candidate counts as active although it is fenced, and stopped leaves the in-sync and eligible sets. Pass NoLeader for
+// an unused argument.
 func (d *decider) reassess(remove, candidate, stopped int32, affected func(*metadata.Partition) bool) {
 	acceptable := func(b int32) bool {
 		return b != remove && b != stopped && (b == candidate || d.isActive(b))

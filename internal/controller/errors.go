@@ -44,7 +44,7 @@ type Error struct {
 	Message string // Kafka's text; "" = none, null on the wire
 }
 
-// Error is the text, or the reason when there is none.
+// Error returns the text, or the reason when there is none.
 func (e *Error) Error() string {
 	if e.Message == "" {
 		return e.Reason.Error()
@@ -52,14 +52,14 @@ func (e *Error) Error() string {
 	return e.Message
 }
 
-// Unwrap is the reason.
+// Unwrap returns the reason.
 func (e *Error) Unwrap() error { return e.Reason }
 
 func refuse(reason error, format string, args ...any) *Error {
 	return &Error{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// asError makes an *Error of any error; what is no refusal has reason otherwise.
+// asError converts err to an *Error. If err is not one already, its reason becomes otherwise.
 func asError(err error, otherwise error) *Error {
 	var e *Error
 	switch {

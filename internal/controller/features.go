@@ -12,13 +12,13 @@ import (
 type feature struct {
 	name     string
 	min, max int16
-	initial  int16 // finalized when a cluster is made; 0 = not
-	follows  int16 // a level above max up to this one is followed where it is finalized already
-	// needs is the level of metadata.version that a level of the feature needs.
+	initial  int16 // the level in a new cluster; 0 means not finalized
+	follows  int16 // levels above max and up to this one are accepted if already finalized
+	// needs maps a level of the feature to the metadata.version that it requires.
 	needs map[int16]int16
 }
 
-// features are those of Kafka 4.3.1, by name.
+// features lists the features of Kafka 4.3.1, sorted by name.
 var features = []feature{
 	{name: elrFeature, max: 1, initial: 1, needs: map[int16]int16{1: 23}},
 	{name: "group.version", max: 1, initial: 1},
@@ -42,8 +42,8 @@ func SupportedFeatures() []metadata.FeatureRange {
 	return list
 }
 
-// FollowedFeatures is SupportedFeatures for a cluster whose features may be finalized at levels of a newer Kafka: those
-// that are followed are declared.
+// FollowedFeatures is like SupportedFeatures, but extends a range if a newer Kafka has finalized a level that Tidemark
+// can follow.
 func FollowedFeatures(image *metadata.Image) []metadata.FeatureRange {
 	list := SupportedFeatures()
 	for i, f := range features {
@@ -54,8 +54,7 @@ func FollowedFeatures(image *metadata.Image) []metadata.FeatureRange {
 	return list
 }
 
-// CheckFeatures says which finalized feature this program does not know, or not at that level; nil when it can follow
-// all of them.
+// CheckFeatures returns an error if a finalized feature or its level is unknown to this program.
 func CheckFeatures(image *metadata.Image) error {
 	for name, level := range image.Features() {
 		i := slices.IndexFunc(features, func(f feature) bool { return f.name == name })
@@ -90,7 +89,7 @@ func BootstrapFeatures() []metadata.Record {
 // writes Bootstrap in a metadata transaction; otherwise it aborts a transaction
 // that was left open. It has no result.
 type Activate struct {
-	Bootstrap       []metadata.Record // of [BootstrapFeatures], or of a file that says otherwise
+	Bootstrap       []metadata.Record // from [BootstrapFeatures] or from a bootstrap file
 	TransactionOpen bool
 }
 
@@ -130,7 +129,7 @@ func (c Activate) decide(d *decider) (any, error) {
 
 func ptr[T any](v T) *T { return &v }
 
-// UpgradeType says whether a feature may go down.
+// UpgradeType says whether a feature may be downgraded.
 type UpgradeType int8
 
 // The upgrade types, with their numbers on the wire.
@@ -140,7 +139,7 @@ const (
 	UnsafeDowngrade UpgradeType = 3
 )
 
-// FeatureUpdate is a feature with the level it is to have; 0 disables it.
+// FeatureUpdate is a feature with its new level; 0 disables it.
 type FeatureUpdate struct {
 	Name  string
 	Level int16
@@ -175,8 +174,8 @@ func (c UpdateFeatures) decide(d *decider) (any, error) {
 	return nil, nil
 }
 
-// elrSafetyRecords make min.insync.replicas the same for all brokers, on which
-// eligible leader replicas rely.
+// elrSafetyRecords returns records that make min.insync.replicas the same for all brokers, on which eligible leader
+// replicas rely.
 func (d *decider) elrSafetyRecords() []metadata.Record {
 	var out []metadata.Record
 	if storedValue(d.Image, metadata.ClusterConfigs, minISRKey) == nil {
@@ -229,7 +228,7 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 	return nil
 }
 
-// notSupported says which node cannot follow a level, "" when all can.
+// notSupported returns a message that names a node without support for the level, or "" if all nodes support it.
 func (d *decider) notSupported(name string, level int16) string {
 	var local metadata.FeatureRange
 	for _, f := range d.Features {
@@ -261,8 +260,8 @@ func outOfRange(who string, r metadata.FeatureRange, level int16) string {
 	}
 }
 
-// changesRecords has the levels of metadata.version that changed what records
-// there are, so that going below one could lose what they say.
+// changesRecords holds the levels of metadata.version that changed the record formats. A downgrade below such a level
+// could lose data.
 var changesRecords = map[int16]bool{
 	7: true, 8: true, 11: true, 13: true, 14: true, 15: true, 17: true, 23: true, 30: true,
 }

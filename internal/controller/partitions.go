@@ -6,10 +6,10 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// MorePartitions says how many partitions a topic is to have.
+// MorePartitions holds a topic's new partition count.
 type MorePartitions struct {
 	Topic       string
-	Count       int32     // in all
+	Count       int32     // the new total
 	Assignments [][]int32 // replicas of the new ones; nil: the controller places them
 }
 
@@ -84,7 +84,7 @@ func (d *decider) createPartitions(m MorePartitions) error {
 	return nil
 }
 
-// replicationFactor is that of the topic's first partition, 0 without one.
+// replicationFactor returns the replica count of the topic's first partition, or 0 if it has no partitions.
 func replicationFactor(t *metadata.Topic) int {
 	for _, p := range t.Partitions() {
 		return len(p.Replicas)
@@ -183,7 +183,7 @@ func (d *decider) assigned(a Assignment, factor int) (*metadata.Partition, error
 	return p, nil
 }
 
-// checkReplicas checks the replicas that a partition is to have; factor is how many, 0 for any number.
+// checkReplicas checks a partition's new replicas. factor is the required count, or 0 for any.
 func (d *decider) checkReplicas(brokers []int32, factor int) error {
 	if len(brokers) == 0 {
 		return refuse(ErrInvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
@@ -207,8 +207,7 @@ func (d *decider) checkReplicas(brokers []int32, factor int) error {
 	return nil
 }
 
-// newPartition is a partition with the active ones of its replicas in sync; the
-// ISR is empty when none is.
+// newPartition returns a partition whose in-sync set holds its active replicas. The set may be empty.
 func (d *decider) newPartition(replicas []int32) *metadata.Partition {
 	p := &metadata.Partition{Replicas: replicas, Leader: metadata.NoLeader}
 	for _, b := range replicas {
@@ -223,8 +222,8 @@ func (d *decider) newPartition(replicas []int32) *metadata.Partition {
 	return p
 }
 
-// defaultDirectory is the log directory of a new replica: that of the broker
-// when it has but one, else the broker is to choose.
+// defaultDirectory returns the log directory for a new replica. If the broker has several, the choice is left to the
+// broker.
 func (d *decider) defaultDirectory(broker int32) metadata.UUID {
 	b := d.Image.Broker(broker)
 	switch {

@@ -8,9 +8,8 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// place spreads the replicas of new partitions over the brokers: each partition
-// begins one broker further than the last, leaders only on unfenced ones.
-// The errors are texts of Kafka's, without the part that names the request.
+// place spreads the replicas of new partitions over the brokers in turn. Only unfenced brokers become leaders. The
+// errors carry Kafka's texts, without the part that names the request.
 //
 // Kafka: StripedReplicaPlacer begins at a random broker and mixes racks. With
 // one broker the result is the same.

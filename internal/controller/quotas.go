@@ -15,7 +15,7 @@ type QuotaOp struct {
 	Remove bool
 }
 
-// QuotaAlteration is the changes for one entity.
+// QuotaAlteration holds the changes for one entity.
 type QuotaAlteration struct {
 	Entity []metadata.QuotaEntity
 	Ops    []QuotaOp
@@ -29,7 +29,7 @@ type AlterClientQuotas struct {
 	ValidateOnly bool
 }
 
-// AlterClientQuotasResult has each entity once, in the order in which they come first.
+// AlterClientQuotasResult has each entity once, in order of first appearance.
 type AlterClientQuotasResult struct {
 	Entities []AlteredQuota
 }
@@ -63,7 +63,7 @@ func (c AlterClientQuotas) decide(d *decider) (any, error) {
 	return res, nil
 }
 
-// onceEach is an entity as a map would hold it: of each type the last.
+// onceEach keeps only the last part of each type, as a map would.
 func onceEach(entity []metadata.QuotaEntity) []metadata.QuotaEntity {
 	var out []metadata.QuotaEntity
 	for _, e := range entity {
@@ -88,7 +88,7 @@ func duplicateKey(ops []QuotaOp) bool {
 	return false
 }
 
-// quotaEntityText is how Kafka prints an entity.
+// quotaEntityText formats an entity as Kafka does.
 func quotaEntityText(entity []metadata.QuotaEntity) string {
 	parts := make([]string, 0, len(entity))
 	for _, e := range entity {
@@ -137,7 +137,7 @@ const (
 	quotaIP     = "ip"
 )
 
-// Quota keys with the largest value they can have; those of math.MaxFloat64 may be fractions.
+// Quota keys and their largest values. If the limit is math.MaxFloat64, fractions are allowed.
 var (
 	clientQuotas = map[string]float64{
 		"producer_byte_rate": math.MaxInt64, "consumer_byte_rate": math.MaxInt64,
@@ -146,7 +146,7 @@ var (
 	ipQuotas = map[string]float64{"connection_creation_rate": math.MaxInt32}
 )
 
-// quotaKeys are the quotas that an entity can have.
+// quotaKeys returns the quotas that an entity can have.
 func quotaKeys(entity []metadata.QuotaEntity, noSuchHost bool) (map[string]float64, *Error) {
 	var client, ip bool
 	for _, e := range entity {

@@ -7,13 +7,13 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// NewReplicas are the replicas that one partition is to have.
+// NewReplicas holds the target replicas of one partition.
 type NewReplicas struct {
 	Partition int32
-	Replicas  []int32 // nil: the reassignment that is going on is taken back
+	Replicas  []int32 // nil cancels the reassignment in progress
 }
 
-// TopicReassignment is the partitions of one topic.
+// TopicReassignment holds the reassignments for one topic.
 type TopicReassignment struct {
 	Topic      string
 	Partitions []NewReplicas
@@ -22,7 +22,7 @@ type TopicReassignment struct {
 // AlterReassignments moves partitions to other replicas (KIP-455). Its result is a [PartitionResults].
 type AlterReassignments struct {
 	Topics []TopicReassignment
-	// KeepFactor refuses another number of replicas than there is (KIP-860).
+	// KeepFactor refuses a change of the replication factor (KIP-860).
 	KeepFactor bool
 }
 
@@ -88,7 +88,7 @@ func reassigning(p *metadata.Partition) bool {
 	return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0
 }
 
-// cancelReassignment takes the replicas out again that were added.
+// cancelReassignment removes the replicas that the reassignment added.
 func (d *decider) cancelReassignment(t *metadata.Topic, id int32, p *metadata.Partition) error {
 	if !reassigning(p) {
 		return &Error{Reason: ErrNoReassignment}
@@ -112,12 +112,12 @@ func (d *decider) cancelReassignment(t *metadata.Topic, id int32, p *metadata.Pa
 	return nil
 }
 
-// assignment is the replicas that a partition is to have while, and after, it moves.
+// assignment holds a partition's replicas during and after a reassignment.
 type assignment struct {
 	replicas, removing, adding []int32
 }
 
-// replicas are those that the partition is to have, in order of preference.
+// replicas returns the partition's new replicas, in order of preference.
 func (c *partitionChange) replicas() []int32 {
 	if c.assignment != nil {
 		return c.assignment.replicas
@@ -138,7 +138,7 @@ func (c *partitionChange) completeAssignment() {
 	c.isr, c.assignment = isr, &assignment{replicas: replicas}
 }
 
-// bumpEpochOnRemoval raises the leader epoch when a replica goes.
+// bumpEpochOnRemoval raises the leader epoch when a replica is removed.
 func (c *partitionChange) bumpEpochOnRemoval() {
 	if c.record.Leader == metadata.NoLeaderChange && len(without(c.partition.Replicas, c.assignment.replicas)) > 0 {
 		c.record.Leader = c.partition.Leader
@@ -171,12 +171,11 @@ func (c *partitionChange) setAssignment() {
 	}
 }
 
-// ElectLeaders has partitions led by the first of their replicas, or by anyone (KIP-460). Its result is a
-// [PartitionResults].
+// ElectLeaders runs preferred or unclean leader elections (KIP-460). Its result is a [PartitionResults].
 type ElectLeaders struct {
-	Type   int8 // 0 the preferred one, 1 anyone; others are refused
+	Type   int8 // 0 is preferred, 1 is unclean; other values are refused
 	Topics []PartitionsOf
-	All    bool // every partition, Topics or not; those that need no election are left out of the result
+	All    bool // all partitions, ignoring Topics; the result omits partitions that need no election
 }
 
 // PartitionsOf are partitions of a topic.

@@ -15,7 +15,7 @@ const (
 	ScramSHA512 int8 = 2
 )
 
-// How often a password may have been hashed.
+// The allowed range of hash iterations.
 const (
 	minScramIterations = 4096
 	maxScramIterations = 16384
@@ -37,14 +37,13 @@ type ScramDeletion struct {
 	Mechanism int8
 }
 
-// AlterUserScramCredentials changes credentials (KIP-554), at most one of each user. Its result is an
-// [AlterScramResult].
+// AlterUserScramCredentials changes credentials (KIP-554), at most one per user. Its result is an [AlterScramResult].
 type AlterUserScramCredentials struct {
 	Deletions  []ScramDeletion
 	Upsertions []ScramUpsertion
 }
 
-// AlterScramResult has each user once: those deleted, those set, those refused.
+// AlterScramResult lists each user once: first deletions, then upsertions, then refusals.
 type AlterScramResult struct {
 	Users []AlteredScram
 }
@@ -81,7 +80,7 @@ func (c AlterUserScramCredentials) decide(d *decider) (any, error) {
 // scramChanges gathers the changes of one command: each user has either a record or a refusal.
 type scramChanges struct {
 	*decider
-	users   []string // in the order in which they come first
+	users   []string // in order of first appearance
 	records map[string]metadata.Body
 	refused map[string]*Error
 }
@@ -129,7 +128,7 @@ func upsertion(x ScramUpsertion) (metadata.Body, *Error) {
 	case x.Iterations > maxScramIterations:
 		return nil, refuse(ErrUnacceptableCredential, "Too many iterations")
 	case len(x.SaltedPassword) == 0:
-		// Kafka: an empty key is one that its HMAC does not take.
+		// Kafka: its HMAC rejects an empty key.
 		return nil, &Error{Reason: ErrUnknownServerError}
 	}
 	stored, server := scramKeys(x.Mechanism, x.SaltedPassword)
@@ -147,7 +146,7 @@ func checkScram(user string, mechanism int8) *Error {
 	return nil
 }
 
-// scramKeys are StoredKey and ServerKey of RFC 5802, section 3.
+// scramKeys returns StoredKey and ServerKey of RFC 5802, section 3.
 func scramKeys(mechanism int8, saltedPassword []byte) (stored, server []byte) {
 	digest := sha256.New
 	if mechanism == ScramSHA512 {

@@ -27,8 +27,8 @@ type Assignment struct {
 // NewTopic is a topic to be created.
 type NewTopic struct {
 	Name              string
-	Partitions        int32        // -1 = default, and with Assignments
-	ReplicationFactor int16        // -1 = default, and with Assignments
+	Partitions        int32        // -1 for the default, or if Assignments is set
+	ReplicationFactor int16        // -1 for the default, or if Assignments is set
 	Assignments       []Assignment // empty: the controller places the replicas
 	Configs           []ConfigEntry
 }
@@ -39,8 +39,8 @@ type CreateTopics struct {
 	ValidateOnly bool
 }
 
-// CreatedTopic is one topic of a [CreateTopicsResult]; when Err is nil, what was
-// or would be created.
+// CreatedTopic is one topic of a [CreateTopicsResult]. If Err is nil, it describes the topic that was or would be
+// created.
 type CreatedTopic struct {
 	Name              string
 	ID                metadata.UUID
@@ -72,7 +72,7 @@ func (c CreateTopics) decide(d *decider) (any, error) {
 	return CreateTopicsResult{append(created, result...)}, nil
 }
 
-// separate takes out names that may not be or come twice, with their refusals.
+// separate refuses duplicate and prohibited names, and returns the other topics separately.
 func (c CreateTopics) separate() (topics []NewTopic, refused []CreatedTopic) {
 	count := map[string]int{}
 	for _, t := range c.Topics {
@@ -198,8 +198,8 @@ type DeleteTopics struct {
 	Names []string
 }
 
-// DeletedTopic is one topic of a [DeleteTopicsResult]. Name is "" when an id is
-// not known, ID zero when a name is not.
+// DeletedTopic is one topic of a [DeleteTopicsResult]. For an unknown id, Name is empty. For an unknown name, ID is
+// zero.
 type DeletedTopic struct {
 	ID   metadata.UUID
 	Name string
@@ -230,7 +230,7 @@ func (c DeleteTopics) decide(d *decider) (any, error) {
 	return x.result, nil
 }
 
-// deletion is which topics a request chooses, and what it is refused.
+// deletion collects the topics that a request deletes, and its refusals.
 type deletion struct {
 	chosen map[metadata.UUID]*metadata.Topic // nil: refused after all
 	order  []metadata.UUID
@@ -259,7 +259,8 @@ func (x *deletion) byID(t *metadata.Topic, id counted[metadata.UUID]) {
 	}
 }
 
-// byName also takes back a topic that was chosen by its id: that id gets no answer of its own.
+// byName chooses a topic by name. If the topic was also chosen by id, it is refused, and the id gets no separate
+// answer.
 func (x *deletion) byName(t *metadata.Topic, name counted[string]) {
 	if name.times > 1 {
 		x.refuse(DeletedTopic{Name: name.value}, ErrInvalidRequest, "Duplicate topic name.")
@@ -289,7 +290,7 @@ func (d *decider) deleteTopic(t *metadata.Topic) DeletedTopic {
 	return DeletedTopic{ID: t.ID, Name: t.Name}
 }
 
-// counted is an element of a list and how often it is in there.
+// counted is a list element with its number of occurrences.
 type counted[T comparable] struct {
 	value T
 	times int

@@ -17,7 +17,7 @@ type Broker struct {
 	InControlledShutdown bool
 	IsMigratingZkBroker  bool
 	LogDirs              []UUID // online directories, ascending
-	CordonedLogDirs      []UUID // nil = not said
+	CordonedLogDirs      []UUID // nil if not reported
 }
 
 // Active reports whether the broker may lead and be given replicas.
@@ -33,8 +33,7 @@ func (b *Broker) Endpoint(listener string) (Endpoint, bool) {
 	return Endpoint{}, false
 }
 
-// Feature returns what the broker supports of a feature; both 0 when it did not
-// say.
+// Feature returns the levels of a feature that the broker supports. Both are 0 if it reported none.
 func (b *Broker) Feature(name string) FeatureRange {
 	for _, f := range b.Features {
 		if f.Name == name {
@@ -44,8 +43,8 @@ func (b *Broker) Feature(name string) FeatureRange {
 	return FeatureRange{Name: name}
 }
 
-// HasLogDir reports whether the broker has a directory online, which the ids
-// for unassigned and migrating always are.
+// HasLogDir reports whether the broker has a directory online. The ids for unassigned and migrating always count as
+// online.
 func (b *Broker) HasLogDir(dir UUID) bool {
 	return dir == DirUnassigned || dir == ZeroUUID || slices.Contains(b.LogDirs, dir)
 }
@@ -121,7 +120,7 @@ func (c *Controller) record() Record {
 	}}
 }
 
-// sortedEndpoints sorts by name; of two with one name the later stays.
+// sortedEndpoints sorts by name and keeps the last of any duplicates.
 func sortedEndpoints(list []Endpoint) []Endpoint {
 	return sortedBy(list, func(a, b Endpoint) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -99,7 +99,7 @@ func (c *codec) nullableString(v **string) {
 	c.w = wire.AppendCompactNullableString(c.w, *v)
 }
 
-// bytes is a COMPACT_BYTES that may not be null; what was read is a copy.
+// bytes reads or writes non-null COMPACT_BYTES. Reading makes a copy.
 func (c *codec) bytes(v *[]byte) {
 	if !c.reading() {
 		c.w = wire.AppendCompactBytes(c.w, nonNil(*v))
@@ -112,8 +112,8 @@ func (c *codec) bytes(v *[]byte) {
 	*v = slices.Clone(p)
 }
 
-// array is a compact array of elements of at least minSize bytes; nil is null
-// when nullable and empty otherwise.
+// array reads or writes a compact array of elements of at least minSize bytes; nil is null when nullable and empty
+// otherwise.
 func array[T any](c *codec, v *[]T, nullable bool, minSize int, element func(*codec, *T)) {
 	if c.reading() {
 		n := c.r.CompactArrayLen(minSize)
@@ -153,8 +153,8 @@ type tag struct {
 	field  func()
 }
 
-// tags is the tagged-field section, which ends every record and every struct in
-// one. Unknown tags are passed over. The list must rise in number.
+// tags reads or writes the tagged-field section, which ends every record and every struct in one. Unknown tags are
+// skipped. The list must be sorted by number.
 //
 //	uvarint count, count × (uvarint tag, uvarint size, value)
 func (c *codec) tags(list ...tag) {

@@ -19,7 +19,7 @@ const (
 	ResourceGroup         ResourceType = 32
 )
 
-// String is Kafka's name of the type.
+// String returns Kafka's name of the type.
 func (t ResourceType) String() string {
 	switch t {
 	case ResourceTopic:
@@ -48,7 +48,7 @@ func (r ConfigResource) Compare(o ConfigResource) int {
 	return cmp.Or(cmp.Compare(r.Type, o.Type), strings.Compare(r.Name, o.Name))
 }
 
-// TopicConfigs is the resource of a topic's configuration.
+// TopicConfigs returns the resource of a topic's configuration.
 func TopicConfigs(topic string) ConfigResource { return ConfigResource{ResourceTopic, topic} }
 
 // ClusterConfigs is the resource of the configuration that all brokers share.
@@ -62,7 +62,7 @@ type Config struct {
 // Get returns the value of a key.
 func (c Config) Get(key string) (string, bool) { return c.entries.get(key) }
 
-// Len is the number of keys.
+// Len returns the number of keys.
 func (c Config) Len() int { return c.entries.len() }
 
 // All yields keys and values, by key.

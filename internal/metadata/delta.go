@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// Delta is a change in the making: records replayed on top of an image. What it
-// leads to is always at hand as [Delta.Image]; replaying costs in proportion to
-// the record, not to the image.
+// Delta holds records replayed on top of an image. [Delta.Image] returns the result at any time. Replaying costs in
+// proportion to the record, not to the image.
 type Delta struct {
 	base *Image
 	next Image
@@ -30,7 +29,7 @@ func NewDelta(base *Image) *Delta {
 	}
 }
 
-// FullDelta returns the change from nothing to image: all of it is new.
+// FullDelta returns the change from an empty image to image.
 func FullDelta(image *Image) *Delta {
 	d := NewDelta(NewImage())
 	d.next = *image
@@ -47,15 +46,14 @@ func FullDelta(image *Image) *Delta {
 	return d
 }
 
-// Image is the image after the records replayed so far. Later calls of Replay
-// do not change it.
+// Image returns the image after the records replayed so far. Later calls of Replay do not change it.
 func (d *Delta) Image() *Image {
 	next := d.next
 	return &next
 }
 
-// Advance says which record of the log the delta now reaches to: its offset, the
-// leader epoch and the append time of its batch.
+// Advance sets the delta's position in the log: the last record's offset, and the leader epoch and append time of its
+// batch.
 func (d *Delta) Advance(offset int64, epoch int32, timestampMs int64) {
 	d.next.offset, d.next.epoch, d.next.timestampMs = offset, epoch, timestampMs
 }
@@ -126,15 +124,15 @@ type LocalPartition struct {
 	Partition *Partition
 }
 
-// LocalChanges says what changes of topics mean for one broker.
+// LocalChanges describes how topic changes affect one broker.
 type LocalChanges struct {
 	Deleted   []LocalPartition // no longer hosted; as it was before
-	Leaders   []LocalPartition // led by the broker, anything of it changed
+	Leaders   []LocalPartition // changed partitions that the broker leads
 	Elected   []LocalPartition // those of Leaders whose leader epoch changed, or which are new
-	Followers []LocalPartition // hosted and not led, anything of it changed
+	Followers []LocalPartition // changed partitions that the broker hosts but does not lead
 }
 
-// LocalChanges returns the changes of topics as broker must follow them.
+// LocalChanges returns the topic changes that affect broker.
 func (d *Delta) LocalChanges(broker int32) LocalChanges {
 	var out LocalChanges
 	for _, c := range d.Topics() {
@@ -183,7 +181,7 @@ func (l *LocalChanges) addHosted(c TopicChange, broker int32) {
 	}
 }
 
-// absorb adds what child, which began with d's image, did.
+// absorb merges the changes of child, which must be based on d's image.
 func (d *Delta) absorb(child *Delta) {
 	d.next = child.next
 	maps.Copy(d.topics, child.topics)

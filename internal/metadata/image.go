@@ -48,15 +48,13 @@ func NewImage() *Image {
 	}
 }
 
-// Offset is the offset of the last record contained, -1 in an empty image.
+// Offset returns the offset of the last record contained, or -1 in an empty image.
 func (i *Image) Offset() int64 { return i.offset }
 
-// Epoch is the quorum's leader epoch of the last record contained, -1 in an
-// empty image.
+// Epoch returns the quorum's leader epoch of the last record contained, or -1 in an empty image.
 func (i *Image) Epoch() int32 { return i.epoch }
 
-// TimestampMs is the append time of the last batch contained, -1 in an empty
-// image.
+// TimestampMs returns the append time of the last batch contained, or -1 in an empty image.
 func (i *Image) TimestampMs() int64 { return i.timestampMs }
 
 // Topic returns the topic of that name, or nil.
@@ -68,8 +66,8 @@ func (i *Image) Topic(name string) *Topic {
 	return i.TopicByID(id)
 }
 
-// MixedUpWith returns the name of a topic that differs from name in nothing but periods and underscores: the names of
-// their metrics would be the same. "" when there is none.
+// MixedUpWith returns the name of a topic that differs from name only in periods and underscores, so that their metric
+// names would collide. It returns "" if there is none.
 func (i *Image) MixedUpWith(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
@@ -80,7 +78,7 @@ func (i *Image) MixedUpWith(name string) string {
 	return ""
 }
 
-// metricName is a topic's name as metrics have it.
+// metricName returns a topic's name as it appears in metrics.
 func metricName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 // TopicByID returns the topic of that id, or nil.
@@ -96,10 +94,10 @@ func (i *Image) Topics() iter.Seq[*Topic] {
 	}
 }
 
-// NumTopics is the number of topics.
+// NumTopics returns the number of topics.
 func (i *Image) NumTopics() int { return i.topics.len() }
 
-// NumPartitions is the number of partitions of all topics.
+// NumPartitions returns the number of partitions of all topics.
 func (i *Image) NumPartitions() int { return i.numPartitions }
 
 // Broker returns the registration of a broker, or nil.
@@ -114,7 +112,7 @@ func (i *Image) Brokers() iter.Seq[*Broker] { return values(i.brokers) }
 // Controllers yields all registered controllers, by id.
 func (i *Image) Controllers() iter.Seq[*Controller] { return values(i.controllers) }
 
-// Config returns what is stored for a resource; an empty Config when nothing is.
+// Config returns the stored configs of a resource, which may be empty.
 func (i *Image) Config(r ConfigResource) Config {
 	c, _ := i.configs.get(r)
 	return c
@@ -127,9 +125,9 @@ func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return i.c
 // MetadataVersionFeature is the feature whose level says which records exist.
 const MetadataVersionFeature = "metadata.version"
 
-// Levels of the feature metadata.version. A new cluster gets MaxMetadataVersion, that of Kafka 4.3; one that has a
-// level up to MaxFollowedMetadataVersion already, that of Kafka 4.4, is followed: what it adds (controllers that
-// unregister, ranges of addresses in ACLs) changes nothing that one node writes.
+// Levels of the feature metadata.version. A new cluster gets MaxMetadataVersion (Kafka 4.3). An existing cluster may
+// have a level up to MaxFollowedMetadataVersion (Kafka 4.4), because the additions (controllers that unregister,
+// address ranges in ACLs) change nothing that a single node writes.
 const (
 	MinMetadataVersion         int16 = 7
 	MaxMetadataVersion         int16 = 30
@@ -140,18 +138,17 @@ const (
 // metadata.version among them. Features at level 0 are left out.
 func (i *Image) Features() iter.Seq2[string, int16] { return i.features.all() }
 
-// FeatureLevel is the finalized level of a feature, 0 when it has none.
+// FeatureLevel returns the finalized level of a feature, or 0 when it has none.
 func (i *Image) FeatureLevel(name string) int16 {
 	level, _ := i.features.get(name)
 	return level
 }
 
-// MetadataVersion is the level of the feature metadata.version, 0 before the
-// first record.
+// MetadataVersion returns the level of the feature metadata.version, or 0 before the first record.
 func (i *Image) MetadataVersion() int16 { return i.FeatureLevel(MetadataVersionFeature) }
 
-// NextProducerID is the first id of the next producer id block, -1 when no block
-// was given out yet (the first then begins at 0).
+// NextProducerID returns the first id of the next producer id block, or -1 when no block was given out yet (the first
+// then begins at 0).
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
 // ACLs yields all access control entries, by id.
@@ -170,7 +167,7 @@ func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return
 // DelegationTokens yields all delegation tokens, by id.
 func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return values(i.tokens) }
 
-// ClientQuota returns the quotas of an entity, nil when it has none.
+// ClientQuota returns the quotas of an entity, or nil when it has none.
 func (i *Image) ClientQuota(entity []QuotaEntity) *ClientQuota {
 	q, _ := i.quotas.get(QuotaKey(entity))
 	return q

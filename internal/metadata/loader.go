@@ -2,7 +2,7 @@ package metadata
 
 import "errors"
 
-// Batch is the records of one batch of the metadata log, decoded.
+// Batch holds the decoded records of one batch of the metadata log.
 type Batch struct {
 	BaseOffset  int64
 	LastOffset  int64
@@ -11,8 +11,8 @@ type Batch struct {
 	Records     []Record
 }
 
-// Loader replays batches in log order. Records of a metadata transaction count
-// only when it ends, all at once; an aborted one leaves nothing.
+// Loader replays batches in log order. Records of a metadata transaction take effect only when it ends, all at once; an
+// aborted one leaves nothing.
 type Loader struct {
 	published *Image
 	open      *Delta // on top of published, without the transaction in progress
@@ -67,8 +67,7 @@ func (l *Loader) replay(rec Record, offset int64) error {
 	return nil
 }
 
-// TransactionStart is the offset at which the metadata transaction in progress
-// began, -1 when there is none.
+// TransactionStart returns the offset at which the metadata transaction in progress began, or -1 when there is none.
 func (l *Loader) TransactionStart() int64 {
 	if l.tx == nil {
 		return -1

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// ClientQuota is the quotas of one entity; read only.
+// ClientQuota holds the quotas of one entity; read only.
 type ClientQuota struct {
 	Entity []QuotaEntity // by type
 	values tree[string, float64]
@@ -16,7 +16,7 @@ type ClientQuota struct {
 // Values yields the quotas, by key.
 func (q *ClientQuota) Values() iter.Seq2[string, float64] { return q.values.all() }
 
-// Get returns one quota; of a nil ClientQuota there is none.
+// Get returns one quota. A nil ClientQuota has none.
 func (q *ClientQuota) Get(key string) (float64, bool) {
 	if q == nil {
 		return 0, false
@@ -24,13 +24,13 @@ func (q *ClientQuota) Get(key string) (float64, bool) {
 	return q.values.get(key)
 }
 
-// QuotaKey makes one string of an entity, the same for every order of its parts.
+// QuotaKey returns a key for an entity that does not depend on the order of its parts.
 func QuotaKey(entity []QuotaEntity) string {
 	key, _ := quotaKey(entity)
 	return key
 }
 
-// quotaKey is QuotaKey, with the parts in its order.
+// quotaKey is like QuotaKey, but also returns the sorted parts.
 func quotaKey(entity []QuotaEntity) (string, []QuotaEntity) {
 	entity = slices.Clone(entity)
 	slices.SortFunc(entity, func(a, b QuotaEntity) int { return strings.Compare(a.Type, b.Type) })

@@ -9,7 +9,7 @@ import (
 // frameVersion is the only version of the frame around a record.
 const frameVersion = 1
 
-// Kind is the type number of a record, Kafka's "apiKey" of it.
+// Kind is the type number of a record, which Kafka calls "apiKey".
 type Kind int16
 
 // The kinds of records in `__cluster_metadata`; 6, 13 and 16 do not exist.
@@ -88,7 +88,7 @@ func empty[T any, P interface {
 
 func emptyPartitionChange() Body { return NewPartitionChange(ZeroUUID, 0) }
 
-// String is the name that Kafka's dump tool prints.
+// String returns the name that Kafka's dump tool prints.
 func (k Kind) String() string {
 	if d, ok := kinds[k]; ok {
 		return d.name
@@ -96,8 +96,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("record type %d", int16(k))
 }
 
-// NewestVersion is the highest version of k that is known, -1 for an unknown
-// kind.
+// NewestVersion returns the highest version of k that is known, or -1 for an unknown kind.
 func (k Kind) NewestVersion() int16 {
 	if d, ok := kinds[k]; ok {
 		return d.newest
@@ -108,19 +107,19 @@ func (k Kind) NewestVersion() int16 {
 // Body is the content of a record: a pointer to one of the …Record structs.
 // It must not be changed once it was handed on.
 type Body interface {
-	// Kind is the record's type.
+	// Kind returns the record's type.
 	Kind() Kind
 	fields(*codec)
 }
 
-// Record is one metadata record with the version it is or shall be written in.
+// Record is one metadata record with the version of its encoding.
 type Record struct {
 	Version int16
 	Body    Body
 }
 
-// UnknownRecordError means a record whose type or version this program does not
-// know. Replay must stop there: going on would lose what it says.
+// UnknownRecordError means a record whose type or version this program does not know. Replay must stop there, because
+// skipping the record would lose data.
 type UnknownRecordError struct {
 	Kind    Kind
 	Version int16
@@ -145,7 +144,7 @@ func (e *MalformedRecordError) Error() string {
 	return fmt.Sprintf("malformed metadata record: %v: %v", e.Kind, e.Reason)
 }
 
-// Unwrap is the reason.
+// Unwrap returns the reason.
 func (e *MalformedRecordError) Unwrap() error { return e.Reason }
 
 // DecodeRecord decodes the value of one data record of the metadata log or of a

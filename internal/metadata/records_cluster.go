@@ -12,7 +12,7 @@ type RegisterBrokerRecord struct {
 	Fenced               bool
 	InControlledShutdown bool   // since version 1
 	LogDirs              []UUID // since version 3
-	CordonedLogDirs      []UUID // since version 4; nil = not said
+	CordonedLogDirs      []UUID // since version 4; nil if not reported
 }
 
 // Endpoint is one listener of a broker or controller.
@@ -233,8 +233,7 @@ func (*NoOpRecord) Kind() Kind { return KindNoOp }
 
 func (*NoOpRecord) fields(c *codec) { c.tags() }
 
-// BeginTransactionRecord begins a metadata transaction: what follows counts only
-// once it ends.
+// BeginTransactionRecord begins a metadata transaction. The following records take effect only when it ends.
 type BeginTransactionRecord struct {
 	Name *string
 }
@@ -246,7 +245,7 @@ func (r *BeginTransactionRecord) fields(c *codec) {
 	c.tags(tag{0, 0, r.Name != nil, func() { c.nullableString(&r.Name) }})
 }
 
-// EndTransactionRecord makes the records of a metadata transaction count.
+// EndTransactionRecord commits a metadata transaction.
 type EndTransactionRecord struct{}
 
 // Kind implements [Body].

@@ -8,7 +8,7 @@ type ClientQuotaRecord struct {
 	Remove bool
 }
 
-// QuotaEntity is one part of whom a quota is for.
+// QuotaEntity is one part of the entity that a quota applies to.
 type QuotaEntity struct {
 	Type string  // "user", "client-id" or "ip"
 	Name *string // nil = the default of that type

@@ -83,8 +83,8 @@ func (r *PartitionRecord) fields(c *codec) {
 	)
 }
 
-// PartitionChangeRecord changes parts of a partition; what is nil, or one of the
-// No…Change values, stays. Make one with [NewPartitionChange].
+// PartitionChangeRecord changes parts of a partition. A nil field or a No…Change value means no change. Make one with
+// [NewPartitionChange].
 type PartitionChangeRecord struct {
 	PartitionID            int32
 	TopicID                UUID
@@ -99,7 +99,7 @@ type PartitionChangeRecord struct {
 	Directories            []UUID  // since version 1
 }
 
-// NewPartitionChange returns a change of nothing.
+// NewPartitionChange returns a record that changes nothing yet.
 func NewPartitionChange(topic UUID, partition int32) *PartitionChangeRecord {
 	return &PartitionChangeRecord{
 		TopicID: topic, PartitionID: partition,

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ReplayError means a record that does not fit the image: the log is damaged, or
-// was written by something that kept other rules.
+// ReplayError means a record that does not fit the image: the log is damaged, or was written by a program with other
+// rules.
 type ReplayError struct {
 	Record Record
 	Reason error
@@ -19,11 +19,10 @@ func (e *ReplayError) Error() string {
 	return fmt.Sprintf("replay %v: %v", e.Record.Body.Kind(), e.Reason)
 }
 
-// Unwrap is the reason.
+// Unwrap returns the reason.
 func (e *ReplayError) Unwrap() error { return e.Reason }
 
-// errTransaction means a transaction marker in front of a Delta; only a Loader
-// knows what to do with one.
+// errTransaction means that a Delta was given a transaction marker, which only a Loader can handle.
 var errTransaction = errors.New("a metadata transaction cannot be replayed record by record")
 
 // Replay adds a record. The error is a *[ReplayError] and leaves the delta as it
@@ -131,7 +130,7 @@ func (d *Delta) setTopic(t *Topic) {
 	d.next.topics = d.next.topics.set(t.ID, t)
 }
 
-// setMixable notes that a topic is there, or no more, for [Image.MixedUpWith].
+// setMixable adds a topic to the index for [Image.MixedUpWith], or removes it.
 func (d *Delta) setMixable(topic string, there bool) {
 	if !strings.ContainsAny(topic, "._") {
 		return

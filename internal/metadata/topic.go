@@ -28,7 +28,7 @@ func (t *Topic) Partition(id int32) *Partition {
 // Partitions yields all partitions, by number.
 func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.all() }
 
-// NumPartitions is the number of partitions.
+// NumPartitions returns the number of partitions.
 func (t *Topic) NumPartitions() int { return t.partitions.len() }
 
 func (t *Topic) with(id int32, p *Partition) *Topic {
@@ -47,7 +47,7 @@ type Partition struct {
 	ELR                 []int32 // eligible leader replicas (KIP-966)
 	LastKnownELR        []int32
 	Leader              int32 // NoLeader when there is none
-	LeaderEpoch         int32 // rises with every leader that is set, the same one too
+	LeaderEpoch         int32 // rises whenever a leader is set, even the same one
 	PartitionEpoch      int32 // rises with every change
 	LeaderRecoveryState int8
 }
@@ -81,8 +81,7 @@ func newPartition(r *PartitionRecord) (*Partition, error) {
 	}, nil
 }
 
-// directoriesOr fills in the migrating id for every replica when no directories
-// were said.
+// directoriesOr fills in the migrating id for every replica when dirs is empty.
 func directoriesOr(dirs []UUID, replicas int) []UUID {
 	if len(dirs) > 0 {
 		return dirs

@@ -26,10 +26,8 @@ func newTree[K, V any](compare func(a, b K) int) tree[K, V] {
 	return tree[K, V]{compare: compare}
 }
 
-// len is the number of keys.
 func (t tree[K, V]) len() int { return t.root.len() }
 
-// get returns the value of key.
 func (t tree[K, V]) get(key K) (v V, ok bool) {
 	for n := t.root; n != nil; {
 		switch c := t.compare(key, n.key); {

@@ -16,7 +16,7 @@ var (
 	DirUnassigned = UUID{15: 1}
 )
 
-// String is the URL-safe base64 form without padding, 22 characters.
+// String returns the URL-safe base64 form without padding, 22 characters.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
 
 // Compare orders ids by their bytes.

@@ -2,7 +2,7 @@ package metadata
 
 // Versions of records by level of metadata.version, as Kafka 4.3.1 writes them.
 
-// RegisterBrokerVersion is the version of a [RegisterBrokerRecord].
+// RegisterBrokerVersion returns the version of a [RegisterBrokerRecord].
 func RegisterBrokerVersion(level int16) int16 {
 	switch {
 	case level >= 30: // 4.3-IV0
@@ -16,8 +16,7 @@ func RegisterBrokerVersion(level int16) int16 {
 	}
 }
 
-// PartitionVersion is the version of a [PartitionRecord] and of a
-// [PartitionChangeRecord].
+// PartitionVersion returns the version of a [PartitionRecord] and of a [PartitionChangeRecord].
 func PartitionVersion(level int16) int16 {
 	switch {
 	case level >= 23: // 4.0-IV1
