@@ -31,7 +31,7 @@ type Features struct {
 	Finalized      []FinalizedFeature
 }
 
-// ApiVersions is the answer to an ApiVersions request of a supported version.
+// ApiVersions returns the answer to an ApiVersions request of a supported version.
 //
 // Kafka: up to version 3 a supported feature whose minimum is 0 is left out,
 // since clients of that time fail on it (KAFKA-17011); finalized ones are
@@ -64,9 +64,8 @@ func (t *Table) ApiVersions(version int16, f Features) *kmsg.ApiVersionsResponse
 	return resp
 }
 
-// UnsupportedApiVersions is the answer to an ApiVersions request of a version
-// that is not accepted: a body of version 0 with error 35 and the one entry of
-// ApiVersions itself, so that the client can ask again (KIP-511).
+// UnsupportedApiVersions returns the answer to an ApiVersions request of a version that is not accepted: a body of
+// version 0 with error 35 and the one entry of ApiVersions itself, so that the client can ask again (KIP-511).
 func (t *Table) UnsupportedApiVersions() *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = codeUnsupportedVersion
@@ -80,8 +79,8 @@ func (t *Table) UnsupportedApiVersions() *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// InvalidApiVersions is the answer to an ApiVersions request whose software
-// name or version is not [ValidSoftware].
+// InvalidApiVersions returns the answer to an ApiVersions request whose software name or version is not
+// [ValidSoftware].
 func InvalidApiVersions(version int16) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = version
@@ -89,9 +88,8 @@ func InvalidApiVersions(version int16) *kmsg.ApiVersionsResponse {
 	return resp
 }
 
-// ValidSoftware says whether a client software name or version is acceptable:
-// letters, digits, '-' and '.', the first and last being letters or digits.
-// ApiVersions answers any other with [InvalidApiVersions].
+// ValidSoftware reports whether a client software name or version is acceptable: letters, digits, '-' and '.', the
+// first and last being letters or digits. ApiVersions answers any other with [InvalidApiVersions].
 func ValidSoftware(s string) bool {
 	if s == "" {
 		return false

@@ -38,7 +38,7 @@ func appendNullableString(dst []byte, s *string, flex bool) []byte {
 	return wire.AppendNullableString(dst, s)
 }
 
-// appendNoTags ends an element that has no tagged fields to show.
+// appendNoTags ends an element that has no tagged fields.
 func appendNoTags(dst []byte, flex bool) []byte {
 	if flex {
 		return append(dst, 0)
@@ -86,7 +86,7 @@ func (n *NodeEndpoint) sizeBytes() int {
 	return size
 }
 
-// endpointsSize is an upper bound of what appendEndpoints adds.
+// endpointsSize returns an upper bound of what appendEndpoints adds.
 func endpointsSize(nodes []NodeEndpoint) int {
 	size := 16
 	for i := range nodes {

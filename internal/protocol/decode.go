@@ -5,15 +5,13 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // decodeSlack is the memory that decoding may allocate even for the smallest body.
 const decodeSlack = 8 << 20
 
-// DecodeBound is the most memory, in bytes, that the decoded form of a body of
-// n bytes may take. A request that would take more is malformed; it would have
-// to hold some hundred thousand elements that say next to nothing.
+// DecodeBound returns the most memory, in bytes, that the decoded form of a body of n bytes may take. A request that
+// would take more is malformed, because it would need some hundred thousand nearly empty elements.
 func DecodeBound(n int) int64 { return 2*int64(n) + decodeSlack }
 
-// DecodeRequest decodes the body of a request that is neither Produce nor
-// Fetch. Strings are copies, byte fields alias the body. What it allocates is at
-// most [DecodeBound] of the body. Bytes that follow the end of the message are
-// ignored, as Kafka does. Errors: *MalformedError.
+// DecodeRequest decodes the body of a request that is neither Produce nor Fetch. Strings are copies, byte fields alias
+// the body. It allocates at most [DecodeBound] of the body. Bytes that follow the end of the message are ignored, as
+// Kafka does. Errors: *MalformedError.
 func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {
 	req := kmsg.RequestForKey(h.Key)
 	s, ok := schemas()[h.Key]

@@ -9,24 +9,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Handler answers requests. Package server calls it and knows nothing else of
-// what is above.
+// Handler answers requests. Package server calls it and knows nothing else of the layers above.
 type Handler interface {
-	// Handle is called on the goroutine of the connection, one request at a
-	// time, in arrival order: what must happen in that order (an append)
-	// happens before Handle returns. The answer may come later, from any
-	// goroutine, by one call of reply, which never blocks; the server puts
-	// answers in the order of their requests. Further calls of reply have no
-	// effect but to release their response.
+	// Handle is called on the goroutine of the connection, one request at a time, in arrival order. Work that depends
+	// on that order, such as an append, must finish before Handle returns. The answer may come later, from any
+	// goroutine, by one call of reply, which never blocks; the server puts answers in the order of their requests.
+	// Further calls of reply only release their response.
 	//
 	// ctx ends when the connection does; reply is optional then. A panic closes
 	// the connection.
 	Handle(ctx context.Context, r *Request, reply func(Response))
 }
 
-// Request is one request. Without a reply it and its body stay valid for as
-// long as they are referred to; after the call of reply a handler may not touch
-// them, and what the response aliases is kept until the response was released.
+// Request is one request. It and its body stay valid until reply is called, and the handler must not touch them
+// afterwards. Memory that the response aliases is kept until the response is released.
 type Request struct {
 	Header RequestHeader
 	// Body follows the header. Handlers may alias and change it.
@@ -39,7 +35,7 @@ type Request struct {
 	Owner BodyOwner
 }
 
-// BodyOwner has the memory of a request body.
+// BodyOwner owns the memory of a request body.
 type BodyOwner interface{ FreeBody() }
 
 // ReleaseBody gives the memory of Body back before the response is sent, as a
@@ -68,25 +64,25 @@ type Response struct {
 	// Throttle makes the server wait that long before it reads the next request
 	// of the connection.
 	Throttle time.Duration
-	// Waited is how much of its time the request waited for something to happen: for data, replicas, members of a group.
+	// Waited is the time that the request spent waiting for data, replicas or group members.
 	Waited time.Duration
 	// Release, when not nil, is called once, after the last byte was written or
 	// when that can no longer happen.
 	Release func()
 }
 
-// Reply is a response of one message, whose version must be set.
+// Reply returns a response with one message, whose version must be set.
 func Reply(r kmsg.Response) Response {
 	return Response{Body: Parts{BytesPart(r.AppendTo(nil))}}
 }
 
-// Principal is who a connection acts for.
+// Principal is the identity of a connection's client.
 type Principal struct{ Type, Name string }
 
 // Anonymous is the principal of a connection without authentication.
 var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 
-// String is Kafka's notation, as in "User:ANONYMOUS".
+// String returns Kafka's notation, such as "User:ANONYMOUS".
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
 // Conn describes a connection and its client. The exported fields never change. All methods except Names are safe for
@@ -102,11 +98,10 @@ type Conn struct {
 	names     Names
 }
 
-// Software is the client library as ApiVersions named it (KIP-511), both ""
-// when it did not.
+// Software is the client library named in ApiVersions (KIP-511). Both fields are empty if the client named none.
 type Software struct{ Name, Version string }
 
-// Principal is [Anonymous] until set.
+// Principal returns the connection's principal, which is [Anonymous] until it is set.
 func (c *Conn) Principal() Principal {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +111,7 @@ func (c *Conn) Principal() Principal {
 	return c.principal
 }
 
-// SetPrincipal is for authentication.
+// SetPrincipal records the authenticated principal.
 func (c *Conn) SetPrincipal(p Principal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,13 +125,12 @@ func (c *Conn) Software() Software {
 	return c.software
 }
 
-// SetSoftware is for the handler of ApiVersions.
+// SetSoftware records the client library named in ApiVersions.
 func (c *Conn) SetSoftware(s Software) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.software = s
 }
 
-// Names keeps the names that this connection repeats. It may be used only
-// inside Handle, before it returns.
+// Names returns the connection's cache of strings. It may be used only inside Handle, before it returns.
 func (c *Conn) Names() *Names { return &c.names }

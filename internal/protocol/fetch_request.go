@@ -34,8 +34,7 @@ import (
 //	tag 0                 string, null         v12+  cluster id
 //	tag 1                 i32, i64, tags       v15+  replica id and broker epoch
 //
-// From version 12 on lengths are compact, and each element, topic and the whole
-// end with tagged fields.
+// From version 12 on lengths are compact, and each element, topic and the message end with tagged fields.
 type FetchRequest struct {
 	// ClusterID is nil when not given.
 	ClusterID *string
@@ -88,10 +87,8 @@ type ForgottenTopic struct {
 
 const fetchFlexible = 12
 
-// Parse reads a body. Nothing aliases it; names of topics come by way of
-// names, which may be nil. r may have been used before: its slices are written
-// over. What is allocated is at most [DecodeBound] of the body.
-// Errors: *MalformedError.
+// Parse reads a body. The result does not alias it. Topic names are interned in names, which may be nil. If r is
+// reused, its slices are overwritten. Parse allocates at most [DecodeBound] of the body. Errors: *MalformedError.
 func (r *FetchRequest) Parse(version int16, body []byte, names *Names) error {
 	var size counter
 	count := newReader(body, version >= fetchFlexible)
@@ -108,7 +105,7 @@ func (r *FetchRequest) Parse(version int16, body []byte, names *Names) error {
 	return b.malformed(keyFetch, version)
 }
 
-// fetchPartitionSize is the bytes of one partition before its tags.
+// fetchPartitionSize returns the size of one partition before its tags.
 func fetchPartitionSize(version int16) int {
 	size := 4 + 8 + 4
 	if version >= 5 {
@@ -123,7 +120,7 @@ func fetchPartitionSize(version int16) int {
 	return size
 }
 
-// fetchHeadSize is the bytes before the topics.
+// fetchHeadSize returns the size of the fields before the topics.
 func fetchHeadSize(version int16) int {
 	size := 4 + 4
 	if version <= 14 {
@@ -149,8 +146,7 @@ func skipTopic(b *reader, version int16) {
 	}
 }
 
-// walkFetch checks a body, but for the contents of tagged fields, and counts
-// its elements.
+// walkFetch checks a body, except for the contents of tagged fields, and counts its elements.
 func walkFetch(b *reader, version int16, c *counter) {
 	b.Skip(fetchHeadSize(version))
 	partitionSize := fetchPartitionSize(version)
@@ -314,7 +310,7 @@ func (r *FetchRequest) tagged(tag uint32, v *reader, version int16, names *Names
 	return true
 }
 
-// errLaterTag is a tagged field that a later version of the message has.
+// errLaterTag reports a tagged field that only a later version of the message defines.
 //
-// Kafka: tags that no version knows are passed over, such ones close the connection.
+// Kafka: tags that no version knows are skipped, but a tag of a later version closes the connection.
 var errLaterTag = errors.New("not valid in this version")

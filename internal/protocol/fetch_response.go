@@ -28,8 +28,7 @@ import (
 //	    tag 2              i64, i32, tags  v12+  snapshot: end offset and epoch
 //	tag 0                  array           v16+  node endpoints
 //
-// From version 12 on lengths are compact, and each element, topic and the whole
-// end with tagged fields.
+// From version 12 on lengths are compact, and each element, topic and the message end with tagged fields.
 type FetchResponse struct {
 	ThrottleMs    int32
 	ErrorCode     int16
@@ -74,7 +73,7 @@ type EpochEnd struct {
 	EndOffset int64
 }
 
-// FetchError is the answer for a partition that cannot be read.
+// FetchError returns the answer for a partition that cannot be read.
 func FetchError(index int32, code int16) FetchPartitionResponse {
 	return FetchPartitionResponse{
 		Index: index, ErrorCode: code,
@@ -82,9 +81,8 @@ func FetchError(index int32, code int16) FetchPartitionResponse {
 	}
 }
 
-// Encode gives the body in the form of a version. Everything but the records
-// is in one new buffer; the records are those of the response, not copied, so
-// what they alias must stay until the response was released.
+// Encode encodes the body in the given version. Everything but the records goes into one new buffer. The records are
+// not copied, so they must stay valid until the response is released.
 func (r *FetchResponse) Encode(version int16) Parts {
 	e := fetchEncoder{version: version, flex: version >= fetchFlexible}
 	capacity, partitions := r.headerBound()
@@ -95,8 +93,7 @@ func (r *FetchResponse) Encode(version int16) Parts {
 	return e.parts
 }
 
-// headerBound is an upper bound of the bytes besides records, and the number of
-// partitions with records.
+// headerBound returns an upper bound of the bytes besides records, and the number of partitions with records.
 func (r *FetchResponse) headerBound() (size, partitions int) {
 	const head, topic, partition, aborted, tags = 24, 30, 64, 17, 64
 	size = head + endpointsSize(r.NodeEndpoints)

@@ -74,7 +74,7 @@ func write(decoders map[string]*ast.BlockStmt) error {
 	return os.WriteFile("schema_gen.go", src, 0o644)
 }
 
-// removed says whether Kafka 4.3.1 has no API of this key.
+// removed reports whether Kafka 4.3.1 has no API of this key.
 func removed(key int16) bool { return key >= 4 && key <= 7 || key > 92 }
 
 // wrap breaks a long string into lines.
@@ -131,7 +131,7 @@ func (g *generator) assignment(s *ast.AssignStmt) {
 	g.call(s.Rhs[0])
 }
 
-// call writes the field that one call reads, if it is a reading one.
+// call writes the field that one call reads, if any.
 func (g *generator) call(x ast.Expr) {
 	c, ok := x.(*ast.CallExpr)
 	if !ok {
@@ -220,8 +220,8 @@ func (g *generator) field(list []ast.Stmt) {
 	g.structure(list)
 }
 
-// nullableFrom is "?n" when the array that a list of statements reads may be null from version n on: kmsg then makes
-// an empty array of one with no elements.
+// nullableFrom returns "?n" if the array that the statements read may be null from version n on. For such an array,
+// kmsg has a special case for length 0.
 func nullableFrom(list []ast.Stmt) string {
 	for _, s := range list {
 		var from int
@@ -278,7 +278,7 @@ func (g *generator) tags(list []ast.Stmt) {
 	g.emit("#")
 }
 
-// source is an expression without spaces.
+// source returns an expression without spaces.
 func source(x ast.Node) string {
 	var b bytes.Buffer
 	_ = format.Node(&b, token.NewFileSet(), x)

@@ -5,7 +5,7 @@ package protocol
 type Names struct {
 	kept  map[string]string
 	bytes int
-	last  *string // what pointer gave last
+	last  *string // the last result of pointer
 }
 
 const (
@@ -14,7 +14,7 @@ const (
 	maxNamesBytes = 256 << 10
 )
 
-// Get is string(b). The result does not alias b.
+// Get returns string(b). The result does not alias b.
 func (n *Names) Get(b []byte) string {
 	if n == nil {
 		return string(b)

@@ -12,8 +12,8 @@ package protocol
 //	    index         i32
 //	    records       bytes, null
 //
-// From version 9 on lengths are compact, and each element, topic and the whole
-// end with tagged fields, none of which has a meaning.
+// From version 9 on lengths are compact, and each element, topic and the message end with tagged fields, none of which
+// has a meaning.
 type ProduceRequest struct {
 	// TransactionalID is nil for a producer without transactions.
 	TransactionalID *string
@@ -26,15 +26,14 @@ type ProduceRequest struct {
 	partitions []ProducePartition // backs all Topics[i].Partitions
 }
 
-// ProduceTopic is the records for one topic, named by Name up to version 12
-// and by ID from version 13 on.
+// ProduceTopic holds the records for one topic, named by Name up to version 12 and by ID from version 13 on.
 type ProduceTopic struct {
 	Name       string
 	ID         [16]byte
 	Partitions []ProducePartition
 }
 
-// ProducePartition is the records for one partition.
+// ProducePartition holds the records for one partition.
 type ProducePartition struct {
 	Index int32
 	// Records aliases the request body; nil for null.
@@ -43,10 +42,9 @@ type ProducePartition struct {
 
 const produceFlexible = 9
 
-// Parse reads a body. Records alias it; all else is copied, topic names by way
-// of names, which may be nil. r may have been used before: its slices are
-// written over. What is allocated is at most [DecodeBound] of the body.
-// Errors: *MalformedError.
+// Parse reads a body. Records alias it, and everything else is copied. Topic names are interned in names, which may be
+// nil. If r is reused, its slices are overwritten. Parse allocates at most [DecodeBound] of the body. Errors:
+// *MalformedError.
 func (r *ProduceRequest) Parse(version int16, body []byte, names *Names) error {
 	var size counter
 	count := newReader(body, version >= produceFlexible)
@@ -69,7 +67,7 @@ type counter struct {
 	topics, partitions, forgotten, indexes int
 }
 
-// bytes is the memory that the elements will take, names aside.
+// bytes returns the memory that the elements will take, names aside.
 func (c counter) bytes() int64 {
 	const topic, partition, index = 64, 80, 4
 	return int64(c.topics+c.forgotten)*topic + int64(c.partitions)*partition + int64(c.indexes)*index

@@ -23,8 +23,7 @@ import (
 //	throttle ms          i32             v1+
 //	tag 0                array           v10+  node endpoints
 //
-// From version 9 on lengths are compact, and each element, topic and the whole
-// end with tagged fields.
+// From version 9 on lengths are compact, and each element, topic and the message end with tagged fields.
 type ProduceResponse struct {
 	Topics        []ProduceTopicResponse
 	ThrottleMs    int32
@@ -42,7 +41,7 @@ type ProduceTopicResponse struct {
 type ProducePartitionResponse struct {
 	Index     int32
 	ErrorCode int16
-	// BaseOffset is that of the first record, −1 with an error.
+	// BaseOffset is the offset of the first record, or −1 on error.
 	BaseOffset int64
 	// LogAppendTimeMs is −1 with CreateTime.
 	LogAppendTimeMs int64
@@ -54,13 +53,13 @@ type ProducePartitionResponse struct {
 	CurrentLeader *LeaderAndEpoch
 }
 
-// RecordError says which record made a batch be refused.
+// RecordError identifies a record that caused its batch to be refused.
 type RecordError struct {
 	BatchIndex int32
 	Message    *string
 }
 
-// AppendTo appends the body in the form of a version.
+// AppendTo appends the body in the given version.
 func (r *ProduceResponse) AppendTo(dst []byte, version int16) []byte {
 	flex := version >= produceFlexible
 	dst = appendArrayLen(dst, len(r.Topics), flex)

@@ -22,7 +22,7 @@ func (e *MalformedError) Error() string {
 	return fmt.Sprintf("malformed request (key %d, version %d): %v", e.Key, e.Version, e.Err)
 }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the cause.
 func (e *MalformedError) Unwrap() error { return e.Err }
 
 var (
@@ -32,10 +32,9 @@ var (
 	errTooLarge   = errors.New("the elements need more memory than is allowed for a request of this size")
 )
 
-// reader reads a request body as Kafka does, which is more lenient than the
-// schema: any negative length is null, tagged fields may come in any order and
-// be longer than their value, and bytes may follow the end of the message. What
-// it takes aliases the body.
+// reader reads a request body as Kafka does, which is more lenient than the schema: any negative length is null, tagged
+// fields may come in any order and be longer than their value, and bytes may follow the end of the message. Its results
+// alias the body.
 type reader struct {
 	wire.Reader
 	flex bool // compact lengths and tagged fields
@@ -49,9 +48,8 @@ func newReader(b []byte, flex bool) (r reader) {
 
 func (r *reader) ok() bool { return r.Err() == nil }
 
-// length takes a length or count: a varint of one more where flexible, else an
-// int32, or an int16 when short. Negative is null. The result is at most the
-// number of bytes left.
+// length reads a length or count. Flexible versions store it plus one as a varint; others use an int32, or an int16 if
+// short is set. A negative result means null. The result is at most the number of bytes left.
 func (r *reader) length(short bool) int {
 	n := 0
 	switch {
@@ -69,7 +67,7 @@ func (r *reader) length(short bool) int {
 	return n
 }
 
-// nullableString takes the bytes of a string, nil for null.
+// nullableString reads the bytes of a string, nil for null.
 func (r *reader) nullableString() []byte {
 	n := r.length(true)
 	if n > math.MaxInt16 {
@@ -81,7 +79,7 @@ func (r *reader) nullableString() []byte {
 	return r.Raw(n)
 }
 
-// string takes the bytes of a string that may not be null.
+// string reads the bytes of a string that may not be null.
 func (r *reader) string() []byte {
 	s := r.nullableString()
 	if s == nil {
@@ -90,7 +88,7 @@ func (r *reader) string() []byte {
 	return s
 }
 
-// nullableBytes takes a byte field, nil for null.
+// nullableBytes reads a byte field, nil for null.
 func (r *reader) nullableBytes() []byte {
 	if n := r.length(false); n >= 0 {
 		return r.Raw(n)
@@ -98,8 +96,8 @@ func (r *reader) nullableBytes() []byte {
 	return nil
 }
 
-// nullableArray takes the count of an array, negative for null. Elements are at
-// least minSize bytes, so a count that cannot be true fails here.
+// nullableArray reads the count of an array, negative for null. Elements are at least minSize bytes, so an impossible
+// count fails here.
 func (r *reader) nullableArray(minSize int) int {
 	n := r.length(false)
 	if n > 0 && n > r.Len()/minSize {
@@ -109,7 +107,7 @@ func (r *reader) nullableArray(minSize int) int {
 	return n
 }
 
-// array takes the count of an array that may not be null.
+// array reads the count of an array that may not be null.
 func (r *reader) array(minSize int) int {
 	n := r.nullableArray(minSize)
 	if n < 0 {
@@ -119,9 +117,8 @@ func (r *reader) array(minSize int) int {
 	return n
 }
 
-// tags calls field for each tagged field of a flexible message, with a reader
-// over the bytes of that one. field says false when it does not know the tag.
-// A nil field skips all.
+// tags calls field for each tagged field of a flexible message, with a reader over its bytes. field returns false when
+// it does not know the tag. A nil field skips all.
 func (r *reader) tags(field func(tag uint32, v *reader) bool) {
 	if !r.flex {
 		return
@@ -146,7 +143,7 @@ func (r *reader) tags(field func(tag uint32, v *reader) bool) {
 	}
 }
 
-// malformed is the failure as a *MalformedError, nil without one.
+// malformed returns the reader's error as a *MalformedError, or nil.
 func (r *reader) malformed(key, version int16) error {
 	if r.ok() {
 		return nil

@@ -26,9 +26,8 @@ import (
 //	#            the tagged fields
 //	3+: 0-2:     before any of these: only in such versions
 //
-// It serves to walk a body before kmsg decodes it: kmsg allocates an array when
-// it has read its count, and elements of two bytes on the wire may take a
-// hundred in memory.
+// The schema is used to check a body before kmsg decodes it, because kmsg allocates an array as soon as it has read the
+// count, and an element of two bytes on the wire may take a hundred in memory.
 
 // schema is a parsed schema.
 type schema struct {
@@ -75,8 +74,7 @@ var schemas = sync.OnceValue(func() map[int16]schema {
 	return all
 })
 
-// schemaParser reads the generated words; what it cannot read is a broken
-// build, so it panics.
+// schemaParser reads the generated words. It panics on invalid input, because that means the build is broken.
 type schemaParser struct {
 	words []string
 	key   int16
@@ -160,7 +158,7 @@ func (p *schemaParser) word(f *field, w string, t reflect.Type) {
 	}
 }
 
-// member is the type of a field of a structure.
+// member returns the type of a field of a structure.
 func (p *schemaParser) member(t reflect.Type, name string) reflect.Type {
 	m, ok := t.FieldByName(name)
 	if !ok {
@@ -184,7 +182,7 @@ const (
 	tagMemory    = 96  // each tag in it
 )
 
-// takes notes an allocation.
+// takes counts an allocation against the bound.
 func (w *walker) takes(n int64) {
 	if w.memory += n; w.memory > w.bound {
 		w.Fail(errTooLarge)

@@ -149,15 +149,14 @@ func lookup(key int16) (api, bool) {
 	return apis[i], true
 }
 
-// Known says whether Kafka 4.3.1 has an API of this key.
+// Known reports whether Kafka 4.3.1 has an API of this key.
 func Known(key int16) bool {
 	_, ok := lookup(key)
 	return ok
 }
 
-// IsFlexible says whether requests and responses of this key and version have
-// compact lengths and tagged fields (KIP-482). Versions above the highest
-// known one count as flexible where the highest one is.
+// IsFlexible reports whether requests and responses of this key and version have compact lengths and tagged fields
+// (KIP-482). Versions above the highest known one count as flexible where the highest one is.
 func IsFlexible(key, version int16) bool {
 	a, ok := lookup(key)
 	return ok && version >= a.flexible
@@ -170,9 +169,8 @@ type Table struct {
 	advertised []Range
 }
 
-// NewTable cuts the ranges of a profile down to what has been built: built
-// lists the versions for which handlers exist. Keys outside the profile are
-// left out, so that a range of built may safely run ahead of it.
+// NewTable limits the ranges of a profile to built, the versions for which handlers exist. Anything outside the profile
+// is omitted, so built may safely exceed it.
 func NewTable(p Profile, built []Range) *Table {
 	t := &Table{}
 	for _, a := range apis {
@@ -200,9 +198,8 @@ func NewTable(p Profile, built []Range) *Table {
 	return t
 }
 
-// Accepts says whether a request of this key and version may be handled. Kafka
-// closes the connection on any other, except for ApiVersions
-// ([UnsupportedApiVersions]).
+// Accepts reports whether a request of this key and version may be handled. Kafka closes the connection on any other,
+// except for ApiVersions ([UnsupportedApiVersions]).
 func (t *Table) Accepts(key, version int16) bool {
 	i, ok := slices.BinarySearchFunc(t.accepted, key, func(r Range, k int16) int { return int(r.Key) - int(k) })
 	return ok && t.accepted[i].Min <= version && version <= t.accepted[i].Max

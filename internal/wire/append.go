@@ -98,8 +98,7 @@ type Tag struct {
 	Data []byte
 }
 
-// AppendTags appends a tagged-field section; tags must rise in number. Without
-// tags it is the single byte 0.
+// AppendTags appends a tagged-field section; tags must be sorted by number. Without tags it is the single byte 0.
 func AppendTags(b []byte, tags ...Tag) []byte {
 	b = AppendUvarint(b, uint32(len(tags)))
 	for _, t := range tags {

@@ -1,37 +1,35 @@
 package wire
 
-// Str takes a STRING: int16 length, bytes. Null is ErrLength. (It is not named
-// String because printing a Reader must not read from it.)
+// Str reads a STRING: int16 length, bytes. Null is ErrLength. (It is not named String because printing a Reader must
+// not read from it.)
 func (r *Reader) Str() string { return string(r.Raw(int(r.Int16()))) }
 
-// NullableString takes a NULLABLE_STRING: int16 length or -1, bytes.
+// NullableString reads a NULLABLE_STRING: int16 length or -1, bytes.
 func (r *Reader) NullableString() *string { return r.stringOrNil(int(r.Int16())) }
 
-// CompactString takes a COMPACT_STRING: uvarint length+1, bytes. Null is
-// ErrLength.
+// CompactString reads a COMPACT_STRING: uvarint length+1, bytes. Null is ErrLength.
 func (r *Reader) CompactString() string { return string(r.Raw(r.compactLen())) }
 
-// CompactNullableString takes a COMPACT_NULLABLE_STRING.
+// CompactNullableString reads a COMPACT_NULLABLE_STRING.
 func (r *Reader) CompactNullableString() *string { return r.stringOrNil(r.compactLen()) }
 
-// Bytes takes BYTES or NULLABLE_BYTES: int32 length or -1 for nil. The result
-// aliases the input and is not nil for length 0.
+// Bytes reads BYTES or NULLABLE_BYTES: int32 length or -1 for nil. The result aliases the input and is not nil for
+// length 0.
 func (r *Reader) Bytes() []byte { return r.bytesOrNil(int(r.Int32())) }
 
-// CompactBytes takes COMPACT_BYTES or COMPACT_NULLABLE_BYTES, as [Reader.Bytes].
+// CompactBytes reads COMPACT_BYTES or COMPACT_NULLABLE_BYTES, as [Reader.Bytes].
 func (r *Reader) CompactBytes() []byte { return r.bytesOrNil(r.compactLen()) }
 
-// ArrayLen takes the length of an ARRAY: int32, -1 for null. minSize is the
-// least number of bytes an element takes (at least 1); more elements than the
-// rest of the input can hold is ErrLength, so the result is safe to allocate by.
+// ArrayLen reads the length of an ARRAY: int32, -1 for null. minSize is the smallest size of an element and must be at
+// least 1. If the remaining input cannot hold that many elements, it fails with ErrLength, so the result is safe to use
+// for an allocation.
 func (r *Reader) ArrayLen(minSize int) int { return r.boundLen(int(r.Int32()), minSize) }
 
-// CompactArrayLen takes the length of a COMPACT_ARRAY, as [Reader.ArrayLen].
+// CompactArrayLen reads the length of a COMPACT_ARRAY, as [Reader.ArrayLen].
 func (r *Reader) CompactArrayLen(minSize int) int { return r.boundLen(r.compactLen(), minSize) }
 
-// Tags takes a tagged-field section and calls f for each field, its data
-// aliasing the input; f may be nil to pass over them. Tags that do not rise are
-// ErrTag.
+// Tags reads a tagged-field section and calls f for each field. The data aliases the input. A nil f skips the fields.
+// If the tags are not ascending, it fails with ErrTag.
 //
 //	uvarint count, count × (uvarint tag, uvarint size, data)
 func (r *Reader) Tags(f func(tag uint32, data []byte)) {
@@ -60,7 +58,7 @@ func (r *Reader) Tags(f func(tag uint32, data []byte)) {
 	}
 }
 
-// compactLen takes a uvarint length+1 and returns the length, -1 for null.
+// compactLen reads a uvarint length+1 and returns the length, -1 for null.
 func (r *Reader) compactLen() int {
 	n := int64(r.Uvarint()) - 1
 	if n > int64(r.Len()) {

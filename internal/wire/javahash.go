@@ -2,7 +2,7 @@ package wire
 
 import "unicode/utf16"
 
-// JavaHash is String.hashCode of Java: 31 times the hash of what came before plus the next UTF-16 code unit, in 32
+// JavaHash computes Java's String.hashCode: 31 times the hash of what came before plus the next UTF-16 code unit, in 32
 // bits. Kafka derives the coordinator's partition of a group or transactional id from it.
 func JavaHash(s string) int32 {
 	var h int32

@@ -6,9 +6,8 @@ import (
 	"math"
 )
 
-// Reader takes values from the front of a byte slice. After the first error
-// every method returns a zero value, and [Reader.Err] the error; so a message
-// is read field by field and checked once.
+// Reader reads values from the front of a byte slice. After the first error every method returns a zero value, and
+// [Reader.Err] returns the error, so a message is read field by field and checked once.
 //
 // Byte fields alias the input; strings are copies.
 type Reader struct {
@@ -23,16 +22,16 @@ func NewReader(b []byte) *Reader { return &Reader{b: b} }
 // Reset makes r read b from its start, without an error.
 func (r *Reader) Reset(b []byte) { *r = Reader{b: b} }
 
-// Err is the first error, or nil.
+// Err returns the first error, or nil.
 func (r *Reader) Err() error { return r.err }
 
-// Pos is the number of bytes taken so far.
+// Pos returns the number of bytes read so far.
 func (r *Reader) Pos() int { return r.pos }
 
-// Len is the number of bytes left.
+// Len returns the number of bytes left.
 func (r *Reader) Len() int { return len(r.b) - r.pos }
 
-// Raw takes n bytes, which alias the input. A negative n is ErrLength.
+// Raw reads n bytes, which alias the input. A negative n is ErrLength.
 func (r *Reader) Raw(n int) []byte {
 	if r.err != nil {
 		return nil
@@ -50,7 +49,7 @@ func (r *Reader) Raw(n int) []byte {
 	return p
 }
 
-// Skip passes over n bytes.
+// Skip skips n bytes.
 func (r *Reader) Skip(n int) { r.Raw(n) }
 
 // Fail sets the error, if none is set yet, wrapped with the position.
@@ -60,10 +59,10 @@ func (r *Reader) Fail(err error) {
 	}
 }
 
-// Bool takes one byte; any but 0 is true.
+// Bool reads one byte; any value but 0 is true.
 func (r *Reader) Bool() bool { return r.Int8() != 0 }
 
-// Int8 takes one byte.
+// Int8 reads one byte.
 func (r *Reader) Int8() int8 {
 	if p := r.Raw(1); p != nil {
 		return int8(p[0])
@@ -71,10 +70,10 @@ func (r *Reader) Int8() int8 {
 	return 0
 }
 
-// Int16 takes two bytes.
+// Int16 reads two bytes.
 func (r *Reader) Int16() int16 { return int16(r.Uint16()) }
 
-// Uint16 takes two bytes.
+// Uint16 reads two bytes.
 func (r *Reader) Uint16() uint16 {
 	if p := r.Raw(2); p != nil {
 		return binary.BigEndian.Uint16(p)
@@ -82,10 +81,10 @@ func (r *Reader) Uint16() uint16 {
 	return 0
 }
 
-// Int32 takes four bytes.
+// Int32 reads four bytes.
 func (r *Reader) Int32() int32 { return int32(r.Uint32()) }
 
-// Uint32 takes four bytes.
+// Uint32 reads four bytes.
 func (r *Reader) Uint32() uint32 {
 	if p := r.Raw(4); p != nil {
 		return binary.BigEndian.Uint32(p)
@@ -93,7 +92,7 @@ func (r *Reader) Uint32() uint32 {
 	return 0
 }
 
-// Int64 takes eight bytes.
+// Int64 reads eight bytes.
 func (r *Reader) Int64() int64 {
 	if p := r.Raw(8); p != nil {
 		return int64(binary.BigEndian.Uint64(p))
@@ -101,16 +100,16 @@ func (r *Reader) Int64() int64 {
 	return 0
 }
 
-// Float64 takes eight bytes.
+// Float64 reads eight bytes.
 func (r *Reader) Float64() float64 { return math.Float64frombits(uint64(r.Int64())) }
 
-// UUID takes sixteen bytes.
+// UUID reads sixteen bytes.
 func (r *Reader) UUID() (id UUID) {
 	copy(id[:], r.Raw(len(id)))
 	return id
 }
 
-// Uvarint takes an unsigned variable-length integer.
+// Uvarint reads an unsigned variable-length integer.
 func (r *Reader) Uvarint() uint32 {
 	if r.err != nil {
 		return 0

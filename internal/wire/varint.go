@@ -5,9 +5,8 @@ const (
 	maxVarint64 = 10
 )
 
-// Uvarint decodes a uvarint from the start of b and returns it with the number
-// of bytes it took. n is 0 when b ends too early and -1 when more than five
-// bytes follow on. Bits above the 32nd are dropped.
+// Uvarint decodes a uvarint from the start of b and returns it with the number of bytes it took. n is 0 when b ends too
+// early and -1 when the value is longer than five bytes. Bits above the 32nd are dropped.
 func Uvarint(b []byte) (v uint32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return uint32(b[0]), 1
@@ -109,7 +108,7 @@ func AppendVarlong(b []byte, v int64) []byte {
 	return AppendUvarlong(b, uint64(v)<<1^uint64(v>>63))
 }
 
-// SizeUvarint is the number of bytes that [AppendUvarint] adds for v.
+// SizeUvarint returns the number of bytes that [AppendUvarint] adds for v.
 func SizeUvarint(v uint32) int {
 	n := 1
 	for ; v >= 0x80; v >>= 7 {
@@ -118,10 +117,10 @@ func SizeUvarint(v uint32) int {
 	return n
 }
 
-// SizeVarint is the number of bytes that [AppendVarint] adds for v.
+// SizeVarint returns the number of bytes that [AppendVarint] adds for v.
 func SizeVarint(v int32) int { return SizeUvarint(uint32(v)<<1 ^ uint32(v>>31)) }
 
-// SizeVarlong is the number of bytes that [AppendVarlong] adds for v.
+// SizeVarlong returns the number of bytes that [AppendVarlong] adds for v.
 func SizeVarlong(v int64) int {
 	n := 1
 	for u := uint64(v)<<1 ^ uint64(v>>63); u >= 0x80; u >>= 7 {

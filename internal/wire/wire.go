@@ -15,9 +15,8 @@
 //	COMPACT_…              uvarint length+1, 0 = null
 //	record fields          varint length, negative = null
 //
-// Reading is by [Reader], whose error sticks; writing is by Append functions in
-// the manner of package strconv. Nothing here allocates by a length that the
-// input declares but does not hold.
+// A [Reader] reads these types and keeps its first error. The Append functions write them, in the style of package
+// strconv. A declared length never causes an allocation unless the input really holds that many bytes.
 //
 // Concurrency: a Reader belongs to one goroutine; the functions are pure.
 //
@@ -36,7 +35,7 @@ var (
 	// ErrLength means a length that is negative where null is not allowed, or
 	// larger than the input that is left.
 	ErrLength = errors.New("length is negative or larger than the input")
-	// ErrTag means that tagged fields do not rise in tag number.
+	// ErrTag means that tagged fields are not in ascending order.
 	ErrTag = errors.New("tagged fields are out of order")
 )
 
