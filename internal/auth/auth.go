@@ -1,4 +1,4 @@
-// Package auth says who sends a request and what he may do.
+// Package auth identifies the sender of a request and decides what it may do.
 //
 // Every handler asks an [Authorizer] before it acts, with the [Context] of the connection. The package owns no file and
 // no message; its values do not change and may be used concurrently.
@@ -8,7 +8,7 @@ package auth
 
 import "net/netip"
 
-// Principal is who sends a request.
+// Principal identifies the sender of a request.
 type Principal struct {
 	Type string // "User"
 	Name string
@@ -73,7 +73,7 @@ type Context struct {
 	Listener        string         // name of the listener, upper case
 	Client          netip.AddrPort // address of the sender
 	ClientID        string         // of the request; "" when null
-	SoftwareName    string         // as the client said in ApiVersions; "" when it did not
+	SoftwareName    string         // from ApiVersions; "" if the client sent none
 	SoftwareVersion string
 }
 

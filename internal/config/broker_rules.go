@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// checkRules checks what one broker key demands of another.
+// checkRules checks the constraints between broker keys.
 func (n *Node) checkRules() error {
 	for _, check := range []func() error{
 		n.checkLogTimes, n.checkReplication, n.checkRoles, n.checkBrokerListeners, n.checkConnections,
@@ -18,7 +18,7 @@ func (n *Node) checkRules() error {
 	return nil
 }
 
-// require is an error with Kafka's prefix unless ok.
+// require returns an error with Kafka's prefix unless ok.
 func require(ok bool, format string, args ...any) error {
 	if ok {
 		return nil
@@ -70,7 +70,7 @@ func (n *Node) checkRoles() error {
 	voter := slices.ContainsFunc(b.QuorumVoters, func(v Voter) bool { return v.ID == b.NodeID })
 	if len(b.QuorumVoters) == 0 && len(b.QuorumBootstrapServers) == 0 {
 		if slices.Contains(b.ProcessRoles, "controller") && slices.Contains(b.ProcessRoles, "broker") {
-			return nil // alone: Kafka demands a quorum and a controller listener, Tidemark needs neither
+			return nil // a single node: Kafka demands a quorum and a controller listener, Tidemark needs neither
 		}
 		return invalidConfig("If using process.roles, either controller.quorum.bootstrap.servers must\n" +
 			"contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable\n" +

@@ -17,7 +17,7 @@ const (
 	GroupResource         ResourceType = 32
 )
 
-// String returns Kafka's name of the kind, UNKNOWN for one that does not exist.
+// String returns Kafka's name of the kind, or UNKNOWN for one that does not exist.
 func (t ResourceType) String() string {
 	switch t {
 	case TopicResource:
@@ -35,8 +35,8 @@ func (t ResourceType) String() string {
 	}
 }
 
-// list returns the definition of a list key, nil when the key is none.
-// Kafka: the controller knows no types of the keys of client metrics.
+// list returns the definition of a list key, or nil for any other key.
+// Kafka: the controller does not know the types of client metrics keys.
 func (t ResourceType) list(name string) *Definition {
 	var def *Definition
 	switch t {
@@ -78,9 +78,9 @@ type Change struct {
 	Value string
 }
 
-// Apply returns what a change makes of one key of a resource with the configs current; present is false when the key
-// is then without a value of its own. A list without one starts from its default.
-// The error is an [*Error]: the key is no list, or the operation does not exist.
+// Apply returns the value of a key after a change to the configs in current. present is false if the key is then unset.
+// An unset list starts from its default. The error is an [*Error] if the operation is unknown, or needs a list and the
+// key is not one.
 func Apply(t ResourceType, current map[string]string, c Change) (text string, present bool, err error) {
 	text, present = current[c.Name]
 	switch c.Op {

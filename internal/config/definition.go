@@ -22,7 +22,7 @@ const (
 	Password
 )
 
-// String returns Kafka's name of the type, as its error texts have it.
+// String returns Kafka's name of the type, as used in its error texts.
 func (t Type) String() string {
 	names := [...]string{"UNKNOWN", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD"}
 	if t < 0 || int(t) >= len(names) {
@@ -63,14 +63,14 @@ type Definition struct {
 	Update     UpdateMode // broker keys only
 	Doc        string
 
-	check check // nil: every value of the type
+	check check // nil allows every value of the type
 }
 
 // Sensitive reports whether the value is a secret that no answer and no log line may show.
 func (d *Definition) Sensitive() bool { return d.Type == Password }
 
-// IsSecret reports whether the value of a key is a secret that no answer and no log line may show. That of a key which
-// is not known may be one.
+// IsSecret reports whether the value of a key is a secret that no answer and no log line may show. An unknown topic or
+// broker key counts as secret, because it may hold one.
 func IsSecret(t ResourceType, name string) bool {
 	var def *Definition
 	switch t {
@@ -84,7 +84,7 @@ func IsSecret(t ResourceType, name string) bool {
 	return def == nil || def.Sensitive()
 }
 
-// listsWithDuplicates are the list keys of which Kafka keeps elements that come twice.
+// listsWithDuplicates are the list keys in which Kafka keeps duplicate elements.
 var listsWithDuplicates = []string{
 	"controller.quorum.bootstrap.servers", "controller.quorum.voters", "follower.replication.throttled.replicas",
 	"leader.replication.throttled.replicas",
@@ -99,7 +99,7 @@ func (d *Definition) parse(text string) (value, error) {
 	return v, err
 }
 
-// distinct drops the elements that stood in the list before.
+// distinct removes duplicates and keeps the order.
 func distinct(elements []string) []string {
 	kept := make([]string, 0, len(elements))
 	seen := make(map[string]bool, len(elements))
@@ -118,7 +118,7 @@ type Definitions struct {
 	byName  map[string]*Definition
 }
 
-// Lookup returns the definition of a key, nil when there is none.
+// Lookup returns the definition of a key, or nil when there is none.
 func (d *Definitions) Lookup(name string) *Definition { return d.byName[name] }
 
 // Names returns all keys, sorted.
@@ -138,7 +138,7 @@ func define(groups ...[]Definition) *Definitions {
 	return d
 }
 
-// key, nullKey and requiredKey are the rows of the tables of definitions.
+// key, nullKey and requiredKey build the rows of the tables of definitions.
 func key(name string, t Type, value string, c check, i Importance, doc string) Definition {
 	return Definition{Name: name, Type: t, Default: value, check: c, Importance: i, Doc: doc}
 }

@@ -24,12 +24,12 @@ const (
 // Entry is one key of a DescribeConfigs answer.
 type Entry struct {
 	Name      string
-	Value     *string // nil: null, and every secret
-	Source    Source  // of Value: that of the first synonym
+	Value     *string // nil if the value is null or secret
+	Source    Source  // the source of the first synonym
 	Sensitive bool
 	ReadOnly  bool
 	Type      Type
-	Doc       string    // "" when nothing is known of the key
+	Doc       string    // "" for an unknown key
 	Synonyms  []Synonym // every place that gives the key a value, the deciding one first
 }
 
@@ -40,8 +40,8 @@ type Synonym struct {
 	Source Source
 }
 
-// DescribeTopic returns the configs of a topic whose own configs are overrides, sorted by name.
-// The error is an [*Error]: an override that cannot be used.
+// DescribeTopic returns the configs of a topic whose own configs are overrides, sorted by name. The error is an
+// [*Error] if an override is invalid.
 func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 	values, err := n.topicValues(overrides)
 	if err != nil {
@@ -56,8 +56,8 @@ func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 	}), nil
 }
 
-// DescribeGroup returns the configs of a group whose own configs are overrides, sorted by name.
-// The error is an [*Error]: an override that cannot be used.
+// DescribeGroup returns the configs of a group whose own configs are overrides, sorted by name. The error is an
+// [*Error] if an override is invalid.
 func (n *Node) DescribeGroup(overrides map[string]string) ([]Entry, error) {
 	values, err := parseAll(groupDefinitions, n.groupProps(overrides))
 	if err != nil {
@@ -71,7 +71,7 @@ func (n *Node) DescribeGroup(overrides map[string]string) ([]Entry, error) {
 	}), nil
 }
 
-// groupProps returns overrides over what the broker keys say.
+// groupProps returns the broker's defaults for a group, with overrides applied.
 func (n *Node) groupProps(overrides map[string]string) map[string]string {
 	props := make(map[string]string, groupDefinitions.Len())
 	for _, def := range groupDefinitions.ordered {
@@ -84,7 +84,7 @@ func (n *Node) groupProps(overrides map[string]string) map[string]string {
 }
 
 // DescribeClientMetrics returns the configs of a client metrics subscription whose own configs are overrides, sorted by
-// name. The error is an [*Error]: an override that cannot be used.
+// name. The error is an [*Error] if an override is invalid.
 func DescribeClientMetrics(overrides map[string]string) ([]Entry, error) {
 	values, err := parseAll(clientMetricsDefinitions, overrides)
 	if err != nil {
@@ -94,7 +94,8 @@ func DescribeClientMetrics(overrides map[string]string) ([]Entry, error) {
 	return describe(clientMetricsDefinitions, values, overrides, SourceClientMetrics, none), nil
 }
 
-// describe makes entries of values. Internal keys are shown when set, and so are unknown ones, as secrets.
+// describe turns values into entries. Internal and unknown keys appear only if they are set, and unknown keys are
+// treated as secrets.
 func describe(d *Definitions, values map[string]value, overrides map[string]string, own Source,
 	inherited func(name string) []Synonym,
 ) []Entry {
@@ -203,9 +204,9 @@ func documented(name string) *Definition {
 	return nil
 }
 
-// synonyms lists where the broker key name gets a value: dynamic settings of the broker, of the cluster, static ones,
-// Kafka's default, each for all synonyms.
-// Kafka: what stands before the first entry of the key itself is left out, even when it decides the value.
+// synonyms lists the sources of a broker key and its synonyms, in this order: dynamic for the broker, dynamic for the
+// cluster, static, Kafka's default.
+// Kafka: entries before the first one for the key itself are omitted, even if they decide the value.
 func (n *Node) synonyms(name string, sensitive bool) []Synonym {
 	var all []Synonym
 	add := func(key, text string, source Source) {

@@ -30,7 +30,7 @@ func checkDynamic(props map[string]string, perBroker bool) error {
 	return nil
 }
 
-// inJavaOrder sorts names as a Java HashSet of less than 13 of them does.
+// inJavaOrder sorts names as a Java HashSet of fewer than 13 elements does.
 func inJavaOrder(names []string) []string {
 	bucket := func(name string) uint32 {
 		var h uint32
@@ -85,7 +85,7 @@ func dropProviders(props map[string]string) {
 	maps.DeleteFunc(props, func(name, _ string) bool { return strings.HasPrefix(name, "config.providers") })
 }
 
-// checkClasses refuses Java classes that Kafka itself does not use by default: there are no others here.
+// checkClasses refuses any Java class other than Kafka's default, because no other class is available here.
 func checkClasses(props map[string]string) error {
 	for _, def := range dynamicBrokerDefinitions.ordered {
 		text, set := props[def.Name]
@@ -112,7 +112,8 @@ func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, cha
 	return nil
 }
 
-// CheckBrokerConfigs is CheckBrokerChanges for a whole new set, as the older AlterConfigs request has it.
+// CheckBrokerConfigs is like CheckBrokerChanges, but checks a complete new set, as sent by the older AlterConfigs
+// request.
 func (n *Node) CheckBrokerConfigs(perBroker bool, props map[string]string) error {
 	if err := n.checkBrokerProps(perBroker, props); err != nil {
 		return &Error{ErrInvalidRequest, err.Error()}
@@ -151,7 +152,7 @@ var steadyThreads = []string{
 	"remote.log.reader.threads",
 }
 
-// checkSteps checks what must not change too much while the broker runs.
+// checkSteps checks the limits on how far a setting may change while the broker runs.
 func (n *Node) checkSteps(next *Node) error {
 	if err := firstError(n.checkReporters(next), next.checkMaxConnections()); err != nil {
 		return err
@@ -187,7 +188,7 @@ func (n *Node) checkMaxConnections() error {
 	return nil
 }
 
-// ofListener returns the value of an integer key that a listener may have for itself.
+// ofListener returns the value of an integer key that a listener can override.
 func (n *Node) ofListener(l Listener, name string) int64 {
 	text, set := n.effective[listenerPrefix+strings.ToLower(l.Name)+"."+name]
 	v, err := parseValue(name, text, Int)
@@ -225,7 +226,7 @@ func (n *Node) checkCleanerStep(next *Node) error {
 	}
 }
 
-// checkLocalRetention wants local retention within retention.
+// checkLocalRetention checks that local retention does not exceed total retention.
 func (n *Node) checkLocalRetention() error {
 	return firstError(
 		localWithin("log.local.retention.ms", n.long("log.local.retention.ms"), "log.retention.ms", n.retentionMs()),
@@ -234,7 +235,7 @@ func (n *Node) checkLocalRetention() error {
 	)
 }
 
-// localWithin wants local ≤ total; -2 stands for the total, -1 for no limit.
+// localWithin checks that local ≤ total. A value of -2 stands for the total, -1 for no limit.
 func localWithin(name string, local int64, totalName string, total int64) error {
 	text := fmt.Sprint(local)
 	switch {

@@ -35,7 +35,8 @@ func invalidRequest(format string, args ...any) *Error {
 	return &Error{ErrInvalidRequest, fmt.Sprintf(format, shown(args)...)}
 }
 
-// strayPassword is a secret that a slip joined to another value, as a backslash at the end of the line before does.
+// strayPassword matches a secret that was joined to another value by mistake, for example by a backslash at the end of
+// the previous line.
 var strayPassword = pattern(`(?i)(password|secret|jaas\.config|\.key)\s*[=:]`)
 
 // shown returns the arguments of an error text without secrets.
@@ -51,7 +52,7 @@ func shown(args []any) []any {
 	return args
 }
 
-// badValue is the text of a value that is refused for a reason; value is as Java prints it.
+// badValue returns the error for a refused value. The value must be formatted as Java prints it.
 func badValue(name, value, reason string) *Error {
 	return invalidConfig("Invalid value %s for configuration %s: %s", value, name, reason)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// GroupCoordinator is how the group coordinator works.
+// GroupCoordinator holds the settings of the group coordinator.
 type GroupCoordinator struct {
 	MinSessionTimeout          time.Duration // group.min.session.timeout.ms
 	MaxSessionTimeout          time.Duration // group.max.session.timeout.ms

@@ -8,18 +8,18 @@ import (
 	"strings"
 )
 
-// A guard keeps clients out or checks what they do. A broker does not start when its configs ask for one that is not
-// built: it would be open to those whom the guard shuts out.
+// A guard keeps clients out or checks what they do. If the configs ask for an unsupported guard, the broker does not
+// start, because it would be open to the clients that the guard should keep out.
 
-// guardKey is a key that asks for a guard which is not supported. To build the guard is to delete its row.
+// guardKey is a key that asks for an unsupported guard. Delete its row once the guard is implemented.
 type guardKey struct {
-	key     string                 // with the prefix of a listener too; *.KEY stands for all that end so
-	asks    func(text string) bool // nil: every value but Kafka's default and none
-	lost    string                 // what holds without the guard
-	changes bool                   // it concerns changes alone, which a read-only broker refuses anyway
+	key     string                 // may have a listener prefix; *.KEY matches any key with that ending
+	asks    func(text string) bool // nil: any value that is neither empty nor Kafka's default
+	lost    string                 // the consequence of running without the guard
+	changes bool                   // it guards only changes, which a read-only broker refuses anyway
 }
 
-// guardKeys are all of them but [listenersKey], which asks for a guard when a listener is not PLAINTEXT.
+// guardKeys lists every such key except [listenersKey], which asks for a guard when a listener is not PLAINTEXT.
 var guardKeys = []guardKey{
 	{key: authorizerKey, lost: "every client may do everything"},
 	{key: superUsersKey, lost: "every client has the rights of these users"},
@@ -42,14 +42,14 @@ var guardKeys = []guardKey{
 
 const (
 	authorizerKey          = "authorizer.class.name"
-	superUsersKey          = "super.users" // of the authorizer, as the next one
+	superUsersKey          = "super.users" // this key and the next belong to the authorizer
 	everyoneKey            = "allow.everyone.if.no.acl.found"
 	listenersKey           = "listeners"
 	interBrokerProtocolKey = "security.inter.broker.protocol"
 	withoutGuardsKey       = "tidemark.without.guards"
 )
 
-// ACLs stands, in tidemark.without.guards, for the access control entries that the metadata holds.
+// ACLs is the name in tidemark.without.guards for the access control entries in the metadata.
 const ACLs = "acls"
 
 func isNot(value string) func(string) bool {
@@ -61,7 +61,7 @@ func isPositive(text string) bool {
 	return err != nil || n > 0
 }
 
-// guardKeyOf returns the row of a key, nil when it asks for no guard, whatever its value.
+// guardKeyOf returns a key's row in guardKeys, or nil. It does not consider the key's value.
 func guardKeyOf(name string) *guardKey {
 	for i, g := range guardKeys {
 		ending, open := strings.CutPrefix(g.key, "*.")
@@ -83,16 +83,16 @@ func (g *guardKey) askedBy(text string) bool {
 
 // Guard is a guard that is asked for and not supported.
 type Guard struct {
-	Key         string // that asks for it
-	Lost        string // what holds without it
-	ChangesOnly bool   // it concerns changes alone
+	Key         string // the key that asks for it
+	Lost        string // the consequence of running without it
+	ChangesOnly bool   // it guards only changes
 }
 
-// Guards returns the guards that the static configs ask for and that are not supported, by key.
+// Guards returns the unsupported guards that the static configs ask for, sorted by key.
 func (n *Node) Guards() []Guard { return n.guards(n.static) }
 
-// DynamicGuards returns those that are asked for only with stored dynamic configs over the static ones: cluster of the
-// BROKER resource "", broker of the one named as this node.
+// DynamicGuards returns the additional guards that the stored dynamic configs ask for. cluster holds the configs of the
+// BROKER resource "", and broker holds this node's.
 func (n *Node) DynamicGuards(cluster, broker map[string]string) []Guard {
 	next, _ := n.WithDynamic(cluster, broker)
 	return added(n.Guards(), next.guards(override(override(n.static, cluster), broker)))
@@ -103,7 +103,7 @@ func added(before, after []Guard) []Guard {
 	return slices.DeleteFunc(after, func(g Guard) bool { return slices.Contains(before, g) })
 }
 
-// guards looks at the listeners of n and at props, which may hold what n does not use.
+// guards returns the guards that n's listeners and props ask for. props may hold keys that n does not use.
 func (n *Node) guards(props map[string]string) []Guard {
 	var guards []Guard
 	if closed := n.broker.closedListeners(); closed != "" {
@@ -122,8 +122,8 @@ func (n *Node) guards(props map[string]string) []Guard {
 	return guards
 }
 
-// WithoutGuards returns those of the guards without which tidemark.without.guards lets the broker start. The error is a
-// [*GuardError] about the others.
+// WithoutGuards returns the guards that tidemark.without.guards waives. If others remain, it also returns a
+// [*GuardError].
 func (n *Node) WithoutGuards(asked []Guard) (allowed []Guard, err error) {
 	named := n.list(withoutGuardsKey)
 	var missing []Guard
@@ -140,7 +140,7 @@ func (n *Node) WithoutGuards(asked []Guard) (allowed []Guard, err error) {
 	return allowed, &GuardError{Missing: missing, named: named}
 }
 
-// GuardError refuses to start without guards that are asked for and not supported.
+// GuardError means that the broker must not start, because its configs ask for unsupported guards.
 type GuardError struct {
 	Missing []Guard
 	named   []string // in tidemark.without.guards
@@ -158,14 +158,15 @@ func (e *GuardError) Error() string {
 		withoutGuardsKey + "=" + strings.Join(named, ",")
 }
 
-// UnknownWithoutGuards returns what tidemark.without.guards names and is no guard that is missing: misspelt, or built.
+// UnknownWithoutGuards returns the names in tidemark.without.guards that match no unsupported guard. Such a name is
+// misspelt, or its guard has been implemented.
 func (n *Node) UnknownWithoutGuards() []string {
 	return filter(n.list(withoutGuardsKey), func(name string) bool {
 		return name != ACLs && name != listenersKey && guardKeyOf(name) == nil
 	})
 }
 
-// checkNewGuards refuses a dynamic change that asks for a guard which is not supported: the broker would not start again.
+// checkNewGuards refuses a dynamic change that asks for an unsupported guard, because the broker would not start again.
 func (n *Node) checkNewGuards(next *Node) error {
 	_, err := n.WithoutGuards(added(n.guards(n.effective), next.guards(next.effective)))
 	var refused *GuardError

@@ -96,8 +96,8 @@ func dynamicKeys(d *Definitions) []Definition {
 	return dynamic
 }
 
-// topicSynonyms gives for a topic key the broker key that is its default. Times that a broker can have in several units
-// are under their ms key.
+// topicSynonyms maps a topic key to the broker key that supplies its default. If the broker has a time in several
+// units, the ms key is listed.
 var topicSynonyms = map[string]string{
 	"cleanup.policy":                  "log.cleanup.policy",
 	"compression.gzip.level":          "compression.gzip.level",
@@ -139,10 +139,10 @@ func IsTopicDefault(name string) bool {
 	return false
 }
 
-// groupsWithoutBroker are the group keys that no broker key is the default of.
+// groupsWithoutBroker are the group keys whose default does not come from a broker key.
 var groupsWithoutBroker = []string{"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"}
 
-// groupSynonym returns the broker key that is the default of a group key, "" when there is none.
+// groupSynonym returns the broker key that is the default of a group key, or "" when there is none.
 func groupSynonym(name string) string {
 	if slices.Contains(groupsWithoutBroker, name) {
 		return ""

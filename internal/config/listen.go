@@ -9,7 +9,7 @@ import (
 
 const plaintext = "PLAINTEXT"
 
-// ClientListeners are the listeners that a broker opens: those for clients, without encryption and login.
+// ClientListeners returns the listeners that a broker opens, which are the PLAINTEXT listeners for clients.
 func (b *Broker) ClientListeners() []Listener { return b.clientListeners(true) }
 
 func (b *Broker) clientListeners(plain bool) []Listener {
@@ -34,7 +34,7 @@ func (l Listener) Local() bool {
 }
 
 // ListenOn makes props listen for clients on HOST:PORT alone, without encryption and login. It returns the guards that
-// are lost with the listeners that they had.
+// the replaced listeners asked for.
 func ListenOn(props map[string]string, address string) []Guard {
 	replaced := []string{"advertised.listeners", "inter.broker.listener.name", interBrokerProtocolKey}
 	var lost []Guard
@@ -61,7 +61,7 @@ func ListenOn(props map[string]string, address string) []Guard {
 	return lost
 }
 
-// guardsOf returns the guards that the configs of a file ask for; nil when they cannot be used.
+// guardsOf returns the guards that the configs of a file ask for, or nil if the configs are invalid.
 func guardsOf(props map[string]string) []Guard {
 	props = maps.Clone(props)
 	FillStandalone(props)

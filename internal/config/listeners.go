@@ -24,10 +24,10 @@ type Voter struct {
 	Port int
 }
 
-// hostCharacters are those of a host beside letters and digits.
+// hostCharacters are allowed in a host besides letters and digits.
 const hostCharacters = "-%._:"
 
-// splitAddress takes HOST:PORT or [HOST]:PORT apart; the port is a number, and may be less than 0.
+// splitAddress splits HOST:PORT or [HOST]:PORT. The port must be a number, but may be negative.
 func splitAddress(text string) (host, port string, ok bool) {
 	colon := strings.LastIndexByte(text, ':')
 	if colon < 0 {
@@ -38,7 +38,7 @@ func splitAddress(text string) (host, port string, ok bool) {
 	return host, port, onlyOf(host, hostCharacters) && digits != "" && strings.Trim(digits, "0123456789") == ""
 }
 
-// splitServer takes an address of a server apart, which may begin with a protocol.
+// splitServer splits a server's address, which may begin with a protocol.
 func splitServer(text string) (host, port string, ok bool) {
 	if protocol, rest, found := strings.Cut(text, "://"); found {
 		if !onlyOf(protocol, "-%._") {
@@ -123,7 +123,7 @@ func (n *Node) namesSecureListener() (bool, error) {
 	return false, nil
 }
 
-// parsePairs reads KEY:VALUE,…; the last colon of a pair separates.
+// parsePairs reads a comma-separated list of KEY:VALUE pairs. It splits each pair at its last colon.
 func parsePairs(name, text string) (map[string]string, error) {
 	pairs := make(map[string]string)
 	for _, pair := range splitList(strings.TrimSpace(text)) {
@@ -199,7 +199,7 @@ func parseListener(entry string, protocols map[string]string) (Listener, error) 
 	return l, nil
 }
 
-// checkListeners wants distinct names, and distinct ports unless one host is IPv4 and the other IPv6.
+// checkListeners requires distinct names, and distinct ports unless one host is IPv4 and the other IPv6.
 func checkListeners(listeners []Listener, entries []string, distinctPorts bool) error {
 	names := make(map[string]bool)
 	byPort := make(map[int][]Listener)
@@ -281,7 +281,7 @@ func (n *Node) interBrokerListener(protocols map[string]string) (string, error) 
 	return n.text("security.inter.broker.protocol"), nil
 }
 
-// quorumVoters is the check of controller.quorum.voters.
+// quorumVoters checks controller.quorum.voters.
 func quorumVoters(_ string, v value) error {
 	_, err := parseVoters(v.list)
 	return err
@@ -313,7 +313,7 @@ func parseVoters(entries []string) ([]Voter, error) {
 	return voters, nil
 }
 
-// bootstrapServers is the check of controller.quorum.bootstrap.servers.
+// bootstrapServers checks controller.quorum.bootstrap.servers.
 func bootstrapServers(name string, v value) error {
 	for _, entry := range v.list {
 		if _, _, ok := splitServer(entry); !ok {

@@ -8,9 +8,8 @@ import (
 	"tidemark/internal/properties"
 )
 
-// ParseProperties reads the text of a server.properties file as Kafka does. ${…} stays as it is. remarks are what a
-// person should know of the file: keys that come several times, of which the last one counts, and lines that are left
-// out. Neither they nor the error quote a value.
+// ParseProperties reads the text of a server.properties file as Kafka does. ${…} is not expanded. remarks warns about
+// repeated keys, where the last value wins, and about ignored lines. Neither remarks nor the error quote a value.
 func ParseProperties(data []byte) (props map[string]string, remarks []string, err error) {
 	entries, err := properties.Parse(data)
 	if err != nil {
@@ -41,17 +40,17 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 	return props, remarks, nil
 }
 
-// maxUnknown is how many keys that are not known are kept, to be named and described. They have no effect.
+// maxUnknown limits the unknown keys that are kept for messages and descriptions. They have no effect.
 const maxUnknown = 1000
 
-// mayBeSecret reports whether what looks like an unknown key may be a piece of a password or a private key, which a
-// missing backslash left on a line of its own.
+// mayBeSecret reports whether an unknown key may be a piece of a password or a private key, which a missing backslash
+// left on a line of its own.
 func mayBeSecret(e properties.Entry) bool {
 	return e.Value == "" || e.Value == "=" || !onlyOf(e.Key, "-._")
 }
 
-// FillStandalone adds to props what a node needs that stands alone, where props has nothing: both roles, the name of a
-// controller listener, and replication factor 1 for internal topics. The number of the node is left to the caller.
+// FillStandalone adds the defaults of a standalone node to props, unless they are set: both roles, a controller
+// listener name, and replication factor 1 for internal topics. The caller sets the node id.
 func FillStandalone(props map[string]string) {
 	defaults := map[string]string{
 		"process.roles":                                    "broker,controller",

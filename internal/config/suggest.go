@@ -4,10 +4,10 @@ import (
 	"strings"
 )
 
-// Suggest returns the broker key that was probably meant by one that is not known; "" when none is near.
+// Suggest returns the broker key that an unknown name probably meant, or "" if no key is similar.
 func Suggest(name string) string {
 	if broker := topicSynonyms[name]; broker != "" {
-		return broker // the topic's key in the place of the broker's
+		return broker // a topic key was used instead of the broker key
 	}
 	prefix := ""
 	if base, ok := listenerBase(name); ok {
@@ -15,7 +15,7 @@ func Suggest(name string) string {
 	}
 	typed := strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(name))
 	known := append(append(brokerDefinitions.Names(), ownDefinitions.Names()...), superUsersKey, everyoneKey)
-	best, fewest := "", 2+len(typed)/12 // edits from which on a key is another one
+	best, fewest := "", 2+len(typed)/12 // a key with this many edits is too different
 	for _, key := range known {
 		if d := edits(typed, key); d < fewest {
 			best, fewest = key, d
@@ -30,7 +30,7 @@ func Suggest(name string) string {
 	return prefix + best
 }
 
-// edits counts the letters to add, drop or replace that make b of a.
+// edits returns the Levenshtein distance between a and b.
 func edits(a, b string) int {
 	row := make([]int, len(b)+1)
 	for i := range row {

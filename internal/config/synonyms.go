@@ -12,7 +12,7 @@ var (
 	flushKeys     = []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}
 )
 
-// listenerPrefix stands before the keys that a listener has for itself, followed by its name in lower case and a dot.
+// listenerPrefix begins a per-listener key. The listener's name in lower case and a dot follow it.
 const listenerPrefix = "listener.name."
 
 // listenerBase strips the prefix listener.name.NAME. from a key.
@@ -25,7 +25,7 @@ func listenerBase(name string) (base string, ok bool) {
 	return base, ok
 }
 
-// brokerSynonyms returns the broker keys of which the first one set decides the value of name.
+// brokerSynonyms returns the broker keys that can supply the value of name. The first that is set wins.
 func brokerSynonyms(name string) []string {
 	if same := unitSynonyms(name); same != nil {
 		return same
@@ -42,7 +42,7 @@ func brokerSynonyms(name string) []string {
 	return []string{name, base}
 }
 
-// unitSynonyms returns the keys that say the same in several units, nil when name is not one of them.
+// unitSynonyms returns the keys for the same setting in several units, or nil when name is not one of them.
 // Kafka: log.flush.scheduler.interval.ms has a meaning of its own, hence only its counterpart is looked up.
 func unitSynonyms(name string) []string {
 	switch {
@@ -59,7 +59,7 @@ func unitSynonyms(name string) []string {
 	}
 }
 
-// brokerDefinition finds the definition of a broker key, also of one with the prefix of a listener.
+// brokerDefinition finds the definition of a broker key, which may have a listener prefix.
 func brokerDefinition(name string) *Definition {
 	for _, candidate := range append([]string{name}, brokerSynonyms(name)...) {
 		for _, d := range []*Definitions{brokerDefinitions, dynamicBrokerDefinitions, ownDefinitions} {

@@ -13,7 +13,7 @@ const (
 	msPerHour   = 60 * msPerMinute
 )
 
-// The times of the log that a broker may have in several units, in ms. The finest unit that is set counts.
+// A broker can set the following times in several units. The finest unit that is set wins, and the result is in ms.
 
 func (n *Node) rollMs() int64 {
 	if v := n.values["log.roll.ms"]; !v.null {
@@ -36,7 +36,7 @@ func (n *Node) flushMs() int64 {
 	return n.long("log.flush.scheduler.interval.ms")
 }
 
-// retentionMs is -1 for every negative setting.
+// retentionMs returns -1 for every negative setting.
 func (n *Node) retentionMs() int64 {
 	ms := n.long("log.retention.hours") * msPerHour
 	if v := n.values["log.retention.minutes"]; !v.null {
@@ -52,7 +52,7 @@ func (n *Node) retentionMs() int64 {
 func (n *Node) logDefaults() map[string]value {
 	values := make(map[string]value, topicDefinitions.Len())
 	for _, def := range topicDefinitions.ordered {
-		v, _ := def.value(nil) // defaults parse; a test holds it
+		v, _ := def.value(nil) // a test checks that all defaults parse
 		if synonym, ok := topicSynonyms[def.Name]; ok {
 			v = n.values[synonym]
 		}
@@ -77,8 +77,8 @@ func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
 	return logConfig(values), nil
 }
 
-// topicValues returns the values of all topic keys under overrides. Unknown overrides are ignored. The defaults of the
-// broker are checked like overrides, in the order of the definitions: the first bad value is the error.
+// topicValues returns the values of all topic keys with overrides applied. Unknown overrides are ignored. The defaults
+// of the broker are checked like overrides, in the order of the definitions: the first bad value is the error.
 func (n *Node) topicValues(overrides map[string]string) (map[string]value, error) {
 	values := maps.Clone(n.topicDefaults)
 	for _, def := range topicDefinitions.ordered {
@@ -160,7 +160,7 @@ func cleanupPolicy(names []string) commitlog.CleanupPolicy {
 	return p
 }
 
-// compressionTypes is the check of compression.type.
+// compressionTypes checks compression.type.
 var compressionTypes = oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer")
 
 func compressionType(name string) commitlog.CompressionType {

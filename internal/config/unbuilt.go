@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// unbuiltKeys are the keys of what is not supported, though Kafka does what they say; a * stands for every ending. Those
-// that ask for a guard are in guardKeys, those that one node has no use for in doc/compat.md alone.
+// unbuiltKeys lists the keys that work in Kafka but are not supported here. A * matches any ending. Keys that ask for a
+// guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
 	"config.providers", "connection.failed.authentication.delay.ms", "controller.quota.window.*", "delegation.token.*",
 	"early.start.listeners", everyoneKey, "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
@@ -21,8 +21,8 @@ func isOneOf(patterns []string, name string) bool {
 	})
 }
 
-// WithoutEffect returns the static keys, sorted, that ask for something that is not supported and no guard: those that are
-// set to something else than Kafka's default.
+// WithoutEffect returns the unsupported static keys that differ from Kafka's default, sorted. It omits keys that ask
+// for a guard.
 func (n *Node) WithoutEffect() []string {
 	var names []string
 	for name, text := range n.static {

@@ -10,7 +10,7 @@ import (
 
 // Validator checks the configs of a resource before the controller stores them.
 type Validator struct {
-	// Node returns the settings of the controller's node, below those of topics and groups.
+	// Node returns the settings of the controller's node, which supply the defaults for topics and groups.
 	Node func() *Node
 }
 
@@ -72,8 +72,7 @@ func onlyOf(text, others string) bool {
 	return true
 }
 
-// CheckTopicName refuses what Kafka does not take as the name of a topic; the error is an [*Error] of
-// [ErrInvalidTopic].
+// CheckTopicName refuses the topic names that Kafka refuses; the error is an [*Error] of [ErrInvalidTopic].
 func CheckTopicName(name string) error {
 	reason := ""
 	switch {
@@ -91,7 +90,7 @@ func CheckTopicName(name string) error {
 	return &Error{ErrInvalidTopic, "Topic name is invalid: " + reason}
 }
 
-// utf16Len is the length of a text as Java counts it.
+// utf16Len returns the length of a text as Java counts it.
 func utf16Len(s string) int {
 	n := 0
 	for _, r := range s {
@@ -103,8 +102,8 @@ func utf16Len(s string) int {
 	return n
 }
 
-// CheckTopicConfigs checks the configs of a topic as a client can: without the settings of a broker, so with Kafka's
-// defaults for what is not given. The error is an [*Error] of [ErrInvalidConfig].
+// CheckTopicConfigs checks the configs of a topic as a client would, with Kafka's defaults in place of a broker's
+// settings. The error is an [*Error] of [ErrInvalidConfig].
 func CheckTopicConfigs(configs map[string]string) error {
 	if err := checkTopicNames(configs); err != nil {
 		return err
@@ -144,7 +143,7 @@ func (n *Node) checkTopic(configs, old map[string]string) error {
 	if err := checkCompactionLags(values); err != nil {
 		return err
 	}
-	if values["remote.storage.enable"].b { // whatever remote.log.storage.system.enable says: it is not supported
+	if values["remote.storage.enable"].b { // not supported, regardless of remote.log.storage.system.enable
 		return invalidConfig("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with " +
 			"remote log storage.")
 	}

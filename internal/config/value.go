@@ -26,7 +26,7 @@ func (v value) number() float64 {
 	return float64(v.i)
 }
 
-// canonical is the form in which the value is shown to clients.
+// canonical returns the form in which the value is shown to clients.
 func (v value) canonical() string {
 	switch v.typ {
 	case Boolean:
@@ -42,7 +42,7 @@ func (v value) canonical() string {
 	}
 }
 
-// inText is the form in which the value stands in an error text: null, secrets hidden, lists in brackets.
+// inText formats the value for an error text. It hides secrets and puts lists in brackets.
 func (v value) inText() string {
 	switch {
 	case v.null:
@@ -87,8 +87,8 @@ func parseValue(name, text string, t Type) (value, error) {
 	return v, nil
 }
 
-// splitList keeps empty elements, even at the end; the empty text is the empty list. Blanks count at both ends of the
-// text only.
+// splitList splits at commas and trims the blanks next to them. It keeps empty elements, even at the end. An empty text
+// gives an empty list.
 func splitList(text string) []string {
 	if text == "" {
 		return []string{}
@@ -119,7 +119,7 @@ func parseDouble(text string) (float64, bool) {
 	}
 	if digits != "NaN" && digits != "Infinity" {
 		if digits == "" || !strings.ContainsRune(".0123456789", rune(digits[0])) || strings.Contains(digits, "_") {
-			return 0, false // Go reads more than Java
+			return 0, false // Go accepts more than Java
 		}
 		if strings.ContainsRune("fFdD", rune(text[len(text)-1])) {
 			text = text[:len(text)-1]

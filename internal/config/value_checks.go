@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// check refuses values of the right type; the error is an [*Error] with Kafka's text.
+// check validates a parsed value; the error is an [*Error] with Kafka's text.
 type check func(name string, v value) error
 
 // atLeast refuses numbers below low, and null.
@@ -53,7 +53,7 @@ func oneOf(allowed ...string) check {
 	}
 }
 
-// oneOfFold is oneOf without regard to case; allowed are in upper case, in the order of Kafka's error text.
+// oneOfFold is like oneOf, but ignores case. allowed must be in upper case and in the order of Kafka's error text.
 func oneOfFold(allowed ...string) check {
 	return func(name string, v value) error {
 		if slices.Contains(allowed, strings.ToUpper(v.s)) {
@@ -63,7 +63,7 @@ func oneOfFold(allowed ...string) check {
 	}
 }
 
-// listOptions say what a list may be.
+// listOptions holds the constraints on a list.
 type listOptions struct {
 	nonEmpty bool     // the empty list is refused
 	nullable bool     // null is allowed
@@ -145,7 +145,7 @@ func offsetReset(name string, v value) error {
 		"'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.", v.s, name))
 }
 
-// pattern is a regular expression that is compiled when it is first asked for.
+// pattern compiles a regular expression on first use.
 func pattern(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }
