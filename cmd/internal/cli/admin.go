@@ -19,7 +19,7 @@ func (a *Admin) Topics(ctx context.Context) ([]kmsg.MetadataResponseTopic, error
 	return response.Topics, nil
 }
 
-// TopicNames lists the names of all topics, sorted; internal ones are left out on demand.
+// TopicNames lists the names of all topics, sorted.
 func (a *Admin) TopicNames(ctx context.Context, excludeInternal bool) ([]string, error) {
 	topics, err := a.Topics(ctx)
 	if err != nil {
@@ -220,7 +220,7 @@ func (a *Admin) Nodes(ctx context.Context) ([]int32, error) {
 	return nodes, nil
 }
 
-// OrNull is the text, or "null" when there is none, as Java prints it.
+// OrNull returns the text, or "null" when there is none, as Java prints it.
 func OrNull(text *string) string {
 	if text == nil {
 		return "null"

@@ -52,9 +52,8 @@ func (p *Parser) HelpOrVersion(env *Env, intro string) error {
 	return nil
 }
 
-// Finish turns what a tool returned into an exit status: nil is 0, an Exit its own
-// code, a UsageError prints its text and the usage. Anything else goes to other, and
-// the status is 1.
+// Finish turns a tool's error into an exit status: 0 for nil, the code of an Exit, and otherwise 1. For a UsageError it
+// prints the message and the usage. It passes any other error to other.
 func (p *Parser) Finish(env *Env, err error, other func(*Failure)) int {
 	defer p.SuggestReplacement(env, p.unknown)
 	var exit *Exit

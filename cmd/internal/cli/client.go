@@ -21,7 +21,7 @@ const (
 	maxBackoff          = time.Second
 )
 
-// Kind is the sort of Kafka client that a tool would have made; log lines name it.
+// Kind is the type of client that Kafka's tool would use. Log lines name it.
 type Kind struct{ name, failed string }
 
 // The kinds of client.
@@ -90,7 +90,7 @@ func groupOf(kind Kind, settings Properties) string {
 	return ", groupId=" + settings["group.id"]
 }
 
-// Backoff returns the pause after a number of failed tries, which is at least 1.
+// Backoff returns the pause after a number of failed tries. tries must be at least 1.
 func Backoff(tries int) time.Duration {
 	return min(maxBackoff, minBackoff<<min(tries-1, 10))
 }
@@ -135,8 +135,7 @@ func HostPort(item string) (host string, port int, ok bool) {
 	return host, port, err == nil && host != ""
 }
 
-// CheckBootstrap is the check that some tools make before anything else; it fails with
-// a UsageError.
+// CheckBootstrap validates a list of addresses, as some tools do first; it fails with a UsageError.
 func CheckBootstrap(list string) error {
 	if strings.TrimSpace(list) == "" {
 		return Usagef("Error while validating the bootstrap address\n")
@@ -193,8 +192,8 @@ func addressOf(host string) string {
 	return host
 }
 
-// Admin asks brokers administrative questions, one at a time, and tries again for as
-// long as Kafka's admin client would. With bootstrap.controllers it asks controllers.
+// Admin sends administrative requests to brokers, one at a time, and tries again for as long as Kafka's admin client
+// would. With bootstrap.controllers it asks controllers.
 type Admin struct {
 	env         *Env
 	settings    Properties

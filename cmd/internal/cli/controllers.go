@@ -20,7 +20,7 @@ type controllers struct {
 	active int32
 }
 
-// endpointOfController is how a DescribeCluster request asks for controllers.
+// endpointOfController is the DescribeCluster endpoint type for controllers.
 const endpointOfController = 2
 
 // controllerCalls are the calls that Kafka's admin client sends to controllers.
@@ -92,7 +92,7 @@ func (c *controllers) learn(ctx context.Context, client *kgo.Client) error {
 	return nil
 }
 
-// namedNode is the node that alone can answer a request, if there is one.
+// namedNode returns the only node that can answer a request, if there is one.
 func namedNode(r kmsg.Request) (int32, bool) {
 	var kind kmsg.ConfigResourceType
 	var name string

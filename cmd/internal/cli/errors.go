@@ -25,9 +25,8 @@ type apiError struct {
 	retriable bool
 }
 
-// Failure is an error as Kafka's tools report it: a text, and the Java exception
-// name that stands beside it in their error output. Code is the wire error code when
-// a broker sent it, else 0.
+// Failure is an error as Kafka's tools report it: a text, and the Java exception name that accompanies it in their
+// error output. Code is the wire error code when a broker sent it, else 0.
 type Failure struct {
 	Class   string
 	Message string
@@ -40,7 +39,7 @@ type Failure struct {
 
 func (f *Failure) Error() string { return f.Message }
 
-// String is the failure in the form "class: message", the class alone when it is bare.
+// String returns "class: message", or only the class if Bare is set.
 func (f *Failure) String() string {
 	if f.Bare {
 		return f.Class
@@ -60,7 +59,7 @@ func (f *Failure) Trace() string {
 	return text.String()
 }
 
-// Execution wraps a failure as Java does when the answer to a request is waited for.
+// Execution wraps a failure as Java does when a caller waits for a request's result.
 func Execution(err error) error {
 	cause := AsFailure(err)
 	if cause == nil {
@@ -74,7 +73,7 @@ func Fail(class, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
 }
 
-// BadArgument is a Failure for an argument that makes no sense.
+// BadArgument returns a Failure for an invalid argument.
 func BadArgument(format string, args ...any) *Failure {
 	return Fail(classIllegalArgument, format, args...)
 }
@@ -99,7 +98,7 @@ func APIFailure(code int16, message *string) *Failure {
 	return f
 }
 
-// CodeName is the name of an error code in the protocol, "UNKNOWN_TOPIC_OR_PARTITION".
+// CodeName returns the name of an error code in the protocol, such as "UNKNOWN_TOPIC_OR_PARTITION".
 func CodeName(code int16) string {
 	if err := kerr.TypedErrorForCode(code); err != nil {
 		return err.Message
@@ -135,8 +134,7 @@ func Usagef(format string, args ...any) error {
 	return &UsageError{Message: fmt.Sprintf(format, args...)}
 }
 
-// Log writes a line in the form of the log file settings that Kafka's tools come with:
-// time, level, text, source.
+// Log writes a line in the default log format of Kafka's tools: time, level, text, source.
 func Log(w io.Writer, now time.Time, level, source, text string) {
 	fmt.Fprintf(w, "[%s] %s %s (%s)\n", now.Format("2006-01-02 15:04:05,000"), level, text, source)
 }

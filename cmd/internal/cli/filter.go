@@ -6,9 +6,8 @@ import (
 	"sync"
 )
 
-// TopicPattern is a regular expression for topic names, as Kafka's tools take it: a
-// comma means "or", blanks and quotes around it do not count. It must match the whole
-// name.
+// TopicPattern is a regular expression for topic names, as Kafka's tools take it: a comma means "or", blanks and quotes
+// around it are ignored. It must match the whole name.
 type TopicPattern struct{ expression *regexp.Regexp }
 
 // ParseTopicPattern can fail with a Failure for a broken expression. The syntax is
@@ -36,10 +35,10 @@ func Pattern(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }
 
-// Match reports whether the topic's whole name fits.
+// Match reports whether the topic's whole name matches.
 func (p *TopicPattern) Match(topic string) bool { return p.expression.MatchString(topic) }
 
-// InternalTopic reports whether Kafka keeps the topic for itself.
+// InternalTopic reports whether name is one of Kafka's internal topics.
 func InternalTopic(name string) bool {
 	switch name {
 	case "__consumer_offsets", "__transaction_state", "__share_group_state":

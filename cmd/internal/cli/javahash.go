@@ -37,13 +37,13 @@ func HashOrderBy[T any](items []T, capacity int, hash func(T) uint32) {
 	slices.SortStableFunc(items, func(a, b T) int { return cmp.Compare(bucket(a), bucket(b)) })
 }
 
-// JavaHash is String.hashCode.
+// JavaHash computes Java's String.hashCode.
 func JavaHash(s string) uint32 { return uint32(wire.JavaHash(s)) }
 
-// JavaDouble is the text of Double.toString.
+// JavaDouble formats d like Java's Double.toString.
 func JavaDouble(d float64) string { return javaFloat(d, 64) }
 
-// JavaFloat is the text of Float.toString.
+// JavaFloat formats f like Java's Float.toString.
 func JavaFloat(f float32) string { return javaFloat(float64(f), 32) }
 
 func javaFloat(d float64, bits int) string {

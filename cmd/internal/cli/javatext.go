@@ -5,7 +5,7 @@ import "unicode/utf8"
 // JavaString decodes UTF-8 as Java does: each maximal invalid sequence becomes one U+FFFD.
 func JavaString(b []byte) string { return string(JavaText(b)) }
 
-// JavaText is JavaString without a copy: b itself when it is valid UTF-8.
+// JavaText is like JavaString, but returns b itself if it is valid UTF-8.
 func JavaText(b []byte) []byte {
 	if utf8.Valid(b) {
 		return b
@@ -23,7 +23,7 @@ func JavaText(b []byte) []byte {
 	return text
 }
 
-// malformed is the length of the malformed piece that b starts with.
+// malformed returns the length of the malformed piece that b starts with.
 func malformed(b []byte) int {
 	at := func(i int) byte {
 		if i < len(b) {

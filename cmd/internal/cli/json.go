@@ -9,12 +9,12 @@ import (
 
 const classJSON = "com.fasterxml.jackson.databind.JsonMappingException"
 
-// JSON is a value of a JSON text that is asked for what it must be; the errors are those of Kafka's tools.
+// JSON is a raw JSON value. Its methods convert it to an expected type and fail with the errors of Kafka's tools.
 type JSON struct{ raw []byte }
 
-// ParseJSON reads the first value of a text; false when it is none.
+// ParseJSON reads the first value of a text and reports whether it is valid JSON.
 //
-// Kafka: a text of blanks alone is a value, of no kind.
+// Kafka: a text of only blanks parses as a value without a type.
 func ParseJSON(text string) (JSON, bool) {
 	if strings.TrimSpace(text) == "" {
 		return JSON{}, text != ""
@@ -87,7 +87,7 @@ func (j JSON) Text() (string, error) {
 	return s, nil
 }
 
-// Field is a field of an object that must be there.
+// Field returns a required field of an object.
 func Field(object map[string]JSON, name string) (JSON, error) {
 	j, ok := object[name]
 	if !ok {

@@ -20,17 +20,17 @@ const (
 // Option is one long option of a tool.
 type Option struct {
 	Name      string
-	Help      string   // own words; shown by usage
+	Help      string   // the description in the usage, in our own words
 	Arity     Arity    //
 	Type      string   // "String" (also when empty), "Integer" or "Long": checked when the value is read
-	ArgName   string   // what usage calls the argument; may be empty
+	ArgName   string   // the argument's name in the usage; may be empty
 	Default   string   // used when the option is not given; empty = none
 	Separator string   // one character that splits an argument into several values; empty = none
 	values    []string // of the last Parse
 	given     bool
 }
 
-// String is the option as Kafka's messages name it: "[topic]".
+// String returns the option as Kafka's messages name it: "[topic]".
 func (o *Option) String() string { return "[" + o.Name + "]" }
 
 // OptionError is a command line that cannot be understood. Class is the exception
@@ -47,9 +47,9 @@ func optionError(class, format string, args ...any) error {
 	return &OptionError{Class: "joptsimple." + class, Message: fmt.Sprintf(format, args...)}
 }
 
-// Parser holds the options of one tool, and after Parse what was given. The zero
-// value is ready. It accepts what Kafka's tools accept: "--opt value", "--opt=value",
-// the same with one dash, repeated options, and "--" before plain arguments.
+// Parser holds the options of one tool, and their values after Parse. The zero value is ready. It accepts what Kafka's
+// tools accept: "--opt value", "--opt=value", the same with one dash, repeated options, and "--" before plain
+// arguments.
 type Parser struct {
 	options []*Option
 	order   []*Option // as given, one per occurrence
@@ -57,7 +57,7 @@ type Parser struct {
 	unknown string // the option that Parse did not recognize
 }
 
-// Add declares an option and returns it for the questions below.
+// Add declares an option and returns it, so that the caller can read its value after Parse.
 func (p *Parser) Add(o Option) *Option {
 	added := &o
 	p.options = append(p.options, added)
@@ -147,8 +147,8 @@ func looksLikeOption(token string) bool {
 	return is && token != "--"
 }
 
-// add stores an argument, split by the separator. Empty pieces are dropped, an
-// argument of nothing but separators is one empty value.
+// add stores an argument, split by the separator. Empty pieces are dropped. An argument of nothing but separators is
+// one empty value.
 func (o *Option) add(value string) {
 	if o.Separator == "" {
 		o.values = append(o.values, value)
@@ -179,7 +179,7 @@ func (p *Parser) Given() []*Option { return p.order }
 // Has reports whether the option was given.
 func (o *Option) Has() bool { return o.given }
 
-// Values are all values given, the default when none was.
+// Values returns all given values, or the default if there are none.
 func (o *Option) Values() []string {
 	if len(o.values) == 0 && o.Default != "" {
 		return []string{o.Default}
@@ -187,8 +187,7 @@ func (o *Option) Values() []string {
 	return o.values
 }
 
-// Value is the one value given, else the default, else "". More than one value is
-// an *OptionError.
+// Value returns the one value given, else the default, else "". More than one value is an *OptionError.
 func (o *Option) Value() (string, error) {
 	values := o.Values()
 	switch len(values) {
@@ -201,7 +200,7 @@ func (o *Option) Value() (string, error) {
 		"Found multiple arguments for option %s, but you asked for only one", o.Name)
 }
 
-// Int is Value as a number of the option's type. An option without value is 0.
+// Int parses Value as a number of the option's type. It returns 0 if the option was not given and has no default.
 func (o *Option) Int() (int64, error) {
 	text, err := o.Value()
 	if err != nil || text == "" && !o.given {

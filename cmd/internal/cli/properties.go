@@ -30,10 +30,10 @@ func LoadProperties(name string) (Properties, error) {
 	return properties.Map(entries), nil
 }
 
-// Merge adds the settings of more; they win.
+// Merge adds the settings of more, which replace existing values.
 func (p Properties) Merge(more Properties) { maps.Copy(p, more) }
 
-// Get is the value of a key, or def when the key is absent.
+// Get returns the value of a key, or def when the key is absent.
 func (p Properties) Get(key, def string) string {
 	if v, ok := p[key]; ok {
 		return v

@@ -16,8 +16,8 @@ type Deleted struct {
 	Err          *Failure
 }
 
-// DeleteRecords deletes the records below an offset in each of partitions, -1 for all that are replicated. Partitions
-// without a known leader are tried again until the API timeout.
+// DeleteRecords deletes the records below an offset in each partition. An offset of -1 deletes all replicated records.
+// Partitions without a known leader are tried again until the API timeout.
 func (a *Admin) DeleteRecords(ctx context.Context, env *Env, partitions []Partition, before []int64) []Deleted {
 	done := make([]Deleted, len(partitions))
 	open := make([]int, len(partitions))
@@ -98,7 +98,7 @@ func takeDeleted(env *Env, done []Deleted, items []int, response *kmsg.DeleteRec
 	return again
 }
 
-// leadersOf groups partitions by their leaders, as they are now; again are those without.
+// leadersOf groups partitions by their current leader. It also returns the partitions without a leader.
 func (a *Admin) leadersOf(ctx context.Context, done []Deleted, items []int) (map[int32][]int, []int, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	asked := map[string]bool{}
@@ -141,5 +141,5 @@ func (a *Admin) leadersOf(ctx context.Context, done []Deleted, items []int) (map
 	return by, again, nil
 }
 
-// PartitionHash is the hashCode of Java's TopicPartition.
+// PartitionHash returns the hashCode of Java's TopicPartition.
 func PartitionHash(topic string, id int32) uint32 { return 31*(31+uint32(id)) + JavaHash(topic) }

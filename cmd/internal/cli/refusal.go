@@ -56,7 +56,7 @@ func tlsRefused(err error) bool {
 		errors.As(err, &remote) && remote.Op == "remote error" // an alert that the broker sent
 }
 
-// handshakeTimeout limits the question for the mechanisms of a broker.
+// handshakeTimeout limits the request for the mechanisms of a broker.
 const handshakeTimeout = 5 * time.Second
 
 // nameMechanisms completes the refusal of a SASL mechanism with the mechanisms that the broker accepts. The client
@@ -95,7 +95,7 @@ func nameMechanisms(ctx context.Context, settings Properties, f *Failure) {
 }
 
 // CheckLogin asks a broker for its cluster and returns the failure if it refuses this client. Consumers and producers
-// need this first question, because the client library repeats a refused login forever.
+// need this first request, because the client library repeats a refused login forever.
 func CheckLogin(ctx context.Context, env *Env, kind Kind, settings Properties) *Failure {
 	if protocol := strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT")); protocol == "PLAINTEXT" {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// securityOptions reads security.protocol and what belongs to it. Key and trust stores
-// must be PEM; SASL mechanisms are PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512.
+// securityOptions reads security.protocol and the related settings. Key and trust stores must be PEM; SASL mechanisms
+// are PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512.
 func securityOptions(settings Properties) ([]kgo.Opt, error) {
 	protocol := strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT"))
 	var options []kgo.Opt
@@ -93,7 +93,7 @@ func addClientCertificate(config *tls.Config, settings Properties) error {
 	return nil
 }
 
-// pem is the value of one key, or the content of the file that the other names.
+// pem returns the setting named by inline, or else the content of the file in the setting named by file.
 func pem(settings Properties, inline, file string) ([]byte, error) {
 	if text := settings[inline]; text != "" {
 		return []byte(text), nil

@@ -34,7 +34,7 @@ func MergeOption(p Properties, key string, o *Option) error {
 // longSettings lists the numeric client settings that Kafka declares as LONG. The others are INT.
 var longSettings = []string{"buffer.memory", "linger.ms", "max.block.ms", "metadata.max.age.ms", "retry.backoff.ms"}
 
-// Number returns a setting that must be a whole number and at least least.
+// Number returns an integer setting, which must not be less than least.
 func Number(p Properties, key, def string, least int64) (int64, error) {
 	text := strings.TrimSpace(p.Get(key, def))
 	n, err := strconv.ParseInt(text, 10, 64)

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-const signalStatus = 128 // plus the signal: the status of a process that it ended
+const signalStatus = 128 // a process that a signal ends exits with this plus the signal number
 
 // Interruptible returns a context that SIGINT and SIGTERM end. The returned function turns a status into the exit
 // status. After a signal, that is the status of a process which the signal ended.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// alwaysUsed lists the settings, and prefixes of settings, that every tool supports.
+// alwaysUsed lists the settings that every tool supports.
 var alwaysUsed = []string{
 	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
