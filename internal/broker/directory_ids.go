@@ -13,7 +13,7 @@ import (
 // directories still have theirs. The metadata log lists all ids, and the partitions in each directory.
 func (b *Broker) nameDirectories() error {
 	for _, d := range b.dirs.Directories() {
-		if d.Nameless == nil {
+		if d.IdentityErr == nil {
 			continue
 		}
 		home, err := filepath.Abs(b.config().MetadataLogDir)
@@ -26,7 +26,7 @@ func (b *Broker) nameDirectories() error {
 		if err != nil {
 			return err
 		}
-		b.dirs.Name(d.Path, id)
+		b.dirs.RestoreID(d.Path, id)
 	}
 	return nil
 }

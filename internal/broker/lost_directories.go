@@ -99,7 +99,7 @@ func (b *Broker) handleLost() {
 			"dir", l.name(),
 			"partitions", len(l.partitions), "among_them", fmt.Sprint(named))
 	}
-	b.dirs.Miss(ids...)
+	b.dirs.SetMissingIDs(ids...)
 	if len(b.lost) > 0 && !b.opts.AcceptLostLogs {
 		b.dirs.HoldBack(errNotMounted)
 	}

@@ -183,7 +183,7 @@ func (c lossCase) check(t *testing.T) {
 		}
 		move(t, aside, d.second)
 	}
-	b.dirs.LookAgain()
+	b.dirs.RetryOffline()
 	client := ledger.Dial(t, b.Addresses()[0])
 	client.WaitLed(t, "a", 4)
 	for _, p := range d.onSecond {

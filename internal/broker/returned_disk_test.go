@@ -9,7 +9,7 @@ import (
 	"tidemark/vfs"
 )
 
-// The broker's own schedule must find the disk, so this test waits for it instead of calling LookAgain.
+// The broker's own schedule must find the disk, so this test waits for it instead of calling RetryOffline.
 func TestReturnedDiskIsNoticed(t *testing.T) {
 	d := makeTwoDisks(t)
 	move(t, d.second, d.second+".aside")

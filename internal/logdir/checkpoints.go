@@ -33,7 +33,7 @@ func (s *Set) keepRecovered(d *directory) error {
 func (s *Set) flushAll(d *directory) error {
 	together := map[vfs.Whole][]*commitlog.Log{}
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(diskWorkers)
 	held := s.entriesIn(d)
 	for _, e := range held {
 		if e.whole != nil && len(held) >= syncedTogether {

@@ -92,14 +92,14 @@ func (s *Set) entriesIn(d *directory) (all []*entry) {
 // supports it.
 const syncedTogether = 32
 
-// atOnce is the minimum number of goroutines that close or create logs. They mostly wait for the disk.
-const atOnce = 8
+// diskWorkers is the minimum number of goroutines that close or create logs. They mostly wait for the disk.
+const diskWorkers = 8
 
 // closeLogs closes logs and makes them durable.
 func (s *Set) closeLogs(d *directory, logs []*entry) error {
 	together := d.whole != nil && len(logs) >= syncedTogether
 	var group errgroup.Group
-	group.SetLimit(max(atOnce, s.settings().RecoveryThreadsPerDataDir))
+	group.SetLimit(max(diskWorkers, s.settings().RecoveryThreadsPerDataDir))
 	for _, e := range logs {
 		closeLog := e.log.Close
 		if together && e.whole != nil {

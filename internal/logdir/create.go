@@ -66,7 +66,7 @@ func (s *Set) CreateAll(all []New) []Created {
 		}
 	}
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(diskWorkers)
 	for _, c := range begun {
 		group.Go(func() error {
 			c.made.Log, c.made.Err = s.makeLog(c)

@@ -17,19 +17,19 @@ import (
 
 // directory is one entry of log.dirs.
 type directory struct {
-	fs        vfs.FS
-	path      string
-	lock      io.Closer
-	whole     vfs.Whole // nil if the file system cannot be synced as a whole
-	device    uint64    // device number of the file system; 0 if unknown
-	meta      checkpoint.MetaProperties
-	formatted bool
-	nameless  error // why a used directory has no identity; see Set.Name
-	failure   error // guarded by Set.mu; why the directory is offline
+	fs          vfs.FS
+	path        string
+	lock        io.Closer
+	whole       vfs.Whole // nil if the file system cannot be synced as a whole
+	device      uint64    // device number of the file system; 0 if unknown
+	meta        checkpoint.MetaProperties
+	formatted   bool
+	identityErr error // why a used directory has no identity; see Set.RestoreID
+	failure     error // guarded by Set.mu; why the directory is offline
 	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
 	// Set.mu guards it.
 	retry bool
-	// The back-off of Set.LookAgain: wait counts the calls left to skip, and pause is the value it started from.
+	// The back-off of Set.RetryOffline: wait counts the calls left to skip, and pause is the value it started from.
 	wait, pause int
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
@@ -82,7 +82,7 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err != nil && readOnly:
 	case errors.As(err, new(*checkpoint.MalformedError)):
-		d.nameless = err
+		d.identityErr = err
 	case err != nil:
 		return nil, errors.Join(fmt.Errorf("read identity of log directory %s: %w", path, err), d.unlock())
 	default:

@@ -81,11 +81,11 @@ func (d *directory) isUsed() bool {
 	})
 }
 
-// Name restores the id of a directory that has lost its meta.properties. The caller takes the id from the cluster
+// RestoreID restores the id of a directory that has lost its meta.properties. The caller takes the id from the cluster
 // metadata, and [Set.Format] writes it.
-func (s *Set) Name(path string, id [16]byte) {
+func (s *Set) RestoreID(path string, id [16]byte) {
 	for _, d := range s.dirs {
-		if d.path == path && d.nameless != nil {
+		if d.path == path && d.identityErr != nil {
 			d.meta, _ = s.Identity()
 			d.meta.DirectoryID, d.formatted = id, true
 		}
@@ -118,7 +118,7 @@ func (s *Set) Format(clusterID string, nodeID int32) error {
 }
 
 func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
-	if d.formatted && d.nameless == nil {
+	if d.formatted && d.identityErr == nil {
 		return nil
 	}
 	m := checkpoint.MetaProperties{ClusterID: clusterID, NodeID: nodeID, DirectoryID: d.meta.DirectoryID}
@@ -127,7 +127,7 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 	}
 	name := d.file(checkpoint.MetaPropertiesFile)
 	kept := ""
-	err := d.nameless
+	err := d.identityErr
 	if errors.As(err, new(*checkpoint.MalformedError)) {
 		kept, err = vfs.SetAside(s.opts.FS, name)
 	}
@@ -137,11 +137,11 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 	if err != nil {
 		return fmt.Errorf("format log directory %s: %w", d.path, err)
 	}
-	if d.nameless != nil {
+	if d.identityErr != nil {
 		s.opts.Logger.Warn("meta.properties was missing or malformed and has been restored from the other log directories "+
 			"and the metadata log", "dir", d.path, "directory_id", checkpoint.FormatID(m.DirectoryID), "kept", kept,
-			"cause", d.nameless)
+			"cause", d.identityErr)
 	}
-	d.meta, d.formatted, d.nameless = m, true, nil
+	d.meta, d.formatted, d.identityErr = m, true, nil
 	return nil
 }

@@ -39,7 +39,7 @@ func (s *Set) schedule() {
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
 	every(spaceCheckInterval, spaceCheckInterval, s.persistInMemory)
 	if len(s.opts.Dirs) > 1 {
-		every(retryInterval, retryInterval, s.LookAgain)
+		every(retryInterval, retryInterval, s.RetryOffline)
 	}
 	s.cleaner.Start()
 }

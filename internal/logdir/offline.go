@@ -16,7 +16,7 @@ func (s *Set) HoldBack(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.dirs {
-		if !d.formatted && d.nameless == nil && d.failure == nil {
+		if !d.formatted && d.identityErr == nil && d.failure == nil {
 			d.failure, d.retry = errors.Join(cause, d.unlock()), true
 		}
 	}
@@ -31,7 +31,7 @@ func (s *Set) fail(d *directory, cause error) {
 	}
 	d.failure, d.retry = cause, !s.loaded && !isSyncError(cause)
 	lost := s.partitionsIn(d)
-	known := slices.Contains(s.dirs, d) // false while LookAgain is still loading the directory
+	known := slices.Contains(s.dirs, d) // false while RetryOffline is still loading the directory
 	s.mu.Unlock()
 	if !known {
 		return
@@ -73,8 +73,8 @@ func (s *Set) mayBeElsewhere(n New) error {
 	return nil
 }
 
-// Miss records the ids of log directories that are in the cluster metadata but not online.
-func (s *Set) Miss(ids ...[16]byte) { s.missing = ids }
+// SetMissingIDs records the ids of log directories that are in the cluster metadata but not online.
+func (s *Set) SetMissingIDs(ids ...[16]byte) { s.missing = ids }
 
 // checkOnline returns an *OfflineError if the directory with this id is not online. The zero id checks all directories.
 func (s *Set) checkOnline(id [16]byte) error {

@@ -84,11 +84,11 @@ func (s *Set) openAll() error {
 	_, known := s.Identity()
 	for _, d := range s.dirs {
 		switch {
-		case d.nameless != nil && !known:
-			return &IdentityError{Reason: fmt.Sprintf("read identity of log directory %s: %v", d.path, d.nameless),
-				Together: s.opts.Dirs, Cause: d.nameless}
-		case known && !d.formatted && d.nameless == nil && d.lock != nil && d.isUsed():
-			d.nameless = errNoIdentity
+		case d.identityErr != nil && !known:
+			return &IdentityError{Reason: fmt.Sprintf("read identity of log directory %s: %v", d.path, d.identityErr),
+				Together: s.opts.Dirs, Cause: d.identityErr}
+		case known && !d.formatted && d.identityErr == nil && d.lock != nil && d.isUsed():
+			d.identityErr = errNoIdentity
 		}
 	}
 	if known {

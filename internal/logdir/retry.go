@@ -11,17 +11,17 @@ import (
 	"tidemark/internal/checkpoint"
 )
 
-// retryInterval is the time between calls of LookAgain.
+// retryInterval is the time between calls of RetryOffline.
 const retryInterval = 5 * time.Second
 
-// maxPause limits how many calls of LookAgain skip a directory after its logs failed to load.
+// maxPause limits how many calls of RetryOffline skip a directory after its logs failed to load.
 const maxPause = 64
 
 // errNoIdentity keeps a directory offline, because its disk may not be mounted yet.
 var errNoIdentity = errors.New("it has no " + checkpoint.MetaPropertiesFile)
 
-// LookAgain retries the directories that were offline at the start, and brings the usable ones online.
-func (s *Set) LookAgain() {
+// RetryOffline retries the directories that were offline at the start, and brings the usable ones online.
+func (s *Set) RetryOffline() {
 	for _, d := range s.all() {
 		if !s.retryDue(d) {
 			continue
@@ -63,8 +63,8 @@ func (s *Set) openReturned(d *directory) (*directory, error) {
 		return nil, err
 	}
 	returned, err := openDirectory(s.opts.FS, d.path, false)
-	if err == nil && returned.nameless != nil {
-		err = errors.Join(returned.nameless, returned.unlock())
+	if err == nil && returned.identityErr != nil {
+		err = errors.Join(returned.identityErr, returned.unlock())
 	}
 	if err != nil {
 		return nil, err
@@ -149,5 +149,5 @@ func (s *Set) bringOnline(old, d *directory) {
 	}
 }
 
-// StopLoading cancels any loading by LookAgain. Call [Set.Close] after the scheduler has stopped.
+// StopLoading cancels any loading by RetryOffline. Call [Set.Close] after the scheduler has stopped.
 func (s *Set) StopLoading() { s.stopLoading() }

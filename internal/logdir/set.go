@@ -23,9 +23,9 @@ type Set struct {
 	logs     map[checkpoint.TopicPartition]*entry
 	loaded   bool // Load has completed, so Close may write clean markers
 	assign   Assign
-	missing  [][16]byte // see Miss
+	missing  [][16]byte // see SetMissingIDs
 
-	loading     context.Context // for the loading by LookAgain
+	loading     context.Context // for the loading by RetryOffline
 	stopLoading context.CancelFunc
 	closed      bool
 	begun       map[checkpoint.TopicPartition]*directory // where a failed Create may have left a folder
@@ -69,12 +69,12 @@ func (e *OfflineError) Unwrap() error { return e.Cause }
 
 // Directory describes one log directory.
 type Directory struct {
-	Path       string
-	ID         [16]byte // zero before Format, or if unreadable
-	Err        error    // why the directory is offline, or nil
-	Nameless   error    // why a used directory has no identity; see Set.Name
-	Partitions int
-	Cordoned   bool // listed in cordoned.log.dirs
+	Path        string
+	ID          [16]byte // zero before Format, or if unreadable
+	Err         error    // why the directory is offline, or nil
+	IdentityErr error    // why a used directory has no identity; see Set.RestoreID
+	Partitions  int
+	Cordoned    bool // listed in cordoned.log.dirs
 }
 
 // Directories describes the log directories, in the order of log.dirs.
@@ -83,7 +83,7 @@ func (s *Set) Directories() []Directory {
 	defer s.mu.RUnlock()
 	out := make([]Directory, len(s.dirs))
 	for i, d := range s.dirs {
-		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, Nameless: d.nameless,
+		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, IdentityErr: d.identityErr,
 			Cordoned: slices.Contains(s.cordoned, d.path)}
 	}
 	for _, e := range s.logs {
