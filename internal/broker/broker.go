@@ -153,6 +153,7 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
+	b.fitMemory(props)
 	node, err := config.NewNode(props)
 	if err != nil {
 		return err

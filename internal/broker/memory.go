@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"runtime/debug"
+	"strconv"
 
 	"golang.org/x/sync/semaphore"
 
@@ -18,6 +19,24 @@ const (
 	pageShare       = 8
 	sessionShare    = 8
 )
+
+// cgroupShare divides a cgroup's limit. The rest is for memory outside the budget and for uncollected garbage.
+const cgroupShare = 4
+
+// fitMemory lowers the budget in props to fit the memory limit of the process's cgroup, unless the key is set.
+func (b *Broker) fitMemory(props map[string]string) {
+	if _, set := props[config.MemoryKey]; set {
+		return
+	}
+	limit := cgroupMemoryLimit(b.opts.FS)
+	budget := max(limit/cgroupShare, config.MinMemoryBytes)
+	if budget >= config.DefaultMemoryBytes {
+		return
+	}
+	props[config.MemoryKey] = strconv.FormatInt(budget, 10)
+	b.log.Info("memory budget lowered to fit the limit of the cgroup", "config", config.MemoryKey, "bytes", budget,
+		"cgroup_limit", limit)
+}
 
 // queuedBytes returns the limit on the bytes of requests in memory.
 func queuedBytes(c *config.Broker) int64 {

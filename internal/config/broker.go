@@ -252,7 +252,7 @@ func (b *Broker) fillOwn(n *Node) {
 	b.AdminListener = n.text("tidemark.admin.listener")
 	b.APIVersions = n.text("tidemark.api.versions")
 	b.LookupSlow = n.ms("tidemark.lookup.slow.ms")
-	b.MemoryBytes = n.long("tidemark.memory.bytes")
+	b.MemoryBytes = n.long(MemoryKey)
 	b.OpenFiles = n.int("tidemark.open.files")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")

@@ -1,5 +1,14 @@
 package config
 
+import "strconv"
+
+// The key of the memory budget, with its default and its minimum.
+const (
+	MemoryKey          = "tidemark.memory.bytes"
+	DefaultMemoryBytes = 256 << 20
+	MinMemoryBytes     = 16 << 20
+)
+
 // ownKeys are Tidemark's own broker keys. Kafka ignores them, so that one server.properties serves both.
 var ownKeys = []Definition{
 	key("tidemark.admin.listener", String, "127.0.0.1:9464", nil, Medium,
@@ -8,8 +17,9 @@ var ownKeys = []Definition{
 		"Request versions to offer: kafka for exactly those of Kafka 4.3.1, wide to add the versions of old clients."),
 	key("tidemark.lookup.slow.ms", Long, "1000", atLeast(-1), Low,
 		"A look-up by time that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
-	key("tidemark.memory.bytes", Long, "268435456", atLeast(16777216), Medium,
-		"Memory in bytes for requests, caches and decompression together."),
+	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
+		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+
+			"cgroup's memory limit."),
 	nullKey("tidemark.open.files", Int, atLeast(16), Medium,
 		"Maximum number of open log and index files; by default half of the process's limit, up to 32768."),
 	key("tidemark.scrub.bytes.per.second", Long, "20971520", atLeast(1), Low,

@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"io"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/vfs"
+)
+
+// cgroupMemoryLimit returns the lowest memory limit of the process's cgroup and its ancestors, or math.MaxInt64 if it
+// finds none. The walk to the root also covers a container that sees the host's name for its cgroup, but has that
+// cgroup mounted as the root.
+func cgroupMemoryLimit(fsys vfs.FS) int64 {
+	lowest := int64(math.MaxInt64)
+	for line := range strings.SplitSeq(readKernelFile(fsys, "/proc/self/cgroup"), "\n") {
+		fields := strings.SplitN(line, ":", 3) // id, controllers, path
+		var mount, file string
+		switch {
+		case len(fields) < 3:
+			continue
+		case fields[1] == "": // v2
+			mount, file = "/sys/fs/cgroup", "memory.max"
+		case slices.Contains(strings.Split(fields[1], ","), "memory"): // v1
+			mount, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+		default:
+			continue
+		}
+		for dir := path.Join(mount, fields[2]); strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
+			// Without a limit, v2 has "max" and v1 has a huge number.
+			limit, err := strconv.ParseInt(readKernelFile(fsys, path.Join(dir, file)), 10, 64)
+			if err == nil && limit > 0 {
+				lowest = min(lowest, limit)
+			}
+		}
+	}
+	return lowest
+}
+
+// readKernelFile returns the trimmed text of a file, or "" if it cannot be read. vfs.ReadFile would return nothing,
+// because the kernel reports the size of these files as 0.
+func readKernelFile(fsys vfs.FS, name string) string {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(text))
+}
