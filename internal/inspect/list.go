@@ -3,10 +3,12 @@ package inspect
 import (
 	"cmp"
 	"encoding/json"
+	"io"
 	"path/filepath"
 	"slices"
 	"strconv"
 
+	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
 	"tidemark/record"
@@ -70,7 +72,7 @@ type SegmentInfo struct {
 	Mix              Mix   `json:"mix"`
 }
 
-// Mix summarises batch headers. Unless Whole is true, it covers only the first batches of each segment.
+// Mix summarises batch headers. Whole is false if it covers only the first batches of a segment, or leaves out damage.
 type Mix struct {
 	Whole         bool        `json:"whole"`
 	Batches       int64       `json:"batches"`
@@ -216,26 +218,38 @@ func describeSegment(fsys vfs.FS, dir string, s commitlog.SegmentInfo, o ListOpt
 		return info, err
 	}
 	defer f.Close()
-	sc := record.NewScanner(f, 0, min(size, s.SizeBytes))
-	info.Mix.Whole = true
-	for sc.Next() {
-		h := sc.Header()
-		if info.Mix.Batches == 0 {
-			info.FirstTimestamp = firstTimestamp(h)
+	err = info.readHeaders(f, min(size, s.SizeBytes), o)
+	return info, err
+}
+
+// readHeaders fills in Mix and FirstTimestamp. Only a scan continues after damage, because the search for the next good
+// batch may read the whole file.
+func (s *SegmentInfo) readHeaders(log io.ReaderAt, size int64, o ListOptions) error {
+	nextBase := s.NextOffset
+	if s.Active {
+		nextBase = -1
+	}
+	var r batchlog.Reader
+	r.Reset(log, 0, size, batchlog.Options{Base: s.BaseOffset, Limit: offsetLimit(nextBase), Gaps: true})
+	for {
+		for r.Next() {
+			h := r.Header()
+			if s.Mix.Batches == 0 {
+				s.FirstTimestamp = firstTimestamp(h)
+			}
+			s.Mix.add(h)
+			if o.Scan && o.Progress != nil {
+				o.Progress(int64(h.SizeBytes))
+			}
+			if !o.Scan && r.Pos() > sampleBytes {
+				return nil
+			}
 		}
-		info.Mix.add(h)
-		if o.Scan && o.Progress != nil {
-			o.Progress(int64(h.SizeBytes))
-		}
-		if !o.Scan && sc.Pos() > sampleBytes {
-			info.Mix.Whole = false
-			break
+		if !o.Scan || !r.SkipDamage() {
+			s.Mix.Whole = s.Mix.Bytes == size
+			return batchlog.IgnoreDamage(r.Err())
 		}
 	}
-	if isDamage(sc.Err()) {
-		return info, nil
-	}
-	return info, sc.Err()
 }
 
 // firstTimestamp returns the timestamp of a batch's first record. If the header does not hold it, the largest timestamp
