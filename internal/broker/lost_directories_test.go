@@ -368,3 +368,17 @@ func TestMetadataLogInAnotherDirectory(t *testing.T) {
 	b := startBroker(t, d.second+","+d.first, map[string]string{"metadata.log.dir": d.first})
 	d.check(t, b, false, 1)
 }
+
+// A metadata directory on a read-only mount can still be read, so the advice includes it.
+func TestReadOnlyMetadataDirectoryIsInTheAdvice(t *testing.T) {
+	t.Parallel()
+	d := makeTwoDisks(t)
+	disk := &brokenDisk{below: d.first, err: syscall.EROFS, only: func(op faultfs.Op) bool {
+		return op.Mutates() && op != faultfs.Open || op == faultfs.Lock
+	}}
+	_, err := startOn(t, faultfs.Wrap(vfs.OS(), disk), false, d.first, d.second)
+	if want := ReadOnlyCommand([]string{d.first, d.second}); err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Fatalf("got %v, want the advice %q", err, want)
+	}
+	runNamedCommand(t, err)
+}

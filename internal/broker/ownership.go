@@ -61,7 +61,8 @@ func (b *Broker) refuse(format string, args ...any) error {
 	cause := fmt.Errorf(format, args...)
 	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause)}
 	for _, d := range b.dirs.Directories() {
-		if _, err := b.opts.FS.Stat(d.Path); d.Err == nil && err == nil {
+		// An offline directory may still be readable, as on a read-only mount.
+		if _, err := findFolders(b.opts.FS, d.Path); err == nil {
 			e.Dirs = append(e.Dirs, d.Path)
 		}
 	}

@@ -71,7 +71,7 @@ func (b *Broker) findPartitions(context.Context) error {
 }
 
 func findFolders(fsys vfs.FS, path string) ([]layout.Location, error) {
-	info, err := fsys.Stat(path)
+	info, err := layout.Stat(fsys, path)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +112,10 @@ func (b *Broker) addFolder(f *foundPartitions, path string, target layout.Locati
 	dir, name := filepath.Dir(folder), filepath.Base(folder)
 	if err := b.addDir(f, dir); err != nil {
 		return err
+	}
+	if target.Lost != nil {
+		b.log.Warn("a folder cannot be served; mount its disk or fix the link, then restart",
+			"error", layout.BrokenLink(folder, target.Lost))
 	}
 	if name == layout.MetadataFolder {
 		return nil

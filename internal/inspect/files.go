@@ -2,11 +2,10 @@ package inspect
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
+	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
 
@@ -43,28 +42,9 @@ func absolute(path string) string {
 func isFolder(fsys vfs.FS, dir string, e fs.DirEntry) (folder bool, lost error) {
 	folder, err := vfs.IsFolder(fsys, dir, e)
 	if err != nil {
-		return false, brokenLinkError(filepath.Join(dir, e.Name()), err)
+		return false, layout.BrokenLink(filepath.Join(dir, e.Name()), err)
 	}
 	return folder, nil
-}
-
-func brokenLinkError(path string, err error) error {
-	return fmt.Errorf("%s is a link that leads nowhere: %w", path, err)
-}
-
-// lostLink adds an explanation to err if path is a broken link.
-func lostLink(fsys vfs.FS, path string, err error) error {
-	entries, listErr := fsys.ReadDir(filepath.Dir(absolute(path)))
-	if listErr != nil {
-		return err
-	}
-	name := filepath.Base(absolute(path))
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() == name && e.Type()&fs.ModeSymlink != 0
-	}) {
-		return brokenLinkError(path, err)
-	}
-	return err
 }
 
 // removeDurably removes a file, if it exists, and syncs its directory.

@@ -16,9 +16,9 @@ import (
 func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 	var out []Target
 	for _, path := range paths {
-		info, err := fsys.Stat(path)
+		info, err := layout.Stat(fsys, path)
 		if err != nil {
-			return nil, lostLink(fsys, path, err)
+			return nil, err
 		}
 		folder := filepath.Clean(path)
 		if !info.IsDir() {
@@ -101,7 +101,7 @@ func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
 		t := newTarget(l.Path, l.Folder)
 		t.LogDir, t.whole = path, true
 		if l.Lost != nil {
-			t.lost = brokenLinkError(l.Path, l.Lost)
+			t.lost = layout.BrokenLink(l.Path, l.Lost)
 		}
 		out = append(out, t)
 	}
