@@ -99,8 +99,8 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// answerReady answers 200 while the broker serves clients, and lists any offline log directories. It answers 503 if no
-// log directory is online, and during the start, when it also reports the progress of loading.
+// answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It
+// answers 503 if no log directory is online, and during the start, when it also reports the progress of loading.
 func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 	if b.ready.Load() {
 		online, offline := b.directoryStates()
@@ -112,6 +112,9 @@ func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 		}
 		for _, text := range offline {
 			_, _ = fmt.Fprintln(w, text)
+		}
+		for _, link := range b.dirs.BrokenLinks() {
+			_, _ = fmt.Fprintf(w, "partition %s is offline: %v\n", link.Partition, link.Err)
 		}
 		return
 	}

@@ -125,7 +125,7 @@ func (b *Broker) directoryStates() (online int, offline []string) {
 	return online, offline
 }
 
-// directoryOnline is called by logdir when a log directory has come back.
+// directoryOnline is called by logdir when a log directory or a single partition has come back.
 func (b *Broker) directoryOnline(_ string, partitions []checkpoint.TopicPartition) {
 	b.scheduler.Soon(func() {
 		b.replicas.Online(partitions)

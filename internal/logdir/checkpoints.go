@@ -53,7 +53,7 @@ func (s *Set) flushAll(d *directory) error {
 }
 
 func (s *Set) recoveryPoints(d *directory) checkpoint.Offsets {
-	points := checkpoint.Offsets{}
+	points := s.keptForLinks(d, d.recoveryPoints)
 	for tp, log := range s.checkpointed(d) {
 		points[tp] = log.RecoveryPoint()
 	}
@@ -94,7 +94,7 @@ func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlo
 // startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
 // their old entries, because their deleted records would otherwise reappear.
 func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
-	starts := checkpoint.Offsets{}
+	starts := s.keptForLinks(d, d.startOffsets)
 	for tp, log := range s.checkpointed(d) {
 		if start := log.StartOffset(); start > log.FirstBaseOffset() {
 			starts[tp] = start
@@ -107,8 +107,8 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for tp, a := range s.away {
-		if start, known := d.startOffsets[tp]; known && a.dir == d {
+	for tp, in := range s.abandoned {
+		if start, known := d.startOffsets[tp]; known && in == d {
 			starts[tp] = start
 		}
 	}
@@ -116,6 +116,8 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 }
 
 func (s *Set) checkpointRecoveryPoints(d *directory) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d)); err != nil {
 		return fmt.Errorf("write recovery points: %w", err)
 	}
@@ -123,6 +125,8 @@ func (s *Set) checkpointRecoveryPoints(d *directory) error {
 }
 
 func (s *Set) checkpointStartOffsets(d *directory) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
 	starts := s.startOffsets(d)
 	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
 		return fmt.Errorf("write log start offsets: %w", err)
@@ -140,7 +144,7 @@ func (s *Set) Checkpoint() {
 // and omits the partition if ok is false.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
-		highWatermarks := checkpoint.Offsets{}
+		highWatermarks := s.keptForLinks(d, d.highWatermarks)
 		for tp := range s.online(d) {
 			if hw, ok := of(tp); ok {
 				highWatermarks[tp] = hw

@@ -3,6 +3,8 @@ package logdir
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
+	"sync"
 	"testing"
 
 	"tidemark/internal/checkpoint"
@@ -10,6 +12,7 @@ import (
 	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // TestRecoveryIsNotRepeated kills a broker, starts it, and cuts the power. The next start must read only the last
@@ -86,4 +89,18 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// Writers of one checkpoint share a temporary file. If they overlapped, a rename would fail the directory.
+func TestCheckpointsFromSeveralGoroutines(t *testing.T) {
+	s := openSet(t, testOptions(faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(faultfs.Op, string) error {
+		runtime.Gosched()
+		return nil
+	})), &byHand{}, "/data"))
+	var writers sync.WaitGroup
+	for range 50 {
+		writers.Go(s.Checkpoint)
+	}
+	writers.Wait()
+	succeed(t, s.Directories()[0].Err, s.Close(-1))
 }

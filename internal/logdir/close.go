@@ -25,6 +25,11 @@ func (s *Set) Close(brokerEpoch int64) error {
 	s.closed = true
 	loaded := s.loaded && s.opts.ReadOnly == nil
 	s.abandonInMemory()
+	for _, l := range s.links {
+		if l.unclean {
+			s.unclean[l.dir] = l.folder
+		}
+	}
 	s.mu.Unlock()
 
 	s.cleaner.Stop()
@@ -53,7 +58,7 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 		}
 		return nil
 	}
-	points, starts := checkpoint.Offsets{}, s.startOffsets(d)
+	points, starts := s.keptForLinks(d, d.recoveryPoints), s.startOffsets(d)
 	for tp, log := range s.checkpointed(d) {
 		points[tp] = log.EndOffset()
 	}

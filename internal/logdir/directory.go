@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 
 	"tidemark/internal/checkpoint"
@@ -28,9 +29,11 @@ type directory struct {
 	failure     error // guarded by Set.mu; why the directory is offline
 	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
 	// Set.mu guards it.
-	retry bool
-	// The back-off of Set.RetryOffline: wait counts the calls left to skip, and pause is the value it started from.
-	wait, pause int
+	retry   bool
+	backoff backoff // of Set.RetryOffline
+	// writing serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
+	// Set.mu.
+	writing sync.Mutex
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
 

@@ -18,6 +18,8 @@ type found struct {
 	state  layout.State
 	link   bool  // the folder is a symbolic link
 	broken error // why the link cannot be followed
+	// unclean means that the log needs recovery even if its directory had a clean marker.
+	unclean bool
 }
 
 func (f found) path() string { return filepath.Join(f.dir.path, f.folder) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -142,4 +143,53 @@ func TestNoRemovalDelayWhileLogsAreInMemory(t *testing.T) {
 		freed.Store(true)
 		s.persistInMemory()
 	}
+}
+
+// A disk may be full although it reports free bytes. The periodic check must not recover the log again each time.
+func TestLogInMemoryIsNotRecoveredAtEachCheck(t *testing.T) {
+	for _, c := range []struct {
+		name, refused   string // the files that find no room
+		reopens, checks int    // reopens in 20 checks; checks until new room is used
+	}{
+		{"no file fits", "/a-0/", 0, 1},
+		{"small files fit", layout.TimeIndex, 5, 17},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			fillPartition(t, mem, partitionA, 3, "/data")
+			remove(t, mem, "/data/"+cleanMarker)
+			remove(t, mem, "/data/a-0/"+layout.FileName(0, layout.TimeIndex))
+			writeFile(t, mem, "/data/a-0/"+probeName(probeFiles), nil) // as a crash leaves it
+			disk := &noInodes{FS: mem, refused: c.refused}
+			o, reopens := testOptions(disk, &byHand{}, "/data"), 0
+			o.Online = func(string, []checkpoint.TopicPartition) { reopens++ }
+			s := openSet(t, o)
+			for range 20 {
+				s.persistInMemory()
+			}
+			if len(s.inMemory()) != 1 || reopens != c.reopens {
+				t.Errorf("%d logs in memory, reopened %d times, want %d", len(s.inMemory()), reopens, c.reopens)
+			}
+			disk.refused = "no file"
+			for range c.checks {
+				s.persistInMemory()
+			}
+			if left := strings.Join(names(t, mem, "/data/a-0"), " "); len(s.inMemory()) > 0 || strings.Contains(left, "probe") {
+				t.Errorf("with room: %d logs in memory; files: %s", len(s.inMemory()), left)
+			}
+		})
+	}
+}
+
+// noInodes refuses to create files whose names contain a text.
+type noInodes struct {
+	vfs.FS
+	refused string
+}
+
+func (d *noInodes) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if _, err := d.Stat(name); err != nil && flag&os.O_CREATE != 0 && strings.Contains(name, d.refused) {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOSPC}
+	}
+	return d.FS.OpenFile(name, flag, perm)
 }

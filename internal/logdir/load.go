@@ -125,10 +125,8 @@ func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
 		return nil
 	}
 	if !a.Assigned {
-		if e.memory != nil {
-			s.leaveUnclean(f.dir, f.folder)
-		}
-		return s.setStray(f, e.log)
+		s.setStray(f, e)
+		return nil
 	}
 	s.mu.Lock()
 	s.logs[f.tp] = e
@@ -179,9 +177,9 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 	o := commitlog.Options{
 		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
-		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp], Clean: f.dir.clean.Found,
-		HighWatermark: f.dir.highWatermarks[f.tp],
-		Files:         s.opts.Files, Pages: s.opts.Pages,
+		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
+		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.dir.clean.Found && !f.unclean,
+		Files: s.opts.Files, Pages: s.opts.Pages,
 		Background:             s.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(f.dir, delay), task) },
 		Failed:                 func(err error) { s.fail(f.dir, err) },

@@ -38,7 +38,7 @@ func (s *Set) schedule() {
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
 	every(spaceCheckInterval, spaceCheckInterval, s.persistInMemory)
-	if len(s.opts.Dirs) > 1 {
+	if len(s.opts.Dirs) > 1 || len(s.BrokenLinks()) > 0 {
 		every(retryInterval, retryInterval, s.RetryOffline)
 	}
 	s.cleaner.Start()

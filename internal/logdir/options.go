@@ -40,7 +40,8 @@ type Options struct {
 	// Offline, if not nil, is called with a directory's partitions when its disk fails.
 	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
 	// Online, if not nil, is called with partitions whose logs were opened after Load, because their directory came
-	// online or their disk has space again.
+	// online, their link can be followed, or their disk has space again. If a link led to the log of a deleted topic,
+	// the partition has no log, and can now be created.
 	Online func(dir string, partitions []checkpoint.TopicPartition)
 }
 

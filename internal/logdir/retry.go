@@ -14,15 +14,14 @@ import (
 // retryInterval is the time between calls of RetryOffline.
 const retryInterval = 5 * time.Second
 
-// maxPause limits how many calls of RetryOffline skip a directory after its logs failed to load.
-const maxPause = 64
-
 // errNoIdentity keeps a directory offline, because its disk may not be mounted yet.
 var errNoIdentity = errors.New("it has no " + checkpoint.MetaPropertiesFile)
 
-// RetryOffline retries the directories that were offline at the start, and brings the usable ones online.
+// RetryOffline retries the directories and linked partitions that were offline at the start, and brings the usable
+// ones online.
 func (s *Set) RetryOffline() {
 	for _, d := range s.all() {
+		s.retryLinks(d)
 		if !s.retryDue(d) {
 			continue
 		}
@@ -33,8 +32,7 @@ func (s *Set) RetryOffline() {
 		}
 		if err := s.loadReturned(d, returned); err != nil {
 			s.stayOffline(d, errors.Join(err, returned.unlock()))
-			d.pause = min(max(1, 2*d.pause), maxPause)
-			d.wait = d.pause
+			d.backoff.failed()
 		}
 	}
 }
@@ -44,11 +42,7 @@ func (s *Set) retryDue(d *directory) bool {
 	s.mu.RLock()
 	retry := d.failure != nil && d.retry && !s.closed
 	s.mu.RUnlock()
-	if retry && d.wait > 0 {
-		d.wait--
-		return false
-	}
-	return retry
+	return retry && d.backoff.due()
 }
 
 // openReturned reopens an offline directory and checks that it belongs to this node.
@@ -132,7 +126,7 @@ func (s *Set) abandon(d *directory) {
 			}
 		}
 	}
-	maps.DeleteFunc(s.away, func(_ checkpoint.TopicPartition, a *away) bool { return a.dir == d })
+	maps.DeleteFunc(s.links, func(_ checkpoint.TopicPartition, l *brokenLink) bool { return l.dir == d })
 }
 
 // bringOnline replaces the offline directory with its reopened version.

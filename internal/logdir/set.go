@@ -43,8 +43,9 @@ type entry struct {
 	dir   *directory
 	whole vfs.Whole // syncs this log together with others; nil: sync it separately
 
-	memory *found // the folder, if the log is in memory because the disk is full
-	first  int64  // first base offset of the in-memory log when it was opened
+	memory  *found  // the folder, if the log is in memory because the disk is full
+	first   int64   // first base offset of the in-memory log when it was opened
+	backoff backoff // of the attempts to move the in-memory log to disk
 }
 
 // ErrUnknownPartition means that the set has no log for a partition.

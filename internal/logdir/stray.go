@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
 )
 
@@ -68,10 +67,13 @@ func (s *Set) assignmentOf(f found) Assignment {
 }
 
 // setStray closes the log of a partition that does not belong to this node and renames its folder to -stray.
-func (s *Set) setStray(f found, log *commitlog.Log) error {
-	if err := log.Close(); err != nil {
+func (s *Set) setStray(f found, e *entry) {
+	if e.memory != nil {
+		s.leaveUnclean(f.dir, f.folder)
+	}
+	if err := e.log.Close(); err != nil {
 		s.fail(f.dir, fmt.Errorf("close stray %s: %w", f.tp, err))
-		return nil
+		return
 	}
 	renamed := filepath.Join(f.dir.path, folderName(f.tp, s.opts.NewID(), layout.Stray))
 	err := s.renameFolder(f.path(), renamed)
@@ -80,11 +82,10 @@ func (s *Set) setStray(f found, log *commitlog.Log) error {
 	}
 	if err != nil {
 		s.fail(f.dir, err)
-		return nil
+		return
 	}
 	s.opts.Logger.Warn("partition is not assigned to this node: its folder was renamed, nothing was removed",
 		"partition", f.tp.String(), "folder", renamed)
-	return nil
 }
 
 // withoutReplaced renames folders to -stray if their partitions were created elsewhere while this directory was

@@ -15,21 +15,18 @@ type unserved struct {
 	// copies holds the logs of -future folders. Kafka leaves such a copy if it stops while it moves a partition to
 	// another directory, and resumes the move at its next start. Tidemark never appends to a copy.
 	copies map[checkpoint.TopicPartition]*entry
-	// away holds the partitions whose folder is a broken link.
-	away map[checkpoint.TopicPartition]*away
+	// links holds the partitions whose folder is a broken link.
+	links map[checkpoint.TopicPartition]*brokenLink
+	// abandoned holds the directories of the in-memory logs that Close has dropped.
+	abandoned map[checkpoint.TopicPartition]*directory
 	// unclean maps a directory to a folder that could not be checked. Such a directory gets no clean marker, so that the
 	// next start recovers it.
 	unclean map[*directory]string
 }
 
-type away struct {
-	dir *directory
-	err error
-}
-
 func newUnserved() unserved {
-	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, away: map[checkpoint.TopicPartition]*away{},
-		unclean: map[*directory]string{}}
+	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, links: map[checkpoint.TopicPartition]*brokenLink{},
+		abandoned: map[checkpoint.TopicPartition]*directory{}, unclean: map[*directory]string{}}
 }
 
 // leaveUnclean prevents Close from writing the directory's clean marker.
@@ -65,31 +62,6 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 		}
 	}
 	return partitions, others
-}
-
-// noteBroken records a broken link. Its partition must not be created again, because the disk that the link points to
-// may come back.
-func (s *Set) noteBroken(f found) {
-	if !f.dir.clean.Found {
-		s.leaveUnclean(f.dir, f.folder)
-	}
-	if f.state == layout.Live {
-		s.mu.Lock()
-		s.away[f.tp] = &away{dir: f.dir, err: f.broken}
-		s.mu.Unlock()
-	}
-	s.opts.Logger.Error("partition is offline because its folder is a link that cannot be followed; "+
-		"mount the disk or fix the link, then restart", "partition", f.tp.String(), "folder", f.path(), "error", f.broken)
-}
-
-// outOfReach returns an *OfflineError if the partition's folder is a broken link.
-func (s *Set) outOfReach(tp checkpoint.TopicPartition) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if a := s.away[tp]; a != nil {
-		return &OfflineError{Dir: a.dir.path, Cause: a.err}
-	}
-	return nil
 }
 
 // promote turns a -future copy into the partition's log if the cluster has already assigned the partition to the copy's

@@ -120,15 +120,20 @@ func (m *Manager) tryAgain(p *Partition) {
 	if known, err := m.Partition(p.Topic, p.ID); err != nil || known != p {
 		return // deleted meanwhile
 	}
+	if m.createLog(p) {
+		m.opts.Logger.Info("partition created after disk space was freed", "partition", p.Name().String())
+	}
+}
+
+// createLog creates the log of an offline partition and reports whether it is online now. The caller holds changing.
+func (m *Manager) createLog(p *Partition) bool {
 	p.mu.RLock()
 	config := p.config
 	p.mu.RUnlock()
 	log, err := m.opts.Dirs.Create(p.Name(), p.TopicID, config.Log)
 	if err != nil {
 		m.createLater(p, err)
-		return
+		return false
 	}
-	if m.begin(p, log) {
-		m.opts.Logger.Info("partition created after disk space was freed", "partition", p.Name().String())
-	}
+	return m.begin(p, log)
 }

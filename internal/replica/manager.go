@@ -215,13 +215,20 @@ func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
 func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
 	m.changing.Lock()
 	defer m.changing.Unlock()
+	if !m.applied {
+		return // every partition would look deleted; the first Apply finds the logs
+	}
 	for _, tp := range partitions {
 		log, err := m.opts.Dirs.Log(tp)
+		p, unknown := m.Partition(tp.Topic, tp.Partition)
+		if errors.Is(err, logdir.ErrUnknownPartition) && unknown == nil {
+			m.createLog(p) // the folder belonged to an earlier topic with this name
+			continue
+		}
 		if err != nil {
 			continue // it failed again
 		}
 		id, err := log.TopicID()
-		p, unknown := m.Partition(tp.Topic, tp.Partition)
 		if err == nil && unknown == nil && p.TopicID == metadata.UUID(id) {
 			m.begin(p, log)
 			continue

@@ -1,0 +1,93 @@
+package broker
+
+import (
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/test/ledger"
+)
+
+// unmountedPartition returns a log directory in which a-0, with one record, is a link to a missing target.
+func unmountedPartition(t *testing.T) (dir string, mount func()) {
+	t.Helper()
+	dir, target := t.TempDir(), filepath.Join(t.TempDir(), "target")
+	b := startBroker(t, dir, nil)
+	c := ledger.Dial(t, b.Addresses()[0])
+	c.CreateTopic(t, "a", 1)
+	if code := produceOne(t, c, 0); code != 0 {
+		t.Fatal(kerr.ErrorForCode(code))
+	}
+	stopBroker(t, b)
+	move(t, filepath.Join(dir, "a-0"), target+".aside")
+	if err := os.Symlink(target, filepath.Join(dir, "a-0")); err != nil {
+		t.Fatal(err)
+	}
+	return dir, func() { move(t, target+".aside", target) }
+}
+
+func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
+	t.Parallel()
+	dir, mount := unmountedPartition(t)
+	b := startBroker(t, dir, nil)
+	c := ledger.Dial(t, b.Addresses()[0])
+	want := "ready\npartition a-0 is offline: " + filepath.Join(dir, "a-0") + " is a link that leads nowhere"
+	if code, body := ask(t, b, "/ready"); code != http.StatusOK || !strings.HasPrefix(body, want) {
+		t.Errorf("/ready: %d %s", code, body)
+	}
+	if code := produceOne(t, c, 0); code != kerr.KafkaStorageError.Code {
+		t.Errorf("produce without the disk: %v", kerr.ErrorForCode(code))
+	}
+	mount()
+	b.dirs.RetryOffline()
+	c.WaitLed(t, "a", 1)
+	if code, end := produceOne(t, c, 0), c.EndOffset(t, "a", 0); code != 0 || end != 2 {
+		t.Errorf("produce with the disk: %v; the log ends at %d, want 2", kerr.ErrorForCode(code), end)
+	}
+	if _, body := ask(t, b, "/ready"); body != "ready\n" {
+		t.Errorf("/ready with the disk: %s", body)
+	}
+}
+
+// If a topic is deleted and created again while its disk is away, the old records are kept but not served.
+func TestLinkToAnEarlierTopicBecomesStray(t *testing.T) {
+	t.Parallel()
+	dir, mount := unmountedPartition(t)
+	b := startBroker(t, dir, nil)
+	c := ledger.Dial(t, b.Addresses()[0])
+	c.DeleteTopic(t, "a")
+	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
+		t.Fatal(err)
+	}
+	mount()
+	b.dirs.RetryOffline()
+	c.WaitLed(t, "a", 1)
+	kept := must(filepath.Glob(filepath.Join(dir, "a-0.*-stray", "*.log")))
+	if end := c.EndOffset(t, "a", 0); end != 0 || len(kept) != 1 {
+		t.Errorf("the new log ends at %d; old segments: %v", end, kept)
+	}
+}
+
+func TestReadOnlyExplainsABrokenLink(t *testing.T) {
+	t.Parallel()
+	dir, _ := unmountedPartition(t)
+	link := filepath.Join(dir, "a-0")
+	want := link + " is a link that leads nowhere"
+	var logged strings.Builder
+	o := Options{ReadOnly: []string{link}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: ""}}
+	if _, err := Start(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+	o.ReadOnly = []string{dir}
+	stopBroker(t, must(Start(t.Context(), o)))
+	if !strings.Contains(logged.String(), want) {
+		t.Errorf("the log lacks %q:\n%s", want, &logged)
+	}
+}
