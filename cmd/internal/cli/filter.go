@@ -37,12 +37,3 @@ func Pattern(expression string) func() *regexp.Regexp {
 
 // Match reports whether the topic's whole name matches.
 func (p *TopicPattern) Match(topic string) bool { return p.expression.MatchString(topic) }
-
-// InternalTopic reports whether name is one of Kafka's internal topics.
-func InternalTopic(name string) bool {
-	switch name {
-	case "__consumer_offsets", "__transaction_state", "__share_group_state":
-		return true
-	}
-	return false
-}
