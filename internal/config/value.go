@@ -59,7 +59,7 @@ func (v value) inText() string {
 // parseValue reads a value of type t. Like Kafka it ignores white space and control characters around it.
 // The error is an [*Error] that names the key.
 func parseValue(name, text string, t Type) (value, error) {
-	trimmed := strings.TrimFunc(text, func(r rune) bool { return r <= ' ' })
+	trimmed := Trim(text)
 	v := value{typ: t}
 	ok := true
 	switch t {
@@ -158,3 +158,7 @@ func withFraction(digits string) string {
 	}
 	return digits + ".0"
 }
+
+// Trim removes blanks and control characters around a value, as Java's String.trim does. Validation ignores them but
+// the metadata keeps them, so code that reads a stored value must trim it.
+func Trim(text string) string { return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) }

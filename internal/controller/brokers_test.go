@@ -266,3 +266,26 @@ func TestUpdateFeatures(t *testing.T) {
 		}
 	}
 }
+
+// Validation accepts blanks around a value, and the metadata keeps them.
+func TestElectionsReadValuesWithBlanks(t *testing.T) {
+	states := func(minISR, unclean string) (out string) {
+		k := newCluster(t)
+		epochs := []int64{k.addBroker(0), k.addBroker(1), k.addBroker(2)}
+		k.create(assignedTo("a", 0, 1, 2))
+		k.do(IncrementalAlterConfigs{Resources: []AlterResource{{metadata.TopicConfigs("a"),
+			[]ConfigOp{{minISRKey, OpSet, text(minISR)}, {uncleanKey, OpSet, text(unclean)}}}}})
+		for step, id := range []int32{2, 1, 0, 2} {
+			k.do(BrokerHeartbeat{BrokerID: id, BrokerEpoch: epochs[id], CurrentOffset: epochs[id], WantFence: step < 3})
+			out += k.state("a", 0) + "\n"
+		}
+		return out
+	}
+	want := states("2", "true")
+	if want == states("1", "true") || want == states("2", "false") {
+		t.Fatalf("the steps do not depend on both keys:\n%s", want)
+	}
+	if got := states(" 2\r", "\ttrue "); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}

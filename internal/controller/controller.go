@@ -167,7 +167,7 @@ func (d *decider) topicConfig(topic, key string) (string, bool) {
 		metadata.ClusterConfigs,
 	} {
 		if v, ok := d.Image.Config(r).Get(key); ok {
-			return v, true
+			return config.Trim(v), true
 		}
 	}
 	return "", false
