@@ -114,6 +114,9 @@ func TestKafkaKeepsWhatFollowsDamage(t *testing.T) {
 				t.Fatalf("the log ends at %d", end)
 			}
 			w.point = w.log.RecoveryPoint() // as written when all logs are loaded
+			if got, err := kafkaLeaves(w, w.point); err != nil || len(got) != 6-len(c.bad) {
+				t.Errorf("before any append, Kafka's recovery leaves %v (%v)", got, err)
+			}
 			for range 3 {
 				appendOne(t, w, "new")
 			}
@@ -233,7 +236,11 @@ func TestCleanEndStays(t *testing.T) {
 		"behind": {func(_ int64, log []byte) []byte { return append(log, "garbage"...) }, nil, nil},
 	}
 	for name, d := range damages {
-		for _, witness := range []string{"all", "recovery point", "snapshot", "epoch", "high watermark"} {
+		witnesses := []string{"all", "recovery point", "snapshot", "epoch", "high watermark"}
+		if strings.Contains(name, "checksum") {
+			witnesses = append(witnesses, "batch headers")
+		}
+		for _, witness := range witnesses {
 			t.Run(name+", by "+witness, func(t *testing.T) {
 				w := newWorld(smallConfig())
 				must(t, w.open())

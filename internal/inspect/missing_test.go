@@ -26,7 +26,7 @@ type removal struct {
 // TestMissingIsAnError removes partitions, segments, records and the metadata log from a directory that Kafka wrote,
 // with and without the best evidence. Each loss must be an error, also after a repair, which must keep the evidence.
 func TestMissingIsAnError(t *testing.T) {
-	for _, r := range sample(removals(t), 5) {
+	for _, r := range removals(t) {
 		t.Run(r.what, func(t *testing.T) {
 			fsys := loadData(t)
 			r.do(t, fsys)
@@ -57,7 +57,8 @@ func TestMissingIsAnError(t *testing.T) {
 	}
 }
 
-// removals returns the removals for every partition, in a fixed order.
+// removals returns the removals for every partition, in a fixed order. With -short it keeps every kind of removal,
+// but only for one partition.
 func removals(t *testing.T) (out []removal) {
 	t.Helper()
 	base := loadData(t)
@@ -66,6 +67,9 @@ func removals(t *testing.T) (out []removal) {
 		t.Fatalf("%d lines, %v", len(ends), err)
 	}
 	for tp, end := range ends {
+		if testing.Short() && tp.String() != "t-a-0" {
+			continue
+		}
 		dir := "/data/" + tp.String()
 		remove := func(patterns ...string) func(t *testing.T, fsys vfs.FS) {
 			return func(t *testing.T, fsys vfs.FS) { removeFiles(t, fsys, dir, patterns...) }

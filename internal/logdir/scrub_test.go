@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
@@ -66,4 +67,25 @@ func TestScrubIsRateLimited(t *testing.T) {
 	if err := s.Close(-1); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestScrubRereadsAfterTheSealedInterval(t *testing.T) {
+	hand, now := &byHand{}, testNow
+	o := testOptions(vfs.NewMem(), hand, "/d")
+	o.Clock, o.Metrics = func() time.Time { return now }, &commitlog.Metrics{}
+	s := openSet(t, o)
+	log, err := s.Create(partitionA, [16]byte{1}, commitlog.DefaultConfig())
+	succeed(t, err)
+	appendOne(t, log, "v")
+	succeed(t, log.Roll())
+	for intervals := range int64(2) {
+		for s.scrub(); s.Scrubbed().Running; {
+			hand.runAfter()
+		}
+		if got := o.Metrics.Reread.Load(); got != intervals {
+			t.Errorf("%d segments read again after %d intervals", got, intervals)
+		}
+		now = now.Add(o.Settings.ScrubSealedInterval)
+	}
+	succeed(t, s.Close(-1))
 }
