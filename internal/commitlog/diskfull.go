@@ -1,7 +1,10 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"tidemark/internal/segment"
 	"tidemark/vfs"
@@ -54,4 +57,28 @@ func (l *Log) undo(w *write, savepoint segment.Savepoint, what string, cause err
 		return l.fail(what, fmt.Errorf("%w; undoing the append failed too: %w", cause, err))
 	}
 	return l.failUnlessFull(what, cause)
+}
+
+// probeFiles is roughly the number of files that opening a log creates.
+const probeFiles = 4
+
+// probeName ends in .deleted, so that the next start removes the file if a crash leaves it.
+func probeName(i int) string { return fmt.Sprintf("probe-%d.deleted", i) }
+
+// NoRoomToOpen reports whether a folder has no room for a few small files. Free bytes do not show that, because inodes
+// or a quota may have run out. It is much cheaper than an Open that fails at the end of its recovery.
+func NoRoomToOpen(fsys vfs.FS, folder string) bool {
+	for i := range probeFiles {
+		name := filepath.Join(folder, probeName(i))
+		f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)
+		if err != nil {
+			return vfs.IsFull(err)
+		}
+		defer func() { _ = fsys.Remove(name) }() // the files must all exist at the same time
+		_, err = f.WriteAt([]byte{0}, 0)
+		if vfs.IsFull(errors.Join(err, f.Close())) {
+			return true
+		}
+	}
+	return false
 }

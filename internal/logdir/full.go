@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -129,7 +128,7 @@ func (s *Set) persistInMemory() {
 			s.fail(e.dir, fmt.Errorf("remove deleted segments of %s: %w", tp, err))
 			continue
 		}
-		if s.isNearlyFull(e.dir) || s.refusesFiles(e.memory.path()) || !e.backoff.due() {
+		if s.isNearlyFull(e.dir) || commitlog.NoRoomToOpen(s.opts.FS, e.memory.path()) || !e.backoff.due() {
 			continue
 		}
 		if err := s.reopenOnDisk(tp, e); err != nil {
@@ -237,30 +236,6 @@ func (s *Set) dropDeleted(e *entry) error {
 func (s *Set) isNearlyFull(d *directory) bool {
 	free, known, err := vfs.FreeBytes(s.opts.FS, d.path)
 	return err == nil && known && free < minFreeBytes
-}
-
-// probeFiles is roughly the number of files that opening a log creates.
-const probeFiles = 4
-
-// probeName ends in .deleted, so that the next start removes the file if a crash leaves it.
-func probeName(i int) string { return fmt.Sprintf("probe-%d.deleted", i) }
-
-// refusesFiles reports whether a folder has no room for a few small files. Free bytes do not show that, because inodes
-// or a quota may have run out.
-func (s *Set) refusesFiles(folder string) bool {
-	for i := range probeFiles {
-		name := filepath.Join(folder, probeName(i))
-		f, err := s.opts.FS.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)
-		if err != nil {
-			return vfs.IsFull(err)
-		}
-		defer func() { _ = s.opts.FS.Remove(name) }() // the files must all exist at the same time
-		_, err = f.WriteAt([]byte{0}, 0)
-		if vfs.IsFull(errors.Join(err, f.Close())) {
-			return true
-		}
-	}
-	return false
 }
 
 // removalDelay returns how long to keep deleted files: the usual delay, or zero on a full disk.

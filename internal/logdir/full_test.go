@@ -159,7 +159,7 @@ func TestLogInMemoryIsNotRecoveredAtEachCheck(t *testing.T) {
 			fillPartition(t, mem, partitionA, 3, "/data")
 			remove(t, mem, "/data/"+cleanMarker)
 			remove(t, mem, "/data/a-0/"+layout.FileName(0, layout.TimeIndex))
-			writeFile(t, mem, "/data/a-0/"+probeName(probeFiles), nil) // as a crash leaves it
+			writeFile(t, mem, "/data/a-0/probe-9.deleted", nil) // as a crash leaves it
 			disk := &noInodes{FS: mem, refused: c.refused}
 			o, reopens := testOptions(disk, &byHand{}, "/data"), 0
 			o.Online = func(string, []checkpoint.TopicPartition) { reopens++ }

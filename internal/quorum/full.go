@@ -90,7 +90,7 @@ func (q *Quorum) settle() bool {
 	if q.unwritten.disk == nil {
 		return true
 	}
-	if q.failure != nil || !q.hasSpace() {
+	if q.failure != nil || !q.hasSpace() || commitlog.NoRoomToOpen(q.unwritten.disk.FS, q.dir) {
 		return false
 	}
 	memory, kept := q.o, q.unwritten

@@ -166,3 +166,31 @@ func TestDiskFillsUpDuringSettle(t *testing.T) {
 	}
 	mustClose(t, q)
 }
+
+// A disk without inodes reports free bytes. Settle must not recover the log on disk at each call.
+func TestSettleReadsNothingWhileNoFileFits(t *testing.T) {
+	var full atomic.Bool
+	var reads atomic.Int64
+	q := mustOpen(t, testOptions(faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.ReadAt {
+			reads.Add(1)
+		}
+		if op == faultfs.WriteAt && full.Load() {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}
+		return nil
+	})), newClock()))
+	start(t, q, -1)
+	create(t, q, "a", 1)
+	full.Store(true)
+	ask[controller.DeleteTopicsResult](t, q, controller.DeleteTopics{Names: []string{"a"}})
+	reads.Store(0)
+	if settled := q.Settle(); settled || reads.Load() > 0 {
+		t.Errorf("on a full disk: settled %v after %d reads", settled, reads.Load())
+	}
+	full.Store(false)
+	if !q.Settle() {
+		t.Errorf("not settled with room: %v", q.Err())
+	}
+	mustClose(t, q)
+}
