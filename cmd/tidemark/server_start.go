@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/broker"
 )
 
-const serverStartUsage = "usage: kafka-server-start server.properties [--override key=value]..."
+const serverStartUsage = "usage: kafka-server-start server.properties [--override key=value]…"
 
 // serverStartTool is serve with the command line and the defaults of Kafka's start script.
 var serverStartTool = cli.Tool{

@@ -42,7 +42,7 @@ func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Re
 	if err != nil {
 		return err
 	}
-	defer log.Close() //nolint:errcheck // nothing was written
+	defer log.Close()
 	c := &catter{fs: fsys, target: t, log: log, o: o, each: each, aborted: make(map[int64]bool)}
 	if o.Warn == nil {
 		c.o.Warn = func(string) {}

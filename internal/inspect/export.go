@@ -37,7 +37,7 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() //nolint:errcheck // nothing was written
+	defer log.Close()
 	from, to, err := bounds(log, r)
 	if err != nil {
 		return nil, err

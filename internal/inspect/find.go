@@ -67,7 +67,7 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() //nolint:errcheck // nothing was written
+	defer log.Close()
 	f := &FindResult{
 		Type: "none", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Query: q,
 		Start: log.StartOffset(), End: log.EndOffset(),

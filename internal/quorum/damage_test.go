@@ -65,7 +65,7 @@ func TestBootstrapFromACopy(t *testing.T) {
 		must(t, fsys.MkdirAll("/data", 0o755))
 		must(t, fsys.MkdirAll("/other", 0o755))
 		must(t, vfs.WriteFileAtomic(fsys, "/data/"+BootstrapFile, make([]byte, 50)))
-		want := int16(metadata.MaxMetadataVersion)
+		want := metadata.MaxMetadataVersion
 		if copied {
 			want = 25
 			level := metadata.Record{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature,
