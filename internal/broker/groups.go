@@ -101,7 +101,7 @@ func (b *Broker) consumerConfig(id string) group.ConsumerConfig {
 	c := b.config().Groups
 	own := b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
 	ms := func(name string, otherwise time.Duration) int32 {
-		if n, err := strconv.ParseInt(strings.TrimSpace(own[name]), 10, 32); err == nil {
+		if n, err := strconv.ParseInt(config.Trim(own[name]), 10, 32); err == nil {
 			return int32(n)
 		}
 		return int32(otherwise.Milliseconds())

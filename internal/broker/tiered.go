@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
+	"tidemark/internal/config"
 	"tidemark/internal/metadata"
 )
 
@@ -19,7 +20,7 @@ func tieredTopics(image *metadata.Image) []string {
 	var names []string
 	for topic := range image.Topics() {
 		value, set := image.Config(metadata.TopicConfigs(topic.Name)).Map()[tieredKey]
-		if set && strings.EqualFold(strings.TrimSpace(value), "true") {
+		if set && strings.EqualFold(config.Trim(value), "true") {
 			names = append(names, topic.Name)
 		}
 	}
