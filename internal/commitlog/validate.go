@@ -134,6 +134,7 @@ func (c *checker) check(b []byte) (checked, error) {
 func (c *checker) rebuilt() (record.Batch, error) {
 	b := c.rebuild.Bytes()
 	if size := c.rebuild.BatchBytes(); b == nil && size > 0 {
+		// The missing space is in Kafka's text too.
 		return nil, reject(ErrMessageTooLarge, "Message batch size is %d bytes in append topartition %s "+
 			"which exceeds the maximum configured size of %d.", size, c.name, c.cfg.MaxMessageBytes)
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 const fetchAdvice = `Set DEBS_FROM to the URL of a Debian mirror, or to a directory that holds this file.
-If Debian has replaced this version, use a URL in Debian's snapshot archive, or move the pin in tools/dist/debian.go`
+If Debian has replaced this version, use a URL in Debian's snapshot archive, or move the pin in tools/dist/debian.go.
+Only the image needs this file: DISTFLAGS='-only archive,deb,rpm' builds the rest`
 
 // fetch returns a pinned package, from the user's cache if possible.
 func (r *release) fetch(p pin, arch string) ([]byte, error) {
