@@ -117,7 +117,8 @@ func containerInit(encoded string) error {
 	errs := []error{err, bind(s.Root, s.Root), bind("/dev/null", s.Root+"/dev/null"),
 		syscall.Mount("proc", s.Root+"/proc", "proc", 0, ""), syscall.Sethostname([]byte(s.Names[0]))}
 	for _, volume := range s.Volumes { // a new named volume starts as a copy of the image's folder
-		errs = append(errs, os.MkdirAll(s.Root+volume, 0o755), bind(s.Root+volume, s.Root+volume))
+		_ = os.MkdirAll(s.Root+volume, 0o755) // fails for a mounted file; bind reports any other problem
+		errs = append(errs, bind(s.Root+volume, s.Root+volume))
 	}
 	if s.ReadOnly {
 		errs = append(errs, syscall.Mount("", s.Root, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, ""))

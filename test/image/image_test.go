@@ -57,6 +57,11 @@ func TestDataSurvivesRestarts(t *testing.T) {
 		"log.dirs": {spec{Env: []string{"KAFKA_LOG_DIRS=/data/a,/data/b"}}, "/data/b"},
 		"new id on every start": {spec{Command: []string{"sh", "-c",
 			addFormatStep("$(kafka-storage random-uuid)") + "\nexec " + confluent + "run"}}, data},
+		"apache's steps": {spec{Command: []string{"sh", "-c",
+			"cd /etc/kafka/docker; . ./bash-config; . ./configureDefaults; . ./configure; . ./launch"}}, data},
+		"by hand for Kafka 3": {spec{Command: []string{"sh", "-ec", `
+			kafka-storage.sh format -g -t 4L6g3nShT-eMCtK--X86sw -c /opt/kafka/config/kraft/server.properties
+			exec kafka-server-start /etc/kafka/kraft/server.properties`}}, data},
 		"by hand": {spec{Command: []string{"sh", "-ec", `cd /opt/kafka
 			bin/kafka-storage.sh format --standalone -g -t 4L6g3nShT-eMCtK--X86sw -c config/server.properties
 			exec bin/kafka-server-start.sh config/server.properties --override num.partitions=2`}}, data},

@@ -10,10 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"slices"
 	"strings"
-
-	"tidemark/internal/broker"
 )
 
 // input describes the container.
@@ -21,6 +18,7 @@ type input struct {
 	variables map[string]string
 	mounts    []string          // mount points
 	mounted   map[string]string // a mounted server.properties; variables override it
+	fixed     map[string]string // a server.properties in Bitnami's volume; it overrides variables, as in that image
 	edited    map[string]string // the file that "configure" wrote and a script may have edited; it overrides variables
 	exists    func(path string) bool
 	shell     func(command string) (output string, err error)
@@ -31,6 +29,7 @@ type plan struct {
 	properties map[string]string
 	origin     map[string]string // the variable that set each key
 	ignored    map[string]string // the reason for each variable that has no effect
+	warnings   []string
 	clusterID  string
 	logLevel   slog.Level
 	topics     []topic
@@ -51,6 +50,7 @@ func translate(in input) (*plan, error) {
 		return nil, err
 	}
 	p.readVariables(variables)
+	p.overrideVariables(in.fixed)
 	if err := p.takeImageSettings(); err != nil {
 		return nil, err
 	}
@@ -59,10 +59,26 @@ func translate(in input) (*plan, error) {
 	p.fillDirectories(in)
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
+	p.checkDirectories(in)
 	if err := p.refuseCluster(); err != nil {
 		return nil, err
 	}
 	return p, p.validate()
+}
+
+// overrideVariables applies a file that ranks above the variables. The file cannot clear a variable or replace a value
+// that asks for SSL or SASL, because the broker would then start without the protection.
+func (p *plan) overrideVariables(file map[string]string) {
+	for key, value := range file {
+		if p.origin[key] != "" {
+			asked := strings.ToUpper(p.properties[key])
+			if value == "" || strings.Contains(asked, "SSL") || strings.Contains(asked, "SASL") {
+				continue
+			}
+			p.ignore(key, "the mounted server.properties overrides it")
+		}
+		p.properties[key], p.origin[key] = value, ""
+	}
 }
 
 // takeImageSettings removes the settings that are meant for the image rather than the broker.
@@ -112,37 +128,6 @@ func (p *plan) fillNodeID() {
 	if id, _, found := strings.Cut(p.properties[votersKey], "@"); found {
 		p.setDefault("node.id", id)
 	}
-}
-
-// dataVolumes are the places where other images expect a volume, each with the log directory to use there.
-var dataVolumes = []struct{ mount, dir string }{
-	{"/bitnami", "/bitnami/kafka/data"},
-	{"/bitnami/kafka", "/bitnami/kafka/data"},
-	{"/bitnami/kafka/data", "/bitnami/kafka/data"},
-	{"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"},
-	{"/tmp/kafka-logs", "/tmp/kafka-logs"},
-	{"/kafka", "/kafka/kafka-logs"},
-}
-
-// fillDirectories chooses the log directory. The broker cannot keep the metadata log in a separate directory. That
-// makes no difference to a new node; if the directory is already in use, the key stays and the broker refuses to start.
-func (p *plan) fillDirectories(in input) {
-	if p.properties["log.dir"] == "" {
-		p.setDefault("log.dirs", dataDirectory(in.mounts))
-	}
-	dir := p.properties["metadata.log.dir"]
-	if dir != "" && !slices.Contains(broker.LogDirs(p.properties), dir) && !in.exists(dir+"/meta.properties") {
-		p.ignore("metadata.log.dir", "the metadata log is kept in the first log directory")
-	}
-}
-
-func dataDirectory(mounts []string) string {
-	for _, v := range dataVolumes {
-		if slices.Contains(mounts, v.mount) {
-			return v.dir
-		}
-	}
-	return "/var/lib/kafka/data"
 }
 
 // name returns what the user called a key: its variable, or the key itself if it came from a file.

@@ -16,7 +16,7 @@ import (
 // TestTranslate prints the settings that differ from those of a container without variables. An input line is a
 // variable, or starts with "mount", "exists", "mounted" or "edited". The shell knows only echo.
 func TestTranslate(t *testing.T) {
-	bare, err := translate(input{})
+	bare, err := translate(parseInput(""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +67,14 @@ func describe(p *plan) string {
 	for _, name := range slices.Sorted(maps.Keys(p.ignored)) {
 		out = fmt.Appendf(out, "ignored %s: %s\n", name, p.ignored[name])
 	}
-	return string(out)
+	return string(out) + strings.Join(p.warnings, "\n")
 }
 
+func noFile(string) bool { return false }
+
 func TestEnvFileSavedOnWindows(t *testing.T) {
-	p, err := translate(input{variables: map[string]string{"\ufeffKAFKA_NUM_PARTITIONS": "\"3\"\r"}})
+	p, err := translate(input{exists: noFile,
+		variables: map[string]string{"\ufeffKAFKA_NUM_PARTITIONS": "\"3\"\r"}})
 	if err != nil || p.properties["num.partitions"] != "3" {
 		t.Errorf("got %+v, %v", p, err)
 	}
@@ -79,7 +82,7 @@ func TestEnvFileSavedOnWindows(t *testing.T) {
 
 func TestOneTopicPerLine(t *testing.T) {
 	for _, separator := range []string{"\n", `$'\n'`} {
-		p, err := translate(input{variables: map[string]string{"KAFKA_CREATE_TOPICS_SEPARATOR": separator,
+		p, err := translate(input{exists: noFile, variables: map[string]string{"KAFKA_CREATE_TOPICS_SEPARATOR": separator,
 			"KAFKA_CREATE_TOPICS": "a:1:1:compact,delete\nnews:2:1\n"}})
 		if err != nil || len(p.topics) != 2 || p.topics[1].name != "news" {
 			t.Errorf("%q: got %+v, %v", separator, p, err)

@@ -17,6 +17,9 @@ import (
 )
 
 func (c *commands) start(ctx context.Context, edited string) error {
+	if err := c.runInitScripts(ctx); err != nil { // first, because the scripts may write settings
+		return err
+	}
 	p, err := c.load(ctx, edited)
 	if err != nil {
 		return err
@@ -24,8 +27,8 @@ func (c *commands) start(ctx context.Context, edited string) error {
 	for _, name := range slices.Sorted(maps.Keys(p.ignored)) {
 		c.log.Warn("setting has no effect", "name", name, "reason", p.ignored[name])
 	}
-	if err := c.runInitScripts(ctx); err != nil {
-		return err
+	for _, warning := range p.warnings {
+		c.log.Warn(warning)
 	}
 	if os.Getpid() == 1 {
 		go reapOrphans()
@@ -51,10 +54,19 @@ func (c *commands) serve(ctx context.Context, p *plan, ready func(*broker.Broker
 	err := c.run(ctx, c.env, broker.Options{Properties: p.properties, ClusterID: p.clusterID, LogLevel: p.logLevel}, ready)
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("%w\nuser %d must be able to write to %s: mount a volume there that belongs to this user, or run "+
-			"the container as the volume's owner (user 1001 if bitnami/kafka wrote it)", err, os.Getuid(),
-			strings.Join(broker.LogDirs(p.properties), ", "))
+			"the container as the volume's owner (user: 1001 if bitnami/kafka wrote it; user: root if wurstmeister/kafka "+
+			"wrote it or Docker created the folder)", err, os.Getuid(), strings.Join(broker.LogDirs(p.properties), ", "))
+	}
+	if err != nil && slices.ContainsFunc(broker.LogDirs(p.properties), writtenWithZooKeeper) {
+		return fmt.Errorf("%w\na broker in ZooKeeper mode wrote this data: migrate it to KRaft with Kafka 3.9, or use an "+
+			"empty volume", err)
 	}
 	return err
+}
+
+func writtenWithZooKeeper(dir string) bool {
+	text, _ := os.ReadFile(dir + "/meta.properties") // the broker reports a file that it cannot read
+	return slices.Contains(strings.Fields(string(text)), "version=0")
 }
 
 // Announce prints the lines of Kafka's log that test libraries and scripts wait for.

@@ -25,13 +25,19 @@ func (c *commands) load(ctx context.Context, edited string) (p *plan, err error)
 		name, value, _ := strings.Cut(pair, "=")
 		in.variables[name] = value
 	}
+	if err := readValueFiles(in.variables); err != nil {
+		return nil, err
+	}
 	in.shell = func(command string) (string, error) {
 		cmd := exec.CommandContext(ctx, "bash", "-c", command)
 		cmd.Stderr = c.env.Stderr
 		output, err := cmd.Output()
 		return string(output), err
 	}
-	if in.mounted, err = c.readProperties(configFiles(in.mounts)...); err != nil {
+	if in.mounted, err = c.readMounted(); err != nil {
+		return nil, err
+	}
+	if in.fixed, err = c.readProperties(bitnamiFiles...); err != nil {
 		return nil, err
 	}
 	if in.edited, err = c.readProperties(edited); err != nil {
@@ -43,18 +49,57 @@ func (c *commands) load(ctx context.Context, edited string) (p *plan, err error)
 // exists also returns true for a file that it is not allowed to look for.
 func exists(path string) bool {
 	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 }
 
-// configFiles returns the places where users mount a server.properties.
-func configFiles(mounts []string) []string {
-	files := []string{"/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties",
-		"/opt/bitnami/kafka/config/server.properties"}
-	const sample = "/opt/kafka/config/server.properties" // the image's own copy does not count
-	if slices.Contains(mounts, sample) || slices.Contains(mounts, filepath.Dir(sample)) {
-		files = append(files, sample)
+// readValueFiles replaces each of Bitnami's NAME_FILE variables with NAME, set to the contents of the file.
+func readValueFiles(variables map[string]string) error {
+	for name, file := range relevant(variables) {
+		// Some OAuth keys end in ".file" themselves.
+		if file = unquote(file); file == "" || strings.Contains(name, "OAUTHBEARER") ||
+			!matches("KAFKA_CFG_*_FILE KAFKA_*CLUSTER_ID_FILE", name) {
+			continue
+		}
+		value, err := os.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf("cannot read the file in %s: %w", name, errors.Unwrap(err))
+		}
+		delete(variables, name)
+		variables[strings.TrimSuffix(name, "_FILE")] = strings.TrimPrefix(string(value), "\ufeff")
 	}
-	return files
+	return nil
+}
+
+// These are the places where users put a server.properties. Later files override earlier ones.
+var (
+	mountedFiles = []string{"/etc/kafka/docker/server.properties",
+		"/opt/bitnami/kafka/config/kraft/server.properties", "/opt/bitnami/kafka/config/server.properties",
+		"/mnt/shared/config/server.properties"}
+	bitnamiFiles = []string{"/opt/bitnami/kafka/conf/server.properties",
+		"/bitnami/kafka/config/kraft/server.properties", "/bitnami/kafka/config/server.properties"}
+)
+
+// readMounted reads the files that variables override. In the image's sample file, only the user's changes count.
+func (c *commands) readMounted() (map[string]string, error) {
+	const sample, original = "/opt/kafka/config/server.properties", "/usr/share/tidemark/server.properties"
+	properties, errSample := c.readProperties(sample)
+	defaults, errOriginal := c.readProperties(original)
+	mounted, errMounted := c.readProperties(mountedFiles...)
+	if err := errors.Join(errSample, errOriginal, errMounted); err != nil {
+		return nil, err
+	}
+	if firstLine(sample) == firstLine(original) && !slices.Contains(mountPoints(), sample) { // edited, not replaced
+		maps.DeleteFunc(properties, func(key, value string) bool { return value != "" && defaults[key] == value })
+	}
+	maps.Copy(properties, mounted)
+	return properties, nil
+}
+
+// firstLine returns "" if the file cannot be read.
+func firstLine(file string) string {
+	text, _ := os.ReadFile(file)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return line
 }
 
 // mountPoints returns nothing if /proc is not mounted.
@@ -69,8 +114,9 @@ func mountPoints() []string {
 	return points
 }
 
-// readProperties reads the first of the files that exists.
+// readProperties merges the files that exist.
 func (c *commands) readProperties(files ...string) (map[string]string, error) {
+	merged := map[string]string{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -85,9 +131,9 @@ func (c *commands) readProperties(files ...string) (map[string]string, error) {
 		for _, remark := range remarks {
 			c.log.Warn(remark, "file", file)
 		}
-		return properties, nil
+		maps.Copy(merged, properties)
 	}
-	return nil, nil
+	return merged, nil
 }
 
 func formatProperties(properties map[string]string) []byte {
@@ -116,18 +162,22 @@ func escape(text, special string) []byte {
 // runInitScripts runs the user's scripts before the first start on a volume, as Bitnami's image does.
 func (c *commands) runInitScripts(ctx context.Context) error {
 	const done = "/bitnami/kafka/.user_scripts_initialized"
+	const nested = "_TIDEMARK_IN_INIT_SCRIPT"                       // a script may start a temporary broker
 	scripts, _ := filepath.Glob("/docker-entrypoint-initdb.d/*.sh") // the pattern is a constant
-	if len(scripts) == 0 || exists(done) {
+	if len(scripts) == 0 || exists(done) || os.Getenv(nested) != "" {
 		return nil
 	}
 	for _, script := range scripts {
 		cmd := exec.CommandContext(ctx, "bash", script)
-		cmd.Stdout, cmd.Stderr = c.env.Stdout, c.env.Stderr
+		cmd.Stdout, cmd.Stderr, cmd.Env = c.env.Stdout, c.env.Stderr, append(os.Environ(), nested+"=1")
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("run %s: %w", script, err)
 		}
 	}
-	return os.WriteFile(done, nil, 0o644)
+	if err := os.WriteFile(done, nil, 0o644); err != nil {
+		c.log.Warn("the init scripts will run again at the next start", "error", err)
+	}
+	return nil
 }
 
 // reapOrphans does the duty of process 1. Without it, every health check that leaves a child running adds a zombie.

@@ -26,7 +26,8 @@ var unsupported = []struct{ patterns, reason string }{
 	{"ALLOW_PLAINTEXT_LISTENER", "plaintext listeners are always allowed"},
 	{"KAFKA_*SSL_* KAFKA_TLS_* KAFKA_*SASL_* KAFKA_CLIENT_* KAFKA_*_USER KAFKA_*_PASSWORD",
 		"TLS and SASL are not supported, so clients connect without logging in"},
-	{"KAFKA_PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
+	{"KAFKA_*PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
+	{"TIDEMARK_*PORT_*_TCP* TIDEMARK_*SERVICE_HOST TIDEMARK_*SERVICE_PORT*", fromKubernetes},
 	{"KAFKA_VERSION KAFKA_INITIAL_CONTROLLERS CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},
 }
 

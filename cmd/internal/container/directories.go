@@ -1,0 +1,71 @@
+package container
+
+import (
+	"path"
+	"slices"
+
+	"tidemark/internal/broker"
+)
+
+const (
+	defaultData = "/var/lib/kafka/data" // the engine always mounts a volume here, if only an anonymous one
+	bitnamiData = "/bitnami/kafka/data"
+)
+
+// fillDirectories chooses the log directory. The broker cannot keep the metadata log in a separate directory. That
+// makes no difference to a new node; if the directory is already in use, the key stays and the broker refuses to start.
+func (p *plan) fillDirectories(in input) {
+	if p.properties["log.dir"] == "" {
+		p.setDefault("log.dirs", p.dataDirectory(in))
+	}
+	dir := p.properties["metadata.log.dir"]
+	if dir != "" && !slices.Contains(broker.LogDirs(p.properties), dir) && !in.holdsData(dir) {
+		p.ignore("metadata.log.dir", "the metadata log is kept in the first log directory")
+	}
+}
+
+// dataDirectory prefers existing data to a mount, because compose files often mount a path that their image never used.
+func (p *plan) dataDirectory(in input) string {
+	used := in.usedDirectories()
+	switch {
+	case in.isMount("/bitnami") || in.isMount("/bitnami/kafka") || in.isMount(bitnamiData):
+		return bitnamiData
+	case len(used) > 0:
+		return used[0]
+	case in.isMount("/tmp/kraft-combined-logs"):
+		return "/tmp/kraft-combined-logs"
+	case in.isMount("/tmp/kafka-logs"):
+		return "/tmp/kafka-logs"
+	case in.isMount("/kafka") && p.properties["process.roles"] == "": // wurstmeister/kafka has no KRaft mode
+		return "/kafka/kafka-logs"
+	}
+	return defaultData
+}
+
+// checkDirectories warns if the data is not where the user probably expects it.
+func (p *plan) checkDirectories(in input) {
+	dirs := broker.LogDirs(p.properties)
+	for i, dir := range dirs {
+		dirs[i] = path.Clean(dir)
+	}
+	for _, dir := range in.usedDirectories() {
+		if !slices.Contains(dirs, dir) {
+			p.warnings = append(p.warnings, dir+" holds data that the broker does not use; to use it, set "+
+				p.variableFor("log.dirs"))
+		}
+	}
+	if slices.Contains(dirs, defaultData) && in.isMount(defaultData) && in.isMount(path.Dir(defaultData)) {
+		p.warnings = append(p.warnings, "the volume on /var/lib/kafka receives no data, because "+defaultData+
+			" is a separate volume; to keep the data, mount your volume on "+defaultData)
+	}
+}
+
+// usedDirectories returns the default log directories of all images that hold data.
+func (in input) usedDirectories() []string {
+	return slices.DeleteFunc([]string{bitnamiData, "/tmp/kraft-combined-logs", "/tmp/kafka-logs", "/kafka/kafka-logs",
+		"/kafka/kafka-logs-" + in.variables["HOSTNAME"], defaultData}, func(dir string) bool { return !in.holdsData(dir) })
+}
+
+func (in input) holdsData(dir string) bool { return in.exists(dir + "/meta.properties") }
+
+func (in input) isMount(dir string) bool { return slices.Contains(in.mounts, dir) }
