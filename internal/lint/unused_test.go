@@ -194,7 +194,7 @@ var calledByLibrary = map[string]bool{"Error": true, "Unwrap": true, "Is": true,
 func (p *program) exported() map[string]types.Object {
 	out := make(map[string]types.Object)
 	for path, pkg := range p.packages {
-		if !strings.Contains(path, "/internal/") {
+		if !strings.Contains(path, "/internal/") || strings.HasSuffix(path, "test") { // a package for tests
 			continue
 		}
 		for _, name := range pkg.Scope().Names() {

@@ -4,24 +4,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/tidemarktest"
 )
-
-// expect runs a command line and looks for want in its output, with all white space reduced to single spaces.
-func expect(t *testing.T, tool cli.Tool, line string, status int, want string) {
-	t.Helper()
-	var out strings.Builder
-	got := tool.Run(t.Context(), &cli.Env{Stdout: &out, Stderr: t.Output(), Now: time.Now}, strings.Fields(line))
-	if got != status || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
-		t.Errorf("%s: status %d, want %d and %q in:\n%s", line, got, status, want, &out)
-	}
-}
 
 func TestToolsAgainstABroker(t *testing.T) {
 	b := tidemarktest.Start(t, tidemarktest.Options{})
@@ -37,11 +26,12 @@ func TestToolsAgainstABroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := "--bootstrap-server " + b.Addr()
-	expect(t, GetOffsetsTool, server, 0, "orders:0:2")
-	expect(t, LogDirsTool, server+" --describe", 0, `"partition":"orders-0"`)
-	expect(t, QuorumTool, server+" describe --status", 0, "LeaderId: 1")
-	expect(t, ClusterTool, "list-endpoints "+server, 0, strings.Replace(b.Addr(), ":", " ", 1)+" null unfenced broker")
-	expect(t, APIVersionsTool, server, 0, "Produce(0): 0 to 13 [usable: 13]")
+	clitest.Expect(t, GetOffsetsTool, server, 0, "orders:0:2")
+	clitest.Expect(t, LogDirsTool, server+" --describe", 0, `"partition":"orders-0"`)
+	clitest.Expect(t, QuorumTool, server+" describe --status", 0, "LeaderId: 1")
+	clitest.Expect(t, ClusterTool, "list-endpoints "+server, 0,
+		strings.Replace(b.Addr(), ":", " ", 1)+" null unfenced broker")
+	clitest.Expect(t, APIVersionsTool, server, 0, "Produce(0): 0 to 13 [usable: 13]")
 }
 
 func TestVersionsThatTheClientCannotUse(t *testing.T) {

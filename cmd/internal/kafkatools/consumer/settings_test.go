@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/tidemarktest"
 )
 
@@ -28,7 +29,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 	admin := kadm.NewClient(client)
 
 	// A static member stays in its group after the tool has ended.
-	expect(t, line+" --group static"+set+"group.instance.id=i1"+
+	clitest.Expect(t, ConsoleTool, line+" --group static"+set+"group.instance.id=i1"+
 		set+"partition.assignment.strategy=org.apache.kafka.clients.consumer.RoundRobinAssignor", 0, "new")
 	classic, err := admin.DescribeGroups(t.Context(), "static")
 	g := classic["static"]
@@ -36,7 +37,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 		t.Errorf("want one static member with roundrobin, got %+v, %v", g, err)
 	}
 
-	expect(t, line+" --group modern"+set+"group.protocol=consumer", 0, "new")
+	clitest.Expect(t, ConsoleTool, line+" --group modern"+set+"group.protocol=consumer", 0, "new")
 	modern, err := admin.DescribeConsumerGroups(t.Context(), "modern")
 	if err != nil || len(modern) != 1 || modern["modern"].Err != nil {
 		t.Errorf("want a group of the consumer protocol, got %+v, %v", modern, err)

@@ -6,25 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )
-
-// expect runs a command line and looks for want in its output, with all white space reduced to single spaces.
-func expect(t *testing.T, line string, status int, want string) {
-	t.Helper()
-	var out strings.Builder
-	got := Tool.Run(t.Context(), &cli.Env{Stdout: &out, Stderr: &out, Now: time.Now}, strings.Fields(line))
-	if got != status || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
-		t.Errorf("%s: status %d, want %d and %q in:\n%s", line, got, status, want, &out)
-	}
-}
 
 // configFile writes a configuration as a Windows editor saves it.
 func configFile(t *testing.T) (file, dir string) {
@@ -41,14 +31,14 @@ func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
 		"-r 3.3": 7} {
 		file, dir := configFile(t)
 		format := "format -t my-cluster -c " + file + " " + options
-		expect(t, format, 0, "directory "+dir)
+		clitest.ExpectCombined(t, Tool, format, 0, "directory "+dir)
 		b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
 		if err := errors.Join(b.CreateTopic(t.Context(), "orders", 1, nil), b.Restart()); err != nil {
 			t.Fatalf("%s: %v", format, err)
 		}
-		expect(t, format, 1, "already formatted")
-		expect(t, format+" -g", 0, "All of the log directories")
-		expect(t, "info -c "+file, 0, "cluster.id=my-cluster")
+		clitest.ExpectCombined(t, Tool, format, 1, "already formatted")
+		clitest.ExpectCombined(t, Tool, format+" -g", 0, "All of the log directories")
+		clitest.ExpectCombined(t, Tool, "info -c "+file, 0, "cluster.id=my-cluster")
 		image, err := quorum.ReadImage(vfs.OS(), dir)
 		if err != nil || image.MetadataVersion() != level || image.Broker(7) == nil {
 			t.Errorf("%s: level %d, broker %v, error %v", format, image.MetadataVersion(), image.Broker(7), err)
@@ -63,10 +53,10 @@ func TestRefusalsWriteNothing(t *testing.T) {
 		"-N": "--no-initial-controllers is not supported", "-I 1": "--initial-controllers is not supported",
 		"-r 4": "Unknown metadata.version", "-c /dev/null": "set log.dirs",
 	} {
-		expect(t, "format -t id -c "+file+" "+options, 1, want)
+		clitest.ExpectCombined(t, Tool, "format -t id -c "+file+" "+options, 1, want)
 	}
-	expect(t, "version-mapping -r 4.0", 1, "version-mapping is not supported")
-	expect(t, "info -c "+file, 1, dir+" does not exist")
+	clitest.ExpectCombined(t, Tool, "version-mapping -r 4.0", 1, "version-mapping is not supported")
+	clitest.ExpectCombined(t, Tool, "info -c "+file, 1, dir+" does not exist")
 }
 
 func TestRandomUUID(t *testing.T) {

@@ -1,0 +1,33 @@
+// Package clitest runs Kafka's command lines inside a test.
+package clitest
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// Expect runs a command line, checks its exit status, and looks for want in its standard output. All white space in the
+// output counts as a single space.
+func Expect(t *testing.T, tool cli.Tool, line string, status int, want string) {
+	t.Helper()
+	expect(t, tool, line, status, want, new(strings.Builder), t.Output())
+}
+
+// ExpectCombined is like [Expect], but looks at standard error too.
+func ExpectCombined(t *testing.T, tool cli.Tool, line string, status int, want string) {
+	t.Helper()
+	out := new(strings.Builder)
+	expect(t, tool, line, status, want, out, out)
+}
+
+func expect(t *testing.T, tool cli.Tool, line string, status int, want string, out *strings.Builder, stderr io.Writer) {
+	t.Helper()
+	got := tool.Run(t.Context(), &cli.Env{Stdout: out, Stderr: stderr, Now: time.Now}, strings.Fields(line))
+	if got != status || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		t.Errorf("%s: status %d, want %d and %q in:\n%s", line, got, status, want, out)
+	}
+}
