@@ -79,7 +79,8 @@ func TestBatchAboveItsBound(t *testing.T) {
 		if got, n, _ := build(len(whole)); !bytes.Equal(got, whole) || n != size || n != int64(len(whole)) {
 			t.Errorf("%v: %d bytes of %d within the bound", codec, len(got), size)
 		}
-		if got, n, took := build(packAt); got != nil || n != size || took > 9*packAt+3<<20 {
+		// The race detector makes sync.Pool drop items at random, so the compressors allocate more there.
+		if got, n, took := build(packAt); got != nil || n != size || !raceEnabled && took > 9*packAt+3<<20 {
 			t.Errorf("%v: a batch above the bound has %d bytes, measured %d of %d, allocated %d", codec, len(got), n, size, took)
 		}
 	}

@@ -5,9 +5,11 @@ package inspect_test
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -103,11 +105,19 @@ func expectWhole(t *testing.T, what string, dirs ...string) {
 	}
 }
 
+// withoutTemporaries hides the files that a running broker may rename between the listing and the copy.
+type withoutTemporaries struct{ fs.FS }
+
+func (w withoutTemporaries) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(w.FS, name)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".tmp") }), err
+}
+
 // copyDir copies a log directory to a place of its own.
 func copyDir(t *testing.T, dir string) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "copy")
-	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
+	if err := os.CopyFS(to, withoutTemporaries{os.DirFS(dir)}); err != nil {
 		t.Fatal(err)
 	}
 	return to

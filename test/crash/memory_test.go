@@ -1,4 +1,6 @@
-//go:build long
+//go:build long && !race
+
+// The race detector's shadow memory would count as the broker's.
 
 package crash
 
