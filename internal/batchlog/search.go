@@ -158,10 +158,25 @@ func (s *Search) try(pos int64) (Match, bool, error) {
 	if good, err := sc.ValidCRC(); err != nil || !good {
 		return Match{}, false, err
 	}
-	// The damage may end inside the base offset of this batch. An offset that is too large for the indexes is a sign
-	// of that, but old brokers did write such segments.
-	if h.LastOffset-s.Base > math.MaxInt32 && falseGap(s.Log, &h, s.Offsets.From, sc.End(), s.End) {
-		return Match{}, false, nil
+	if corrupt, err := s.corruptOffset(&h, sc.End()); corrupt || err != nil {
+		return Match{}, false, err
 	}
 	return Match{Pos: pos, Header: h}, true, nil
+}
+
+// corruptOffset reports whether the damage reaches into the base offset of the batch h, which the checksum does not
+// cover. An offset that is too large for the indexes is a sign of that. Old brokers did write such segments, so the
+// batch at the position next decides. If there is none and the jump would set the log end, the batch counts as damage.
+func (s *Search) corruptOffset(h *record.Header, next int64) (bool, error) {
+	if h.LastOffset-s.Base <= math.MaxInt32 {
+		return false, nil
+	}
+	_, err := HeaderAt(s.Log, next, s.End)
+	if err == nil {
+		return falseGap(s.Log, h, s.Offsets.From, next, s.End), nil
+	}
+	if AsDamage(err) == nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF) {
+		return false, err
+	}
+	return s.Offsets.Limit == NoLimit && h.BaseOffset-max(s.Offsets.From, s.Base) > math.MaxInt32, nil
 }
