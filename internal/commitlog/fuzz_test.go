@@ -3,8 +3,10 @@ package commitlog
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,8 +40,10 @@ func FuzzOpen(f *testing.F) {
 		mem := vfs.NewMem()
 		must(t, mem.MkdirAll(worldDir, 0o755))
 		must(t, vfs.WriteFileAtomic(mem, filepath.Join(worldDir, layout.FileName(0, ".log")), data))
+		cfg := DefaultConfig()
+		cfg.SegmentIndexBytes = 4096 // allocating the default size would take most of each run
 		l, err := Open(Options{
-			FS: mem, Dir: worldDir, Topic: "t", Config: DefaultConfig(), Clean: clean,
+			FS: mem, Dir: worldDir, Topic: "t", Config: cfg, Clean: clean,
 			Clock: func() time.Time { return time.UnixMilli(nowMs) },
 		})
 		if err != nil {
@@ -99,10 +103,9 @@ func lookAround(t *testing.T, l *Log) {
 func checkKept(t *testing.T, mem *vfs.Mem, data []byte) {
 	var got []byte
 	all := files(t, mem, worldDir)
-	got = append(got, all[layout.FileName(0, ".log")]...)
-	for name, content := range all {
-		if strings.HasPrefix(name, "cut-") {
-			got = append(got, content...)
+	for _, name := range slices.Sorted(maps.Keys(all)) { // a segment with a wide range of offsets is split
+		if strings.HasSuffix(name, layout.Log) || strings.HasPrefix(name, "cut-") {
+			got = append(got, all[name]...)
 		}
 	}
 	if !bytes.Equal(bytes.TrimRight(got, "\x00"), bytes.TrimRight(data, "\x00")) {

@@ -33,7 +33,8 @@ func (l *Log) findWide(found *listing, segments []*segment.Segment, from int) (*
 }
 
 // split copies a wide segment into several .swap segments, which [Reader.finishSwap] puts in place, now or after a
-// crash. It returns their base offsets. If the disk is full it returns none, and the segment is served as it is.
+// crash. It returns their base offsets. If the segment is damaged or the disk is full, it returns none, and the segment
+// is served as it is.
 //
 // The resulting files match those of Kafka's LocalLog.splitOverflowedSegment.
 func (l *Log) split(s *segment.Segment) (bases []int64, err error) {

@@ -115,7 +115,7 @@ func segmentFiles(t *testing.T, w *world) string {
 }
 
 // TestSplitOfACompactedSegment has a segment whose first record is gone, damage between far offsets, and, where all is
-// far from the base, nothing to split but a name to change.
+// far from the base, nothing to split but a name to change. A damaged segment stays whole and is still served.
 func TestSplitOfACompactedSegment(t *testing.T) {
 	for name, c := range map[string]struct {
 		offsets []int64
@@ -125,8 +125,8 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 		"first record gone": {[]int64{57, 58, 5_000_000_000}, nil, []int64{57, 5_000_000_000}},
 		"all far away":      {[]int64{1 << 32, 1<<32 + 1}, nil, []int64{1 << 32}},
 		"every one":         {[]int64{0, 1 << 31, 1 << 32, 1 << 33}, nil, []int64{0, 1 << 31, 1 << 32, 1 << 33}},
-		"damage at a split": {[]int64{0, 1, 1 << 31, 1 << 32, 1<<32 + 7}, []int64{1}, []int64{0, 1 << 31, 1 << 32}},
-		"damaged first":     {[]int64{0, 7, 1 << 32}, []int64{0}, []int64{0, 1 << 32}},
+		"damage at a split": {[]int64{0, 1, 1 << 31, 1 << 32, 1<<32 + 7}, []int64{1}, []int64{0}},
+		"damaged first":     {[]int64{0, 7, 1 << 32}, []int64{0}, []int64{0}},
 		"one far and alone": {[]int64{0, 1 << 31}, nil, []int64{0, 1 << 31}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,7 +28,8 @@ func (s *Segment) Wide(next int64) (bool, error) {
 	return end > s.base && !s.CanHold(end-1), err
 }
 
-// Parts divides a wide segment into parts that are not wide. Damage stays with the part before it.
+// Parts divides a wide segment into parts that are not wide. It returns none if the segment is damaged: the parts
+// replace every segment up to the last offset in their headers, so a corrupt offset would delete later segments.
 //
 // As in Kafka, a part is named after its first record, even if the segment was named after an earlier offset.
 func (s *Segment) Parts() ([]Part, error) {
@@ -36,7 +37,7 @@ func (s *Segment) Parts() ([]Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc := s.scan(0, size, scanOptions{gaps: true, noIndex: true, mayBeTorn: true})
+	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, stopAtDamage: true})
 	defer sc.close()
 	var parts []Part
 	for least := s.base; sc.next(); least = sc.Header().NextOffset() {
@@ -45,16 +46,13 @@ func (s *Segment) Parts() ([]Part, error) {
 			continue
 		}
 		part := Part{Base: s.firstOffset(sc.Header(), sc.Pos(), least), Pos: sc.Pos()}
-		switch {
-		case n > 0:
+		if n > 0 {
 			parts[n-1].End = part.Pos
-		case part.Pos > 0: // the log begins with damage, so its first offset is unknown
-			part.Base, part.Pos = s.base, 0
 		}
 		parts = append(parts, part)
 	}
-	if err := sc.ioErr(); err != nil || len(parts) == 0 {
-		return nil, err
+	if sc.Err() != nil || len(parts) == 0 {
+		return nil, sc.ioErr()
 	}
 	parts[len(parts)-1].End = size
 	return parts, nil
