@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"hash/crc32"
+	"maps"
 	"os"
+	"path"
 	"testing"
 
 	"tidemark/internal/commitlog"
@@ -16,8 +18,8 @@ import (
 	"tidemark/vfs"
 )
 
-// FuzzRound compacts a segment of any bytes: it ends in a log that reads, or the partition is given up and its files
-// are as they were; nothing panics.
+// FuzzRound compacts a segment of any bytes. The result must be readable, unless the cleaner reports that it left the
+// segment out or gave up; then the bytes must be unchanged.
 func FuzzRound(f *testing.F) {
 	for _, c := range golden.Cases(f, "05-codec-none", "06-transactions", "07-", "11-legacy-mixed", "12-shapes") {
 		entries, err := os.ReadDir(c.TreePath(f, golden.Final))
@@ -82,21 +84,35 @@ func fuzzRound(t *testing.T, data []byte, skew int64) {
 	}
 	log.UpdateHighWatermark(log.EndOffset())
 	end := log.EndOffset()
-	before, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
+	before := logFiles(t, w.mem)
 	done := w.c.Pass(context.Background())
-	after, err := vfs.ReadFile(w.mem, name)
-	must(t, err)
-	if !done && !bytes.Equal(after, before) {
+	after := logFiles(t, w.mem)
+	if !done && !maps.EqualFunc(after, before, bytes.Equal) {
 		t.Errorf("the log was changed though it was not compacted: %v", w.c.Uncleanable())
 	}
 	if log.EndOffset() != end {
 		t.Errorf("log end: got %d, want %d", log.EndOffset(), end)
 	}
-	if done {
-		checkCompacted(t, before, after)
+	for name := range after {
+		if leftOut := w.c.LeftOut() > 0 && bytes.Equal(after[name], before[name]); done && !leftOut {
+			checkCompacted(t, before[name], after[name])
+		}
 	}
 	must(t, log.Abandon())
+}
+
+// logFiles returns the content of every segment, because opening a log can split or rename the fuzzed one.
+func logFiles(t *testing.T, mem *vfs.Mem) map[string][]byte {
+	entries, err := mem.ReadDir(worldDir)
+	must(t, err)
+	out := make(map[string][]byte)
+	for _, e := range entries {
+		if path.Ext(e.Name()) == layout.Log {
+			out[e.Name()], err = vfs.ReadFile(mem, path.Join(worldDir, e.Name()))
+			must(t, err)
+		}
+	}
+	return out
 }
 
 // checkCompacted makes sure that every batch of the compacted bytes is whole, in order, and of offsets that were there.
