@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"sort"
@@ -97,6 +98,7 @@ func FuzzIndexFiles(f *testing.F) {
 		o := testOptions(t, "x", base, 1<<20)
 		must(t, os.WriteFile(o.Name, data, 0o644))
 		x, y, z := OpenOffsetIndex(o), OpenTimeIndex(o), OpenTxnIndex(o)
+		defer func() { must(t, errors.Join(x.Close(), y.Close(), z.Close())) }()
 		_, _, err := x.Lookup(target)
 		must(t, err)
 		_, _, err = x.LookupEnd(target)

@@ -51,10 +51,10 @@ func FuzzFrame(f *testing.F) {
 			in = iotest.HalfReader(in)
 		}
 		b := &budget{limit: limit}
+		want, end := frames(stream, limit)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		r := frameReader{in: bufio.NewReaderSize(in, readBuffer), limit: limit, budget: b}
-		want, end := frames(stream, limit)
 		for _, w := range want {
 			got, err := r.next(context.Background())
 			if err != nil || !bytes.Equal(got.b, w) {
