@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
+	"tidemark/internal/quota"
 	"tidemark/internal/server"
 )
 
@@ -105,7 +106,7 @@ func (b *Broker) serve(context.Context) error {
 		MaxRequestBytes: c.SocketRequestMaxBytes,
 		MaxQueuedBytes:  queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
 		Limits:          connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()),
-		Windows:         server.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
+		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
 	if err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"tidemark/internal/quota"
 )
 
 // Limits restrict connections. They can change while the server runs. Unless a field says otherwise, 0 means no limit
@@ -40,7 +42,7 @@ type Limits struct {
 
 // limits counts connections in total, per listener and per address, and measures how fast they come.
 type limits struct {
-	windows Windows
+	windows quota.Windows
 	now     func() time.Time
 	began   time.Time // times of rates are counted from here
 
@@ -51,16 +53,16 @@ type limits struct {
 	counts    map[netip.Addr]int
 	moved     chan struct{} // closed when there may be room
 
-	rate          rate
-	listenerRates map[string]*rate
-	ipRates       map[netip.Addr]*rate
+	rate          quota.Rate
+	listenerRates map[string]*quota.Rate
+	ipRates       map[netip.Addr]*quota.Rate
 	swept         int64 // when idle addresses were last removed from ipRates
 }
 
 func newLimits(o *Options) *limits {
 	return &limits{windows: o.Windows, now: o.Now, began: o.Now(), bounds: o.Limits.clone(), listeners: map[string]int{},
-		counts: map[netip.Addr]int{}, moved: make(chan struct{}), listenerRates: map[string]*rate{},
-		ipRates: map[netip.Addr]*rate{}}
+		counts: map[netip.Addr]int{}, moved: make(chan struct{}), listenerRates: map[string]*quota.Rate{},
+		ipRates: map[netip.Addr]*quota.Rate{}}
 }
 
 func (l Limits) clone() Limits {
@@ -99,23 +101,24 @@ func (l *limits) arrive(listener string) time.Duration {
 	now := l.nowMs()
 	var wait time.Duration
 	if listener != l.bounds.Protected {
-		l.rate.add(l.windows, now, 1)
+		l.rate.Add(l.windows, now, 1)
 		wait = l.excess(&l.rate, now, l.bounds.CreationRate)
 	}
 	own := l.listenerRates[listener]
 	if own == nil {
-		own = &rate{}
+		own = &quota.Rate{}
 		l.listenerRates[listener] = own
 	}
-	own.add(l.windows, now, 1)
+	own.Add(l.windows, now, 1)
 	return max(wait, l.excess(own, now, l.bounds.CreationRates[listener]))
 }
 
-func (l *limits) excess(r *rate, now int64, bound int) time.Duration {
+// excess returns the delay of a connection, which is at most one window.
+func (l *limits) excess(r *quota.Rate, now int64, bound int) time.Duration {
 	if bound == 0 {
 		return 0
 	}
-	return r.excess(l.windows, now, float64(max(bound, 0)))
+	return min(r.Excess(l.windows, now, float64(max(bound, 0))), l.windows.Size)
 }
 
 // errTooMany refuses a connection whose address has reached its limit.
@@ -193,16 +196,16 @@ func (l *limits) ipDelayLocked(listener string, ip netip.Addr) time.Duration {
 	l.sweepLocked(now)
 	r := l.ipRates[ip]
 	if r == nil {
-		r = &rate{}
+		r = &quota.Rate{}
 		l.ipRates[ip] = r
 	}
-	r.add(l.windows, now, 1)
+	r.Add(l.windows, now, 1)
 	wait := l.excess(r, now, bound)
 	if wait > 0 {
-		r.add(l.windows, now, -1)
-		l.listenerRates[listener].add(l.windows, now, -1)
+		r.Add(l.windows, now, -1)
+		l.listenerRates[listener].Add(l.windows, now, -1)
 		if listener != l.bounds.Protected {
-			l.rate.add(l.windows, now, -1)
+			l.rate.Add(l.windows, now, -1)
 		}
 	}
 	return wait
@@ -215,7 +218,7 @@ func (l *limits) sweepLocked(now int64) {
 		return
 	}
 	l.swept = now
-	maps.DeleteFunc(l.ipRates, func(_ netip.Addr, r *rate) bool { return r.forgotten(l.windows, now) })
+	maps.DeleteFunc(l.ipRates, func(_ netip.Addr, r *quota.Rate) bool { return r.Forgotten(l.windows, now) })
 }
 
 // leave removes an admitted connection from the counts.

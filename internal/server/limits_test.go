@@ -3,51 +3,14 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
-	"os"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-// TestRates compares with the results of Kafka 4.3.1's classes, printed by testdata/Rates.java.
-func TestRates(t *testing.T) {
-	text, err := os.ReadFile("testdata/rates.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var r *rate
-	var w Windows
-	var bound, delayed int
-	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-		var seconds int
-		if n, _ := fmt.Sscanf(line, "series %d %d %d", &w.Num, &seconds, &bound); n == 3 {
-			r, w.Size = &rate{}, time.Duration(seconds)*time.Second
-			continue
-		}
-		var now, events, want int64
-		if _, err := fmt.Sscan(line, &now, &events, &want); err != nil {
-			t.Fatalf("line %d: %v", i+1, err)
-		}
-		r.add(w, now, float64(events))
-		got := time.Duration(0)
-		if events > 0 {
-			got = r.excess(w, now, float64(bound))
-		}
-		if got != time.Duration(want)*time.Millisecond {
-			t.Fatalf("line %d: %q: delayed for %v", i+1, line, got)
-		}
-		if want > 0 {
-			delayed++
-		}
-	}
-	if delayed < 100 {
-		t.Errorf("only %d delays in the file", delayed)
-	}
-}
+	"tidemark/internal/quota"
+)
 
 // limitsAt returns limits with a clock that only advance moves.
 func limitsAt(bounds Limits) (l *limits, advance func(time.Duration)) {
@@ -171,7 +134,7 @@ func TestDelayedConnection(t *testing.T) {
 	began := time.Now()
 	s := start(t, echo, func(o *Options) {
 		o.Limits.CreationRate, o.Sleep, o.Now = 1, z.sleep, func() time.Time { return began }
-		o.Windows = Windows{Num: 2, Size: time.Second}
+		o.Windows = quota.Windows{Num: 2, Size: time.Second}
 	})
 	s.dial(t).expect(1, "at once")
 	second := s.dial(t)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/protocol"
+	"tidemark/internal/quota"
 )
 
 // Listener is one named address to accept connections on.
@@ -49,7 +50,7 @@ type Options struct {
 	// Limits apply to connections until SetLimits changes them.
 	Limits Limits
 	// Windows measure the rates in Limits. The default is 11 windows of a second.
-	Windows Windows
+	Windows quota.Windows
 	// SendBufferBytes and ReceiveBufferBytes are the buffer sizes of sockets (socket.send.buffer.bytes,
 	// socket.receive.buffer.bytes). 0 or less leaves them to the system.
 	SendBufferBytes    int
@@ -68,7 +69,7 @@ const (
 	defaultDiskReads       = 32
 )
 
-var defaultWindows = Windows{Num: 11, Size: time.Second}
+var defaultWindows = quota.Windows{Num: 11, Size: time.Second}
 
 func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)

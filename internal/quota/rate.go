@@ -1,4 +1,5 @@
-package server
+// Package quota measures rates.
+package quota
 
 import (
 	"math"
@@ -8,12 +9,12 @@ import (
 // Windows are the time spans over which rates are measured (quota.window.num, quota.window.size.seconds).
 type Windows struct {
 	Num  int           // at least 1
-	Size time.Duration // whole milliseconds; also the longest that a connection is delayed
+	Size time.Duration // whole milliseconds
 }
 
-// rate counts events over the last windows, like Kafka's SampledStat and Rate. At least Num-1 windows always count as
+// Rate counts events over the last windows, like Kafka's SampledStat and Rate. At least Num-1 windows always count as
 // elapsed, so a first burst may use the allowance of that many windows.
-type rate struct {
+type Rate struct {
 	samples []sample // at most one more than there are windows
 	current int
 }
@@ -24,8 +25,8 @@ type sample struct {
 	events      float64
 }
 
-// add counts n events. A negative n takes them back.
-func (r *rate) add(w Windows, now int64, n float64) {
+// Add counts n events. A negative n takes them back.
+func (r *Rate) Add(w Windows, now int64, n float64) {
 	if len(r.samples) == 0 {
 		r.samples = append(r.samples, sample{start: now, last: now})
 	}
@@ -41,8 +42,8 @@ func (r *rate) add(w Windows, now int64, n float64) {
 	s.last = now
 }
 
-// excess returns the pause that brings the rate down to perSecond, but at most one window.
-func (r *rate) excess(w Windows, now int64, perSecond float64) time.Duration {
+// Excess returns the pause that brings the rate down to perSecond.
+func (r *Rate) Excess(w Windows, now int64, perSecond float64) time.Duration {
 	size := w.Size.Milliseconds()
 	events, start := 0.0, now
 	for i := range r.samples {
@@ -63,11 +64,11 @@ func (r *rate) excess(w Windows, now int64, perSecond float64) time.Duration {
 		return 0
 	}
 	wait := math.Floor((measured-perSecond)/perSecond*float64(elapsed) + 0.5)
-	return time.Duration(min(wait, float64(size))) * time.Millisecond
+	return time.Duration(min(wait, math.MaxInt32)) * time.Millisecond
 }
 
-// forgotten reports whether the windows have no events left.
-func (r *rate) forgotten(w Windows, now int64) bool {
+// Forgotten reports whether the windows have no events left.
+func (r *Rate) Forgotten(w Windows, now int64) bool {
 	for _, s := range r.samples {
 		if now-s.last < int64(w.Num)*w.Size.Milliseconds() {
 			return false
