@@ -34,6 +34,7 @@ type Options struct {
 	Dirs       *logdir.Set
 	Node       func() *config.Node // returns the broker's current configs
 	Authorizer auth.Authorizer
+	Audit      *auth.Audit // nil: no audit log
 	Clock      func() time.Time
 	Rand       func() uint64
 	Logger     *slog.Logger
@@ -176,8 +177,4 @@ func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API
 // answerTo returns the empty response to a request, in its version.
 func answerTo[R kmsg.Response](request kmsg.Request) R {
 	return request.ResponseKind().(R)
-}
-
-func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
-	return a.Authorizer.Allowed(&c.caller, op, r)
 }

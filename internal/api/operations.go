@@ -20,3 +20,12 @@ func (a *API) operations(c *call, exist []auth.Operation, r auth.Resource) int32
 	}
 	return bits
 }
+
+func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
+	return a.Authorizer.Allowed(&c.caller, op, r)
+}
+
+// permits is like allowed, for checks that only filter a list or have an alternative.
+func (a *API) permits(c *call, op auth.Operation, r auth.Resource) bool {
+	return a.Authorizer.Allowed(&c.caller, op, r)
+}

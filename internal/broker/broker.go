@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/api"
+	"tidemark/internal/auth"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinator"
@@ -81,6 +82,7 @@ type Broker struct {
 	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.
 	flushWarned map[string]bool
 
+	audit     *auth.Audit
 	api       *api.API
 	server    *server.Server
 	metrics   *brokerMetrics
@@ -169,6 +171,7 @@ func (b *Broker) configure(context.Context) error {
 	}
 	c := node.Broker()
 	b.scheduler = newScheduler(schedulerThreads)
+	b.audit = auth.NewAudit(b.loggers.logger(auditLogger).With("logger", auditLogger), b.scheduler.After)
 	b.files = b.fds.open(b.opts.FS, int(c.OpenFiles))
 	b.pages = index.NewCache(c.MemoryBytes / pageShare)
 	b.decompression = newDecompression(c)

@@ -12,6 +12,7 @@ import (
 const (
 	rootLogger        = "root"
 	apiLogger         = "tidemark.api"
+	auditLogger       = "tidemark.audit"
 	coordinatorLogger = "tidemark.coordinator"
 	logdirLogger      = "tidemark.logdir"
 	quorumLogger      = "tidemark.quorum"
@@ -70,7 +71,8 @@ func newLoggers(base *slog.Logger, start slog.Leveler) *loggers {
 	root := &logLevel{}
 	root.own.Set(startLevel(base, start))
 	l := &loggers{base: base.Handler(), all: map[string]*logLevel{rootLogger: root}}
-	for _, name := range []string{apiLogger, coordinatorLogger, logdirLogger, quorumLogger, replicaLogger, serverLogger} {
+	for _, name := range []string{apiLogger, auditLogger, coordinatorLogger, logdirLogger, quorumLogger,
+		replicaLogger, serverLogger} {
 		l.all[name] = &logLevel{root: root}
 	}
 	return l

@@ -1,0 +1,158 @@
+package auth
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// A refused client retries several times a second, so equal refusals within auditWindow are only counted.
+	auditWindow = 10 * time.Second
+	// maxRefusals limits the different refusals per window, for logins and requests separately. Clients choose the
+	// names in these lines, and must not be able to fill the disk with them.
+	maxRefusals = 100
+
+	maxUserBytes = 64
+	maxNameBytes = 256
+)
+
+// Audit writes the audit log: refusals and changes at INFO, accepted logins and requests at DEBUG. A nil *Audit writes
+// nothing. It is safe for concurrent use.
+type Audit struct {
+	log              *slog.Logger
+	logins, requests refusals
+}
+
+// NewAudit returns an audit log that writes to log. after must run a task on another goroutine once a delay has passed.
+func NewAudit(log *slog.Logger, after func(time.Duration, func())) *Audit {
+	return &Audit{log: log,
+		logins:   refusals{log: log, after: after, message: "login refused"},
+		requests: refusals{log: log, after: after, message: "refused"}}
+}
+
+// Login describes an attempt to log in.
+type Login struct {
+	Listener  string
+	Client    netip.AddrPort
+	Mechanism string // of SASL, or "SSL" for a client certificate
+	User      string // as the client gave it; "" if it gave none
+}
+
+func (l Login) attrs() []any {
+	return []any{"user", shorten(l.User, maxUserBytes), "mechanism", shorten(l.Mechanism, maxUserBytes),
+		"listener", l.Listener, "client", l.Client.Addr().Unmap().String()}
+}
+
+// LoginAccepted records that a client logged in as p.
+func (a *Audit) LoginAccepted(l Login, p Principal) {
+	if a.enabled(slog.LevelDebug) {
+		a.log.Debug("login accepted", append(l.attrs(), "principal", shorten(p.String(), maxNameBytes))...)
+	}
+}
+
+// LoginRefused records a failed login. reason must not contain a secret.
+func (a *Audit) LoginRefused(l Login, reason string) {
+	if !a.enabled(slog.LevelInfo) {
+		return
+	}
+	l.Client = netip.AddrPortFrom(l.Client.Addr(), 0) // each attempt comes from another port
+	l.User, l.Mechanism = shorten(l.User, maxUserBytes), shorten(l.Mechanism, maxUserBytes)
+	a.logins.add(refusedLogin{l, shorten(reason, maxNameBytes)})
+}
+
+type refusedLogin struct {
+	login  Login
+	reason string
+}
+
+func (r refusedLogin) attrs() []any { return append(r.login.attrs(), "reason", r.reason) }
+
+// Changed records that c changed an ACL, a user or a token. attrs are keys and values as in slog, without secrets.
+func (a *Audit) Changed(c *Context, message string, attrs ...any) {
+	if a.enabled(slog.LevelInfo) {
+		a.log.Info(message, append([]any{"principal", c.Principal.String(), "api", kmsg.NameForKey(c.APIKey),
+			"client", c.Client.Addr().Unmap().String()}, attrs...)...)
+	}
+}
+
+// Flush writes the counts of repeated refusals without waiting for the end of their window.
+func (a *Audit) Flush() {
+	if a != nil {
+		a.logins.flush()
+		a.requests.flush()
+	}
+}
+
+func (a *Audit) enabled(level slog.Level) bool {
+	return a != nil && a.log.Enabled(context.Background(), level)
+}
+
+// shorten returns a copy of at most limit bytes of a client's text, so that the audit log never keeps a request alive.
+func shorten(text string, limit int) string {
+	if len(text) <= limit {
+		return strings.Clone(text)
+	}
+	return strings.ToValidUTF8(text[:limit-len("...")], "") + "..."
+}
+
+// refusal is one line of the audit log. Implementations are comparable.
+type refusal interface{ attrs() []any }
+
+// refusals writes each refusal once per window, and the number of its repetitions at the end of the window.
+type refusals struct {
+	log     *slog.Logger
+	after   func(time.Duration, func())
+	message string
+
+	mu       sync.Mutex
+	repeated map[refusal]int // nil between windows
+	unlisted int             // refusals beyond maxRefusals
+}
+
+func (s *refusals) add(r refusal) {
+	// An operator who turns on DEBUG wants to see every decision.
+	if s.log.Enabled(context.Background(), slog.LevelDebug) || s.admit(r) {
+		s.log.Info(s.message, r.attrs()...)
+	}
+}
+
+// admit counts r and reports whether it gets a line now.
+func (s *refusals) admit(r refusal) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.repeated == nil {
+		s.repeated = map[refusal]int{}
+		s.after(auditWindow, s.flush)
+	}
+	if _, seen := s.repeated[r]; seen {
+		s.repeated[r]++
+		return false
+	}
+	if len(s.repeated) == maxRefusals {
+		s.unlisted++
+		return false
+	}
+	s.repeated[r] = 0
+	return true
+}
+
+func (s *refusals) flush() {
+	s.mu.Lock()
+	repeated, unlisted := s.repeated, s.unlisted
+	s.repeated, s.unlisted = nil, 0
+	s.mu.Unlock()
+	for r, n := range repeated {
+		if n > 0 {
+			s.log.Info(s.message, append(r.attrs(), "repeated", n)...)
+		}
+	}
+	if unlisted > 0 {
+		s.log.Info(s.message, "not_listed", unlisted)
+	}
+}
