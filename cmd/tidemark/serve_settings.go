@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 
 	"tidemark/cmd/internal/logcmd"
 	"tidemark/internal/config"
+	"tidemark/internal/textfile"
 )
 
 // settings are the result of merging the options with the config file.
@@ -33,7 +33,7 @@ func (s settings) warn(logger *slog.Logger, file string) {
 func (o serveOptions) settings() (s settings, err error) {
 	props := map[string]string{}
 	if o.config != "" {
-		text, err := os.ReadFile(o.config)
+		text, err := textfile.ReadBytes(o.config)
 		if err != nil {
 			return s, err
 		}

@@ -67,8 +67,8 @@ func TestSettingsOfServe(t *testing.T) {
 	if err != nil || !maps.Equal(got.properties, want) {
 		t.Errorf("got %v, %v", got.properties, err)
 	}
-	mustWrite(t, file, []byte("l\x00o\x00g\x00"))
-	if _, err := o.settings(); err == nil || !strings.Contains(err.Error(), file+": the file is saved as UTF-16") {
+	mustWrite(t, file, []byte("l\x00o\x00g"))
+	if _, err := o.settings(); err == nil || !strings.Contains(err.Error(), file+": the text begins as UTF-16") {
 		t.Errorf("got %v", err)
 	}
 }

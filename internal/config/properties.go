@@ -11,7 +11,7 @@ import (
 // ParseProperties reads the text of a server.properties file as Kafka does. ${…} is not expanded. remarks warns about
 // repeated keys, where the last value wins, and about ignored lines. Neither remarks nor the error quote a value.
 func ParseProperties(data []byte) (props map[string]string, remarks []string, err error) {
-	entries, err := properties.Parse(data)
+	entries, err := properties.ParseSaved(data)
 	if err != nil {
 		return nil, nil, err
 	}

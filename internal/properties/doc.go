@@ -1,5 +1,5 @@
 // Package properties reads Java's properties files, as java.util.Properties does: ISO-8859-1, escapes, continued lines.
 //
-// It differs where Java would misread a whole file without a word: a byte order mark of UTF-8 is skipped, and a file in
-// UTF-16 or UTF-32 or with zero bytes is refused.
+// It differs where Java would misread a whole file without a word: it skips a byte order mark, recognizes UTF-16 and
+// UTF-32, and refuses a file that is not plain text.
 package properties

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf16"
+
+	"tidemark/internal/textfile"
 )
 
 // Entry is one key with its value.
@@ -39,16 +41,22 @@ func (e *Error) Error() string {
 // blanks are what Java skips around keys and at the beginning of a line.
 const blanks = " \t\f"
 
-// Parse returns the entries of a file in their order. The error is an [*Error].
+// Parse returns the entries of a file that Kafka must be able to read too, so it refuses UTF-16 and UTF-32. Otherwise
+// it is like [ParseSaved].
 func Parse(data []byte) ([]Entry, error) {
-	if encoding := wideEncoding(data); encoding != "" {
+	if encoding := textfile.Wide(data); encoding != "" {
 		return nil, &Error{Reason: "the file is saved as " + encoding + ": save it as UTF-8 or ISO-8859-1"}
 	}
-	l := lines{rest: bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))}
-	if i := bytes.IndexByte(l.rest, 0); i >= 0 {
-		return nil, &Error{Reason: fmt.Sprintf("the file has a zero byte at position %d: it is damaged or not a text "+
-			"file", i)}
+	return ParseSaved(data)
+}
+
+// ParseSaved returns the entries of a file that a person saved, in their order. The error is an [*Error].
+func ParseSaved(data []byte) ([]Entry, error) {
+	decoded, err := textfile.Decode(data)
+	if err != nil {
+		return nil, &Error{Reason: err.Error()}
 	}
+	l, wide := lines{rest: []byte(decoded)}, textfile.Wide(data) != ""
 	var entries []Entry
 	for {
 		text, line, ok := l.logical()
@@ -57,9 +65,8 @@ func Parse(data []byte) ([]Entry, error) {
 		}
 		key, value := split(text)
 		e := Entry{Line: line}
-		var err error
-		if e.Key, err = unescape(key); err == nil {
-			e.Value, err = unescape(value)
+		if e.Key, err = unescape(key, wide); err == nil {
+			e.Value, err = unescape(value, wide)
 		}
 		if err != nil {
 			return nil, &Error{Line: line, Reason: err.Error()}
@@ -68,45 +75,19 @@ func Parse(data []byte) ([]Entry, error) {
 	}
 }
 
-// wideEncoding names the encoding of a text whose characters take more than a byte each, by its byte order mark or by
-// the zero bytes of its first two characters; "" for any other.
-func wideEncoding(data []byte) string {
-	for _, e := range []struct{ mark, name string }{
-		{"\xff\xfe\x00\x00", "UTF-32"}, {"\x00\x00\xfe\xff", "UTF-32"}, {"\xff\xfe", "UTF-16"}, {"\xfe\xff", "UTF-16"},
-	} {
-		if bytes.HasPrefix(data, []byte(e.mark)) {
-			return e.name
-		}
-	}
-	if len(data) >= 4 && (data[0] == 0) != (data[1] == 0) && (data[0] == 0) == (data[2] == 0) &&
-		(data[1] == 0) == (data[3] == 0) {
-		return "UTF-16"
-	}
-	return ""
-}
-
 // lines takes a text apart.
 type lines struct {
 	rest   []byte
 	number int // of the line taken last
 }
 
-// natural returns the next line without blanks before it and without its end: \n, \r or both.
+// natural returns the next line without blanks before it and without its end.
 func (l *lines) natural() (line []byte, ok bool) {
 	if len(l.rest) == 0 {
 		return nil, false
 	}
 	l.number++
-	end := bytes.IndexAny(l.rest, "\r\n")
-	if end < 0 {
-		line, l.rest = l.rest, nil
-		return bytes.TrimLeft(line, blanks), true
-	}
-	line = l.rest[:end]
-	if bytes.HasPrefix(l.rest[end:], []byte("\r\n")) {
-		end++
-	}
-	l.rest = l.rest[end+1:]
+	line, l.rest, _ = bytes.Cut(l.rest, []byte("\n"))
 	return bytes.TrimLeft(line, blanks), true
 }
 
@@ -175,19 +156,27 @@ func endsKey(b byte) bool {
 	}
 }
 
-// unescape resolves backslashes, and makes UTF-8 of ISO-8859-1.
-func unescape(text []byte) (string, error) {
-	if !slices.ContainsFunc(text, func(b byte) bool { return b == '\\' || b >= 0x80 }) {
-		return string(text), nil
+// unescape resolves backslashes. The bytes are ISO-8859-1, or UTF-8 if they come from a wide encoding.
+func unescape(raw []byte, wide bool) (string, error) {
+	if !slices.ContainsFunc(raw, func(b byte) bool { return b == '\\' || b >= 0x80 }) {
+		return string(raw), nil
+	}
+	var text []uint16
+	if wide {
+		text = utf16.Encode(bytes.Runes(raw))
+	} else {
+		for _, b := range raw {
+			text = append(text, uint16(b))
+		}
 	}
 	units := make([]uint16, 0, len(text))
 	for i := 0; i < len(text); i++ {
-		unit := uint16(text[i])
+		unit := text[i]
 		if text[i] == '\\' && i+1 < len(text) {
 			i++
 			unit = escaped(text[i])
 			if text[i] == 'u' {
-				digits := string(text[i+1 : min(i+5, len(text))])
+				digits := string(utf16.Decode(text[i+1 : min(i+5, len(text))]))
 				n, err := strconv.ParseUint(digits, 16, 16)
 				if err != nil || len(digits) < 4 {
 					return "", fmt.Errorf(`\u needs four hexadecimal digits; a backslash itself is written \\`)
@@ -201,7 +190,7 @@ func unescape(text []byte) (string, error) {
 }
 
 // escaped returns what the letter after a backslash stands for.
-func escaped(letter byte) uint16 {
+func escaped(letter uint16) uint16 {
 	switch letter {
 	case 't':
 		return '\t'
@@ -212,6 +201,6 @@ func escaped(letter byte) uint16 {
 	case 'f':
 		return '\f'
 	default:
-		return uint16(letter)
+		return letter
 	}
 }

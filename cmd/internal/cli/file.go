@@ -1,12 +1,22 @@
 package cli
 
 import (
-	"os"
-	"strings"
+	"errors"
+	"io/fs"
+
+	"tidemark/internal/textfile"
 )
 
-// ReadText reads a text file and strips the byte order mark that Windows editors add.
+// ReadText reads a text file with [textfile.Read]. The error is the Failure of Kafka's tools, with the cause.
 func ReadText(name string) (string, error) {
-	data, err := os.ReadFile(name)
-	return strings.TrimPrefix(string(data), "\xef\xbb\xbf"), err
+	text, err := textfile.Read(name)
+	if err == nil {
+		return text, nil
+	}
+	f := Fail("java.io.IOException", "Unable to read file %s", name)
+	f.Cause = Fail("java.nio.file.FileSystemException", "%s: %s", name, errors.Unwrap(err))
+	if errors.Is(err, fs.ErrNotExist) {
+		f.Cause = Fail("java.nio.file.NoSuchFileException", "%s", name)
+	}
+	return "", f
 }

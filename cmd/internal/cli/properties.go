@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"strings"
 
 	"tidemark/internal/properties"
+	"tidemark/internal/textfile"
 )
 
 // Properties are Kafka client settings by name.
@@ -16,14 +16,14 @@ type Properties map[string]string
 // LoadProperties reads a Java properties file. References like ${x} are left alone.
 // A missing file is a Failure with the file's name as its text, as in Java.
 func LoadProperties(name string) (Properties, error) {
-	data, err := os.ReadFile(name)
+	data, err := textfile.ReadBytes(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, Fail("java.nio.file.NoSuchFileException", "%s", name)
 	}
 	if err != nil {
 		return nil, Fail("java.io.IOException", "%s", err)
 	}
-	entries, err := properties.Parse(data)
+	entries, err := properties.ParseSaved(data)
 	if err != nil {
 		return nil, BadArgument("%s: %s", name, err)
 	}

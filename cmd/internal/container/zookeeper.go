@@ -32,7 +32,7 @@ func (c *commands) holdZooKeeperPort(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	entries, err := properties.Parse(text)
+	entries, err := properties.ParseSaved(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

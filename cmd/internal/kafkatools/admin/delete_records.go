@@ -2,9 +2,7 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -97,16 +95,7 @@ func readJSONFile(option *cli.Option) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := cli.ReadText(name)
-	if err != nil {
-		f := cli.Fail("java.io.IOException", "Unable to read file %s", name)
-		f.Cause = cli.Fail("java.nio.file.FileSystemException", "%s", name)
-		if errors.Is(err, fs.ErrNotExist) {
-			f.Cause.Class = "java.nio.file.NoSuchFileException"
-		}
-		return "", f
-	}
-	return text, nil
+	return cli.ReadText(name)
 }
 
 // parseOffsets reads the partitions and offsets of a file, in the order in which Kafka's tool works on them.

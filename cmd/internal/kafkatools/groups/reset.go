@@ -429,9 +429,7 @@ func (c *consumerGroupsCommand) readPlans() (map[string][]newOffset, error) {
 	}
 	text, err := cli.ReadText(name)
 	if err != nil {
-		f := cli.Fail("java.io.IOException", "Unable to read file %s", name)
-		f.Cause = cli.Fail("java.nio.file.NoSuchFileException", "%s", name)
-		return nil, runtimeFailure(f)
+		return nil, runtimeFailure(err)
 	}
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	groups := c.group.Values()

@@ -1,0 +1,76 @@
+// Package textfile reads text as editors, shells and spreadsheets save it: with or without a byte order mark, in
+// UTF-8, UTF-16 or UTF-32, and with any kind of line end. Its errors never quote the text, which may hold passwords.
+package textfile
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+)
+
+// maxSize limits a file. It stops a wrong name, such as that of a segment or a device, from filling the memory.
+const maxSize = 64 << 20
+
+// Read returns the text of a file; see [Decode]. The error is an [*fs.PathError].
+func Read(name string) (string, error) {
+	data, err := ReadBytes(name)
+	if err != nil {
+		return "", err
+	}
+	text, err := Decode(data)
+	if err != nil {
+		return "", &fs.PathError{Op: "read", Path: name, Err: err}
+	}
+	return text, nil
+}
+
+// ReadBytes is like [os.ReadFile], but refuses a file of more than 64 MiB.
+func ReadBytes(name string) ([]byte, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	if info, err := file.Stat(); err != nil || info.Size() <= maxSize {
+		data, err := io.ReadAll(io.LimitReader(file, maxSize+1)) // a pipe has no size
+		if len(data) <= maxSize {
+			return data, err
+		}
+	}
+	return nil, &fs.PathError{Op: "read", Path: name,
+		Err: fmt.Errorf("the file is larger than the limit of %d MiB: check that it is the right one", maxSize>>20)}
+}
+
+// Decode returns text without a byte order mark and with \n as every line end. UTF-16 and UTF-32 become UTF-8; the
+// bytes of any other encoding stay as they are. Data that is not plain text is an error that says what it is.
+func Decode(data []byte) (string, error) {
+	if err := CheckPlain(data); err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(NewReader(bytes.NewReader(data)))
+	if err != nil {
+		return "", err
+	}
+	if i := bytes.IndexByte(text, 0); i >= 0 {
+		return "", fmt.Errorf("the file has a zero byte at position %d: it is damaged or not a text file", i)
+	}
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), nil
+}
+
+// CheckPlain returns an error if data begins like a document or an archive, which people save by mistake.
+func CheckPlain(data []byte) error {
+	for _, format := range []struct{ magic, advice string }{
+		{"PK\x03\x04", "a ZIP archive or an office document: save it as plain text"},
+		{"\xd0\xcf\x11\xe0", "an office document: save it as plain text"},
+		{`{\rtf`, "rich text (RTF): save it as plain text"},
+		{"\x1f\x8b", "compressed with gzip: unpack it first"},
+	} {
+		if bytes.HasPrefix(data, []byte(format.magic)) {
+			return fmt.Errorf("the file is %s", format.advice)
+		}
+	}
+	return nil
+}
