@@ -17,8 +17,8 @@ const (
 
 // The allowed range of hash iterations.
 const (
-	minScramIterations = 4096
-	maxScramIterations = 16384
+	MinScramIterations = 4096
+	MaxScramIterations = 16384
 )
 
 // ScramUpsertion sets a user's credential for one mechanism. SaltedPassword is the PBKDF2 hash of the password with the
@@ -123,17 +123,22 @@ func upsertion(x ScramUpsertion) (metadata.Body, *Error) {
 		return nil, err
 	}
 	switch {
-	case x.Iterations < minScramIterations:
+	case x.Iterations < MinScramIterations:
 		return nil, refuse(ErrUnacceptableCredential, "Too few iterations")
-	case x.Iterations > maxScramIterations:
+	case x.Iterations > MaxScramIterations:
 		return nil, refuse(ErrUnacceptableCredential, "Too many iterations")
 	case len(x.SaltedPassword) == 0:
 		// Kafka: its HMAC rejects an empty key.
 		return nil, &Error{Reason: ErrUnknownServerError}
 	}
+	return x.Record(), nil
+}
+
+// Record returns the credential as it is stored. It does not check the credential.
+func (x ScramUpsertion) Record() *metadata.UserScramCredentialRecord {
 	stored, server := scramKeys(x.Mechanism, x.SaltedPassword)
 	return &metadata.UserScramCredentialRecord{Name: x.User, Mechanism: x.Mechanism, Salt: x.Salt,
-		StoredKey: stored, ServerKey: server, Iterations: x.Iterations}, nil
+		StoredKey: stored, ServerKey: server, Iterations: x.Iterations}
 }
 
 func checkScram(user string, mechanism int8) *Error {

@@ -29,13 +29,16 @@ func WriteBootstrapRecords(fsys vfs.FS, logDir string, now time.Time, records []
 	return writeSnapshot(fsys, filepath.Join(logDir, BootstrapFile), 0, 0, now, voters{}, slices.Values(records))
 }
 
-// WriteSoleVoter writes the first snapshot of a dynamic quorum (KIP-853) that has one voter.
-func WriteSoleVoter(fsys vfs.FS, logDir string, now time.Time, voter record.Voter, endpoints []record.Endpoint) error {
+// WriteVoters writes the first snapshot of a dynamic quorum (KIP-853).
+func WriteVoters(fsys vfs.FS, logDir string, now time.Time, list []record.VoterInfo) error {
 	dir := filepath.Join(logDir, folder)
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	list := []record.VoterInfo{{Voter: voter, Endpoints: endpoints, MaxKRaftVersion: maxKRaftVersion}}
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].MaxKRaftVersion = maxKRaftVersion
+	}
 	return writeSnapshot(fsys, filepath.Join(dir, SnapshotID{}.FileName()), 0, now.UnixMilli(), now,
 		voters{kraftVersion: 1, list: &record.Voters{Voters: list}}, slices.Values([]metadata.Record(nil)))
 }

@@ -29,6 +29,7 @@ type Option struct {
 	Metavar, Help, Group, Default string
 	Kind                          Kind
 	Flag                          bool // takes no value
+	Repeated                      bool // keeps every value, for [Values.List]
 	// Exclusive options of a command cannot be combined. If they are Required, one of them must be given.
 	Exclusive, Required bool
 }
@@ -80,6 +81,17 @@ type Values map[string]string
 func (v Values) Text(name string) (string, bool) {
 	value, ok := v[name]
 	return value, ok
+}
+
+// listSeparator joins the values of a repeated option. No argument of a process can contain it.
+const listSeparator = "\x00"
+
+// List returns the values of a repeated option.
+func (v Values) List(name string) []string {
+	if !v.Has(name) {
+		return nil
+	}
+	return strings.Split(v[name], listSeparator)
 }
 
 // Has reports whether an option was given.
@@ -213,6 +225,9 @@ func (p *Parser) take(options []Option, args []string, values Values, version bo
 		}
 		if why := o.Check(value); why != "" {
 			return nil, &Stop{text: why}
+		}
+		if o.Repeated && values.Has(o.Name) {
+			value = values[o.Name] + listSeparator + value
 		}
 		values[o.Name] = value
 	}

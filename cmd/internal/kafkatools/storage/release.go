@@ -1,59 +1,143 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
-	"tidemark/internal/controller"
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/metadata"
 )
 
-// releases names the levels of metadata.version, from metadata.MinMetadataVersion on.
-var releases = strings.Fields(`3.3-IV3 3.4-IV0 3.5-IV0 3.5-IV1 3.5-IV2 3.6-IV0 3.6-IV1 3.6-IV2 3.7-IV0 3.7-IV1 3.7-IV2
-	3.7-IV3 3.7-IV4 3.8-IV0 3.9-IV0 4.0-IV0 4.0-IV1 4.0-IV2 4.0-IV3 4.1-IV0 4.1-IV1 4.2-IV0 4.2-IV1 4.3-IV0`)
+// release is a level of metadata.version.
+type release int16
 
-// enabledSince has the first release in which a new cluster starts with each feature turned on.
-var enabledSince = map[string]string{
-	"group.version":                    "4.0-IV0",
-	"transaction.version":              "4.0-IV2",
-	"eligible.leader.replicas.version": "4.1-IV0",
-	"share.version":                    "4.2-IV0",
-	"streams.version":                  "4.2-IV1",
+const (
+	firstRelease    = release(metadata.MinMetadataVersion)
+	stableRelease   = release(metadata.MaxMetadataVersion)
+	unstableRelease = stableRelease + 1 // Kafka's tools know its name, but format does not accept it
+
+	metadataVersion = metadata.MetadataVersionFeature
+	kraftVersion    = "kraft.version"
+)
+
+// releaseNames begins with firstRelease.
+var releaseNames = strings.Fields(`3.3-IV3 3.4-IV0 3.5-IV0 3.5-IV1 3.5-IV2 3.6-IV0 3.6-IV1 3.6-IV2 3.7-IV0 3.7-IV1
+	3.7-IV2 3.7-IV3 3.7-IV4 3.8-IV0 3.9-IV0 4.0-IV0 4.0-IV1 4.0-IV2 4.0-IV3 4.1-IV0 4.1-IV1 4.2-IV0 4.2-IV1 4.3-IV0
+	4.4-IV0`)
+
+func (r release) known() bool { return r >= firstRelease && r <= unstableRelease }
+
+func (r release) String() string {
+	if !r.known() {
+		return "UNKNOWN " + strconv.Itoa(int(r))
+	}
+	return releaseNames[r-firstRelease]
 }
 
-// findRelease resolves "4.0-IV1", "4.0" or "4.0.1". The short forms mean the last level of that Kafka version.
-func findRelease(version string) (string, error) {
+// findRelease resolves "4.0-IV1", "4.0" or "4.0.1". The short forms mean the last stable level of that Kafka version.
+func findRelease(version string, last release) (release, error) {
 	parts := strings.Split(version, ".")
 	short := strings.Join(parts[:min(2, len(parts))], ".")
-	for _, release := range slices.Backward(releases) {
-		if release == short || strings.HasPrefix(release, short+"-") {
-			return release, nil
+	for r := last; r >= firstRelease; r-- {
+		if r.String() == short || r <= stableRelease && strings.HasPrefix(r.String(), short+"-") {
+			return r, nil
 		}
 	}
-	return "", terse(fmt.Sprintf("Unknown metadata.version '%s'. Supported metadata.version are: %s", version,
-		strings.Join(releases, ", ")))
+	return 0, tersef("Unknown metadata.version '%s'. Supported metadata.version are: %s", version,
+		strings.Join(releaseNames[:last-firstRelease+1], ", "))
 }
 
-func levelOf(release string) int16 {
-	return metadata.MinMetadataVersion + int16(slices.Index(releases, release))
+// feature is a feature other than metadata.version.
+type feature struct {
+	name  string
+	max   int16
+	since release // from this release on, a new cluster starts at max; before it, at 0
+	needs release // what the levels above 0 require, if anything
 }
 
-// bootstrapRecords returns the first records of a cluster of that release, and Kafka's description of them.
-func bootstrapRecords(release string) (records []metadata.Record, description string) {
-	var texts []string
-	for _, r := range controller.BootstrapFeatures() {
-		feature, ok := r.Body.(*metadata.FeatureLevelRecord)
-		if !ok || levelOf(release) < levelOf(enabledSince[feature.Name]) {
-			continue
-		}
-		if feature.Name == metadata.MetadataVersionFeature {
-			feature.FeatureLevel = levelOf(release)
-		}
-		records = append(records, r)
-		texts = append(texts, fmt.Sprintf("ApiMessageAndVersion(FeatureLevelRecord(name='%s', featureLevel=%d) at version 0)",
-			feature.Name, feature.FeatureLevel))
+// features is in the order in which Kafka's tools list them.
+var features = []feature{
+	{name: kraftVersion, max: 1, since: 21},
+	{name: "transaction.version", max: 2, since: 24},
+	{name: "group.version", max: 1, since: 22},
+	{name: "eligible.leader.replicas.version", max: 1, since: 26, needs: 23},
+	{name: "share.version", max: 1, since: 28},
+	{name: "streams.version", max: 1, since: 29},
+}
+
+func findFeature(name string) (feature, bool) {
+	if i := slices.IndexFunc(features, func(f feature) bool { return f.name == name }); i >= 0 {
+		return features[i], true
 	}
-	return records, fmt.Sprintf("BootstrapMetadata(records=[%s], metadataVersionLevel=%d, source=format command)",
-		strings.Join(texts, ", "), levelOf(release))
+	return feature{}, false
+}
+
+func (f feature) defaultLevel(r release) int16 {
+	if r < f.since {
+		return 0
+	}
+	return f.max
+}
+
+func (f feature) checkLevel(level int16) error {
+	if level < 0 || level > f.max {
+		return cli.BadArgument("No feature:%s with feature level %d", f.name, level)
+	}
+	return nil
+}
+
+// parseLevel reads "feature=level".
+func parseLevel(text string) (name string, level int16, err error) {
+	name, digits, found := strings.Cut(text, "=")
+	if !found {
+		return "", 0, cli.Fail(classRuntime, "Can't parse feature=level string %s: equals sign not found.", text)
+	}
+	digits = strings.TrimSpace(digits)
+	n, err := strconv.ParseInt(digits, 10, 16)
+	if err != nil {
+		return "", 0, cli.Fail(classRuntime, "Can't parse feature=level string %s: unable to parse %s as a short.", text,
+			digits)
+	}
+	return strings.TrimSpace(name), int16(n), nil
+}
+
+func printVersionMapping(env *cli.Env, version string) error {
+	version = cmp.Or(version, stableRelease.String())
+	r, err := findRelease(version, unstableRelease)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Stdout, "metadata.version=%d (%s)\n", r, version)
+	for _, f := range features {
+		fmt.Fprintf(env.Stdout, "%s=%d\n", f.name, f.defaultLevel(r))
+	}
+	return nil
+}
+
+// printDependencies takes a parser for "feature=level", because the two tools word their errors differently.
+func printDependencies(env *cli.Env, levels []string, parse func(string) (string, int16, error)) error {
+	for _, text := range levels {
+		name, level, err := parse(text)
+		if err != nil {
+			return err
+		}
+		switch f, known := findFeature(name); {
+		case name == metadataVersion && !release(level).known():
+			return tersef("Unknown metadata.version %d", level)
+		case name == metadataVersion:
+			fmt.Fprintf(env.Stdout, "%s=%d (%s) has no dependencies.\n", name, level, release(level))
+		case !known:
+			return terse("Unknown feature: " + name)
+		case f.checkLevel(level) != nil:
+			return f.checkLevel(level)
+		case level == 0 || f.needs == 0:
+			fmt.Fprintf(env.Stdout, "%s=%d has no dependencies.\n", name, level)
+		default:
+			fmt.Fprintf(env.Stdout, "%s=%d requires:\n    metadata.version=%d (%s)\n", name, level, f.needs, f.needs)
+		}
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
@@ -38,19 +39,33 @@ var parser = argparse.Parser{
 		{Name: "format", Help: "Prepare the log directories for their first use.", Args: []argparse.Option{
 			configOption,
 			{Name: "--cluster-id", Letter: "-t", Required: true, Help: "The id of the cluster."},
-			{Name: "--add-scram", Letter: "-S", Help: "Not built."},
+			{Name: "--add-scram", Letter: "-S", Repeated: true,
+				Help: "Add a user, as in SCRAM-SHA-256=[name=alice,password=secret]."},
 			{Name: "--ignore-formatted", Letter: "-g", Flag: true, Help: "Skip directories that are already formatted."},
 			{Name: "--release-version", Letter: "-r", Help: "Start with the features of this Kafka release, such as 4.0."},
-			{Name: "--feature", Letter: "-f", Help: "Not built."},
+			{Name: "--feature", Letter: "-f", Repeated: true, Help: "Start a feature at this level: feature=level."},
 			{Name: "--standalone", Letter: "-s", Flag: true, Exclusive: true,
 				Help: "Make this node the only voter of a dynamic quorum."},
-			{Name: "--no-initial-controllers", Letter: "-N", Flag: true, Exclusive: true, Help: "Not built."},
-			{Name: "--initial-controllers", Letter: "-I", Exclusive: true, Help: "Not built."},
+			{Name: "--no-initial-controllers", Letter: "-N", Flag: true, Exclusive: true,
+				Help: "Prepare a controller that joins a dynamic quorum later."},
+			{Name: "--initial-controllers", Letter: "-I", Exclusive: true,
+				Help: "The voters of a dynamic quorum, as a list of id@host:port:directory."},
 		}},
-		{Name: "version-mapping", Unsupported: "format prints the features that it chooses"},
-		{Name: "feature-dependencies", Unsupported: "features are chosen only by format --release-version"},
+		versionMappingCommand("-r"),
+		dependenciesCommand("-f"),
 		{Name: "random-uuid", Help: "Print a new id for a cluster."},
 	},
+}
+
+func versionMappingCommand(letter string) argparse.Command {
+	return argparse.Command{Name: "version-mapping", Help: "Show the feature levels of a Kafka release.",
+		Args: []argparse.Option{{Name: "--release-version", Letter: letter, Help: "The release, such as 4.0."}}}
+}
+
+func dependenciesCommand(letter string) argparse.Command {
+	return argparse.Command{Name: "feature-dependencies", Help: "Show what a level of a feature requires.",
+		Args: []argparse.Option{{Name: "--feature", Letter: letter, Required: true, Repeated: true,
+			Help: "The level to look up: feature=level."}}}
 }
 
 // terse is an error that Kafka prints without the name of an exception.
@@ -58,12 +73,19 @@ type terse string
 
 func (t terse) Error() string { return string(t) }
 
+func tersef(format string, args ...any) error { return terse(fmt.Sprintf(format, args...)) }
+
 func run(_ context.Context, env *cli.Env, args []string) int {
+	args, err := expandFiles(args)
+	if err != nil {
+		fmt.Fprintln(env.Stderr, err)
+		return 1
+	}
 	command, values, status := parser.Parse(env, args)
 	if command == nil {
 		return status
 	}
-	err := execute(env, command.Name, values)
+	err = execute(env, command.Name, values)
 	var failure *cli.Failure
 	switch {
 	case err == nil:
@@ -78,7 +100,12 @@ func run(_ context.Context, env *cli.Env, args []string) int {
 }
 
 func execute(env *cli.Env, command string, values argparse.Values) error {
-	if command == "random-uuid" {
+	switch command {
+	case "version-mapping":
+		return printVersionMapping(env, values["--release-version"])
+	case "feature-dependencies":
+		return printDependencies(env, values.List("--feature"), parseDependent)
+	case "random-uuid":
 		id, err := controller.NewUUID(rand.Reader)
 		if err == nil {
 			fmt.Fprintln(env.Stdout, id)
@@ -93,6 +120,38 @@ func execute(env *cli.Env, command string, values argparse.Values) error {
 		return info(env, n.dirs)
 	}
 	return format(env, n, values)
+}
+
+// expandFiles replaces each @FILE with the lines of that file, which keeps passwords out of the list of processes.
+func expandFiles(args []string) (expanded []string, err error) {
+	for _, arg := range args {
+		name, isFile := strings.CutPrefix(arg, "@")
+		if !isFile {
+			expanded = append(expanded, arg)
+			continue
+		}
+		text, err := cli.ReadText(name)
+		if err != nil {
+			return nil, tersef("kafka-storage: error: Could not read arguments from file '%s': %v", name, err)
+		}
+		expanded = append(expanded, strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })...)
+	}
+	return expanded, nil
+}
+
+// parseDependent is parseLevel with the errors of kafka-storage feature-dependencies.
+func parseDependent(text string) (name string, level int16, err error) {
+	name, level, err = parseLevel(text)
+	before, after, found := strings.Cut(text, "=")
+	switch f, known := findFeature(name); {
+	case !found:
+		err = tersef("Invalid feature format: %s. Expected format: 'feature=version' (e.g. 'group.version=1')", text)
+	case err != nil:
+		err = tersef("Invalid version format: %s for feature %s", strings.TrimSpace(after), strings.TrimSpace(before))
+	case known && f.checkLevel(level) != nil:
+		err = tersef("Feature level %d is not supported for feature %s", level, name)
+	}
+	return name, level, err
 }
 
 // node is the configuration of the node that owns the directories.

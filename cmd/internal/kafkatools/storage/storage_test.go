@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
@@ -49,13 +50,12 @@ func TestBrokerStartsOnAFormattedDirectory(t *testing.T) {
 func TestRefusalsWriteNothing(t *testing.T) {
 	file, dir := configFile(t)
 	for options, want := range map[string]string{
-		"-S secret": "--add-scram is not supported", "-f a=1": "--feature is not supported", "--cluster-id=": "is empty",
-		"-N": "--no-initial-controllers is not supported", "-I 1": "--initial-controllers is not supported",
+		"-S secret": "argument '[hidden]'", "-f a=1": "Unsupported feature: a", "--cluster-id=": "is empty",
+		"-I 1": "No @ found", "-S SCRAM-SHA-256=[name=a,password=b,c]": "component: [hidden]", "@/no/file": "/no/file",
 		"-r 4": "Unknown metadata.version", "-c /dev/null": "set log.dirs",
 	} {
 		clitest.ExpectCombined(t, Tool, "format -t id -c "+file+" "+options, 1, want)
 	}
-	clitest.ExpectCombined(t, Tool, "version-mapping -r 4.0", 1, "version-mapping is not supported")
 	clitest.ExpectCombined(t, Tool, "info -c "+file, 1, dir+" does not exist")
 }
 
@@ -67,5 +67,25 @@ func TestRandomUUID(t *testing.T) {
 	ids := strings.Fields(out.String())
 	if _, err := checkpoint.ParseID(ids[0]); err != nil || ids[0] == ids[1] {
 		t.Errorf("ids %q: %v", ids, err)
+	}
+}
+
+func TestAddScram(t *testing.T) {
+	file, dir := configFile(t)
+	users := filepath.Join(t.TempDir(), "users")
+	text := "\ufeff-S\r\nSCRAM-SHA-256=[name=user,password=pencil,salt=\"W22ZaJ0SNY7soEsUEjb6gQ==\"]\r\n" // RFC 7677
+	if err := os.WriteFile(users, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	clitest.ExpectCombined(t, Tool, "format -t id -c "+file+" -S SCRAM-SHA-512=[name=bob,password=b] @"+users, 0,
+		"(name='user', mechanism=1, salt=[hidden], storedKey=[hidden], serverKey=[hidden], iterations=4096)")
+	tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
+	image, err := quorum.ReadImage(vfs.OS(), dir)
+	if err != nil || image.ScramCredential("bob", 2) == nil || image.ScramCredential("user", 1) == nil {
+		t.Fatalf("a user is missing: %v", err)
+	}
+	key := base64.StdEncoding.EncodeToString(image.ScramCredential("user", 1).StoredKey)
+	if key != "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=" {
+		t.Errorf("stored key %s", key)
 	}
 }
