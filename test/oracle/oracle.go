@@ -32,10 +32,11 @@ var runnerSource []byte
 // Kafka is one version's jars and the JVM that runs its tools. It may be used by several tests at once.
 type Kafka struct {
 	Version   string
-	libs      string // directory of the jars
-	classes   string // directory of the compiled Runner
-	toolsLog  string // log4j settings for tools: warnings, to standard error
-	serverLog string // log4j settings for servers: all from INFO, to standard output
+	libs      string   // directory of the jars
+	classes   string   // directory of the compiled Runner
+	toolsLog  string   // log4j settings for tools: warnings, to standard error
+	serverLog string   // log4j settings for servers: all from INFO, to standard output
+	options   []string // of every JVM
 
 	mu     sync.Mutex
 	runner *runner
@@ -213,9 +214,23 @@ func (k *Kafka) compile(dir string) error {
 	return nil
 }
 
+// WithOptions returns a Kafka whose servers and tools get these JVM options, as from KAFKA_OPTS. Its tools run in a
+// separate JVM, which ends with the test.
+func (k *Kafka) WithOptions(t testing.TB, options ...string) *Kafka {
+	with := &Kafka{Version: k.Version, libs: k.libs, classes: k.classes, toolsLog: k.toolsLog, serverLog: k.serverLog,
+		options: options}
+	t.Cleanup(func() {
+		if with.runner != nil {
+			with.drop(with.runner)
+		}
+	})
+	return with
+}
+
 // java returns the arguments of a JVM that runs a main class with the log settings given.
 func (k *Kafka) java(log string, heap []string, main string, args ...string) []string {
 	all := append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto"}, heap...)
+	all = append(all, k.options...)
 	all = append(all, "-Dlog4j2.configurationFile="+log+".log4j2.properties", "-Dlog4j2.disable.jmx=true",
 		"-Dlog4j.configuration=file:"+log+".log4j.properties", "-Dfile.encoding=UTF-8",
 		"-cp", k.classes+string(os.PathListSeparator)+filepath.Join(k.libs, "*"), main)
