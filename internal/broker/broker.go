@@ -39,6 +39,8 @@ type Options struct {
 	// ReadOnly lists paths to serve without changing anything on disk: log directories, other directories that contain
 	// partition folders, or single folders. If it is set, log.dirs is ignored.
 	ReadOnly []string
+	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file.
+	SystemProperties map[string]string
 	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.
 	LostGuards []config.Guard
 	// AcceptStrays lets the first start after another program rename folders that the metadata does not know to

@@ -125,9 +125,12 @@ func (n *Node) PerListener(key string) map[string]int {
 	return out
 }
 
-// duration returns a time given in the unit, cut off at the longest and shortest Duration.
 func (n *Node) duration(name string, unit time.Duration) time.Duration {
-	v := n.values[name].i
+	return saturated(n.long(name), unit)
+}
+
+// saturated returns a time given in the unit, cut off at the longest and shortest Duration.
+func saturated(v int64, unit time.Duration) time.Duration {
 	switch {
 	case v > math.MaxInt64/int64(unit):
 		return math.MaxInt64

@@ -9,7 +9,8 @@ import (
 // checkRules checks the constraints between broker keys.
 func (n *Node) checkRules() error {
 	for _, check := range []func() error{
-		n.checkLogTimes, n.checkReplication, n.checkRoles, n.checkBrokerListeners, n.checkConnections,
+		n.checkLogTimes, n.checkReplication, n.checkRoles, n.checkBrokerListeners, n.checkListenerSettings,
+		n.checkConnections,
 	} {
 		if err := check(); err != nil {
 			return err

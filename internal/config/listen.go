@@ -27,6 +27,15 @@ func (b *Broker) closedListeners() string {
 	return strings.Join(names, ", ")
 }
 
+// UsesTLS reports whether the listener encrypts its connections.
+func (l Listener) UsesTLS() bool { return strings.HasSuffix(l.Protocol, "SSL") }
+
+// UsesSASL reports whether the listener's clients have to log in.
+func (l Listener) UsesSASL() bool { return strings.HasPrefix(l.Protocol, "SASL_") }
+
+// ProtocolID returns the number of the listener's security protocol in the metadata.
+func (l Listener) ProtocolID() int16 { return int16(slices.Index(securityProtocols, l.Protocol)) }
+
 // Local reports whether only this machine can reach a listener.
 func (l Listener) Local() bool {
 	addr, err := netip.ParseAddr(l.Host)

@@ -88,12 +88,14 @@ func (p Principal) String() string { return p.Type + ":" + p.Name }
 // Conn describes a connection and its client. The exported fields never change. All methods except Names are safe for
 // concurrent use.
 type Conn struct {
-	ID            uint64
-	Listener      string
-	Local, Remote netip.AddrPort
+	ID               uint64
+	Listener         string
+	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	Local, Remote    netip.AddrPort
 
 	mu        sync.Mutex
 	principal Principal
+	token     bool
 	software  Software
 	names     Names
 }
@@ -111,11 +113,18 @@ func (c *Conn) Principal() Principal {
 	return c.principal
 }
 
-// SetPrincipal records the authenticated principal.
-func (c *Conn) SetPrincipal(p Principal) {
+// SetPrincipal records the authenticated principal, and whether the client used a delegation token.
+func (c *Conn) SetPrincipal(p Principal, token bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.principal = p
+	c.principal, c.token = p, token
+}
+
+// UsesToken reports whether the client logged in with a delegation token.
+func (c *Conn) UsesToken() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.token
 }
 
 // Software names the client library.

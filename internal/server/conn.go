@@ -28,6 +28,7 @@ type conn struct {
 	srv      *Server
 	listener *Listener
 	net      net.Conn
+	tls      net.Conn // wraps net after the handshake; nil without TLS
 	info     protocol.Conn
 	ctx      context.Context // ends when the connection does
 	cancel   context.CancelFunc
@@ -36,6 +37,8 @@ type conn struct {
 	out      *partWriter // used by the goroutine that set writing
 	taken    []*exchange // scratch space of the reader
 	wakeups  atomic.Uint64
+
+	loginDeadline time.Time
 
 	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
 	wakeReader chan struct{} // there is room for another request, or the connection is ending
@@ -65,6 +68,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
 	c.info.Local = addrPort(nc.LocalAddr())
 	c.used.Store(s.opts.Now().UnixNano())
+	c.loginDeadline = s.opts.Now().Add(s.opts.LoginTimeout)
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	raw := rawConn(nc)
 	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
@@ -108,7 +112,10 @@ func (r *deadlineReader) Read(p []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	c.wakeups.Add(1)
-	if c.socket != nil {
+	switch {
+	case c.tls != nil:
+		return c.tls.Read(p)
+	case c.socket != nil:
 		return c.socket.Read(p)
 	}
 	return c.net.Read(p)
@@ -128,6 +135,10 @@ func (c *conn) readDeadline() time.Time {
 
 // run serves the connection until it ends.
 func (c *conn) run() {
+	if reason, err := c.startTLS(); err != nil {
+		c.fail(reason, err)
+		return
+	}
 	writer := make(chan struct{})
 	go func() {
 		defer close(writer)
@@ -141,6 +152,7 @@ func (c *conn) run() {
 		signal(c.wakeWriter)
 		<-writer
 	}
+	c.endTLS()
 	c.fail(reason, err)
 	<-writer
 }

@@ -50,13 +50,18 @@ const (
 	WriteTimeout                          // the client did not read its responses
 	WriteFailed                           // writing failed otherwise
 	ReadFailed                            // reading failed otherwise
+	HandshakeFailed                       // the TLS handshake failed
+	LoginTimeout                          // the TLS handshake and the login took too long
+	LoginFailed                           // the login was refused
+	SessionExpired                        // the client did not log in again in time
 	reasons                               // their number
 )
 
 var reasonNames = [reasons]string{
 	"client closed", "idle timeout", "server closed", "too many connections", "truncated frame", "stalled frame",
 	"oversized frame", "bad frame", "unsupported version", "not authenticated", "closed by handler", "handler panicked",
-	"short file", "write timeout", "write failed", "read failed",
+	"short file", "write timeout", "write failed", "read failed", "handshake failed", "login timeout", "login failed",
+	"session expired",
 }
 
 // String returns the reason in words.

@@ -15,9 +15,10 @@ import (
 type Listener struct {
 	// Name is Kafka's listener name, as in listeners=NAME://host:port.
 	Name string
-	// Net is closed by the server. Any wrapper of a listener of package net works, for example that of tls.NewListener.
-	// Only plain TCP connections use sendfile.
+	// Net is closed by the server. Only plain TCP connections use sendfile.
 	Net net.Listener
+	// TLS encrypts the connections. nil: they are not encrypted.
+	TLS Handshake
 	// Gate decides before each request whether it may go to the handler. If not, the connection is closed. nil admits
 	// all.
 	Gate func(c *protocol.Conn, h protocol.RequestHeader) bool
@@ -47,6 +48,11 @@ type Options struct {
 	// StallTimeout ends a connection that has reserved request bytes but stops sending, if MaxQueuedBytes is set. 0
 	// means 30 seconds.
 	StallTimeout time.Duration
+	// LoginTimeout limits the time from accepting a connection to the end of its TLS handshake and its login. 0 means 30
+	// seconds. IdleTimeout applies instead if it is shorter.
+	LoginTimeout time.Duration
+	// TLSBufferBytes limits the large buffers in which all connections encrypt responses. 0 means 8 MiB.
+	TLSBufferBytes int64
 	// Limits apply to connections until SetLimits changes them.
 	Limits Limits
 	// Windows measure the rates in Limits. The default is 11 windows of a second.
@@ -66,6 +72,8 @@ const (
 	defaultMaxInFlight     = 64
 	defaultIdleTimeout     = 10 * time.Minute
 	defaultStallTimeout    = 30 * time.Second
+	defaultLoginTimeout    = 30 * time.Second
+	defaultTLSBufferBytes  = 8 << 20
 	defaultDiskReads       = 32
 )
 
@@ -111,6 +119,15 @@ func (o *Options) fill() error {
 	}
 	if o.StallTimeout <= 0 {
 		o.StallTimeout = defaultStallTimeout
+	}
+	if o.LoginTimeout <= 0 {
+		o.LoginTimeout = defaultLoginTimeout
+	}
+	if o.IdleTimeout > 0 {
+		o.LoginTimeout = min(o.LoginTimeout, o.IdleTimeout)
+	}
+	if o.TLSBufferBytes <= 0 {
+		o.TLSBufferBytes = defaultTLSBufferBytes
 	}
 	if o.DiskReads <= 0 {
 		o.DiskReads = defaultDiskReads

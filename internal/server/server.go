@@ -19,17 +19,18 @@ var ErrClosed = errors.New("server closed")
 
 // Server serves Kafka's protocol on any number of listeners.
 type Server struct {
-	opts      Options
-	limits    *limits
-	budget    budget
-	diskReads chan struct{} // limits concurrent reads from the disk
-	nextID    atomic.Uint64
-	refusals  refusalLog
-	ctx       context.Context // ends with Close
-	cancel    context.CancelFunc
-	stop      context.CancelFunc // cancels stopping
-	stopping  context.Context    // ends with Shutdown or Close: accept no more
-	running   sync.WaitGroup     // connections, and refused ones that are closed later
+	opts       Options
+	limits     *limits
+	budget     budget
+	diskReads  chan struct{} // limits concurrent reads from the disk
+	tlsBuffers chan struct{} // counts the large buffers that tlsWriters hold
+	nextID     atomic.Uint64
+	refusals   refusalLog
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	stop       context.CancelFunc // cancels stopping
+	stopping   context.Context    // ends with Shutdown or Close: accept no more
+	running    sync.WaitGroup     // connections, and refused ones that are closed later
 
 	mu        sync.Mutex
 	stopped   bool
@@ -45,7 +46,8 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, limits: newLimits(&o), diskReads: make(chan struct{}, o.DiskReads),
-		listeners: make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
+		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer),
+		listeners:  make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}
 	s.budget.limit = o.MaxQueuedBytes
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -108,6 +108,7 @@ func isReset(err error) bool {
 // partWriter gathers bytes, so that it needs few system calls.
 type partWriter struct {
 	conn    *conn
+	tls     *tlsWriter      // if it is set, it takes all bytes and file ranges
 	raw     syscall.RawConn // nil: no sendfile
 	gather  [][]byte        // bytes to write
 	rest    net.Buffers     // gather while it is being written
@@ -150,6 +151,9 @@ func (w *partWriter) frame(x *exchange) error {
 }
 
 func (w *partWriter) bytes(b []byte) error {
+	if w.tls != nil {
+		return w.tls.bytes(b)
+	}
 	w.gather = append(w.gather, b)
 	if w.size += int64(len(b)); w.size > flushAbove {
 		return w.flush()
@@ -159,6 +163,9 @@ func (w *partWriter) bytes(b []byte) error {
 
 // file adds n bytes of f, starting at pos.
 func (w *partWriter) file(f vfs.File, pos, n int64) error {
+	if w.tls != nil {
+		return w.tls.file(f, pos, n)
+	}
 	fd, ok := f.Fd()
 	for n > 0 {
 		chunk := min(n, sendChunk)
@@ -220,6 +227,9 @@ func (w *partWriter) readAt(f vfs.File, b []byte, pos int64) error {
 
 // flush writes the gathered bytes.
 func (w *partWriter) flush() error {
+	if w.tls != nil {
+		return w.tls.flush()
+	}
 	if len(w.gather) == 0 {
 		return nil
 	}
@@ -234,6 +244,9 @@ func (w *partWriter) flush() error {
 
 // drop discards the gathered bytes.
 func (w *partWriter) drop() {
+	if w.tls != nil {
+		w.tls.drop()
+	}
 	clear(w.gather)
 	w.gather, w.size = w.gather[:0], 0
 	for _, b := range w.scratch {

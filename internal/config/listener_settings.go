@@ -1,0 +1,120 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ListenerSettings looks up the security settings of a listener. Its methods take a key without prefixes and return the
+// first of these that is set, or else the default:
+//
+//	listener.name.LISTENER.MECHANISM.KEY (after OfMechanism)
+//	listener.name.LISTENER.KEY
+//	KEY
+type ListenerSettings struct {
+	node     *Node
+	prefixes []string // the longest first
+}
+
+// OfListener returns the settings of the listener with that name.
+func (n *Node) OfListener(name string) ListenerSettings {
+	return ListenerSettings{n, []string{listenerPrefix + strings.ToLower(name) + "."}}
+}
+
+// OfMechanism returns the settings of one SASL mechanism of the listener.
+func (s ListenerSettings) OfMechanism(name string) ListenerSettings {
+	listener := s.prefixes[len(s.prefixes)-1]
+	return ListenerSettings{s.node, []string{listener + strings.ToLower(name) + ".", listener}}
+}
+
+// Key returns the full name of the key that supplies the value.
+func (s ListenerSettings) Key(key string) string {
+	for _, prefix := range s.prefixes {
+		if _, set := s.node.effective[prefix+key]; set {
+			return prefix + key
+		}
+	}
+	return key
+}
+
+// OwnKey returns the key with the longest prefix.
+func (s ListenerSettings) OwnKey(key string) string { return s.prefixes[0] + key }
+
+// Own reports whether the key is set with the longest prefix.
+func (s ListenerSettings) Own(key string) bool { return s.Key(key) == s.OwnKey(key) }
+
+// IsSet reports whether the key is set, with or without a prefix.
+func (s ListenerSettings) IsSet(key string) bool {
+	_, set := s.node.effective[s.Key(key)]
+	return set
+}
+
+// Text returns a string or a class name. Null is "".
+func (s ListenerSettings) Text(key string) string { return s.value(key).s }
+
+// List returns a list, which must not be changed.
+func (s ListenerSettings) List(key string) []string { return s.value(key).list }
+
+// Long returns an integer of any size.
+func (s ListenerSettings) Long(key string) int64 { return s.value(key).i }
+
+// Bool returns a boolean.
+func (s ListenerSettings) Bool(key string) bool { return s.value(key).b }
+
+// Millis returns a time that is given in milliseconds.
+func (s ListenerSettings) Millis(key string) time.Duration {
+	return saturated(s.Long(key), time.Millisecond)
+}
+
+// Secret returns a password, a key or a JAAS text.
+func (s ListenerSettings) Secret(key string) Secret { return newSecret(s.value(key).s) }
+
+func (s ListenerSettings) value(key string) value {
+	name := s.Key(key)
+	if name == key {
+		return s.node.values[key]
+	}
+	v, _ := brokerDefinition(key).parse(s.node.effective[name]) // checkListenerSettings has accepted it
+	return v
+}
+
+// checkListenerSettings checks the values with the prefix of a listener that uses TLS or SASL.
+func (n *Node) checkListenerSettings() error {
+	for _, l := range n.broker.Listeners {
+		if l.Protocol == plaintext {
+			continue
+		}
+		prefix := n.OfListener(l.Name).prefixes[0]
+		for _, name := range slices.Sorted(maps.Keys(n.effective)) {
+			key, ok := strings.CutPrefix(name, prefix)
+			if def := mechanismDefinition(key); ok && def != nil {
+				if _, err := def.value(map[string]string{def.Name: n.effective[name]}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// mechanismDefinition finds the definition of a key that may begin with the name of a SASL mechanism.
+func mechanismDefinition(key string) *Definition {
+	if def := brokerDefinition(key); def != nil {
+		return def
+	}
+	_, bare, _ := strings.Cut(key, ".")
+	return brokerDefinition(bare)
+}
+
+// checkInterBrokerLogin applies Kafka's rule although a single node never logs in, so that a file that works here also
+// works in Kafka.
+func (n *Node) checkInterBrokerLogin() error {
+	name := n.broker.InterBrokerListenerName
+	usesSASL := slices.ContainsFunc(n.broker.Listeners, func(l Listener) bool { return l.Name == name && l.UsesSASL() })
+	enabled := n.OfListener(name).List("sasl.enabled.mechanisms")
+	return require(!usesSASL || slices.Contains(enabled, n.text("sasl.mechanism.inter.broker.protocol")),
+		"sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for "+
+			"inter-broker communication")
+}

@@ -1,0 +1,58 @@
+package sasl
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"time"
+)
+
+// plain holds a hash of each user's password, so that a comparison takes the same time for passwords of any length.
+type plain map[string][sha256.Size]byte
+
+// Plain returns the mechanism PLAIN for the given passwords, by user.
+func Plain(passwords map[string]string) Mechanism {
+	p := make(plain, len(passwords))
+	for user, password := range passwords {
+		p[user] = sha256.Sum256([]byte(password))
+	}
+	return p
+}
+
+// Start implements [Mechanism].
+func (p plain) Start() Exchange { return p }
+
+// Step checks the only message: the authorization id, the user and the password, separated by zero bytes.
+func (p plain) Step(message []byte, _ time.Time) (Step, error) {
+	parts := bytes.SplitN(message, []byte{0}, 4) // Kafka stops counting at 4
+	if len(parts) != 3 {
+		return Step{}, &Refusal{Text: fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts))}
+	}
+	id, user := string(parts[0]), string(parts[1])
+	if err := p.check(user, parts[2]); err != nil {
+		return Step{User: user}, err
+	}
+	if id != "" && id != user {
+		return Step{User: user}, errOtherAuthorizationID
+	}
+	return Step{Answer: []byte{}, Done: true, User: user}, nil
+}
+
+func (p plain) check(user string, password []byte) error {
+	const invalid = "Authentication failed: Invalid username or password"
+	want, known := p[user]
+	got := sha256.Sum256(password)
+	right := subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	switch {
+	case user == "":
+		return &Refusal{Text: "Authentication failed: username not specified"}
+	case len(password) == 0:
+		return &Refusal{Text: "Authentication failed: password not specified"}
+	case !known:
+		return &Refusal{Text: invalid, Reason: "unknown user"}
+	case !right:
+		return &Refusal{Text: invalid, Reason: "wrong password"}
+	}
+	return nil
+}
