@@ -17,6 +17,9 @@ import (
 // Version is the Kafka release whose command lines are copied.
 const Version = "4.3.1"
 
+// Commit is the commit of that release.
+const Commit = "26b251a451ce941d"
+
 // Env gives a tool its streams and its clock. Stderr must be safe for concurrent use, because the client's goroutines
 // warn about unreachable brokers.
 type Env struct {

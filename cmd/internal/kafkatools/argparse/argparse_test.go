@@ -2,6 +2,7 @@ package argparse
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -22,6 +23,9 @@ func TestParse(t *testing.T) {
 		"run -i":         "expected one argument 1",
 		"run --id=x":     "could not convert 'x' to Integer",
 		"run --all -i 1": "not allowed with argument --all 1",
+		"run --lal":      "Did you mean: --all 1",
+		"rnu":            "Did you mean: run 1",
+		"run --all a b":  "unrecognized arguments: 'a b'",
 		"--version":      "unrecognized arguments: '--version' 1",
 	} {
 		var out strings.Builder
@@ -29,6 +33,31 @@ func TestParse(t *testing.T) {
 		fmt.Fprintln(&out, status, values)
 		if got := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(got, want) {
 			t.Errorf("%s: no %q in %q", line, want, got)
+		}
+	}
+}
+
+func TestSeveralValues(t *testing.T) {
+	p := Parser{Args: []Option{
+		{Name: "--each", Letter: "-e", Repeated: true}, {Name: "--many", Many: true},
+		{Name: "--flag", Letter: "-f", Flag: true}, {Name: "rest", Many: true},
+	}}
+	_, v, reply := p.ParseLine(strings.Fields("x --many a --many b c -e 1 -fe2 y -- -z"))
+	got := fmt.Sprint(v.All("--each"), v.All("--many"), v.Has("--flag"), v.All("rest"))
+	if want := "[1 2] [b c] true [x y -z]"; got != want {
+		t.Errorf("got %s, want %s; %s", got, want, reply)
+	}
+}
+
+func TestJavaDouble(t *testing.T) {
+	for text, want := range map[string]float64{"1e3": 1000, " -1 ": -1, "1.5d": 1.5, "-Infinity": math.Inf(-1), "3f": 3} {
+		if got, err := parseDouble(text); err != nil || got != want {
+			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"", "abc", "1_0", "inf", "nan"} {
+		if got, err := parseDouble(text); err == nil {
+			t.Errorf("%q is taken as %v", text, got)
 		}
 	}
 }

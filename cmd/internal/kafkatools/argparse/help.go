@@ -2,62 +2,39 @@ package argparse
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"tidemark/cmd/internal/cli"
 )
 
-// Command is a command of a Parser.
-type Command struct {
-	Name, Help, About string
-	Args              []Option
-	Unsupported       string // if not empty, the command is refused for this reason
-}
-
 const (
-	Width     = 75 // of a line of help
-	argColumn = 25 // where descriptions begin
-
-	kafkaCommit = "26b251a451ce941d" // of the release whose tool is copied
+	lineWidth   = 75
+	argColumn   = 25 // where descriptions begin
+	usageColumn = 30 // if the program's name ends after it, the options begin on the next line
 )
-
-// end prints help, the version or an error, and returns the exit status.
-func (p *Parser) end(env *cli.Env, command *Command, stop *Stop) int {
-	switch {
-	case stop.version:
-		fmt.Fprintln(env.Stdout, cli.Version+" (Commit:"+kafkaCommit+")")
-		return 0
-	case stop.help:
-		fmt.Fprint(env.Stdout, p.usage(command)+p.help(command))
-		return p.HelpStatus
-	}
-	fmt.Fprint(env.Stderr, p.usage(command)+Justify(p.Program+": error: "+stop.text+"\n", 0, ""))
-	p.Options().SuggestReplacement(env, stop.unknown)
-	return 1
-}
 
 // usage is the form of the command line of a command, or of the program when command is nil.
 func (p *Parser) usage(command *Command) string {
-	parts := []string{"[-h]"}
-	if p.Version {
-		parts = append(parts, "[-v]")
-	}
-	parts = slices.Concat(parts, usageParts(p.Args), []string{p.commandPlaceholder(), "..."})
+	parts := usageParts(p.optionsOf(command))
 	if command != nil {
 		required := slices.DeleteFunc(slices.Clone(p.Args), func(o Option) bool { return !o.Required })
-		parts = slices.Concat(usageParts(required), []string{command.Name, "[-h]"}, usageParts(command.Args))
+		parts = slices.Concat(usageParts(required), []string{command.Name}, parts)
+	} else if len(p.Commands) > 0 {
+		parts = append(parts, p.commandPlaceholder(), "...")
 	}
-	line := "usage: " + p.Program
-	indent := strings.Repeat(" ", len(line)+1)
 	var text strings.Builder
+	line, edge := "usage: "+p.Program, lineWidth
+	if len(line) > usageColumn {
+		text.WriteString(line + "\n")
+		line = "      "
+		edge -= len(line) // argparse4j counts the first indentation twice
+	}
+	indent := strings.Repeat(" ", len(line))
 	for i, part := range parts {
-		if i > 0 && len(line)+1+len(part) > Width {
+		if i > 0 && len(line)+1+len(part) > edge {
 			text.WriteString(line + "\n")
-			line = indent + part
-			continue
+			line, edge = indent, lineWidth
 		}
 		line += " " + part
 	}
@@ -69,110 +46,127 @@ func usageParts(options []Option) []string {
 	var parts, group []string
 	open, end := "[", "]"
 	for _, o := range options {
-		switch {
+		switch syntax := o.syntax(o.names()[0]); {
 		case o.Exclusive:
-			group = append(group, o.syntax(o.Name)+" |")
+			group = append(group, "|", syntax)
 			if o.Required {
 				open, end = "(", ")"
 			}
 		case o.Required:
-			parts = append(parts, o.syntax(o.Name))
+			parts = append(parts, syntax)
 		default:
-			parts = append(parts, "["+o.syntax(o.Name)+"]")
+			parts = append(parts, "["+syntax+"]")
 		}
 	}
-	if last := len(group) - 1; last >= 0 {
+	if len(group) == 0 {
+		return parts
+	}
+	if group = group[1:]; len(group) > 1 || open == "[" {
 		group[0] = open + group[0]
-		group[last] = strings.TrimSuffix(group[last], " |") + end
+		group[len(group)-1] += end
 	}
 	return append(parts, group...)
 }
 
-func (p *Parser) commandPlaceholder() string {
-	if p.Metavar != "" {
-		return p.Metavar
-	}
-	var names []string
-	for _, c := range p.Commands {
-		names = append(names, c.Name)
-	}
-	return "{" + strings.Join(names, ",") + "}"
-}
+func (p *Parser) commandPlaceholder() string { return cmp.Or(p.Metavar, braced(p.commandNames())) }
 
-func (p *Parser) help(command *Command) string {
-	var text strings.Builder
-	about, options := p.About, p.Args
+// Help returns the help of a command, or of the program if command is nil.
+func (p *Parser) Help(command *Command) string {
+	const positional, optional = "positional arguments", "optional arguments"
+	headings, rows := []string{positional, optional}, map[string]string{}
+	for _, o := range p.optionsOf(command) {
+		heading := cmp.Or(o.Group, optional)
+		if o.positional() {
+			heading = positional
+		}
+		if !slices.Contains(headings, heading) {
+			headings = append(headings, heading)
+		}
+		if o.GroupAbout != "" {
+			rows[heading] += "  " + justify(o.GroupAbout, 2) + "\n\n"
+		}
+		rows[heading] += o.helpRow(p.ShowDefaults && command == nil)
+	}
+	text, about := p.usage(command), p.About
 	if command != nil {
-		about, options = command.About, command.Args
+		about = command.About
+	} else {
+		rows[positional] += p.commandRows()
 	}
 	if about != "" {
-		text.WriteString("\n" + Justify(about, 0, "") + "\n")
+		text += "\n" + justify(about, 0) + "\n"
 	}
-	text.WriteString("\noptional arguments:\n" + HelpRow("-h, --help", "Print this help."))
-	if command == nil && p.Version {
-		text.WriteString(HelpRow("-v, --version", "Print the version."))
-	}
-	group := ""
-	for _, o := range options {
-		if o.Group != group {
-			group = o.Group
-			text.WriteString("\n" + group + ":\n")
-		}
-		names := o.syntax(o.Name)
-		if o.Letter != "" {
-			names += ", " + o.syntax(o.Letter)
-		}
-		text.WriteString(HelpRow(names, o.Help))
-	}
-	if command == nil {
-		text.WriteString("\ncommands:\n  " + p.commandPlaceholder() + "\n")
-		for _, c := range p.Commands {
-			text.WriteString(HelpRow("  "+c.Name, cmp.Or(c.Help, "Not built: "+c.Unsupported+".")))
+	for _, heading := range headings {
+		if rows[heading] != "" {
+			text += "\n" + heading + ":\n" + rows[heading]
 		}
 	}
-	return text.String()
+	return text
 }
 
-// HelpRow returns an option with its description, in columns.
-func HelpRow(name, help string) string {
+func (p *Parser) commandRows() string {
+	if len(p.Commands) == 0 {
+		return ""
+	}
+	rows := helpRow(p.commandPlaceholder(), "")
+	for _, c := range p.Commands {
+		if c.Unsupported != "" {
+			c.Help = "Not supported: " + c.Unsupported + "."
+		}
+		if c.Help != "" {
+			rows += helpRow("  "+c.Name, c.Help)
+		}
+	}
+	return rows
+}
+
+func (o *Option) helpRow(withDefault bool) string {
+	if o.positional() {
+		return helpRow(o.placeholder(), o.Help)
+	}
+	var forms []string
+	for _, name := range o.names() {
+		forms = append(forms, o.syntax(name))
+	}
+	help, def := o.Help, o.Default
+	if o.Flag && o.Name != helpOption.Name {
+		def = "false"
+	}
+	if withDefault && def != "" {
+		help += " (default: " + def + ")"
+	}
+	return helpRow(strings.Join(forms, ", "), help)
+}
+
+// helpRow returns a name with its description, in columns.
+func helpRow(name, help string) string {
 	indent := strings.Repeat(" ", argColumn)
 	row := "  " + name
-	if len(row)+2 > argColumn {
+	switch {
+	case help == "":
+	case len(row)+2 > argColumn:
 		row += "\n" + indent
-	} else {
+	default:
 		row += indent[len(row):]
 	}
-	return row + Justify(help, argColumn, indent) + "\n"
+	return row + justify(help, argColumn) + "\n"
 }
 
-// Justify wraps text and pads its spaces so that lines end at Width. The first line starts at column.
-func Justify(text string, column int, indent string) string {
-	var out, line strings.Builder
-	width := column
-	for _, piece := range breakPieces(text) {
-		if n := len([]rune(piece)); width+n > Width {
-			out.WriteString(spread(line.String(), Width, width) + "\n" + indent)
-			line.Reset()
-			width = len(indent) + n
-		} else {
-			width += n
+// justify wraps text that starts at a column, and pads its spaces so that the lines end at lineWidth.
+func justify(text string, column int) string {
+	var out strings.Builder
+	line, indent := "", strings.Repeat(" ", column)
+	for _, piece := range cli.LinePieces(text) {
+		if width := column + len([]rune(line)); width+len([]rune(piece)) > lineWidth {
+			out.WriteString(spread(line, lineWidth, width) + "\n" + indent)
+			line = ""
 		}
-		line.WriteString(piece)
-	}
-	return out.String() + line.String()
-}
-
-// breakPieces splits text where a line may end: after spaces, and between a hyphen and a letter.
-func breakPieces(text string) (pieces []string) {
-	start, runes := 0, []rune(text)
-	for i := 1; i < len(runes); i++ {
-		before, at := runes[i-1], runes[i]
-		if before == ' ' && at != ' ' || before == '-' && unicode.IsLetter(at) {
-			pieces = append(pieces, string(runes[start:i]))
-			start = i
+		if line += piece; strings.HasSuffix(line, "\n") {
+			out.WriteString(line + indent)
+			line = ""
 		}
 	}
-	return append(pieces, string(runes[start:]))
+	return out.String() + line
 }
 
 // spread pads the spaces of a line evenly so that it ends at edge instead of width. The middle gaps take the remainder.

@@ -20,58 +20,55 @@ var PerfTool = cli.Tool{
 	Name:    "kafka-producer-perf-test",
 	Short:   "Produce records and measure the throughput",
 	Run:     runProducerPerf,
-	Options: producerPerfOptions,
+	Options: producerPerfParser.Options,
 }
 
 // producerPerfArgs lists the options in the order of Kafka's help. The last ones are mutually exclusive.
-var producerPerfArgs = []perfArg{
-	{name: "--bootstrap-server", help: "Brokers to connect to; overrides bootstrap.servers."},
-	{name: "--topic", required: true, help: "The topic to produce to."},
-	{name: "--num-records", required: true, kind: argparse.Long, help: "How many records to produce."},
-	{name: "--payload-delimiter", def: `\n`,
-		help: "Regular expression that separates the payloads in --payload-file; a newline by default."},
-	{name: "--throughput", required: true, kind: argDouble,
-		help: "Produce about this many records a second; -1 means no limit."},
-	{name: "--producer-props", metavar: "PROP-NAME=PROP-VALUE", many: true,
-		help: "(DEPRECATED) The same as --command-property."},
-	{name: "--command-property", metavar: "PROP-NAME=PROP-VALUE", many: true,
-		help: "Settings of the producer, as linger.ms=10 batch.size=32768; they override the settings file."},
-	{name: "--producer.config", metavar: "CONFIG-FILE", help: "(DEPRECATED) The same as --command-config."},
-	{name: "--command-config", metavar: "CONFIG-FILE", help: "File with settings of the producer."},
-	{name: "--print-metrics", flag: true, def: "false",
-		help: "At the end, print the metrics for versions, connections, requests, bytes, " +
+var producerPerfArgs = []argparse.Option{
+	{Name: "--bootstrap-server", Metavar: "BOOTSTRAP-SERVER", Help: "Brokers to connect to; overrides bootstrap.servers."},
+	{Name: "--topic", Required: true, Help: "The topic to produce to."},
+	{Name: "--num-records", Metavar: "NUM-RECORDS", Required: true, Kind: argparse.Long,
+		Help: "How many records to produce."},
+	{Name: "--payload-delimiter", Metavar: "PAYLOAD-DELIMITER", Default: `\n`,
+		Help: "Regular expression that separates the payloads in --payload-file; a newline by default."},
+	{Name: "--throughput", Required: true, Kind: argparse.Double,
+		Help: "Produce about this many records a second; -1 means no limit."},
+	{Name: "--producer-props", Metavar: "PROP-NAME=PROP-VALUE", Many: true,
+		Help: "(DEPRECATED) The same as --command-property."},
+	{Name: "--command-property", Metavar: "PROP-NAME=PROP-VALUE", Many: true,
+		Help: "Settings of the producer, as linger.ms=10 batch.size=32768; they override the settings file."},
+	{Name: "--producer.config", Metavar: "CONFIG-FILE", Help: "(DEPRECATED) The same as --command-config."},
+	{Name: "--command-config", Metavar: "CONFIG-FILE", Help: "File with settings of the producer."},
+	{Name: "--print-metrics", Flag: true,
+		Help: "At the end, print the metrics for versions, connections, requests, bytes, " +
 			"batches and records of Kafka's producer, as totals, averages and maxima. Not printed: rates, ratios, and " +
 			"all metrics of buffers, time in the network thread, authentication, throttling, the age of metadata, " +
 			"transactions' times, and those of each node."},
-	{name: "--transactional-id",
-		help: "Produce in transactions with this id, which overrides transactional.id. " +
+	{Name: "--transactional-id", Metavar: "TRANSACTIONAL-ID",
+		Help: "Produce in transactions with this id, which overrides transactional.id. " +
 			"A random id is used if only --transaction-duration-ms is given."},
-	{name: "--transaction-duration-ms", metavar: "TRANSACTION-DURATION", kind: argparse.Long,
-		help: "Commit when a transaction has lasted this long; 3000 when only an id is given."},
-	{name: "--warmup-records", kind: argparse.Long, def: "0",
-		help: "How many records at the beginning are left out of a second summary, which is printed at the end."},
-	{name: "--reporting-interval", metavar: "INTERVAL-MS", kind: argparse.Long, def: "5000",
-		help: "Milliseconds between progress reports."},
-	{name: "--record-size", kind: argparse.Integer, exclusive: true, help: "Size of each record's value in bytes."},
-	{name: "--payload-file", exclusive: true, help: "File of UTF-8 text from which each value is picked at random."},
-	{name: "--payload-monotonic", flag: true, exclusive: true, def: "false", help: "The values are 0, 1, 2, …"},
+	{Name: "--transaction-duration-ms", Metavar: "TRANSACTION-DURATION", Kind: argparse.Long,
+		Help: "Commit when a transaction has lasted this long; 3000 when only an id is given."},
+	{Name: "--warmup-records", Metavar: "WARMUP-RECORDS", Kind: argparse.Long, Default: "0",
+		Help: "How many records at the beginning are left out of a second summary, which is printed at the end."},
+	{Name: "--reporting-interval", Metavar: "INTERVAL-MS", Kind: argparse.Long, Default: "5000",
+		Help: "Milliseconds between progress reports."},
+	{Name: "--record-size", Metavar: "RECORD-SIZE", Kind: argparse.Integer, Exclusive: true, Required: true,
+		Group: "exactly one of these", Help: "Size of each record's value in bytes."},
+	{Name: "--payload-file", Metavar: "PAYLOAD-FILE", Exclusive: true, Required: true,
+		Group: "exactly one of these", Help: "File of UTF-8 text from which each value is picked at random."},
+	{Name: "--payload-monotonic", Flag: true, Exclusive: true, Required: true,
+		Group: "exactly one of these", Help: "The values are 0, 1, 2, …"},
 }
 
-var producerPerfParser = perfParser{
-	program: "kafka-producer-perf-test",
-	about: "Produces records and measures the throughput. Records are produced in transactions when there is a " +
+var producerPerfParser = argparse.Parser{
+	Program: "kafka-producer-perf-test",
+	About: "Produces records and measures the throughput. Records are produced in transactions when there is a " +
 		"transactional id (--transactional-id, or transactional.id among the settings) or --transaction-duration-ms.",
-	args:     producerPerfArgs,
-	required: []string{"--throughput", "--num-records", "--topic"},
-}
-
-// producerPerfOptions declares the options for completion.
-func producerPerfOptions() *cli.Parser {
-	p := &cli.Parser{}
-	for _, o := range producerPerfArgs {
-		p.Add(cli.Option{Name: strings.TrimPrefix(o.name, "--"), Help: o.help})
-	}
-	return p
+	Args:         producerPerfArgs,
+	HelpIfEmpty:  true,
+	ShowDefaults: true,
+	HelpStatus:   1,
 }
 
 // producerPerf holds the parsed command line.
@@ -91,13 +88,13 @@ type producerPerf struct {
 
 func runProducerPerf(ctx context.Context, env *cli.Env, args []string) int {
 	ctx, interrupted := cli.Interruptible(ctx)
-	values, status, ok := producerPerfParser.parse(env, args)
-	if !ok {
+	_, values, status := producerPerfParser.Parse(env, args)
+	if values == nil {
 		return status
 	}
 	p, refused, err := newProducerPerf(env, values)
 	if refused != "" {
-		return producerPerfParser.refuse(env, refused)
+		return producerPerfParser.Refuse(env, refused)
 	}
 	if err == nil {
 		err = p.run(ctx, env)
@@ -110,16 +107,16 @@ func runProducerPerf(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 // newProducerPerf reads values into what to do. refused is why the command line makes no sense.
-func newProducerPerf(env *cli.Env, v perfValues) (p *producerPerf, refused string, err error) {
-	p = &producerPerf{topic: v.text("--topic"), records: v.number("--num-records"),
-		warmup: max(0, v.number("--warmup-records")), recordSize: int(v.number("--record-size")),
-		throughput: v.double("--throughput"), printMetrics: v.has("--print-metrics"),
-		reportingMs: v.number("--reporting-interval"), transactionMs: v.number("--transaction-duration-ms"),
-		bootstrap: v.text("--bootstrap-server"), payloadFile: v.text("--payload-file")}
+func newProducerPerf(env *cli.Env, v argparse.Values) (p *producerPerf, refused string, err error) {
+	p = &producerPerf{topic: v["--topic"], records: v.Int("--num-records"),
+		warmup: max(0, v.Int("--warmup-records")), recordSize: int(v.Int("--record-size")),
+		throughput: v.Double("--throughput"), printMetrics: v.Has("--print-metrics"),
+		reportingMs: v.Int("--reporting-interval"), transactionMs: v.Int("--transaction-duration-ms"),
+		bootstrap: v["--bootstrap-server"], payloadFile: v["--payload-file"]}
 	if refused = p.check(v); refused != "" {
 		return nil, refused, nil
 	}
-	if p.payloads, err = readPayloads(env, p.payloadFile, v.text("--payload-delimiter")); err != nil {
+	if p.payloads, err = readPayloads(env, p.payloadFile, v["--payload-delimiter"]); err != nil {
 		return nil, "", err
 	}
 	if err := p.readSettings(env, v); err != nil {
@@ -128,23 +125,23 @@ func newProducerPerf(env *cli.Env, v perfValues) (p *producerPerf, refused strin
 	return p, "", nil
 }
 
-func (p *producerPerf) check(v perfValues) string {
+func (p *producerPerf) check(v argparse.Values) string {
 	switch {
 	case p.records <= 0:
 		return "--num-records should be greater than zero."
 	case p.warmup >= p.records:
 		return "The value for --warmup-records must be strictly fewer than the number of records in the test, --num-records."
-	case v.has("--record-size") && p.recordSize <= 0:
+	case v.Has("--record-size") && p.recordSize <= 0:
 		return "--record-size should be greater than zero."
-	case !v.has("--bootstrap-server") && !v.has("--command-property") && !v.has("--producer-props") &&
-		!v.has("--producer.config") && !v.has("--command-config"):
+	case !v.Has("--bootstrap-server") && !v.Has("--command-property") && !v.Has("--producer-props") &&
+		!v.Has("--producer.config") && !v.Has("--command-config"):
 		return "At least one of --bootstrap-server, --command-property, --producer-props, --producer.config or " +
 			"--command-config must be specified."
-	case v.has("--command-property") && v.has("--producer-props"):
+	case v.Has("--command-property") && v.Has("--producer-props"):
 		return "--command-property and --producer-props cannot be specified together."
-	case v.has("--command-config") && v.has("--producer.config"):
+	case v.Has("--command-config") && v.Has("--producer.config"):
 		return "--command-config and --producer.config cannot be specified together."
-	case v.has("--transaction-duration-ms") && p.transactionMs <= 0:
+	case v.Has("--transaction-duration-ms") && p.transactionMs <= 0:
 		return "--transaction-duration-ms should be greater than zero."
 	case p.reportingMs <= 0:
 		return "--reporting-interval should be greater than zero."
@@ -153,17 +150,17 @@ func (p *producerPerf) check(v perfValues) string {
 }
 
 // readSettings reads the settings of the producer: the file's, then those of the command line.
-func (p *producerPerf) readSettings(env *cli.Env, v perfValues) error {
-	properties, file := v["--command-property"], v.text("--command-config")
-	if v.has("--producer-props") {
+func (p *producerPerf) readSettings(env *cli.Env, v argparse.Values) error {
+	properties, file := v.All("--command-property"), v["--command-config"]
+	if v.Has("--producer-props") {
 		fmt.Fprintln(env.Stdout, "Option --producer-props has been deprecated and will be removed in a future version. "+
 			"Use --command-property instead.")
-		properties = v["--producer-props"]
+		properties = v.All("--producer-props")
 	}
-	if v.has("--producer.config") {
+	if v.Has("--producer.config") {
 		fmt.Fprintln(env.Stdout, "Option --producer.config has been deprecated and will be removed in a future version. "+
 			"Use --command-config instead.")
-		file = v.text("--producer.config")
+		file = v["--producer.config"]
 	}
 	p.settings = cli.Properties{}
 	if file != "" {
@@ -189,21 +186,21 @@ func (p *producerPerf) readSettings(env *cli.Env, v perfValues) error {
 }
 
 // chooseTransaction decides whether there are transactions, and of which id.
-func (p *producerPerf) chooseTransaction(v perfValues) {
+func (p *producerPerf) chooseTransaction(v argparse.Values) {
 	id, configured := p.settings["transactional.id"]
-	p.transactional = configured || v.has("--transactional-id") || v.has("--transaction-duration-ms")
+	p.transactional = configured || v.Has("--transactional-id") || v.Has("--transaction-duration-ms")
 	if !p.transactional {
 		return
 	}
 	const prefix, defaultMs = "performance-producer-", 3000
 	switch {
-	case v.has("--transactional-id"):
-		id = v.text("--transactional-id")
+	case v.Has("--transactional-id"):
+		id = v["--transactional-id"]
 	case !configured:
 		id = prefix + metadata.UUID(randomBytes()).String()
 	}
 	p.settings["transactional.id"] = id
-	if !v.has("--transaction-duration-ms") {
+	if !v.Has("--transaction-duration-ms") {
 		p.transactionMs = defaultMs
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -21,11 +20,6 @@ import (
 func randomBytes() (b [16]byte) {
 	_, _ = rand.Read(b[:]) // never fails
 	return b
-}
-
-func sortedNames(names []string) []string {
-	slices.Sort(names)
-	return names
 }
 
 // perfRun is one run of the tool.

@@ -2,7 +2,6 @@ package producer
 
 import (
 	"bytes"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,19 +50,6 @@ func TestPayloads(t *testing.T) {
 		}
 		if err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%q by %q: %q, %v; want %q", c.text, c.delimiter, got, err, c.want)
-		}
-	}
-}
-
-func TestJavaDouble(t *testing.T) {
-	for text, want := range map[string]float64{"1e3": 1000, " -1 ": -1, "1.5d": 1.5, "-Infinity": math.Inf(-1), "3f": 3} {
-		if got, err := parseJavaDouble(text); err != nil || got != want {
-			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "abc", "1_0", "inf", "nan"} {
-		if got, err := parseJavaDouble(text); err == nil {
-			t.Errorf("%q is taken as %v", text, got)
 		}
 	}
 }

@@ -1,0 +1,21 @@
+package cli
+
+import (
+	"regexp"
+	"sync"
+)
+
+// unbreakable matches a word or a number with the punctuation and the spaces that stick to it.
+var unbreakable = sync.OnceValue(func() *regexp.Regexp {
+	const (
+		opening, closing = `$(\[{"`, `)\]}"!%.,:;?`
+		word             = `[^ \t\n\-` + opening + closing + `]*`
+		number           = `[\-` + opening + `]*\d+(?:[.,]\d+)*`
+	)
+	piece := regexp.MustCompile(`[` + opening + `]*(?:` + word + `|` + number + `)(?:-+|[` + closing + `]*) *[\t\n]?`)
+	piece.Longest()
+	return piece
+})
+
+// LinePieces splits text at the places where Java's BreakIterator lets a line end.
+func LinePieces(text string) []string { return unbreakable().FindAllString(text, -1) }

@@ -1,0 +1,134 @@
+package argparse
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Kind is the type of an option's value, by its Java name. The zero value stands for any text.
+type Kind string
+
+// Types that argparse4j checks and names in errors.
+const (
+	Long    Kind = "Long"
+	Integer Kind = "Integer"
+	Short   Kind = "Short"
+	Double  Kind = "Double"
+)
+
+// Option is an option of a Parser or of one of its commands. If Name does not begin with "--", it stands for the
+// positional arguments; a list of options has at most one such entry.
+type Option struct {
+	Name                   string
+	Letter                 string // the short form, such as "-c"; may be empty
+	Metavar, Help, Default string
+	Group, GroupAbout      string // heading and introduction of the option's section in the help
+	Kind                   Kind
+	Choices                []string // the allowed values; empty allows all
+	Flag                   bool     // takes no value
+	Many                   bool     // takes all the values that follow it
+	Repeated               bool     // keeps the values of all occurrences, not only of the last
+	// Exclusive options of a command cannot be combined. If they are Required, one of them must be given.
+	Exclusive, Required bool
+}
+
+func (o *Option) positional() bool { return !strings.HasPrefix(o.Name, "-") }
+
+// names returns the spellings of the option. The usage line shows the first.
+func (o *Option) names() []string {
+	switch {
+	case o.Letter == "":
+		return []string{o.Name}
+	case o.Flag && (o.Name == helpOption.Name || o.Name == versionOption.Name):
+		return []string{o.Letter, o.Name}
+	}
+	return []string{o.Name, o.Letter}
+}
+
+// label returns the name that errors use for the option.
+func (o *Option) label() string { return strings.Join(o.names(), "/") }
+
+func (o *Option) refuse(format string, args ...any) *stop {
+	return &stop{text: "argument " + o.label() + ": " + fmt.Sprintf(format, args...)}
+}
+
+// placeholder returns the word for the value in help texts.
+func (o *Option) placeholder() string {
+	switch {
+	case o.Metavar != "":
+		return o.Metavar
+	case o.Choices != nil:
+		return braced(o.Choices)
+	case o.positional():
+		return o.Name
+	}
+	return strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(o.Name, "--"), "-", "_"))
+}
+
+func braced(words []string) string { return "{" + strings.Join(words, ",") + "}" }
+
+// syntax returns one of the option's names, followed by the placeholder of its value.
+func (o *Option) syntax(name string) string {
+	value := o.placeholder()
+	if o.Many {
+		value += " [" + value + " ...]"
+	}
+	switch {
+	case o.Flag:
+		return name
+	case o.positional():
+		return value
+	}
+	return name + " " + value
+}
+
+// check refuses a value that is not of the option's type or not among its choices.
+func (o *Option) check(value string) *stop {
+	var err error
+	why := `For input string: "` + value + `"`
+	switch o.Kind {
+	case Double:
+		_, err = parseDouble(value)
+	case Long:
+		_, err = strconv.ParseInt(value, 10, 64)
+	case Integer:
+		_, err = strconv.ParseInt(value, 10, 32)
+	case Short:
+		if _, err = strconv.ParseInt(value, 10, 32); err == nil {
+			why = `Value out of range. Value:"` + value + `" Radix:10`
+			_, err = strconv.ParseInt(value, 10, 16)
+		}
+	}
+	if err != nil {
+		return o.refuse("could not convert '%s' to %s (%s)", value, o.Kind, why)
+	}
+	if o.Choices != nil && !slices.Contains(o.Choices, value) {
+		return o.refuse("invalid choice: '%s' (choose from %s)", value, braced(o.Choices))
+	}
+	return nil
+}
+
+// parseDouble reads a number as Double.valueOf does, without hexadecimal ones.
+func parseDouble(text string) (float64, error) {
+	text = strings.TrimSpace(text)
+	switch strings.TrimLeft(text, "+-") {
+	case "NaN":
+		return math.NaN(), nil
+	case "Infinity":
+		return math.Inf(1 - 2*strings.Count(text, "-")), nil
+	}
+	if n := len(text); n > 1 && strings.ContainsRune("dDfF", rune(text[n-1])) {
+		text = text[:n-1]
+	}
+	if strings.ContainsAny(text, "xX_pPiInN") {
+		return 0, strconv.ErrSyntax
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if err != nil && !math.IsInf(n, 0) {
+		return 0, err
+	}
+	return n, nil
+}

@@ -1,0 +1,72 @@
+package argparse
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Values has the given values and the defaults, by the option's name.
+type Values map[string]string
+
+// separator stands between several values of one option. No argument of a process can contain it.
+const separator = "\x00"
+
+func (v Values) add(name, value string) {
+	if before, ok := v[name]; ok {
+		value = before + separator + value
+	}
+	v[name] = value
+}
+
+// All returns the values of an option that can have several.
+func (v Values) All(name string) []string {
+	if !v.Has(name) {
+		return nil
+	}
+	return strings.Split(v[name], separator)
+}
+
+// Double returns the value of an option of that kind, or 0 if it has none.
+func (v Values) Double(name string) float64 {
+	n, _ := parseDouble(v[name])
+	return n
+}
+
+// Text returns the value of an option and whether it was given.
+func (v Values) Text(name string) (string, bool) {
+	value, ok := v[name]
+	return value, ok
+}
+
+// listSeparator joins the values of a repeated option. No argument of a process can contain it.
+const listSeparator = "\x00"
+
+// List returns the values of a repeated option.
+func (v Values) List(name string) []string {
+	if !v.Has(name) {
+		return nil
+	}
+	return strings.Split(v[name], listSeparator)
+}
+
+// Has reports whether an option was given.
+func (v Values) Has(name string) bool {
+	_, ok := v[name]
+	return ok
+}
+
+// Number returns the value of an option whose text was checked.
+func (v Values) Number(name string) (int64, bool) {
+	value, ok := v[name]
+	if !ok {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(value, 10, 64)
+	return n, err == nil
+}
+
+// Int is like Number, but returns only the value, which is 0 if the option has none.
+func (v Values) Int(name string) int64 {
+	n, _ := v.Number(name)
+	return n
+}
