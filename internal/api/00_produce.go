@@ -176,6 +176,7 @@ func (a *API) refusePartition(p *producing, answer *protocol.ProducePartitionRes
 // acknowledge answers at once, or when the appended batches are on all in-sync replicas.
 func (a *API) acknowledge(p *producing) {
 	if p.request.Acks == acksNone {
+		p.charge()
 		p.c.reply(protocol.Response{NoReply: true, Close: p.failed})
 		return
 	}
@@ -213,6 +214,7 @@ func (a *API) mustWait(p *producing) bool {
 }
 
 func (p *producing) send() {
+	p.response.ThrottleMs = p.charge()
 	body := protocol.BytesPart(p.response.AppendTo(nil, p.c.version()))
 	p.c.reply(protocol.Response{Body: protocol.Parts{body}})
 }

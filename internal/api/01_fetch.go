@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -62,6 +63,7 @@ func (a *API) fetch(c *call) {
 		return
 	}
 	c.request.ReleaseBody()
+	f.exemptFollower()
 	if a.sessions.enter(f) {
 		a.startFetch(f)
 	}
@@ -70,7 +72,8 @@ func (a *API) fetch(c *call) {
 // startFetch reads the available records, and answers or waits.
 func (a *API) startFetch(f *fetching) {
 	if n := a.sessions.begin(f); n != none {
-		f.c.reply(protocol.Response{Body: (&protocol.FetchResponse{ErrorCode: n}).Encode(f.c.version())})
+		response := cmp.Or(f.throttled(nil), &protocol.FetchResponse{ErrorCode: n})
+		f.c.reply(protocol.Response{Body: response.Encode(f.c.version())})
 		a.nextFetch(f)
 		return
 	}
@@ -82,7 +85,7 @@ func (a *API) startFetch(f *fetching) {
 		a.refuseFetch(f, kerr.UnknownServerError.Code)
 		return
 	}
-	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes)
+	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.burst())
 	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
 	response, bytes, immediate := a.readAll(f)
 	wait := time.Duration(f.request.MaxWaitMs) * time.Millisecond
@@ -202,7 +205,7 @@ func (a *API) unreadAnswers(f *fetching) []protocol.FetchPartitionResponse {
 
 // refuseFetch refuses the whole request. Before v13, it repeats the error for every partition.
 func (a *API) refuseFetch(f *fetching, errorCode int16) {
-	response := &protocol.FetchResponse{ErrorCode: errorCode, SessionID: f.request.SessionID}
+	response := &protocol.FetchResponse{ErrorCode: errorCode, SessionID: f.request.SessionID, ThrottleMs: f.c.chargeTime()}
 	if f.c.version() < idFetch {
 		for _, t := range f.request.Topics {
 			out := protocol.FetchTopicResponse{Name: t.Name}
@@ -316,7 +319,10 @@ func (f *fetching) ready() bool {
 
 // answerFetch sends what was read; the file ranges are held until the last byte was written.
 func (a *API) answerFetch(f *fetching, read []protocol.FetchPartitionResponse) {
-	response := f.session.respond(f, read)
+	response := f.throttled(read)
+	if response == nil {
+		response = f.session.respond(f, read)
+	}
 	response.NodeEndpoints = f.endpoints
 	f.c.reply(protocol.Response{Body: response.Encode(f.c.version()), Release: f.releaseSlices})
 	a.nextFetch(f)

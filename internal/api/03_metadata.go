@@ -42,7 +42,7 @@ func (a *API) metadata(c *call) {
 func (a *API) encodeMetadata(c *call, request *kmsg.MetadataRequest) protocol.Response {
 	a.buildingMetadata <- struct{}{}
 	defer func() { <-a.buildingMetadata }()
-	return protocol.Reply(a.buildMetadata(c, request))
+	return c.encode(a.buildMetadata(c, request))
 }
 
 func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {

@@ -16,7 +16,7 @@ import (
 
 func (a *API) createTopics(c *call, request *kmsg.CreateTopicsRequest) kmsg.Response {
 	response := answerTo[*kmsg.CreateTopicsResponse](request)
-	create := controller.CreateTopics{ValidateOnly: request.ValidateOnly}
+	create := controller.CreateTopics{ValidateOnly: request.ValidateOnly, Quota: c.mutationQuota(strictCreateTopics)}
 	forbidden, asked := map[string]bool{}, map[string]kmsg.CreateTopicsRequestTopic{}
 	for _, t := range request.Topics {
 		asked[t.Topic] = t

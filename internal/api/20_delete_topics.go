@@ -19,7 +19,7 @@ const disabledDeletions = 3
 
 func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Response {
 	response := answerTo[*kmsg.DeleteTopicsResponse](request)
-	remove := controller.DeleteTopics{}
+	remove := controller.DeleteTopics{Quota: c.mutationQuota(strictDeleteTopics)}
 	refuse := func(name *string, id [16]byte, err error) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = name, id, a.failed(c, err), errorText(err)

@@ -15,7 +15,7 @@ import (
 
 func (a *API) createPartitions(c *call, request *kmsg.CreatePartitionsRequest) kmsg.Response {
 	response := answerTo[*kmsg.CreatePartitionsResponse](request)
-	more := controller.CreatePartitions{ValidateOnly: request.ValidateOnly}
+	more := controller.CreatePartitions{ValidateOnly: request.ValidateOnly, Quota: c.mutationQuota(strictCreatePartitions)}
 	add := func(topic string, err error) {
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = topic

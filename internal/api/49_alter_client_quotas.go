@@ -29,8 +29,6 @@ func (a *API) alterClientQuotas(c *call, request *kmsg.AlterClientQuotasRequest)
 		for _, x := range alter.Alterations {
 			result.Entities = append(result.Entities, controller.AlteredQuota{Entity: x.Entity})
 		}
-	} else {
-		a.warnUnenforced(result, request.ValidateOnly)
 	}
 	for _, e := range result.Entities {
 		out := kmsg.NewAlterClientQuotasResponseEntry()
@@ -55,15 +53,4 @@ func (a *API) quotaAlteration(c *call, e kmsg.AlterClientQuotasRequestEntry) con
 		x.Ops = append(x.Ops, controller.QuotaOp{Key: op.Key, Value: op.Value, Remove: op.Remove})
 	}
 	return x
-}
-
-// warnUnenforced logs that quotas of users and clients have no effect yet.
-func (a *API) warnUnenforced(r controller.AlterClientQuotasResult, validateOnly bool) {
-	for _, e := range r.Entities {
-		if e.Err == nil && !validateOnly && e.Entity[0].Type != "ip" {
-			a.Logger.Warn("a quota was stored but has no effect: throttling is not supported",
-				"entities", len(r.Entities))
-			return
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
 	"tidemark/internal/quorum"
+	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 	"tidemark/record"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	Rand       func() uint64
 	Logger     *slog.Logger
 	Metrics    Metrics
+	// Quotas throttle clients; nil: there are none.
+	Quotas *quota.Manager
 	// Features returns the features for ApiVersions.
 	Features func() protocol.Features
 	// ConsumerGroups reports whether the broker's configs enable the consumer protocol. The cluster must enable it too.
@@ -94,6 +97,7 @@ type call struct {
 	request *protocol.Request
 	caller  auth.Context
 	send    func(protocol.Response)
+	meter   *meter // nil: no quotas
 	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
 	waitsSince time.Time
 	waited     time.Duration
@@ -101,6 +105,9 @@ type call struct {
 
 func (c *call) reply(r protocol.Response) {
 	r.Waited = c.waited
+	if c.meter != nil {
+		c.meter.finish(&r)
+	}
 	c.send(r)
 }
 
@@ -151,6 +158,10 @@ func (a *API) Handle(ctx context.Context, r *protocol.Request, reply func(protoc
 	if r.Header.ClientID != nil {
 		c.caller.ClientID = *r.Header.ClientID
 	}
+	if a.Quotas.Active() {
+		a.serveMetered(h, c)
+		return
+	}
 	h.serve(a, c)
 }
 
@@ -169,7 +180,7 @@ func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API
 			a.malformed(c, err)
 			return
 		}
-		c.reply(protocol.Reply(answer(a, c, decoded.(Q))))
+		c.reply(c.encode(answer(a, c, decoded.(Q))))
 	}
 	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
 }

@@ -63,7 +63,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, creationPatience)
 	defer cancel()
-	for _, end := range a.createAutomatic(missing, c.caller.Principal) {
+	for _, end := range a.createAutomatic(missing, c.caller.Principal, c.automaticQuota()) {
 		select {
 		case <-end:
 		case <-ctx.Done():
@@ -74,7 +74,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 
 // createAutomatic creates topics in the background, except those that are being created already. It returns channels
 // that are closed when the creation of some of the topics is over.
-func (a *API) createAutomatic(names []string, who auth.Principal) []<-chan struct{} {
+func (a *API) createAutomatic(names []string, who auth.Principal, quota controller.MutationQuota) []<-chan struct{} {
 	a.creations.mu.Lock()
 	defer a.creations.mu.Unlock()
 	var all []<-chan struct{}
@@ -95,7 +95,7 @@ func (a *API) createAutomatic(names []string, who auth.Principal) []<-chan struc
 		return all
 	}
 	go func() {
-		a.createAll(own, who)
+		a.createAll(own, who, quota)
 		a.creations.mu.Lock()
 		for _, name := range own {
 			delete(a.creations.ends, name)
@@ -107,8 +107,8 @@ func (a *API) createAutomatic(names []string, who auth.Principal) []<-chan struc
 }
 
 // createAll creates topics, several per command.
-func (a *API) createAll(names []string, who auth.Principal) {
-	var create controller.CreateTopics
+func (a *API) createAll(names []string, who auth.Principal, quota controller.MutationQuota) {
+	create := controller.CreateTopics{Quota: quota}
 	records := 0
 	for _, name := range names {
 		topic := a.automaticTopic(name)
@@ -149,7 +149,7 @@ func (a *API) logNotCreated(create controller.CreateTopics, result controller.Cr
 			"first", create.Topics[0].Name, "error", err)
 	}
 	for _, t := range result.Topics {
-		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) {
+		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) && !errors.Is(t.Err, controller.ErrQuotaExceeded) {
 			a.Logger.Warn("automatic creation of a topic failed", "topic", t.Name, "error", t.Err)
 		}
 	}

@@ -86,6 +86,7 @@ var codes = []errorCode{
 	{controller.ErrUnknownTopic, kerr.UnknownTopicOrPartition.Code},
 	{controller.ErrUnknownTopicID, kerr.UnknownTopicID.Code},
 	{controller.ErrPolicyViolation, kerr.PolicyViolation.Code},
+	{controller.ErrQuotaExceeded, kerr.ThrottlingQuotaExceeded.Code},
 	{controller.ErrStaleBrokerEpoch, kerr.StaleBrokerEpoch.Code},
 	{controller.ErrBrokerNotRegistered, kerr.BrokerIDNotRegistered.Code},
 	{controller.ErrDuplicateBrokerRegistration, kerr.DuplicateBrokerRegistration.Code},

@@ -20,7 +20,7 @@ func later[Q kmsg.Request](key, minVersion, maxVersion int16,
 			a.malformed(c, err)
 			return
 		}
-		answer(a, c, decoded.(Q), func(r kmsg.Response) { c.reply(protocol.Reply(r)) })
+		answer(a, c, decoded.(Q), func(r kmsg.Response) { c.reply(c.encode(r)) })
 	}
 	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
 }

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
+	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 	"tidemark/internal/server"
 	"tidemark/vfs"
@@ -86,6 +87,7 @@ type Broker struct {
 
 	audit     *auth.Audit
 	api       *api.API
+	quotas    *quota.Manager
 	server    *server.Server
 	metrics   *brokerMetrics
 	admin     *admin
@@ -178,6 +180,7 @@ func (b *Broker) configure(context.Context) error {
 	b.pages = index.NewCache(c.MemoryBytes / pageShare)
 	b.decompression = newDecompression(c)
 	b.metrics = newMetrics(b)
+	b.makeQuotas()
 	return nil
 }
 

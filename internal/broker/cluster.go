@@ -25,6 +25,9 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
 	b.notifyGroups(d, image)
+	if d.QuotasChanged() {
+		b.quotas.Apply(image)
+	}
 	if d.QuotasChanged() && b.ready.Load() {
 		b.scheduler.Soon(b.limitConnections)
 	}

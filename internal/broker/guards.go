@@ -82,15 +82,9 @@ func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 // checkFound runs checkStoredGuards for the metadata log of a read-only broker.
 func (b *Broker) checkFound(context.Context) error { return b.checkStoredGuards(b.found.stored) }
 
-// warnOfUsers logs credentials and quotas that the metadata holds but the broker does not enforce.
+// warnOfUsers logs credentials that the metadata holds but the broker does not enforce.
 func (b *Broker) warnOfUsers(context.Context) error {
 	image := b.quorum.Image()
-	quotas := 0
-	for q := range image.ClientQuotas() {
-		if q.Entity[0].Type != "ip" {
-			quotas++
-		}
-	}
 	warn := func(what string, number int) {
 		if number > 0 {
 			b.log.Warn(what, "number", number)
@@ -98,7 +92,6 @@ func (b *Broker) warnOfUsers(context.Context) error {
 	}
 	warn("SCRAM credentials are stored, but clients do not have to log in", count(image.ScramCredentials()))
 	warn("delegation tokens are stored, but clients do not have to log in", count(image.DelegationTokens()))
-	warn("quotas of users and clients are stored, but no request is throttled", quotas)
 	return nil
 }
 

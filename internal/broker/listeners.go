@@ -95,7 +95,7 @@ func (b *Broker) serve(context.Context) error {
 		Features: b.features, ConsumerGroups: b.consumerGroups,
 		SlowLookup: c.LookupSlow, Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
-		Groups: b.groups})
+		Quotas: b.quotas, Groups: b.groups})
 	var handler protocol.Handler = b.api
 	if b.opts.Intercept != nil {
 		handler = b.opts.Intercept(handler, b.quorum.Image)

@@ -33,6 +33,8 @@ type Broker struct {
 	MaxConnectionCreationRate    int32 // per second
 	QuotaWindows                 int32 // over which rates are measured
 	QuotaWindow                  time.Duration
+	ControllerQuotaWindows       int32 // the same for controller_mutation_rate
+	ControllerQuotaWindow        time.Duration
 	ConnectionsMaxIdle           time.Duration
 	QueuedMaxRequestBytes        int64 // ≤ 0: no limit
 	RequestTimeout               time.Duration
@@ -183,6 +185,8 @@ func (b *Broker) fillLimits(n *Node) {
 	b.MaxConnections = n.int("max.connections")
 	b.MaxConnectionsPerIP = n.int("max.connections.per.ip")
 	b.MaxConnectionCreationRate = n.int("max.connection.creation.rate")
+	b.ControllerQuotaWindows = n.int("controller.quota.window.num")
+	b.ControllerQuotaWindow = n.duration("controller.quota.window.size.seconds", time.Second)
 	b.QuotaWindows = n.int("quota.window.num")
 	b.QuotaWindow = n.duration("quota.window.size.seconds", time.Second)
 	b.ConnectionsMaxIdle = n.ms("connections.max.idle.ms")

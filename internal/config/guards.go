@@ -26,7 +26,7 @@ var guardKeys = []guardKey{
 	{key: everyoneKey, asks: isNot("true"), lost: "every client may do everything"},
 	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
-	{key: "client.quota.callback.class", lost: "no client is throttled"},
+	{key: "client.quota.callback.class", lost: "only the quotas in the metadata apply"},
 	{key: "principal.builder.class", lost: "every client is User:ANONYMOUS"},
 	{key: "*.callback.handler.class", lost: "no login is checked"},
 	{key: "sasl.login.class", lost: "no login is checked"},

@@ -26,6 +26,7 @@ var (
 	ErrNotLeaderOrFollower         = errors.New("broker has no replica of the partition")
 	ErrPolicyViolation             = errors.New("request violates a policy")
 	ErrPreferredLeader             = errors.New("the preferred leader cannot lead")
+	ErrQuotaExceeded               = errors.New("the mutation quota is used up")
 	ErrResourceNotFound            = errors.New("resource not found")
 	ErrStaleBrokerEpoch            = errors.New("stale broker epoch")
 	ErrTopicDeletionDisabled       = errors.New("topic deletion is disabled")

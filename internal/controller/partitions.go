@@ -18,6 +18,7 @@ type MorePartitions struct {
 type CreatePartitions struct {
 	Topics       []MorePartitions
 	ValidateOnly bool
+	Quota        MutationQuota
 }
 
 // TopicOutcome is one topic of a result.
@@ -42,7 +43,7 @@ func (c CreatePartitions) decide(d *decider) (any, error) {
 	}
 	for _, t := range c.Topics {
 		if count[t.Topic] == 1 {
-			err := d.createPartitions(t)
+			err := d.createPartitions(t, c.Quota)
 			res.Topics = append(res.Topics, TopicOutcome{t.Topic, asError(err, ErrUnknownServerError)})
 		}
 	}
@@ -50,7 +51,7 @@ func (c CreatePartitions) decide(d *decider) (any, error) {
 	return res, nil
 }
 
-func (d *decider) createPartitions(m MorePartitions) error {
+func (d *decider) createPartitions(m MorePartitions, quota MutationQuota) error {
 	t := d.Image.Topic(m.Topic)
 	if t == nil {
 		return &Error{Reason: ErrUnknownTopic}
@@ -69,6 +70,9 @@ func (d *decider) createPartitions(m MorePartitions) error {
 		// Kafka: 4.3.1 answers UNKNOWN_SERVER_ERROR here, yet adds the partitions up
 		// to the limit. Nothing is added.
 		return refuse(ErrPolicyViolation, "Unable to perform excessively large batch operation.")
+	}
+	if err := quota.charge(int(m.Count - have)); err != nil {
+		return err
 	}
 	factor := replicationFactor(t)
 	if factor == 0 {

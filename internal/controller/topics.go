@@ -37,6 +37,7 @@ type NewTopic struct {
 type CreateTopics struct {
 	Topics       []NewTopic
 	ValidateOnly bool
+	Quota        MutationQuota
 }
 
 // CreatedTopic is one topic of a [CreateTopicsResult]. If Err is nil, it describes the topic that was or would be
@@ -62,7 +63,7 @@ func (c CreateTopics) decide(d *decider) (any, error) {
 	}
 	var created []CreatedTopic
 	for _, t := range topics {
-		res, err := d.createTopic(t)
+		res, err := d.createTopic(t, c.Quota)
 		if err != nil {
 			res.Err = asError(err, ErrUnknownServerError)
 		}
@@ -112,7 +113,7 @@ func (d *decider) checkTotalPartitions(topics []NewTopic) error {
 	return nil
 }
 
-func (d *decider) createTopic(t NewTopic) (CreatedTopic, error) {
+func (d *decider) createTopic(t NewTopic, quota MutationQuota) (CreatedTopic, error) {
 	res := CreatedTopic{Name: t.Name}
 	if d.Image.Topic(t.Name) != nil {
 		return res, refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
@@ -129,6 +130,9 @@ func (d *decider) createTopic(t NewTopic) (CreatedTopic, error) {
 	}
 	partitions, err := d.newPartitions(t)
 	if err != nil {
+		return res, err
+	}
+	if err := quota.charge(len(partitions)); err != nil {
 		return res, err
 	}
 	if res.ID, err = d.randomID(); err != nil {
@@ -196,6 +200,7 @@ func (d *decider) newTopicConfigs(t NewTopic) ([]metadata.Record, error) {
 type DeleteTopics struct {
 	IDs   []metadata.UUID
 	Names []string
+	Quota MutationQuota
 }
 
 // DeletedTopic is one topic of a [DeleteTopicsResult]. For an unknown id, Name is empty. For an unknown name, ID is
@@ -224,7 +229,7 @@ func (c DeleteTopics) decide(d *decider) (any, error) {
 	}
 	for _, id := range x.order {
 		if t := x.chosen[id]; t != nil {
-			x.result.Topics = append(x.result.Topics, d.deleteTopic(t))
+			x.result.Topics = append(x.result.Topics, d.deleteTopic(t, c.Quota))
 		}
 	}
 	return x.result, nil
@@ -285,7 +290,10 @@ const (
 	unknownTopicIDText = "This server does not host this topic ID."
 )
 
-func (d *decider) deleteTopic(t *metadata.Topic) DeletedTopic {
+func (d *decider) deleteTopic(t *metadata.Topic, quota MutationQuota) DeletedTopic {
+	if err := quota.charge(t.NumPartitions()); err != nil {
+		return DeletedTopic{ID: t.ID, Name: t.Name, Err: err}
+	}
 	d.add(0, &metadata.RemoveTopicRecord{TopicID: t.ID})
 	return DeletedTopic{ID: t.ID, Name: t.Name}
 }

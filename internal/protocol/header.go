@@ -18,6 +18,18 @@ type RequestHeader struct {
 	ClientID *string
 }
 
+// SizeBytes returns the size of the encoded header without tagged fields, of which Kafka defines none.
+func (h RequestHeader) SizeBytes() int {
+	size := 10
+	if h.ClientID != nil {
+		size += len(*h.ClientID)
+	}
+	if IsFlexible(h.Key, h.Version) {
+		size++
+	}
+	return size
+}
+
 // ParseRequestHeaderNames splits a frame, without its 4 bytes of size, into header and body. The body aliases the
 // frame. If names is not nil, it caches the client id, so that a connection that repeats the id does not allocate.
 // The error is a *MalformedError, also for a key that Kafka 4.3.1 does not know.

@@ -1,10 +1,6 @@
-// Package quota measures rates.
 package quota
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // Windows are the time spans over which rates are measured (quota.window.num, quota.window.size.seconds).
 type Windows struct {
@@ -63,8 +59,7 @@ func (r *Rate) Excess(w Windows, now int64, perSecond float64) time.Duration {
 	if measured <= perSecond {
 		return 0
 	}
-	wait := math.Floor((measured-perSecond)/perSecond*float64(elapsed) + 0.5)
-	return time.Duration(min(wait, math.MaxInt32)) * time.Millisecond
+	return millis((measured - perSecond) / perSecond * float64(elapsed))
 }
 
 // Forgotten reports whether the windows have no events left.

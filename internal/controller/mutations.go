@@ -1,0 +1,12 @@
+package controller
+
+// MutationQuota is asked before the partitions of one topic are created or deleted, and reports whether the client's
+// quota admits them. Changes that are only validated count too, as in Kafka. A nil quota admits everything.
+type MutationQuota func(partitions int) bool
+
+func (q MutationQuota) charge(partitions int) *Error {
+	if q == nil || q(partitions) {
+		return nil
+	}
+	return refuse(ErrQuotaExceeded, "The throttling quota has been exceeded.")
+}

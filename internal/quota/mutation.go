@@ -1,0 +1,39 @@
+package quota
+
+import "time"
+
+// ChargeMutation counts partitions that are created or deleted (KIP-599). An account may go into debt, so a topic of any
+// size can be created. A strict charge is refused while there is a debt, and only then has a throttle time. Any other
+// charge is accepted, and its throttle time pays off the resulting debt.
+func (a Account) ChargeMutation(partitions int, strict bool) (wait time.Duration, accepted bool) {
+	if !a.Limited() {
+		return 0, true
+	}
+	a.ledger.update(a.owner, func(u *usage, now int64) {
+		b := &u.bucket
+		b.refill(a.ledger.windows, now, a.limit)
+		if accepted = !strict || b.tokens >= 0; accepted {
+			b.tokens -= float64(partitions)
+		}
+		if b.tokens < 0 && (!strict || !accepted) {
+			wait = millis(-b.tokens / a.limit * 1000)
+		}
+	})
+	return wait, accepted
+}
+
+// bucket is a token bucket that holds the quota of all windows. It starts full.
+type bucket struct {
+	begun  bool
+	tokens float64
+	filled int64 // time in milliseconds
+}
+
+func (b *bucket) refill(w Windows, now int64, perSecond float64) {
+	full := float64(w.Num) * w.Size.Seconds() * perSecond
+	if !b.begun {
+		b.begun, b.tokens = true, full
+	}
+	b.tokens = min(full, b.tokens+perSecond*(float64(now-b.filled)/1000))
+	b.filled = now
+}
