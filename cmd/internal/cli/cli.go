@@ -1,8 +1,9 @@
 // Package cli holds the shared parts of Tidemark's versions of Kafka's command lines: parsing options, printing usage,
 // errors and log lines, and talking to brokers.
 //
-// The output follows the tools of Apache Kafka 4.3.1, with three deliberate differences. Options have their own
-// descriptions. Stack traces have no frames, because there is no Java stack. Extra advice starts with "tidemark: ".
+// The output follows the tools of Apache Kafka 4.3.1, with three deliberate differences. Some tools describe their
+// options in other words. Stack traces have no frames, because there is no Java stack. Extra advice starts with
+// "tidemark: ".
 //
 // A Parser and an Admin are not safe for concurrent use.
 package cli
@@ -38,8 +39,8 @@ func (e *Exit) Error() string { return fmt.Sprintf("exit status %d", e.Code) }
 
 // AddHelp declares --help and --version, which every tool has.
 func (p *Parser) AddHelp() {
-	p.Flag("help", "Show this text.")
-	p.Flag("version", "Show the Kafka version that this tool follows.")
+	p.Flag("help", "Print usage information.")
+	p.Flag("version", "Display Kafka version.")
 }
 
 // HelpOrVersion returns nil, or the error that ends the tool because the command line

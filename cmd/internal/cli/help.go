@@ -21,7 +21,12 @@ func (p *Parser) WriteHelp(w io.Writer) error {
 	sorted := slices.Clone(p.options)
 	slices.SortFunc(sorted, func(a, b *Option) int { return strings.Compare(a.Name, b.Name) })
 	for _, o := range sorted {
-		rows = append(rows, [2]string{o.usage(), o.description()})
+		usage := o.usage()
+		if o.Required {
+			usage = "* " + usage
+			rows[0][0], rows[1][0] = "Option (* = required)", "---------------------"
+		}
+		rows = append(rows, [2]string{usage, o.description()})
 	}
 	left, right := columnWidths(rows)
 	var fitted [][2]string
@@ -89,7 +94,7 @@ func wrap(text string, width int) []string {
 	var lines []string
 	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		current := ""
-		for _, word := range breakable(line) {
+		for _, word := range LinePieces(line) {
 			if strings.TrimSpace(current) != "" && utf8.RuneCountInString(current)+utf8.RuneCountInString(word) > width {
 				lines = append(lines, strings.TrimRight(current, " \t"))
 				current = strings.Repeat(" ", helpIndent)
@@ -101,19 +106,6 @@ func wrap(text string, width int) []string {
 		}
 	}
 	return lines
-}
-
-// breakable cuts a line after blanks: each piece may start a new line.
-func breakable(line string) []string {
-	var pieces []string
-	start := 0
-	for i := 1; i < len(line); i++ {
-		if line[i-1] == ' ' && line[i] != ' ' {
-			pieces = append(pieces, line[start:i])
-			start = i
-		}
-	}
-	return append(pieces, line[start:])
 }
 
 func pad(s string, width int) string {

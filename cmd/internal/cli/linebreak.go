@@ -8,11 +8,12 @@ import (
 // unbreakable matches a word or a number with the punctuation and the spaces that stick to it.
 var unbreakable = sync.OnceValue(func() *regexp.Regexp {
 	const (
-		opening, closing = `$(\[{"`, `)\]}"!%.,:;?`
-		word             = `[^ \t\n\-` + opening + closing + `]*`
+		opening, closing = `$(\[{"'`, `)\]}"!%.,:;?`
+		letters          = `[^ \t\n\-` + opening + closing + `]*`
 		number           = `[\-` + opening + `]*\d+(?:[.,]\d+)*`
+		word             = `[` + opening + `]*(?:` + letters + `|` + number + `)(?:-+|[` + closing + `]*)`
 	)
-	piece := regexp.MustCompile(`[` + opening + `]*(?:` + word + `|` + number + `)(?:-+|[` + closing + `]*) *[\t\n]?`)
+	piece := regexp.MustCompile(word + `(?:[$']` + word + `)* *[\t\n]?`)
 	piece.Longest()
 	return piece
 })

@@ -20,12 +20,13 @@ const (
 // Option is one long option of a tool.
 type Option struct {
 	Name      string
-	Help      string   // the description in the usage, in our own words
+	Help      string   // the description in the usage
 	Arity     Arity    //
 	Type      string   // "String" (also when empty), "Integer" or "Long": checked when the value is read
 	ArgName   string   // the argument's name in the usage; may be empty
 	Default   string   // used when the option is not given; empty = none
 	Separator string   // one character that splits an argument into several values; empty = none
+	Required  bool     // Parse fails without it, unless help or the version is asked for
 	values    []string // of the last Parse
 	given     bool
 }
@@ -89,7 +90,7 @@ func (p *Parser) Parse(args []string) error {
 		i++
 		name, isOption := optionName(token)
 		if token == "--" {
-			return nil // the rest are plain arguments, which no tool reads
+			break // the rest are plain arguments, which no tool reads
 		}
 		if !isOption {
 			continue
@@ -100,7 +101,23 @@ func (p *Parser) Parse(args []string) error {
 		}
 		i += used
 	}
-	return nil
+	return p.checkRequired()
+}
+
+func (p *Parser) checkRequired() error {
+	var missing []string
+	for _, o := range p.options {
+		if o.given && (o.Name == "help" || o.Name == "version") {
+			return nil
+		}
+		if o.Required && !o.given {
+			missing = append(missing, o.Name)
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	return optionError("MissingRequiredOptionsException", "Missing required option(s) [%s]", strings.Join(missing, ", "))
 }
 
 // optionName strips the dashes; a lone "-" is a plain argument.

@@ -21,6 +21,8 @@ type Parser struct {
 	ShowDefaults   bool   // the help states the defaults of Args
 	Metavar        string // stands for the command in the usage; if empty, the commands are listed
 	HelpStatus     int    // exit status after --help, which differs among Kafka's tools
+	// PrintError, if set, prints errors in place of the usage and the usual message.
+	PrintError func(env *cli.Env, text string)
 }
 
 // Command is a command of a Parser.
@@ -86,6 +88,9 @@ func (p *Parser) end(env *cli.Env, s *stop) int {
 		return p.HelpStatus
 	case s.unsupported:
 		fmt.Fprintf(env.Stderr, "%s is not supported: %s\n", s.command.Name, s.command.Unsupported)
+		return 1
+	case p.PrintError != nil:
+		p.PrintError(env, s.text)
 		return 1
 	}
 	fmt.Fprint(env.Stderr, p.usage(s.command)+justify(p.Program+": error: "+s.text+"\n", 0))
