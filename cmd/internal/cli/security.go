@@ -17,7 +17,7 @@ func securityOptions(settings Properties) ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
-		options = append(options, kgo.DialTLSConfig(config))
+		options = append(options, dialTLS(config))
 	default:
 		return nil, Fail(classConfig, "Invalid value %s for configuration security.protocol: String must be one of "+
 			"(case insensitive): PLAINTEXT, SASL_PLAINTEXT, SASL_SSL, SSL", protocol)

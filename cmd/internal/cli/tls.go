@@ -1,76 +1,52 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
-	"crypto/x509"
+	"errors"
+	"net"
 	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/jaas"
+	"tidemark/internal/keystore"
+	"tidemark/internal/textfile"
 )
 
+// tlsConfig reads the ssl.* settings and the stores that they name.
 func tlsConfig(settings Properties) (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if settings.Get("ssl.endpoint.identification.algorithm", "https") == "" {
-		config.InsecureSkipVerify = true // the setting asks for a certificate check without the name
-		config.VerifyConnection = nil
-	}
-	trust, err := pem(settings, "ssl.truststore.certificates", "ssl.truststore.location")
-	if err != nil {
-		return nil, err
-	}
-	if trust != nil {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(trust) {
-			return nil, Fail(classKafka, "No certificate in the trust store; only PEM stores are supported")
+	lookUp := keystore.Settings(func(key string) (string, bool) {
+		text, set := settings[key]
+		return text, set
+	})
+	system := jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
+	config, err := keystore.ClientConfig(lookUp.WithSystemProperties(system), textfile.ReadBytes)
+	if refused, ok := errors.AsType[*keystore.Error](err); ok {
+		f := &Failure{Class: refused.Class, Message: refused.Message}
+		if refused.Cause != nil {
+			f.Cause = Fail("java.io.IOException", "%s", refused.Cause)
 		}
+		return nil, f
 	}
-	if config.InsecureSkipVerify {
-		config.VerifyConnection = chainOnly(config.RootCAs)
+	if err != nil {
+		return nil, Fail(classConfig, "%s", err)
 	}
-	return config, addClientCertificate(config, settings)
+	return config, nil
 }
 
-// chainOnly checks the certificate chain, but not the name of the host.
-func chainOnly(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, certificate := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(certificate)
+// dialTimeout covers the connection and its handshake. It is the default of socket.connection.setup.timeout.ms.
+const dialTimeout = 10 * time.Second
+
+// dialTLS makes a client connect with TLS and check each broker's host as Java does.
+func dialTLS(config *tls.Config) kgo.Opt {
+	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
 		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		return err
-	}
-}
-
-func addClientCertificate(config *tls.Config, settings Properties) error {
-	store, err := pem(settings, "", "ssl.keystore.location")
-	if err != nil {
-		return err
-	}
-	chain, key := []byte(settings["ssl.keystore.certificate.chain"]), []byte(settings["ssl.keystore.key"])
-	if store != nil {
-		chain, key = store, store
-	}
-	if len(chain) == 0 {
-		return nil
-	}
-	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		return Fail(classKafka, "Failed to read the key store; only PEM stores are supported: %s", err)
-	}
-	config.Certificates = []tls.Certificate{pair}
-	return nil
-}
-
-// pem returns the setting named by inline, or else the content of the file in the setting named by file.
-func pem(settings Properties, inline, file string) ([]byte, error) {
-	if text := settings[inline]; text != "" {
-		return []byte(text), nil
-	}
-	if settings[file] == "" {
-		return nil, nil
-	}
-	data, err := os.ReadFile(settings[file])
-	if err != nil {
-		return nil, Fail(classKafka, "Failed to load store %s: %s", settings[file], err)
-	}
-	return data, nil
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: keystore.ForHost(config, host)}
+		return dialer.DialContext(ctx, network, address)
+	})
 }

@@ -1,0 +1,32 @@
+package keystore
+
+import "fmt"
+
+// Error is a refusal for which Kafka has an exception. Tools and responses name its class.
+type Error struct {
+	Class   string
+	Message string // Kafka's text
+	Cause   error  // the details, or nil
+}
+
+// The classes of an [Error].
+const (
+	classKafka   = "org.apache.kafka.common.KafkaException"
+	classConfig  = "org.apache.kafka.common.config.ConfigException"
+	classInvalid = "org.apache.kafka.common.errors.InvalidConfigurationException"
+)
+
+func (e *Error) Error() string {
+	if e.Cause == nil {
+		return e.Message
+	}
+	return e.Message + ": " + e.Cause.Error()
+}
+
+func (e *Error) Unwrap() error { return e.Cause }
+
+func invalid(message string) error { return &Error{Class: classInvalid, Message: message} }
+
+func refusal(format string, args ...any) error {
+	return &Error{Class: classConfig, Message: fmt.Sprintf(format, args...)}
+}

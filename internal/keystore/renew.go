@@ -1,0 +1,103 @@
+package keystore
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Renew returns the server for the given settings and the present content of their files, or s if neither has changed.
+// It refuses a certificate that clients might not accept in place of the old one.
+//
+// Kafka: SslFactory.validateReconfiguration.
+func (s *Server) Renew(settings Settings) (*Server, error) {
+	if settings.Equal(s.settings) && !s.filesChanged() {
+		return s, nil
+	}
+	next, err := NewServer(settings, s.read)
+	if errors.Is(err, errNoKeyStore) {
+		return nil, refusal("Cannot remove the SSL keystore from an existing listener for which a keystore was configured.")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkNames(next); err != nil {
+		return nil, err
+	}
+	if s.trust == nil && next.trust != nil {
+		return nil, refusal("Cannot add SSL truststore to an existing listener for which no truststore was configured.")
+	}
+	return next, nil
+}
+
+// filesChanged compares contents, because a copied file or a swapped link can keep its time and size.
+func (s *Server) filesChanged() bool {
+	for key, sum := range s.sums {
+		if data, err := s.read(s.settings.text(key)); err != nil || sha256.Sum256(data) != sum {
+			return true
+		}
+	}
+	return false
+}
+
+// checkNames checks that each key has a successor with the same subject and at least the same alternative names.
+func (s *Server) checkNames(next *Server) error {
+	keepSubject := !strings.EqualFold(s.settings.text(allowDNChanges), "true")
+	keepNames := !strings.EqualFold(s.settings.text(allowSANChanges), "true")
+	if (keepSubject || keepNames) && len(s.identities) != len(next.identities) {
+		return refusal("Keystore entries do not match, existing store contains %d entries, new store contains %d entries",
+			len(s.identities), len(next.identities))
+	}
+	for i, old := range s.identities {
+		if keepSubject && !slices.ContainsFunc(next.identities, old.sameSubject) {
+			other := next.identities[i]
+			return refusal("Keystore DistinguishedName does not match:  existing={alias=%s, DN=%s}, new={alias=%s, DN=%s}",
+				old.alias, old.subject(), other.alias, other.subject())
+		}
+		if keepNames && !slices.ContainsFunc(next.identities, old.namesKeptBy) {
+			other := next.identities[i]
+			return refusal("Keystore SubjectAltNames do not match:  existing={alias=%s, SAN=[%s]}, new={alias=%s, SAN=[%s]}",
+				old.alias, strings.Join(old.alternativeNames(), ", "), other.alias, strings.Join(other.alternativeNames(), ", "))
+		}
+	}
+	return nil
+}
+
+func (id identity) subject() string {
+	parts, err := nameParts(id.chain[0].RawSubject)
+	if err != nil {
+		return id.chain[0].Subject.String()
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (id identity) sameSubject(other identity) bool {
+	return strings.EqualFold(id.subject(), other.subject())
+}
+
+func (id identity) namesKeptBy(other identity) bool {
+	kept := other.alternativeNames()
+	return !slices.ContainsFunc(id.alternativeNames(), func(name string) bool {
+		_, found := slices.BinarySearch(kept, name)
+		return !found
+	})
+}
+
+// alternativeNames returns the names as Java prints them, with the number of their kind in RFC 5280, sorted.
+func (id identity) alternativeNames() []string {
+	c := id.chain[0]
+	names := slices.Concat(numbered(1, c.EmailAddresses), numbered(2, c.DNSNames), numbered(6, c.URIs),
+		numbered(7, c.IPAddresses))
+	slices.Sort(names)
+	return names
+}
+
+func numbered[T any](kind int, names []T) []string {
+	var out []string
+	for _, name := range names {
+		out = append(out, fmt.Sprintf("[%d, %v]", kind, name))
+	}
+	return out
+}
