@@ -162,6 +162,7 @@ func (a *API) refuseProduce(p *producing, err error) {
 	for i := range p.response.Topics {
 		for j := range p.response.Topics[i].Partitions {
 			a.refusePartition(p, &p.response.Topics[i].Partitions[j], err)
+			a.countProduce(nil, nil, len(p.request.Topics[i].Partitions[j].Records), err)
 		}
 	}
 	p.failed = true
@@ -226,6 +227,7 @@ func (a *API) producePartition(p *producing, topic *protocol.ProduceTopic, in *p
 	if err == nil && batch != nil {
 		err = p.append(partition, batch, admitted.verification, answer)
 	}
+	a.countProduce(partition, batch, len(in.Records), err)
 	if err == nil {
 		return
 	}
@@ -240,7 +242,7 @@ func (a *API) producePartition(p *producing, topic *protocol.ProduceTopic, in *p
 }
 
 // checkProduce returns the partition and the batch to append. The batch is nil if an old message set holds no whole
-// message.
+// message. If only the batch is at fault, the partition is returned with the error.
 func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *protocol.ProducePartition,
 	admitted admission) (*replica.Partition, []byte, error) {
 	version := p.c.version()
@@ -251,16 +253,16 @@ func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *proto
 	if !a.allowed(p.c, auth.Write, auth.Topic(partition.Topic)) {
 		return nil, nil, kerr.TopicAuthorizationFailed
 	}
-	batch, err := singleBatch(in.Records, version, a.Memory)
+	batch, err := a.singleBatch(in.Records, version)
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return partition, nil, err
 	case admitted.err != nil:
-		return nil, nil, admitted.err
+		return partition, nil, admitted.err
 	case p.request.Acks < acksAll || p.request.Acks > acksLeader:
-		return nil, nil, kerr.InvalidRequiredAcks
+		return partition, nil, kerr.InvalidRequiredAcks
 	case isInternal(partition.Topic) && p.c.caller.ClientID != adminClientID:
-		return nil, nil, kerr.InvalidTopicException
+		return partition, nil, kerr.InvalidTopicException
 	}
 	return partition, batch, nil
 }

@@ -265,7 +265,7 @@ func (a *API) fillRecords(answer *protocol.FetchPartitionResponse, w *wanted, s 
 	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
 		return nil
 	case version < batchFetch:
-		old, err := downConvert(s, w.in.FetchOffset, version, a.Memory)
+		old, err := a.downConvert(s, w.in.FetchOffset, version)
 		if err != nil {
 			return err
 		}
@@ -321,6 +321,7 @@ func (f *fetching) ready() bool {
 func (a *API) answerFetch(f *fetching, read []protocol.FetchPartitionResponse) {
 	response := f.throttled(read)
 	if response == nil {
+		a.countFetch(f, read)
 		response = f.session.respond(f, read)
 	}
 	response.NodeEndpoints = f.endpoints

@@ -71,6 +71,8 @@ type Metrics struct {
 	Error func(key, code int16)
 	// Lookup is called after each look-up by time, with the segments considered and the bytes scanned.
 	Lookup func(segments int, bytes int64, took time.Duration)
+	// Conversion is called after records were converted for or from an old client, with the size of the result.
+	Conversion func(key kmsg.Key, bytes int, took time.Duration)
 }
 
 // API answers requests. It implements protocol.Handler.

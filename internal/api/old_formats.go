@@ -1,6 +1,8 @@
 package api
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/commitlog"
 	"tidemark/record"
 )
@@ -10,7 +12,8 @@ import (
 // Kafka dropped this in 4.0; it is the slow path.
 //
 // Kafka: LazyDownConversionRecords 3.9, which cuts the last message, and fills a smaller set up with a cut one.
-func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.Memory) ([]byte, error) {
+func (a *API) downConvert(s commitlog.Slice, firstOffset int64, version int16) ([]byte, error) {
+	began := a.Clock()
 	batches, err := s.Bytes()
 	if err != nil {
 		return nil, err
@@ -26,7 +29,7 @@ func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.M
 		if err != nil {
 			break // the last batch is incomplete
 		}
-		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: m}); err != nil {
+		if set, err = record.DownConvert(set, batch, magic, firstOffset, record.IterOptions{Memory: a.Memory}); err != nil {
 			return nil, err
 		}
 		if len(set) >= limit {
@@ -34,5 +37,6 @@ func downConvert(s commitlog.Slice, firstOffset int64, version int16, m record.M
 		}
 		batches = rest
 	}
+	a.countConversion(kmsg.Fetch, len(set), began)
 	return set, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/protocol"
@@ -34,7 +35,7 @@ func describeRefusal(answer *protocol.ProducePartitionResponse, err error) {
 
 // singleBatch returns the one magic-2 batch that a produce request holds for a partition. The message sets of version 0
 // to 2 are converted to a batch. If a set holds no whole message, it returns nil and no error.
-func singleBatch(records []byte, version int16, m record.Memory) ([]byte, error) {
+func (a *API) singleBatch(records []byte, version int16) ([]byte, error) {
 	if version >= firstBatchVersion {
 		return commitlog.SingleBatch(records, version)
 	}
@@ -47,7 +48,9 @@ func singleBatch(records []byte, version int16, m record.Memory) ([]byte, error)
 	}
 	o := record.DefaultBuilderOptions()
 	o.Codec = record.SetCodec(records)
-	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: m})
+	began := a.Clock()
+	batch, err := record.UpConvert(records, o, record.IterOptions{Memory: a.Memory})
+	a.countConversion(kmsg.Produce, len(batch), began)
 	if err != nil {
 		return nil, refusedMessageSet(err)
 	}

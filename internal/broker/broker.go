@@ -129,6 +129,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		}
 	}
 	b.startTook.Store(int64(time.Since(b.started)))
+	b.metrics.watchNode(b.monitorNode())
 	b.ready.Store(true)
 	b.fds.serving.Store(true)
 	b.watchDescriptors()

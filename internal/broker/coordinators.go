@@ -25,7 +25,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 		Logger:      b.loggers.logger(coordinatorLogger),
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AdmitRetryAfter: c.Transactions.AddRetryBackoff, AdmitRetryMax: c.Transactions.AddRetryBackoffMax,
-		LoadBytes: int(c.Transactions.LoadBufferSizeBytes),
+		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: b.metrics.watchLoads("transaction"),
 	})
 	b.makeGroups(c)
 	return nil

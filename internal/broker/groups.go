@@ -19,8 +19,9 @@ import (
 func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
-			NewShortID: func() string { return metadata.UUID(newID()).String() }},
-		Image: b.quorum.Image, Clock: time.Now, Timer: replica.RealTimer,
+			NewShortID: func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
+		Loaded: b.metrics.watchLoads("group"),
+		Image:  b.quorum.Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
 		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/debug"
 	"strconv"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
@@ -54,6 +55,7 @@ type decompression struct {
 	free  *semaphore.Weighted
 	large chan struct{} // held by the one batch that needs more than size
 	most  int64
+	taken atomic.Int64 // bytes acquired since the start
 }
 
 func newDecompression(c *config.Broker) *decompression {
@@ -67,6 +69,7 @@ func (d *decompression) Most() int64 { return d.most }
 
 // Acquire waits until n bytes are free and takes them.
 func (d *decompression) Acquire(n int64) {
+	d.taken.Add(n)
 	if n > d.size {
 		d.large <- struct{}{}
 		return

@@ -3,9 +3,9 @@ package broker
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
+	"tidemark/internal/monitor"
 	"tidemark/internal/quota"
 )
 
@@ -24,13 +24,7 @@ func (b *Broker) makeQuotas() {
 	}
 	b.metrics.set.RegisterMetricsWriter(func(w io.Writer) {
 		for _, u := range b.quotas.MostThrottled() {
-			fmt.Fprintf(w, "tidemark_user_throttle_seconds_total{user=%s} %g\n", userLabel(u.User), u.Seconds)
+			fmt.Fprintf(w, "tidemark_user_throttle_seconds_total{user=%s} %g\n", monitor.Quote(u.User), u.Seconds)
 		}
 	})
-}
-
-// userLabel quotes a name for Prometheus, which knows fewer escapes than Go.
-func userLabel(name string) string {
-	escaper := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-	return `"` + escaper.Replace(strings.ToValidUTF8(name, "\uFFFD")) + `"`
 }

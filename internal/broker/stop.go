@@ -35,6 +35,9 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if clean {
 		note("leave the cluster", b.leave(ctx))
 	}
+	if b.metrics != nil {
+		b.metrics.watchNode(nil)
+	}
 	if b.transactions != nil {
 		b.transactions.Close()
 	}

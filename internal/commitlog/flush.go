@@ -95,6 +95,10 @@ func (l *Log) unflushed(offset int64, all bool) []*segment.Segment {
 // for epochs in batches below the recovery point.
 func (l *Log) flushSegments(segments []*segment.Segment) error {
 	l.o.Metrics.Flushes.Add(1)
+	if flushed := l.o.Metrics.Flushed; flushed != nil {
+		began := l.o.Clock()
+		defer func() { flushed(l.o.Clock().Sub(began)) }()
+	}
 	if err := l.epochs.Flush(); err != nil && !IsFull(err) {
 		return err
 	}

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"sync/atomic"
+	"time"
 
 	"tidemark/internal/segment"
 )
@@ -9,6 +10,8 @@ import (
 // Metrics counts the activity of one or more logs. Its fields may be read at any time.
 type Metrics struct {
 	Segment segment.Metrics
+	// Flushed, if set before the first log opens, is called after each flush.
+	Flushed func(took time.Duration)
 
 	LookupsByTime      atomic.Int64
 	SegmentsConsidered atomic.Int64

@@ -37,6 +37,13 @@ func (l *Log) ActiveProducers() []producerstate.Entry {
 	return l.writer.producers.ActiveProducers()
 }
 
+// CountProducers returns the result of [producerstate.Manager.Count].
+func (l *Log) CountProducers() (n int, txnWrittenMs int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.Count()
+}
+
 // ExpireProducers removes producers that have been idle too long and have no open transaction. It returns their number.
 func (l *Log) ExpireProducers(now time.Time) int {
 	l.mu.Lock()

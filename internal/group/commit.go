@@ -159,6 +159,7 @@ func (m *Machine) commit(r *CommitRequest, producer int64) (each []error, w *Wri
 		return each, nil
 	}
 	return each, &Write{Records: records, apply: func(base int64) {
+		m.o.Counters.OffsetCommits.Add(int64(len(kept)))
 		for i, k := range kept {
 			k.offset.record = base + int64(i)
 			m.keep(r.Group, k.topic, k.partition, k.offset, producer)

@@ -385,6 +385,7 @@ func (c *consumer) fence(gone []*consumerMember) *Write {
 			s.records = append(s.records, Record{Key: Key{Kind: kindRegex, Group: c.id, Regex: regex}.AppendTo(nil)})
 		}
 	}
+	c.m.o.Counters.ConsumerRebalances.Add(1)
 	s.put(kindEpoch, "", encodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.topics(c.regexes))))
 	return s.write()
 }

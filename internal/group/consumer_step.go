@@ -170,6 +170,7 @@ func (c *consumer) resolvePatterns() *Write {
 	}
 	hash := c.m.hashes.group(s.image, all.topics(next))
 	if bump || hash != c.metadataHash {
+		c.m.o.Counters.ConsumerRebalances.Add(1)
 		s.put(kindEpoch, "", encodeEpoch(c.epoch+1, hash))
 	}
 	return c.m.replayed(s.records)
@@ -201,6 +202,7 @@ func (s *step) advance(next *consumerMember, bump bool) {
 	hash := c.m.hashes.group(s.image, c.with(next).topics(c.regexes))
 	if bump || hash != c.metadataHash {
 		s.epoch++
+		c.m.o.Counters.ConsumerRebalances.Add(1)
 		s.put(kindEpoch, "", encodeEpoch(s.epoch, hash))
 		c.m.log.Info("group has a new epoch", "group", c.id, "epoch", s.epoch)
 	} else {

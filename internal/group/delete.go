@@ -89,6 +89,7 @@ func (m *Machine) DeleteOffsets(id string, topics []TopicPartitions) (each []err
 			}
 		}
 	}
+	m.o.Counters.OffsetDeletions.Add(int64(len(records)))
 	return each, m.erase(records), nil
 }
 

@@ -46,6 +46,7 @@ func (m *Machine) expireOffsets(id string, g group, b *batches, batchBytes int) 
 				none = false
 				continue
 			}
+			m.o.Counters.OffsetExpirations.Add(1)
 			b.add(Record{Key: offsetKey(id, topic, partition)}, batchBytes)
 		}
 	}

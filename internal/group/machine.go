@@ -46,7 +46,7 @@ type Host interface {
 	StopTimer(key string)
 }
 
-// Options configures a Machine. All but Logger are required.
+// Options configures a Machine. All but Logger and Counters are required.
 type Options struct {
 	Config func() Config // returns the current settings
 	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
@@ -57,6 +57,7 @@ type Options struct {
 	NewID           func() string // a random UUID in its usual form of 36 characters
 	NewShortID      func() string // a random UUID in Kafka's form of 22 characters
 	Logger          *slog.Logger  // nil: silent
+	Counters        *Counters
 }
 
 // Machine holds the groups of one partition of __consumer_offsets.
@@ -126,6 +127,9 @@ func (w *Write) Stored(err error) {
 func New(o Options, host Host) *Machine {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Counters == nil {
+		o.Counters = new(Counters)
 	}
 	return &Machine{o: o, host: host, log: o.Logger, groups: map[string]group{}, offsets: offsetTable{},
 		pending: newPendingOffsets(), hashes: topicHashes{}, viewers: map[string]func(string) bool{}}

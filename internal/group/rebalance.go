@@ -85,6 +85,7 @@ func (c *classic) completeJoin() *Write {
 	if len(c.members) == 0 {
 		return c.becomeEmpty()
 	}
+	c.m.o.Counters.ClassicRebalances.Add(1)
 	c.protocol = c.selectProtocol()
 	c.noteSubscriptions()
 	c.become(CompletingRebalance)

@@ -44,6 +44,17 @@ func New(o Options, snapshots []int64) *Manager {
 	return m
 }
 
+// Count returns the number of producers, and the timestamp of the last write of the oldest open transaction or
+// NoTimestamp.
+func (m *Manager) Count() (n int, txnWrittenMs int64) {
+	if len(m.ongoing) > 0 {
+		if e, ok := m.producers.get(m.ongoing[0].producerID); ok {
+			return m.producers.size, e.LastTimestamp
+		}
+	}
+	return m.producers.size, NoTimestamp
+}
+
 // Duplicate finds the batch among the last BatchesKept of its producer that has
 // the same epoch and sequence range: a client's retry of it. Contents are not
 // compared.

@@ -34,6 +34,9 @@ type Options struct {
 
 // Manager holds this broker's replicas, as the last applied metadata image lists them.
 type Manager struct {
+	// Traffic is the total of all partitions, including deleted and unknown ones.
+	Traffic Traffic
+
 	opts Options
 
 	changing sync.Mutex // held while roles change; taken before mu

@@ -21,6 +21,7 @@ type Partition struct {
 	Topic   string
 	TopicID metadata.UUID
 	ID      int32
+	Traffic Traffic
 
 	nodeID int32
 

@@ -11,6 +11,8 @@ import (
 // must get through.
 type budget struct {
 	limit int64 // 0 or less: no limit
+	// onWait, if set, is called when a reservation begins to wait, and its result when the wait ends.
+	onWait func() (ended func())
 
 	mu      sync.Mutex
 	used    int64
@@ -33,6 +35,9 @@ func (b *budget) acquire(ctx context.Context, n int64) error {
 	c := &reservation{n: n, granted: make(chan struct{})}
 	e := b.waiting.PushBack(c)
 	b.mu.Unlock()
+	if b.onWait != nil {
+		defer b.onWait()()
+	}
 	select {
 	case <-c.granted:
 		return nil

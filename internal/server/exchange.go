@@ -2,6 +2,7 @@ package server
 
 import (
 	"sync/atomic"
+	"time"
 
 	"tidemark/internal/protocol"
 )
@@ -19,6 +20,7 @@ type exchange struct {
 	// Under conn.mu: whether the request was answered or dropped, and the response.
 	settled bool
 	resp    protocol.Response
+	replied time.Time
 
 	// sent is the size of the response frame; 0 until the writer has built it.
 	sent int64
@@ -62,11 +64,11 @@ func (x *exchange) reply(resp protocol.Response) {
 		return
 	}
 	x.settled = true
-	x.resp = resp
+	x.resp, x.replied = resp, c.srv.opts.Now()
 	first := c.head == x && c.dispatched != x
 	c.closing = c.closing || resp.Close
 	if resp.Throttle > 0 {
-		if until := c.srv.opts.Now().Add(resp.Throttle); until.After(c.muteUntil) {
+		if until := x.replied.Add(resp.Throttle); until.After(c.muteUntil) {
 			c.muteUntil = until
 		}
 	}
@@ -74,6 +76,12 @@ func (x *exchange) reply(resp protocol.Response) {
 	if first {
 		signal(c.wakeWriter)
 	}
+}
+
+// timing returns the phases of an exchange whose response was written between began and ended.
+func (x *exchange) timing(began, ended time.Time) Timing {
+	return Timing{Local: x.replied.Sub(x.Received) - x.resp.Waited, Waited: x.resp.Waited,
+		Queued: began.Sub(x.replied), Sending: ended.Sub(began), Throttle: x.resp.Throttle}
 }
 
 // push adds an exchange to the connection's queue. It returns false if the connection is dead.

@@ -13,21 +13,32 @@ type Metrics interface {
 	// RequestReceived counts a frame of frameBytes, its 4 bytes of size
 	// included, with a key and version that are served.
 	RequestReceived(key, version int16, frameBytes int)
-	// ResponseSent counts a written frame. took is the time since the request arrived, and includes waited, which comes
-	// from protocol.Response.
-	ResponseSent(key, version int16, frameBytes int64, took, waited time.Duration)
+	// RequestQueued counts the time that a request waited for memory.
+	RequestQueued(wait time.Duration)
+	// ResponseSent counts a written frame.
+	ResponseSent(key int16, frameBytes int64, t Timing)
 	HandlerPanic(key int16)
+}
+
+// Timing divides the time from the arrival of a request to the last byte of its response.
+type Timing struct {
+	Local    time.Duration // in the handler
+	Waited   time.Duration // for records, replicas or group members
+	Queued   time.Duration // for earlier responses of the connection
+	Sending  time.Duration
+	Throttle time.Duration // the pause that follows the response
 }
 
 type noMetrics struct{}
 
-func (noMetrics) ConnectionOpened(string)                                        {}
-func (noMetrics) ConnectionClosed(string, CloseReason)                           {}
-func (noMetrics) ConnectionRefused(string)                                       {}
-func (noMetrics) ConnectionDelayed(string, time.Duration)                        {}
-func (noMetrics) RequestReceived(int16, int16, int)                              {}
-func (noMetrics) ResponseSent(int16, int16, int64, time.Duration, time.Duration) {}
-func (noMetrics) HandlerPanic(int16)                                             {}
+func (noMetrics) ConnectionOpened(string)                 {}
+func (noMetrics) ConnectionClosed(string, CloseReason)    {}
+func (noMetrics) ConnectionRefused(string)                {}
+func (noMetrics) ConnectionDelayed(string, time.Duration) {}
+func (noMetrics) RequestReceived(int16, int16, int)       {}
+func (noMetrics) ResponseSent(int16, int64, Timing)       {}
+func (noMetrics) RequestQueued(time.Duration)             {}
+func (noMetrics) HandlerPanic(int16)                      {}
 
 // CloseReason says why a connection ended.
 type CloseReason uint8

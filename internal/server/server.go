@@ -50,6 +50,10 @@ func New(o Options) (*Server, error) {
 		listeners:  make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}
 	s.budget.limit = o.MaxQueuedBytes
+	s.budget.onWait = func() func() {
+		began := s.opts.Now()
+		return func() { s.opts.Metrics.RequestQueued(s.opts.Now().Sub(began)) }
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stopping, s.stop = context.WithCancel(s.ctx)
 	return s, nil

@@ -54,6 +54,7 @@ func (c *conn) respond(taken []*exchange) {
 
 // writeAll writes responses. It stops after one that closes the connection, and returns that one.
 func (c *conn) writeAll(w *partWriter, taken []*exchange) (*protocol.Response, error) {
+	began := c.srv.opts.Now()
 	var end *protocol.Response
 	for _, x := range taken {
 		if !x.resp.NoReply && (!x.resp.Close || len(x.resp.Body) > 0) {
@@ -74,8 +75,7 @@ func (c *conn) writeAll(w *partWriter, taken []*exchange) (*protocol.Response, e
 		if x.sent > 0 {
 			now := c.srv.opts.Now()
 			c.used.Store(now.UnixNano())
-			took := now.Sub(x.Received)
-			c.srv.opts.Metrics.ResponseSent(x.Header.Key, x.Header.Version, x.sent, took, x.resp.Waited)
+			c.srv.opts.Metrics.ResponseSent(x.Header.Key, x.sent, x.timing(began, now))
 		}
 	}
 	return end, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -118,6 +119,10 @@ func TestMetrics(t *testing.T) {
 		if !strings.HasSuffix(file, "_test.go") {
 			addMetrics(metrics, metricFormat, readFile(t, file))
 		}
+	}
+	if catalog, err := os.ReadFile(filepath.Join(*source, "internal", "monitor", "catalog.txt")); err == nil {
+		withLabels := regexp.MustCompile(`(?m)^(tidemark_\w+)(\{.*?\}) (?:gauge|counter)`)
+		addMetrics(metrics, withLabels, strings.NewReplacer(",", "=,", "}", "=}").Replace(string(catalog)))
 	}
 	checkKept(t, "metrics.txt", metrics)
 }

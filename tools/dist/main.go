@@ -42,10 +42,11 @@ type release struct {
 	options
 	stamp
 	manual
-	scratch   string
-	binaries  []binary
-	licenses  tree
-	artefacts map[string][]byte // by file name
+	scratch    string
+	binaries   []binary
+	licenses   tree
+	monitoring tree              // the dashboard and the alert rules
+	artefacts  map[string][]byte // by file name
 }
 
 func main() {
@@ -111,6 +112,9 @@ func (r *release) prepare(platforms []platform) (err error) {
 		r.binaries = append(r.binaries, b)
 	}
 	if r.manual, err = r.readManual(); err != nil {
+		return err
+	}
+	if r.monitoring, err = readTree("packaging/monitoring"); err != nil {
 		return err
 	}
 	r.licenses, err = r.readLicenses()

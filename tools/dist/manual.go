@@ -56,5 +56,6 @@ func (r *release) prefixTree(b binary) tree {
 		t["share/man/man1/"+name+".gz"] = regular(compress(page.data))
 	}
 	t.add("share/doc/tidemark", r.licenses)
+	t.add("share/tidemark", r.monitoring)
 	return t
 }

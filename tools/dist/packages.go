@@ -75,7 +75,8 @@ func (r *release) packageTree(format string, b binary, service tree) tree {
 	}
 	t.add("usr", r.prefixTree(b))
 	// rpm removes only the directories that the package lists.
-	for _, dir := range []string{"etc/tidemark", "usr/lib/tidemark", "usr/lib/tidemark/bin", "usr/share/doc/tidemark"} {
+	for _, dir := range []string{"etc/tidemark", "usr/lib/tidemark", "usr/lib/tidemark/bin", "usr/share/doc/tidemark",
+		"usr/share/tidemark"} {
 		t[dir] = directory()
 	}
 	for _, tool := range r.tools {

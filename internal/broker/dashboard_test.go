@@ -1,0 +1,46 @@
+package broker
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// Every metric and label that the dashboard or an alert rule uses is served by a broker at work.
+func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
+	t.Parallel()
+	b := startWatched(t, t.TempDir(), nil)
+	c := client(t, b)
+	produceValues(t, c, "a", 0, 1)
+	commitOffset(t, c, "g", 0)
+	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"); err == nil {
+		t.Fatal("the topic was created twice")
+	}
+	_, page := get(t, b, "/metrics")
+
+	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))
+	if !json.Valid(dashboard) {
+		t.Error("the dashboard is not JSON")
+	}
+	both := string(dashboard) + string(must(os.ReadFile("../../packaging/monitoring/alerts.yml")))
+	names := regexp.MustCompile(`\b(tidemark|process|go)_\w+`).FindAllString(both, -1)
+	if len(names) < 50 {
+		t.Errorf("found only %d names", len(names))
+	}
+	for _, name := range names {
+		linuxOnly := strings.HasPrefix(name, "process_") && runtime.GOOS != "linux"
+		if !linuxOnly && !strings.Contains(page, "\n"+name+" ") && !strings.Contains(page, "\n"+name+"{") {
+			t.Errorf("%s is not served", name)
+		}
+	}
+	for _, label := range regexp.MustCompile(`(?:\{\{|\$labels\.)(\w+)`).FindAllStringSubmatch(both, -1) {
+		if !strings.Contains(page, "{"+label[1]+`="`) && !strings.Contains(page, ","+label[1]+`="`) {
+			t.Errorf("no metric has the label %s", label[1])
+		}
+	}
+}

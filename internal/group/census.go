@@ -1,0 +1,47 @@
+package group
+
+import "sync/atomic"
+
+// Counters count the events of all machines that share them.
+type Counters struct {
+	ClassicRebalances  atomic.Int64 // new generations that have members
+	ConsumerRebalances atomic.Int64 // new group epochs
+	OffsetCommits      atomic.Int64
+	OffsetExpirations  atomic.Int64
+	OffsetDeletions    atomic.Int64 // by DeleteOffsets
+}
+
+// Census is one group as the metrics see it.
+type Census struct {
+	Listed
+	Members   int
+	Positions []Position
+}
+
+// Position is a committed offset.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// Census returns all groups, in no particular order. It takes time in proportion to the number of offsets.
+func (m *Machine) Census() []Census {
+	all := make([]Census, 0, len(m.groups))
+	for _, l := range m.List(Filter{}) {
+		c := Census{Listed: l}
+		switch g := m.groups[l.ID].(type) {
+		case *classic:
+			c.Members = len(g.members)
+		case *consumer:
+			c.Members = len(g.members)
+		}
+		for topic, partitions := range m.offsets[l.ID] {
+			for partition, o := range partitions {
+				c.Positions = append(c.Positions, Position{topic, partition, o.Offset})
+			}
+		}
+		all = append(all, c)
+	}
+	return all
+}

@@ -1,0 +1,106 @@
+# Alert rules for Prometheus. The first rule expects a scrape job named "tidemark".
+groups:
+  - name: tidemark
+    rules:
+      - alert: TidemarkDown
+        expr: up{job="tidemark"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot reach the broker"
+          description: "Run systemctl status tidemark, and read the broker's log."
+      - alert: TidemarkNotReady
+        expr: tidemark_ready == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker is still starting or stopping"
+          description: "/ready on the admin port shows the progress of recovery."
+      - alert: TidemarkLogDirectoryOffline
+        expr: tidemark_log_directory_offline == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Log directory {{ $labels.dir }} is offline"
+          description: "/ready on the admin port names the cause."
+      - alert: TidemarkPartitionsOffline
+        expr: tidemark_partitions_offline > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions are offline"
+          description: "/ready on the admin port and the broker's log name the cause."
+      - alert: TidemarkDiskFull
+        expr: increase(tidemark_disk_full_refusals_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker refuses writes because a disk is full"
+          description: "Free space or lower a topic's retention. The broker continues by itself."
+      - alert: TidemarkDiskAlmostFull
+        expr: tidemark_log_directory_free_bytes / tidemark_log_directory_capacity_bytes < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} has {{ $value | humanizePercentage }} free"
+          description: "tidemark_topic_size_bytes shows the largest topics, and tidemark log stats shows what retention will delete."
+      - alert: TidemarkDamagedData
+        expr: tidemark_damages > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Stored records are damaged"
+          description: "Run tidemark log verify on the log directory, and check the disk."
+      - alert: TidemarkSlowDisk
+        expr: histogram_quantile(0.9, rate(tidemark_flush_seconds_bucket[30m])) > 10
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Flushes take {{ $value | humanizeDuration }}"
+          description: "Check the disk and the other programs that write to it."
+      - alert: TidemarkHangingTransaction
+        expr: tidemark_partitions_with_late_transactions > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A transaction blocks read_committed consumers"
+          description: "Run kafka-transactions find-hanging, then kafka-transactions abort."
+      - alert: TidemarkGroupLags
+        expr: tidemark_group_lag_seconds > 600 and tidemark_group_members > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
+          description: "kafka-consumer-groups --describe shows the partition and its consumer."
+      - alert: TidemarkGroupsRebalanceOften
+        expr: increase(tidemark_group_rebalances_total[10m]) > 30
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups rebalance again and again"
+          description: "The broker's log names the group. Check max.poll.interval.ms of its consumers."
+      - alert: TidemarkProducesFail
+        expr: rate(tidemark_failed_produces_total[5m]) / rate(tidemark_produces_total[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the produced batches are refused"
+          description: "tidemark_errors_total names the error, and tidemark_topic_failed_produces_total the topic."
+      - alert: TidemarkCompactionFails
+        expr: tidemark_cleaner_uncleanable_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions are no longer compacted"
+          description: "The broker's log names the partition and the cause."
+      - alert: TidemarkHandlerPanics
+        expr: increase(tidemark_handler_panics_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A request hit a bug in the broker"
+          description: "Report the stack trace from the broker's log."
+      - alert: TidemarkGroupMetricsOmitted
+        expr: tidemark_metrics_omitted_series{detail="group"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "There are too many groups to show the lag of each"
+          description: "Delete unused groups, or alert on tidemark_max_lag_seconds."
