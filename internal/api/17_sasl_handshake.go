@@ -5,7 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslHandshake (17) always answers with an error, because no listener uses SASL.
+// SaslHandshake (17) arrives here only if no login is due: the listener has no SASL, or the client has logged in.
+// Package sasl answers all others.
 //
 // v1: tokens follow in SaslAuthenticate (KIP-152).
 

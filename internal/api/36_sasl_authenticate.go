@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SaslAuthenticate (36) always answers with an error, because no login is ever in progress.
+// SaslAuthenticate (36) arrives here only if no login is in progress. Package sasl answers all others.
 //
 // v1: life of the session (KIP-368). v2: flexible.
 

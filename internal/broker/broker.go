@@ -91,9 +91,9 @@ type Broker struct {
 	server    *server.Server
 	metrics   *brokerMetrics
 	admin     *admin
-	listeners []boundListener
-	opened    []config.Listener // the config that listeners were opened with
-	limiting  sync.Mutex        // serializes limitConnections
+	listeners []*listener
+	opened    *config.Node // the config that listeners were opened with
+	limiting  sync.Mutex   // serializes limitConnections
 	serving   sync.WaitGroup
 
 	decompression *decompression
@@ -145,11 +145,12 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 // steps returns the steps of a start, in order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
-		return []func(context.Context) error{b.findPartitions, b.configure, b.checkFound, b.openReadOnly, b.startAdmin,
-			b.loadReadOnly, b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
+		return []func(context.Context) error{b.findPartitions, b.configure, b.checkFound, b.openReadOnly,
+			b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
 	}
 	return []func(context.Context) error{b.configure, b.openDirectories, b.checkOwnership, b.identify, b.openMetadata,
-		b.warnOfUsers, b.makeCoordinators, b.makeReplicas, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
+		b.warnOfUsers, b.makeCoordinators, b.makeReplicas, b.secureListeners, b.startAdmin, b.loadPartitions,
+		b.listen, b.register, b.serve}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }

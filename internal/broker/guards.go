@@ -84,6 +84,9 @@ func (b *Broker) checkFound(context.Context) error { return b.checkStoredGuards(
 
 // warnOfUsers logs credentials that the metadata holds but the broker does not enforce.
 func (b *Broker) warnOfUsers(context.Context) error {
+	if slices.ContainsFunc(b.config().ClientListeners(), config.Listener.UsesSASL) {
+		return nil
+	}
 	image := b.quorum.Image()
 	warn := func(what string, number int) {
 		if number > 0 {
@@ -100,8 +103,8 @@ func checkListeners(node *config.Node) error {
 	if len(node.Broker().ClientListeners()) > 0 {
 		return nil
 	}
-	return errors.New("no listener can be opened, because all of them need SSL or SASL, which are not supported; to " +
-		"open a plaintext listener for this machine only, pass --listen 127.0.0.1:9092")
+	return errors.New("listeners has only listeners of the controller: add one for clients, or pass " +
+		"--listen 127.0.0.1:9092")
 }
 
 func count[T any](all func(yield func(T) bool)) (n int) {

@@ -19,40 +19,24 @@ import (
 	"tidemark/internal/server"
 )
 
-// boundListener is a listener whose socket is open.
-type boundListener struct {
-	name       string
-	net        net.Listener
+// listener is a listener for clients. secureListeners creates it, and listen opens its socket.
+type listener struct {
+	server.Listener
+	config     config.Listener
 	advertised metadata.Endpoint
 }
 
 // listen opens the sockets of the broker's listeners. Nothing is accepted yet.
-func (b *Broker) listen(ctx context.Context) error {
-	c := b.config()
-	b.opened = c.Listeners
-	for _, l := range c.ClientListeners() {
-		bound, err := b.bind(ctx, l)
-		if err != nil {
-			return err
+func (b *Broker) listen(ctx context.Context) (err error) {
+	for _, l := range b.listeners {
+		var lc net.ListenConfig
+		if l.Net, err = lc.Listen(ctx, "tcp", net.JoinHostPort(l.config.Host, strconv.Itoa(l.config.Port))); err != nil {
+			return fmt.Errorf("open listener %s: %w", l.Name, err)
 		}
-		b.listeners = append(b.listeners, bound)
+		l.advertised = b.advertised(l.config, l.Net.Addr().(*net.TCPAddr).Port)
 	}
+	b.warnOfExposure()
 	return nil
-}
-
-func (b *Broker) bind(ctx context.Context, l config.Listener) (boundListener, error) {
-	var lc net.ListenConfig
-	address := net.JoinHostPort(l.Host, strconv.Itoa(l.Port))
-	n, err := lc.Listen(ctx, "tcp", address)
-	if err != nil {
-		return boundListener{}, fmt.Errorf("open listener %s: %w", l.Name, err)
-	}
-	if !isLoopback(n.Addr()) {
-		b.log.Warn("listener is reachable from other machines and has no authentication", "listener", l.Name,
-			"address", n.Addr().String())
-	}
-	port := n.Addr().(*net.TCPAddr).Port
-	return boundListener{name: l.Name, net: n, advertised: b.advertised(l, port)}, nil
 }
 
 func isLoopback(a net.Addr) bool {
@@ -64,7 +48,7 @@ func isLoopback(a net.Addr) bool {
 // listener's own address. As in Kafka, port 0 becomes the port that the system chose, and an empty host becomes this
 // machine's name.
 func (b *Broker) advertised(l config.Listener, port int) metadata.Endpoint {
-	e := metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(port)}
+	e := metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(port), SecurityProtocol: l.ProtocolID()}
 	for _, a := range b.config().AdvertisedListeners {
 		if a.Name != l.Name {
 			continue
@@ -103,8 +87,8 @@ func (b *Broker) serve(context.Context) error {
 	b.server, err = server.New(server.Options{Handler: handler, Versions: b.api.Versions(), Now: time.Now,
 		Logger:  b.loggers.logger(serverLogger),
 		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
-		MaxRequestBytes: c.SocketRequestMaxBytes,
-		MaxQueuedBytes:  queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: c.MemoryBytes / tlsShare,
+		MaxQueuedBytes: queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
 		Limits:          connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()),
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
@@ -113,8 +97,8 @@ func (b *Broker) serve(context.Context) error {
 	}
 	for _, l := range b.listeners {
 		b.serving.Go(func() {
-			if err := b.server.Serve(server.Listener{Name: l.name, Net: l.net}); !errors.Is(err, server.ErrClosed) {
-				b.log.Error("listener failed", "listener", l.name, "error", err)
+			if err := b.server.Serve(l.Listener); !errors.Is(err, server.ErrClosed) {
+				b.log.Error("listener failed", "listener", l.Name, "error", err)
 			}
 		})
 	}
@@ -135,7 +119,7 @@ func (b *Broker) quorumState() api.Quorum {
 func (b *Broker) Addresses() []string {
 	out := make([]string, len(b.listeners))
 	for i, l := range b.listeners {
-		out[i] = l.net.Addr().String()
+		out[i] = l.Net.Addr().String()
 	}
 	return out
 }

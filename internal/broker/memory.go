@@ -21,6 +21,9 @@ const (
 	sessionShare    = 8
 )
 
+// tlsShare divides the budget for the buffers that encrypt responses. They come on top of it, and only with TLS.
+const tlsShare = 32
+
 // cgroupShare divides a cgroup's limit. The rest is for memory outside the budget and for uncollected garbage.
 const cgroupShare = 4
 

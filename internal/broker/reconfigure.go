@@ -24,7 +24,7 @@ func (b *Broker) reconfigure() {
 	if !b.ready.Load() {
 		return // the remaining parts read the current configs when they start
 	}
-	if !slices.Equal(c.Listeners, b.opened) {
+	if !slices.Equal(c.Listeners, b.opened.Broker().Listeners) {
 		b.log.Warn("listeners were changed dynamically: the change takes effect at the next start")
 	}
 	b.scheduler.Soon(func() {

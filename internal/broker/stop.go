@@ -28,8 +28,11 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	}
 	b.endServing(ctx)
 	for _, l := range b.listeners {
-		if err := l.net.Close(); !errors.Is(err, net.ErrClosed) {
-			note("close listener "+l.name, err)
+		if l.Net == nil { // the start failed before it was opened
+			continue
+		}
+		if err := l.Net.Close(); !errors.Is(err, net.ErrClosed) {
+			note("close listener "+l.Name, err)
 		}
 	}
 	if clean {

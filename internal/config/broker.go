@@ -36,6 +36,7 @@ type Broker struct {
 	ControllerQuotaWindows       int32 // the same for controller_mutation_rate
 	ControllerQuotaWindow        time.Duration
 	ConnectionsMaxIdle           time.Duration
+	FailedLoginDelay             time.Duration
 	QueuedMaxRequestBytes        int64 // ≤ 0: no limit
 	RequestTimeout               time.Duration
 
@@ -190,6 +191,7 @@ func (b *Broker) fillLimits(n *Node) {
 	b.QuotaWindows = n.int("quota.window.num")
 	b.QuotaWindow = n.duration("quota.window.size.seconds", time.Second)
 	b.ConnectionsMaxIdle = n.ms("connections.max.idle.ms")
+	b.FailedLoginDelay = n.ms("connection.failed.authentication.delay.ms")
 	b.QueuedMaxRequestBytes = n.long("queued.max.request.bytes")
 	b.RequestTimeout = n.ms("request.timeout.ms")
 	b.AutoCreateTopicsEnable = n.bool("auto.create.topics.enable")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -19,7 +18,7 @@ type guardKey struct {
 	changes bool                   // it guards only changes, which a read-only broker refuses anyway
 }
 
-// guardKeys lists every such key except [listenersKey], which asks for a guard when a listener is not PLAINTEXT.
+// guardKeys lists every such key except [listenersKey], whose guard only [ListenOn] can remove.
 var guardKeys = []guardKey{
 	{key: authorizerKey, lost: "every client may do everything"},
 	{key: superUsersKey, lost: "every client has the rights of these users"},
@@ -33,8 +32,6 @@ var guardKeys = []guardKey{
 	{key: "sasl.oauthbearer.jwt.validator.class", lost: "no token is checked"},
 	{key: "sasl.oauthbearer.expected.audience", lost: "no token is checked"},
 	{key: "sasl.oauthbearer.expected.issuer", lost: "no token is checked"},
-	{key: "connections.max.reauth.ms", asks: isPositive, lost: "no client has to log in again"},
-	{key: interBrokerProtocolKey, lost: "only PLAINTEXT is supported"},
 	{key: "security.providers", lost: "the checks of these classes do not run"},
 	{key: "ssl.client.auth", lost: "no client has to show a certificate"},
 	{key: "ssl.engine.factory.class", lost: "no certificate is checked"},
@@ -54,11 +51,6 @@ const ACLs = "acls"
 
 func isNot(value string) func(string) bool {
 	return func(text string) bool { return !strings.EqualFold(text, value) }
-}
-
-func isPositive(text string) bool {
-	n, err := strconv.ParseInt(text, 10, 64)
-	return err != nil || n > 0
 }
 
 // guardKeyOf returns a key's row in guardKeys, or nil. It does not consider the key's value.
@@ -103,16 +95,9 @@ func added(before, after []Guard) []Guard {
 	return slices.DeleteFunc(after, func(g Guard) bool { return slices.Contains(before, g) })
 }
 
-// guards returns the guards that n's listeners and props ask for. props may hold keys that n does not use.
+// guards returns the guards that props asks for. props may hold keys that n does not use.
 func (n *Node) guards(props map[string]string) []Guard {
 	var guards []Guard
-	if closed := n.broker.closedListeners(); closed != "" {
-		g := Guard{Key: listenersKey, Lost: "listeners stay closed: " + closed}
-		if len(n.broker.ClientListeners()) == 0 {
-			g.Lost += "; no other listener is left, so also pass --listen 127.0.0.1:9092 for clients on this machine"
-		}
-		guards = append(guards, g)
-	}
 	for name, text := range props {
 		if g := guardKeyOf(name); g != nil && g.askedBy(text) && !n.isPluginKey(name) {
 			guards = append(guards, Guard{name, g.lost, g.changes})

@@ -15,6 +15,8 @@ var ownKeys = []Definition{
 		"HOST:PORT of the admin port with /metrics, /live and /ready; empty for none."),
 	key("tidemark.api.versions", String, "wide", oneOf("wide", "kafka"), Low,
 		"Request versions to offer: kafka for exactly those of Kafka 4.3.1, wide to add the versions of old clients."),
+	nullKey(JAASFileKey, String, nil, Medium,
+		"Path of a JAAS file with a section KafkaServer; by default -Djava.security.auth.login.config in KAFKA_OPTS."),
 	key("tidemark.lookup.slow.ms", Long, "1000", atLeast(-1), Low,
 		"A look-up by time that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,

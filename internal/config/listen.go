@@ -1,7 +1,7 @@
 package config
 
 import (
-	"maps"
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,22 +9,11 @@ import (
 
 const plaintext = "PLAINTEXT"
 
-// ClientListeners returns the listeners that a broker opens, which are the PLAINTEXT listeners for clients.
-func (b *Broker) ClientListeners() []Listener { return b.clientListeners(true) }
-
-func (b *Broker) clientListeners(plain bool) []Listener {
+// ClientListeners returns the listeners that a broker opens: all but those of the controller.
+func (b *Broker) ClientListeners() []Listener {
 	return slices.DeleteFunc(slices.Clone(b.Listeners), func(l Listener) bool {
-		return (l.Protocol == plaintext) != plain || slices.Contains(b.ControllerListenerNames, l.Name)
+		return slices.Contains(b.ControllerListenerNames, l.Name)
 	})
-}
-
-// closedListeners names the listeners for clients that ask for encryption or a login, which is not supported.
-func (b *Broker) closedListeners() string {
-	var names []string
-	for _, l := range b.clientListeners(false) {
-		names = append(names, l.Name+" ("+l.Protocol+")")
-	}
-	return strings.Join(names, ", ")
 }
 
 // UsesTLS reports whether the listener encrypts its connections.
@@ -45,20 +34,22 @@ func (l Listener) Local() bool {
 // ListenOn makes props listen for clients on HOST:PORT alone, without encryption and login. It returns the guards that
 // the replaced listeners asked for.
 func ListenOn(props map[string]string, address string) []Guard {
-	replaced := []string{"advertised.listeners", "inter.broker.listener.name", interBrokerProtocolKey}
+	controllers := splitList(strings.ToUpper(props["controller.listener.names"]))
+	protocols, _ := parsePairs(protocolsKey, strings.ToUpper(props[protocolsKey])) // NewNode reports a mistake
+	var listeners []string
 	var lost []Guard
-	for _, g := range guardsOf(props) {
-		if g.Key == listenersKey || slices.Contains(replaced, g.Key) {
-			lost = append(lost, Guard{Key: g.Key, Lost: "clients of " + address + " neither encrypt nor log in"})
+	for _, entry := range splitList(Trim(props[listenersKey])) {
+		name, _, _ := strings.Cut(strings.ToUpper(entry), "://")
+		switch l := (Listener{Protocol: cmp.Or(protocols[name], name)}); {
+		case slices.Contains(controllers, name):
+			listeners = append(listeners, entry)
+		case l.UsesTLS() || l.UsesSASL():
+			lost = []Guard{{Key: listenersKey, Lost: "clients of " + address + " neither encrypt nor log in, because " +
+				"--listen replaces the listeners with SSL or SASL"}}
 		}
 	}
-	controllers := splitList(strings.ToUpper(props["controller.listener.names"]))
-	listeners := filter(splitList(props[listenersKey]), func(entry string) bool {
-		name, _, _ := strings.Cut(strings.ToUpper(entry), "://")
-		return slices.Contains(controllers, name)
-	})
 	props[listenersKey] = strings.Join(append(listeners, plaintext+"://"+address), ",")
-	for _, key := range replaced {
+	for _, key := range []string{"advertised.listeners", "inter.broker.listener.name", interBrokerProtocolKey} {
 		delete(props, key)
 	}
 	if port, every := strings.CutPrefix(address, "0.0.0.0:"); every { // 0.0.0.0 cannot be advertised; the host name can
@@ -68,18 +59,4 @@ func ListenOn(props map[string]string, address string) []Guard {
 		props[protocolsKey] = protocols + "," + plaintext + ":" + plaintext
 	}
 	return lost
-}
-
-// guardsOf returns the guards that the configs of a file ask for, or nil if the configs are invalid.
-func guardsOf(props map[string]string) []Guard {
-	props = maps.Clone(props)
-	FillStandalone(props)
-	if props["node.id"] == "" && props["broker.id"] == "" {
-		props["node.id"] = "1"
-	}
-	n, err := NewNode(props)
-	if err != nil {
-		return nil
-	}
-	return n.Guards()
 }

@@ -108,12 +108,19 @@ func mechanismDefinition(key string) *Definition {
 	return brokerDefinition(bare)
 }
 
+// isMechanismKey reports whether name is a key of SASL with the prefixes of a listener and a mechanism.
+func isMechanismKey(name string) bool {
+	base, _ := listenerBase(name)
+	def := mechanismDefinition(base)
+	return def != nil && strings.HasPrefix(def.Name, "sasl.")
+}
+
 // checkInterBrokerLogin applies Kafka's rule although a single node never logs in, so that a file that works here also
 // works in Kafka.
 func (n *Node) checkInterBrokerLogin() error {
 	name := n.broker.InterBrokerListenerName
 	usesSASL := slices.ContainsFunc(n.broker.Listeners, func(l Listener) bool { return l.Name == name && l.UsesSASL() })
-	enabled := n.OfListener(name).List("sasl.enabled.mechanisms")
+	enabled := n.OfListener(name).List(MechanismsKey)
 	return require(!usesSASL || slices.Contains(enabled, n.text("sasl.mechanism.inter.broker.protocol")),
 		"sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for "+
 			"inter-broker communication")

@@ -103,7 +103,7 @@ func (d *Definition) value(props map[string]string) (value, error) {
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if brokerDefinition(name) == nil && guardKeyOf(name) == nil && !n.isPluginKey(name) {
+		if brokerDefinition(name) == nil && guardKeyOf(name) == nil && !n.isPluginKey(name) && !isMechanismKey(name) {
 			unknown = append(unknown, name)
 		}
 	}

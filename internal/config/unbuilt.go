@@ -8,9 +8,9 @@ import (
 // unbuiltKeys lists the keys that work in Kafka but are not supported here. A * matches any ending. Keys that ask for a
 // guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
-	"config.providers", "connection.failed.authentication.delay.ms", "delegation.token.*",
+	"config.providers", "delegation.token.*",
 	"early.start.listeners", everyoneKey, "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
-	"metrics.*", "remote.*", "replica.selector.class", "sasl.*", "ssl.*",
+	"metrics.*", "remote.*", "replica.selector.class", "ssl.*",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",
 }
 

@@ -13,6 +13,7 @@ type budget struct {
 	limit int64 // 0 or less: no limit
 	// onWait, if set, is called when a reservation begins to wait, and its result when the wait ends.
 	onWait func() (ended func())
+	exempt int64 // reservations up to this size are not counted
 
 	mu      sync.Mutex
 	used    int64
@@ -26,6 +27,9 @@ type reservation struct {
 
 // acquire waits until n bytes may be held. If ctx ends first, it returns the error of ctx.
 func (b *budget) acquire(ctx context.Context, n int64) error {
+	if n <= b.exempt {
+		return nil
+	}
 	b.mu.Lock()
 	if b.waiting.Len() == 0 && b.fits(n) {
 		b.used += n
@@ -57,6 +61,9 @@ func (b *budget) acquire(ctx context.Context, n int64) error {
 
 // release gives n bytes back.
 func (b *budget) release(n int64) {
+	if n <= b.exempt {
+		return
+	}
 	b.mu.Lock()
 	b.put(n)
 	b.mu.Unlock()

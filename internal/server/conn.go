@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tidemark/internal/protocol"
+	"tidemark/internal/sasl"
 )
 
 // readBuffer has room for the small frames that a client sends together.
@@ -38,7 +39,9 @@ type conn struct {
 	taken    []*exchange // scratch space of the reader
 	wakeups  atomic.Uint64
 
-	loginDeadline time.Time
+	// Only the reader uses these two.
+	session    *sasl.Session // nil without SASL
+	loginTimer *time.Timer   // nil unless a handshake or a login is under way
 
 	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
 	wakeReader chan struct{} // there is room for another request, or the connection is ending
@@ -66,14 +69,14 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1),
 	}
 	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
-	c.info.Local = addrPort(nc.LocalAddr())
+	c.info.Local, c.info.SecurityProtocol = addrPort(nc.LocalAddr()), l.securityProtocol()
 	c.used.Store(s.opts.Now().UnixNano())
-	c.loginDeadline = s.opts.Now().Add(s.opts.LoginTimeout)
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	raw := rawConn(nc)
 	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
 	c.frames = frameReader{
 		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: &s.budget,
+		securityProtocol: c.info.SecurityProtocol,
 	}
 	return c
 }
@@ -135,7 +138,8 @@ func (c *conn) readDeadline() time.Time {
 
 // run serves the connection until it ends.
 func (c *conn) run() {
-	if reason, err := c.startTLS(); err != nil {
+	defer c.endLogin()
+	if reason, err := c.secure(); err != nil {
 		c.fail(reason, err)
 		return
 	}
@@ -145,6 +149,9 @@ func (c *conn) run() {
 		c.write()
 	}()
 	reason, err := c.read()
+	if reason == OversizedFrame && c.loggingIn() {
+		c.delayFailure()
+	}
 	if reason == ServerClosed {
 		c.mu.Lock()
 		c.drained = true
@@ -159,8 +166,12 @@ func (c *conn) run() {
 
 // read passes requests to the handler and returns why it stopped. The reason is ServerClosed after drain.
 func (c *conn) read() (CloseReason, error) {
+	receive := c.handle
+	if c.session != nil {
+		receive = c.screen
+	}
 	for {
-		if err := c.waitForRoom(); err != nil {
+		if err := c.waitForRoom(c.maxInFlight()); err != nil {
 			return ServerClosed, err
 		}
 		buf, err := c.frames.next(c.ctx)
@@ -173,7 +184,7 @@ func (c *conn) read() (CloseReason, error) {
 		default:
 			return c.readReason(err), err
 		}
-		if reason, err := c.handle(buf); err != nil {
+		if reason, err := receive(buf); err != nil {
 			return reason, err
 		}
 	}
@@ -187,11 +198,18 @@ func (c *conn) waiting() bool {
 	return c.inFlight > 0
 }
 
-// waitForRoom waits until another request may be in flight and the connection is not muted.
-func (c *conn) waitForRoom() error {
+func (c *conn) maxInFlight() int {
+	if c.loggingIn() {
+		return 1
+	}
+	return c.srv.opts.MaxInFlight
+}
+
+// waitForRoom waits until fewer than limit requests are in flight and the connection is not muted.
+func (c *conn) waitForRoom(limit int) error {
 	for {
 		c.mu.Lock()
-		room := c.inFlight < c.srv.opts.MaxInFlight
+		room := c.inFlight < limit
 		mute, closing := c.muteUntil, c.closing
 		c.mu.Unlock()
 		if c.draining.Load() {
@@ -254,7 +272,7 @@ func (c *conn) readReason(err error) CloseReason {
 
 // handle parses the header of a frame and calls the handler.
 func (c *conn) handle(buf *buffer) (CloseReason, error) {
-	x := &exchange{conn: c, size: len(buf.b)}
+	x := &exchange{conn: c, size: len(buf.b), budget: c.frames.budget}
 	x.body.Store(buf)
 	header, body, err := protocol.ParseRequestHeaderNames(buf.b, c.info.Names())
 	if err != nil {
@@ -264,9 +282,9 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	x.Request = protocol.Request{Header: header, Body: body, Conn: &c.info, Received: c.srv.opts.Now(), Owner: x}
 	c.used.Store(x.Received.UnixNano())
 	accepted := c.srv.opts.Versions.Accepts(header.Key, header.Version)
-	if reason, err := c.admit(header, accepted); err != nil {
+	if !accepted && header.Key != protocol.KeyApiVersions { // ApiVersions is answered in any version
 		x.FreeBody()
-		return reason, err
+		return UnsupportedVersion, fmt.Errorf("key %d has no version %d", header.Key, header.Version)
 	}
 	c.srv.opts.Metrics.RequestReceived(header.Key, header.Version, sizeBytes+len(buf.b))
 	if !c.push(x) {
@@ -280,17 +298,6 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	}
 	if c.taken = c.takeNow(x, c.taken[:0]); len(c.taken) > 0 {
 		c.respond(c.taken)
-	}
-	return 0, nil
-}
-
-// admit returns a reason to end the connection if a request is not allowed. ApiVersions is answered in any version.
-func (c *conn) admit(h protocol.RequestHeader, accepted bool) (CloseReason, error) {
-	if !accepted && h.Key != protocol.KeyApiVersions {
-		return UnsupportedVersion, fmt.Errorf("key %d has no version %d", h.Key, h.Version)
-	}
-	if gate := c.listener.Gate; gate != nil && !gate(&c.info, h) {
-		return NotAuthenticated, fmt.Errorf("request of key %d before authentication", h.Key)
 	}
 	return 0, nil
 }
@@ -355,12 +362,13 @@ func (c *conn) report() {
 	if err != nil {
 		attrs = append(attrs, "error", err)
 	}
+	if reason.ordinary() {
+		c.srv.opts.Logger.Debug("connection closed", attrs...)
+		return
+	}
 	level := slog.LevelWarn
-	switch {
-	case reason.ordinary():
-		level = slog.LevelDebug
-	case reason == HandlerPanicked:
+	if reason == HandlerPanicked {
 		level = slog.LevelError
 	}
-	c.srv.opts.Logger.Log(context.Background(), level, "connection closed", attrs...)
+	c.srv.logLimited(&c.srv.logs.closed[reason], level, "connection closed", attrs...)
 }

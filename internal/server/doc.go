@@ -1,17 +1,17 @@
-// Package server accepts connections, splits their bytes into requests and writes the responses in order. It depends
-// only on a [protocol.Handler].
+// Package server accepts connections, splits their bytes into requests and writes the responses in order. Requests
+// go to a [protocol.Handler]. On a listener with SASL, a [sasl.Session] sees each frame first.
 //
 // Each connection has two goroutines. The reader reads frames, calls the handler and writes responses that are ready at
 // once. The writer sends later responses in the order of their requests. A waiting request, such as a parked fetch,
 // needs no goroutine or timer here and causes no wake-up.
 //
 // Every resource has a limit: the size of a frame, the memory of a frame that is still arriving, requests in flight per
-// connection, request bytes of all connections, connections in total and per address, the rate of new connections, and
-// concurrent reads from disk.
+// connection, request bytes of all connections, connections in total and per address, the rate of new connections,
+// concurrent reads from disk, the time and memory that a login takes, and the log lines that clients cause.
 //
 // A response may contain file ranges. Cached ranges go to the socket through pipes or sendfile, at explicit positions.
 // Cold ranges are first read into buffers, a limited number at a time, so that a slow disk does not delay connections
-// that do not need it.
+// that do not need it. With TLS, all ranges pass through a buffer.
 //
 // Locks: Server.mu and conn.mu are never held together, or while the handler or a Release function runs. limits.mu may
 // be taken under Server.mu.

@@ -14,8 +14,9 @@ type exchange struct {
 	next *exchange
 
 	// body is the memory of the request, or nil after it was freed. size is the share of the budget that it holds.
-	body atomic.Pointer[buffer]
-	size int
+	body   atomic.Pointer[buffer]
+	size   int
+	budget *budget
 
 	// Under conn.mu: whether the request was answered or dropped, and the response.
 	settled bool
@@ -32,7 +33,7 @@ type exchange struct {
 func (x *exchange) FreeBody() {
 	if b := x.body.Swap(nil); b != nil {
 		b.free()
-		x.conn.srv.budget.release(int64(x.size))
+		x.budget.release(int64(x.size))
 	}
 }
 
@@ -40,7 +41,7 @@ func (x *exchange) FreeBody() {
 // the handler may still read it.
 func (x *exchange) abandon() {
 	if x.body.Swap(nil) != nil {
-		x.conn.srv.budget.release(int64(x.size))
+		x.budget.release(int64(x.size))
 	}
 }
 

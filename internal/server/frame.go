@@ -30,21 +30,24 @@ const (
 var errTruncated = errors.New("connection ended inside a frame")
 
 // oversizedError reports a frame size that is negative or above the limit.
-type oversizedError struct{ size, limit int32 }
+type oversizedError struct {
+	size, limit      int32
+	securityProtocol string // of the listener
+}
 
 func (e *oversizedError) Error() string {
-	if other := otherProtocol(e.size); other != "" {
+	if other := e.otherProtocol(); other != "" {
 		return other
 	}
 	return fmt.Sprintf("frame of %d bytes, the limit is %d", e.size, e.limit)
 }
 
 // otherProtocol returns advice if the four size bytes look like the start of TLS or HTTP, and "" otherwise.
-func otherProtocol(size int32) string {
-	head := string(binary.BigEndian.AppendUint32(nil, uint32(size)))
+func (e *oversizedError) otherProtocol() string {
+	head := string(binary.BigEndian.AppendUint32(nil, uint32(e.size)))
 	switch {
 	case head[:2] == "\x16\x03":
-		return "the client speaks TLS, this listener does not: it needs security.protocol=PLAINTEXT"
+		return "the client speaks TLS, this listener does not: it needs security.protocol=" + e.securityProtocol
 	case slices.Contains([]string{"GET ", "POST", "PUT ", "HEAD", "OPTI", "DELE", "PATC", "CONN", "PRI "}, head):
 		return "the client speaks HTTP, this listener is for Kafka's clients: /metrics and /ready are on the admin port"
 	default:
@@ -60,6 +63,8 @@ type frameReader struct {
 	budget  *budget
 	upfront int
 	inside  bool // between the first byte of a frame and its last
+
+	securityProtocol string // for advice in errors
 }
 
 // next reads a frame and strips its size. The caller must free the buffer and release its length from the budget. After
@@ -95,7 +100,7 @@ func (r *frameReader) size() (int, error) {
 	}
 	size := int32(binary.BigEndian.Uint32(head))
 	if size < 0 || size > r.limit {
-		return 0, &oversizedError{size, r.limit}
+		return 0, &oversizedError{size, r.limit, r.securityProtocol}
 	}
 	_, err = r.in.Discard(sizeBytes)
 	return int(size), err

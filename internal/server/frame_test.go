@@ -23,7 +23,7 @@ func frames(stream []byte, limit int32) (whole [][]byte, end error) {
 		}
 		size := int32(binary.BigEndian.Uint32(stream))
 		if size < 0 || size > limit {
-			return whole, &oversizedError{size, limit}
+			return whole, &oversizedError{size, limit, "PLAINTEXT"}
 		}
 		if int(size) > len(stream)-sizeBytes {
 			return whole, errTruncated

@@ -54,7 +54,7 @@ const (
 	OversizedFrame                        // a size above the limit, or negative
 	BadFrame                              // a header or body that does not follow its schema
 	UnsupportedVersion                    // a key and version that are not served
-	NotAuthenticated                      // refused by the gate of the listener
+	NotAuthenticated                      // a request that needs a login came before one
 	HandlerClosed                         // the handler asked for it
 	HandlerPanicked                       // the handler panicked
 	ShortFile                             // a file range could not be read to its end
@@ -83,5 +83,5 @@ func (r CloseReason) String() string {
 	return reasonNames[r]
 }
 
-// ordinary reports whether the reason is not worth a log line.
-func (r CloseReason) ordinary() bool { return r <= SurplusConnection }
+// ordinary reports whether the reason is not worth a log line. Failed logins go to [Logins.Report] instead.
+func (r CloseReason) ordinary() bool { return r <= SurplusConnection || r == LoginFailed }

@@ -19,9 +19,20 @@ type Listener struct {
 	Net net.Listener
 	// TLS encrypts the connections. nil: they are not encrypted.
 	TLS Handshake
-	// Gate decides before each request whether it may go to the handler. If not, the connection is closed. nil admits
-	// all.
-	Gate func(c *protocol.Conn, h protocol.RequestHeader) bool
+	// SASL makes clients log in. nil: they do not.
+	SASL *Logins
+}
+
+// securityProtocol returns the value of security.protocol that the listener's clients need.
+func (l *Listener) securityProtocol() string {
+	name := "PLAINTEXT"
+	if l.TLS != nil {
+		name = "SSL"
+	}
+	if l.SASL != nil {
+		return "SASL_" + name
+	}
+	return name
 }
 
 // Options configure a [Server]. Handler, Versions and Now must be set.

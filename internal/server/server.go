@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -19,18 +20,22 @@ var ErrClosed = errors.New("server closed")
 
 // Server serves Kafka's protocol on any number of listeners.
 type Server struct {
-	opts       Options
-	limits     *limits
-	budget     budget
-	diskReads  chan struct{} // limits concurrent reads from the disk
-	tlsBuffers chan struct{} // counts the large buffers that tlsWriters hold
-	nextID     atomic.Uint64
-	refusals   refusalLog
-	ctx        context.Context // ends with Close
-	cancel     context.CancelFunc
-	stop       context.CancelFunc // cancels stopping
-	stopping   context.Context    // ends with Shutdown or Close: accept no more
-	running    sync.WaitGroup     // connections, and refused ones that are closed later
+	opts        Options
+	limits      *limits
+	budget      budget
+	loginBudget budget
+	diskReads   chan struct{} // limits concurrent reads from the disk
+	tlsBuffers  chan struct{} // counts the large buffers that tlsWriters hold
+	nextID      atomic.Uint64
+	logs        struct {
+		noDescriptor, refused logLimit
+		closed                [reasons]logLimit
+	}
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	stop     context.CancelFunc // cancels stopping
+	stopping context.Context    // ends with Shutdown or Close: accept no more
+	running  sync.WaitGroup     // connections, and refused ones that are closed later
 
 	mu        sync.Mutex
 	stopped   bool
@@ -54,6 +59,7 @@ func New(o Options) (*Server, error) {
 		began := s.opts.Now()
 		return func() { s.opts.Metrics.RequestQueued(s.opts.Now().Sub(began)) }
 	}
+	s.loginBudget.limit, s.loginBudget.exempt = loginBudgetBytes, firstChunk
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stopping, s.stop = context.WithCancel(s.ctx)
 	return s, nil
@@ -139,12 +145,16 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 	var fast *tooFastError
 	if errors.Is(why, errNoDescriptors) {
 		_ = nc.Close()
-		s.refusals.refused(s, l.Name, remote, why)
+		if skipped, ok := s.logs.noDescriptor.allow(s.opts.Now(), 1); ok {
+			s.opts.Logger.Warn("connections refused", "connections", skipped+1, "listener", l.Name, "client", remote,
+				"error", why)
+		}
 		return
 	}
 	if !errors.As(why, &fast) {
 		_ = nc.Close()
-		s.opts.Logger.Warn("connection refused", "listener", l.Name, "client", remote, "error", why)
+		s.logLimited(&s.logs.refused, slog.LevelWarn, "connection refused", "listener", l.Name, "client", remote,
+			"error", why)
 		return
 	}
 	s.opts.Logger.Debug("connection refused", "listener", l.Name, "client", remote, "closed after", fast.delay,
@@ -153,28 +163,6 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, remote netip.AddrPort, why e
 		s.opts.Sleep(s.stopping, fast.delay)
 		_ = nc.Close()
 	})
-}
-
-// refusalLog logs connections that found no free descriptor. Refused clients retry quickly, so after the first refusal
-// it logs at most one line per refusalLogInterval, with a count.
-type refusalLog struct {
-	mu    sync.Mutex
-	last  time.Time
-	since int // refused connections since the last line
-}
-
-const refusalLogInterval = 10 * time.Second
-
-func (c *refusalLog) refused(s *Server, listener string, client netip.AddrPort, why error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.since++
-	now := s.opts.Now()
-	if !c.last.IsZero() && now.Sub(c.last) < refusalLogInterval {
-		return
-	}
-	s.opts.Logger.Warn("connections refused", "connections", c.since, "listener", listener, "client", client, "error", why)
-	c.last, c.since = now, 0
 }
 
 // closeExcess closes the connections that have been unused the longest, until the limits hold.

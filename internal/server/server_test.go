@@ -178,39 +178,6 @@ func TestReplyAfterEnd(t *testing.T) {
 	}
 }
 
-func TestGate(t *testing.T) {
-	s := start(t, echo, nil)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() {
-		served <- s.Serve(Listener{Name: "SASL", Net: l, Gate: func(c *protocol.Conn, h protocol.RequestHeader) bool {
-			return c.Listener == "SASL" && (c.Principal() != protocol.Anonymous || h.Key == 17)
-		}})
-	}()
-	c := s.dial(t)
-	c.expect(1, "no gate here")
-	nc, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	gated := &client{nc, t}
-	gated.send(requestOf(17, 0, 7))
-	if id, _ := gated.receive(); id != 7 {
-		t.Fatalf("handshake answered as %d", id)
-	}
-	gated.send(request(8))
-	gated.ended()
-	_ = nc.Close()
-	s.await(t, "end", func() bool { return len(s.closed) == 1 && s.closed[0] == NotAuthenticated })
-	_ = l.Close()
-	if err := <-served; !errors.Is(err, net.ErrClosed) {
-		t.Errorf("Serve of a closed listener: %v", err)
-	}
-}
-
 func TestThrottle(t *testing.T) {
 	const pause = 30 * time.Millisecond
 	times := make(chan time.Time, 2)

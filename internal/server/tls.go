@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"sync"
 
@@ -20,10 +19,8 @@ func (c *conn) startTLS() (CloseReason, error) {
 	if c.listener.TLS == nil {
 		return 0, nil
 	}
-	ctx, cancel := context.WithDeadline(c.ctx, c.loginDeadline)
-	defer cancel()
 	socket := &recordSocket{Conn: c.net}
-	encrypted, principal, err := c.listener.TLS(ctx, socket)
+	encrypted, principal, err := c.listener.TLS(c.ctx, socket)
 	var header tls.RecordHeaderError
 	switch {
 	case err == nil:
@@ -32,8 +29,6 @@ func (c *conn) startTLS() (CloseReason, error) {
 		return 0, nil
 	case c.ctx.Err() != nil || c.draining.Load():
 		return ServerClosed, err
-	case ctx.Err() != nil:
-		return LoginTimeout, fmt.Errorf("no TLS handshake within %v", c.srv.opts.LoginTimeout)
 	case !socket.heard: // a port check
 		return ClientClosed, err
 	case errors.As(err, &header):

@@ -92,10 +92,6 @@ func (p *plan) nameVariables(err error) error {
 
 func (p *plan) refuseGuards(node *config.Node) error {
 	const withoutKey = "tidemark.without.guards"
-	if len(node.Broker().ClientListeners()) == 0 {
-		return fmt.Errorf("every listener in %s uses SSL or SASL, which are not supported: use a PLAINTEXT listener",
-			p.name(listenersKey))
-	}
 	_, err := node.WithoutGuards(node.Guards())
 	var refused *config.GuardError
 	if !errors.As(err, &refused) {

@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/jaas"
+	"tidemark/internal/textfile"
+)
+
+const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+
+// loginModules are the classes that come with Kafka and Java. Any other class may check logins in its own way.
+var loginModules = []string{
+	plainLoginModule,
+	"org.apache.kafka.common.security.scram.ScramLoginModule",
+	"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
+	"com.sun.security.auth.module.Krb5LoginModule",
+}
+
+// jaasModules returns the login modules for one mechanism of a listener. They come from the mechanism's own
+// sasl.jaas.config, or else from the JAAS file.
+func (b *Broker) jaasModules(listener, mechanism string) ([]jaas.Module, error) {
+	listenerSettings := b.node.Load().OfListener(listener)
+	settings := listenerSettings.OfMechanism(mechanism)
+	key := settings.OwnKey(config.JAASKey)
+	if settings.Own(config.JAASKey) {
+		module, err := jaas.Parse(settings.Secret(config.JAASKey).Reveal())
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w; the form is: CLASS required key=\"value\" key=\"value\";", key, err)
+		}
+		return []jaas.Module{module}, nil
+	}
+	path := cmp.Or(settings.Text(config.JAASFileKey), b.opts.SystemProperties[jaas.FileProperty])
+	file, err := b.readJAAS(path)
+	if err != nil {
+		return nil, fmt.Errorf("JAAS file %s: %w", path, err)
+	}
+	own := strings.ToLower(listener) + ".KafkaServer"
+	for _, section := range []string{own, "KafkaServer"} {
+		if modules := file[section]; modules != nil {
+			return modules, nil
+		}
+	}
+	advice := "set " + key + ", or name a file with one of these sections in " + config.JAASFileKey
+	if !listenerSettings.IsSet(config.MechanismsKey) {
+		advice = "set " + config.MechanismsKey + ", whose default is GSSAPI, or " + advice
+	}
+	//nolint:staticcheck // Kafka's text
+	return nil, fmt.Errorf("Could not find a 'KafkaServer' or '%s' entry in the JAAS configuration. System property "+
+		"'%s' is %s\n%s", own, jaas.FileProperty, cmp.Or(path, "not set"), advice)
+}
+
+// readJAAS returns an empty file for an empty path.
+func (b *Broker) readJAAS(path string) (jaas.File, error) {
+	if path == "" {
+		return jaas.File{}, nil
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	return jaas.ParseFile([]byte(text), b.opts.SystemProperties)
+}
+
+func checkLoginModules(modules []jaas.Module) error {
+	for _, m := range modules {
+		if !slices.Contains(loginModules, m.Class) {
+			return fmt.Errorf("login module %q is not supported: use one of %s", m.Class, strings.Join(loginModules, ", "))
+		}
+	}
+	return nil
+}
+
+// plainPasswords collects the options user_NAME=PASSWORD. If several modules name a user, the first one counts.
+func plainPasswords(modules []jaas.Module) map[string]string {
+	passwords := map[string]string{}
+	for _, m := range slices.Backward(modules) {
+		for key, password := range m.Options {
+			if user, ok := strings.CutPrefix(key, "user_"); ok && m.Class == plainLoginModule {
+				passwords[user] = password
+			}
+		}
+	}
+	return passwords
+}

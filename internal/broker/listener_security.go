@@ -1,0 +1,70 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/server"
+)
+
+// secureListeners reads the certificates and the login settings of all listeners. It runs before any socket opens and
+// before the partitions load, so that a mistake ends the start early.
+func (b *Broker) secureListeners(context.Context) error {
+	c := b.config()
+	b.opened = b.node.Load()
+	b.warnOfKeys("config has no effect: a JAAS text needs the prefix listener.name.LISTENER.MECHANISM. of a SASL "+
+		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(), func(string) string { return "" })
+	for _, l := range c.Listeners {
+		var err error
+		switch {
+		case !slices.Contains(c.ControllerListenerNames, l.Name):
+			err = b.addListener(l)
+		case l.UsesSASL():
+			err = b.checkControllerLogins(l)
+		}
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	return nil
+}
+
+func (b *Broker) addListener(l config.Listener) (err error) {
+	secured := server.Listener{Name: l.Name}
+	if l.UsesTLS() {
+		if secured.TLS, err = b.handshake(l); err != nil {
+			return err
+		}
+	}
+	if l.UsesSASL() {
+		if secured.SASL, err = b.logins(l); err != nil {
+			return err
+		}
+	}
+	b.listeners = append(b.listeners, &listener{Listener: secured, config: l})
+	return nil
+}
+
+// warnOfExposure logs the listeners that other machines can use without a login, or whose credentials they can read.
+func (b *Broker) warnOfExposure() {
+	open := 0
+	for _, l := range b.listeners {
+		settings := b.opened.OfListener(l.Name)
+		wantsCertificate := l.TLS != nil && strings.EqualFold(settings.Text("ssl.client.auth"), "required")
+		sendsSecret := func(mechanism string) bool { return mechanism == "PLAIN" || mechanism == "OAUTHBEARER" }
+		attrs := []any{"listener", l.Name, "address", l.Net.Addr().String()}
+		switch {
+		case isLoopback(l.Net.Addr()):
+		case l.SASL == nil && !wantsCertificate:
+			open++
+			b.log.Warn("listener is reachable from other machines and has no authentication", attrs...)
+		case l.TLS == nil && slices.ContainsFunc(settings.List(config.MechanismsKey), sendsSecret):
+			b.log.Warn("listener takes passwords or tokens without encryption, so they can be read on the network: "+
+				"use SASL_SSL", attrs...)
+		}
+	}
+	b.metrics.set.NewGauge("tidemark_open_listeners", func() float64 { return float64(open) })
+}

@@ -1,0 +1,50 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	logInterval = 10 * time.Second
+	// linesPerInterval is enough to show several misconfigured clients.
+	linesPerInterval = 20
+)
+
+// logLimit limits the log lines about one kind of event. Clients cause these events and retry quickly.
+type logLimit struct {
+	mu      sync.Mutex
+	began   time.Time // the current interval
+	lines   int       // in the current interval
+	skipped int       // events since the last line
+}
+
+// allow counts an event and reports whether it gets one of the interval's lines. If so, it also returns the number of
+// events that got none since the previous line.
+func (l *logLimit) allow(now time.Time, lines int) (skipped int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Sub(l.began) >= logInterval {
+		l.began, l.lines = now, 0
+	}
+	if l.lines == lines {
+		l.skipped++
+		return 0, false
+	}
+	l.lines++
+	skipped, l.skipped = l.skipped, 0
+	return skipped, true
+}
+
+// logLimited writes a line. Above the limit, the line gets the level DEBUG.
+func (s *Server) logLimited(limit *logLimit, level slog.Level, message string, attrs ...any) {
+	switch skipped, ok := limit.allow(s.opts.Now(), linesPerInterval); {
+	case !ok:
+		level = slog.LevelDebug
+	case skipped > 0:
+		attrs = append(attrs, "not_listed", skipped)
+	}
+	s.opts.Logger.Log(context.Background(), level, message, attrs...)
+}
