@@ -147,7 +147,7 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, stopSignals()...)
+	signal.Notify(signals, cli.StopSignals()...)
 	defer signal.Stop(signals)
 
 	starting, cancel := context.WithCancel(ctx)
@@ -167,15 +167,6 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	case <-starting.Done(): // ctx ended, or a signal arrived just as the start finished
 	}
 	return stopBroker(ctx, b, signals)
-}
-
-// stopSignals leaves out SIGHUP under nohup, so that closing the terminal does not stop the broker.
-func stopSignals() []os.Signal {
-	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) {
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signals
 }
 
 // startUnlessSignalled starts the broker. One signal cancels the start, and a second one ends the process.

@@ -148,7 +148,7 @@ func runScript(t *testing.T, kafka *oracle.Kafka, lines [][2]string, dir string)
 
 // unusedWarning is a deliberate difference from Kafka: our consumer names the settings that it ignores.
 const unusedWarning = "[TIME] WARN [Consumer clientId=console-consumer, groupId=console-consumer-N] These settings " +
-	"have no effect in this tool: a.b, default.api.timeout.ms, request.timeout.ms (tidemark)"
+	"have no effect in this tool: a.b (tidemark)"
 
 // maxTries is how often a line that only reads is tried. What a server answers right after a change may be older.
 const maxTries = 10

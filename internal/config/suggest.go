@@ -13,38 +13,52 @@ func Suggest(name string) string {
 	if base, ok := listenerBase(name); ok {
 		prefix, name = strings.TrimSuffix(name, base), base
 	}
-	typed := strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(name))
-	known := append(append(brokerDefinitions.Names(), ownDefinitions.Names()...), superUsersKey, everyoneKey)
-	best, fewest := "", 2+len(typed)/12 // a key with this many edits is too different
-	for _, key := range known {
-		if d := edits(typed, key); d < fewest {
-			best, fewest = key, d
-		}
-	}
-	if longer := filter(known, func(key string) bool { return strings.HasPrefix(key, typed+".") }); len(longer) == 1 {
-		best = longer[0]
-	}
+	best := Closest(name, append(append(brokerDefinitions.Names(), ownDefinitions.Names()...), superUsersKey, everyoneKey))
 	if best == "" {
 		return ""
 	}
 	return prefix + best
 }
 
-// edits returns the Levenshtein distance between a and b.
+// Closest returns the known name that a mistyped one probably meant, or "" if none is similar. Case and the kind of
+// separator do not count.
+func Closest(name string, known []string) string {
+	separators := strings.NewReplacer("_", ".", "-", ".")
+	typed := separators.Replace(strings.ToLower(name))
+	best, fewest := "", 2+len(typed)/12 // a name with this many edits is too different
+	for _, key := range known {
+		if len(typed)-len(key) >= fewest {
+			continue
+		}
+		if d := edits(typed, separators.Replace(strings.ToLower(key))); d < fewest {
+			best, fewest = key, d
+		}
+	}
+	longer := filter(known, func(key string) bool { return strings.HasPrefix(key, typed+".") })
+	if len(longer) == 1 && fewest > 0 {
+		return longer[0]
+	}
+	return best
+}
+
+// edits counts the letters that must be added, removed, replaced or swapped with a neighbour to turn a into b.
 func edits(a, b string) int {
-	row := make([]int, len(b)+1)
-	for i := range row {
-		row[i] = i
+	older, old, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
 	}
 	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
+		older, old, row = old, row, older
+		row[0] = i + 1
 		for j := range len(b) {
-			cost := diagonal
+			cost := old[j]
 			if a[i] != b[j] {
-				cost = 1 + min(diagonal, row[j], row[j+1])
+				cost = 1 + min(old[j], old[j+1], row[j])
 			}
-			diagonal, row[j+1] = row[j+1], cost
+			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
+				cost = min(cost, older[j-1]+1)
+			}
+			row[j+1] = cost
 		}
 	}
 	return row[len(b)]

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,10 +39,15 @@ var (
 // caller closes the client.
 func NewClient(env *Env, kind Kind, settings Properties, more ...kgo.Opt) (*kgo.Client, error) {
 	client, err := newClient(env, kind, settings, more)
-	if err != nil && kind.failed != "" {
-		return nil, &Failure{Class: classKafka, Message: kind.failed, Cause: AsFailure(err)}
+	return client, kind.Failed(err)
+}
+
+// Failed wraps an error as the constructor of Kafka's client does. It returns nil for nil.
+func (k Kind) Failed(err error) error {
+	if err == nil || k.failed == "" {
+		return err
 	}
-	return client, err
+	return &Failure{Class: classKafka, Message: k.failed, Cause: AsFailure(err)}
 }
 
 func newClient(env *Env, kind Kind, settings Properties, more []kgo.Opt) (*kgo.Client, error) {
@@ -72,7 +78,7 @@ func newClient(env *Env, kind Kind, settings Properties, more []kgo.Opt) (*kgo.C
 		kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(25 * time.Millisecond),
 		kgo.RetryBackoffFn(Backoff),
-		kgo.WithHooks(&connectLog{env, kind, logPrefix(kind, settings)}),
+		kgo.WithHooks(&connectLog{env: env, kind: kind, prefix: logPrefix(kind, settings), brief: IsTerminal(env.Stderr)}),
 	}
 	return kgo.NewClient(append(append(options, security...), more...)...)
 }
@@ -153,11 +159,23 @@ type connectLog struct {
 	env    *Env
 	kind   Kind
 	prefix string
+	brief  bool     // a person is reading: one plain line for each outage replaces Kafka's line for each try
+	down   sync.Map // the addresses of those outages
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (c *connectLog) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	address := net.JoinHostPort(meta.Host, strconv.Itoa(int(meta.Port)))
+	if err == nil {
+		c.down.Delete(address)
+	}
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || Refusal(err) != nil {
+		return
+	}
+	if c.brief {
+		if _, known := c.down.LoadOrStore(address, true); !known {
+			fmt.Fprintf(c.env.Stderr, "tidemark: cannot reach the broker at %s (%v); still trying, Ctrl-C stops\n", address, err)
+		}
 		return
 	}
 	node := meta.NodeID

@@ -10,12 +10,22 @@ import (
 
 const signalStatus = 128 // a process that a signal ends exits with this plus the signal number
 
-// Interruptible returns a context that SIGINT and SIGTERM end. The returned function turns a status into the exit
+// StopSignals returns the signals that ask for an orderly stop. It leaves out SIGHUP under nohup, so that closing the
+// terminal does not stop the program.
+func StopSignals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}
+
+// Interruptible returns a context that the [StopSignals] end. The returned function turns a status into the exit
 // status. After a signal, that is the status of a process which the signal ended.
 func Interruptible(ctx context.Context) (context.Context, func(status int) int) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	signal.Notify(signals, StopSignals()...)
 	go func() {
 		select {
 		case s := <-signals:

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+
+	"tidemark/internal/config"
 )
 
 // alwaysUsed lists the settings that every tool supports.
@@ -24,6 +27,31 @@ func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 		return
 	}
 	slices.Sort(unused)
-	env.Log("WARN", "tidemark", logPrefix(kind, settings)+" These settings have no effect in this tool: "+
-		strings.Join(unused, ", "))
+	WarnAboutSettings(env, kind, settings, "These settings have no effect in this tool: "+
+		describeKeys(unused, slices.Concat(alwaysUsed, used)))
+}
+
+// WarnAboutSettings logs a warning that Kafka's client does not have.
+func WarnAboutSettings(env *Env, kind Kind, settings Properties, text string) {
+	env.Log("WARN", "tidemark", logPrefix(kind, settings)+" "+text)
+}
+
+var plainKey = Pattern(`^[a-z]+([._-][a-z0-9]+)+$`)
+
+// describeKeys lists keys, each with the known key that it resembles. It only counts what does not look like a key,
+// because a missing backslash can leave a piece of a secret on a line of its own.
+func describeKeys(keys, known []string) string {
+	const most = 100
+	var shown []string
+	for _, key := range keys[:min(len(keys), most)] {
+		if meant := config.Closest(key, known); meant != "" && meant != key {
+			shown = append(shown, fmt.Sprintf("%s (did you mean %s?)", key, meant))
+		} else if plainKey().MatchString(key) {
+			shown = append(shown, key)
+		}
+	}
+	if hidden := len(keys) - len(shown); hidden > 0 {
+		shown = append(shown, fmt.Sprintf("%d not shown (look for lines that are not key=value)", hidden))
+	}
+	return strings.Join(shown, ", ")
 }

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"syscall"
 
-	"tidemark/internal/htmlreport"
-
 	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/htmlreport"
 )
 
 const reportHelp = `Report writes an HTML page about partitions. It shows findings, timestamps by offset with disorder
@@ -102,10 +103,10 @@ func replaceFile(name string, write func(io.Writer) error) (err error) {
 	return os.Rename(f.Name(), name)
 }
 
-// removeOnSignal removes the file and exits on SIGINT or SIGTERM, until stop is called.
+// removeOnSignal removes the file and exits on a signal, until stop is called.
 func removeOnSignal(name string) (stop func()) {
 	signals, done := make(chan os.Signal, 1), make(chan struct{})
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signal.Notify(signals, cli.StopSignals()...)
 	go func() {
 		select {
 		case s := <-signals:

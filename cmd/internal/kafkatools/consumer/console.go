@@ -248,6 +248,7 @@ func (o *consumerOptions) readSettings(env *cli.Env, c *consumption) (err error)
 	p["group.id"] = c.group
 	if c.group == "" {
 		p["group.id"] = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
+		p["enable.auto.commit"] = p.Get("enable.auto.commit", "false")
 	}
 	c.settings = p
 	return nil

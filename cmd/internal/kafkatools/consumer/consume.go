@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/clientconf"
 )
 
 // errTimeout ends a run that saw no record for too long.
@@ -24,6 +26,7 @@ var errTimeout = errors.New("no record in time")
 type consumer struct {
 	consumption
 	env    *cli.Env
+	conf   *clientconf.Consumer
 	client *kgo.Client
 	out    *bufio.Writer
 	count  int64 // of records taken
@@ -40,19 +43,17 @@ func consume(ctx context.Context, env *cli.Env, what consumption) int {
 	if err != nil {
 		return c.unknownError(err)
 	}
-	cli.WarnUnused(env, cli.Consumer, c.settings, usedSettings...)
-	if c.partition < 0 && !strings.EqualFold(c.settings.Get("group.protocol", "classic"), "consumer") {
+	if c.partition < 0 && c.conf.Classic {
 		fmt.Fprintln(env.Stderr, "The consumer rebalance protocol (KIP-848) is production-ready! Set "+
 			"group.protocol=consumer to try it out. See "+
 			"https://kafka.apache.org/documentation/#consumer_rebalance_protocol")
 	}
-	if f := cli.CheckLogin(ctx, env, cli.Consumer, c.settings); f != nil {
+	if f := c.checkAccess(ctx); f != nil {
 		c.client.Close()
 		c.endedBy(f.Trace())
 		fmt.Fprintln(env.Stderr, "Processed a total of 0 messages")
 		return 0
 	}
-	c.checkTopic(ctx)
 	err = c.process(ctx)
 	c.stop()
 	fmt.Fprintf(env.Stderr, "Processed a total of %d messages\n", c.count)
@@ -74,8 +75,8 @@ func (c *consumer) unknownError(err error) int {
 
 // stop commits what was taken, when there is a group, and leaves.
 func (c *consumer) stop() {
-	if c.group != "" && c.autoCommit() {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	if c.group != "" && c.conf.Bool("enable.auto.commit") {
+		ctx, cancel := context.WithTimeout(context.Background(), c.conf.Millis("request.timeout.ms"))
 		defer cancel()
 		if err := c.client.CommitMarkedOffsets(ctx); err != nil {
 			c.env.Log("WARN", "org.apache.kafka.clients.consumer.internals.ConsumerCoordinator",
@@ -84,12 +85,6 @@ func (c *consumer) stop() {
 		}
 	}
 	c.client.Close()
-}
-
-const closeTimeout = 30 * time.Second
-
-func (c *consumer) autoCommit() bool {
-	return !strings.EqualFold(c.settings.Get("enable.auto.commit", "true"), "false")
 }
 
 // process shows records until there are enough, none came for too long, the output is
@@ -135,14 +130,11 @@ func (c *consumer) flush() bool {
 
 // poll waits for records; at most as many as are still wanted come.
 func (c *consumer) poll(ctx context.Context) (kgo.Fetches, error) {
-	if c.timeoutMs < math.MaxInt64/int64(time.Millisecond) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(c.timeoutMs)*time.Millisecond)
-		defer cancel()
-	}
-	wanted := math.MaxInt32
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
+	wanted := int(c.conf.Int("max.poll.records"))
 	if c.maxMessages >= 0 {
-		wanted = int(c.maxMessages - c.count)
+		wanted = min(wanted, int(c.maxMessages-c.count))
 	}
 	for {
 		fetches := c.client.PollRecords(ctx, wanted)
@@ -158,12 +150,20 @@ func (c *consumer) poll(ctx context.Context) (kgo.Fetches, error) {
 	}
 }
 
-// checkTopic warns when there is no such topic (yet): the client itself waits in silence.
-func (c *consumer) checkTopic(ctx context.Context) {
-	if c.topic == "" {
-		return
+// withTimeout applies --timeout-ms.
+func (c *consumer) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, time.Duration(min(c.timeoutMs, math.MaxInt64/int64(time.Second)))*time.Millisecond)
+}
+
+// checkAccess returns the refusal of the login or the topic, and warns if the topic does not exist. The client itself
+// would wait in silence.
+func (c *consumer) checkAccess(ctx context.Context) *cli.Failure {
+	ctx, stop := c.withTimeout(ctx)
+	defer stop()
+	if f := cli.CheckLogin(ctx, c.env, cli.Consumer, c.settings); f != nil || c.topic == "" {
+		return f
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(min(c.timeoutMs, checkTimeoutMs))*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	request := kmsg.NewPtrMetadataRequest()
 	topic := kmsg.NewMetadataRequestTopic()
@@ -171,12 +171,16 @@ func (c *consumer) checkTopic(ctx context.Context) {
 	request.Topics = []kmsg.MetadataRequestTopic{topic}
 	response, err := request.RequestWith(ctx, c.client)
 	if err != nil || len(response.Topics) == 0 || response.Topics[0].ErrorCode == 0 {
-		return
+		return nil
 	}
 	c.metadataTrouble(c.topic, cli.CodeName(response.Topics[0].ErrorCode))
+	if response.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		return cli.TopicDenied(c.env, cli.Consumer, c.settings, c.topic)
+	}
+	return nil
 }
 
-const checkTimeoutMs = 5000
+const checkTimeout = 5 * time.Second
 
 func (c *consumer) metadataTrouble(topic, code string) {
 	c.seen++
@@ -187,16 +191,27 @@ func (c *consumer) metadataTrouble(topic, code string) {
 
 // trouble logs recoverable fetch errors and returns a fatal one.
 func (c *consumer) trouble(fetches kgo.Fetches) (fatal error) {
-	fetches.EachError(func(topic string, _ int32, err error) {
+	var undefined []string
+	fetches.EachError(func(topic string, partition int32, err error) {
 		var coded *kerr.Error
 		switch {
+		case strings.Contains(err.Error(), "no prior committed offset"): // the library does not export this error
+			undefined = append(undefined, fmt.Sprintf("%s-%d", topic, partition))
 		case !errors.As(err, &coded):
 		case coded.Retriable || coded.Code == cli.CodeUnknownTopic || coded.Code == cli.CodeInvalidTopic:
 			c.metadataTrouble(topic, coded.Message)
+		case coded.Code == kerr.TopicAuthorizationFailed.Code:
+			fatal = cli.TopicAuthorization(cmp.Or(topic, c.topic))
+		case coded.Code == kerr.GroupAuthorizationFailed.Code:
+			fatal = cli.APIFailure(coded.Code, new("Not authorized to access group: "+c.group))
 		default:
 			fatal = cli.APIFailure(coded.Code, nil)
 		}
 	})
+	if len(undefined) > 0 {
+		return cli.Fail("org.apache.kafka.clients.consumer.NoOffsetForPartitionException",
+			"Undefined offset with no reset policy for partitions: [%s]", strings.Join(undefined, ", "))
+	}
 	return fatal
 }
 
@@ -218,61 +233,4 @@ func (c *consumer) show(fetches kgo.Fetches) error {
 		c.client.MarkCommitRecords(r)
 	}
 	return nil
-}
-
-// clientOptions turns Kafka's settings into those of the client.
-func (c *consumer) clientOptions() ([]kgo.Opt, error) {
-	isolation := kgo.ReadUncommitted()
-	switch level := c.settings["isolation.level"]; level {
-	case "read_uncommitted":
-	case "read_committed":
-		isolation = kgo.ReadCommitted()
-	default:
-		return nil, cli.Fail(cli.ClassConfigException, "Invalid value %s for configuration isolation.level: String must be "+
-			"one of: read_committed, read_uncommitted", level)
-	}
-	reset, err := c.resetOffset()
-	if err != nil {
-		return nil, err
-	}
-	options := []kgo.Opt{kgo.FetchIsolationLevel(isolation), kgo.ConsumeResetOffset(reset)}
-	if !strings.EqualFold(c.settings.Get("allow.auto.create.topics", "true"), "false") {
-		options = append(options, kgo.AllowAutoTopicCreation())
-	}
-	more, err := c.fetchOptions()
-	if err != nil {
-		return nil, err
-	}
-	source, err := c.sourceOptions()
-	return append(append(options, more...), source...), err
-}
-
-// fetchOptions are the settings of single requests.
-func (c *consumer) fetchOptions() ([]kgo.Opt, error) {
-	if _, err := cli.Number(c.settings, "max.poll.records", "500", 1); err != nil {
-		return nil, err
-	}
-	var options []kgo.Opt
-	settings := []struct {
-		key, def string
-		option   func(int64) kgo.Opt
-	}{
-		{"fetch.min.bytes", "1", func(n int64) kgo.Opt { return kgo.FetchMinBytes(cli.Bounded(n)) }},
-		{"fetch.max.bytes", "52428800", func(n int64) kgo.Opt { return kgo.FetchMaxBytes(cli.Bounded(n)) }},
-		{"max.partition.fetch.bytes", "1048576", func(n int64) kgo.Opt { return kgo.FetchMaxPartitionBytes(cli.Bounded(n)) }},
-		{"fetch.max.wait.ms", "500", func(n int64) kgo.Opt {
-			return kgo.FetchMaxWait(time.Duration(n) * time.Millisecond)
-		}},
-	}
-	for _, s := range settings {
-		n, err := cli.Number(c.settings, s.key, s.def, 0)
-		if err != nil {
-			return nil, err
-		}
-		options = append(options, s.option(n))
-	}
-	if rack := c.settings["client.rack"]; rack != "" {
-		options = append(options, kgo.Rack(rack))
-	}
-	return options, nil
 }

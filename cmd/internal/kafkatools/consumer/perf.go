@@ -70,7 +70,6 @@ type consumerPerf struct {
 	reportingMs       int64
 	detailed, metrics bool
 	format            perf.Date
-	maxPoll           int64
 }
 
 func runConsumerPerf(ctx context.Context, env *cli.Env, args []string) int {
@@ -186,6 +185,7 @@ func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
 		}
 		p[s.key] = text
 	}
+	p["check.crcs"] = "false" // Kafka's tool always sets this
 	p["auto.offset.reset"] = "earliest"
 	if o.fromLatest.Has() {
 		p["auto.offset.reset"] = "latest"

@@ -2,12 +2,10 @@ package consumer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
@@ -18,7 +16,7 @@ import (
 type perfReading struct {
 	*consumerPerf
 	env     *cli.Env
-	client  *kgo.Client
+	reader  consumer
 	metrics *perf.Metrics
 	joins   perfJoins
 
@@ -42,15 +40,15 @@ const pollTime = 100 * time.Millisecond
 func (c *consumerPerf) run(ctx context.Context, env *cli.Env) error {
 	r := &perfReading{consumerPerf: c, env: env,
 		metrics: perf.NewMetrics("consumer", c.settings["client.id"], env.Now())}
+	start := r.nowMs()
+	r.joins.began = start // before the client exists, because it joins at once
 	if err := r.connect(); err != nil {
 		return err
 	}
-	defer r.client.Close()
-	if f := cli.CheckLogin(ctx, env, cli.Consumer, r.settings); f != nil {
+	defer r.reader.stop()
+	if f := r.reader.checkAccess(ctx); f != nil {
 		return f
 	}
-	start := r.nowMs()
-	r.joins.began = start
 	if err := r.consume(ctx); err != nil {
 		return err
 	}
@@ -67,20 +65,15 @@ func (c *consumerPerf) run(ctx context.Context, env *cli.Env) error {
 func (r *perfReading) nowMs() int64 { return r.env.Now().UnixMilli() }
 
 func (r *perfReading) connect() error {
-	r.settings["isolation.level"] = r.settings.Get("isolation.level", "read_uncommitted")
-	var err error
-	if r.maxPoll, err = cli.Number(r.settings, "max.poll.records", "500", 1); err != nil {
-		return err
-	}
-	reader := consumer{consumption: consumption{topic: r.topic, include: r.include, group: r.settings["group.id"],
-		partition: -1, settings: r.settings}, env: r.env}
-	options, err := reader.clientOptions()
+	r.reader = consumer{consumption: consumption{topic: r.topic, include: r.include, group: r.settings["group.id"],
+		partition: -1, timeoutMs: r.timeoutMs, settings: r.settings}, env: r.env}
+	options, err := r.reader.clientOptions()
 	if err != nil {
 		return err
 	}
 	options = append(options, kgo.WithHooks(r.metrics), kgo.OnPartitionsAssigned(r.assigned),
 		kgo.OnPartitionsRevoked(r.revoked), kgo.OnPartitionsLost(r.revoked))
-	r.client, err = cli.NewClient(r.env, cli.Consumer, r.settings, options...)
+	r.reader.client, err = cli.NewClient(r.env, cli.Consumer, r.settings, options...)
 	return err
 }
 
@@ -128,12 +121,12 @@ func (r *perfReading) consume(ctx context.Context) error {
 	lastRecord := now
 	for r.records < r.wanted && now-lastRecord <= r.timeoutMs && ctx.Err() == nil {
 		poll, cancel := context.WithTimeout(ctx, pollTime)
-		fetches := r.client.PollRecords(poll, int(r.maxPoll))
+		fetches := r.reader.client.PollRecords(poll, int(r.reader.conf.Int("max.poll.records")))
 		cancel()
 		now = r.nowMs()
 		if fetches.NumRecords() > 0 {
 			lastRecord = now
-		} else if err := fatalFetch(fetches); err != nil {
+		} else if err := r.reader.trouble(fetches); err != nil {
 			return err
 		}
 		r.take(fetches, now)
@@ -150,7 +143,7 @@ func (r *perfReading) take(fetches kgo.Fetches, now int64) {
 	fetches.EachRecord(func(one *kgo.Record) {
 		r.records++
 		r.bytes += int64(len(one.Key) + len(one.Value))
-		r.client.MarkCommitRecords(one)
+		r.reader.client.MarkCommitRecords(one)
 		if now-r.lastReport < r.reportingMs {
 			return
 		}
@@ -163,17 +156,6 @@ func (r *perfReading) take(fetches kgo.Fetches, now int64) {
 		}
 		r.lastReport, r.lastRecords, r.lastBytes = now, r.records, r.bytes
 	})
-}
-
-// fatalFetch returns a fetch error that a retry cannot fix.
-func fatalFetch(fetches kgo.Fetches) (fatal error) {
-	fetches.EachError(func(_ string, _ int32, err error) {
-		var coded *kerr.Error
-		if errors.As(err, &coded) && !coded.Retriable && coded.Code != cli.CodeUnknownTopic {
-			fatal = cli.APIFailure(coded.Code, nil)
-		}
-	})
-	return fatal
 }
 
 // printProgress prints what came since the last line.
@@ -195,7 +177,7 @@ func (r *perfReading) printTotal(start, end int64) {
 	r.joins.mu.Lock()
 	joined := r.joins.total
 	r.joins.mu.Unlock()
-	fetching := end - start - joined
+	fetching := max(end-start-joined, 0)
 	fmt.Fprintf(r.env.Stdout, "%s, %s, %s, %s, %d, %s, %d, %d, %s, %s\n", r.format.Text(start), r.format.Text(end),
 		perf.Decimals(float64(r.bytes)/perf.BytesPerMB, 4),
 		perf.Decimals(perf.PerSecond(r.bytes, end-start)/perf.BytesPerMB, 4), r.records,

@@ -8,8 +8,8 @@ import (
 // BytesPerMB is the megabyte of Kafka's performance tools.
 const BytesPerMB = 1024 * 1024
 
-// PerSecond returns the rate of n events.
-func PerSecond(n, elapsedMs int64) float64 { return 1000 * float64(n) / float64(elapsedMs) }
+// PerSecond returns the rate of n events. A run that ends within the clock's resolution counts as one millisecond.
+func PerSecond(n, elapsedMs int64) float64 { return 1000 * float64(n) / float64(max(elapsedMs, 1)) }
 
 // Decimals is a number with so many decimals, as Java's %.nf prints it.
 func Decimals(n float64, digits int) string {

@@ -4,11 +4,12 @@ package producer
 import (
 	"context"
 	"fmt"
-	"math"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"tidemark/cmd/internal/cli"
-	"tidemark/record"
+	"tidemark/cmd/internal/kafkatools/clientconf"
 )
 
 // ConsoleTool is Kafka's ConsoleProducer: one record for each line of input.
@@ -70,7 +71,7 @@ func newProducerOptions() *producerOptions {
 		"(Deprecated) The same as --batch-size.", "16384")
 	o.reader = p.Text("line-reader", "reader_class", "Class that reads the input; only the default works.")
 	o.reader.Default = lineReaderClass
-	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Accepted but ignored (send.buffer.bytes).",
+	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Size of the TCP send buffer (send.buffer.bytes).",
 		"102400")
 	o.addProperties(p)
 	return o
@@ -115,14 +116,19 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	if err != nil {
 		return err
 	}
-	s, err := newSender(ctx, env, settings, reader.topic, o.sync.Has())
+	// The sender waits for each response, so it has no queues that a partitioner could adapt to.
+	conf, err := clientconf.NewProducer(env, settings, "partitioner.adaptive.partitioning.enable")
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	err = s.sendAll(ctx, reader)
-	s.flush()
-	return err
+	client, err := cli.NewClient(env, cli.Producer, settings, append(conf.RequestOptions(), kgo.RequestRetries(0))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	s := newSender(env, conf, client, reader.topic)
+	s.sync = o.sync.Has()
+	return s.sendAll(ctx, reader)
 }
 
 func (o *producerOptions) check(env *cli.Env) error {
@@ -238,57 +244,4 @@ func (o *producerOptions) compression() (string, error) {
 		name = "gzip"
 	}
 	return name, err
-}
-
-// producerSettings holds the validated settings that this producer supports.
-type producerSettings struct {
-	codec                                  record.Codec
-	level                                  int
-	acks                                   int16 // −1 = all
-	idempotent                             bool
-	lingerMs, batchSize, retries           int64
-	requestTimeoutMs, maxBlockMs           int64
-	backoffMs, deliveryMs, maxRequestBytes int64
-}
-
-func parseProducerSettings(p cli.Properties) (s producerSettings, err error) {
-	name := p["compression.type"]
-	codec, ok := record.ParseCodec(name)
-	if !ok {
-		return s, cli.Fail(cli.ClassConfigException, "Invalid value %s for configuration compression.type: String must be "+
-			"one of: none, gzip, snappy, lz4, zstd", name)
-	}
-	s.codec = codec
-	acks, ok := map[string]int16{"all": -1, "-1": -1, "0": 0, "1": 1}[p["acks"]]
-	if !ok {
-		return s, cli.Fail(cli.ClassConfigException, "Invalid value %s for configuration acks: String must be one of: "+
-			"all, -1, 0, 1", p["acks"])
-	}
-	s.acks = acks
-	wanted := p.Get("enable.idempotence", "")
-	s.idempotent = acks == -1 && !strings.EqualFold(wanted, "false")
-	if acks != -1 && strings.EqualFold(wanted, "true") {
-		return s, cli.Fail(cli.ClassConfigException, "Must set acks to all in order to use the idempotent producer. "+
-			"Otherwise we cannot guarantee idempotence.")
-	}
-	level := int64(0)
-	numbers := []struct {
-		key     string
-		def     string
-		least   int64
-		setting *int64
-	}{
-		{"linger.ms", "1000", 0, &s.lingerMs}, {"batch.size", "16384", 0, &s.batchSize},
-		{"retries", "3", 0, &s.retries}, {"request.timeout.ms", "1500", 0, &s.requestTimeoutMs},
-		{"max.block.ms", "60000", 0, &s.maxBlockMs}, {"retry.backoff.ms", "100", 0, &s.backoffMs},
-		{"delivery.timeout.ms", "120000", 0, &s.deliveryMs}, {"max.request.size", "1048576", 0, &s.maxRequestBytes},
-		{"compression." + name + ".level", "0", math.MinInt32, &level},
-	}
-	for _, n := range numbers {
-		if *n.setting, err = cli.Number(p, n.key, n.def, n.least); err != nil {
-			return s, err
-		}
-	}
-	s.level = int(level)
-	return s, nil
 }

@@ -1,18 +1,22 @@
 package producer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/metadata"
+	"tidemark/internal/textfile"
 )
 
 // PerfTool is Kafka's ProducerPerformance: how fast a topic takes records.
@@ -226,6 +230,9 @@ func readPayloads(env *cli.Env, name, delimiter string) ([][]byte, error) {
 	if delimiter == `\n` {
 		delimiter = "\n"
 	}
+	if text, err = decodePayloads(env, text, delimiter); err != nil {
+		return nil, cli.BadArgument("%s: %s", path, err)
+	}
 	between, err := regexp.Compile(delimiter)
 	if err != nil {
 		return nil, cli.Fail("java.util.regex.PatternSyntaxException", "%s", err)
@@ -243,4 +250,21 @@ func readPayloads(env *cli.Env, name, delimiter string) ([][]byte, error) {
 	}
 	fmt.Fprintf(env.Stdout, "Number of records read: %d\n", len(payloads))
 	return payloads, nil
+}
+
+// decodePayloads converts a file to UTF-8. Carriage returns are data, as in Kafka's tool, so they only get a remark.
+func decodePayloads(env *cli.Env, saved []byte, delimiter string) ([]byte, error) {
+	text, err := io.ReadAll(textfile.NewReader(bytes.NewReader(saved)))
+	if err != nil {
+		return nil, err
+	}
+	if err := textfile.CheckPlain(text); err != nil {
+		fmt.Fprintf(env.Stderr, "tidemark: the payloads are sent as they are, but %s\n", err)
+	} else if !utf8.Valid(text) {
+		fmt.Fprintln(env.Stderr, "tidemark: the payloads are sent as they are, but the file is not UTF-8")
+	} else if delimiter == "\n" && bytes.ContainsRune(text, '\r') {
+		fmt.Fprintln(env.Stderr, `tidemark: the file's carriage returns stay in the payloads; to drop them, add `+
+			`--payload-delimiter '\r\n?|\n'`)
+	}
+	return text, nil
 }

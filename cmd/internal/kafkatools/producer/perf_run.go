@@ -1,11 +1,11 @@
 package producer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"time"
 
@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/clientconf"
 	"tidemark/cmd/internal/kafkatools/perf"
-	"tidemark/record"
 )
 
 func randomBytes() (b [16]byte) {
@@ -64,85 +64,38 @@ func (p *producerPerf) run(ctx context.Context, env *cli.Env) error {
 
 // connect makes the producer, and initializes its transactions.
 func (r *perfRun) connect(ctx context.Context) error {
-	r.settings["compression.type"] = r.settings.Get("compression.type", "none")
-	r.settings["acks"] = r.settings.Get("acks", "all")
-	r.settings["linger.ms"] = r.settings.Get("linger.ms", "5")
-	r.settings["request.timeout.ms"] = r.settings.Get("request.timeout.ms", "30000")
-	r.settings["retries"] = r.settings.Get("retries", strconv.Itoa(math.MaxInt32))
-	parsed, err := parseProducerSettings(r.settings)
+	conf, err := clientconf.NewProducer(r.env, r.settings)
 	if err != nil {
 		return err
 	}
-	options, err := r.options(parsed)
-	if err != nil {
-		return err
-	}
+	options := append(conf.Options(), conf.BatchLimit(r.largestBatch()), kgo.WithHooks(r.metrics))
 	if r.client, err = cli.NewClient(r.env, cli.Producer, r.settings, options...); err != nil {
 		return err
 	}
-	r.meta = &sender{producerSettings: parsed, env: r.env, client: r.client, topic: r.topic, given: r.settings,
-		clientID: r.settings["client.id"]}
+	r.meta = newSender(r.env, conf, r.client, r.topic)
 	if !r.transactional {
 		return nil
 	}
-	wait, cancel := context.WithTimeout(ctx, time.Duration(parsed.maxBlockMs)*time.Millisecond)
+	wait, cancel := context.WithTimeout(ctx, conf.Millis("max.block.ms"))
 	defer cancel()
 	if _, _, err := r.client.ProducerID(wait); err != nil {
 		r.client.Close()
 		if errors.Is(err, context.DeadlineExceeded) {
-			return cli.Fail(classKafkaTimeout, "Timeout expired after %dms while awaiting InitProducerId", parsed.maxBlockMs)
+			return cli.Fail(classKafkaTimeout, "Timeout expired after %dms while awaiting InitProducerId",
+				conf.Int("max.block.ms"))
 		}
 		return produceFailure(err)
 	}
 	return nil
 }
 
-// options turns Kafka's settings into those of the client.
-func (r *perfRun) options(s producerSettings) ([]kgo.Opt, error) {
-	memory, err := cli.Number(r.settings, "buffer.memory", "33554432", 0)
-	if err != nil {
-		return nil, err
+// largestBatch bounds the size of a batch that holds only the largest record.
+func (r *perfRun) largestBatch() int {
+	largest := r.recordSize
+	for _, payload := range r.payloads {
+		largest = max(largest, len(payload))
 	}
-	inFlight, err := cli.Number(r.settings, "max.in.flight.requests.per.connection", "5", 1)
-	if err != nil {
-		return nil, err
-	}
-	timeout, err := cli.Number(r.settings, "transaction.timeout.ms", "60000", 1)
-	if err != nil {
-		return nil, err
-	}
-	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
-	options := []kgo.Opt{
-		kgo.ProducerLinger(ms(s.lingerMs)), kgo.MaxBufferedBytes(int(memory)), kgo.MaxBufferedRecords(math.MaxInt32),
-		kgo.ProducerBatchMaxBytes(cli.Bounded(max(s.batchSize, s.maxRequestBytes))),
-		kgo.ProduceRequestTimeout(ms(s.requestTimeoutMs)),
-		kgo.RecordDeliveryTimeout(ms(s.deliveryMs)), kgo.RecordRetries(int(s.retries)),
-		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(int(max(s.batchSize, 1)), true, true, nil)),
-		kgo.ProducerBatchCompression(perfCodec(s)), kgo.AllowAutoTopicCreation(),
-		kgo.WithHooks(r.metrics),
-	}
-	switch s.acks {
-	case 0:
-		options = append(options, kgo.RequiredAcks(kgo.NoAck()))
-	case 1:
-		options = append(options, kgo.RequiredAcks(kgo.LeaderAck()))
-	}
-	if !s.idempotent {
-		options = append(options, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(int(inFlight)))
-	}
-	if r.transactional {
-		options = append(options, kgo.TransactionalID(r.settings["transactional.id"]), kgo.TransactionTimeout(ms(timeout)))
-	}
-	return options, nil
-}
-
-func perfCodec(s producerSettings) kgo.CompressionCodec {
-	codec := map[record.Codec]kgo.CompressionCodec{record.None: kgo.NoCompression(), record.Gzip: kgo.GzipCompression(),
-		record.Snappy: kgo.SnappyCompression(), record.LZ4: kgo.Lz4Compression(), record.Zstd: kgo.ZstdCompression()}[s.codec]
-	if s.level != 0 {
-		codec = codec.WithLevel(s.level)
-	}
-	return codec
+	return timedRecord{}.maxSize() + varintSize(int64(largest)) + largest
 }
 
 // produceAll produces the records, in transactions or without, not faster than asked for.
@@ -198,9 +151,8 @@ func (r *perfRun) next(i int64) []byte {
 // produce passes a record to the client. A success goes into the statistics, and a failure to the error output.
 func (r *perfRun) produce(ctx context.Context, value []byte, at int64) {
 	one := timedRecord{newRecord{value: value}, at}
-	if size := one.maxSize(); int64(size) > r.meta.maxRequestBytes {
-		r.complain(cli.Fail(classRecordTooLong, "The message is %d bytes when serialized which is larger than %d, which is "+
-			"the value of the max.request.size configuration.", size, r.meta.maxRequestBytes))
+	if f := r.meta.tooLarge(one); f != nil {
+		r.complain(f)
 		return
 	}
 	if f := r.meta.wantMeta(ctx); f != nil {
@@ -208,12 +160,18 @@ func (r *perfRun) produce(ctx context.Context, value []byte, at int64) {
 		return
 	}
 	stats, steady := r.stats, r.steady
-	r.client.Produce(ctx, &kgo.Record{Topic: r.topic, Value: value}, func(_ *kgo.Record, err error) {
+	blocking := ctx
+	if r.client.BufferedProduceBytes()+int64(len(value)) > r.meta.memory {
+		var stop func()
+		blocking, stop = r.limitBlocking(ctx)
+		defer stop()
+	}
+	r.client.Produce(blocking, &kgo.Record{Topic: r.topic, Value: value}, func(_ *kgo.Record, err error) {
 		now := r.env.Now().UnixMilli()
 		if err != nil {
 			r.metrics.Failed()
 			if ctx.Err() == nil {
-				r.complain(produceFailure(err))
+				r.complain(produceFailure(cmp.Or(context.Cause(blocking), err)))
 			}
 			return
 		}
@@ -222,6 +180,21 @@ func (r *perfRun) produce(ctx context.Context, value []byte, at int64) {
 			steady.record(now-at, int64(len(value)), now)
 		}
 	})
+}
+
+// limitBlocking returns a context that ends after max.block.ms. Once stop is called it never ends, because the client
+// would drop the record that it has buffered under this context.
+func (r *perfRun) limitBlocking(ctx context.Context) (_ context.Context, stop func()) {
+	blocking, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, func() { cancel(nil) })
+	timer := time.AfterFunc(r.meta.conf.Millis("max.block.ms"), func() {
+		cancel(cli.Fail("org.apache.kafka.clients.producer.BufferExhaustedException", "Failed to allocate %d bytes within "+
+			"the configured max blocking time %d ms.", r.meta.batchSize, r.meta.conf.Int("max.block.ms")))
+	})
+	return blocking, func() {
+		timer.Stop()
+		detach()
+	}
 }
 
 // complain prints an exception as Java does, without where it was thrown.

@@ -6,8 +6,10 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/textfile"
 	"tidemark/record"
 )
 
@@ -22,6 +24,7 @@ type lineReader struct {
 	topic                                 string
 	in                                    *bufio.Reader
 	prompt                                io.Writer // or nil
+	warnings                              io.Writer // nil after the first warning
 	parseKey, parseHeaders, ignoreError   bool
 	keySeparator                          string
 	headersDelimiter, headersKeySeparator string
@@ -34,7 +37,7 @@ type lineReader struct {
 func newLineReader(env *cli.Env, p cli.Properties) (*lineReader, error) {
 	isTrue := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
 	r := &lineReader{
-		topic: p["topic"], in: bufio.NewReaderSize(env.Stdin, 64<<10),
+		topic: p["topic"], in: bufio.NewReaderSize(textfile.NewReader(env.Stdin), 64<<10), warnings: env.Stderr,
 		parseKey: isTrue("parse.key"), parseHeaders: isTrue("parse.headers"), ignoreError: isTrue("ignore.error"),
 		keySeparator: p.Get("key.separator", "\t"), headersDelimiter: p.Get("headers.delimiter", "\t"),
 		headersKeySeparator: p.Get("headers.key.separator", ":"),
@@ -106,7 +109,7 @@ func (r *lineReader) next() (*newRecord, error) {
 	return one, nil
 }
 
-// line reads up to "\n", "\r" or "\r\n". Bytes that are no UTF-8 become U+FFFD.
+// line reads up to "\n", "\r" or "\r\n". Bytes that are not UTF-8 become U+FFFD.
 func (r *lineReader) line() (string, error) {
 	var line []byte
 	for {
@@ -127,6 +130,11 @@ func (r *lineReader) line() (string, error) {
 			break
 		}
 		line = append(line, b)
+	}
+	if r.warnings != nil && !utf8.Valid(line) {
+		fmt.Fprintf(r.warnings, "tidemark: line %d is not UTF-8, so its invalid bytes are sent as U+FFFD; convert the "+
+			"input first, for example with iconv -f latin1 -t utf-8\n", r.lineNumber)
+		r.warnings = nil
 	}
 	return cli.JavaString(line), nil
 }

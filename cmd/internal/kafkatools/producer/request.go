@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
+	"net"
+	"os"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -27,6 +31,7 @@ type topicMeta struct {
 	id      [16]byte
 	ids     []int32         // partition numbers, ascending
 	leaders map[int32]int32 // node by partition
+	asked   time.Time
 }
 
 // producerIdentity is the producer id of an idempotent producer, and the next sequence
@@ -57,10 +62,15 @@ func (s *sender) wantMeta(ctx context.Context) *cli.Failure {
 	if s.denied != nil {
 		return s.denied
 	}
-	deadline := time.Now().Add(time.Duration(s.maxBlockMs) * time.Millisecond)
-	for tries := 1; len(s.meta.ids) == 0; tries++ {
+	if len(s.meta.ids) > 0 && time.Since(s.meta.asked) < s.metadataAge {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.conf.Millis("max.block.ms"))
+	defer cancel()
+	defer func() { s.meta.asked = time.Now() }() // after a failure, the old partitions serve for another period
+	for tries := 1; ; tries++ {
 		code, err := s.askMeta(ctx)
-		if s.denied = cli.LoginRefused(ctx, s.env, cli.Producer, s.given, err); s.denied != nil {
+		if s.denied = cli.LoginRefused(ctx, s.env, cli.Producer, s.conf.Given, err); s.denied != nil {
 			return s.denied
 		}
 		if err == nil && code != 0 {
@@ -71,18 +81,27 @@ func (s *sender) wantMeta(ctx context.Context) *cli.Failure {
 		if code == cli.CodeInvalidTopic {
 			return s.invalidTopic()
 		}
+		if code == kerr.TopicAuthorizationFailed.Code {
+			s.denied = cli.TopicDenied(s.env, cli.Producer, s.conf.Given, s.topic)
+			return s.denied
+		}
 		if len(s.meta.ids) > 0 {
 			return nil
 		}
-		if ctx.Err() != nil || time.Now().After(deadline) {
-			return cli.Fail(classKafkaTimeout, "Topic %s not present in metadata after %d ms.", s.topic, s.maxBlockMs)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Duration(s.backoffMs) * time.Millisecond):
+		if !s.pause(ctx, tries) {
+			return cli.Fail(classKafkaTimeout, "Topic %s not present in metadata after %d ms.", s.topic,
+				s.conf.Int("max.block.ms"))
 		}
 	}
-	return nil
+}
+
+// pause waits before the next try, and reports whether there is still time for it.
+func (s *sender) pause(ctx context.Context, tries int) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(s.conf.Backoff(tries)):
+	}
+	return ctx.Err() == nil
 }
 
 // invalidTopic words the refusal of a name as Kafka's producer does: in full for the
@@ -116,7 +135,7 @@ func (s *sender) askMeta(ctx context.Context) (code int16, err error) {
 	if t.ErrorCode != 0 {
 		return t.ErrorCode, nil
 	}
-	s.meta = topicMeta{id: t.TopicID, leaders: map[int32]int32{}}
+	s.meta = topicMeta{id: t.TopicID, asked: time.Now(), leaders: map[int32]int32{}}
 	for _, p := range t.Partitions {
 		s.meta.ids = append(s.meta.ids, p.Partition)
 		s.meta.leaders[p.Partition] = p.Leader
@@ -128,11 +147,13 @@ func (s *sender) askMeta(ctx context.Context) (code int16, err error) {
 // deliver sends records as one batch, and again as long as Kafka's producer would. What
 // is too large for the broker goes out in halves.
 func (s *sender) deliver(ctx context.Context, partition int32, records []timedRecord) error {
-	deadline := time.Now().Add(time.Duration(s.deliveryMs) * time.Millisecond)
-	sequence := record.NoSequence
+	ctx, cancel := context.WithTimeout(ctx, s.conf.Millis("delivery.timeout.ms"))
+	defer cancel()
+	sequence, retries := record.NoSequence, s.conf.Int("retries")
 	for tries := 1; ; tries++ {
 		answer, err := s.attempt(ctx, partition, records, &sequence)
-		code := int16(0)
+		var code int16
+		var f *cli.Failure
 		if err == nil {
 			code = answer.ErrorCode
 		}
@@ -145,32 +166,62 @@ func (s *sender) deliver(ctx context.Context, partition int32, records []timedRe
 				return err
 			}
 			return s.deliver(ctx, partition, records[len(records)/2:])
-		case err == nil && !cli.Retriable(code), int64(tries) > s.retries && err == nil:
+		case err == nil && (!cli.Retriable(code) || retries == 0):
 			s.identity.forget()
 			return s.refused(records, answer)
-		case time.Now().After(deadline):
+		case err == nil:
+			retries--
+		case errors.As(err, &f) && (!cli.Retriable(f.Code) || retries == 0):
 			s.identity.forget()
-			return s.allFailed(records, cli.Fail(classKafkaTimeout, "Expiring %d record(s) for %s-%d:%d ms has passed since "+
-				"batch creation", len(records), s.topic, partition, s.deliveryMs))
+			return s.allFailed(records, f)
+		case f != nil:
+			retries--
 		}
-		time.Sleep(time.Duration(s.backoffMs) * time.Millisecond)
-		if _, err := s.askMeta(ctx); err != nil {
-			continue // the next attempt meets the same trouble and counts it
+		if !s.pause(ctx, tries) {
+			s.identity.forget()
+			return s.allFailed(records, s.expired(ctx, partition, len(records)))
 		}
+		_, _ = s.askMeta(ctx) // the next attempt meets the same trouble
 	}
+}
+
+// expired explains why the time for a batch has ended.
+func (s *sender) expired(ctx context.Context, partition int32, records int) *cli.Failure {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return cli.Fail(cli.ClassKafkaException, "Producer is closed forcefully.")
+	}
+	return cli.Fail(classKafkaTimeout, "Expiring %d record(s) for %s-%d:%d ms has passed since batch creation", records,
+		s.topic, partition, s.conf.Int("delivery.timeout.ms"))
+}
+
+// lostRequest turns the error of a request that the broker may have seen into a Failure, which uses up a retry. Waiting
+// for a broker that is down uses up none.
+func lostRequest(err error, node int32) error {
+	if f := cli.Refusal(err); f != nil {
+		return f
+	}
+	var op *net.OpError
+	if sent := errors.As(err, &op) && op.Op != "dial" || errors.Is(err, io.EOF); !sent {
+		return err
+	}
+	code, text := kerr.NetworkException.Code, fmt.Sprintf("Disconnected from node %d", node)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		code, text = kerr.RequestTimedOut.Code, text+" due to timeout"
+	}
+	return cli.APIFailure(code, &text)
 }
 
 // attempt sends the batch once. *sequence is kept over attempts, so that the broker
 // recognises a batch that it has already.
 func (s *sender) attempt(ctx context.Context, partition int32, records []timedRecord, sequence *int32,
 ) (*kmsg.ProduceResponseTopicPartition, error) {
-	if s.idempotent && s.identity.id < 0 {
+	if s.conf.Idempotent && s.identity.id < 0 {
 		if err := s.askIdentity(ctx); err != nil {
 			return nil, err
 		}
 		*sequence = record.NoSequence
 	}
-	if s.idempotent && *sequence == record.NoSequence {
+	if s.conf.Idempotent && *sequence == record.NoSequence {
 		*sequence = s.identity.take(partition, len(records))
 	}
 	batch, err := s.batch(records, *sequence)
@@ -178,7 +229,7 @@ func (s *sender) attempt(ctx context.Context, partition int32, records []timedRe
 		return nil, err
 	}
 	request := kmsg.NewPtrProduceRequest()
-	request.Acks, request.TimeoutMillis = s.acks, int32(min(s.requestTimeoutMs, math.MaxInt32))
+	request.Acks, request.TimeoutMillis = s.conf.Acks, int32(s.conf.Int("request.timeout.ms"))
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.TopicID = s.topic, s.meta.id
 	part := kmsg.NewProduceRequestTopicPartition()
@@ -187,13 +238,13 @@ func (s *sender) attempt(ctx context.Context, partition int32, records []timedRe
 	request.Topics = []kmsg.ProduceRequestTopic{topic}
 	answer, err := s.client.Broker(int(s.meta.leaders[partition])).Request(ctx, request)
 	if err != nil {
-		return nil, err
+		return nil, lostRequest(err, s.meta.leaders[partition])
 	}
 	response, ok := answer.(*kmsg.ProduceResponse)
 	if !ok {
 		return nil, fmt.Errorf("produce: answer %T", answer)
 	}
-	if s.acks == 0 {
+	if s.conf.Acks == 0 {
 		return &kmsg.ProduceResponseTopicPartition{}, nil
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
@@ -204,7 +255,8 @@ func (s *sender) attempt(ctx context.Context, partition int32, records []timedRe
 
 func (s *sender) batch(records []timedRecord, sequence int32) ([]byte, error) {
 	options := record.DefaultBuilderOptions()
-	options.Codec, options.Level = s.codec, s.level
+	options.Codec, _ = record.ParseCodec(s.conf.Text("compression.type"))
+	options.Level = s.conf.Level()
 	options.ProducerID, options.ProducerEpoch, options.BaseSequence = s.identity.id, s.identity.epoch, sequence
 	builder := record.NewBuilder(options)
 	for _, r := range records {
@@ -227,6 +279,9 @@ func (s *sender) askIdentity(ctx context.Context) error {
 	if !ok {
 		return fmt.Errorf("unexpected %T in response to InitProducerId", answer)
 	}
+	if cli.Retriable(response.ErrorCode) { // not a Failure, because the batch has not used up a retry
+		return kerr.ErrorForCode(response.ErrorCode)
+	}
 	if f := cli.APIFailure(response.ErrorCode, nil); f != nil {
 		return f
 	}
@@ -238,6 +293,9 @@ func (s *sender) askIdentity(ctx context.Context) error {
 // refused reports the records of a rejected batch. The broker may have named the invalid ones.
 func (s *sender) refused(records []timedRecord, answer *kmsg.ProduceResponseTopicPartition) error {
 	top := cli.APIFailure(answer.ErrorCode, answer.ErrorMessage)
+	if answer.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		top = cli.TopicAuthorization(s.topic)
+	}
 	if len(answer.ErrorRecords) == 0 {
 		return s.allFailed(records, top)
 	}

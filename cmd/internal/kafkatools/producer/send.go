@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/clientconf"
 	"tidemark/record"
 )
 
@@ -25,7 +28,7 @@ const (
 // in order. Its batches look like those of Kafka's producer: up to batch.size, compressed as configured, and with
 // producer id and sequence if idempotent. It is not safe for concurrent use.
 type sender struct {
-	producerSettings
+	conf        *clientconf.Producer
 	env         *cli.Env
 	client      *kgo.Client
 	topic       string
@@ -36,9 +39,13 @@ type sender struct {
 	open        map[int32]*openBatch
 	firstOpen   time.Time // when the oldest open batch began
 	identity    producerIdentity
-	invalid     int // records refused because the topic's name is invalid
-	given       cli.Properties
-	denied      *cli.Failure // why the broker refused the login; every record gets it
+	invalid     int          // records refused because the topic's name is invalid
+	denied      *cli.Failure // why the broker refused the login or the topic; every record gets it
+	buffered    int64        // bytes in the open batches
+
+	// The settings that each record needs.
+	batchSize, maxRequestBytes, memory int64
+	linger, metadataAge                time.Duration
 }
 
 // openBatch holds the unsent records of one partition.
@@ -52,30 +59,31 @@ type timedRecord struct {
 	timestamp int64
 }
 
-func newSender(ctx context.Context, env *cli.Env, settings cli.Properties, topic string, sync bool) (*sender, error) {
-	parsed, err := parseProducerSettings(settings)
-	if err != nil {
-		return nil, err
-	}
-	client, err := cli.NewClient(env, cli.Producer, settings, kgo.RequestRetries(0))
-	if err != nil {
-		return nil, err
+func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topic string) *sender {
+	partitioner := kgo.StickyKeyPartitioner(nil)
+	if conf.RoundRobin {
+		partitioner = kgo.RoundRobinPartitioner()
 	}
 	s := &sender{
-		producerSettings: parsed, env: env, client: client, topic: topic,
-		clientID: settings["client.id"], sync: sync, given: settings,
-		partitioner: kgo.StickyKeyPartitioner(nil).ForTopic(topic),
-		open:        map[int32]*openBatch{},
+		conf: conf, env: env, client: client, topic: topic, clientID: conf.Text("client.id"),
+		partitioner: partitioner.ForTopic(topic), open: map[int32]*openBatch{},
+		batchSize: conf.Int("batch.size"), maxRequestBytes: conf.Int("max.request.size"),
+		memory: conf.Int("buffer.memory"), linger: conf.Millis("linger.ms"), metadataAge: conf.Millis("metadata.max.age.ms"),
 	}
 	s.identity.forget()
-	return s, nil
+	return s
 }
 
-func (s *sender) close() { s.client.Close() }
+// stopGrace is how long the records that were read before a signal may take to reach the broker.
+const stopGrace = 5 * time.Second
 
 // sendAll sends every record of the input. It returns the reader's error, or with sync
 // the first error of a record; other errors of records are logged.
 func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
+	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+	defer s.flush(sending)
 	type read struct {
 		record *newRecord
 		err    error
@@ -99,7 +107,7 @@ func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
 		case <-ctx.Done():
 			return nil
 		case <-s.lingerOver():
-			s.flush()
+			s.flush(sending)
 		case line := <-lines:
 			if errors.Is(line.err, io.EOF) {
 				return nil
@@ -107,7 +115,7 @@ func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
 			if line.err != nil {
 				return line.err
 			}
-			if err := s.send(ctx, *line.record); err != nil {
+			if err := s.send(sending, *line.record); err != nil {
 				return err
 			}
 		}
@@ -119,20 +127,29 @@ func (s *sender) lingerOver() <-chan time.Time {
 	if len(s.open) == 0 {
 		return nil
 	}
-	return time.After(time.Until(s.firstOpen.Add(time.Duration(s.lingerMs) * time.Millisecond)))
+	return time.After(time.Until(s.firstOpen.Add(s.linger)))
 }
 
 // send puts a record into the batch of its partition; a full batch goes out first.
 func (s *sender) send(ctx context.Context, r newRecord) error {
 	one := timedRecord{r, s.env.Now().UnixMilli()}
-	if size := one.maxSize(); int64(size) > s.maxRequestBytes {
-		return s.failed(one, cli.Fail(classRecordTooLong, "The message is %d bytes when serialized which is larger than %d, "+
-			"which is the value of the max.request.size configuration.", size, s.maxRequestBytes))
+	if f := s.tooLarge(one); f != nil {
+		return s.failed(one, f)
 	}
 	if f := s.wantMeta(ctx); f != nil {
 		return s.failed(one, f)
 	}
+	if s.conf.Bool("partitioner.ignore.keys") {
+		r.key = nil // r only picks the partition from here on
+	}
 	partition := s.partition(r)
+	if s.conf.Has("transactional.id") {
+		return cli.Fail("java.lang.IllegalStateException", "Cannot add partition %s-%d to transaction before completing "+
+			"a call to initTransactions", s.topic, partition)
+	}
+	if s.buffered+int64(one.maxSize()) > s.memory {
+		s.flush(ctx)
+	}
 	batch := s.open[partition]
 	size := one.size(batch)
 	if batch != nil && int64(batch.bytes+size) > s.batchSize {
@@ -155,8 +172,21 @@ func (s *sender) send(ctx context.Context, r newRecord) error {
 	}
 	batch.records = append(batch.records, one)
 	batch.bytes += size
-	if s.sync || int64(batch.bytes) >= s.batchSize || s.lingerMs == 0 {
+	s.buffered += int64(size)
+	if s.sync || int64(batch.bytes) >= s.batchSize || s.linger == 0 {
 		return s.finish(ctx, partition)
+	}
+	return nil
+}
+
+func (s *sender) tooLarge(r timedRecord) *cli.Failure {
+	switch size := int64(r.maxSize()); {
+	case size > s.maxRequestBytes:
+		return cli.Fail(classRecordTooLong, "The message is %d bytes when serialized which is larger than %d, which is "+
+			"the value of the max.request.size configuration.", size, s.maxRequestBytes)
+	case size > s.memory:
+		return cli.Fail(classRecordTooLong, "The message is %d bytes when serialized which is larger than the total "+
+			"memory buffer you have configured with the buffer.memory configuration.", size)
 	}
 	return nil
 }
@@ -172,12 +202,9 @@ func (s *sender) partition(r newRecord) int32 {
 }
 
 // flush sends all that is open; errors are logged.
-func (s *sender) flush() {
-	ctx := context.Background()
-	for _, partition := range s.meta.ids {
-		if s.open[partition] != nil {
-			_ = s.finish(ctx, partition) // with sync nothing is open here
-		}
+func (s *sender) flush(ctx context.Context) {
+	for _, partition := range slices.Sorted(maps.Keys(s.open)) {
+		_ = s.finish(ctx, partition) // with sync nothing is open here
 	}
 }
 
@@ -185,6 +212,7 @@ func (s *sender) flush() {
 func (s *sender) finish(ctx context.Context, partition int32) error {
 	batch := s.open[partition]
 	delete(s.open, partition)
+	s.buffered -= int64(batch.bytes - record.HeaderSize)
 	return s.deliver(ctx, partition, batch.records)
 }
 

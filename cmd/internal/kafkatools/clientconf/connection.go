@@ -1,0 +1,75 @@
+package clientconf
+
+import (
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The limits of the client library.
+const (
+	shortestTimeout = 100 * time.Millisecond
+	longestTimeout  = 15 * time.Minute
+	shortestAge     = 25 * time.Millisecond
+	largestFrame    = 1 << 30
+)
+
+func (s *Settings) connectionOptions() []kgo.Opt {
+	leastIdle := shortestTimeout
+	if s.Int("connections.max.idle.ms") < 0 { // never
+		leastIdle = longestTimeout
+	}
+	return []kgo.Opt{
+		kgo.RequestTimeoutOverhead(s.millisWithin("request.timeout.ms", shortestTimeout, longestTimeout)),
+		kgo.ConnIdleTimeout(s.millisWithin("connections.max.idle.ms", leastIdle, longestTimeout)),
+		kgo.MetadataMaxAge(s.millisWithin("metadata.max.age.ms", shortestAge, time.Hour)),
+		kgo.DialTimeout(s.Millis("socket.connection.setup.timeout.ms")),
+		kgo.RetryBackoffFn(s.Backoff), kgo.WithHooks(s.sockets),
+	}
+}
+
+// Backoff returns the pause after a number of failed tries. After a failed connection, reconnect.backoff.ms counts too.
+func (s *Settings) Backoff(tries int) time.Duration {
+	doublings := min(max(tries-1, 0), 11) // more would overflow
+	retry := min(s.Millis("retry.backoff.ms")<<doublings, s.Millis("retry.backoff.max.ms"))
+	switch {
+	case !s.sockets.down.Load():
+		return retry
+	case s.Has("reconnect.backoff.ms") && !s.Has("reconnect.backoff.max.ms"): // Kafka: the pause then stays constant
+		return max(retry, s.Millis("reconnect.backoff.ms"))
+	}
+	return max(retry, min(s.Millis("reconnect.backoff.ms")<<doublings, s.Millis("reconnect.backoff.max.ms")))
+}
+
+// bufferSize leaves the size of a socket's buffer to the system unless the key was given.
+func (s *Settings) bufferSize(key string) int {
+	if !s.Has(key) {
+		return -1
+	}
+	return int(s.Int(key))
+}
+
+// sockets sizes the buffers of new connections and remembers whether the last one failed.
+type sockets struct {
+	send, receive int
+	down          atomic.Bool
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (s *sockets) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
+	if s.down.Store(err != nil); err != nil {
+		return
+	}
+	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = secured.NetConn()
+	}
+	tcp, ok := conn.(*net.TCPConn)
+	if ok && s.send > 0 {
+		_ = tcp.SetWriteBuffer(s.send) // the sizes are only hints to the system
+	}
+	if ok && s.receive > 0 {
+		_ = tcp.SetReadBuffer(s.receive)
+	}
+}
