@@ -246,12 +246,9 @@ func (a *API) producePartition(p *producing, topic *protocol.ProduceTopic, in *p
 func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *protocol.ProducePartition,
 	admitted admission) (*replica.Partition, []byte, error) {
 	version := p.c.version()
-	partition, err := a.partitionToProduce(version, topic, in.Index)
+	partition, err := a.partitionToProduce(p.c, topic, in.Index)
 	if err != nil {
 		return nil, nil, err
-	}
-	if !a.allowed(p.c, auth.Write, auth.Topic(partition.Topic)) {
-		return nil, nil, kerr.TopicAuthorizationFailed
 	}
 	batch, err := a.singleBatch(in.Records, version)
 	switch {
@@ -267,12 +264,12 @@ func (a *API) checkProduce(p *producing, topic *protocol.ProduceTopic, in *proto
 	return partition, batch, nil
 }
 
-// partitionToProduce finds a partition by the id of its topic from v13 on.
-func (a *API) partitionToProduce(version int16, topic *protocol.ProduceTopic, index int32) (*replica.Partition, error) {
-	if version >= idProduceVersion {
-		return a.partitionByID(topic.ID, index)
+// partitionToProduce finds a partition that the caller may write to, by the id of its topic from v13 on.
+func (a *API) partitionToProduce(c *call, topic *protocol.ProduceTopic, index int32) (*replica.Partition, error) {
+	if c.version() >= idProduceVersion {
+		return a.allowedByID(c, auth.Write, topic.ID, index)
 	}
-	return a.partitionByName(topic.Name, index)
+	return a.allowedByName(c, auth.Write, topic.Name, index)
 }
 
 // append appends a batch and fills in its answer. If the batch is refused, it sets only the log start offset.

@@ -100,11 +100,18 @@ func (a *API) startFetch(f *fetching) {
 // findPartitions looks up the requested partitions and moves the unreadable ones to the end, where Kafka lists them. It
 // reports whether any partition can be read.
 func (a *API) findPartitions(f *fetching) bool {
+	follower := f.request.ReplicaID >= 0
+	f.c.replicates = follower && a.allowed(f.c, auth.ClusterAction, auth.Cluster)
 	var unread []wanted
 	read := f.wanted[:0]
 	for i := range f.wanted {
 		w := f.wanted[i]
-		if a.findPartition(f.c, &w); w.unread {
+		if follower && !f.c.replicates {
+			w.found(nil, kerr.TopicAuthorizationFailed)
+		} else {
+			w.found(a.fetchedPartition(f.c, &w))
+		}
+		if w.unread {
 			unread = append(unread, w)
 		} else {
 			read = append(read, w)
@@ -114,35 +121,29 @@ func (a *API) findPartitions(f *fetching) bool {
 	return len(read) > 0
 }
 
-func (a *API) findPartition(c *call, w *wanted) {
-	w.partition, w.err = nil, nil
+// fetchedPartition looks up a partition that the caller may read. A session resolves a topic id once and uses
+// the name from then on.
+func (a *API) fetchedPartition(c *call, w *wanted) (*replica.Partition, error) {
 	switch {
 	case c.version() < idFetch:
-		w.partition, w.err = a.partitionByName(w.topic, w.in.Index)
-	case w.cached != nil && w.cached.name != "":
-		w.partition, w.err = a.sessionPartition(w)
-	default:
-		w.partition, w.err = a.partitionByID(w.topicID, w.in.Index)
+		return a.allowedByName(c, auth.Read, w.topic, w.in.Index)
+	case w.cached == nil || w.cached.name == "":
+		return a.allowedByID(c, auth.Read, w.topicID, w.in.Index)
 	}
-	w.unread = w.err != nil && !errors.Is(w.err, replica.ErrNotLeader) && code(w.err) != kerr.InconsistentTopicID.Code
-	if w.err == nil {
-		if w.cached != nil {
-			w.cached.name = w.partition.Topic
-		}
-		if !a.allowed(c, auth.Read, auth.Topic(w.partition.Topic)) {
-			w.err, w.unread = kerr.TopicAuthorizationFailed, true
-		}
-	}
-}
-
-// sessionPartition looks up a partition whose topic the session has already resolved. From then on, the look-up uses
-// the topic's name.
-func (a *API) sessionPartition(w *wanted) (*replica.Partition, error) {
-	p, err := a.partitionByName(w.cached.name, w.in.Index)
+	p, err := a.allowedByName(c, auth.Read, w.cached.name, w.in.Index)
 	if err == nil && p.TopicID != w.topicID {
 		return nil, kerr.InconsistentTopicID
 	}
 	return p, err
+}
+
+// found records the result of the look-up of a partition.
+func (w *wanted) found(p *replica.Partition, err error) {
+	w.partition, w.err = p, err
+	w.unread = err != nil && !errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, kerr.InconsistentTopicID)
+	if err == nil && w.cached != nil {
+		w.cached.name = p.Topic
+	}
 }
 
 // readAll reads every partition within the limits of the request. immediate says that the answer must not wait: a

@@ -47,7 +47,7 @@ func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Respon
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = t.name
 		for _, p := range t.partitions {
-			if p.said.again {
+			if p.said.again && a.allowedTopic(c, auth.Describe, t.name) {
 				out.Partitions = append(out.Partitions, a.noOffset(c, request, p.said.in, kerr.InvalidRequest))
 			} else {
 				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.name, p.said.in))
@@ -90,7 +90,7 @@ func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in kmsg.ListOf
 func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string,
 	in kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
 	refuse := func(err error) kmsg.ListOffsetsResponseTopicPartition { return a.noOffset(c, request, in, err) }
-	if !a.allowed(c, auth.Describe, auth.Topic(topic)) {
+	if !a.allowedTopic(c, auth.Describe, topic) {
 		return refuse(kerr.TopicAuthorizationFailed)
 	}
 	if request.Version == 0 {

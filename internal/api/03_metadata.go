@@ -33,7 +33,7 @@ func (a *API) metadata(c *call) {
 		return
 	}
 	request := decoded.(*kmsg.MetadataRequest)
-	if request.Version < 4 || request.AllowAutoTopicCreation {
+	if a.createsMissing(request) {
 		a.createMissing(c, request)
 	}
 	c.reply(a.encodeMetadata(c, request))
@@ -51,11 +51,11 @@ func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Respons
 	a.fillBrokers(c, image, response)
 	response.AuthorizedOperations = notAsked
 	if request.IncludeClusterAuthorizedOperations {
-		response.AuthorizedOperations = a.operations(c, clusterOperations, auth.Cluster)
+		response.AuthorizedOperations = a.operations(c, auth.Cluster)
 	}
 	if request.Topics == nil || request.Version == 0 && len(request.Topics) == 0 {
 		for topic := range image.Topics() {
-			if a.allowed(c, auth.Describe, auth.Topic(topic.Name)) {
+			if a.permits(c, auth.Describe, auth.Topic(topic.Name)) {
 				response.Topics = append(response.Topics, a.describeTopic(c, request, image, topic))
 			}
 		}
@@ -93,7 +93,7 @@ func (a *API) addAskedTopics(c *call, request *kmsg.MetadataRequest, image *meta
 		}
 		seen[key] = true
 		switch {
-		case topic != nil && a.allowed(c, auth.Describe, auth.Topic(topic.Name)):
+		case topic != nil && a.allowedTopic(c, auth.Describe, topic.Name):
 			found = append(found, topic)
 		case byID && topic == nil:
 			response.Topics = append(response.Topics, a.missingTopic(c, nil, t.TopicID, kerr.UnknownTopicID))
@@ -169,8 +169,13 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 
 // unknownName answers for a topic that does not exist or that the caller may not describe.
 func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) kmsg.MetadataResponseTopic {
-	if !a.allowed(c, auth.Describe, auth.Topic(name)) {
+	if !a.allowedTopic(c, auth.Describe, name) {
 		return a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+	}
+	if a.createsMissing(request) && !a.mayCreate(c, name) {
+		out := a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+		out.IsInternal = isInternal(name)
+		return out
 	}
 	reason := kerr.InvalidTopicException
 	if config.CheckTopicName(name) == nil {
@@ -179,7 +184,7 @@ func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) k
 	out := a.missingTopic(c, &name, metadata.ZeroUUID, reason)
 	out.IsInternal = isInternal(name)
 	if request.IncludeTopicAuthorizedOperations {
-		out.AuthorizedOperations = a.operations(c, topicOperations, auth.Topic(name))
+		out.AuthorizedOperations = a.operations(c, auth.Topic(name))
 	}
 	return out
 }
@@ -198,7 +203,7 @@ func (a *API) describeTopic(c *call, request *kmsg.MetadataRequest, image *metad
 	out.Topic, out.TopicID, out.IsInternal = &name, topic.ID, isInternal(name)
 	out.AuthorizedOperations = notAsked
 	if request.IncludeTopicAuthorizedOperations {
-		out.AuthorizedOperations = a.operations(c, topicOperations, auth.Topic(name))
+		out.AuthorizedOperations = a.operations(c, auth.Topic(name))
 	}
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, topic.NumPartitions())
 	for id, p := range topic.Partitions() {

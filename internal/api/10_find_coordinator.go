@@ -23,6 +23,9 @@ const (
 	shareCoordinator       = 2
 )
 
+// sharesInFind is the first version that knows share coordinators.
+const sharesInFind = 6
+
 // found holds the address of a coordinator, or the error of the search.
 type found struct {
 	node int32
@@ -46,7 +49,7 @@ func (a *API) findCoordinator(c *call, request *kmsg.FindCoordinatorRequest) kms
 		out.Key, out.NodeID, out.Host, out.Port = key, f.node, f.host, f.port
 		out.ErrorCode = a.failed(c, f.err)
 		if out.ErrorMessage = kmsg.StringPtr(""); errors.Is(f.err, kerr.InvalidRequest) &&
-			request.CoordinatorType != shareCoordinator {
+			request.CoordinatorType != shareCoordinator || errors.Is(f.err, kerr.ClusterAuthorizationFailed) {
 			out.ErrorMessage = messageOf(f.err)
 		}
 		response.Coordinators = append(response.Coordinators, out)
@@ -70,6 +73,8 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 		return nowhere(kerr.GroupAuthorizationFailed)
 	case kind == transactionCoordinator && !a.allowed(c, auth.Describe, auth.TransactionalID(key)):
 		return nowhere(kerr.TransactionalIDAuthorizationFailed)
+	case kind == shareCoordinator && c.version() >= sharesInFind && !a.allowed(c, auth.ClusterAction, auth.Cluster):
+		return nowhere(kerr.ClusterAuthorizationFailed)
 	case kind == groupCoordinator:
 		topic = offsetsTopic
 	case kind == transactionCoordinator:

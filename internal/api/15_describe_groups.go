@@ -27,7 +27,7 @@ func (a *API) describeGroups(c *call, request *kmsg.DescribeGroupsRequest, done 
 		set := func(d group.Description, err error) {
 			out := a.describedGroup(c, id, d, err)
 			if out.ErrorCode == none && request.IncludeAuthorizedOperations {
-				out.AuthorizedOperations = a.operations(c, groupOperations, auth.Group(id))
+				out.AuthorizedOperations = a.operations(c, auth.Group(id))
 			}
 			put(i, out)
 		}

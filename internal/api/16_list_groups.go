@@ -16,13 +16,13 @@ import (
 
 func (a *API) listGroups(c *call, request *kmsg.ListGroupsRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.ListGroupsResponse](request)
-	all := a.allowed(c, auth.Describe, auth.Cluster)
+	all := a.permits(c, auth.Describe, auth.Cluster)
 	filter := group.Filter{States: request.StatesFilter, Kinds: request.TypesFilter}
 	a.Groups.List(filter, func(listed []group.Listed, err error) {
 		response.ErrorCode = a.failed(c, err)
 		slices.SortFunc(listed, func(a, b group.Listed) int { return cmp.Compare(a.ID, b.ID) })
 		for _, l := range listed {
-			if !all && !a.allowed(c, auth.Describe, auth.Group(l.ID)) {
+			if !all && !a.permits(c, auth.Describe, auth.Group(l.ID)) {
 				continue
 			}
 			out := kmsg.NewListGroupsResponseGroup()

@@ -36,7 +36,7 @@ func (a *API) createTopics(c *call, request *kmsg.CreateTopicsRequest) kmsg.Resp
 	for _, t := range request.Topics {
 		switch {
 		case forbidden[t.Topic]:
-			response.Topics = append(response.Topics, a.notCreated(c, t.Topic, kerr.TopicAuthorizationFailed))
+			response.Topics = append(response.Topics, a.notCreated(c, t.Topic, errMayNotCreate))
 		case err != nil:
 			response.Topics = append(response.Topics, a.notCreated(c, t.Topic, err))
 		}
@@ -44,8 +44,10 @@ func (a *API) createTopics(c *call, request *kmsg.CreateTopicsRequest) kmsg.Resp
 	return response
 }
 
+var errMayNotCreate = wireError(kerr.TopicAuthorizationFailed, "Authorization failed.")
+
 func (a *API) mayCreate(c *call, topic string) bool {
-	return a.allowed(c, auth.Create, auth.Cluster) || a.allowed(c, auth.Create, auth.Topic(topic))
+	return a.permits(c, auth.Create, auth.Cluster) || a.allowed(c, auth.Create, auth.Topic(topic))
 }
 
 func newTopic(t kmsg.CreateTopicsRequestTopic) controller.NewTopic {
@@ -75,8 +77,9 @@ func (a *API) createdTopic(c *call, asked kmsg.CreateTopicsRequestTopic, t contr
 	}
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.TopicID, out.NumPartitions, out.ReplicationFactor = t.Name, t.ID, t.Partitions, t.ReplicationFactor
-	if !a.allowed(c, auth.DescribeConfigs, auth.Topic(t.Name)) {
+	if !a.permits(c, auth.DescribeConfigs, auth.Topic(t.Name)) {
 		out.NumPartitions, out.ReplicationFactor = -1, -1
+		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		out.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		return out
 	}

@@ -35,19 +35,11 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 		}
 		return response
 	}
-	image := a.Metadata.Image()
+	anyTopic := a.permits(c, auth.Delete, auth.Cluster)
 	for _, t := range askedDeletions(request) {
-		name := t.Topic
-		if topic := image.TopicByID(t.TopicID); name == nil && topic != nil {
-			name = &topic.Name
-		}
-		switch {
-		case t.Topic != nil && t.TopicID != [16]byte{}:
-			refuse(t.Topic, t.TopicID, wireError(kerr.InvalidRequest, "You may not specify both topic name and topic id."))
-		case t.Topic == nil && t.TopicID == [16]byte{}:
-			refuse(nil, t.TopicID, wireError(kerr.InvalidRequest, "Neither topic name nor id were specified."))
-		case name != nil && !a.allowed(c, auth.Delete, auth.Topic(*name)):
-			refuse(t.Topic, t.TopicID, kerr.TopicAuthorizationFailed)
+		switch name, err := a.checkDeletion(c, t, anyTopic); {
+		case err != nil:
+			refuse(name, t.TopicID, err)
 		case t.Topic != nil:
 			remove.Names = append(remove.Names, *t.Topic)
 		default:
@@ -71,6 +63,43 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 		response.Topics = append(response.Topics, a.deletedTopic(c, t))
 	}
 	return response
+}
+
+// checkDeletion returns an error if a topic must not go to the controller, and the name that the answer may show. With
+// anyTopic, the caller may delete every topic.
+func (a *API) checkDeletion(c *call, t kmsg.DeleteTopicsRequestTopic, anyTopic bool) (shown *string, err error) {
+	switch byID := t.TopicID != [16]byte{}; {
+	case t.Topic != nil && byID:
+		return t.Topic, wireError(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+	case t.Topic == nil && !byID:
+		return nil, wireError(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+	case anyTopic:
+		return nil, nil
+	case byID:
+		return a.checkDeletionByID(c, t.TopicID)
+	}
+	topic := auth.Topic(*t.Topic)
+	switch visible, deletable := a.allowed(c, auth.Describe, topic), a.allowed(c, auth.Delete, topic); {
+	case visible && deletable:
+		return nil, nil
+	case visible && a.Metadata.Image().Topic(topic.Name) == nil:
+		return t.Topic, kerr.UnknownTopicOrPartition
+	}
+	return t.Topic, kerr.TopicAuthorizationFailed
+}
+
+func (a *API) checkDeletionByID(c *call, id metadata.UUID) (shown *string, err error) {
+	topic := a.Metadata.Image().TopicByID(id)
+	if topic == nil {
+		return nil, kerr.UnknownTopicID
+	}
+	if a.allowed(c, auth.Describe, auth.Topic(topic.Name)) {
+		shown = &topic.Name
+	}
+	if !a.allowed(c, auth.Delete, auth.Topic(topic.Name)) {
+		return shown, kerr.TopicAuthorizationFailed
+	}
+	return nil, nil
 }
 
 // askedDeletions returns the requested topics in the form of v6.

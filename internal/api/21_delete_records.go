@@ -35,7 +35,7 @@ func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest) kmsg.Re
 
 // deleteUpTo moves the log start offset of a partition and returns it. On error it returns -1.
 func (a *API) deleteUpTo(c *call, topic string, in kmsg.DeleteRecordsRequestTopicPartition) (int64, error) {
-	if !a.allowed(c, auth.Delete, auth.Topic(topic)) {
+	if !a.allowedTopic(c, auth.Delete, topic) {
 		return -1, kerr.TopicAuthorizationFailed
 	}
 	p, err := a.partitionByName(topic, in.Partition)

@@ -46,15 +46,8 @@ func (a *API) initProducerID(c *call, request *kmsg.InitProducerIDRequest, done 
 	}
 }
 
-// mayWriteIdempotently: also accepts the right to write to any topic, which implies the right to write idempotently.
+// mayWriteIdempotently also accepts the right to write to some topic (KIP-679).
 func (a *API) mayWriteIdempotently(c *call) bool {
-	if a.allowed(c, auth.IdempotentWrite, auth.Cluster) {
-		return true
-	}
-	for topic := range a.Metadata.Image().Topics() {
-		if a.allowed(c, auth.Write, auth.Topic(topic.Name)) {
-			return true
-		}
-	}
-	return false
+	return a.permits(c, auth.IdempotentWrite, auth.Cluster) ||
+		a.Authorizer.AllowedOnAny(&c.caller, auth.Write, auth.TopicType)
 }

@@ -15,6 +15,7 @@ import (
 
 func (a *API) offsetForLeaderEpoch(c *call, request *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	response := answerTo[*kmsg.OffsetForLeaderEpochResponse](request)
+	c.replicates = a.permits(c, auth.ClusterAction, auth.Cluster)
 	for _, t := range request.Topics {
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
@@ -30,7 +31,7 @@ func (a *API) epochEnd(c *call, version int16, topic string, in kmsg.OffsetForLe
 ) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition, out.LeaderEpoch, out.EndOffset = in.Partition, -1, -1
-	if !a.allowed(c, auth.Describe, auth.Topic(topic)) {
+	if !a.allowedTopic(c, auth.Describe, topic) {
 		out.ErrorCode = a.failed(c, kerr.TopicAuthorizationFailed)
 		return out
 	}

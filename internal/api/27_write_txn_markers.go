@@ -20,7 +20,7 @@ import (
 
 func (a *API) writeTxnMarkers(c *call, request *kmsg.WriteTxnMarkersRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.WriteTxnMarkersResponse](request)
-	if !a.allowed(c, auth.Alter, auth.Cluster) && !a.allowed(c, auth.ClusterAction, auth.Cluster) {
+	if !a.permits(c, auth.Alter, auth.Cluster) && !a.allowed(c, auth.ClusterAction, auth.Cluster) {
 		response.Markers = writtenMarkers(a.refusedMarkers(c, request.Markers, kerr.ClusterAuthorizationFailed))
 		done(response)
 		return

@@ -11,7 +11,6 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/group"
-	"tidemark/internal/metadata"
 	"tidemark/internal/replica"
 	"tidemark/internal/txn"
 )
@@ -105,7 +104,7 @@ func (a *API) admitOffsets(c *call, request *kmsg.TxnOffsetCommitRequest, produc
 	}
 	adding := c.version() >= addingTxnOffsets
 	tp := a.offsetsPartition(request.Group)
-	p, err := a.partitionOf(tp.Topic, metadata.ZeroUUID, tp.Partition)
+	p, err := a.partitionByName(tp.Topic, tp.Partition)
 	if err != nil {
 		done(nil, coordinator.ErrNotCoordinator)
 		return

@@ -78,14 +78,15 @@ func describeErrorText(err error) *string {
 
 // resourceConfigs returns the effective configs of a resource.
 func (a *API) resourceConfigs(c *call, kind metadata.ResourceType, name string) ([]config.Entry, error) {
-	stored := a.Metadata.Image().Config(metadata.ConfigResource{Type: kind, Name: name}).Map()
+	resource := metadata.ConfigResource{Type: kind, Name: name}
+	if err := a.checkConfigAccess(c, auth.DescribeConfigs, resource); err != nil {
+		return nil, err
+	}
+	stored := a.Metadata.Image().Config(resource).Map()
 	switch kind {
 	case metadata.ResourceTopic:
-		return a.topicConfigs(c, name, stored)
+		return a.topicConfigs(name, stored)
 	case metadata.ResourceBroker:
-		if !a.allowed(c, auth.DescribeConfigs, auth.Cluster) {
-			return nil, kerr.ClusterAuthorizationFailed
-		}
 		if name == "" {
 			return a.Node().DescribeClusterDefault(), nil
 		}
@@ -105,15 +106,12 @@ func (a *API) resourceConfigs(c *call, kind metadata.ResourceType, name string) 
 		}
 		return config.DescribeClientMetrics(stored)
 	case metadata.ResourceBrokerLogger:
-		return a.describeLoggers(c, name)
+		return a.describeLoggers(name)
 	}
 	return nil, wireError(kerr.InvalidRequest, fmt.Sprintf("Unsupported resource type: %d", kind))
 }
 
-func (a *API) topicConfigs(c *call, name string, stored map[string]string) ([]config.Entry, error) {
-	if !a.allowed(c, auth.DescribeConfigs, auth.Topic(name)) {
-		return nil, kerr.TopicAuthorizationFailed
-	}
+func (a *API) topicConfigs(name string, stored map[string]string) ([]config.Entry, error) {
 	if err := config.CheckTopicName(name); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func (a *API) createPartitions(c *call, request *kmsg.CreatePartitionsRequest) k
 	}
 	for _, t := range request.Topics {
 		if !a.allowed(c, auth.Alter, auth.Topic(t.Topic)) {
-			add(t.Topic, kerr.TopicAuthorizationFailed)
+			add(t.Topic, withoutText(kerr.TopicAuthorizationFailed))
 			continue
 		}
 		more.Topics = append(more.Topics, morePartitions(t))

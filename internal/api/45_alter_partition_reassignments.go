@@ -25,13 +25,14 @@ func (a *API) alterPartitionReassignments(c *call, request *kmsg.AlterPartitionA
 		}
 		alter.Topics = append(alter.Topics, topic)
 	}
-	if len(request.Topics) == 0 { // Kafka: the response keeps its default values
+	allowed := a.allowed(c, auth.Alter, auth.Cluster)
+	if allowed && len(request.Topics) == 0 { // Kafka: the response keeps its default values
 		response.ErrorMessage, response.AllowReplicationFactorChange = kmsg.StringPtr(""), true
 		return response
 	}
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.PartitionResults
-	if a.allowed(c, auth.Alter, auth.Cluster) {
+	if allowed {
 		ctx, cancel := c.within(request.TimeoutMillis)
 		defer cancel()
 		result, err = quorum.Ask[controller.PartitionResults](ctx, a.Metadata, alter, c.caller.Principal)

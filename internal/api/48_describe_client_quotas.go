@@ -18,7 +18,7 @@ func (a *API) describeClientQuotas(c *call, request *kmsg.DescribeClientQuotasRe
 	response := answerTo[*kmsg.DescribeClientQuotasResponse](request)
 	filter, err := newQuotaFilter(request)
 	if !a.allowed(c, auth.DescribeConfigs, auth.Cluster) {
-		err = kerr.ClusterAuthorizationFailed
+		err = withoutText(kerr.ClusterAuthorizationFailed)
 	}
 	if err != nil {
 		response.ErrorCode, response.ErrorMessage = a.failed(c, err), errorText(err)

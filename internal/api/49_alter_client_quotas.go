@@ -17,12 +17,13 @@ import (
 func (a *API) alterClientQuotas(c *call, request *kmsg.AlterClientQuotasRequest) kmsg.Response {
 	response := answerTo[*kmsg.AlterClientQuotasResponse](request)
 	alter := controller.AlterClientQuotas{ValidateOnly: request.ValidateOnly}
+	allowed := a.allowed(c, auth.AlterConfigs, auth.Cluster)
 	for _, e := range request.Entries {
-		alter.Alterations = append(alter.Alterations, a.quotaAlteration(c, e))
+		alter.Alterations = append(alter.Alterations, a.quotaAlteration(c, e, allowed))
 	}
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.AlterClientQuotasResult
-	if a.allowed(c, auth.AlterConfigs, auth.Cluster) {
+	if allowed {
 		result, err = quorum.Ask[controller.AlterClientQuotasResult](c.ctx, a.Metadata, alter, c.caller.Principal)
 	}
 	if err != nil {
@@ -41,11 +42,12 @@ func (a *API) alterClientQuotas(c *call, request *kmsg.AlterClientQuotasRequest)
 	return response
 }
 
-func (a *API) quotaAlteration(c *call, e kmsg.AlterClientQuotasRequestEntry) controller.QuotaAlteration {
+// quotaAlteration converts an entry. Only an allowed caller can make the broker resolve a host name.
+func (a *API) quotaAlteration(c *call, e kmsg.AlterClientQuotasRequestEntry, allowed bool) controller.QuotaAlteration {
 	var x controller.QuotaAlteration
 	for _, part := range e.Entity {
 		x.Entity = append(x.Entity, metadata.QuotaEntity{Type: part.Type, Name: part.Name})
-		if part.Type == "ip" && part.Name != nil && *part.Name != "" {
+		if allowed && part.Type == "ip" && part.Name != nil && *part.Name != "" {
 			x.NoSuchHost = a.LookupHost != nil && a.LookupHost(c.ctx, *part.Name) != nil
 		}
 	}

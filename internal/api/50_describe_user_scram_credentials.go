@@ -17,6 +17,10 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 	if !a.allowed(c, auth.Describe, auth.Cluster) {
 		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
 		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
+		for _, u := range request.Users {
+			response.Results = append(response.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name,
+				ErrorCode: response.ErrorCode, ErrorMessage: response.ErrorMessage})
+		}
 		return response
 	}
 	response.ErrorMessage = kmsg.StringPtr("")

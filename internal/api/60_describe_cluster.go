@@ -33,7 +33,7 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 		return response
 	}
 	if request.IncludeClusterAuthorizedOperations {
-		response.ClusterAuthorizedOperations = a.operations(c, clusterOperations, auth.Cluster)
+		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
 	}
 	response.ClusterID = a.ClusterID
 	for b := range a.Metadata.Image().Brokers() {

@@ -10,7 +10,6 @@ import (
 
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
 	"tidemark/internal/producerstate"
 )
 
@@ -56,7 +55,7 @@ func (a *API) refusedTopic(c *call, topic string) (text *string, refused error) 
 }
 
 func (a *API) describePartitionProducers(c *call, topic string, out *kmsg.DescribeProducersResponseTopicPartition) {
-	p, err := a.partitionOf(topic, metadata.ZeroUUID, out.Partition)
+	p, err := a.partitionByName(topic, out.Partition)
 	if err == nil {
 		var producers []producerstate.Entry
 		if producers, err = p.Producers(); err == nil {

@@ -68,13 +68,14 @@ func (a *API) mayBeat(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) erro
 }
 
 func (a *API) heartbeatOf(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {
+	caller := c.caller // the group keeps Visible, which must not keep the request alive
 	r := &group.ConsumerHeartbeat{
 		Group: request.Group, MemberID: request.MemberID, Epoch: request.MemberEpoch, InstanceID: request.InstanceID,
 		RackID: request.RackID, ClientID: orEmpty(c.request.Header.ClientID), ClientHost: c.clientHost(),
 		RebalanceTimeoutMs: request.RebalanceTimeoutMillis, Topics: request.SubscribedTopicNames,
 		Regex: request.SubscribedTopicRegex, Assignor: request.ServerAssignor,
 		NeedsMemberID: request.Version >= ownIDsInHeartbeat,
-		Visible:       func(topic string) bool { return a.allowed(c, auth.Describe, auth.Topic(topic)) },
+		Visible:       func(topic string) bool { return a.Authorizer.Permits(&caller, auth.Describe, auth.Topic(topic)) },
 	}
 	if request.Topics != nil {
 		r.Owned = []group.OwnedPartitions{}

@@ -53,7 +53,7 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	}
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State, d.Epoch, d.AssignmentEpoch, d.Assignor
 	if operations {
-		out.AuthorizedOperations = a.operations(c, groupOperations, auth.Group(id))
+		out.AuthorizedOperations = a.operations(c, auth.Group(id))
 	}
 	for _, m := range d.Members {
 		one := kmsg.NewConsumerGroupDescribeResponseGroupMember()

@@ -99,18 +99,19 @@ func (p *partitionPage) names(request *kmsg.DescribeTopicPartitionsRequest) []st
 func (p *partitionPage) add(name string) bool {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.IsInternal, out.AuthorizedOperations = &name, isInternal(name), notAsked
-	if !p.api.allowed(p.call, auth.Describe, auth.Topic(name)) {
-		if !p.everyone {
-			out.IsInternal, out.ErrorCode = false, kerr.TopicAuthorizationFailed.Code
-			p.forbidden = append(p.forbidden, out)
-		}
+	switch {
+	case p.everyone && !p.api.permits(p.call, auth.Describe, auth.Topic(name)):
+		return true
+	case !p.everyone && !p.api.allowed(p.call, auth.Describe, auth.Topic(name)):
+		out.IsInternal, out.ErrorCode = false, kerr.TopicAuthorizationFailed.Code
+		p.forbidden = append(p.forbidden, out)
 		return true
 	}
 	if p.left == 0 {
 		p.continueAt(name, 0)
 		return false
 	}
-	out.AuthorizedOperations = p.api.operations(p.call, topicOperations, auth.Topic(name))
+	out.AuthorizedOperations = p.api.operations(p.call, auth.Topic(name))
 	more := true
 	if topic := p.image.Topic(name); topic != nil {
 		out.TopicID = topic.ID

@@ -104,16 +104,15 @@ func checkKeys(ops []controller.ConfigOp) error {
 
 // checkAlteration checks that the caller is authorized and that a running broker can apply the new values.
 func (a *API) checkAlteration(c *call, x *alteration, whole bool) error {
-	switch r := x.resource; {
-	case r.Type == metadata.ResourceBroker:
+	switch x.resource.Type {
+	case metadata.ResourceBroker:
 		return a.checkBrokerAlteration(c, x, whole)
-	case r.Type == metadata.ResourceTopic && !a.allowed(c, auth.AlterConfigs, auth.Topic(r.Name)):
-		return kerr.TopicAuthorizationFailed
-	case r.Type == metadata.ResourceTopic:
-	case r.Type != metadata.ResourceGroup && r.Type != metadata.ResourceClientMetrics:
-		return wireError(kerr.InvalidRequest, fmt.Sprintf("Unknown resource type %d", r.Type))
-	case !a.allowed(c, auth.AlterConfigs, auth.Cluster):
-		return kerr.ClusterAuthorizationFailed
+	case metadata.ResourceTopic, metadata.ResourceGroup, metadata.ResourceClientMetrics:
+	default:
+		return wireError(kerr.InvalidRequest, fmt.Sprintf("Unknown resource type %d", x.resource.Type))
+	}
+	if err := a.checkConfigAccess(c, auth.AlterConfigs, x.resource); err != nil {
+		return err
 	}
 	for _, op := range x.ops {
 		if op.Op < controller.OpSet || op.Op > controller.OpSubtract {
@@ -128,6 +127,7 @@ func (a *API) checkBrokerAlteration(c *call, x *alteration, whole bool) error {
 	if err := a.Node().CheckBrokerName(x.resource.Name); err != nil {
 		return err
 	}
+	// Kafka checks the values first, but those checks open files and their errors show current settings.
 	if !a.allowed(c, auth.AlterConfigs, auth.Cluster) {
 		return kerr.ClusterAuthorizationFailed
 	}

@@ -34,7 +34,7 @@ type Options struct {
 	Replicas   *replica.Manager
 	Dirs       *logdir.Set
 	Node       func() *config.Node // returns the broker's current configs
-	Authorizer auth.Authorizer
+	Authorizer *auth.Authorizer
 	Audit      *auth.Audit // nil: no audit log
 	Clock      func() time.Time
 	Rand       func() uint64
@@ -99,7 +99,10 @@ type call struct {
 	request *protocol.Request
 	caller  auth.Context
 	send    func(protocol.Response)
-	meter   *meter // nil: no quotas
+	meter   *meter        // nil: no quotas
+	decided topicDecision // see allowedTopic
+	// replicates is set once a follower has shown CLUSTER_ACTION, which replaces its rights on single topics.
+	replicates bool
 	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
 	waitsSince time.Time
 	waited     time.Duration

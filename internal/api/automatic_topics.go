@@ -31,11 +31,22 @@ type creations struct {
 	ends map[string]chan struct{}
 }
 
+// createsMissing reports whether both the client and the broker want missing topics to be created.
+func (a *API) createsMissing(request *kmsg.MetadataRequest) bool {
+	return (request.Version < 4 || request.AllowAutoTopicCreation) && a.Node().Broker().AutoCreateTopicsEnable
+}
+
+// permitsAutomatic reports whether a topic may be created for the caller. A refusal is audited later, with the answer.
+func (a *API) permitsAutomatic(c *call, name string) bool {
+	return a.permits(c, auth.Describe, auth.Topic(name)) &&
+		(a.permits(c, auth.Create, auth.Cluster) || a.permits(c, auth.Create, auth.Topic(name)))
+}
+
 // createMissing creates the topics that a Metadata request names and that do not exist, if that is allowed, and waits
 // up to creationPatience for them, so that the answer names their leaders. Some clients give up if the answer has no
 // leader.
 func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
-	if len(request.Topics) == 0 || !a.Node().Broker().AutoCreateTopicsEnable {
+	if len(request.Topics) == 0 {
 		return
 	}
 	image := a.Metadata.Image()
@@ -46,8 +57,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 			return // asked for by ids, or refused
 		}
 		name := *t.Topic
-		if image.Topic(name) == nil && config.CheckTopicName(name) == nil &&
-			a.allowed(c, auth.Describe, auth.Topic(name)) && a.mayCreate(c, name) {
+		if image.Topic(name) == nil && config.CheckTopicName(name) == nil && a.permitsAutomatic(c, name) {
 			missing = append(missing, name)
 			partitions += a.automaticPartitions(a.automaticTopic(name))
 		}

@@ -27,10 +27,7 @@ const rootLogger = "root" // loggers without a level inherit this logger's
 var logLevels = []string{"DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"}
 
 // describeLoggers returns the levels of this broker's loggers.
-func (a *API) describeLoggers(c *call, name string) ([]config.Entry, error) {
-	if !a.allowed(c, auth.DescribeConfigs, auth.Cluster) {
-		return nil, kerr.ClusterAuthorizationFailed
-	}
+func (a *API) describeLoggers(name string) ([]config.Entry, error) {
 	if name == "" {
 		return nil, wireError(kerr.InvalidRequest, "Broker id must not be empty")
 	}
@@ -58,7 +55,7 @@ func (a *API) logLevels() map[string]string {
 // Kafka: RuntimeLoggerManager.
 func (a *API) alterLoggers(c *call, x *alteration, validateOnly bool) error {
 	if !a.allowed(c, auth.AlterConfigs, auth.Cluster) {
-		return kerr.ClusterAuthorizationFailed
+		return withoutText(kerr.ClusterAuthorizationFailed)
 	}
 	if err := a.checkOwnID(x.resource.Name, "Node", "Unexpected node id. Expected %d, but received %s"); err != nil {
 		return err

@@ -99,6 +99,9 @@ type codedError struct {
 
 func wireError(code *kerr.Error, text string) error { return &codedError{code, text} }
 
+// withoutText returns an error whose message is null on the wire.
+func withoutText(code *kerr.Error) error { return &controller.Error{Reason: code} }
+
 func (e *codedError) Error() string { return e.text }
 
 // Unwrap returns the code.

@@ -1,9 +1,6 @@
 package api
 
 import (
-	"net/netip"
-	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,30 +35,8 @@ var groupCodes = []errorCode{
 	{group.ErrInvalidRegex, kerr.InvalidRegularExpression.Code},
 }
 
-// groupOperations are the operations that exist on groups; see operations.
-var groupOperations = []auth.Operation{auth.Read, auth.Delete, auth.Describe, auth.DescribeConfigs,
-	auth.AlterConfigs}
-
 // clientHost returns the client's address as Kafka stores it, in Java's format for an address without a host name.
-func (c *call) clientHost() string { return "/" + javaAddress(c.request.Conn.Remote.Addr()) }
-
-// javaAddress formats an address like Java's getHostAddress, which does not compress IPv6.
-func javaAddress(a netip.Addr) string {
-	a = a.Unmap()
-	if !a.Is6() {
-		return a.String()
-	}
-	b := a.As16()
-	parts := make([]string, 8)
-	for i := range parts {
-		parts[i] = strconv.FormatUint(uint64(b[2*i])<<8|uint64(b[2*i+1]), 16)
-	}
-	text := strings.Join(parts, ":")
-	if a.Zone() != "" {
-		text += "%" + a.Zone()
-	}
-	return text
-}
+func (c *call) clientHost() string { return "/" + auth.HostOf(c.request.Conn.Remote.Addr()) }
 
 func orEmpty(s *string) string {
 	if s == nil {

@@ -87,8 +87,8 @@ func (a *API) askAdmission(c *call, request *protocol.ProduceRequest, batches ma
 	all := admissions{}
 	var asked []partitionAt
 	for at, b := range batches {
-		topic := request.Topics[at.topic]
-		p, err := a.partitionOf(topic.Name, topic.ID, topic.Partitions[at.partition].Index)
+		topic := &request.Topics[at.topic]
+		p, err := a.partitionToProduce(c, topic, topic.Partitions[at.partition].Index)
 		if err != nil {
 			continue // the error is reported later
 		}

@@ -22,16 +22,9 @@ func isInternal(topic string) bool {
 	return topic == offsetsTopic || topic == txnTopic || topic == shareTopic
 }
 
-// partitionOf finds a partition by the id of its topic, or by name where the id is zero.
+// partitionByName finds a partition of this broker.
 //
-// Errors: replica.ErrUnknownTopicID, replica.ErrUnknownPartition, replica.ErrNotLeader when another broker has it.
-func (a *API) partitionOf(name string, id metadata.UUID, partition int32) (*replica.Partition, error) {
-	if id != metadata.ZeroUUID {
-		return a.partitionByID(id, partition)
-	}
-	return a.partitionByName(name, partition)
-}
-
+// Errors: replica.ErrUnknownPartition, replica.ErrNotLeader when another broker has it.
 func (a *API) partitionByName(name string, partition int32) (*replica.Partition, error) {
 	p, err := a.Replicas.Partition(name, partition)
 	if err == nil {
@@ -43,7 +36,7 @@ func (a *API) partitionByName(name string, partition int32) (*replica.Partition,
 	return nil, replica.ErrUnknownPartition
 }
 
-// partitionByID is partitionOf by id; no topic has the zero id.
+// partitionByID is partitionByName by topic id. It can also fail with replica.ErrUnknownTopicID.
 func (a *API) partitionByID(id metadata.UUID, partition int32) (*replica.Partition, error) {
 	p, err := a.Replicas.PartitionByID(id, partition)
 	if err == nil {

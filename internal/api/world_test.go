@@ -84,7 +84,7 @@ func newWorld(t testing.TB) *world {
 		}})
 	w.API = New(Options{NodeID: self, ClusterID: "cluster", Profile: protocol.Wide, Metadata: w, Replicas: replicas,
 		Dirs: dirs, Quorum: func() Quorum { return Quorum{} },
-		Node: func() *config.Node { return node }, Authorizer: auth.AllowAll{}, Clock: clock,
+		Node: func() *config.Node { return node }, Authorizer: &auth.Authorizer{}, Clock: clock,
 		Rand: func() uint64 { return 4 }, Features: func() protocol.Features { return protocol.Features{} }})
 	return w
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -72,6 +73,40 @@ type refusedLogin struct {
 }
 
 func (r refusedLogin) attrs() []any { return append(r.login.attrs(), "reason", r.reason) }
+
+// checked is one decision of the authorizer.
+type checked struct {
+	principal string
+	op        Operation
+	resource  Resource
+	apiKey    int16
+	client    netip.Addr
+	decision  decision
+}
+
+func (c checked) attrs() []any {
+	return []any{"principal", c.principal, "op", c.op.String(), "resource", c.resource.String(),
+		"api", kmsg.NameForKey(c.apiKey), "client", c.client.String(), "rule", c.decision.cause()}
+}
+
+func (a *Audit) decided(level slog.Level, c *Context, op Operation, r Resource, d decision) {
+	r.Name = shorten(r.Name, maxNameBytes)
+	line := checked{shorten(c.Principal.String(), maxNameBytes), op, r, c.APIKey, c.Client.Addr().Unmap(), d}
+	switch {
+	case d.allowed:
+		a.log.Log(context.Background(), level, "allowed", line.attrs()...)
+	case level < slog.LevelInfo:
+		a.log.Log(context.Background(), level, a.requests.message, line.attrs()...)
+	default:
+		a.requests.add(line)
+	}
+}
+
+func (a *Audit) checkFailed(cause any) {
+	if a != nil {
+		a.log.Error("refused, because the authorizer failed", "panic", cause, "stack", string(debug.Stack()))
+	}
+}
 
 // Changed records that c changed an ACL, a user or a token. attrs are keys and values as in slog, without secrets.
 func (a *Audit) Changed(c *Context, message string, attrs ...any) {

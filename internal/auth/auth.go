@@ -1,9 +1,10 @@
 // Package auth identifies the sender of a request and decides what it may do.
 //
-// Every handler asks an [Authorizer] before it acts, with the [Context] of the connection. The package owns no file and
-// no message; its values do not change and may be used concurrently.
+// Every handler asks an [Authorizer] before it acts, with the [Context] of the connection. The authorizer decides
+// from an immutable index of the ACLs, which it replaces as a whole when they change. [Audit] records decisions,
+// logins and changes. The package owns no file and no clock.
 //
-// Source: Kafka 4.3.1 KafkaPrincipal, AclOperation, ResourceType.
+// Source: Kafka 4.3.1 StandardAuthorizer, Authorizer.authorizeByResourceType, AclBindingFilter.
 package auth
 
 import "net/netip"
@@ -32,15 +33,3 @@ type Context struct {
 	SoftwareName     string         // from ApiVersions; "" if the client sent none
 	SoftwareVersion  string
 }
-
-// Authorizer decides what is allowed. Implementations must be safe for concurrent use, and must not block.
-type Authorizer interface {
-	// Allowed reports whether the sender c may do op to r.
-	Allowed(c *Context, op Operation, r Resource) bool
-}
-
-// AllowAll allows everything.
-type AllowAll struct{}
-
-// Allowed returns true.
-func (AllowAll) Allowed(*Context, Operation, Resource) bool { return true }

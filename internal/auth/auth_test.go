@@ -8,9 +8,8 @@ func TestPrincipalString(t *testing.T) {
 	}
 }
 
-func TestAllowAll(t *testing.T) {
-	var a Authorizer = AllowAll{}
-	if !a.Allowed(&Context{Principal: Anonymous}, ClusterAction, Cluster) {
+func TestZeroAuthorizerAllowsAll(t *testing.T) {
+	if !new(Authorizer).Allowed(&Context{Principal: Anonymous}, ClusterAction, Cluster) {
 		t.Error("refused")
 	}
 }

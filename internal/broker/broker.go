@@ -85,16 +85,17 @@ type Broker struct {
 	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.
 	flushWarned map[string]bool
 
-	audit     *auth.Audit
-	api       *api.API
-	quotas    *quota.Manager
-	server    *server.Server
-	metrics   *brokerMetrics
-	admin     *admin
-	listeners []*listener
-	opened    *config.Node // the config that listeners were opened with
-	limiting  sync.Mutex   // serializes limitConnections
-	serving   sync.WaitGroup
+	audit      *auth.Audit
+	authorizer *auth.Authorizer
+	api        *api.API
+	quotas     *quota.Manager
+	server     *server.Server
+	metrics    *brokerMetrics
+	admin      *admin
+	listeners  []*listener
+	opened     *config.Node // the config that listeners were opened with
+	limiting   sync.Mutex   // serializes limitConnections
+	serving    sync.WaitGroup
 
 	decompression *decompression
 
@@ -145,12 +146,13 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 // steps returns the steps of a start, in order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
-		return []func(context.Context) error{b.findPartitions, b.configure, b.checkFound, b.openReadOnly,
-			b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze, b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
+		return []func(context.Context) error{b.findPartitions, b.configure, b.makeAuthorizer, b.checkFound,
+			b.openReadOnly, b.followACLs, b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze,
+			b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
 	}
-	return []func(context.Context) error{b.configure, b.openDirectories, b.checkOwnership, b.identify, b.openMetadata,
-		b.warnOfUsers, b.makeCoordinators, b.makeReplicas, b.secureListeners, b.startAdmin, b.loadPartitions,
-		b.listen, b.register, b.serve}
+	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
+		b.identify, b.openMetadata, b.followACLs, b.warnOfUsers, b.makeCoordinators, b.makeReplicas,
+		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }

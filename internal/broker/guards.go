@@ -64,19 +64,28 @@ func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 		node, _ = b.static.WithDynamic(cluster, own)
 		asked = b.static.DynamicGuards(cluster, own)
 	}
-	listeners := node.Broker().ClientListeners()
-	open := slices.IndexFunc(listeners, func(l config.Listener) bool { return !l.Local() })
-	if acls := count(image.ACLs()); acls > 0 && open >= 0 {
-		asked = append(asked, config.Guard{Key: config.ACLs, Lost: fmt.Sprintf("the ACLs in the metadata log (%d) have "+
-			"no effect, and other machines can reach listener %s (--listen 127.0.0.1:9092 keeps them out)", acls,
-			listeners[open].Name)})
-	} else if acls > 0 {
-		b.log.Warn("there is no authorizer: the ACLs in the metadata log have no effect", "acls", acls)
-	}
+	asked = append(asked, b.ignoredACLs(node, image)...)
 	if err := b.checkGuards(asked); err != nil {
 		return err
 	}
 	return checkListeners(node)
+}
+
+// ignoredACLs returns a guard if stored ACLs have no authorizer and other machines can connect. On loopback it warns.
+func (b *Broker) ignoredACLs(node *config.Node, image *metadata.Image) []config.Guard {
+	acls := count(image.ACLs())
+	if acls == 0 || b.authorizer.UsesACLs() {
+		return nil
+	}
+	const enable = "authorizer.class.name=" + config.StandardAuthorizer
+	for _, l := range node.Broker().ClientListeners() {
+		if !l.Local() {
+			return []config.Guard{{Key: config.ACLs, Lost: fmt.Sprintf("the ACLs in the metadata log (%d) have no "+
+				"effect, and other machines can reach listener %s; to enforce the ACLs, set %s", acls, l.Name, enable)}}
+		}
+	}
+	b.log.Warn("there is no authorizer: the ACLs in the metadata log have no effect", "acls", acls, "add", enable)
+	return nil
 }
 
 // checkFound runs checkStoredGuards for the metadata log of a read-only broker.

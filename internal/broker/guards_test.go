@@ -47,7 +47,7 @@ func isNetwork(err error) bool { return errors.As(err, new(*net.OpError)) }
 
 func TestMissingGuardsKeepFromStarting(t *testing.T) {
 	for _, c := range []struct{ key, value string }{
-		{"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+		{"authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"},
 		{"create.topic.policy.class.name", "a.B"},
 		{"listener.name.plaintext.plain.sasl.server.callback.handler.class", "a.B"},
 		{"listeners", "PLAINTEXT://127.0.0.1:PORT,SASL_SSL://127.0.0.1:1"},

@@ -74,7 +74,7 @@ func (b *Broker) serve(context.Context) error {
 	b.door = newDoor(b.quorum)
 	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.door,
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
-		Authorizer: b.authorizer(), Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
+		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.handlers,
 		Features: b.features, ConsumerGroups: b.consumerGroups,
 		SlowLookup: c.LookupSlow, Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,

@@ -33,6 +33,8 @@ type foundPartitions struct {
 	cluster     string              // from the same file, or ""
 	clusterFrom string              // the log directory with that file
 	stored      *metadata.Image     // from the metadata log; empty if there is none
+	// unreadable is the reason why stored may lack the latest changes, or nil.
+	unreadable error
 }
 
 func (b *Broker) readOnly() bool { return len(b.opts.ReadOnly) > 0 }

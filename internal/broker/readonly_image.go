@@ -223,28 +223,3 @@ func (f frozen) EndOffset() int64 { return f.image.Offset() + 1 }
 func (frozen) VoterDirectory() metadata.UUID { return metadata.UUID{} }
 
 func (frozen) Close() error { return nil }
-
-// readers allows only operations that change nothing on disk. Members may join and leave groups in memory, but cannot
-// commit offsets.
-type readers struct{}
-
-// Allowed implements auth.Authorizer.
-func (readers) Allowed(c *auth.Context, op auth.Operation, r auth.Resource) bool {
-	switch op {
-	case auth.Read:
-		return r.Type != auth.GroupType || c.APIKey != offsetCommitKey
-	case auth.Describe, auth.DescribeConfigs:
-		return r.Type != auth.TransactionalIDType
-	default:
-		return false
-	}
-}
-
-const offsetCommitKey = 8
-
-func (b *Broker) authorizer() auth.Authorizer {
-	if b.readOnly() {
-		return readers{}
-	}
-	return auth.AllowAll{}
-}

@@ -25,6 +25,7 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 			continue
 		}
 		if err != nil {
+			f.unreadable = err
 			b.log.Warn("part of the metadata log cannot be read, so the latest changes may be missing",
 				"dir", dir, "error", err)
 		}

@@ -19,7 +19,7 @@ func TestSecretsAreNeverShown(t *testing.T) {
 	var log bytes.Buffer
 	props := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0",
 		"tidemark.admin.listener": "127.0.0.1:0",
-		"tidemark.without.guards": "super.users", "super.users": "User:" + secret}
+		"super.users":             "User:" + secret}
 	for _, key := range []string{"ssl.key.password", "ssl.keystore.key", "sasl.jaas.config", "delegation.token.secret.key",
 		"listener.name.plaintext.ssl.truststore.password", "listener.name.plaintext.scram-sha-256.sasl.jaas.config",
 		"listener.name.plaintext.sasl.oauthbearer.client.credentials.client.secret", "password.encoder.secret",

@@ -27,6 +27,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 		}
 	}
 	b.endServing(ctx)
+	b.audit.Flush()
 	for _, l := range b.listeners {
 		if l.Net == nil { // the start failed before it was opened
 			continue

@@ -20,9 +20,7 @@ type guardKey struct {
 
 // guardKeys lists every such key except [listenersKey], whose guard only [ListenOn] can remove.
 var guardKeys = []guardKey{
-	{key: authorizerKey, lost: "every client may do everything"},
-	{key: superUsersKey, lost: "every client has the rights of these users"},
-	{key: everyoneKey, asks: isNot("true"), lost: "every client may do everything"},
+	{key: authorizerKey, asks: isOtherAuthorizer, lost: "every client may do everything"},
 	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
 	{key: "client.quota.callback.class", lost: "only the quotas in the metadata apply"},
@@ -38,9 +36,6 @@ var guardKeys = []guardKey{
 }
 
 const (
-	authorizerKey          = "authorizer.class.name"
-	superUsersKey          = "super.users" // this key and the next belong to the authorizer
-	everyoneKey            = "allow.everyone.if.no.acl.found"
 	listenersKey           = "listeners"
 	interBrokerProtocolKey = "security.inter.broker.protocol"
 	withoutGuardsKey       = "tidemark.without.guards"
@@ -48,10 +43,6 @@ const (
 
 // ACLs is the name in tidemark.without.guards for the access control entries in the metadata.
 const ACLs = "acls"
-
-func isNot(value string) func(string) bool {
-	return func(text string) bool { return !strings.EqualFold(text, value) }
-}
 
 // guardKeyOf returns a key's row in guardKeys, or nil. It does not consider the key's value.
 func guardKeyOf(name string) *guardKey {

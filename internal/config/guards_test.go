@@ -20,10 +20,10 @@ func TestGuardsAreAskedFor(t *testing.T) {
 		props string // separated by ;
 		want  string // by ,
 	}{
-		{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer;super.users=User:a",
-			"authorizer.class.name,super.users"},
+		{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer;super.users=User:a", ""},
+		{"authorizer.class.name=kafka.security.authorizer.AclAuthorizer;super.users=User:a", "authorizer.class.name"},
 		{"authorizer.class.name=;allow.everyone.if.no.acl.found=true", ""},
-		{"allow.everyone.if.no.acl.found=False", "allow.everyone.if.no.acl.found"},
+		{"allow.everyone.if.no.acl.found=False", ""},
 		{"create.topic.policy.class.name=a.B;alter.config.policy.class.name=a.C",
 			"alter.config.policy.class.name,create.topic.policy.class.name"},
 		{"principal.builder.class=a.B;client.quota.callback.class=a.C",
@@ -64,18 +64,18 @@ func settings(text string) map[string]string {
 }
 
 func TestWithoutGuards(t *testing.T) {
-	asked := "authorizer.class.name=a.B;super.users=User:secret;ssl.client.auth=required"
-	n := alone(t, settings(asked+";tidemark.without.guards=super.users, authoriser"))
+	asked := "authorizer.class.name=a.B;security.providers=a.C;ssl.client.auth=required"
+	n := alone(t, settings(asked+";tidemark.without.guards=security.providers, authoriser"))
 	allowed, err := n.WithoutGuards(n.Guards())
 	var refused *GuardError
-	if !slices.Equal(keysOf(allowed), []string{"super.users"}) || !errors.As(err, &refused) {
+	if !slices.Equal(keysOf(allowed), []string{"security.providers"}) || !errors.As(err, &refused) {
 		t.Fatalf("allowed %v, %v", allowed, err)
 	}
 	if got := n.UnknownWithoutGuards(); !slices.Equal(got, []string{"authoriser"}) {
 		t.Errorf("not known: %v", got)
 	}
 	for _, want := range []string{"\n  authorizer.class.name: ", "\n  ssl.client.auth: ",
-		"tidemark.without.guards=super.users,authoriser,authorizer.class.name,ssl.client.auth"} {
+		"tidemark.without.guards=security.providers,authoriser,authorizer.class.name,ssl.client.auth"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in: %v", want, err)
 		}

@@ -103,12 +103,16 @@ func (d *Definition) value(props map[string]string) (value, error) {
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if brokerDefinition(name) == nil && guardKeyOf(name) == nil && !n.isPluginKey(name) && !isMechanismKey(name) {
+		if !isBrokerKey(name) && !n.isPluginKey(name) && !isMechanismKey(name) {
 			unknown = append(unknown, name)
 		}
 	}
 	slices.Sort(unknown)
 	return unknown
+}
+
+func isBrokerKey(name string) bool {
+	return brokerDefinition(name) != nil || guardKeyOf(name) != nil || slices.Contains(authorizerKeys, name)
 }
 
 func (n *Node) isPluginKey(name string) bool {

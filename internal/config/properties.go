@@ -18,7 +18,7 @@ func ParseProperties(data []byte) (props map[string]string, remarks []string, er
 	props = make(map[string]string)
 	unknown := 0
 	for _, e := range entries {
-		if brokerDefinition(e.Key) == nil && guardKeyOf(e.Key) == nil {
+		if !isBrokerKey(e.Key) {
 			if mayBeSecret(e) {
 				remarks = append(remarks, fmt.Sprintf("line %d sets no known key and is ignored: if it continues the "+
 					"previous line, end that line with a backslash", e.Line))

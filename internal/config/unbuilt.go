@@ -9,7 +9,7 @@ import (
 // guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
 	"config.providers", "delegation.token.*",
-	"early.start.listeners", everyoneKey, "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
+	"early.start.listeners", "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
 	"metrics.*", "remote.*", "replica.selector.class", "ssl.*",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",
 }

@@ -19,8 +19,6 @@ var keptUnused = map[string]string{
 	"replica.Partition.TruncateDiverging": "the follower's side of replication",
 	"controller.UpdateFeatures":           "the API of the same name will submit it",
 	"controller.UnregisterBroker":         "the API of the same name will submit it",
-	"metadata.Delta.SecurityChanged":      "an authorizer will follow ACLs and credentials with it",
-	"metadata.Delta.FeaturesChanged":      "a member of a cluster will follow feature levels with it",
 	"metadata.Delta.Brokers":              "a member of a cluster will follow other brokers with it",
 
 	"commitlog.Log.Roll":    "tests of higher packages choose where segments end",

@@ -1,0 +1,130 @@
+package auth
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Options configure an [Authorizer].
+type Options struct {
+	// Settings turns on ACLs. If it is nil, every client may do everything that ReadOnly leaves.
+	Settings *Settings
+	// ReadOnly refuses every change on disk, even to super users.
+	ReadOnly bool
+	Audit    *Audit
+	// Refused, if set, is called for each refusal that the audit log shows at INFO.
+	Refused func(apiKey int16)
+}
+
+// Authorizer decides what a client may do, and writes its decisions to the audit log. It is safe for concurrent use.
+// A check that is not logged takes no lock and allocates nothing. The zero value allows everything.
+type Authorizer struct {
+	o      Options
+	policy atomic.Pointer[policy]
+}
+
+// NewAuthorizer returns an authorizer. With ACLs turned on, it admits only super users until the first call of Load.
+func NewAuthorizer(o Options) *Authorizer {
+	a := &Authorizer{o: o}
+	if a.UsesACLs() {
+		a.policy.Store(newPolicy(Settings{SuperUsers: o.Settings.SuperUsers}, nil, false))
+	}
+	return a
+}
+
+// UsesACLs reports whether ACLs are turned on. Load, ACLs and CanMatch require that.
+func (a *Authorizer) UsesACLs() bool { return a.o.Settings != nil }
+
+// Load replaces all ACLs at once, and keeps the slice. With ranges, a host may be a network such as 10.0.0.0/8.
+func (a *Authorizer) Load(acls []ACL, ranges bool) {
+	a.policy.Store(newPolicy(*a.o.Settings, acls, ranges))
+}
+
+// ACLs returns the ACLs in force, sorted. The caller must not change them.
+func (a *Authorizer) ACLs() []ACL { return a.policy.Load().acls }
+
+// CanMatch reports whether the host of an ACL can match any client.
+func (a *Authorizer) CanMatch(host string) bool {
+	return parseHosts(host, a.policy.Load().ranges) != hosts{}
+}
+
+// Allowed reports whether c may do op to r.
+func (a *Authorizer) Allowed(c *Context, op Operation, r Resource) bool {
+	return a.open() || a.check(&required, c, op, r)
+}
+
+// Permits is like Allowed, for checks whose refusal is normal: they filter a list or have an alternative.
+func (a *Authorizer) Permits(c *Context, op Operation, r Resource) bool {
+	return a.open() || a.check(&optional, c, op, r)
+}
+
+// AllowedOnAny reports whether c may do op to some resource of a type, whether that resource exists or not.
+func (a *Authorizer) AllowedOnAny(c *Context, op Operation, t ResourceType) bool {
+	return a.open() || a.check(&requiredOnAny, c, op, Resource{t, "(any)"})
+}
+
+// Operations returns what c may do to r. Bit n stands for operation n (KIP-430).
+func (a *Authorizer) Operations(c *Context, r Resource) (bits int32) {
+	for _, op := range r.Type.Operations() {
+		if a.open() || a.check(&informative, c, op, r) {
+			bits |= 1 << op
+		}
+	}
+	return bits
+}
+
+func (a *Authorizer) open() bool { return !a.UsesACLs() && !a.o.ReadOnly }
+
+// checkKind says how a check is decided, and at which levels the audit log shows it.
+type checkKind struct {
+	decide           func(*policy, *Context, Operation, Resource) decision
+	allowed, refused slog.Level
+}
+
+const levelTrace = slog.LevelDebug - 4
+
+var (
+	required      = checkKind{(*policy).decide, slog.LevelDebug, slog.LevelInfo}
+	requiredOnAny = checkKind{(*policy).decideAny, slog.LevelDebug, slog.LevelInfo}
+	optional      = checkKind{(*policy).decide, slog.LevelDebug, levelTrace}
+	informative   = checkKind{(*policy).decide, levelTrace, levelTrace}
+)
+
+func (a *Authorizer) check(kind *checkKind, c *Context, op Operation, r Resource) bool {
+	// A panic refuses. It must end here, because some checks run inside a coordinator and not on the connection.
+	defer func() {
+		if cause := recover(); cause != nil {
+			a.o.Audit.checkFailed(cause)
+		}
+	}()
+	d := decision{allowed: !a.o.ReadOnly || onlyReads(c, op, r.Type), rule: "read-only"}
+	if d.allowed && a.UsesACLs() {
+		d = kind.decide(a.policy.Load(), c, op, r)
+	}
+	level := kind.refused
+	if d.allowed {
+		level = kind.allowed
+	}
+	if level == slog.LevelInfo && a.o.Refused != nil {
+		a.o.Refused(c.APIKey)
+	}
+	if a.o.Audit.enabled(level) {
+		a.o.Audit.decided(level, c, op, r, d)
+	}
+	return d.allowed
+}
+
+// onlyReads reports whether an operation changes nothing on disk. Members of a read-only broker's groups join and leave
+// in memory, but cannot commit offsets. Such a broker has no transaction coordinator.
+func onlyReads(c *Context, op Operation, t ResourceType) bool {
+	switch op {
+	case Read:
+		return t != GroupType || c.APIKey != int16(kmsg.OffsetCommit)
+	case Describe, DescribeConfigs, DescribeTokens:
+		return t != TransactionalIDType
+	default:
+		return false
+	}
+}

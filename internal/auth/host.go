@@ -1,0 +1,50 @@
+package auth
+
+import (
+	"net/netip"
+	"strconv"
+	"strings"
+)
+
+// HostOf formats an address like Java's getHostAddress, which does not compress IPv6.
+func HostOf(a netip.Addr) string {
+	a = a.Unmap()
+	if !a.Is6() {
+		return a.String()
+	}
+	b := a.As16()
+	parts := make([]string, 8)
+	for i := range parts {
+		parts[i] = strconv.FormatUint(uint64(b[2*i])<<8|uint64(b[2*i+1]), 16)
+	}
+	text := strings.Join(parts, ":")
+	if a.Zone() != "" {
+		text += "%" + a.Zone()
+	}
+	return text
+}
+
+// hosts is the parsed host of an ACL. The zero value contains no address.
+type hosts struct {
+	all     bool
+	network netip.Prefix
+}
+
+// parseHosts accepts an address only in Java's form, because Kafka compares hosts as text. The zone of a link-local
+// address is ignored: Java numbers the interface, while Go names it.
+func parseHosts(text string, ranges bool) hosts {
+	if text == Wildcard {
+		return hosts{all: true}
+	}
+	if a, err := netip.ParseAddr(text); err == nil && HostOf(a) == text {
+		return hosts{network: netip.PrefixFrom(a, a.BitLen())}
+	}
+	if network, err := netip.ParsePrefix(text); err == nil && ranges {
+		return hosts{network: network}
+	}
+	return hosts{}
+}
+
+func (h *hosts) contains(client netip.AddrPort) bool {
+	return h.all || h.network.Contains(client.Addr().Unmap().WithZone(""))
+}

@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/config"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+)
+
+// makeAuthorizer creates the authorizer. It gets its ACLs later, from followACLs.
+func (b *Broker) makeAuthorizer(context.Context) error {
+	settings, err := b.static.Authorizer()
+	if err != nil {
+		return err
+	}
+	b.authorizer = auth.NewAuthorizer(auth.Options{Settings: settings, ReadOnly: b.readOnly(), Audit: b.audit,
+		Refused: b.metrics.refusalCounter()})
+	if settings != nil {
+		b.metrics.set.NewGauge("tidemark_acls", func() float64 { return float64(len(b.authorizer.ACLs())) })
+		return nil
+	}
+	for _, key := range b.static.AuthorizerKeys() {
+		b.log.Warn("config has no effect without an authorizer: every client may do everything", "key", key,
+			"add", "authorizer.class.name="+config.StandardAuthorizer)
+	}
+	return nil
+}
+
+func (m *brokerMetrics) refusalCounter() func(apiKey int16) {
+	return func(key int16) {
+		m.set.GetOrCreateCounter(fmt.Sprintf("tidemark_refusals_total{api=%q}", kmsg.NameForKey(key))).Inc()
+	}
+}
+
+// followACLs loads the stored ACLs and every later change, which is then in force before its request is answered.
+func (b *Broker) followACLs(context.Context) error {
+	settings, err := b.static.Authorizer()
+	if settings == nil {
+		return err
+	}
+	if b.readOnly() {
+		if err := b.checkACLsAreComplete(); err != nil {
+			return err
+		}
+		b.loadACLs(b.found.stored)
+	} else {
+		b.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+			if d.SecurityChanged() || d.FeaturesChanged() {
+				b.loadACLs(image)
+			}
+		})
+	}
+	b.warnOfAccess(settings)
+	return nil
+}
+
+// loadACLs puts the ACLs of an image in force. In a cluster of Kafka 4.4, their hosts may be networks (KIP-1276).
+func (b *Broker) loadACLs(image *metadata.Image) {
+	b.authorizer.Load(controller.StoredACLs(image), image.MetadataVersion() > metadata.MaxMetadataVersion)
+}
+
+// checkACLsAreComplete stops a read-only broker whose metadata log is damaged, because the lost part may revoke rights.
+func (b *Broker) checkACLsAreComplete() error {
+	if b.found.unreadable == nil ||
+		b.checkGuards([]config.Guard{{Key: config.ACLs, Lost: "the latest changes of ACLs may be missing"}}) == nil {
+		return nil
+	}
+	return fmt.Errorf("the latest changes of ACLs may be missing, because part of the metadata log cannot be read: %w; "+
+		"to serve with the ACLs that were found, pass --set tidemark.without.guards=%s", b.found.unreadable, config.ACLs)
+}
+
+// warnOfAccess logs settings that lock out the operator or that protect nothing.
+func (b *Broker) warnOfAccess(s *auth.Settings) {
+	acls := b.authorizer.ACLs()
+	if len(acls) == 0 && len(s.SuperUsers) == 0 && !s.AllowIfNoACL {
+		b.log.Warn("there is no super user and no ACL, so every client is refused and none can create the first ACL",
+			"add", "super.users=User:NAME")
+	}
+	if s.AllowIfNoACL && !slices.ContainsFunc(acls, func(a auth.ACL) bool { return a.Type == auth.ClusterType }) {
+		b.log.Warn("allow.everyone.if.no.acl.found is true and the cluster has no ACL, so every client has the rights " +
+			"of an administrator; add one with kafka-acls --add --cluster")
+	}
+	for _, p := range s.SuperUsers {
+		if p.Type != auth.Anonymous.Type || strings.Contains(p.Name, "User:") {
+			b.log.Warn("an entry of super.users looks wrong; write them like User:alice;User:bob", "entry", p.String())
+		}
+	}
+}
