@@ -19,6 +19,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
 	"tidemark/internal/jaas"
+	"tidemark/internal/secretfile"
 	"tidemark/vfs"
 )
 
@@ -144,6 +145,7 @@ func newLogger(env *cli.Env) *slog.Logger {
 
 // runBroker runs a broker until a signal arrives or ctx ends. It calls ready once the broker accepts clients.
 func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready func(*broker.Broker)) error {
+	secretfile.RestrictNewFiles()
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 	signals := make(chan os.Signal, 2)

@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
+	"strings"
 
 	"tidemark/cmd/internal/logcmd"
 	"tidemark/internal/config"
+	"tidemark/internal/provider"
+	"tidemark/internal/secretfile"
 	"tidemark/internal/textfile"
 )
 
@@ -40,10 +44,16 @@ func (o serveOptions) settings() (s settings, err error) {
 		if props, s.remarks, err = config.ParseProperties(text); err != nil {
 			return s, fmt.Errorf("%s: %w", o.config, err)
 		}
+		if provider.HoldsSecrets(props) && secretfile.Exposed(o.config) {
+			s.remarks = slices.Insert(s.remarks, 0, secretfile.Warning)
+		}
 	}
 	set, err := logcmd.ParseSet(o.set)
 	if err != nil {
 		return s, err
+	}
+	if o.listen != "" || o.readOnly {
+		props = resolveEarly(props, set)
 	}
 	data, listen := defaultData, defaultListen
 	if o.kafkaDefaults {
@@ -63,4 +73,16 @@ func (o serveOptions) settings() (s settings, err error) {
 	maps.Copy(props, set)
 	s.properties = props
 	return s, nil
+}
+
+// resolveEarly fills in the file's placeholders for the options that read its listeners or directories before the
+// broker does. The broker reports any error.
+func resolveEarly(props, set map[string]string) map[string]string {
+	for key, text := range set {
+		if strings.HasPrefix(key, provider.Key) {
+			props[key] = text
+		}
+	}
+	resolved, _ := provider.Resolve(props, provider.Local())
+	return resolved
 }

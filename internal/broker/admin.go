@@ -35,6 +35,9 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	if address == "" {
 		return nil
 	}
+	if err := b.checkAdminToken(); err != nil {
+		return err
+	}
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", address)
 	if err != nil && b.opts.Properties[adminKey] == "" {
@@ -46,13 +49,17 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
 			adminKey, err)
 	}
+	if !isLoopback(listener.Addr()) && b.config().AdminTokenFile == "" {
+		b.log.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
+			"config", adminTokenKey, "address", listener.Addr().String())
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
 	mux.HandleFunc("GET /ready", b.answerReady)
-	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /metrics", b.withToken(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		b.metrics.write(w)
-	})
+	}))
 	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadHeaderTimeout: adminTimeout,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
 	limited := &limitedListener{Listener: listener, spare: b.fds.spare}

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
+	"tidemark/internal/provider"
 	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 	"tidemark/internal/server"
@@ -92,6 +93,7 @@ type Broker struct {
 	server     *server.Server
 	metrics    *brokerMetrics
 	admin      *admin
+	tls        tlsListeners
 	listeners  []*listener
 	opened     *config.Node // the config that listeners were opened with
 	limiting   sync.Mutex   // serializes limitConnections
@@ -120,7 +122,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{opts: o, loggers: levels, log: levels.logger(rootLogger), started: time.Now(), epoch: -1}
 	b.fds = &descriptors{limit: vfs.Descriptors(), log: b.log}
 	b.opts.FS = vfs.Patient(o.FS, b.fds.again)
-	for _, step := range b.steps() {
+	for _, step := range slices.Insert(b.steps(), 0, b.resolveProviders) {
 		err := ctx.Err()
 		if err == nil {
 			err = step(ctx)
@@ -168,6 +170,7 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
+	node = node.WithHost(config.Host{System: provider.Local(), Check: b.checkStores})
 	b.static = node
 	b.node.Store(node)
 	b.warnOfConfigs()

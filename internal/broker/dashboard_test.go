@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/test/certs"
 )
 
 // Every metric and label that the dashboard or an alert rule uses is served by a broker at work.
@@ -22,6 +24,11 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 		t.Fatal("the topic was created twice")
 	}
 	_, page := get(t, b, "/metrics")
+	ca := certs.NewCA(t)
+	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))
+	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
+	_, withTLS := get(t, startBroker(t, t.TempDir(), settings), "/metrics")
+	page += withTLS
 
 	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))
 	if !json.Valid(dashboard) {

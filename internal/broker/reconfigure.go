@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/logdir"
@@ -27,6 +28,7 @@ func (b *Broker) reconfigure() {
 	if !slices.Equal(c.Listeners, b.opened.Broker().Listeners) {
 		b.log.Warn("listeners were changed dynamically: the change takes effect at the next start")
 	}
+	b.renewStores(time.Now())
 	b.scheduler.Soon(func() {
 		b.limitConnections()
 		b.announceCordoned()

@@ -1,12 +1,185 @@
 package broker
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
+	"tidemark/internal/auth"
 	"tidemark/internal/config"
+	"tidemark/internal/keystore"
+	"tidemark/internal/monitor"
+	"tidemark/internal/protocol"
+	"tidemark/internal/secretfile"
 	"tidemark/internal/server"
 )
 
-func (b *Broker) handshake(l config.Listener) (server.Handshake, error) {
-	return nil, fmt.Errorf("%s is not supported", l.Protocol)
+const (
+	renewalInterval = time.Minute // between looks at the files of the stores
+	expiryNotice    = 30 * 24 * time.Hour
+	warningInterval = 24 * time.Hour
+
+	clientAuthKey = "ssl.client.auth"
+)
+
+// tlsListeners holds the listeners that use TLS.
+type tlsListeners struct {
+	mu  sync.Mutex // guards all and serializes renewals; handshakes do not take it
+	all []*tlsListener
+}
+
+// tlsListener holds the certificates with which a listener accepts new connections.
+type tlsListener struct {
+	config.Listener
+	log     *slog.Logger
+	audit   *auth.Audit
+	current atomic.Pointer[keystore.Server]
+	failure string    // why the last renewal failed, so that it is logged once
+	warned  time.Time // of the expiry
+}
+
+// handshake loads the stores of a listener, and keeps them up to date from then on.
+func (b *Broker) handshake(listener config.Listener) (server.Handshake, error) {
+	l := &tlsListener{Listener: listener, log: b.log.With("listener", listener.Name), audit: b.audit}
+	loaded, err := b.loadStores(l)
+	if err != nil {
+		return nil, err
+	}
+	b.tls.mu.Lock()
+	defer b.tls.mu.Unlock()
+	b.useStores(l, loaded)
+	l.warnOfExpiry(time.Now())
+	if b.tls.all = append(b.tls.all, l); len(b.tls.all) == 1 {
+		b.scheduler.Every(renewalInterval, renewalInterval, func() { b.renewStores(time.Now()) })
+	}
+	b.metrics.set.NewGauge("tidemark_certificate_expiry_seconds{listener="+monitor.Quote(l.Name)+"}", func() float64 {
+		return float64(l.current.Load().FirstToExpire().NotAfter.Unix() - time.Now().Unix())
+	})
+	return l.handshake, nil
+}
+
+func (b *Broker) loadStores(l *tlsListener) (*keystore.Server, error) {
+	const revocation = "com.sun.net.ssl.checkRevocation"
+	if strings.EqualFold(b.opts.SystemProperties[revocation], "true") {
+		return nil, fmt.Errorf("-D%s is not supported: to run without revocation checks, remove it from KAFKA_OPTS",
+			revocation)
+	}
+	node := b.node.Load()
+	if own := node.OfListener(l.Name); l.UsesSASL() && !own.Own(clientAuthKey) && own.Text(clientAuthKey) != "none" {
+		l.log.Warn("as in Kafka, ssl.client.auth applies to a SASL_SSL listener only with the listener's prefix",
+			"key", own.OwnKey(clientAuthKey))
+	}
+	settings := b.tlsSettings(node, l)
+	loaded, err := keystore.NewServer(settings, secretfile.Read)
+	if err != nil && !settings.Equal(b.tlsSettings(b.static, l)) {
+		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
+			"that they name, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)
+	}
+	return loaded, err
+}
+
+func (b *Broker) tlsSettings(node *config.Node, l *tlsListener) keystore.Settings {
+	own := node.OfListener(l.Name)
+	return keystore.Settings(func(key string) (string, bool) {
+		if l.UsesSASL() && (key == clientAuthKey && !own.Own(key) || key == "ssl.principal.mapping.rules") {
+			return "", false
+		}
+		return own.Raw(key)
+	}).WithSystemProperties(b.opts.SystemProperties)
+}
+
+func (l *tlsListener) handshake(ctx context.Context, plain net.Conn) (net.Conn, protocol.Principal, error) {
+	current := l.current.Load()
+	conn, certificate, err := current.Handshake(ctx, plain)
+	principal := protocol.Anonymous
+	if certificate == nil || err == nil && l.UsesSASL() {
+		return conn, principal, err
+	}
+	if err == nil {
+		principal.Name, err = current.User(certificate)
+	}
+	client, _ := netip.ParseAddrPort(plain.RemoteAddr().String()) // a listener accepts only TCP
+	login := auth.Login{Listener: l.Name, Client: client, Mechanism: "SSL", User: certificate.Subject.String()}
+	if err != nil {
+		l.audit.LoginRefused(login, err.Error())
+		return nil, protocol.Anonymous, err
+	}
+	l.audit.LoginAccepted(login, auth.Principal(principal))
+	return conn, principal, nil
+}
+
+func (b *Broker) useStores(l *tlsListener, loaded *keystore.Server) {
+	l.current.Store(loaded)
+	l.warned = time.Time{}
+	for _, warning := range loaded.Warnings() {
+		l.log.Warn(warning)
+	}
+	b.warnIfExposed(b.node.Load().OfListener(l.Name).Text("ssl.keystore.location"))
+}
+
+// renewStores takes over changed settings and files. Open connections keep their certificates and principals.
+func (b *Broker) renewStores(now time.Time) {
+	b.tls.mu.Lock()
+	defer b.tls.mu.Unlock()
+	for _, l := range b.tls.all {
+		current, logged := l.current.Load(), l.failure
+		next, err := current.Renew(b.tlsSettings(b.node.Load(), l))
+		l.failure = ""
+		switch {
+		case err != nil:
+			if l.failure = err.Error(); l.failure != logged {
+				l.log.Error("cannot use the changed TLS stores, so the listener keeps the previous ones", "error", err)
+			}
+		case next != current:
+			b.useStores(l, next)
+			l.log.Info("reloaded the TLS stores", "expires", next.FirstToExpire().NotAfter)
+		}
+		l.warnOfExpiry(now)
+	}
+}
+
+func (l *tlsListener) warnOfExpiry(now time.Time) {
+	c := l.current.Load().FirstToExpire()
+	if c.NotAfter.Sub(now) > expiryNotice || now.Sub(l.warned) < warningInterval {
+		return
+	}
+	l.warned = now
+	state := "expires soon"
+	if now.After(c.NotAfter) {
+		state = "has expired"
+	}
+	l.log.Warn("certificate "+state+": replace the key store, and the broker takes it over within a minute",
+		"subject", c.Subject.String(), "expires", c.NotAfter)
+}
+
+// checkStores loads the stores that a dynamic change would put in force. It skips the listeners that the change does
+// not concern, so that a bad file does not block other configs.
+func (b *Broker) checkStores(next *config.Node, keys []string) error {
+	b.tls.mu.Lock()
+	all := b.tls.all
+	b.tls.mu.Unlock()
+	for _, l := range all {
+		settings, prefix := b.tlsSettings(next, l), next.OfListener(l.Name).OwnKey("ssl.")
+		named := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) })
+		if !named && settings.Equal(b.tlsSettings(b.node.Load(), l)) {
+			continue
+		}
+		_, err := l.current.Load().Renew(settings)
+		if refused, ok := errors.AsType[*keystore.Error](err); ok {
+			err = fmt.Errorf("%s: %w", refused.Class, err)
+		}
+		if err != nil {
+			//nolint:staticcheck // Kafka's text
+			return fmt.Errorf("Validation of dynamic config update of SSLFactory failed: %w", err)
+		}
+	}
+	return nil
 }

@@ -82,11 +82,12 @@ type Broker struct {
 	TransactionTopic InternalTopic
 	ShareStateTopic  InternalTopic
 
-	AdminListener string        // "" for none
-	APIVersions   string        // wide or kafka
-	LookupSlow    time.Duration // negative: never
-	MemoryBytes   int64
-	OpenFiles     int32 // 0: by the limit of the process
+	AdminListener  string        // "" for none
+	AdminTokenFile string        // "" for none
+	APIVersions    string        // wide or kafka
+	LookupSlow     time.Duration // negative: never
+	MemoryBytes    int64
+	OpenFiles      int32 // 0: by the limit of the process
 
 	ScrubInterval       time.Duration // 0: none
 	ScrubBytesPerSecond int64
@@ -259,6 +260,7 @@ func (b *Broker) fillTopics(n *Node) {
 
 func (b *Broker) fillOwn(n *Node) {
 	b.AdminListener = n.text("tidemark.admin.listener")
+	b.AdminTokenFile = n.text("tidemark.admin.token.file")
 	b.APIVersions = n.text("tidemark.api.versions")
 	b.LookupSlow = n.ms("tidemark.lookup.slow.ms")
 	b.MemoryBytes = n.long(MemoryKey)

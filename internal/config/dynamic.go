@@ -80,7 +80,7 @@ func checkDynamicTypes(props map[string]string) error {
 }
 
 // dropProviders removes the settings of plugins that supply values.
-// Kafka: a dynamic change of them is stored, but neither checked nor used.
+// Kafka: a dynamic change of them is stored without a check.
 func dropProviders(props map[string]string) {
 	maps.DeleteFunc(props, func(name, _ string) bool { return strings.HasPrefix(name, "config.providers") })
 }
@@ -101,12 +101,14 @@ func checkClasses(props map[string]string) error {
 // [ErrInvalidConfig] if an operation is invalid, or of [ErrInvalidRequest] if the result is.
 func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, changes []Change) error {
 	props, _ := usable(current, perBroker)
+	var keys []string
 	for _, c := range changes {
+		keys = append(keys, c.Name)
 		if err := applyToBroker(props, c); err != nil {
 			return err
 		}
 	}
-	if err := n.checkBrokerProps(perBroker, props); err != nil {
+	if err := n.checkBrokerProps(perBroker, props, keys); err != nil {
 		return &Error{ErrInvalidRequest, err.Error()}
 	}
 	return nil
@@ -115,28 +117,34 @@ func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, cha
 // CheckBrokerConfigs is like CheckBrokerChanges, but checks a complete new set, as sent by the older AlterConfigs
 // request.
 func (n *Node) CheckBrokerConfigs(perBroker bool, props map[string]string) error {
-	if err := n.checkBrokerProps(perBroker, props); err != nil {
+	if err := n.checkBrokerProps(perBroker, props, slices.Sorted(maps.Keys(props))); err != nil {
 		return &Error{ErrInvalidRequest, err.Error()}
 	}
 	return nil
 }
 
-func (n *Node) checkBrokerProps(perBroker bool, props map[string]string) error {
+// checkBrokerProps checks the new dynamic configs of one level. keys are those that the request names.
+func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []string) error {
 	if err := checkDynamic(props, perBroker); err != nil {
 		return err
 	}
-	props = maps.Clone(props)
-	dropProviders(props)
 	next := *n
+	var unfilled map[string]error
 	if perBroker {
-		next.effective = override(override(n.static, n.dynamicDefault), props)
+		next.effective, unfilled = n.mergeDynamic(n.dynamicDefault, props)
 	} else {
-		next.effective = override(override(n.static, props), n.dynamicBroker)
+		next.effective, unfilled = n.mergeDynamic(props, n.dynamicBroker)
 	}
+	for _, key := range keys {
+		if err := unfilled[key]; err != nil {
+			return err
+		}
+	}
+	dropProviders(next.effective)
 	if err := next.resolve(); err != nil {
 		return err
 	}
-	if err := n.checkSteps(&next); err != nil {
+	if err := firstError(n.checkSteps(&next), n.checkWithHost(&next, keys)); err != nil {
 		// Kafka: the cause ends up in the place of a value.
 		return invalidConfig("Invalid value %s%s for configuration Invalid dynamic configuration",
 			"org.apache.kafka.common.config.ConfigException: ", err)

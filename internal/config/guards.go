@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tidemark/internal/keystore"
 )
 
 // A guard keeps clients out or checks what they do. If the configs ask for an unsupported guard, the broker does not
@@ -31,8 +33,7 @@ var guardKeys = []guardKey{
 	{key: "sasl.oauthbearer.expected.audience", lost: "no token is checked"},
 	{key: "sasl.oauthbearer.expected.issuer", lost: "no token is checked"},
 	{key: "security.providers", lost: "the checks of these classes do not run"},
-	{key: "ssl.client.auth", lost: "no client has to show a certificate"},
-	{key: "ssl.engine.factory.class", lost: "no certificate is checked"},
+	{key: "ssl.engine.factory.class", asks: isOtherEngine, lost: "only the ssl.* settings of Kafka itself apply"},
 }
 
 const (
@@ -43,6 +44,8 @@ const (
 
 // ACLs is the name in tidemark.without.guards for the access control entries in the metadata.
 const ACLs = "acls"
+
+func isOtherEngine(class string) bool { return class != "" && class != keystore.DefaultEngineFactory }
 
 // guardKeyOf returns a key's row in guardKeys, or nil. It does not consider the key's value.
 func guardKeyOf(name string) *guardKey {

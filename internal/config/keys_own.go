@@ -13,6 +13,8 @@ const (
 var ownKeys = []Definition{
 	key("tidemark.admin.listener", String, "127.0.0.1:9464", nil, Medium,
 		"HOST:PORT of the admin port with /metrics, /live and /ready; empty for none."),
+	key("tidemark.admin.token.file", String, "", nil, Medium,
+		"File with the bearer token that /metrics asks for; empty to ask for none."),
 	key("tidemark.api.versions", String, "wide", oneOf("wide", "kafka"), Low,
 		"Request versions to offer: kafka for exactly those of Kafka 4.3.1, wide to add the versions of old clients."),
 	nullKey(JAASFileKey, String, nil, Medium,

@@ -51,6 +51,12 @@ func (s ListenerSettings) IsSet(key string) bool {
 	return set
 }
 
+// Raw returns the unparsed text, which may be a secret, and whether the key is set.
+func (s ListenerSettings) Raw(key string) (text string, set bool) {
+	text, set = s.node.effective[s.Key(key)]
+	return text, set
+}
+
 // Text returns a string or a class name. Null is "".
 func (s ListenerSettings) Text(key string) string { return s.value(key).s }
 

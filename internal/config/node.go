@@ -16,6 +16,7 @@ type Node struct {
 	values         map[string]value  // of every defined key, defaults included
 	topicDefaults  map[string]value  // what topics without overrides get
 	broker         *Broker
+	host           *Host // nil outside a running broker
 }
 
 // NewNode checks the static settings of a broker, as read from server.properties. Unknown keys are allowed, see
@@ -130,7 +131,9 @@ func (n *Node) WithDynamic(clusterDefault, broker map[string]string) (*Node, []e
 	next.dynamicDefault, refused = usable(clusterDefault, false)
 	next.dynamicBroker, more = usable(broker, true)
 	refused = append(refused, more...)
-	next.effective = override(override(n.static, next.dynamicDefault), next.dynamicBroker)
+	var unfilled map[string]error
+	next.effective, unfilled = n.mergeDynamic(next.dynamicDefault, next.dynamicBroker)
+	refused = slices.AppendSeq(refused, maps.Values(unfilled))
 	if err := next.resolve(); err != nil {
 		refused = append(refused, fmt.Errorf("apply dynamic broker configs: %w", err))
 		kept := *n

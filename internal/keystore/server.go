@@ -100,11 +100,16 @@ func (s *Server) FirstToExpire() *x509.Certificate {
 	return slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
-// Handshake starts TLS on a new connection. It returns the client's verified certificate, or nil if it showed none.
+// Handshake starts TLS on a new connection. It returns the client's certificate, or nil if it showed none. With an
+// error, the certificate is the one that was refused.
 func (s *Server) Handshake(ctx context.Context, plain net.Conn) (*tls.Conn, *x509.Certificate, error) {
 	conn := tls.Server(plain, s.config)
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, nil, explain(err)
+	err := conn.HandshakeContext(ctx)
+	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return nil, refused.UnverifiedCertificates[0], explain(refused)
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	if chain := conn.ConnectionState().PeerCertificates; len(chain) > 0 {
 		return conn, chain[0], nil
@@ -113,11 +118,7 @@ func (s *Server) Handshake(ctx context.Context, plain net.Conn) (*tls.Conn, *x50
 }
 
 // explain names a refused certificate. Names are cut, because any client can choose them.
-func explain(err error) error {
-	refused, ok := errors.AsType[*tls.CertificateVerificationError](err)
-	if !ok || len(refused.UnverifiedCertificates) == 0 {
-		return err
-	}
+func explain(refused *tls.CertificateVerificationError) error {
 	for _, c := range refused.UnverifiedCertificates {
 		sha1 := c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1
 		if sha1 && !bytes.Equal(c.RawSubject, c.RawIssuer) { // the signature of a root is not checked

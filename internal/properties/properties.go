@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"tidemark/internal/textfile"
 )
@@ -51,12 +52,17 @@ func Parse(data []byte) ([]Entry, error) {
 }
 
 // ParseSaved returns the entries of a file that a person saved, in their order. The error is an [*Error].
-func ParseSaved(data []byte) ([]Entry, error) {
+func ParseSaved(data []byte) ([]Entry, error) { return parse(data, false) }
+
+// ParseUTF8 is like [ParseSaved], for the files that Kafka reads as UTF-8. Invalid UTF-8 is read as ISO-8859-1.
+func ParseUTF8(data []byte) ([]Entry, error) { return parse(data, utf8.Valid(data)) }
+
+func parse(data []byte, isUTF8 bool) ([]Entry, error) {
 	decoded, err := textfile.Decode(data)
 	if err != nil {
 		return nil, &Error{Reason: err.Error()}
 	}
-	l, wide := lines{rest: []byte(decoded)}, textfile.Wide(data) != ""
+	l, wide := lines{rest: []byte(decoded)}, isUTF8 || textfile.Wide(data) != ""
 	var entries []Entry
 	for {
 		text, line, ok := l.logical()

@@ -91,6 +91,12 @@ groups:
         annotations:
           summary: "{{ $value }} partitions are no longer compacted"
           description: "The broker's log names the partition and the cause."
+      - alert: TidemarkCertificateExpires
+        expr: tidemark_certificate_expiry_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of listener {{ $labels.listener }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace the key store. The broker takes it over within a minute, or logs why it cannot."
       - alert: TidemarkHandlerPanics
         expr: increase(tidemark_handler_panics_total[15m]) > 0
         labels: {severity: warning}

@@ -38,6 +38,10 @@ var (
 // security.*, sasl.*, ssl.* and, for an AdminClient, bootstrap.controllers. An invalid setting returns a Failure. The
 // caller closes the client.
 func NewClient(env *Env, kind Kind, settings Properties, more ...kgo.Opt) (*kgo.Client, error) {
+	settings, err := settings.Resolved()
+	if err != nil {
+		return nil, err
+	}
 	client, err := newClient(env, kind, settings, more)
 	return client, kind.Failed(err)
 }

@@ -7,15 +7,26 @@ import (
 	"strings"
 
 	"tidemark/internal/properties"
+	"tidemark/internal/provider"
 	"tidemark/internal/textfile"
 )
 
 // Properties are Kafka client settings by name.
 type Properties map[string]string
 
-// LoadProperties reads a Java properties file. References like ${x} are left alone.
-// A missing file is a Failure with the file's name as its text, as in Java.
+// LoadProperties is like [ReadProperties], but fills in the placeholders of config.providers. [NewClient] reports those
+// that fail, because options may still override them.
 func LoadProperties(name string) (Properties, error) {
+	settings, err := ReadProperties(name)
+	if err == nil {
+		settings, _ = settings.Resolved()
+	}
+	return settings, err
+}
+
+// ReadProperties reads a Java properties file. References like ${x} are left alone.
+// A missing file is a Failure with the file's name as its text, as in Java.
+func ReadProperties(name string) (Properties, error) {
 	data, err := textfile.ReadBytes(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, Fail("java.nio.file.NoSuchFileException", "%s", name)
@@ -28,6 +39,16 @@ func LoadProperties(name string) (Properties, error) {
 		return nil, BadArgument("%s: %s", name, err)
 	}
 	return properties.Map(entries), nil
+}
+
+// Resolved returns a copy of p with the values from its config.providers. With a Failure, it still fills in what it
+// can.
+func (p Properties) Resolved() (Properties, error) {
+	resolved, err := provider.Resolve(p, provider.Local())
+	if err != nil {
+		return resolved, Fail(classConfig, "%s", err)
+	}
+	return resolved, nil
 }
 
 // Merge adds the settings of more, which replace existing values.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
+	"tidemark/internal/provider"
 )
 
 // alwaysUsed lists the settings that every tool supports.
@@ -13,13 +14,14 @@ var alwaysUsed = []string{
 	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
 	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
+	"ssl.keystore.password", "ssl.key.password", "ssl.truststore.password", "ssl.enabled.protocols", "ssl.cipher.suites",
 }
 
 // WarnUnused logs the settings that Kafka's client would use but this tool ignores.
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 	var unused []string
 	for key := range settings {
-		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) {
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, provider.Key) {
 			unused = append(unused, key)
 		}
 	}

@@ -21,6 +21,7 @@ type input struct {
 	fixed     map[string]string // a server.properties in Bitnami's volume; it overrides variables, as in that image
 	edited    map[string]string // the file that "configure" wrote and a script may have edited; it overrides variables
 	exists    func(path string) bool
+	read      func(path string) (text string, err error)
 	shell     func(command string) (output string, err error)
 }
 
@@ -59,6 +60,9 @@ func translate(in input) (*plan, error) {
 	p.fillDirectories(in)
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
+	if err := p.fillTLS(in); err != nil {
+		return nil, err
+	}
 	p.checkDirectories(in)
 	if err := p.refuseCluster(); err != nil {
 		return nil, err

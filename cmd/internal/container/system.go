@@ -16,11 +16,12 @@ import (
 	"unicode/utf16"
 
 	"tidemark/internal/config"
+	"tidemark/internal/textfile"
 )
 
 // load makes the plan for this container. edited is the file that "configure" wrote, or "".
 func (c *commands) load(ctx context.Context, edited string) (p *plan, err error) {
-	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists}
+	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists, read: textfile.Read}
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		in.variables[name] = value
@@ -55,9 +56,9 @@ func exists(path string) bool {
 // readValueFiles replaces each of Bitnami's NAME_FILE variables with NAME, set to the contents of the file.
 func readValueFiles(variables map[string]string) error {
 	for name, file := range relevant(variables) {
-		// Some OAuth keys end in ".file" themselves.
-		if file = unquote(file); file == "" || strings.Contains(name, "OAUTHBEARER") ||
-			!matches("KAFKA_CFG_*_FILE KAFKA_*CLUSTER_ID_FILE", name) {
+		// Some OAuth keys and some of Tidemark's own end in ".file" themselves.
+		if file = unquote(file); file == "" || matches("*OAUTHBEARER* *TIDEMARK*", name) ||
+			!matches("KAFKA_CFG_*_FILE KAFKA_CERTIFICATE_PASSWORD_FILE KAFKA_*CLUSTER_ID_FILE", name) {
 			continue
 		}
 		value, err := os.ReadFile(file)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
+	"tidemark/internal/provider"
 )
 
 // refuseCluster refuses settings for a cluster of several nodes. Each container would otherwise start a cluster of its
@@ -46,6 +47,10 @@ func (p *plan) validate() error {
 	config.FillStandalone(p.properties)
 	properties := map[string]string{"node.id": "1"}
 	maps.Copy(properties, p.properties)
+	properties, err := provider.Resolve(properties, provider.Local())
+	if err != nil {
+		return p.nameVariables(err)
+	}
 	node, err := config.NewNode(properties)
 	if err != nil {
 		return p.nameVariables(err)

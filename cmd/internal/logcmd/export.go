@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/secretfile"
 )
 
 const exportHelp = `Export copies a range of each partition into a new folder. It copies whole batches unchanged,
@@ -38,6 +39,7 @@ func exportCommand(o *options) *cobra.Command {
 }
 
 func (o *options) export(args []string, from, to, out string) error {
+	secretfile.RestrictNewFiles()
 	if out == "" {
 		return errors.New("name the output directory with -o")
 	}

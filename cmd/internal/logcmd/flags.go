@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/inspect"
+	"tidemark/internal/provider"
 )
 
 // settings reads --config and --set.
@@ -22,6 +23,7 @@ func (o *options) settings() (*inspect.Settings, error) {
 		if properties, _, err = config.ParseProperties(data); err != nil {
 			return nil, fmt.Errorf("%s: %w", o.config, err)
 		}
+		properties, _ = provider.Resolve(properties, provider.Local()) // these commands need none of the secrets
 	}
 	overrides, err := ParseSet(o.set)
 	if err != nil {

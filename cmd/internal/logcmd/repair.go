@@ -8,6 +8,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
+	"tidemark/internal/secretfile"
 )
 
 const repairHelp = `Repair fixes the problems that "tidemark log verify" finds, as far as the data allows. Without
@@ -54,6 +55,7 @@ func repairCommand(o *options) *cobra.Command {
 }
 
 func (o *options) repair(ctx context.Context, args []string, apply bool) error {
+	secretfile.RestrictNewFiles()
 	settings, err := o.settings()
 	if err != nil {
 		return err

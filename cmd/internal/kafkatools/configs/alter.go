@@ -57,7 +57,7 @@ func (c *configsCommand) added() ([]setting, error) {
 		if err != nil {
 			return nil, err
 		}
-		loaded, err := cli.LoadProperties(file)
+		loaded, err := cli.ReadProperties(file)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/logdir"
 	"tidemark/internal/quorum"
+	"tidemark/internal/secretfile"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -27,6 +28,7 @@ type formatter struct {
 }
 
 func format(env *cli.Env, n node, values argparse.Values) (err error) {
+	secretfile.RestrictNewFiles()
 	f := formatter{node: n, cluster: values["--cluster-id"]}
 	if f.cluster == "" {
 		return errors.New("--cluster-id is empty: create an id with kafka-storage random-uuid")

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
+	"tidemark/internal/provider"
 	"tidemark/vfs"
 )
 
@@ -166,6 +167,9 @@ func loadNode(file string) (node, error) {
 	props, err := cli.LoadProperties(file)
 	if err != nil {
 		return node{}, err
+	}
+	if _, err := provider.New(props, provider.Local()); err != nil {
+		return node{}, cli.Fail(cli.ClassConfigException, "%s", err)
 	}
 	dirs := broker.LogDirs(props)
 	if len(dirs) == 0 { // Kafka and serve have different defaults, so either guess could be wrong

@@ -1,4 +1,4 @@
-package keystore
+package javaregexp
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ var patternToken = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // translatePattern turns a Java pattern into Go's syntax. It refuses what Go lacks or would silently read in another
-// way, because that could give a certificate the name of another user.
+// way, because that could give a client the name of another user.
 func translatePattern(java string) (string, error) {
 	var out strings.Builder
 	inClass := false

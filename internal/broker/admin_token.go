@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"tidemark/internal/secretfile"
+	"tidemark/internal/textfile"
+)
+
+const adminTokenKey = "tidemark.admin.token.file"
+
+// checkAdminToken refuses to start with an unusable token file.
+func (b *Broker) checkAdminToken() error {
+	path := b.config().AdminTokenFile
+	if path == "" {
+		return nil
+	}
+	if _, err := readToken(path); err != nil {
+		return fmt.Errorf("%s=%s: %w", adminTokenKey, path, err)
+	}
+	b.warnIfExposed(path)
+	return nil
+}
+
+func readToken(path string) (string, error) {
+	data, err := secretfile.Read(path)
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimSpace(text)
+	if token == "" || strings.Contains(token, "\n") {
+		return "", errors.New("the file must hold one line with the token; openssl rand -hex 32 prints a good one")
+	}
+	return token, nil
+}
+
+// withToken makes a page ask for the bearer token, if one is configured. Each request reads the file, so that the token
+// can be replaced while the broker runs.
+func (b *Broker) withToken(page http.HandlerFunc) http.HandlerFunc {
+	path := b.config().AdminTokenFile
+	if path == "" {
+		return page
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch token, err := readToken(path); {
+		case err != nil:
+			http.Error(w, "the broker cannot read a token from "+adminTokenKey, http.StatusServiceUnavailable)
+		case !hasToken(r, token):
+			w.Header().Set("WWW-Authenticate", `Bearer realm="tidemark"`)
+			http.Error(w, "send the token from "+adminTokenKey+" as Authorization: Bearer TOKEN", http.StatusUnauthorized)
+		default:
+			page(w, r)
+		}
+	}
+}
+
+// hasToken compares hashes, so that the time reveals neither the token nor its length.
+func hasToken(r *http.Request, token string) bool {
+	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	got, want := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(token))
+	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(got[:], want[:]) == 1
+}

@@ -1,0 +1,26 @@
+package broker
+
+import (
+	"context"
+
+	"tidemark/internal/provider"
+	"tidemark/internal/secretfile"
+)
+
+// resolveProviders fills in the placeholders of config.providers, before anything reads the static configs.
+func (b *Broker) resolveProviders(context.Context) (err error) {
+	system := provider.Local()
+	system.ReadFile = func(path string) ([]byte, error) {
+		b.warnIfExposed(path)
+		return secretfile.Read(path)
+	}
+	b.opts.Properties, err = provider.Resolve(b.opts.Properties, system)
+	return err
+}
+
+// warnIfExposed warns if all users can read a file that holds secrets.
+func (b *Broker) warnIfExposed(path string) {
+	if secretfile.Exposed(path) {
+		b.log.Warn(secretfile.Warning, "file", path)
+	}
+}
