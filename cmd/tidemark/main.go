@@ -16,6 +16,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/container"
+	"tidemark/cmd/internal/kafkatools/acls"
 	"tidemark/cmd/internal/kafkatools/admin"
 	"tidemark/cmd/internal/kafkatools/configs"
 	"tidemark/cmd/internal/kafkatools/consumer"
@@ -30,6 +31,7 @@ import (
 
 // tools are all of Kafka's command lines that the binary knows.
 var tools = []cli.Tool{
+	acls.Tool,
 	serverStartTool,
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,

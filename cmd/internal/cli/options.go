@@ -251,6 +251,7 @@ func (o *Option) bits() int {
 // replacements maps options that Kafka has removed to their successors.
 var replacements = map[string]string{
 	"zookeeper": "bootstrap-server", "broker-list": "bootstrap-server", "whitelist": "include",
+	"authorizer": "bootstrap-server", "authorizer-properties": "bootstrap-server",
 }
 
 // SuggestReplacement prints a line of advice if Kafka has removed the option and this tool has its successor. Old

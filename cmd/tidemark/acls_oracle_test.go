@@ -1,0 +1,91 @@
+//go:build oracle
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"tidemark/internal/config"
+	"tidemark/test/oracle"
+	"tidemark/test/pair"
+	"tidemark/test/proc"
+)
+
+// Both tools play the script against both brokers. Kafka's tool against Kafka is the reference.
+func TestACLsAgainstKafka(t *testing.T) {
+	kafka := oracle.Get(t, oracle.Version)
+	theirs, ours := pair.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer,
+		"super.users": "User:ANONYMOUS"})
+	theirTool := func(t *testing.T, args ...string) proc.Result { return kafka.Tool(t, args[0], args[1:]...) }
+	want := playACLs(t, theirs, theirTool)
+	for name, got := range map[string]map[string]shown{
+		"our tool at Kafka":        playACLs(t, theirs, ourTool),
+		"our tool at Tidemark":     playACLs(t, ours, ourTool),
+		"Kafka's tool at Tidemark": playACLs(t, ours, theirTool),
+	} {
+		for line := range want {
+			if d := cmp.Diff(want[line], got[line]); d != "" {
+				t.Errorf("%s, line %s (-want +got):\n%s", name, line, d)
+			}
+		}
+	}
+}
+
+func playACLs(t *testing.T, s *pair.Server, tool func(*testing.T, ...string) proc.Result) map[string]shown {
+	results := map[string]shown{}
+	for i, line := range script(t, "acls.tsv", "HOST") {
+		args, err := splitWords(strings.ReplaceAll(line[0], "HOST", s.Addr))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := tool(t, args...)
+		// Without a terminal both tools fail after the question, Kafka's with a NullPointerException.
+		r.Stdout, _, _ = strings.Cut(r.Stdout, "(y/n)\n")
+		results[fmt.Sprint(i+1, ": ", line[0])] = shown{unorderedACLs(r.Stdout), unorderedACLs(r.Stderr), r.Exit}
+		if r.Exit == 0 && !slices.Contains(args, "--list") {
+			awaitACLs(t, s)
+		}
+	}
+	return results
+}
+
+// awaitACLs returns when the broker has applied all earlier changes: it adds and removes an ACL, and waits for both.
+func awaitACLs(t *testing.T, s *pair.Server) {
+	run := func(args string) string {
+		return ourTool(t, strings.Fields("kafka-acls --group last --bootstrap-server "+s.Addr+" "+args)...).Stdout
+	}
+	deadline := time.Now().Add(proc.Patience)
+	for _, action := range []string{"--add", "--remove"} {
+		run(action + " --force --allow-principal User:a")
+		for (run("--list") == "") == (action == "--add") {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s does not apply %s", s.Name, action)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
+// unorderedACLs removes the order that Kafka's tool takes from hash tables. Each entry keeps the heading above it, and
+// each heading keeps the indentation of its first entry.
+func unorderedACLs(text string) []string {
+	lines, heading := normal(text), 0
+	for i, line := range lines {
+		if start, list, ok := strings.Cut(line, "only supports operations "); ok {
+			lines[i] = fmt.Sprint(start, slices.Sorted(strings.SplitSeq(strings.Trim(list, "[]"), ", ")))
+		} else if indent, entry, ok := strings.Cut(line, "\t(principal="); ok {
+			lines[heading] += indent
+			lines[i] = lines[heading] + entry
+		} else {
+			heading = i
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
