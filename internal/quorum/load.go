@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
@@ -146,6 +147,9 @@ func (q *Quorum) replayBatch(h record.Header, entry []byte) error {
 	b, err := decodeBatch(h, entry, func(m record.ControlMessage) error { q.voters.note(m); return nil }, nil)
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(b.Records, removesCredential) {
+		q.snapshots.uncoveredRemoval = true
 	}
 	return q.loader.Replay(b)
 }

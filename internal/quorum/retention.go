@@ -12,6 +12,9 @@ type snapshotState struct {
 	list       []SnapshotID // oldest first
 	bytesSince int64        // log bytes after the newest snapshot
 	takenAt    time.Time    // time of the last snapshot, or of Open
+
+	uncoveredRemoval bool        // a SCRAM credential was removed after the newest snapshot
+	afterRemoval     *SnapshotID // the last snapshot that coverRemovals took
 }
 
 // MaybeSnapshot takes a snapshot if enough bytes or time have accumulated, and then applies retention to the snapshots
@@ -21,7 +24,7 @@ func (q *Quorum) MaybeSnapshot() (SnapshotID, bool, error) {
 	defer func() { q.turn <- struct{}{} }()
 	s := &q.snapshots
 	now := q.o.Clock()
-	due := s.bytesSince >= q.o.SnapshotBytes ||
+	due := s.uncoveredRemoval || s.bytesSince >= q.o.SnapshotBytes ||
 		q.o.SnapshotInterval > 0 && now.Sub(s.takenAt) >= q.o.SnapshotInterval
 	if q.failure != nil || !due || q.unwritten.disk != nil {
 		return SnapshotID{}, false, q.failure
@@ -46,7 +49,7 @@ func (q *Quorum) snapshot(now time.Time) (SnapshotID, bool, error) {
 		return id, false, err
 	}
 	s.list = append(s.list, id)
-	s.bytesSince, s.takenAt = 0, now
+	s.bytesSince, s.takenAt, s.uncoveredRemoval = 0, now, false
 	q.o.Logger.Info("metadata snapshot taken", "file", name, "partitions", image.NumPartitions())
 	return id, true, nil
 }

@@ -73,6 +73,7 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 		}
 		result, err = q.execute(cmd)
 	}
+	q.coverRemovals()
 	return result, q.unwritten.disk != nil, err
 }
 
