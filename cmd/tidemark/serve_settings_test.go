@@ -27,7 +27,7 @@ func TestServeRefusesWhatIsNotBuilt(t *testing.T) {
 	mustWrite(t, file, []byte(securedNode))
 	data := filepath.Join(t.TempDir(), "data")
 	for _, args := range [][]string{
-		nil, {"--listen", "127.0.0.1:0"},
+		{"--listen", "127.0.0.1:0"},
 		{"--set", "tidemark.without.guards=listeners", "--set", "authorizer.class.name=topsecret.Authorizer"},
 	} {
 		_, errs, status := call(t, "", append([]string{"serve", "--config", file, "--data", data}, args...)...)

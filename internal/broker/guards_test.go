@@ -50,7 +50,6 @@ func TestMissingGuardsKeepFromStarting(t *testing.T) {
 		{"authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"},
 		{"create.topic.policy.class.name", "a.B"},
 		{"listener.name.plaintext.plain.sasl.server.callback.handler.class", "a.B"},
-		{"listeners", "PLAINTEXT://127.0.0.1:PORT,SASL_SSL://127.0.0.1:1"},
 	} {
 		props := map[string]string{"log.dirs": t.TempDir(), c.key: c.value}
 		_, err := startsWith(t, Options{}, props)
@@ -65,16 +64,13 @@ func TestMissingGuardsKeepFromStarting(t *testing.T) {
 }
 
 // A listener that asks for more than PLAINTEXT is never opened as plain text.
-func TestSecureListenersStayClosed(t *testing.T) {
-	b := startBroker(t, t.TempDir(), map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
-		"tidemark.without.guards": "listeners"})
-	if got := b.Addresses(); len(got) != 1 || len(b.quorum.Image().Broker(1).Endpoints) != 1 {
-		t.Errorf("open are %v, told are %v", got, b.quorum.Image().Broker(1).Endpoints)
-	}
-	_, err := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), "listeners": "SSL://127.0.0.1:PORT",
-		"inter.broker.listener.name": "SSL", "tidemark.without.guards": "listeners"})
-	if isNetwork(err) || !strings.Contains(err.Error(), "--listen") {
-		t.Errorf("without any other: %v", err)
+func TestSecureListenersNeedTheirSettings(t *testing.T) {
+	for _, protocol := range []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
+		_, err := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), "tidemark.without.guards": "listeners",
+			"listeners": "PLAINTEXT://127.0.0.1:PORT," + protocol + "://127.0.0.1:0"})
+		if isNetwork(err) || !strings.HasPrefix(err.Error(), "listener "+protocol+": ") {
+			t.Errorf("%s: %v", protocol, err)
+		}
 	}
 }
 

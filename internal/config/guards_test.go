@@ -36,12 +36,12 @@ func TestGuardsAreAskedFor(t *testing.T) {
 		{"rsm.config.sasl.login.callback.handler.class=a.B", ""},
 		{"connections.max.reauth.ms=0;ssl.client.auth=none", ""},
 		{"connections.max.reauth.ms=1;listener.name.x.ssl.client.auth=required",
-			"connections.max.reauth.ms,listener.name.x.ssl.client.auth"},
+			"listener.name.x.ssl.client.auth"},
 		{"ssl.keystore.location=/a;sasl.enabled.mechanisms=PLAIN;metric.reporters=a.B;delegation.token.secret.key=x", ""},
-		{"listeners=SSL://:1;inter.broker.listener.name=SSL", "listeners"},
-		{"listeners=SASL_SSL://:1;security.inter.broker.protocol=SASL_SSL", "listeners,security.inter.broker.protocol"},
+		{"listeners=SSL://:1;inter.broker.listener.name=SSL", ""},
+		{"listeners=SASL_SSL://:1;security.inter.broker.protocol=SASL_SSL", ""},
 		{"listeners=IN://:1,OUT://:2;inter.broker.listener.name=IN;" +
-			"listener.security.protocol.map=IN:PLAINTEXT,OUT:sasl_plaintext", "listeners"},
+			"listener.security.protocol.map=IN:PLAINTEXT,OUT:sasl_plaintext", ""},
 		{"listeners=PLAINTEXT://:1,CONTROLLER://:2;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", ""},
 	} {
 		n := alone(t, settings(c.props))
@@ -91,10 +91,10 @@ func TestDynamicGuards(t *testing.T) {
 	n := alone(t, settings("ssl.client.auth=requested;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
 	got := keysOf(n.DynamicGuards(map[string]string{"log.retention.ms": "1"}, map[string]string{
 		"principal.builder.class": "a.B", "listeners": "PLAINTEXT://127.0.0.1:1,OUT://127.0.0.1:2"}))
-	if want := []string{"listeners", "principal.builder.class"}; !slices.Equal(got, want) {
+	if want := []string{"principal.builder.class"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	for _, c := range []Change{{"ssl.client.auth", Set, "required"}, {"listeners", Set, "PLAINTEXT://a:1,OUT://a:2"}} {
+	for _, c := range []Change{{"ssl.client.auth", Set, "required"}} {
 		n := alone(t, settings("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
 		if err := n.CheckBrokerChanges(true, nil, []Change{c}); !errors.Is(err, ErrInvalidRequest) {
 			t.Errorf("%v, with which the broker would not start again: %v", c, err)

@@ -174,8 +174,7 @@ func TestKeysWithoutEffectAreNamed(t *testing.T) {
 		"listener.name.plaintext.sasl.enabled.mechanisms": "PLAIN", "num.io.threads": "4", "log.retention.ms": "1",
 		"remote.log.storage.system.enable": "false", "listener.name.x.scram-sha-256.sasl.jaas.config": "x",
 	})
-	want := []string{"listener.name.plaintext.sasl.enabled.mechanisms",
-		"listener.name.x.scram-sha-256.sasl.jaas.config", "ssl.keystore.location"}
+	want := []string{"ssl.keystore.location"}
 	if got := n.WithoutEffect(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -159,8 +159,11 @@ func (s *Session) handshake(r request) Verdict {
 	i := slices.Index(response.SupportedMechanisms, q.Mechanism)
 	if i < 0 {
 		response.ErrorCode = kerr.UnsupportedSaslMechanism.Code
-		return Verdict{Action: Refuse, Answer: r.answer(response),
-			Err: fmt.Errorf("the listener offers only the mechanisms %v", response.SupportedMechanisms)}
+		v := Verdict{Action: Refuse, Err: fmt.Errorf("the listener offers only %v", response.SupportedMechanisms)}
+		if s.accepted == nil { // Kafka: a client that logs in again gets no answer
+			v.Answer = r.answer(response)
+		}
+		return v
 	}
 	s.offer, s.exchange, s.state = s.offers[i], s.offers[i].Mechanism.Start(), wantMessage
 	if r.Version == 0 {
