@@ -1,0 +1,56 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const twoListeners = "listeners=PLAINTEXT://:1,OUT://:2;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SASL_SSL;"
+
+func TestLongestPrefixWins(t *testing.T) {
+	const key = "connections.max.reauth.ms"
+	n := alone(t, settings(twoListeners+key+"=1;listener.name.out."+key+"=2;listener.name.out.scram-sha-256."+key+"= 3 "))
+	out := n.OfListener("OUT")
+	for _, c := range []struct {
+		settings ListenerSettings
+		want     time.Duration
+		own      bool
+	}{
+		{n.OfListener("PLAINTEXT"), 1, false}, {out, 2, true},
+		{out.OfMechanism("PLAIN"), 2, false}, {out.OfMechanism("SCRAM-SHA-256"), 3, true},
+	} {
+		if got, own := c.settings.Millis(key), c.settings.Own(key); got != c.want*time.Millisecond || own != c.own {
+			t.Errorf("%s: got %v, own %v", c.settings.OwnKey(key), got, own)
+		}
+	}
+	if got := out.List(MechanismsKey); out.IsSet(MechanismsKey) || !slices.Equal(got, []string{"GSSAPI"}) {
+		t.Errorf("the default: %v", got)
+	}
+}
+
+func TestIgnoredJAAS(t *testing.T) {
+	ignored := []string{"listener.name.OUT.plain.sasl.jaas.config", "listener.name.out.gssapi.sasl.jaas.config",
+		"listener.name.out.sasl.jaas.config", "listener.name.plaintext.plain.sasl.jaas.config", "sasl.jaas.config"}
+	n := alone(t, settings(twoListeners+"sasl.enabled.mechanisms=PLAIN;listener.name.out.plain.sasl.jaas.config;"+
+		"listener.name.out.oauthbearer.sasl.oauthbearer.sub.claim.name=x;"+strings.Join(ignored, ";")))
+	if got := n.IgnoredJAAS(); !slices.Equal(got, ignored) || n.Unknown() != nil {
+		t.Errorf("ignored are %v, unknown %v", got, n.Unknown())
+	}
+}
+
+func TestSecretIsNeverPrinted(t *testing.T) {
+	s := newSecret("topsecret")
+	holder := struct{ Public, private Secret }{s, s}
+	encoded, err := json.Marshal(holder)
+	shown := fmt.Sprintf("%v %+[1]v %#[1]v %s", holder, encoded)
+	if err != nil || strings.Contains(shown, "topsecret") || s.String() != "[hidden]" {
+		t.Errorf("got %s, %v", shown, err)
+	}
+	if s.Reveal() != "topsecret" || s != newSecret("topsecret") || newSecret("").Reveal() != "" {
+		t.Error("the text is lost")
+	}
+}
