@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -42,10 +43,12 @@ func (a *API) serveMetered(h handler, c *call) {
 	m.handled.Store(int64(a.Clock().Sub(m.began)))
 }
 
-// exemptFromQuotas reports whether a request is part of a login, or one that brokers send to each other.
+// exemptFromQuotas reports whether a request comes before a login, or is one that brokers send to each other.
 func exemptFromQuotas(r *protocol.Request) bool {
-	key := kmsg.Key(r.Header.Key)
-	return key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || key == kmsg.WriteTxnMarkers
+	if kmsg.Key(r.Header.Key) == kmsg.ApiVersions {
+		return strings.HasPrefix(r.Conn.SecurityProtocol, "SASL_") && r.Conn.Principal() == protocol.Anonymous
+	}
+	return kmsg.Key(r.Header.Key) == kmsg.WriteTxnMarkers
 }
 
 func (m *meter) account(kind quota.Kind) quota.Account { return m.quotas.Account(kind, m.client) }

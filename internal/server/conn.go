@@ -174,7 +174,7 @@ func (c *conn) read() (CloseReason, error) {
 		if err := c.waitForRoom(c.maxInFlight()); err != nil {
 			return ServerClosed, err
 		}
-		buf, err := c.frames.next(c.ctx)
+		buf, err := c.nextFrame()
 		switch {
 		case err == nil:
 		case c.draining.Load():
@@ -205,12 +205,12 @@ func (c *conn) maxInFlight() int {
 	return c.srv.opts.MaxInFlight
 }
 
-// waitForRoom waits until fewer than limit requests are in flight and the connection is not muted.
+// waitForRoom waits until fewer than limit requests are in flight.
 func (c *conn) waitForRoom(limit int) error {
 	for {
 		c.mu.Lock()
 		room := c.inFlight < limit
-		mute, closing := c.muteUntil, c.closing
+		closing := c.closing
 		c.mu.Unlock()
 		if c.draining.Load() {
 			return errDraining
@@ -218,12 +218,6 @@ func (c *conn) waitForRoom(limit int) error {
 		if closing { // Kafka would never read the next request either, because it answers one at a time
 			<-c.ctx.Done()
 			return c.ctx.Err()
-		}
-		if room && !mute.IsZero() {
-			if wait := mute.Sub(c.srv.opts.Now()); wait > 0 {
-				c.sleep(wait)
-				continue
-			}
 		}
 		if room {
 			return c.ctx.Err()
@@ -234,16 +228,6 @@ func (c *conn) waitForRoom(limit int) error {
 		case <-c.ctx.Done():
 			return c.ctx.Err()
 		}
-	}
-}
-
-func (c *conn) sleep(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.wakeReader:
-	case <-c.ctx.Done():
 	}
 }
 

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"time"
+)
+
+// nextFrame reads the next request once the connection is not muted. It waits for the first byte before it checks,
+// because a parked request can mute the connection during that wait. This also notices if a muted client disconnects.
+func (c *conn) nextFrame() (*buffer, error) {
+	if _, err := c.frames.in.Peek(1); err != nil {
+		return nil, err
+	}
+	if err := c.waitUnmuted(); err != nil {
+		return nil, err
+	}
+	return c.frames.next(c.ctx)
+}
+
+// waitUnmuted waits until the throttle time is over. That can be days, so the idle timeout still applies, as in Kafka.
+func (c *conn) waitUnmuted() error {
+	for {
+		c.mu.Lock()
+		until := c.muteUntil
+		c.mu.Unlock()
+		if until.IsZero() {
+			return nil
+		}
+		now := c.srv.opts.Now()
+		wait := until.Sub(now)
+		switch {
+		case wait <= 0:
+			return nil
+		case c.draining.Load():
+			return errDraining
+		case c.ctx.Err() != nil:
+			return c.ctx.Err()
+		}
+		if idle := c.srv.opts.IdleTimeout; idle > 0 && !c.waiting() {
+			left := idle - now.Sub(time.Unix(0, c.used.Load()))
+			if left <= 0 {
+				return fmt.Errorf("throttled for longer than connections.max.idle.ms: %w", os.ErrDeadlineExceeded)
+			}
+			wait = min(wait, left)
+		}
+		c.sleep(wait)
+	}
+}
+
+// sleep waits for d, or until a response was written or the connection is ending.
+func (c *conn) sleep(d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-c.wakeReader:
+	case <-c.ctx.Done():
+	}
+}
