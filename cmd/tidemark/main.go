@@ -22,7 +22,9 @@ import (
 	"tidemark/cmd/internal/kafkatools/consumer"
 	"tidemark/cmd/internal/kafkatools/dumplog"
 	"tidemark/cmd/internal/kafkatools/groups"
+	"tidemark/cmd/internal/kafkatools/metashell"
 	"tidemark/cmd/internal/kafkatools/producer"
+	"tidemark/cmd/internal/kafkatools/replicas"
 	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
@@ -36,6 +38,8 @@ var tools = []cli.Tool{
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
 	producer.PerfTool, consumer.PerfTool, admin.APIVersionsTool, admin.ClusterTool, storage.Tool,
+	groups.AllTypesTool, groups.StreamsResetTool, admin.ClientMetricsTool, producer.VerifiableTool,
+	consumer.VerifiableTool, producer.LatencyTool, replicas.Tool, metashell.Tool,
 }
 
 func main() {

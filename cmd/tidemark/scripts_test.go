@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,10 +84,11 @@ func TestZookeeperNamesItsReplacement(t *testing.T) {
 		if tool.Name == "kafka-server-start" { // not a client
 			continue
 		}
-		_, errs, _ := call(t, "", tool.Name, "--zookeeper", "localhost:2181")
+		_, errs, _ := call(t, "", tool.Name, "--zookeeper", "localhost:2181", "--topic", "t")
 		kafkas, advice, _ := strings.Cut(errs, "tidemark: ")
-		offline := tool.Name == "kafka-dump-log" || tool.Name == "kafka-storage"
-		if !strings.Contains(kafkas, "zookeeper") || strings.Contains(advice, "--bootstrap-server") == offline {
+		noSuccessor := slices.Contains([]string{"kafka-dump-log", "kafka-storage", "kafka-metadata-shell",
+			"kafka-replica-verification"}, tool.Name)
+		if !strings.Contains(kafkas, "zookeeper") || strings.Contains(advice, "--bootstrap-server") == noSuccessor {
 			t.Errorf("%s: %s", tool.Name, errs)
 		}
 	}

@@ -134,7 +134,7 @@ const dependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId>
 </exclusions></dependency>
 `
 
-func fetch(version, dir string) error {
+func fetch(version, dir string, more ...string) error {
 	if _, err := exec.LookPath("mvn"); err != nil {
 		return fmt.Errorf("the jars must be fetched: %w", err)
 	}
@@ -145,7 +145,7 @@ func fetch(version, dir string) error {
 		modules = append(modules, "org.apache.logging.log4j:log4j-slf4j-impl:2.25.1",
 			"org.apache.logging.log4j:log4j-core:2.25.1")
 	}
-	return copyJars(modules, dependency, dir)
+	return copyJars(append(modules, more...), dependency, dir)
 }
 
 // copyJars fetches modules, "group:artifact:version", and what they need, into dir.

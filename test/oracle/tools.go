@@ -42,6 +42,11 @@ var classes = map[string][]string{
 	"kafka-transactions":         {"org.apache.kafka.tools.TransactionsCommand"},
 	"kafka-verifiable-consumer":  {"org.apache.kafka.tools.VerifiableConsumer"},
 	"kafka-verifiable-producer":  {"org.apache.kafka.tools.VerifiableProducer"},
+
+	"kafka-client-metrics":            {"org.apache.kafka.tools.ClientMetricsCommand"},
+	"kafka-e2e-latency":               {"org.apache.kafka.tools.EndToEndLatency"},
+	"kafka-metadata-shell":            {"org.apache.kafka.shell.MetadataShell"}, // see [Kafka.Shell]
+	"kafka-streams-application-reset": {"org.apache.kafka.tools.StreamsResetter"},
 }
 
 // Tool runs one of Kafka's command lines by its script's name ("kafka-topics") or by a class name, in the JVM that
@@ -96,6 +101,11 @@ func (k *Kafka) OwnProcess(t testing.TB, name string, args ...string) proc.Resul
 	}
 	t.Fatalf("%s %q: %+v", name, args, result)
 	return result
+}
+
+// JavaArgs returns the arguments with which java runs a tool of Kafka [Version], for a test that starts it itself.
+func (k *Kafka) JavaArgs(name string, args ...string) []string {
+	return k.java(k.toolsLog, []string{"-Xmx256m"}, classes[name][0], args...)
 }
 
 // runner is the JVM that runs tools.

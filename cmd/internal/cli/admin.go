@@ -105,6 +105,7 @@ func (a *Admin) listOffsetsOnce(ctx context.Context, found []Offset, open []int,
 	}
 	for leader, items := range byLeader {
 		request := listOffsetsRequest(found, items, timestamp)
+		request.IsolationLevel = int8(btoi(a.ReadCommitted))
 		response, err := AskBroker[*kmsg.ListOffsetsResponse](ctx, a, leader, "listOffsets", request)
 		if err != nil {
 			for _, i := range items {

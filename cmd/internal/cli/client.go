@@ -217,6 +217,9 @@ func addressOf(host string) string {
 // Admin sends administrative requests to brokers, one at a time, and tries again for as long as Kafka's admin client
 // would. With bootstrap.controllers it asks controllers.
 type Admin struct {
+	// ReadCommitted makes ListOffsets stop at the last stable offset.
+	ReadCommitted bool
+
 	env         *Env
 	settings    Properties
 	client      *kgo.Client

@@ -152,16 +152,22 @@ func (p *Parser) take(text, token string, rest []string) (int, error) {
 		return 0, nil
 	case len(rest) == 0 && o.Arity == RequiredArg:
 		return 0, optionError("OptionMissingRequiredArgumentException", "Option %s requires an argument", o.Name)
-	case o.Arity == OptionalArg && (len(rest) == 0 || looksLikeOption(rest[0])):
+	case o.Arity == OptionalArg && (len(rest) == 0 || !o.accepts(rest[0])):
 		return 0, nil
 	}
 	o.add(rest[0])
 	return 1, nil
 }
 
-func looksLikeOption(token string) bool {
-	_, is := optionName(token)
-	return is && token != "--"
+// accepts reports whether a token is the option's optional argument. A negative number is one, and not an option.
+func (o *Option) accepts(token string) bool {
+	if o.Type == "Integer" || o.Type == "Long" {
+		if _, err := strconv.ParseInt(token, 10, o.bits()); err == nil {
+			return true
+		}
+	}
+	_, isOption := optionName(token)
+	return !isOption || token == "--"
 }
 
 // add stores an argument, split by the separator. Empty pieces are dropped. An argument of nothing but separators is

@@ -248,7 +248,11 @@ public final class Runner {
         DataInputStream in = new DataInputStream(new FileInputStream(FileDescriptor.in));
         DataOutputStream out = new DataOutputStream(new FileOutputStream(FileDescriptor.out));
         System.setIn(new Input());
-        System.setOut(new PrintStream(new Streams(false), true, "UTF-8"));
+        System.setOut(new PrintStream(new Streams(false), true, "UTF-8") {
+            @Override public void close() {
+                // The metadata shell closes its output, which later calls still need.
+            }
+        });
         System.setErr(new PrintStream(new Streams(true), true, "UTF-8"));
         trapExit();
         try {

@@ -47,7 +47,7 @@ func usageParts(options []Option) []string {
 	open, end := "[", "]"
 	for _, o := range options {
 		switch syntax := o.syntax(o.names()[0]); {
-		case o.Exclusive:
+		case o.Exclusive, o.Last:
 			group = append(group, "|", syntax)
 			if o.Required {
 				open, end = "(", ")"

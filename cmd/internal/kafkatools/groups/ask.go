@@ -13,6 +13,12 @@ import (
 	"tidemark/internal/wire"
 )
 
+// client sends the requests that the tools of this package share.
+type client struct {
+	env   *cli.Env
+	admin *cli.Admin
+}
+
 // describedGroup is a group as its coordinator describes it.
 type describedGroup struct {
 	id, state, assignor    string
@@ -32,6 +38,7 @@ func (n coordinatorNode) String() string { return fmt.Sprintf("%s:%d  (%d)", n.h
 // describedMember is a member of a group.
 type describedMember struct {
 	id, instance, client, host string
+	rack                       *string
 	assigned, target           []cli.Partition
 	epoch                      *int32 // nil: of a classic group
 	upgraded                   *bool  // nil: not known
@@ -44,12 +51,8 @@ const (
 )
 
 // coordinator finds the broker that coordinates a group.
-func (c *consumerGroupsCommand) coordinator(ctx context.Context, call, group string) (coordinatorNode, error) {
-	timeout, err := c.timeout.Int()
-	if err != nil {
-		return coordinatorNode{}, err
-	}
-	deadline := c.env.Now().Add(time.Duration(timeout) * time.Millisecond)
+func (c *client) coordinator(ctx context.Context, call, group string) (coordinatorNode, error) {
+	deadline := c.env.Now().Add(c.admin.Timeout())
 	for tries := 1; ; tries++ {
 		request := kmsg.NewPtrFindCoordinatorRequest()
 		request.CoordinatorKey, request.CoordinatorKeys = group, []string{group}
@@ -82,13 +85,9 @@ func groupFailure(code int16, message *string) error {
 }
 
 // askCoordinator sends a request to a group's coordinator, and retries while the coordinator is moving or loading.
-func askCoordinator[R kmsg.Response](ctx context.Context, c *consumerGroupsCommand, call, group string,
+func askCoordinator[R kmsg.Response](ctx context.Context, c *client, call, group string,
 	request kmsg.Request, code func(R) int16) (response R, node coordinatorNode, err error) {
-	timeout, err := c.timeout.Int()
-	if err != nil {
-		return response, node, err
-	}
-	deadline := c.env.Now().Add(time.Duration(timeout) * time.Millisecond)
+	deadline := c.env.Now().Add(c.admin.Timeout())
 	for tries := 1; ; tries++ {
 		if node, err = c.coordinator(ctx, call, group); err != nil {
 			return response, node, err
@@ -109,7 +108,7 @@ func coordinatorMoved(code int16) bool {
 
 // describeAll describes groups, in the order in which Kafka's tool goes through them. The second result has an error
 // for each that cannot be described.
-func (c *consumerGroupsCommand) describeAll(ctx context.Context, ids []string) ([]describedGroup, []error) {
+func (c *client) describeAll(ctx context.Context, ids []string) ([]describedGroup, []error) {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	cli.HashOrder(ids, 0, func(id string) string { return id })
 	groups, errs := make([]describedGroup, len(ids)), make([]error, len(ids))
@@ -123,7 +122,7 @@ func (c *consumerGroupsCommand) describeAll(ctx context.Context, ids []string) (
 const describeCall = "describeConsumerGroups"
 
 // describeOne asks for a group of the newer protocol first; a group that is none is asked for as a classic one.
-func (c *consumerGroupsCommand) describeOne(ctx context.Context, id string) (describedGroup, error) {
+func (c *client) describeOne(ctx context.Context, id string) (describedGroup, error) {
 	request := kmsg.NewPtrConsumerGroupDescribeRequest()
 	request.Groups = []string{id}
 	response, node, err := askCoordinator(ctx, c, describeCall, id, request,
@@ -156,7 +155,7 @@ func newerGroup(g kmsg.ConsumerGroupDescribeResponseGroup, node coordinatorNode)
 		assignmentEpoch: &g.AssignmentEpoch}
 	for _, m := range g.Members {
 		one := describedMember{id: m.MemberID, client: m.ClientID, host: m.ClientHost, epoch: &m.MemberEpoch,
-			assigned: newerPartitions(m.Assignment), target: newerPartitions(m.TargetAssignment)}
+			assigned: newerPartitions(m.Assignment), target: newerPartitions(m.TargetAssignment), rack: m.RackID}
 		if m.InstanceID != nil {
 			one.instance = *m.InstanceID
 		}
@@ -178,7 +177,7 @@ func newerPartitions(a kmsg.Assignment) (all []cli.Partition) {
 	return all
 }
 
-func (c *consumerGroupsCommand) describeClassic(ctx context.Context, id string) (describedGroup, error) {
+func (c *client) describeClassic(ctx context.Context, id string) (describedGroup, error) {
 	request := kmsg.NewPtrDescribeGroupsRequest()
 	request.Groups = []string{id}
 	response, node, err := askCoordinator(ctx, c, describeCall, id, request, func(r *kmsg.DescribeGroupsResponse) int16 {
@@ -233,7 +232,7 @@ type committedOffset struct {
 }
 
 // committed asks for all offsets of a group, in the order of a hash table of Kafka's tool.
-func (c *consumerGroupsCommand) committed(ctx context.Context, id string) ([]committedOffset, error) {
+func (c *client) committed(ctx context.Context, id string) ([]committedOffset, error) {
 	request := kmsg.NewPtrOffsetFetchRequest()
 	request.Group = id
 	one := kmsg.NewOffsetFetchRequestGroup()
@@ -285,7 +284,7 @@ func fetchedGroup(r *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
 }
 
 // topicNames resolves the topic ids in a response to names.
-func (c *consumerGroupsCommand) topicNames(ctx context.Context, g kmsg.OffsetFetchResponseGroup,
+func (c *client) topicNames(ctx context.Context, g kmsg.OffsetFetchResponseGroup,
 ) (func(kmsg.OffsetFetchResponseGroupTopic) string, error) {
 	byID := map[[16]byte]string{}
 	if slices.ContainsFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return t.Topic == "" }) {

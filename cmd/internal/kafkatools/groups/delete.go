@@ -54,7 +54,7 @@ func (c *consumerGroupsCommand) deleteGroup(ctx context.Context, id string) erro
 		}
 		return r.Groups[0].ErrorCode
 	}
-	response, _, err := askCoordinator(ctx, c, "deleteConsumerGroups", id, request, code)
+	response, _, err := askCoordinator(ctx, &c.client, "deleteConsumerGroups", id, request, code)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (c *consumerGroupsCommand) deleteOffsetsOf(ctx context.Context, id string, 
 		one.Partition = p.ID
 		request.Topics[i].Partitions = append(request.Topics[i].Partitions, one)
 	}
-	response, _, err := askCoordinator(ctx, c, "deleteConsumerGroupOffsets", id, request,
+	response, _, err := askCoordinator(ctx, &c.client, "deleteConsumerGroupOffsets", id, request,
 		func(r *kmsg.OffsetDeleteResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return nil, nil, err

@@ -1,4 +1,4 @@
-// Package groups is kafka-consumer-groups.
+// Package groups holds kafka-consumer-groups, kafka-groups and kafka-streams-application-reset.
 package groups
 
 import (
@@ -103,13 +103,12 @@ func (o *consumerGroupsOptions) scenarios() []*cli.Option {
 // consumerGroupsCommand is one run of the tool.
 type consumerGroupsCommand struct {
 	*consumerGroupsOptions
-	env   *cli.Env
-	admin *cli.Admin
+	client
 }
 
 func runConsumerGroups(ctx context.Context, env *cli.Env, args []string) int {
 	o := newConsumerGroupsOptions()
-	c := &consumerGroupsCommand{consumerGroupsOptions: o, env: env}
+	c := &consumerGroupsCommand{consumerGroupsOptions: o, client: client{env: env}}
 	err := c.prepare(args)
 	if err == nil {
 		err = c.finish(c.act(ctx))

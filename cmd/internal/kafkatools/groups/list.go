@@ -13,7 +13,11 @@ import (
 
 // listedGroup is a group in a broker's list.
 type listedGroup struct {
-	id, kind, state string
+	id, kind, state, protocol string
+}
+
+func (g listedGroup) ofConsumers() bool {
+	return g.protocol == "" || g.protocol == consumerProtocolType
 }
 
 // consumerGroupStates are the states that groups of consumers can have, as --state takes them, in Kafka's order.
@@ -83,6 +87,13 @@ func (c *consumerGroupsCommand) allGroupIDs(ctx context.Context) ([]string, erro
 // askGroups asks every broker for the groups of consumers that it coordinates. Groups without members, that only
 // have offsets, are among them.
 func (c *consumerGroupsCommand) askGroups(ctx context.Context, states, kinds []string) ([]listedGroup, error) {
+	groups, err := c.askAllGroups(ctx, states, kinds)
+	groups = slices.DeleteFunc(groups, func(g listedGroup) bool { return !g.ofConsumers() })
+	cli.HashOrder(groups, 0, func(g listedGroup) string { return g.id })
+	return groups, err
+}
+
+func (c *client) askAllGroups(ctx context.Context, states, kinds []string) ([]listedGroup, error) {
 	nodes, err := c.admin.Nodes(ctx)
 	if err != nil {
 		return nil, cli.Fail("org.apache.kafka.common.KafkaException", "Failed to find brokers to send ListGroups")
@@ -99,12 +110,9 @@ func (c *consumerGroupsCommand) askGroups(ctx context.Context, states, kinds []s
 			return nil, f
 		}
 		for _, g := range response.Groups {
-			if g.ProtocolType == "" || g.ProtocolType == consumerProtocolType {
-				groups = append(groups, listedGroup{g.Group, g.GroupType, g.GroupState})
-			}
+			groups = append(groups, listedGroup{g.Group, g.GroupType, g.GroupState, g.ProtocolType})
 		}
 	}
-	cli.HashOrder(groups, 0, func(g listedGroup) string { return g.id })
 	return groups, nil
 }
 
@@ -132,7 +140,7 @@ func (c *consumerGroupsCommand) printListed(groups []listedGroup) {
 		}
 		fmt.Fprintln(c.env.Stdout, text)
 	}
-	line(listedGroup{"GROUP", "TYPE", "STATE"})
+	line(listedGroup{id: "GROUP", kind: "TYPE", state: "STATE"})
 	for _, g := range groups {
 		g.kind = kindName(g.kind)
 		line(g)

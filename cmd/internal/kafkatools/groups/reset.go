@@ -157,7 +157,7 @@ func parseTopicArgument(argument string) (all []cli.Partition, err error) {
 }
 
 // leaders finds who leads partitions.
-func (c *consumerGroupsCommand) leaders(ctx context.Context, partitions []cli.Partition) ([]cli.Partition, error) {
+func (c *client) leaders(ctx context.Context, partitions []cli.Partition) ([]cli.Partition, error) {
 	topics, err := c.admin.Topics(ctx)
 	if err != nil {
 		return nil, runtimeFailure(cli.Execution(err))
@@ -182,7 +182,7 @@ func (c *consumerGroupsCommand) leaders(ctx context.Context, partitions []cli.Pa
 const noPartition = math.MinInt32
 
 // checkPartitions returns the partitions with their leaders. It fails if a partition does not exist or has no leader.
-func (c *consumerGroupsCommand) checkPartitions(ctx context.Context, partitions []cli.Partition,
+func (c *client) checkPartitions(ctx context.Context, partitions []cli.Partition,
 ) ([]cli.Partition, error) {
 	if len(partitions) == 0 {
 		return nil, nil
@@ -213,7 +213,7 @@ func (c *consumerGroupsCommand) checkPartitions(ctx context.Context, partitions 
 }
 
 // logOffsets looks up a time, or a special one, in partitions. -1 stands for none.
-func (c *consumerGroupsCommand) logOffsets(ctx context.Context, led []cli.Partition, timestamp int64,
+func (c *client) logOffsets(ctx context.Context, led []cli.Partition, timestamp int64,
 ) (map[cli.Partition]int64, error) {
 	found, err := c.admin.ListOffsets(ctx, slices.DeleteFunc(slices.Clone(led), func(p cli.Partition) bool {
 		return p.Leader < 0
@@ -332,7 +332,7 @@ func (c *consumerGroupsCommand) shifted(ctx context.Context, id string, led []cl
 	return c.inRange(ctx, led, func(p cli.Partition) int64 { return present[p] + by })
 }
 
-func (c *consumerGroupsCommand) presentOffsets(ctx context.Context, id string) (map[cli.Partition]int64, error) {
+func (c *client) presentOffsets(ctx context.Context, id string) (map[cli.Partition]int64, error) {
 	committed, err := c.committed(ctx, id)
 	if err != nil {
 		return nil, err
@@ -501,7 +501,7 @@ func splitCSV(line string) (fields []string) {
 }
 
 // setOffsets commits offsets in the name of a group without members.
-func (c *consumerGroupsCommand) setOffsets(ctx context.Context, id string, offsets []newOffset) error {
+func (c *client) setOffsets(ctx context.Context, id string, offsets []newOffset) error {
 	topics, err := c.admin.Topics(ctx)
 	if err != nil {
 		return err

@@ -12,18 +12,28 @@ import (
 // timestamp is the time that --to-datetime or --by-duration say, in ms.
 func (c *consumerGroupsCommand) timestamp() (int64, error) {
 	if c.toDatetime.Has() {
-		ms, err := parseDatetime(c.toDatetime.Values()[0])
-		if err != nil {
-			fmt.Fprintln(c.env.Stderr, "tidemark: --to-datetime takes a time like 2026-12-24T14:00:00.000, with milliseconds. "+
-				"Without a zone at its end (Z, +01 or +01:00) it is in UTC.")
-			return 0, runtimeFailure(err)
-		}
-		return ms, nil
+		ms, err := c.datetime(c.toDatetime.Values()[0])
+		return ms, runtimeFailure(err)
 	}
 	text, err := c.byDuration.Value()
 	if err != nil {
 		return 0, err
 	}
+	return c.timeAgo(text)
+}
+
+// datetime reads the value of --to-datetime, and explains the format if it is malformed.
+func (c *client) datetime(text string) (int64, error) {
+	ms, err := parseDatetime(text)
+	if err != nil {
+		fmt.Fprintln(c.env.Stderr, "tidemark: --to-datetime takes a time like 2026-12-24T14:00:00.000, with milliseconds. "+
+			"Without a zone at its end (Z, +01 or +01:00) it is in UTC.")
+	}
+	return ms, err
+}
+
+// timeAgo reads the value of --by-duration.
+func (c *client) timeAgo(text string) (int64, error) {
 	d, err := cli.ParseJavaDuration(text)
 	if err != nil {
 		return 0, err

@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/kafkatools/clientconf"
 )
 
 // ConsoleTool is Kafka's ConsoleProducer: one record for each line of input.
@@ -116,17 +113,11 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	if err != nil {
 		return err
 	}
-	// The sender waits for each response, so it has no queues that a partitioner could adapt to.
-	conf, err := clientconf.NewProducer(env, settings, "partitioner.adaptive.partitioning.enable")
+	s, err := openSender(env, settings, reader.topic)
 	if err != nil {
 		return err
 	}
-	client, err := cli.NewClient(env, cli.Producer, settings, append(conf.RequestOptions(), kgo.RequestRetries(0))...)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	s := newSender(env, conf, client, reader.topic)
+	defer s.client.Close()
 	s.sync = o.sync.Has()
 	return s.sendAll(ctx, reader)
 }

@@ -159,6 +159,7 @@ func (s *sender) deliver(ctx context.Context, partition int32, records []timedRe
 		}
 		switch {
 		case err == nil && (code == 0 || code == codeDuplicateSequence):
+			s.delivered(records, place{partition, answer.BaseOffset})
 			return nil
 		case code == codeMessageTooLarge && len(records) > 1:
 			s.identity.forget()
@@ -245,7 +246,7 @@ func (s *sender) attempt(ctx context.Context, partition int32, records []timedRe
 		return nil, fmt.Errorf("produce: answer %T", answer)
 	}
 	if s.conf.Acks == 0 {
-		return &kmsg.ProduceResponseTopicPartition{}, nil
+		return &kmsg.ProduceResponseTopicPartition{BaseOffset: -1}, nil
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 		return nil, errors.New("the Produce response omits the partition")

@@ -42,6 +42,10 @@ type sender struct {
 	invalid     int          // records refused because the topic's name is invalid
 	denied      *cli.Failure // why the broker refused the login or the topic; every record gets it
 	buffered    int64        // bytes in the open batches
+	stuck       int64        // bytes sent since records without a key last changed their partition
+
+	// outcome, if set, gets every record with its place or its failure.
+	outcome func(timedRecord, place, *cli.Failure)
 
 	// The settings that each record needs.
 	batchSize, maxRequestBytes, memory int64
@@ -57,6 +61,26 @@ type openBatch struct {
 type timedRecord struct {
 	newRecord
 	timestamp int64
+}
+
+// place is where a record was appended. The offset is -1 if the broker did not report it.
+type place struct {
+	partition int32
+	offset    int64
+}
+
+// openSender returns a sender with a client of its own, which the caller closes.
+func openSender(env *cli.Env, settings cli.Properties, topic string) (*sender, error) {
+	// The sender waits for each response, so it has no queues that a partitioner could adapt to.
+	conf, err := clientconf.NewProducer(env, settings, "partitioner.adaptive.partitioning.enable")
+	if err != nil {
+		return nil, err
+	}
+	client, err := cli.NewClient(env, cli.Producer, settings, append(conf.RequestOptions(), kgo.RequestRetries(0))...)
+	if err != nil {
+		return nil, err
+	}
+	return newSender(env, conf, client, topic), nil
 }
 
 func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topic string) *sender {
@@ -77,12 +101,21 @@ func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topi
 // stopGrace is how long the records that were read before a signal may take to reach the broker.
 const stopGrace = 5 * time.Second
 
+// withGrace returns a context that ends stopGrace after ctx.
+func withGrace(ctx context.Context) (context.Context, func()) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })
+	return longer, func() {
+		detach()
+		cancel()
+	}
+}
+
 // sendAll sends every record of the input. It returns the reader's error, or with sync
 // the first error of a record; other errors of records are logged.
 func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
-	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sending, cancel := withGrace(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
 	defer s.flush(sending)
 	type read struct {
 		record *newRecord
@@ -130,9 +163,14 @@ func (s *sender) lingerOver() <-chan time.Time {
 	return time.After(time.Until(s.firstOpen.Add(s.linger)))
 }
 
-// send puts a record into the batch of its partition; a full batch goes out first.
+// send adds a record with the present time.
 func (s *sender) send(ctx context.Context, r newRecord) error {
-	one := timedRecord{r, s.env.Now().UnixMilli()}
+	return s.add(ctx, timedRecord{r, s.env.Now().UnixMilli()})
+}
+
+// add puts a record into the batch of its partition; a full batch goes out first.
+func (s *sender) add(ctx context.Context, one timedRecord) error {
+	r := one.newRecord
 	if f := s.tooLarge(one); f != nil {
 		return s.failed(one, f)
 	}
@@ -141,6 +179,9 @@ func (s *sender) send(ctx context.Context, r newRecord) error {
 	}
 	if s.conf.Bool("partitioner.ignore.keys") {
 		r.key = nil // r only picks the partition from here on
+	}
+	if s.keyless(r) && len(s.open) == 0 && s.stuck >= s.batchSize {
+		s.changePartition()
 	}
 	partition := s.partition(r)
 	if s.conf.Has("transactional.id") {
@@ -157,7 +198,7 @@ func (s *sender) send(ctx context.Context, r newRecord) error {
 			return err
 		}
 		if s.keyless(r) {
-			s.partitioner.(interface{ OnNewBatch() }).OnNewBatch()
+			s.changePartition()
 			partition = s.partition(r)
 		}
 		batch = s.open[partition]
@@ -196,6 +237,11 @@ func (s *sender) keyless(r newRecord) bool {
 	return ok && r.key == nil
 }
 
+func (s *sender) changePartition() {
+	s.partitioner.(interface{ OnNewBatch() }).OnNewBatch()
+	s.stuck = 0
+}
+
 func (s *sender) partition(r newRecord) int32 {
 	ids := s.meta.ids
 	return ids[s.partitioner.Partition(&kgo.Record{Topic: s.topic, Key: r.key, Value: r.value}, len(ids))]
@@ -213,12 +259,30 @@ func (s *sender) finish(ctx context.Context, partition int32) error {
 	batch := s.open[partition]
 	delete(s.open, partition)
 	s.buffered -= int64(batch.bytes - record.HeaderSize)
+	s.stuck += int64(batch.bytes)
 	return s.deliver(ctx, partition, batch.records)
+}
+
+// delivered reports the records of a batch that begins at a place.
+func (s *sender) delivered(records []timedRecord, at place) {
+	if s.outcome == nil {
+		return
+	}
+	for _, r := range records {
+		s.outcome(r, at, nil)
+		if at.offset >= 0 {
+			at.offset++
+		}
+	}
 }
 
 // failed reports a record that did not get through: with sync as an error, else in the
 // log.
 func (s *sender) failed(r timedRecord, f *cli.Failure) error {
+	if s.outcome != nil {
+		s.outcome(r, place{}, f)
+		return nil
+	}
 	if s.sync {
 		return cli.Execution(f)
 	}

@@ -23,19 +23,9 @@ const (
 	kraftVersion    = "kraft.version"
 )
 
-// releaseNames begins with firstRelease.
-var releaseNames = strings.Fields(`3.3-IV3 3.4-IV0 3.5-IV0 3.5-IV1 3.5-IV2 3.6-IV0 3.6-IV1 3.6-IV2 3.7-IV0 3.7-IV1
-	3.7-IV2 3.7-IV3 3.7-IV4 3.8-IV0 3.9-IV0 4.0-IV0 4.0-IV1 4.0-IV2 4.0-IV3 4.1-IV0 4.1-IV1 4.2-IV0 4.2-IV1 4.3-IV0
-	4.4-IV0`)
-
 func (r release) known() bool { return r >= firstRelease && r <= unstableRelease }
 
-func (r release) String() string {
-	if !r.known() {
-		return "UNKNOWN " + strconv.Itoa(int(r))
-	}
-	return releaseNames[r-firstRelease]
-}
+func (r release) String() string { return metadata.VersionName(int16(r)) }
 
 // findRelease resolves "4.0-IV1", "4.0" or "4.0.1". The short forms mean the last stable level of that Kafka version.
 func findRelease(version string, last release) (release, error) {
@@ -47,7 +37,7 @@ func findRelease(version string, last release) (release, error) {
 		}
 	}
 	return 0, tersef("Unknown metadata.version '%s'. Supported metadata.version are: %s", version,
-		strings.Join(releaseNames[:last-firstRelease+1], ", "))
+		strings.Join(metadata.VersionNames()[:last-firstRelease+1], ", "))
 }
 
 // feature is a feature other than metadata.version.

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"sync"
+)
+
+// Events prints the JSON lines of Kafka's verifiable clients. It is safe for concurrent use.
+type Events struct {
+	Env *Env
+	mu  sync.Mutex
+}
+
+// Print prints an event with the present time. fields are names and values in turn.
+func (e *Events) Print(name string, fields ...any) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var line bytes.Buffer
+	fmt.Fprintf(&line, `{"timestamp":%d,"name":%q`, e.Env.Now().UnixMilli(), name)
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	for i := 0; i < len(fields); i += 2 {
+		fmt.Fprintf(&line, ",%q:", fields[i])
+		if err := encoder.Encode(fields[i+1]); err != nil {
+			panic(err) // events hold only texts and finite numbers
+		}
+		line.Truncate(line.Len() - len("\n"))
+	}
+	fmt.Fprintf(e.Env.Stdout, "%s}\n", &line)
+}
+
+// NullableText returns a key or value as Kafka's StringDeserializer does.
+func NullableText(b []byte) *string {
+	if b == nil {
+		return nil
+	}
+	return new(JavaString(b))
+}

@@ -1,0 +1,135 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// StreamsResetTool is Kafka's StreamsResetter.
+var StreamsResetTool = cli.Tool{
+	Name:    "kafka-streams-application-reset",
+	Short:   "Reset the offsets of a Kafka Streams application and delete its internal topics",
+	Run:     runStreamsReset,
+	Options: func() *cli.Parser { return &newStreamsOptions().parser },
+}
+
+// streamsReset is one run of the tool.
+type streamsReset struct {
+	*streamsOptions
+	client
+	group         string
+	settings      cli.Properties
+	topics        []cli.Topic // without the broker's internal ones
+	skippedTopics bool        // a topic of the command line does not exist
+}
+
+func runStreamsReset(ctx context.Context, env *cli.Env, args []string) int {
+	s := &streamsReset{streamsOptions: newStreamsOptions(), client: client{env: env}}
+	err := s.parse(env, args)
+	if err == nil {
+		err = s.connect()
+	}
+	if err == nil {
+		defer s.admin.Close()
+		err = s.run(ctx)
+	}
+	if err == nil && s.skippedTopics {
+		return 1
+	}
+	return s.parser.Finish(env, err, func(f *cli.Failure) { fmt.Fprint(env.Stderr, "ERROR: "+f.String()+"\n"+f.Trace()) })
+}
+
+func (s *streamsReset) say(format string, args ...any) {
+	fmt.Fprintf(s.env.Stdout, format+"\n", args...)
+}
+
+func (s *streamsReset) connect() (err error) {
+	file := s.commandConfig
+	if s.configFile.Has() {
+		s.say("Option --config-file has been deprecated and will be removed in a future version. " +
+			"Use --command-config instead.")
+		file = s.configFile
+	}
+	var r cli.OptionReader
+	if s.group, s.settings = r.Text(s.application), r.Settings(s.bootstrap, file); r.Err != nil {
+		return r.Err
+	}
+	s.admin, err = cli.NewAdmin(s.env, s.settings)
+	return err
+}
+
+func (s *streamsReset) run(ctx context.Context) error {
+	if err := s.requireNoMembers(ctx); err != nil {
+		return err
+	}
+	topics, err := s.admin.Topics(ctx)
+	if err != nil {
+		return cli.Execution(err)
+	}
+	s.topics = slices.DeleteFunc(topics, func(t cli.Topic) bool { return t.IsInternal || t.Topic == nil })
+	cli.HashOrder(s.topics, 0, func(t cli.Topic) string { return *t.Topic })
+	if s.dryRun.Has() {
+		s.say("----Dry run displays the actions which will be performed when running Streams Reset Tool----")
+	}
+	if err := s.resetOffsets(ctx); err != nil {
+		return err
+	}
+	return s.deleteInternalTopics(ctx)
+}
+
+// streamsTopic matches the ends of the names that Kafka Streams gives to its internal topics.
+var streamsTopic = cli.Pattern(`(-changelog|-repartition|-subscription-(registration|response)-topic|` +
+	`.-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
+
+func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
+	var names []string
+	own := slices.Concat(s.input.Values(), s.intermediate.Values())
+	for _, t := range s.topics {
+		name := *t.Topic
+		if strings.HasPrefix(name, s.group+"-") && streamsTopic().MatchString(name) && !slices.Contains(own, name) {
+			names = append(names, name)
+		}
+	}
+	if slices.ContainsFunc(s.internal.Values(), func(name string) bool { return !slices.Contains(names, name) }) {
+		return cli.BadArgument("Invalid topic specified in the --internal-topics option. Ensure that the topics specified " +
+			"are all internal topics. Do a dry run without the --internal-topics option to see the list of all internal " +
+			"topics that can be deleted.")
+	}
+	how := "inferred"
+	if s.internal.Has() {
+		how, names = "specified", s.internal.Values()
+	}
+	s.say("Deleting %s internal topics [%s]", how, strings.Join(names, ", "))
+	if !s.dryRun.Has() && len(names) > 0 {
+		if err := s.deleteTopics(ctx, names); err != nil {
+			return err
+		}
+	}
+	s.say("Done.")
+	return nil
+}
+
+func (s *streamsReset) deleteTopics(ctx context.Context, names []string) error {
+	request := kmsg.NewPtrDeleteTopicsRequest()
+	request.TopicNames = slices.Compact(slices.Sorted(slices.Values(names)))
+	for _, name := range request.TopicNames {
+		request.Topics = append(request.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	response, err := cli.Ask[*kmsg.DeleteTopicsResponse](ctx, s.admin, "deleteTopics", request)
+	if err != nil {
+		return cli.Execution(err)
+	}
+	for _, t := range response.Topics {
+		if refused := cli.Execution(groupFailure(t.ErrorCode, t.ErrorMessage)); refused != nil {
+			fmt.Fprintf(s.env.Stderr, "ERROR: deleting topic %s\n%s", cli.OrNull(t.Topic), cli.AsFailure(refused).Trace())
+			err = cli.Fail("java.lang.RuntimeException", "Encountered an error deleting one or more topics")
+		}
+	}
+	return err
+}

@@ -1,0 +1,234 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// resetOffsets moves the group to the chosen position in the input topics, and to the end of the intermediate topics.
+func (s *streamsReset) resetOffsets(ctx context.Context) error {
+	s.announceTopics()
+	input := s.partitionsOf(s.input.Values(), "input", "Topic: ")
+	intermediate := slices.DeleteFunc(s.partitionsOf(s.intermediate.Values(), "intermediate", "Topic:"),
+		func(p cli.Partition) bool { return slices.Contains(s.input.Values(), p.Topic) })
+	if len(input)+len(intermediate) == 0 {
+		return nil
+	}
+	if _, err := s.checkPartitions(ctx, slices.Concat(input, intermediate)); err != nil {
+		return err
+	}
+	s.admin.ReadCommitted = s.settings["isolation.level"] == "read_committed"
+	var plan []newOffset
+	if len(input) > 0 {
+		s.say("Following input topics offsets will be reset to (for consumer group %s)", s.group)
+		offsets, err := s.inputOffsets(ctx, input)
+		if err != nil {
+			return err
+		}
+		for _, p := range input {
+			s.say("Topic: %s Partition: %d Offset: %d", p.Topic, p.ID, offsets[bare(p)])
+			plan = append(plan, newOffset{p, offsets[bare(p)]})
+		}
+	}
+	if len(intermediate) > 0 {
+		s.say("Following intermediate topics offsets will be reset to end (for consumer group %s)", s.group)
+		ends, err := s.logOffsets(ctx, intermediate, latestOffset)
+		if err != nil {
+			return err
+		}
+		for _, p := range intermediate {
+			s.say("Topic: %s", p.Topic)
+			plan = append(plan, newOffset{p, ends[bare(p)]})
+		}
+	}
+	if !s.dryRun.Has() {
+		if err := s.setOffsets(ctx, s.group, plan); err != nil {
+			return err
+		}
+	}
+	s.say("Done.")
+	return nil
+}
+
+func (s *streamsReset) announceTopics() {
+	if s.intermediate.Has() {
+		s.say("WARN: `--intermediate-topics` is deprecated and will be removed in a future release")
+	}
+	if s.input.Has() {
+		s.say("Reset-offsets for input topics [%s]", strings.Join(s.input.Values(), ", "))
+	}
+	if s.intermediate.Has() {
+		s.say("Seek-to-end for intermediate topics [%s]", strings.Join(s.intermediate.Values(), ", "))
+	} else if !s.input.Has() {
+		s.say("No input or intermediate topics specified. Skipping seek.")
+	}
+}
+
+// partitionsOf returns the partitions of the named topics, and lists the topics that do not exist.
+func (s *streamsReset) partitionsOf(names []string, role, label string) []cli.Partition {
+	topics := slices.DeleteFunc(slices.Clone(s.topics), func(t cli.Topic) bool { return !slices.Contains(names, *t.Topic) })
+	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(topics, func(t cli.Topic) bool { return *t.Topic == name })
+	})
+	if len(missing) > 0 {
+		s.say("Following %s topics are not found, skipping them\n%s%s", role, label, strings.Join(missing, "\n"+label))
+		s.skippedTopics = true
+	}
+	cli.HashOrder(topics, len(s.input.Values())+len(s.intermediate.Values()), func(t cli.Topic) string { return *t.Topic })
+	partitions := cli.Partitions(topics)
+	cli.HashOrderBy(partitions, 0, cli.Partition.Hash)
+	return partitions
+}
+
+// offsetMap has an offset for each partition. Its keys name no leader.
+type offsetMap = map[cli.Partition]int64
+
+func (s *streamsReset) inputOffsets(ctx context.Context, partitions []cli.Partition) (offsetMap, error) {
+	switch {
+	case s.toOffset.Has():
+		return s.shifted(ctx, partitions, offsetMap{}, s.toOffset)
+	case s.shiftBy.Has():
+		positions, err := s.positions(ctx, partitions)
+		if err != nil {
+			return nil, err
+		}
+		return s.shifted(ctx, partitions, positions, s.shiftBy)
+	case s.toDatetime.Has(), s.byDuration.Has():
+		timestamp, err := s.timestamp()
+		if err != nil {
+			return nil, err
+		}
+		return s.atTime(ctx, partitions, timestamp, func(p cli.Partition) {
+			s.say("Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.",
+				p.ID, p.Topic)
+		})
+	case s.fromFile.Has():
+		plan, err := s.readPlan(partitions)
+		if err != nil {
+			return nil, err
+		}
+		return s.withinLog(ctx, partitions, plan)
+	case s.toLatest.Has():
+		return s.logOffsets(ctx, partitions, latestOffset)
+	}
+	return s.logOffsets(ctx, partitions, earliestOffset)
+}
+
+// unreadable announces an error in the text of a time or a plan.
+func (s *streamsReset) unreadable(err error) error {
+	if err != nil {
+		fmt.Fprintln(s.env.Stderr, "ERROR: Resetting offsets failed.")
+	}
+	return err
+}
+
+func (s *streamsReset) timestamp() (int64, error) {
+	var r cli.OptionReader
+	datetime, duration := r.Text(s.toDatetime), r.Text(s.byDuration)
+	switch {
+	case r.Err != nil:
+		return 0, r.Err
+	case s.byDuration.Has():
+		return s.timeAgo(duration)
+	}
+	ms, err := s.datetime(datetime)
+	return ms, s.unreadable(err)
+}
+
+// atTime looks up a time. A partition without a record from that time on is passed to atEnd and gets its end offset.
+func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, timestamp int64,
+	atEnd func(cli.Partition),
+) (offsetMap, error) {
+	if timestamp < 0 {
+		return nil, cli.BadArgument("The target time for partition %s is %d. The target time cannot be negative.",
+			cli.PartitionName(partitions[0]), timestamp)
+	}
+	ends, err := s.logOffsets(ctx, partitions, latestOffset)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := s.logOffsets(ctx, partitions, timestamp)
+	for _, p := range partitions {
+		if offsets[bare(p)] < 0 {
+			offsets[bare(p)] = ends[bare(p)]
+			atEnd(p)
+		}
+	}
+	return offsets, err
+}
+
+// positions returns where a consumer of the group would start: at its committed offsets, or by auto.offset.reset.
+func (s *streamsReset) positions(ctx context.Context, partitions []cli.Partition) (offsetMap, error) {
+	positions, err := s.presentOffsets(ctx, s.group)
+	open := slices.DeleteFunc(slices.Clone(partitions), func(p cli.Partition) bool {
+		_, committed := positions[bare(p)]
+		return committed
+	})
+	if err != nil || len(open) == 0 {
+		return positions, err
+	}
+	initial, err := s.initialOffsets(ctx, open)
+	maps.Copy(positions, initial)
+	return positions, err
+}
+
+func (s *streamsReset) initialOffsets(ctx context.Context, partitions []cli.Partition) (offsetMap, error) {
+	switch policy, duration, _ := strings.Cut(s.settings.Get("auto.offset.reset", "latest"), ":"); policy {
+	case "latest":
+		return s.logOffsets(ctx, partitions, latestOffset)
+	case "earliest":
+		return s.logOffsets(ctx, partitions, earliestOffset)
+	case "by_duration":
+		timestamp, err := s.timeAgo(duration)
+		if err != nil {
+			return nil, err
+		}
+		return s.atTime(ctx, partitions, timestamp, func(cli.Partition) {})
+	}
+	return nil, cli.Fail("org.apache.kafka.clients.consumer.NoOffsetForPartitionException",
+		"Undefined offset with no reset policy for partitions: [%s]", joinPartitions(partitions, ", "))
+}
+
+// shifted adds the value of an option to the offsets.
+func (s *streamsReset) shifted(ctx context.Context, partitions []cli.Partition, offsets offsetMap, by *cli.Option,
+) (offsetMap, error) {
+	n, err := by.Int()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		offsets[bare(p)] += n
+	}
+	partitions = slices.Clone(partitions)
+	cli.HashOrderBy(partitions, len(partitions), cli.Partition.Hash)
+	return s.withinLog(ctx, partitions, offsets)
+}
+
+// withinLog moves offsets that lie outside their log to its nearer end.
+func (s *streamsReset) withinLog(ctx context.Context, partitions []cli.Partition, offsets offsetMap,
+) (offsetMap, error) {
+	ends, err := s.logOffsets(ctx, partitions, latestOffset)
+	if err != nil {
+		return nil, err
+	}
+	starts, err := s.logOffsets(ctx, partitions, earliestOffset)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		switch p = bare(p); {
+		case offsets[p] >= ends[p]:
+			s.say("New offset (%d) is higher than latest offset. Value will be set to %d", offsets[p], ends[p])
+			offsets[p] = ends[p]
+		case offsets[p] <= starts[p]:
+			s.say("New offset (%d) is lower than earliest offset. Value will be set to %d", offsets[p], starts[p])
+			offsets[p] = starts[p]
+		}
+	}
+	return offsets, nil
+}

@@ -1,0 +1,83 @@
+// Package metashell is kafka-metadata-shell, which shows a cluster's metadata as a tree of files.
+package metashell
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/vfs"
+)
+
+// Tool is Kafka's MetadataShell.
+var Tool = cli.Tool{
+	Name:    "kafka-metadata-shell",
+	Short:   "Browse a snapshot of the cluster's metadata",
+	Run:     run,
+	Options: parser.Options,
+}
+
+var parser = argparse.Parser{
+	Program:    "kafka-metadata-shell",
+	About:      "The Apache Kafka metadata shell",
+	HelpStatus: 1,
+	Args: []argparse.Option{
+		{Name: "--snapshot", Letter: "-s", Required: true, Help: "The metadata snapshot file to read."},
+		{Name: "command", Many: true, Help: "The command to run."},
+	},
+}
+
+func run(_ context.Context, env *cli.Env, args []string) int {
+	_, values, status := parser.Parse(env, args)
+	if values == nil {
+		return status
+	}
+	image, err := load(env, values["--snapshot"])
+	if err == nil {
+		s := &shell{root: rootNode(image), directory: "/", out: bufio.NewWriter(env.Stdout)}
+		if values.Has("command") {
+			s.execute(commandParser(false), values.All("command"))
+			err = s.out.Flush()
+		} else {
+			err = s.interact(env)
+		}
+	}
+	if f := cli.AsFailure(err); f != nil {
+		fmt.Fprint(env.Stderr, "Unexpected error: "+f.Message+"\n"+f.Trace())
+		return 1
+	}
+	return 0
+}
+
+// load reads a file as Kafka's tool does, or the whole metadata log if name is a log directory or the log's folder.
+func load(env *cli.Env, name string) (*metadata.Image, error) {
+	info, err := os.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, cli.Execution(cli.Fail("java.nio.file.NoSuchFileException", "%s", name))
+	}
+	read, from := quorum.ReadFile, name
+	if err == nil && info.IsDir() {
+		read = quorum.ReadImage
+		if full, err := filepath.Abs(name); err == nil && filepath.Base(full) == "__cluster_metadata-0" {
+			from = filepath.Dir(full)
+		}
+	}
+	image, err := read(vfs.OS(), from)
+	if image.MetadataVersion() == 0 {
+		return nil, &cli.Failure{Class: "java.io.IOException", Cause: cli.AsFailure(err), Message: "Cannot read the " +
+			"metadata in " + name + ". Give --snapshot a .checkpoint file or the first segment of __cluster_metadata-0, " +
+			"or the log directory that has this folder."}
+	}
+	if err != nil {
+		fmt.Fprintf(env.Stderr, "tidemark: The metadata shown is incomplete: %v\n", err)
+	}
+	return image, nil
+}

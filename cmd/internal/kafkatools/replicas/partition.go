@@ -1,0 +1,77 @@
+package replicas
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/record"
+)
+
+// partition is the progress of the comparison in one partition.
+type partition struct {
+	cli.Partition
+	topicID  [16]byte
+	offset   int64     // everything below it was compared
+	replicas []replica // by broker
+}
+
+// replica is one broker's answer to the last fetch.
+type replica struct {
+	broker        int32
+	highWatermark int64
+	batches       []byte
+	code          int16
+}
+
+func newPartition(t cli.Topic, p kmsg.MetadataResponseTopicPartition) *partition {
+	made := &partition{topicID: t.TopicID,
+		Partition: cli.Partition{Topic: cli.OrNull(t.Topic), ID: p.Partition, Leader: p.Leader}}
+	for _, broker := range slices.Sorted(slices.Values(p.Replicas)) {
+		made.replicas = append(made.replicas, replica{broker: broker})
+	}
+	return made
+}
+
+func (p *partition) String() string { return cli.PartitionName(p.Partition) }
+
+// lag returns how many offsets of the most advanced replica are not compared yet.
+func (p *partition) lag() int64 {
+	var highest int64
+	for _, r := range p.replicas {
+		highest = max(highest, r.highWatermark)
+	}
+	return highest - p.offset
+}
+
+// compare goes through the batches that every replica has below its high watermark, and reports differences. It
+// returns false if the comparison cannot go on.
+func (p *partition) compare(report func(format string, args ...any)) bool {
+	for len(p.replicas) > 0 {
+		var first record.Header
+		for i := range p.replicas {
+			r := &p.replicas[i]
+			h, _, rest, err := record.NextEntry(r.batches)
+			switch r.batches = rest; {
+			case err != nil && !errors.Is(err, record.ErrShort):
+				report("Error in processing replica %d in partition %s at offset %d: %v", r.broker, p, p.offset, err)
+				return false
+			case err != nil || h.LastOffset >= r.highWatermark:
+				return true
+			case i == 0:
+				first = h
+			case h.LastOffset != first.LastOffset:
+				report("partition %s: replica %d's offset %d doesn't match replica %d's offset %d", p, p.replicas[0].broker,
+					first.LastOffset, r.broker, h.LastOffset)
+				return false
+			case h.CRC != first.CRC:
+				report("partition %s has unmatched checksum at offset %d; replica %d's checksum %d; replica %d's checksum %d",
+					p, h.LastOffset, p.replicas[0].broker, first.CRC, r.broker, h.CRC)
+			}
+		}
+		p.offset = first.NextOffset()
+	}
+	return true
+}

@@ -1,0 +1,128 @@
+package replicas
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+const (
+	debuggingConsumer = -2 // the replica id that followers answer too
+	maxResponseBytes  = 50 << 20
+	idlePause         = 50 * time.Millisecond
+)
+
+// verifier works in rounds: it fetches from all brokers at once, and then compares.
+type verifier struct {
+	env                  *cli.Env
+	client               *kgo.Client
+	partitions           []*partition
+	fetchSize, maxWaitMs int32
+	intervalMs           int64
+}
+
+func (v *verifier) report(format string, args ...any) {
+	fmt.Fprintf(v.env.Stdout, "%s: %s\n", v.env.Now().Format("2006-01-02 15:04:05,000"), fmt.Sprintf(format, args...))
+}
+
+// run compares until ctx ends or the offsets of two replicas differ, and returns the exit status.
+func (v *verifier) run(ctx context.Context) int {
+	v.report("verification process is started")
+	reported := v.env.Now()
+	for v.fetchAll(ctx); ctx.Err() == nil; v.fetchAll(ctx) {
+		advanced := false
+		for _, p := range v.partitions {
+			before := p.offset
+			if !p.compare(v.report) {
+				return 1
+			}
+			advanced = advanced || p.offset > before
+		}
+		if now := v.env.Now(); now.Sub(reported).Milliseconds() > v.intervalMs {
+			v.reportLag()
+			reported = now
+		}
+		if !advanced { // while a replica lags or is down, the others answer without waiting
+			time.Sleep(idlePause)
+		}
+	}
+	return 0
+}
+
+func (v *verifier) reportLag() {
+	lag, name, offset := int64(-1), "null", int64(-1)
+	for _, p := range v.partitions {
+		if p.lag() > lag {
+			lag, name, offset = p.lag(), p.String(), p.offset
+		}
+	}
+	v.report("max lag is %d for partition %s at offset %d among %d partitions", lag, name, offset, len(v.partitions))
+}
+
+// wanted is a replica that a fetch asks for.
+type wanted struct {
+	*partition
+	*replica
+}
+
+func (v *verifier) fetchAll(ctx context.Context) {
+	byBroker := map[int32][]wanted{}
+	for _, p := range v.partitions {
+		for i := range p.replicas {
+			r := &p.replicas[i]
+			r.highWatermark, r.batches = -1, nil
+			byBroker[r.broker] = append(byBroker[r.broker], wanted{p, r})
+		}
+	}
+	var fetches sync.WaitGroup
+	for broker, replicas := range byBroker {
+		fetches.Go(func() { v.fetch(ctx, broker, replicas) })
+	}
+	fetches.Wait()
+}
+
+// answerKey names a partition in a response, which has either the name or the id of its topic.
+type answerKey struct {
+	topic     string
+	topicID   [16]byte
+	partition int32
+}
+
+// fetch stores one broker's answers. If the broker is down, its replicas stay empty and show up as lag.
+func (v *verifier) fetch(ctx context.Context, broker int32, replicas []wanted) {
+	request := kmsg.NewPtrFetchRequest()
+	request.ReplicaID, request.ReplicaState.ID = debuggingConsumer, debuggingConsumer
+	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = v.maxWaitMs, 1, maxResponseBytes
+	asked := map[answerKey]wanted{}
+	for _, w := range replicas {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.ID, w.offset, v.fetchSize
+		request.Topics = append(request.Topics, kmsg.FetchRequestTopic{Topic: w.Topic, TopicID: w.topicID,
+			Partitions: []kmsg.FetchRequestTopicPartition{p}})
+		asked[answerKey{topic: w.Topic, partition: w.ID}] = w
+		asked[answerKey{topicID: w.topicID, partition: w.ID}] = w
+	}
+	response, err := request.RequestWith(ctx, v.client.Broker(int(broker)))
+	if err != nil {
+		return
+	}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			w, ok := asked[answerKey{t.Topic, t.TopicID, p.Partition}]
+			if !ok {
+				continue
+			}
+			if p.ErrorCode != 0 && p.ErrorCode != w.code {
+				fmt.Fprintf(v.env.Stderr, "tidemark: Broker %d answers %s for %s at offset %d. The partition is not "+
+					"compared while this lasts.\n", broker, cli.CodeName(p.ErrorCode), w.partition, w.offset)
+			}
+			w.code, w.highWatermark, w.batches = p.ErrorCode, p.HighWatermark, p.RecordBatches
+		}
+	}
+}
