@@ -2,6 +2,9 @@ module tidemark
 
 go 1.26.0
 
+// Java accepts certificates with a negative serial number, which some private authorities issue.
+godebug x509negativeserial=1
+
 require (
 	github.com/VictoriaMetrics/metrics v1.45.0
 	github.com/cockroachdb/datadriven v1.0.3

@@ -49,10 +49,7 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
 			adminKey, err)
 	}
-	if !isLoopback(listener.Addr()) && b.config().AdminTokenFile == "" {
-		b.log.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
-			"config", adminTokenKey, "address", listener.Addr().String())
-	}
+	b.warnOfOpenAdmin(listener.Addr())
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
 	mux.HandleFunc("GET /ready", b.answerReady)

@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 
@@ -25,6 +26,13 @@ func (b *Broker) checkAdminToken() error {
 	}
 	b.warnIfExposed(path)
 	return nil
+}
+
+func (b *Broker) warnOfOpenAdmin(address net.Addr) {
+	if !isLoopback(address) && b.config().AdminTokenFile == "" {
+		b.log.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
+			"config", adminTokenKey, "address", address.String())
+	}
 }
 
 func readToken(path string) (string, error) {

@@ -85,6 +85,8 @@ type Broker struct {
 	groupSettings atomic.Pointer[groupSettings]
 	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.
 	flushWarned map[string]bool
+	// exposed holds the paths that warnIfExposed has logged.
+	exposed sync.Map
 
 	audit      *auth.Audit
 	authorizer *auth.Authorizer

@@ -18,9 +18,12 @@ func (b *Broker) resolveProviders(context.Context) (err error) {
 	return err
 }
 
-// warnIfExposed warns if all users can read a file that holds secrets.
+// warnIfExposed warns once if all users can read a file that holds secrets.
 func (b *Broker) warnIfExposed(path string) {
-	if secretfile.Exposed(path) {
+	if !secretfile.Exposed(path) {
+		return
+	}
+	if _, warned := b.exposed.LoadOrStore(path, true); !warned {
 		b.log.Warn(secretfile.Warning, "file", path)
 	}
 }

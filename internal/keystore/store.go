@@ -146,7 +146,9 @@ func chainOf(key crypto.Signer, certificates []*x509.Certificate) []*x509.Certif
 	var chain []*x509.Certificate
 	for next >= 0 && len(chain) < maxChain {
 		last := certificates[next]
-		chain = append(chain, last)
+		if chain = append(chain, last); issued(last, last) {
+			break
+		}
 		next = slices.IndexFunc(certificates, func(c *x509.Certificate) bool {
 			return issued(c, last) && !slices.ContainsFunc(chain, c.Equal)
 		})

@@ -1,0 +1,123 @@
+package broker
+
+import (
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/secretfile"
+	"tidemark/test/certs"
+)
+
+// startCountingLines starts a broker, and returns a function that checks how often its log holds a text.
+func startCountingLines(t *testing.T, props map[string]string) (b *Broker, logged func(text string, want int)) {
+	t.Helper()
+	log := must(os.Create(filepath.Join(t.TempDir(), "log")))
+	props["log.dirs"] = t.TempDir()
+	b = must(Start(t.Context(), Options{Properties: props, Logger: slog.New(slog.NewTextHandler(log, nil))}))
+	t.Cleanup(func() {
+		stopBroker(t, b)
+		_ = log.Close()
+	})
+	return b, func(text string, want int) {
+		t.Helper()
+		if all := string(must(os.ReadFile(log.Name()))); strings.Count(all, text) != want {
+			t.Errorf("want %q %d times in:\n%s", text, want, all)
+		}
+	}
+}
+
+func replaceFile(t *testing.T, path string, data []byte) {
+	t.Helper()
+	if err := os.Rename(certs.File(t, data), path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRenewedKeyStoreIsTakenOver(t *testing.T) {
+	t.Parallel()
+	ca, now := certs.NewCA(t), time.Now()
+	expired := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = now.Add(-time.Hour) })
+	props := ca.Settings(t, certs.JKS, expired)
+	props["listeners"], props["inter.broker.listener.name"], props[adminKey] = "SSL://127.0.0.1:0", "SSL", "127.0.0.1:0"
+	b, logged := startCountingLines(t, props)
+	const metric = `tidemark_certificate_expiry_seconds{listener="SSL"} `
+	if _, page := get(t, b, "/metrics"); !strings.Contains(page, metric+"-") {
+		t.Error("the metric does not show the expiry")
+	}
+	b.renewStores(now.Add(time.Hour))
+	logged("certificate has expired", 1)
+	b.renewStores(now.Add(30 * time.Hour))
+	logged("certificate has expired", 2)
+
+	renewed := ca.Issue(t, "broker")
+	for failures, data := range [][]byte{renewed.KeyStore(t, certs.JKS), nil, ca.Issue(t, "x").KeyStore(t, certs.JKS)} {
+		replaceFile(t, props["ssl.keystore.location"], data)
+		b.renewStores(now)
+		b.renewStores(now)
+		conn := must(tls.Dial("tcp", b.Addresses()[0], ca.ClientConfig(nil)))
+		if !conn.ConnectionState().PeerCertificates[0].Equal(renewed.Certificate) {
+			t.Errorf("after %d bad files, the listener does not show the renewed certificate", failures)
+		}
+		_ = conn.Close()
+		logged("keeps the previous ones", failures)
+	}
+	logged("reloaded the TLS stores", 1)
+	if _, page := get(t, b, "/metrics"); !strings.Contains(page, metric+"3") { // a year has 31 million seconds
+		t.Error("the metric does not show the renewal")
+	}
+	b.renewStores(renewed.NotAfter.AddDate(0, 0, -31))
+	logged("expires soon", 0)
+	b.renewStores(renewed.NotAfter.AddDate(0, 0, -29))
+	logged("expires soon", 1)
+	logged(secretfile.Warning, 0)
+}
+
+func TestAdminToken(t *testing.T) {
+	t.Parallel()
+	file := certs.File(t, []byte("\ufefftopsecret\r\n"))
+	b := startBroker(t, t.TempDir(), map[string]string{adminTokenKey: file})
+	check := func(path, authorization string, want int) {
+		t.Helper()
+		request := must(http.NewRequest(http.MethodGet, "http://"+b.AdminAddress()+path, nil))
+		request.Header.Set("Authorization", authorization)
+		response := must(http.DefaultClient.Do(request))
+		defer response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s with %q: got %d, want %d", path, authorization, response.StatusCode, want)
+		}
+	}
+	check("/live", "", http.StatusOK)
+	check("/ready", "", http.StatusOK)
+	check("/metrics", "Bearer topsecret", http.StatusOK)
+	replaceFile(t, file, []byte("next"))
+	check("/metrics", "bearer next", http.StatusOK)
+	for _, wrong := range []string{"", "Bearer", "Bearer topsecret", "Basic next", "next"} {
+		check("/metrics", wrong, http.StatusUnauthorized)
+	}
+	replaceFile(t, file, nil)
+	check("/metrics", "Bearer ", http.StatusServiceUnavailable)
+	_, err := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), adminTokenKey: file})
+	if !strings.Contains(err.Error(), "one line with the token") {
+		t.Errorf("start with an empty token: %v", err)
+	}
+}
+
+func TestOpenAdminPortIsNamed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		token    string
+		warnings int
+	}{{"", 1}, {certs.File(t, []byte("a")), 0}} {
+		b, logged := startCountingLines(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0",
+			adminKey: "127.0.0.1:0", adminTokenKey: c.token})
+		b.warnOfOpenAdmin(&net.TCPAddr{Port: 9464})
+		logged("other machines can read /metrics", c.warnings)
+	}
+}
