@@ -37,6 +37,7 @@ var tools = []cli.Tool{
 	serverStartTool,
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
+	admin.DelegationTokensTool,
 	producer.PerfTool, consumer.PerfTool, admin.APIVersionsTool, admin.ClusterTool, storage.Tool,
 	groups.AllTypesTool, groups.StreamsResetTool, admin.ClientMetricsTool, producer.VerifiableTool,
 	consumer.VerifiableTool, producer.LatencyTool, replicas.Tool, metashell.Tool,

@@ -103,6 +103,10 @@ var codes = []errorCode{
 	{controller.ErrResourceNotFound, kerr.ResourceNotFound.Code},
 	{controller.ErrUnacceptableCredential, kerr.UnacceptableCredential.Code},
 	{controller.ErrUnsupportedSaslMechanism, kerr.UnsupportedSaslMechanism.Code},
+	{controller.ErrTokensDisabled, kerr.DelegationTokenAuthDisabled.Code},
+	{controller.ErrTokenNotFound, kerr.DelegationTokenNotFound.Code},
+	{controller.ErrTokenOwnerMismatch, kerr.DelegationTokenOwnerMismatch.Code},
+	{controller.ErrTokenExpired, kerr.DelegationTokenExpired.Code},
 	{controller.ErrUnknownServerError, kerr.UnknownServerError.Code},
 	{controller.ErrUnsupportedVersion, kerr.UnsupportedVersion.Code},
 

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/filecache"
 	"tidemark/internal/index"
+	"tidemark/internal/kerberos"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
@@ -101,6 +102,9 @@ type Broker struct {
 	limiting   sync.Mutex   // serializes limitConnections
 	serving    sync.WaitGroup
 
+	tokenKeys sync.Map // the sasl.Credential of each tokenLogin
+	replays   kerberos.Replays
+
 	decompression *decompression
 
 	ready     atomic.Bool
@@ -156,7 +160,7 @@ func (b *Broker) steps() []func(context.Context) error {
 	}
 	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
 		b.identify, b.openMetadata, b.followACLs, b.warnOfUsers, b.makeCoordinators, b.makeReplicas,
-		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve}
+		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve, b.watchTokens}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }

@@ -86,6 +86,10 @@ func (b *Broker) mechanism(name string, settings config.ListenerSettings,
 		return b.scram(sasl.ScramSHA256), nil
 	case "SCRAM-SHA-512":
 		return b.scram(sasl.ScramSHA512), nil
+	case "OAUTHBEARER":
+		return b.oauthBearer(settings, modules)
+	case "GSSAPI":
+		return b.gssapi(settings, modules)
 	}
 	return nil, fmt.Errorf("not supported: remove it from %s", settings.Key(config.MechanismsKey))
 }
@@ -118,7 +122,7 @@ func (b *Broker) credentialImage() *metadata.Image {
 // scramCredential implements [sasl.Credentials].
 func (b *Broker) scramCredential(mechanism int8, name string, token bool) (sasl.Credential, bool) {
 	if token {
-		return sasl.Credential{}, false
+		return b.tokenCredential(mechanism, name)
 	}
 	c := b.credentialImage().ScramCredential(name, mechanism)
 	if c == nil {

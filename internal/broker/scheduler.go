@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"sync"
 	"time"
 )
@@ -10,6 +11,9 @@ type scheduler struct {
 	slots chan struct{} // limits how many tasks run at once
 	disk  chan struct{} // a separate limit for the tasks of Background
 
+	ctx    context.Context // ends at the stop; for tasks that wait for the network
+	cancel context.CancelFunc
+
 	mu      sync.Mutex
 	stopped bool
 	timers  map[*time.Timer]struct{}
@@ -18,8 +22,9 @@ type scheduler struct {
 
 // newScheduler returns a scheduler that runs up to threads ordinary tasks and as many disk tasks at once.
 func newScheduler(threads int) *scheduler {
+	ctx, cancel := context.WithCancel(context.Background())
 	return &scheduler{slots: make(chan struct{}, max(1, threads)), disk: make(chan struct{}, max(1, threads)),
-		timers: map[*time.Timer]struct{}{}}
+		timers: map[*time.Timer]struct{}{}, ctx: ctx, cancel: cancel}
 }
 
 // Background runs slow disk work, such as a flush or a removal, on another goroutine. It has its own slots, so that a
@@ -83,5 +88,6 @@ func (s *scheduler) stop() {
 		t.Stop()
 	}
 	s.mu.Unlock()
+	s.cancel()
 	s.running.Wait()
 }

@@ -24,6 +24,8 @@ var ownKeys = []Definition{
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
 		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+
 			"cgroup's memory limit."),
+	key("tidemark.oauth.unsecured", Boolean, "false", nil, Low,
+		"Whether OAUTHBEARER without a validator accepts unsigned tokens, which any client can make. Only for tests."),
 	nullKey("tidemark.open.files", Int, atLeast(16), Medium,
 		"Maximum number of open log and index files; by default half of the process's limit, up to 32768."),
 	key("tidemark.scrub.bytes.per.second", Long, "20971520", atLeast(1), Low,

@@ -8,7 +8,7 @@ import (
 // unbuiltKeys lists the keys that work in Kafka but are not supported here. A * matches any ending. Keys that ask for a
 // guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
-	"delegation.token.*",
+
 	"early.start.listeners", "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
 	"metrics.*", "remote.*", "replica.selector.class",
 	"ssl.keymanager.algorithm", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",

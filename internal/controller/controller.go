@@ -22,6 +22,7 @@ type Options struct {
 	UncleanLeaderElection    bool                    // unclean.leader.election.enable, likewise
 	NoTopicDeletion          bool                    // delete.topic.enable=false
 	Features                 []metadata.FeatureRange // the levels that this node supports
+	Tokens                   config.Tokens
 	// Validate checks a resource's whole configuration after a change; before is the current one. Any error other than
 	// an *Error becomes ErrInvalidConfig with the same text.
 	Validate func(r metadata.ConfigResource, after, before map[string]string) error
@@ -42,6 +43,7 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 		MinInsyncReplicas: topic.MinInsyncReplicas, UncleanLeaderElection: topic.UncleanLeaderElectionEnable,
 		NoTopicDeletion: !b.DeleteTopicEnable,
 		Features:        SupportedFeatures(),
+		Tokens:          static.Tokens(),
 		Validate: func(r metadata.ConfigResource, after, before map[string]string) error {
 			return refusal(v.Validate(config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}, after, before))
 		},

@@ -164,6 +164,12 @@ func (i *Image) ScramCredential(user string, mechanism int8) *UserScramCredentia
 // ScramCredentials yields all SCRAM credentials, by mechanism and user.
 func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return values(i.scram) }
 
+// DelegationToken returns the token with that id, or nil.
+func (i *Image) DelegationToken(id string) *DelegationTokenRecord {
+	token, _ := i.tokens.get(id)
+	return token
+}
+
 // DelegationTokens yields all delegation tokens, by id.
 func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return values(i.tokens) }
 

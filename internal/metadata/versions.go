@@ -42,6 +42,9 @@ func SupportsScram(level int16) bool { return level >= 11 } // 3.5-IV2
 // SupportsTransactions reports whether metadata transactions exist at that level.
 func SupportsTransactions(level int16) bool { return level >= 13 }
 
+// SupportsDelegationTokens reports whether delegation tokens exist at that level.
+func SupportsDelegationTokens(level int16) bool { return level >= 14 } // 3.6-IV2
+
 // SupportsControllerRegistration reports whether controllers register at that
 // level.
 func SupportsControllerRegistration(level int16) bool { return level >= 15 }

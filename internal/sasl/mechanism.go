@@ -28,6 +28,8 @@ type Step struct {
 	User    string
 	Expires time.Time // the end of the credential; zero for never
 	Token   bool      // the credential is a delegation token
+	// Refused means that Answer announces this refusal, which the next step returns as its error.
+	Refused error
 }
 
 // Refusal refuses a login with a text for the client.

@@ -3,6 +3,7 @@ package sasl
 import (
 	"cmp"
 	"crypto/hmac"
+	"crypto/pbkdf2"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/subtle"
@@ -28,6 +29,19 @@ type Credential struct {
 	Iterations                 int32
 	User                       string    // the name of the principal; for a delegation token, its owner
 	Expires                    time.Time // zero for never
+}
+
+// NewCredential derives the keys of a password with the lowest number of iterations. salt must have at least 16 bytes.
+func NewCredential(mechanism int8, password string, salt []byte) Credential {
+	s := &Scram{Mechanism: mechanism}
+	stored := s.newHash()
+	salted, err := pbkdf2.Key(s.newHash, password, salt, minIterations, stored.Size())
+	if err != nil {
+		panic(err)
+	}
+	stored.Write(s.sign(salted, "Client Key"))
+	return Credential{Salt: salt, StoredKey: stored.Sum(nil), ServerKey: s.sign(salted, "Server Key"),
+		Iterations: minIterations}
 }
 
 // Credentials finds the credential of a user. If token is set, name is the id of a delegation token instead.

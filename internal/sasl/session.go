@@ -38,6 +38,8 @@ type Verdict struct {
 	Action Action
 	Answer []byte // a frame without its size; nil for none
 	Err    error  // the reason for Close and Refuse
+	// Announced is a refusal that the answer of Continue announces. Many clients hang up on that answer.
+	Announced error
 }
 
 // ErrExpired is the reason to close a connection that sends a request after the end of its session.
@@ -212,7 +214,7 @@ func (s *Session) step(message []byte, now time.Time) Verdict {
 	case err != nil:
 		return Verdict{Action: Refuse, Err: err}
 	case !step.Done:
-		return Verdict{Action: Continue, Answer: step.Answer}
+		return Verdict{Action: Continue, Answer: step.Answer, Announced: step.Refused}
 	case step.User == "":
 		return Verdict{Action: Refuse, Err: errors.New("the credential names no user")}
 	case s.accepted != nil && s.accepted.User != step.User:

@@ -41,6 +41,7 @@ type conn struct {
 
 	// Only the reader uses these two.
 	session    *sasl.Session // nil without SASL
+	refused    bool          // a failed login was reported
 	loginTimer *time.Timer   // nil unless a handshake or a login is under way
 
 	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending

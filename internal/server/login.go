@@ -83,6 +83,9 @@ func (c *conn) screen(buf *buffer) (CloseReason, error) {
 	}
 	switch v.Action {
 	case sasl.Continue:
+		if v.Announced != nil {
+			c.reportRefusal(v.Announced)
+		}
 		c.beginLogin()
 		return c.send(v.Answer)
 	case sasl.Accept:
@@ -92,12 +95,20 @@ func (c *conn) screen(buf *buffer) (CloseReason, error) {
 		c.endLogin()
 		return c.send(v.Answer)
 	case sasl.Refuse:
-		c.listener.SASL.Report(&c.info, c.session.Login(), v.Err)
-		c.delayFailure()
+		c.reportRefusal(v.Err)
 		_, _ = c.send(v.Answer) // the connection ends either way
 		return LoginFailed, v.Err
 	default:
 		return c.explain(v.Err)
+	}
+}
+
+// reportRefusal reports and delays a failed login once, even if its mechanism refuses in two steps.
+func (c *conn) reportRefusal(err error) {
+	if !c.refused {
+		c.refused = true
+		c.listener.SASL.Report(&c.info, c.session.Login(), err)
+		c.delayFailure()
 	}
 }
 

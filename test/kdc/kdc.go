@@ -34,6 +34,7 @@ const configuration = `[libdefaults]
     kdc = %[2]s
     kdc_listen = ""
     kdc_tcp_listen = %[2]s
+    supported_enctypes = aes256-cts aes128-cts aes256-sha2 aes128-sha2
     database_name = %[3]s/principals
     key_stash_file = %[3]s/stash
   }

@@ -12,6 +12,9 @@ import (
 // alwaysUsed lists the settings that every tool supports.
 var alwaysUsed = []string{
 	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
+	"sasl.kerberos.service.name", loginHandlerKey, retrieverKey, endpointKey, clientIDKey, clientSecretKey,
+	"sasl.oauthbearer.scope", "sasl.oauthbearer.header.urlencode", "sasl.login.connect.timeout.ms",
+	"sasl.login.read.timeout.ms", "sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms",
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
 	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
 	"ssl.keystore.password", "ssl.key.password", "ssl.truststore.password", "ssl.enabled.protocols", "ssl.cipher.suites",
@@ -21,7 +24,7 @@ var alwaysUsed = []string{
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 	var unused []string
 	for key := range settings {
-		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, provider.Key) {
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, assertionPrefix) && !strings.HasPrefix(key, provider.Key) {
 			unused = append(unused, key)
 		}
 	}

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/kerberos"
+	"tidemark/internal/textfile"
+)
+
+// gssapi logs in with Kerberos. It reads the credentials for each connection, so a tool can outlive its first ticket.
+type gssapi struct {
+	options map[string]string // of Krb5LoginModule
+	service string
+
+	mu     sync.Mutex // the library reorders the KDCs in config
+	config kerberos.Config
+}
+
+func (l login) kerberos() (_ sasl.Mechanism, err error) {
+	inJAAS, inSettings := l.options["serviceName"], l.setting("sasl.kerberos.service.name")
+	g := &gssapi{options: l.options, service: cmp.Or(inJAAS, inSettings)}
+	switch {
+	case g.service == "":
+		return nil, wrapped(BadArgument("No serviceName defined in either JAAS or Kafka config"))
+	case inSettings != "" && inSettings != g.service:
+		return nil, wrapped(BadArgument("Conflicting serviceName values found in JAAS and Kafka configs value in JAAS "+
+			"file %s, value in Kafka config %s", inJAAS, inSettings))
+	}
+	g.config, err = kerberos.LoadConfig(kerberos.Environment{Properties: l.system, Getenv: os.Getenv,
+		ReadText: textfile.Read, ReadDir: os.ReadDir})
+	if err != nil {
+		return nil, loginFailure("%s", err)
+	}
+	client, err := g.login()
+	if err != nil {
+		return nil, loginFailure("Could not login: %s", err)
+	}
+	client.Close()
+	return g, nil
+}
+
+// login tries the ticket cache and then the keytab, as Krb5LoginModule does.
+func (g *gssapi) login() (client *kerberos.Client, err error) {
+	err = errors.New("set useKeyTab=true or useTicketCache=true in the JAAS configuration")
+	if isTrue(g.options["useTicketCache"]) {
+		client, err = g.fromCache()
+	}
+	if err != nil && isTrue(g.options["useKeyTab"]) {
+		return g.fromKeytab()
+	}
+	return client, err
+}
+
+func (g *gssapi) fromCache() (*kerberos.Client, error) {
+	name := cmp.Or(g.options["ticketCache"], os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid()))
+	data, err := textfile.ReadBytes(strings.TrimPrefix(name, "FILE:"))
+	if err != nil {
+		return nil, fmt.Errorf("%w; set KRB5CCNAME=FILE:PATH and run kinit", err)
+	}
+	client, err := kerberos.LoginWithCache(g.config, data, g.options["principal"], time.Now())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; run kinit", name, err)
+	}
+	return client, nil
+}
+
+func (g *gssapi) fromKeytab() (*kerberos.Client, error) {
+	name, principal, err := g.config.KeytabOf(g.options)
+	if err != nil {
+		return nil, err
+	}
+	data, err := textfile.ReadBytes(name)
+	if err != nil {
+		return nil, err
+	}
+	keytab, err := kerberos.ParseKeytab(data, principal)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return kerberos.LoginWithKeytab(g.config, keytab)
+}
+
+// Name implements sasl.Mechanism.
+func (*gssapi) Name() string { return "GSSAPI" }
+
+// Authenticate implements sasl.Mechanism.
+func (g *gssapi) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
+	service := g.service + "/" + serviceHost(ctx, addr)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	client, err := g.login()
+	if err != nil {
+		return nil, nil, refusedLogin(err)
+	}
+	defer client.Close()
+	initiation, first, err := client.Initiate(service)
+	return gssapiSession{initiation}, first, refusedLogin(err)
+}
+
+// serviceHost returns the host in a broker's principal. Like Java, it looks up the name of an IP address.
+func serviceHost(ctx context.Context, addr string) string {
+	host, _, _ := HostPort(addr)
+	if net.ParseIP(host) != nil {
+		if names, _ := net.DefaultResolver.LookupAddr(ctx, host); len(names) > 0 {
+			host = names[0]
+		}
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+type gssapiSession struct{ initiation *kerberos.Initiation }
+
+// Challenge implements sasl.Session.
+func (s gssapiSession) Challenge(message []byte) (bool, []byte, error) {
+	done, answer, err := s.initiation.Challenge(message)
+	return done, answer, refusedLogin(err)
+}

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/oauth"
+)
+
+const (
+	oauthPackage    = securityPackage + "oauthbearer."
+	loginHandlerKey = "sasl.login.callback.handler.class"
+)
+
+// tokenSource gets a new token or assertion.
+type tokenSource func(context.Context) (string, error)
+
+// bearer logs in with OAUTHBEARER. It reuses a token for 80% of its remaining life, as Kafka's clients do by default.
+type bearer struct {
+	source     tokenSource
+	extensions string
+
+	mu      sync.Mutex
+	token   string
+	renewal time.Time
+}
+
+func (l login) bearer() (_ sasl.Mechanism, err error) {
+	b, prefix := &bearer{source: l.unsecuredToken}, "unsecuredLoginExtension_"
+	if strings.HasSuffix(l.setting(loginHandlerKey), ".OAuthBearerLoginCallbackHandler") {
+		prefix = "extension_"
+		if b.source, err = l.retriever(); err != nil {
+			return nil, wrapped(Fail(classConfig, "The class %s defined in the %s configuration encountered an error on "+
+				"configure(): %s", l.retrieverClass(), retrieverKey, err))
+		}
+	}
+	if b.extensions, err = l.extensions(prefix); err != nil {
+		return nil, err
+	}
+	if _, err := b.current(context.Background(), time.Now()); err != nil {
+		return nil, loginFailure("%s", err)
+	}
+	return b, nil
+}
+
+// extensions returns the JAAS options with this prefix, in the form that they have in the first message.
+func (l login) extensions(prefix string) (text string, err error) {
+	for _, option := range slices.Sorted(maps.Keys(l.options)) {
+		switch name, ok := strings.CutPrefix(option, prefix); {
+		case !ok:
+		case name == "auth" || !oauth.ValidKey(name):
+			return "", loginFailure("Extension name %s is invalid", name)
+		case !oauth.ValidValue(l.options[option]):
+			return "", loginFailure("Extension value for extension %s is invalid", name)
+		default:
+			text += name + "=" + l.options[option] + "\x01"
+		}
+	}
+	return text, nil
+}
+
+// current returns the token to log in with. If a renewal fails, the old token serves until it expires.
+func (b *bearer) current(ctx context.Context, now time.Time) (string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Before(b.renewal) {
+		return b.token, nil
+	}
+	token, err := b.source(ctx)
+	if err == nil {
+		b.token, b.renewal = token, now.Add(oauth.Expiry(token).Sub(now)/5*4)
+	} else if !now.Before(oauth.Expiry(b.token)) {
+		return "", err
+	}
+	return b.token, nil
+}
+
+// Name implements sasl.Mechanism.
+func (*bearer) Name() string { return "OAUTHBEARER" }
+
+// Authenticate implements sasl.Mechanism.
+func (b *bearer) Authenticate(ctx context.Context, _ string) (sasl.Session, []byte, error) {
+	token, err := b.current(ctx, time.Now())
+	return b, []byte("n,,\x01auth=Bearer " + token + "\x01" + b.extensions + "\x01"), refusedLogin(err)
+}
+
+// Challenge implements sasl.Session. A message is the status of a refusal; once the client acknowledges it, the broker
+// sends the error.
+func (*bearer) Challenge(message []byte) (bool, []byte, error) {
+	if len(message) == 0 {
+		return true, nil, nil
+	}
+	return false, []byte{1}, nil
+}
+
+// unsecuredToken makes an unsigned token from the JAAS options.
+//
+// Kafka: OAuthBearerUnsecuredLoginCallbackHandler.
+func (l login) unsecuredToken(context.Context) (string, error) {
+	claims, err := l.unsecuredClaims()
+	if err != nil {
+		return "", err
+	}
+	if name := cmp.Or(l.options["unsecuredLoginPrincipalClaimName"], "sub"); claims[name] == nil {
+		return "", BadArgument("No principal name in JWT claim: %s. To get a token from an identity provider, set %s=%s",
+			name, loginHandlerKey, oauthPackage+"OAuthBearerLoginCallbackHandler")
+	}
+	lifetime, err := strconv.ParseInt(cmp.Or(l.options["unsecuredLoginLifetimeSeconds"], "3600"), 10, 64)
+	if err != nil {
+		return "", BadArgument("unsecuredLoginLifetimeSeconds must be a number")
+	}
+	now := float64(time.Now().Unix())
+	claims["iat"], claims["exp"] = now, now+float64(lifetime)
+	payload, err := json.Marshal(claims)
+	encode := base64.RawURLEncoding.EncodeToString
+	return encode([]byte(`{"alg":"none"}`)) + "." + encode(payload) + ".", err
+}
+
+func (l login) unsecuredClaims() (claims map[string]any, err error) {
+	claims = map[string]any{}
+	for option, value := range l.options {
+		switch kind, name, _ := strings.Cut(option, "Claim_"); {
+		case name == "iat" || name == "exp":
+			return nil, BadArgument("Cannot explicitly set the '%s' claim", name)
+		case kind == "unsecuredLoginString":
+			claims[name] = value
+		case kind == "unsecuredLoginNumber":
+			if claims[name], err = strconv.ParseFloat(value, 64); err != nil {
+				return nil, BadArgument("%s must be a number", option)
+			}
+		case kind == "unsecuredLoginList" && len(value) > 1: // the first character is the separator
+			claims[name] = strings.Split(value[1:], value[:1])
+		}
+	}
+	return claims, nil
+}

@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/oauth"
+	"tidemark/internal/textfile"
+)
+
+const (
+	retrieverKey    = "sasl.oauthbearer.jwt.retriever.class"
+	endpointKey     = "sasl.oauthbearer.token.endpoint.url"
+	clientIDKey     = "sasl.oauthbearer.client.credentials.client.id"
+	clientSecretKey = "sasl.oauthbearer.client.credentials.client.secret"
+)
+
+func (l login) retrieverClass() string {
+	return cmp.Or(l.setting(retrieverKey), oauthPackage+"DefaultJwtRetriever")
+}
+
+func optionRequired(key string) error {
+	return Fail(classConfig, "The OAuth configuration option %s value is required", key)
+}
+
+// number returns a setting that must not be negative.
+func (l login) number(key, otherwise string) (int64, error) {
+	n, err := strconv.ParseUint(cmp.Or(l.setting(key), otherwise), 10, 31)
+	if err != nil {
+		return 0, Fail(classConfig, "Invalid value %s for configuration %s: Not a number of type INT", l.setting(key), key)
+	}
+	return int64(n), nil
+}
+
+// retriever returns the source of tokens that Kafka's OAuthBearerLoginCallbackHandler would use.
+func (l login) retriever() (tokenSource, error) {
+	if l.setting(endpointKey) == "" {
+		return nil, optionRequired(endpointKey)
+	}
+	endpoint, err := oauth.ParseEndpoint(l.setting(endpointKey))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", endpointKey, err)
+	}
+	if endpoint.File != "" {
+		return tokenFile(endpointKey, endpoint.File)
+	}
+	r := &tokenRequest{endpoint: endpoint, form: url.Values{}, header: http.Header{"Accept": {"application/json"},
+		"Cache-Control": {"no-cache"}, "Content-Type": {"application/x-www-form-urlencoded"}}}
+	return r.retrieve, cmp.Or(r.setGrant(l), r.setTimes(l), r.endpoint.UseTLS(l.options, l.system, textfile.ReadBytes))
+}
+
+// tokenFile reads a file each time, because another program renews it.
+func tokenFile(key, name string) (tokenSource, error) {
+	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return nil, Fail(classConfig, "The OAuth configuration option %s contains a file (%s) that doesn't exist", key, name)
+	}
+	return func(context.Context) (string, error) {
+		text, err := textfile.Read(name)
+		text = strings.TrimSpace(text)
+		if err == nil && (strings.Count(text, ".") != 2 || strings.ContainsAny(text, "\"' \n")) {
+			err = BadArgument("Malformed JWT provided; expected three sections (header, payload, and signature) and "+
+				"nothing else in %s", name)
+		}
+		return text, err
+	}, nil
+}
+
+// tokenRequest asks the token endpoint of an identity provider (RFC 6749, 4.4, and RFC 7523).
+type tokenRequest struct {
+	endpoint       oauth.Endpoint
+	header         http.Header
+	form           url.Values
+	assertion      tokenSource // or nil
+	assertionField string
+	// backoff is the first pause between attempts, and patience is the time after which they end.
+	backoff, patience time.Duration
+}
+
+func (r *tokenRequest) setGrant(l login) (err error) {
+	either := func(key, option string) string { return cmp.Or(l.setting(key), strings.TrimSpace(l.options[option])) }
+	id := either(clientIDKey, "clientId")
+	if scope := either("sasl.oauthbearer.scope", "scope"); scope != "" {
+		r.form.Set("scope", scope)
+	}
+	r.form.Set("grant_type", "client_credentials")
+	switch {
+	case l.retrieverClass() == oauthPackage+"JwtBearerJwtRetriever":
+		r.form.Set("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")
+		r.assertionField = "assertion"
+	case l.setting(assertionPrefix+"file") != "" || l.setting(assertionPrefix+"claim.iss") != "":
+		r.form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
+		r.assertionField = "client_assertion"
+		if id != "" {
+			r.form.Set("client_id", id)
+		}
+	default:
+		return r.setSecret(id, either(clientSecretKey, "clientSecret"), isTrue(l.setting("sasl.oauthbearer.header.urlencode")))
+	}
+	r.assertion, err = l.assertion()
+	return err
+}
+
+func (r *tokenRequest) setSecret(id, secret string, escape bool) error {
+	const missing = "Invalid value null for configuration %s"
+	switch {
+	case id == "":
+		return Fail(classConfig, missing, clientIDKey)
+	case secret == "":
+		return Fail(classConfig, missing, clientSecretKey)
+	case escape:
+		id, secret = url.QueryEscape(id), url.QueryEscape(secret)
+	}
+	r.header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(id+":"+secret)))
+	return nil
+}
+
+func (r *tokenRequest) setTimes(l login) (first error) {
+	millis := func(key, otherwise string) time.Duration {
+		n, err := l.number("sasl.login."+key, otherwise)
+		first = cmp.Or(first, err)
+		return time.Duration(n) * time.Millisecond
+	}
+	r.backoff, r.patience = millis("retry.backoff.ms", "100"), millis("retry.backoff.max.ms", "10000")
+	r.endpoint.Timeout = millis("connect.timeout.ms", "10000") + millis("read.timeout.ms", "20000")
+	return first
+}
+
+func (r *tokenRequest) retrieve(ctx context.Context) (string, error) {
+	deadline := time.Now().Add(r.patience)
+	for pause := max(r.backoff, time.Millisecond); ; pause *= 2 {
+		token, retry, err := r.attempt(ctx)
+		if !retry || time.Until(deadline) < pause {
+			return token, err
+		}
+		select {
+		case <-ctx.Done():
+			return "", err
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (r *tokenRequest) attempt(ctx context.Context) (token string, retry bool, err error) {
+	form := maps.Clone(r.form)
+	if r.assertion != nil {
+		assertion, err := r.assertion(ctx)
+		if err != nil {
+			return "", false, err
+		}
+		form.Set(r.assertionField, assertion)
+	}
+	status, body, err := r.endpoint.Request(ctx, http.MethodPost, r.header, strings.NewReader(form.Encode()))
+	if err != nil {
+		return "", status == 0 && !tlsRefused(err), fmt.Errorf("cannot get a token from %s: %w", r.endpoint, err)
+	}
+	return readTokenResponse(status, body)
+}
+
+// readTokenResponse quotes only the error fields of a response, because others may hold secrets.
+func readTokenResponse(status int, body []byte) (token string, retry bool, err error) {
+	var fields map[string]any
+	_ = json.Unmarshal(body, &fields) // any other body has no fields
+	field := func(name, otherwise string) string {
+		first, _ := fields[name].(string)
+		second, _ := fields[otherwise].(string)
+		return strings.TrimSpace(cmp.Or(first, second))
+	}
+	reason := fmt.Sprintf("{%.200q - %.1000q}", field("error", "errorCode"), field("error_description", "errorSummary"))
+	switch token = field("access_token", "id_token"); {
+	case status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
+		return "", true, Fail(classKafka, "The unexpected response code %d and error message %s was encountered reading "+
+			"the token endpoint response", status, reason)
+	case status != http.StatusOK && status != http.StatusCreated:
+		return "", false, Fail(classKafka, "The response code %d and error response %s was encountered reading the token "+
+			"endpoint response; will not attempt further retries", status, reason)
+	case token == "":
+		return "", false, Fail(classKafka, "The token endpoint response did not contain a valid JWT.")
+	}
+	return token, false, nil
+}

@@ -1,0 +1,119 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/oauth"
+	"tidemark/internal/secretfile"
+)
+
+const (
+	jwksKey = "sasl.oauthbearer.jwks.endpoint.url"
+	// unknownKeyPause separates the requests that tokens with unknown key ids cause, because any client can send those.
+	unknownKeyPause = 10 * time.Second
+	// minKeyPause keeps a setting of 0 from flooding the provider.
+	minKeyPause = 100 * time.Millisecond
+)
+
+// signingKeys loads the keys of the identity provider, and returns the function for [oauth.Signed]. As in Kafka, the
+// broker does not start without them.
+func (b *Broker) signingKeys(settings config.ListenerSettings, options map[string]string,
+) (keys func(string) oauth.Keys, err error) {
+	if settings.Text(jwksKey) == "" {
+		return nil, &config.Error{Kind: config.ErrInvalidConfig, Message: fmt.Sprintf("The OAuth validator for the broker "+
+			"requires %q to be configured so that JWT signatures can be verified, but it was not set. Set %[1]q to the "+
+			"OAuth/OIDC provider's JWKS endpoint URL for this listener.", jwksKey)}
+	}
+	endpoint, err := oauth.ParseEndpoint(settings.Text(jwksKey))
+	if err == nil {
+		err = endpoint.UseTLS(options, b.opts.SystemProperties, secretfile.Read)
+	}
+	if err == nil {
+		keys, err = b.followKeys(endpoint, settings)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", settings.Key(jwksKey), err)
+	}
+	if len(keys("")) == 0 {
+		b.log.Warn("no client can log in with OAUTHBEARER: the key set has no usable key", "source", endpoint.String())
+	}
+	return keys, nil
+}
+
+func (b *Broker) followKeys(endpoint oauth.Endpoint, settings config.ListenerSettings) (func(string) oauth.Keys, error) {
+	if endpoint.File != "" {
+		file, err := openKeyFile(b.log, endpoint.File, oauth.ParseKeys)
+		return func(string) oauth.Keys { return file.current() }, err
+	}
+	pause := func(key string) time.Duration {
+		return max(minKeyPause, settings.Millis("sasl.oauthbearer.jwks.endpoint."+key))
+	}
+	remote := &remoteKeys{scheduler: b.scheduler, log: b.log, fetch: endpoint.FetchKeys,
+		interval: pause("refresh.ms"), minBackoff: pause("retry.backoff.ms"), maxBackoff: pause("retry.backoff.max.ms")}
+	return remote.current, remote.start()
+}
+
+// remoteKeys keeps a copy of a provider's keys. Logins never wait for the provider, and work while it is down.
+type remoteKeys struct {
+	scheduler *scheduler
+	log       *slog.Logger
+	fetch     func(context.Context) (oauth.Keys, error)
+
+	interval, minBackoff, maxBackoff time.Duration
+
+	keys   atomic.Pointer[oauth.Keys]
+	paused atomic.Bool // an unknown key id has just caused a request
+
+	mu      sync.Mutex // held during a request, so that an older answer never replaces a newer one
+	failing bool
+}
+
+func (r *remoteKeys) start() error {
+	keys, err := r.fetch(r.scheduler.ctx)
+	if err == nil {
+		r.keys.Store(&keys)
+		r.refreshAfter(r.interval, r.minBackoff)
+	}
+	return err
+}
+
+// current returns the known keys. If id is not among them, the provider may have a new key for the client's next try.
+func (r *remoteKeys) current(id string) oauth.Keys {
+	keys := *r.keys.Load()
+	if id != "" && !keys.Has(id) && r.paused.CompareAndSwap(false, true) {
+		r.scheduler.Soon(func() {
+			r.refresh()
+			r.scheduler.After(unknownKeyPause, func() { r.paused.Store(false) })
+		})
+	}
+	return keys
+}
+
+func (r *remoteKeys) refreshAfter(delay, backoff time.Duration) {
+	r.scheduler.After(delay, func() {
+		if r.refresh() {
+			r.refreshAfter(r.interval, r.minBackoff)
+		} else {
+			r.refreshAfter(backoff, min(2*backoff, r.maxBackoff))
+		}
+	})
+}
+
+func (r *remoteKeys) refresh() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	keys, err := r.fetch(r.scheduler.ctx)
+	if err == nil {
+		r.keys.Store(&keys)
+	} else if !r.failing && r.scheduler.ctx.Err() == nil {
+		r.log.Warn("the keys of the identity provider cannot be fetched; its earlier keys stay in use", "error", err)
+	}
+	r.failing = err != nil
+	return err == nil
+}

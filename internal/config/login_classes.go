@@ -1,0 +1,40 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// loginClasses lists Kafka's own handlers, logins, validators and retrievers, whose work is built in. The package
+// oauthbearer.secured is that of Kafka 3.
+var loginClasses = []string{
+	"authenticator.AbstractLogin$DefaultLoginCallbackHandler",
+	"authenticator.DefaultLogin",
+	"authenticator.SaslClientCallbackHandler",
+	"authenticator.SaslServerCallbackHandler",
+	"kerberos.KerberosClientCallbackHandler",
+	"kerberos.KerberosLogin",
+	"oauthbearer.BrokerJwtValidator",
+	"oauthbearer.ClientCredentialsJwtRetriever",
+	"oauthbearer.ClientJwtValidator",
+	"oauthbearer.DefaultJwtRetriever",
+	"oauthbearer.DefaultJwtValidator",
+	"oauthbearer.FileJwtRetriever",
+	"oauthbearer.JwtBearerJwtRetriever",
+	"oauthbearer.OAuthBearerLoginCallbackHandler",
+	"oauthbearer.OAuthBearerValidatorCallbackHandler",
+	"oauthbearer.internals.OAuthBearerRefreshingLogin",
+	"oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+	"oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler",
+	"oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+	"oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+	"oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+	"plain.internals.PlainServerCallbackHandler",
+	"scram.internals.ScramServerCallbackHandler",
+}
+
+// IsCustomLoginClass reports whether the value of a sasl.*.class key names Java code that is not part of Kafka.
+func IsCustomLoginClass(class string) bool {
+	name, kafkas := strings.CutPrefix(class, "org.apache.kafka.common.security.")
+	return class != "" && (!kafkas || !slices.Contains(loginClasses, name))
+}

@@ -1,0 +1,17 @@
+// Package kerberos implements both sides of SASL/GSSAPI (RFC 4752): an [Acceptor] for the broker and a [Client] for the
+// tools. Like Kafka, it negotiates no security layer, and like Java 17 it accepts only AES keys.
+//
+// Only the client contacts a key distribution center (KDC). The caller reads all files.
+package kerberos
+
+import "fmt"
+
+// LoginModule is the JAAS class of GSSAPI.
+const LoginModule = "com.sun.security.auth.module.Krb5LoginModule"
+
+// survive, when deferred, turns a panic into an error. The library does not check the lengths in its input.
+func survive(what string, err *error) {
+	if recover() != nil {
+		*err = fmt.Errorf("%s is malformed", what)
+	}
+}

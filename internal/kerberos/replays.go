@@ -1,0 +1,45 @@
+package kerberos
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+)
+
+// maxPerMinute bounds the memory of Replays. Only clients with a valid ticket count.
+const maxPerMinute = 100_000
+
+type fingerprint [16]byte
+
+// Replays remembers each authenticator for as long as its time is acceptable, so that a recorded login cannot be
+// repeated. The zero value is ready, and safe for concurrent use.
+type Replays struct {
+	mu   sync.Mutex
+	seen map[int64]map[fingerprint]struct{} // by the Unix minute in which they end
+}
+
+func (r *Replays) add(authenticator []byte, ends, now time.Time) error {
+	sum := sha256.Sum256(authenticator)
+	id, minute := fingerprint(sum[:]), ends.Unix()/60
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// The spare minute covers concurrent logins that read the clock earlier.
+	maps.DeleteFunc(r.seen, func(m int64, _ map[fingerprint]struct{}) bool { return m < now.Unix()/60-1 })
+	if _, ok := r.seen[minute][id]; ok {
+		return errors.New("the message is a replay of an earlier login")
+	}
+	if len(r.seen[minute]) >= maxPerMinute {
+		return fmt.Errorf("more than %d Kerberos logins in one minute", maxPerMinute)
+	}
+	if r.seen == nil {
+		r.seen = map[int64]map[fingerprint]struct{}{}
+	}
+	if r.seen[minute] == nil {
+		r.seen[minute] = map[fingerprint]struct{}{}
+	}
+	r.seen[minute][id] = struct{}{}
+	return nil
+}

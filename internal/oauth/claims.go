@@ -1,0 +1,100 @@
+package oauth
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4/json" // refuses duplicate keys
+)
+
+// maxToken limits the JSON that a client can make the broker decode before a login.
+const maxToken = 128 << 10
+
+// object is the header or the claims of a token.
+type object map[string]any
+
+// decoded is a token whose signature has not been checked.
+type decoded struct {
+	header, claims    object
+	signed            bool
+	expires           time.Time
+	issued, notBefore time.Time // zero if absent
+}
+
+func decode(token string) (d decoded, err error) {
+	if len(token) > maxToken {
+		return d, fmt.Errorf("the token has more than %d bytes", maxToken)
+	}
+	parts := strings.SplitN(token, ".", 4)
+	if len(parts) != 3 || !d.header.decode(parts[0]) || !d.claims.decode(parts[1]) {
+		return d, errors.New("the token is not a JSON Web Token")
+	}
+	d.signed = parts[2] != ""
+	if !d.claims.time("exp", &d.expires) || !d.claims.time("iat", &d.issued) || !d.claims.time("nbf", &d.notBefore) {
+		return d, errors.New("exp, iat or nbf of the token is not a time")
+	}
+	if d.expires.IsZero() {
+		return d, errors.New("the token has no exp claim")
+	}
+	return d, nil
+}
+
+// Expiry returns the end that a token states, without checking it. It returns the zero time if there is none.
+func Expiry(token string) time.Time {
+	d, _ := decode(token)
+	return d.expires
+}
+
+func (o *object) decode(part string) bool {
+	data, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(part, "="))
+	return err == nil && json.Unmarshal(data, o) == nil
+}
+
+// time reads an optional claim in Unix seconds, and reports whether it is well-formed.
+func (o object) time(name string, t *time.Time) bool {
+	const latest = 1e12 // keeps the conversion from overflowing
+	seconds, ok := o[name].(float64)
+	if !ok || seconds < 0 {
+		return o[name] == nil
+	}
+	*t = time.UnixMilli(int64(math.Round(min(seconds, latest) * 1000)))
+	return true
+}
+
+func (o object) text(name string) string {
+	text, _ := o[name].(string)
+	return text
+}
+
+// texts reads a claim that is one string or a list of them.
+func (o object) texts(name string) []string {
+	if text, ok := o[name].(string); ok {
+		return []string{text}
+	}
+	list, _ := o[name].([]any)
+	texts := make([]string, len(list))
+	for i, item := range list {
+		texts[i], _ = item.(string)
+	}
+	return texts
+}
+
+// checkPeriod refuses a token outside the time from begins to its expiry, give or take skew.
+func (d decoded) checkPeriod(begins, now time.Time, skew time.Duration) error {
+	switch {
+	case !now.Add(-skew).Before(d.expires):
+		return fmt.Errorf("the token expired at %s", d.expires.UTC().Format(time.RFC3339))
+	case now.Add(skew).Before(begins):
+		return fmt.Errorf("the token is not valid before %s", begins.UTC().Format(time.RFC3339))
+	case d.expires.Before(d.issued) || d.expires.Before(begins):
+		return errors.New("the token ends before it begins")
+	}
+	return nil
+}
+
+// trim removes the same characters as Java, so that both brokers derive the same principal.
+func trim(text string) string { return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) }
