@@ -52,6 +52,7 @@ authorized. If a log needs repair before it can be read, the repair happens in m
 
 Tidemark's own keys:
   tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
+  tidemark.admin.token.file file with the bearer token that /metrics asks for
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
   tidemark.lookup.slow.ms   log every look-up by time that takes this long (-1: never)
   tidemark.memory.bytes     memory for requests and caches

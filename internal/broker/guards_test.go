@@ -77,10 +77,10 @@ func TestSecureListenersNeedTheirSettings(t *testing.T) {
 // Stored configs count like those in the file, and a refused start leaves the log directory untouched.
 func TestStoredGuardsKeepFromStarting(t *testing.T) {
 	dir := t.TempDir()
-	b := startBroker(t, dir, map[string]string{"tidemark.without.guards": "ssl.client.auth"})
+	const key = "listener.name.x.plain.sasl.login.class"
+	b := startBroker(t, dir, map[string]string{"tidemark.without.guards": key})
 	admin := kadm.NewClient(client(t, b))
-	required := "required"
-	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "ssl.client.auth", Value: &required}}
+	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: new("a.B")}}
 	if r, err := admin.AlterBrokerConfigs(t.Context(), set, 1); err != nil || r[0].Err != nil {
 		t.Fatal(r, err)
 	}
@@ -93,7 +93,7 @@ func TestStoredGuardsKeepFromStarting(t *testing.T) {
 	if _, err := startsWith(t, Options{}, props); !isRefused(err) {
 		t.Errorf("a dynamic config: %v", err)
 	}
-	props["tidemark.without.guards"] = "ssl.client.auth"
+	props["tidemark.without.guards"] = key
 	log, err := startsWith(t, Options{}, props)
 	if !isNetwork(err) || !strings.Contains(log, "SCRAM credentials") || strings.Contains(log, "topsecret") {
 		t.Errorf("named: %v\n%s", err, log)

@@ -35,8 +35,8 @@ func TestGuardsAreAskedFor(t *testing.T) {
 		{"plain.sasl.server.callback.handler.class=a.B", "plain.sasl.server.callback.handler.class"},
 		{"rsm.config.sasl.login.callback.handler.class=a.B", ""},
 		{"connections.max.reauth.ms=0;ssl.client.auth=none", ""},
-		{"connections.max.reauth.ms=1;listener.name.x.ssl.client.auth=required",
-			"listener.name.x.ssl.client.auth"},
+		{"connections.max.reauth.ms=1;listener.name.x.ssl.client.auth=required", ""},
+		{"ssl.engine.factory.class=org.apache.kafka.common.security.ssl.DefaultSslEngineFactory", ""},
 		{"ssl.keystore.location=/a;sasl.enabled.mechanisms=PLAIN;metric.reporters=a.B;delegation.token.secret.key=x", ""},
 		{"listeners=SSL://:1;inter.broker.listener.name=SSL", ""},
 		{"listeners=SASL_SSL://:1;security.inter.broker.protocol=SASL_SSL", ""},
@@ -64,7 +64,7 @@ func settings(text string) map[string]string {
 }
 
 func TestWithoutGuards(t *testing.T) {
-	asked := "authorizer.class.name=a.B;security.providers=a.C;ssl.client.auth=required"
+	asked := "authorizer.class.name=a.B;security.providers=a.C;ssl.engine.factory.class=a.D"
 	n := alone(t, settings(asked+";tidemark.without.guards=security.providers, authoriser"))
 	allowed, err := n.WithoutGuards(n.Guards())
 	var refused *GuardError
@@ -74,8 +74,8 @@ func TestWithoutGuards(t *testing.T) {
 	if got := n.UnknownWithoutGuards(); !slices.Equal(got, []string{"authoriser"}) {
 		t.Errorf("not known: %v", got)
 	}
-	for _, want := range []string{"\n  authorizer.class.name: ", "\n  ssl.client.auth: ",
-		"tidemark.without.guards=security.providers,authoriser,authorizer.class.name,ssl.client.auth"} {
+	for _, want := range []string{"\n  authorizer.class.name: ", "\n  ssl.engine.factory.class: ",
+		"tidemark.without.guards=security.providers,authoriser,authorizer.class.name,ssl.engine.factory.class"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in: %v", want, err)
 		}
@@ -88,13 +88,13 @@ func TestWithoutGuards(t *testing.T) {
 }
 
 func TestDynamicGuards(t *testing.T) {
-	n := alone(t, settings("ssl.client.auth=requested;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
+	n := alone(t, settings("security.providers=a.C;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
 	got := keysOf(n.DynamicGuards(map[string]string{"log.retention.ms": "1"}, map[string]string{
 		"principal.builder.class": "a.B", "listeners": "PLAINTEXT://127.0.0.1:1,OUT://127.0.0.1:2"}))
 	if want := []string{"principal.builder.class"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	for _, c := range []Change{{"ssl.client.auth", Set, "required"}} {
+	for _, c := range []Change{{"listener.name.x.plain.sasl.login.class", Set, "a.B"}} {
 		n := alone(t, settings("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SSL"))
 		if err := n.CheckBrokerChanges(true, nil, []Change{c}); !errors.Is(err, ErrInvalidRequest) {
 			t.Errorf("%v, with which the broker would not start again: %v", c, err)

@@ -169,12 +169,12 @@ func TestUnknownKeysAreNamed(t *testing.T) {
 
 func TestKeysWithoutEffectAreNamed(t *testing.T) {
 	n := alone(t, map[string]string{
-		"ssl.client.auth": "required", "ssl.keystore.location": "/etc/k.jks", "allow.everyone.if.no.acl.found": "true",
+		"ssl.client.auth": "required", "ssl.provider": "BCJSSE", "allow.everyone.if.no.acl.found": "true",
 		"metric.reporters": "org.apache.kafka.common.metrics.JmxReporter", "sasl.mechanism.inter.broker.protocol": "GSSAPI",
 		"listener.name.plaintext.sasl.enabled.mechanisms": "PLAIN", "num.io.threads": "4", "log.retention.ms": "1",
 		"remote.log.storage.system.enable": "false", "listener.name.x.scram-sha-256.sasl.jaas.config": "x",
 	})
-	want := []string{"ssl.keystore.location"}
+	want := []string{"ssl.provider"}
 	if got := n.WithoutEffect(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

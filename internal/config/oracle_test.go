@@ -212,7 +212,6 @@ func createTopic(t *testing.T, cl *kgo.Client, name string) {
 // TestOracleRefuses asks for changes that are only checked, and compares what Kafka answers with what is said here.
 func TestOracleRefuses(t *testing.T) {
 	s, n, cl := startScenario(t, "default")
-	n = unguarded(t, n)
 	createTopic(t, cl, "plain")
 	var file strings.Builder
 	for _, c := range errorCases() {

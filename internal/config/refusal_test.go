@@ -55,19 +55,8 @@ func judgeChanges(n *Node, c refusal, current map[string]string) error {
 	return Validator{func() *Node { return n }}.Validate(c.Resource, next, current)
 }
 
-// unguarded is the node as Kafka is: it takes what asks for TLS where no listener speaks it.
-func unguarded(t *testing.T, n *Node) *Node {
-	t.Helper()
-	n, err := NewNode(override(n.static, map[string]string{withoutGuardsKey: "ssl.client.auth"}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
 func TestRefusalsEqualKafka(t *testing.T) {
 	s, n := loadScenario(t, "default")
-	n = unguarded(t, n)
 	lines := fileLines(t, "testdata", "refusals.tsv")
 	if len(lines) < 2000 {
 		t.Fatalf("only %d cases", len(lines))
