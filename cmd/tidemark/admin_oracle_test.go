@@ -94,9 +94,7 @@ func configsLines(t *testing.T) (lines [][2]string) {
 		lines = append(lines, [2]string{"kafka-topics --bootstrap-server ADDRESS --create --topic " + topic})
 	}
 	for _, line := range script(t, "lines.tsv", "ADDRESS") {
-		// What a broker was started with is not the same.
-		skip := strings.Contains(line[0], "--broker 1 --all")
-		if strings.HasPrefix(strings.TrimPrefix(line[0], "once "), "kafka-configs") && !skip {
+		if runsFourWays(line[0]) {
 			lines = append(lines, line)
 		}
 	}

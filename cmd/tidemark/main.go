@@ -50,7 +50,7 @@ func main() {
 
 // run runs the program and returns its exit status. args[0] is the name by which it was called.
 func run(ctx context.Context, env *cli.Env, args []string) int {
-	if t := toolNamed(strings.TrimSuffix(filepath.Base(args[0]), ".sh")); t != nil {
+	if t := toolNamed(filepath.Base(args[0])); t != nil {
 		return t.Run(ctx, env, args[1:])
 	}
 	if len(args) > 1 {
@@ -64,12 +64,13 @@ func run(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func toolNamed(name string) *cli.Tool {
+	name = strings.TrimSuffix(name, ".sh")
 	for i := range tools {
 		if tools[i].Name == name {
 			return &tools[i]
 		}
 	}
-	return nil
+	return missingTool(name)
 }
 
 // rootCommand lists every subcommand.

@@ -20,74 +20,6 @@ import (
 // digits are what differs from one measurement to the next.
 var digits = regexp.MustCompile(`\d+|NaN|Infinity`)
 
-// perfLines are command lines of both tools; ADDR is a server, FILE a file with payloads.
-var perfLines = []string{
-	"kafka-producer-perf-test --topic t",
-	"kafka-producer-perf-test --num-records 1",
-	"kafka-producer-perf-test --throughput 1",
-	"kafka-producer-perf-test --topic",
-	"kafka-producer-perf-test --topic t --num-records x --throughput -1 --record-size 1",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput abc --record-size 1",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput 1e2 --record-size 99999999999",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --payload-monotonic ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --payload-file a --record-size 1 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 0 --throughput -1 --record-size 1 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 0 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --bogus",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 extra",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-property",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-property a",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-property a=b=c",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-property a=b " +
-		"--producer-props c=d",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-config a " +
-		"--producer.config b",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --command-config /nope",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --p a=b",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --payload-file /nope ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --print-metrics=3 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --transaction-duration-ms 0 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 1 --throughput -1 --record-size 1 --reporting-interval 0 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 5 --throughput -1 --record-size 1 --warmup-records 5 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 5 --throughput -1 --record-size 1 --command-property acks=9 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 5 --throughput -1 --record-size 1 --bootstrap-server nope",
-	"kafka-producer-perf-test --topic t --num-records 100 --throughput -1 --record-size 10 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput 1000 --payload-monotonic --command-property " +
-		"linger.ms=1 batch.size=32 acks=1 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput 1e4 --payload-file FILE --producer-props " +
-		"acks=0 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput -1 --payload-file FILE --payload-delimiter , ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput -1 --record-size 10 --warmup-records 10 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput -1 --record-size 10 --transactional-id perf ADDR",
-	"kafka-producer-perf-test --topic t --num-records 20 --throughput 200 --record-size 10 " +
-		"--transaction-duration-ms 10 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 2 --throughput -1 --record-size 2000000 ADDR",
-	"kafka-producer-perf-test --topic t --num-records 2 --throughput -1 --record-size 20000 ADDR",
-	"kafka-producer-perf-test --topic a/b --num-records 2 --throughput -1 --record-size 2 ADDR",
-
-	"kafka-consumer-perf-test",
-	"kafka-consumer-perf-test ADDR",
-	"kafka-consumer-perf-test ADDR --topic a --include b",
-	"kafka-consumer-perf-test ADDR --topic t",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --messages 3",
-	"kafka-consumer-perf-test ADDR --topic t --num-records x",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --reporting-interval x",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --reporting-interval 0",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --fetch-size x",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --consumer.config /x --command-config /y",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --command-config /nope",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --bogus",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 2 --date-format QQ",
-	"kafka-consumer-perf-test --bootstrap-server nope --topic t --num-records 2",
-	"kafka-consumer-perf-test ADDR --topic t --messages 2",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 100",
-	"kafka-consumer-perf-test ADDR --include [t] --num-records 100 --hide-header --date-format HH:mm:ss",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 100 --command-property isolation.level=read_committed",
-	"kafka-consumer-perf-test ADDR --topic t --num-records 3 --from-latest --timeout 500",
-}
-
 // TestPerfTools runs Kafka's perf tools and their copies against both servers. The numbers are left out.
 func TestPerfTools(t *testing.T) {
 	kafka := oracle.Get(t, oracle.Version)
@@ -98,11 +30,12 @@ func TestPerfTools(t *testing.T) {
 	}
 	for _, s := range []*pair.Server{theirs, ours} {
 		kafka.MustTool(t, "kafka-topics", "--bootstrap-server", s.Addr, "--create", "--topic", "t")
-		for _, line := range perfLines {
-			if s == ours && !strings.Contains(line, "ADDR") {
+		for _, entry := range script(t, "perf.tsv", s.Addr) {
+			line := entry[0]
+			if s == ours && !strings.Contains(line, s.Addr) {
 				continue // it asks no server
 			}
-			text := strings.ReplaceAll(strings.ReplaceAll(line, "ADDR", "--bootstrap-server "+s.Addr), "FILE", file)
+			text := strings.ReplaceAll(line, "FILE", file)
 			args := strings.Fields(text)
 			want := blurredPerf(kafka.Tool(t, args[0], args[1:]...))
 			out, errs, status := call(t, "", args...)

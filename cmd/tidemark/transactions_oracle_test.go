@@ -35,18 +35,8 @@ func TestTransactionsTool(t *testing.T) {
 	for _, s := range servers {
 		makeTransactions(t, s.Addr)
 	}
-	for _, line := range []string{
-		"list", "list --duration-filter 3600000", "list --transactional-id-pattern o.*n",
-		"describe --transactional-id open", "describe --transactional-id done", "describe --transactional-id undone",
-		"describe-producers --topic t --partition 0", "describe-producers --topic t --partition 1 --broker-id 1",
-		"find-hanging --topic t --max-transaction-timeout -1", "find-hanging --broker-id 1",
-		"find-hanging --topic t --partition 1 --max-transaction-timeout -1",
-		"abort --topic t --partition 1 --start-offset 1",
-		"abort --topic t --partition 1 --start-offset 0",
-		"describe-producers --topic t --partition 1",
-		"abort --topic t --partition 0 --producer-id 0 --producer-epoch 0 --coordinator-epoch -1",
-		"forceTerminateTransaction --transactionalId open", "describe --transactional-id open",
-	} {
+	for _, entry := range script(t, "transactions.tsv", "HOST") {
+		_, line, _ := strings.Cut(entry[0], "HOST ")
 		var want shown
 		for i, s := range servers {
 			args := append([]string{"kafka-transactions", "--bootstrap-server", s.Addr}, strings.Fields(line)...)

@@ -1,5 +1,5 @@
-// Package admin holds the small administration tools: kafka-broker-api-versions, kafka-cluster, kafka-delete-records,
-// kafka-get-offsets, kafka-leader-election, kafka-log-dirs and kafka-metadata-quorum.
+// Package admin holds the small administration tools: kafka-broker-api-versions, kafka-client-metrics, kafka-cluster,
+// kafka-delete-records, kafka-get-offsets, kafka-leader-election, kafka-log-dirs and kafka-metadata-quorum.
 package admin
 
 import (
@@ -43,23 +43,10 @@ func newAdmin(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string)
 
 // clientSettings reads the settings file and adds the brokers. clientID applies unless the file has its own.
 func clientSettings(bootstrap, commandFile *cli.Option, clientID string) (cli.Properties, error) {
-	settings := cli.Properties{}
-	if commandFile.Has() {
-		file, err := commandFile.Value()
-		if err != nil {
-			return nil, err
-		}
-		if settings, err = cli.LoadProperties(file); err != nil {
-			return nil, err
-		}
-	}
-	servers, err := bootstrap.Value()
-	if err != nil {
-		return nil, err
-	}
-	settings["bootstrap.servers"] = servers
+	var r cli.OptionReader
+	settings := r.Settings(bootstrap, commandFile)
 	if clientID != "" && settings["client.id"] == "" {
 		settings["client.id"] = clientID
 	}
-	return settings, nil
+	return settings, r.Err
 }

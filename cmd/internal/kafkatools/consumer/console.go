@@ -1,4 +1,4 @@
-// Package consumer holds kafka-console-consumer and kafka-consumer-perf-test.
+// Package consumer holds kafka-console-consumer, kafka-consumer-perf-test and kafka-verifiable-consumer.
 package consumer
 
 import (

@@ -1,4 +1,5 @@
-// Package producer holds kafka-console-producer and kafka-producer-perf-test.
+// Package producer holds kafka-console-producer, kafka-producer-perf-test, kafka-verifiable-producer and
+// kafka-e2e-latency.
 package producer
 
 import (
