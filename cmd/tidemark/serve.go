@@ -54,13 +54,14 @@ Tidemark's own keys:
   tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
   tidemark.admin.token.file file with the bearer token that /metrics asks for
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
+  tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
   tidemark.lookup.slow.ms   log every look-up by time that takes this long (-1: never)
   tidemark.memory.bytes     memory for requests and caches
   tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
   tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
                             how often and how fast segments are checked in the background
   tidemark.without.guards   start even though the listed keys ask for protection that is
-                            not supported, such as an authorizer, SSL or SASL
+                            not supported, such as a Java class of your own
 
 Exit status: 0 after a clean shutdown, 1 on an error.`
 

@@ -54,6 +54,8 @@ type Options struct {
 	// ClusterID is the cluster id for new log directories; if it is empty, a random one is chosen. Log directories
 	// that already have an id keep it.
 	ClusterID string
+	// FirstUsers holds the passwords of the SCRAM users of a new cluster, by name.
+	FirstUsers map[string]string
 	// Intercept, if set, wraps the handler of all requests. image returns the current metadata.
 	Intercept func(next protocol.Handler, image func() *metadata.Image) protocol.Handler
 }
@@ -160,7 +162,8 @@ func (b *Broker) steps() []func(context.Context) error {
 	}
 	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
 		b.identify, b.openMetadata, b.followACLs, b.warnOfUsers, b.makeCoordinators, b.makeReplicas,
-		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.register, b.serve, b.watchTokens}
+		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.addFirstUsers,
+		b.register, b.serve, b.watchTokens}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }
@@ -176,7 +179,7 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
-	node = node.WithHost(config.Host{System: provider.Local(), Check: b.checkStores})
+	node = node.WithHost(config.Host{System: provider.Local(), Check: b.checkDynamicChange})
 	b.static = node
 	b.node.Store(node)
 	b.warnOfConfigs()

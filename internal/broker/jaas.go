@@ -23,18 +23,18 @@ var loginModules = []string{
 
 // jaasModules returns the login modules for one mechanism of a listener. They come from the mechanism's own
 // sasl.jaas.config, or else from the JAAS file.
-func (b *Broker) jaasModules(listener, mechanism string) ([]jaas.Module, error) {
-	listenerSettings := b.node.Load().OfListener(listener)
+func (b *Broker) jaasModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
+	listenerSettings := node.OfListener(listener)
 	settings := listenerSettings.OfMechanism(mechanism)
 	key := settings.OwnKey(config.JAASKey)
 	if settings.Own(config.JAASKey) {
 		module, err := jaas.Parse(settings.Secret(config.JAASKey).Reveal())
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w; the form is: CLASS required key=\"value\" key=\"value\";", key, err)
+			return nil, fmt.Errorf("%w\nwrite %s in the form `CLASS required key=\"value\" …;`", err, key)
 		}
 		return []jaas.Module{module}, nil
 	}
-	path := cmp.Or(settings.Text(config.JAASFileKey), b.opts.SystemProperties[jaas.FileProperty])
+	path := b.jaasFile()
 	file, err := b.readJAAS(path)
 	if err != nil {
 		return nil, fmt.Errorf("JAAS file %s: %w", path, err)
@@ -54,6 +54,11 @@ func (b *Broker) jaasModules(listener, mechanism string) ([]jaas.Module, error) 
 		"'%s' is %s\n%s", own, jaas.FileProperty, cmp.Or(path, "not set"), advice)
 }
 
+// jaasFile returns the path of the JAAS file, or "".
+func (b *Broker) jaasFile() string {
+	return cmp.Or(b.config().JAASFile, b.opts.SystemProperties[jaas.FileProperty])
+}
+
 // readJAAS returns an empty file for an empty path.
 func (b *Broker) readJAAS(path string) (jaas.File, error) {
 	if path == "" {
@@ -66,13 +71,16 @@ func (b *Broker) readJAAS(path string) (jaas.File, error) {
 	return jaas.ParseFile([]byte(text), b.opts.SystemProperties)
 }
 
-func checkLoginModules(modules []jaas.Module) error {
+// supportedModules is jaasModules for a listener that will check logins.
+func (b *Broker) supportedModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
+	modules, err := b.jaasModules(node, listener, mechanism)
 	for _, m := range modules {
 		if !slices.Contains(loginModules, m.Class) {
-			return fmt.Errorf("login module %q is not supported: use one of %s", m.Class, strings.Join(loginModules, ", "))
+			return nil, fmt.Errorf("login module %q is not supported: use one of %s", m.Class,
+				strings.Join(loginModules, ", "))
 		}
 	}
-	return nil
+	return modules, err
 }
 
 // plainPasswords collects the options user_NAME=PASSWORD. If several modules name a user, the first one counts.

@@ -16,14 +16,15 @@ func (b *Broker) secureListeners(context.Context) error {
 	c := b.config()
 	b.opened = b.node.Load()
 	b.warnOfKeys("config has no effect: a JAAS text needs the prefix listener.name.LISTENER.MECHANISM. of a SASL "+
-		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(), func(string) string { return "" })
+		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(),
+		func(string) string { return "" })
+	b.warnIfExposed(b.jaasFile())
 	for _, l := range c.Listeners {
 		var err error
-		switch {
-		case !slices.Contains(c.ControllerListenerNames, l.Name):
+		if slices.Contains(c.ControllerListenerNames, l.Name) {
+			err = b.checkControllerLogins(b.opened, l)
+		} else {
 			err = b.addListener(l)
-		case l.UsesSASL():
-			err = b.checkControllerLogins(l)
 		}
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)

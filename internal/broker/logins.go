@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/jaas"
 	"tidemark/internal/metadata"
+	"tidemark/internal/monitor"
 	"tidemark/internal/protocol"
 	"tidemark/internal/sasl"
 	"tidemark/internal/server"
@@ -60,10 +61,7 @@ func enabledMechanisms(settings config.ListenerSettings) ([]string, error) {
 }
 
 func (b *Broker) offer(listener, name string) (sasl.Offer, error) {
-	modules, err := b.jaasModules(listener, name)
-	if err == nil {
-		err = checkLoginModules(modules)
-	}
+	modules, err := b.supportedModules(b.node.Load(), listener, name)
 	if err != nil {
 		return sasl.Offer{}, err
 	}
@@ -134,9 +132,9 @@ func (b *Broker) scramCredential(mechanism int8, name string, token bool) (sasl.
 
 // loginReporter returns the function that counts a listener's logins and writes them to the audit log.
 func (b *Broker) loginReporter(listener string) func(*protocol.Conn, sasl.Login, error) {
-	const name = "tidemark_logins_total{listener=%q,result=%q}"
-	accepted := b.metrics.set.GetOrCreateCounter(fmt.Sprintf(name, listener, "accepted"))
-	refused := b.metrics.set.GetOrCreateCounter(fmt.Sprintf(name, listener, "refused"))
+	const name = "tidemark_logins_total{listener=%s,result=%q}"
+	accepted := b.metrics.set.GetOrCreateCounter(fmt.Sprintf(name, monitor.Quote(listener), "accepted"))
+	refused := b.metrics.set.GetOrCreateCounter(fmt.Sprintf(name, monitor.Quote(listener), "refused"))
 	return func(c *protocol.Conn, l sasl.Login, err error) {
 		login := auth.Login{Listener: listener, Client: c.Remote, Mechanism: l.Mechanism, User: l.User}
 		if err != nil {
@@ -151,12 +149,15 @@ func (b *Broker) loginReporter(listener string) func(*protocol.Conn, sasl.Login,
 
 // checkControllerLogins refuses SASL settings of a controller listener with which Kafka would not start. A single node
 // does not open that listener, but the same file should work in Kafka.
-func (b *Broker) checkControllerLogins(l config.Listener) error {
+func (b *Broker) checkControllerLogins(node *config.Node, l config.Listener) error {
+	if !l.UsesSASL() {
+		return nil
+	}
 	const key = "sasl.mechanism.controller.protocol"
-	settings := b.node.Load().OfListener(l.Name)
+	settings := node.OfListener(l.Name)
 	enabled := settings.List(config.MechanismsKey)
 	for _, name := range enabled {
-		if _, err := b.jaasModules(l.Name, name); err != nil {
+		if _, err := b.jaasModules(node, l.Name, name); err != nil {
 			return fmt.Errorf("mechanism %s: %w", name, err)
 		}
 	}

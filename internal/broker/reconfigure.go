@@ -25,8 +25,8 @@ func (b *Broker) reconfigure() {
 	if !b.ready.Load() {
 		return // the remaining parts read the current configs when they start
 	}
-	if !slices.Equal(c.Listeners, b.opened.Broker().Listeners) {
-		b.log.Warn("listeners were changed dynamically: the change takes effect at the next start")
+	if !b.opened.SameListeners(b.node.Load()) {
+		b.log.Warn("listeners or SASL settings were changed dynamically: the change takes effect at the next start")
 	}
 	b.renewStores(time.Now())
 	b.scheduler.Soon(func() {

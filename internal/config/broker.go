@@ -84,6 +84,7 @@ type Broker struct {
 
 	AdminListener  string        // "" for none
 	AdminTokenFile string        // "" for none
+	JAASFile       string        // "" for none
 	APIVersions    string        // wide or kafka
 	LookupSlow     time.Duration // negative: never
 	MemoryBytes    int64
@@ -261,6 +262,7 @@ func (b *Broker) fillTopics(n *Node) {
 func (b *Broker) fillOwn(n *Node) {
 	b.AdminListener = n.text("tidemark.admin.listener")
 	b.AdminTokenFile = n.text("tidemark.admin.token.file")
+	b.JAASFile = n.text(JAASFileKey)
 	b.APIVersions = n.text("tidemark.api.versions")
 	b.LookupSlow = n.ms("tidemark.lookup.slow.ms")
 	b.MemoryBytes = n.long(MemoryKey)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -84,6 +85,20 @@ func (s ListenerSettings) value(key string) value {
 	}
 	v, _ := brokerDefinition(key).parse(s.node.effective[name]) // checkListenerSettings has accepted it
 	return v
+}
+
+// SameListeners reports whether both nodes have the same listeners and the same SASL settings.
+func (n *Node) SameListeners(other *Node) bool {
+	for _, props := range []map[string]string{n.effective, other.effective} {
+		for name := range props {
+			base, _ := listenerBase(name) // the listener itself may be named sasl
+			ofLogins := strings.Contains(cmp.Or(base, name), "sasl.") || strings.HasSuffix(name, ".reauth.ms")
+			if ofLogins && n.effective[name] != other.effective[name] {
+				return false
+			}
+		}
+	}
+	return slices.Equal(n.broker.Listeners, other.broker.Listeners)
 }
 
 // checkListenerSettings checks the values with the prefix of a listener that uses TLS or SASL.

@@ -73,12 +73,19 @@ func (s *Scram) sign(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
+// Salt turns a secret seed into a salt of the form that Kafka's tools use: a number of 130 bits in base 36. Salts of any
+// other form would distinguish real users from unknown ones.
+func Salt(seed string) []byte {
+	random := sha256.Sum256([]byte(seed))
+	number := new(big.Int).SetBytes(random[:])
+	return number.Rsh(number, 256-130).Append(nil, 36)
+}
+
 // lookUp returns the credential for a login. If there is no usable one, it returns the reason and a decoy, so that the
 // client fails only at its proof and cannot learn which users exist.
 func (s *Scram) lookUp(first clientFirst, now time.Time) (Credential, error) {
-	// Kafka's tools use a random number of 130 bits in base 36 as a salt.
-	number := new(big.Int).SetBytes(s.sign(s.DecoyKey, fmt.Sprint(first.token, " ", first.name))[:17])
-	decoy := Credential{Salt: number.Rsh(number, 17*8-130).Append(nil, 36), Iterations: minIterations}
+	seed := s.sign(s.DecoyKey, fmt.Sprint(first.token, " ", first.name))
+	decoy := Credential{Salt: Salt(string(seed)), Iterations: minIterations}
 	c, found := s.Credentials(s.Mechanism, first.name, first.token)
 	switch {
 	case !found && first.token:
@@ -127,7 +134,7 @@ func (x *scramExchange) begin(message string, now time.Time) (step Step, err err
 	return step, nil
 }
 
-// finish checks the proof. It looks the credential up again, because the user may have been deleted since the challenge.
+// finish checks the proof. It looks the credential up again, because the user may have been deleted meanwhile.
 func (x *scramExchange) finish(message string, now time.Time) (Step, error) {
 	final, err := parseClientFinal(message)
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 var projectsFile = flag.String("projects", "testdata/compose.json", "the compose projects to run")
 
 // project holds facts about the first broker in the compose file of a public repository. Compose's ${NAME} is resolved
-// and passwords are replaced. Scripts are reduced to their calls of Kafka's tools, and volumes to their mount points.
+// and passwords and JAAS files are replaced. Scripts are reduced to their calls of Kafka's tools, and volumes to their
+// mount points.
 type project struct {
 	spec
 	Repository, Path, Image string
@@ -107,7 +108,8 @@ func expectRefusal(c *container, text string) {
 
 // translated matches the variables that do not show up as a config with the same name and value.
 var translated = regexp.MustCompile(
-	`(CLUSTER_ID|LISTENERS|PROTOCOL_MAP|HOST_NAME|ADVERTISED_PORT|KAFKA_PORT|CREATE_TOPICS|ROOT_LOGLEVEL|^TZ)$`)
+	`(CLUSTER_ID|LISTENERS|PROTOCOL_MAP|HOST_NAME|ADVERTISED_PORT|KAFKA_PORT|CREATE_TOPICS|ROOT_LOGLEVEL|^TZ|` +
+		`^KAFKA_OPTS|CLIENT_USERS|CLIENT_PASSWORDS)$`)
 
 // checkVariables expects each variable either to be in force or to be named once in a warning.
 func (p project) checkVariables(t *testing.T, client *kgo.Client, output string) {

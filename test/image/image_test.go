@@ -96,7 +96,8 @@ func TestVolumeOfAnotherUser(t *testing.T) {
 
 func TestSourcesOfSettings(t *testing.T) {
 	t.Parallel()
-	ignored := []string{"KAFKA_NUM_PARTITON", "KAFKA_OPTS", "KAFKA_SSL_KEY_PASSWORD", "KAFKA_CLIENT_PASSWORDS", "JMX_PORT"}
+	ignored := []string{"KAFKA_NUM_PARTITON", "KAFKA_OPTS", "KAFKA_SSL_KEY_CREDENTIALS",
+		"KAFKA_CLIENT_PASSWORDS", "JMX_PORT"}
 	env := append(strings.Fields(strings.Join(ignored, "=topsecret ")+"=topsecret"), "KAFKA_NUM_PARTITIONS=5",
 		"RACK_COMMAND=hostname | tr k K", "KAFKA_CREATE_TOPICS=a:3:1:compact", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@kafka:9093")
 	c := create(t, spec{Env: env, Command: []string{confluent + "run"}})

@@ -55,7 +55,11 @@ func TestNoSourceOfSettingsLosesAGuard(t *testing.T) {
 				}
 				return !c.running()
 			})
-			expectRefusal(c, "ask for protection")
+			if strings.HasPrefix(name, "bitnami's") { // an SSL listener
+				expectRefusal(c, "has no key store")
+			} else {
+				expectRefusal(c, "ask for protection")
+			}
 		})
 	}
 }

@@ -102,4 +102,20 @@ func (p *plan) listenerNames(key string) []string {
 	return names
 }
 
+// listenersWith returns the names of the listeners whose protocol includes "ssl" or "sasl", in lower case.
+func (p *plan) listenersWith(layer string) (names []string) {
+	protocols := map[string]string{}
+	for _, pair := range p.list(protocolsKey) {
+		name, protocol, _ := strings.Cut(strings.ToLower(pair), ":")
+		protocols[strings.TrimSpace(name)] = protocol
+	}
+	for _, listener := range p.list(listenersKey) {
+		name, _, _ := strings.Cut(strings.ToLower(listener), "://")
+		if strings.Contains(cmp.Or(protocols[name], name), layer) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

@@ -34,12 +34,14 @@ type plan struct {
 	clusterID  string
 	logLevel   slog.Level
 	topics     []topic
-	zooKeeper  string // the value of zookeeper.connect
-	bitnami    bool   // the variables were written for bitnami/kafka, which has different defaults
+	scramUsers map[string]string // passwords by name
+	zooKeeper  string            // the value of zookeeper.connect
+	bitnami    bool              // the variables were written for bitnami/kafka, which has different defaults
 
-	// These two come from the validated settings.
+	// These come from the validated settings.
 	nodeID              int32
 	controllerAddresses []string
+	plainListener       int // the index of the first client listener without TLS and SASL, or -1
 }
 
 // translate turns the variables into a plan. An error names the variables that caused it.
@@ -61,6 +63,9 @@ func translate(in input) (*plan, error) {
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
 	if err := p.fillTLS(in); err != nil {
+		return nil, err
+	}
+	if err := p.fillSASL(in); err != nil {
 		return nil, err
 	}
 	p.checkDirectories(in)

@@ -58,6 +58,9 @@ func describe(p *plan) string {
 	if p.clusterID != "" || p.logLevel != 0 {
 		out = fmt.Appendf(out, "cluster %q, level %v\n", p.clusterID, p.logLevel)
 	}
+	if len(p.scramUsers) > 0 {
+		out = fmt.Appendf(out, "SCRAM users %v\n", p.scramUsers)
+	}
 	for _, t := range p.topics {
 		out = fmt.Appendf(out, "topic %s, %d partitions\n", t.name, t.partitions)
 		for _, key := range slices.Sorted(maps.Keys(t.configs)) {

@@ -16,7 +16,7 @@ var bitnamiCertificateDirs = []string{"/opt/bitnami/kafka/config/certs", "/bitna
 
 // fillTLS turns the images' own variables for certificates into ssl.* settings, if a listener uses TLS.
 func (p *plan) fillTLS(in input) error {
-	listeners := p.tlsListeners()
+	listeners := p.listenersWith("ssl")
 	if len(listeners) == 0 {
 		return nil
 	}
@@ -43,22 +43,6 @@ func (p *plan) fillTLS(in input) error {
 		}
 	}
 	return p.fillBitnamiStores(in)
-}
-
-// tlsListeners returns the names of the listeners that use TLS, in lower case.
-func (p *plan) tlsListeners() (names []string) {
-	protocols := map[string]string{}
-	for _, pair := range p.list(protocolsKey) {
-		name, protocol, _ := strings.Cut(strings.ToLower(pair), ":")
-		protocols[strings.TrimSpace(name)] = protocol
-	}
-	for _, listener := range p.list(listenersKey) {
-		name, _, _ := strings.Cut(strings.ToLower(listener), "://")
-		if strings.HasSuffix(cmp.Or(protocols[name], name), "ssl") {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 func (p *plan) fillBitnamiStores(in input) error {

@@ -66,6 +66,12 @@ func (p *plan) validate() error {
 	}
 	b := node.Broker()
 	p.nodeID, p.controllerAddresses = b.NodeID, nil
+	p.plainListener = slices.IndexFunc(b.ClientListeners(), func(l config.Listener) bool {
+		return !l.UsesTLS() && !l.UsesSASL()
+	})
+	if p.plainListener < 0 && len(p.topics) > 0 {
+		p.topics, p.ignored[p.name(createTopicsKey)] = nil, "it needs a PLAINTEXT listener; use kafka-topics instead"
+	}
 	for _, l := range b.Listeners {
 		if slices.Contains(b.ControllerListenerNames, l.Name) {
 			p.controllerAddresses = append(p.controllerAddresses, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))

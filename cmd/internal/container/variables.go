@@ -25,7 +25,7 @@ var unsupported = []struct{ patterns, reason string }{
 	{"KAFKA_CONFLUENT_* CONFLUENT_* KAFKA_REST_*", "Confluent's additions to Kafka are not included"},
 	{"ALLOW_PLAINTEXT_LISTENER", "plaintext listeners are always allowed"},
 	{"KAFKA_*SSL_* KAFKA_TLS_* KAFKA_*SASL_* KAFKA_CLIENT_* KAFKA_*_USER KAFKA_*_PASSWORD",
-		"TLS and SASL are not supported, so clients connect without logging in"},
+		"no client listener with SSL or SASL uses it"},
 	{"KAFKA_*PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
 	{"TIDEMARK_*PORT_*_TCP* TIDEMARK_*SERVICE_HOST TIDEMARK_*SERVICE_PORT*", fromKubernetes},
 	{"KAFKA_VERSION KAFKA_INITIAL_CONTROLLERS CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},

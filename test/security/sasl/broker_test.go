@@ -166,3 +166,15 @@ func (n *node) admits(t *testing.T, mechanism, user, password string) bool {
 	c.logIn(user, password)
 	return c.run("ask ListGroups 0") != closed
 }
+
+// expectUsers checks for both SCRAM mechanisms which users can log in.
+func (n *node) expectUsers(t *testing.T, users map[string]bool) {
+	t.Helper()
+	for user, want := range users {
+		for _, m := range scramMechanisms {
+			if got := n.admits(t, m.String(), user, "topsecret3"); got != want {
+				t.Errorf("%s admits %s with %v: %v", n.name, user, m, got)
+			}
+		}
+	}
+}

@@ -28,18 +28,6 @@ func startKafka(t *testing.T, dir string) *node {
 	return n
 }
 
-// expectUsers checks for both SCRAM mechanisms which users can log in.
-func (n *node) expectUsers(t *testing.T, users map[string]bool) {
-	t.Helper()
-	for user, want := range users {
-		for _, m := range scramMechanisms {
-			if got := n.admits(t, m.String(), user, "topsecret3"); got != want {
-				t.Errorf("%s admits %s with %v: %v", n.name, user, m, got)
-			}
-		}
-	}
-}
-
 // The directory goes from Tidemark to Kafka and back. When Kafka replays the deletion of "a" together with the creation
 // of users that follow it in its hash table, it forgets them. The second Kafka shows that, without the snapshot.
 func TestWithKafka(t *testing.T) {

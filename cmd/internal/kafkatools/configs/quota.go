@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/sasl"
 )
 
 // quotaTypes are the names that quotas use for the kinds of entity, and how they are shown.
@@ -341,8 +342,7 @@ func scramUpsertion(user string, s setting) (kmsg.AlterUserSCRAMCredentialsReque
 	if s.name == "SCRAM-SHA-512" {
 		digest, size = func() hash.Hash { return sha512.New() }, sha512.Size
 	}
-	salt := make([]byte, 24)
-	rand.Read(salt)
+	salt := sasl.Salt(rand.Text())
 	salted, err := pbkdf2.Key(digest, password, salt, int(iterations), size)
 	if err != nil {
 		return one, fmt.Errorf("salt the password: %w", err)

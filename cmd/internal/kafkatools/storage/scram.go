@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
+	"tidemark/internal/sasl"
 )
 
 type scramMechanism struct {
@@ -91,7 +92,7 @@ func checkScramFields(fields map[string]string) error {
 }
 
 func (m scramMechanism) credential(fields map[string]string) (c controller.ScramUpsertion, err error) {
-	c = controller.ScramUpsertion{User: fields["name"], Mechanism: m.id, Salt: []byte(strings.ToLower(rand.Text())),
+	c = controller.ScramUpsertion{User: fields["name"], Mechanism: m.id, Salt: sasl.Salt(rand.Text()),
 		Iterations: controller.MinScramIterations}
 	if text, given := fields["salt"]; given {
 		if c.Salt, err = decodeBase64(text); err != nil {
