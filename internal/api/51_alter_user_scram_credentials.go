@@ -30,8 +30,6 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 	}
 	if err != nil {
 		result = everyUser(alter)
-	} else {
-		a.warnUnchecked(result)
 	}
 	response := answerTo[*kmsg.AlterUserSCRAMCredentialsResponse](request)
 	for _, u := range result.Users {
@@ -78,15 +76,4 @@ func everyUser(alter controller.AlterUserScramCredentials) (all controller.Alter
 		add(x.User)
 	}
 	return all
-}
-
-// warnUnchecked logs that credentials have no effect yet.
-func (a *API) warnUnchecked(r controller.AlterScramResult) {
-	for _, u := range r.Users {
-		if u.Err == nil {
-			a.Logger.Warn("a SCRAM credential was stored but has no effect: authentication is not supported",
-				"users", len(r.Users))
-			return
-		}
-	}
 }

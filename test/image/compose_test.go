@@ -109,7 +109,7 @@ func expectRefusal(c *container, text string) {
 // translated matches the variables that do not show up as a config with the same name and value.
 var translated = regexp.MustCompile(
 	`(CLUSTER_ID|LISTENERS|PROTOCOL_MAP|HOST_NAME|ADVERTISED_PORT|KAFKA_PORT|CREATE_TOPICS|ROOT_LOGLEVEL|^TZ|` +
-		`^KAFKA_OPTS|CLIENT_USERS|CLIENT_PASSWORDS)$`)
+		`^KAFKA_OPTS|CLIENT_USERS|CLIENT_PASSWORDS|SUPER_USERS|NO_ACL_FOUND)$`)
 
 // checkVariables expects each variable either to be in force or to be named once in a warning.
 func (p project) checkVariables(t *testing.T, client *kgo.Client, output string) {

@@ -62,6 +62,9 @@ func translate(in input) (*plan, error) {
 	p.fillDirectories(in)
 	p.setDefault("tidemark.admin.listener", ":9464")
 	maps.Copy(p.properties, in.edited)
+	if err := p.refuseCluster(); err != nil {
+		return nil, err
+	}
 	if err := p.fillTLS(in); err != nil {
 		return nil, err
 	}
@@ -69,9 +72,6 @@ func translate(in input) (*plan, error) {
 		return nil, err
 	}
 	p.checkDirectories(in)
-	if err := p.refuseCluster(); err != nil {
-		return nil, err
-	}
 	return p, p.validate()
 }
 
