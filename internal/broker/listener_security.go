@@ -19,6 +19,7 @@ func (b *Broker) secureListeners(context.Context) error {
 		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(),
 		func(string) string { return "" })
 	b.warnIfExposed(b.jaasFile())
+	b.warnOfUnusedClientAuth()
 	for _, l := range c.Listeners {
 		var err error
 		if slices.Contains(c.ControllerListenerNames, l.Name) {

@@ -72,18 +72,30 @@ func (b *Broker) loadStores(l *tlsListener) (*keystore.Server, error) {
 		return nil, fmt.Errorf("-D%s is not supported: to run without revocation checks, remove it from KAFKA_OPTS",
 			revocation)
 	}
-	node := b.node.Load()
-	if own := node.OfListener(l.Name); l.UsesSASL() && !own.Own(clientAuthKey) && own.Text(clientAuthKey) != "none" {
-		l.log.Warn("as in Kafka, ssl.client.auth applies to a SASL_SSL listener only with the listener's prefix",
-			"key", own.OwnKey(clientAuthKey))
-	}
-	settings := b.tlsSettings(node, l)
+	settings := b.tlsSettings(b.node.Load(), l)
 	loaded, err := keystore.NewServer(settings, secretfile.Read)
 	if err != nil && !settings.Equal(b.tlsSettings(b.static, l)) {
 		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
 			"that they name, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)
 	}
 	return loaded, err
+}
+
+// warnOfUnusedClientAuth names the listeners that ask for no certificate although ssl.client.auth seems to say so.
+func (b *Broker) warnOfUnusedClientAuth() {
+	listeners := b.config().ClientListeners()
+	anyTLS := slices.ContainsFunc(listeners, config.Listener.UsesTLS)
+	for _, l := range listeners {
+		switch own := b.node.Load().OfListener(l.Name); {
+		case own.Text(clientAuthKey) == "none":
+		case !l.UsesTLS() && (own.Own(clientAuthKey) || !anyTLS):
+			b.log.Warn("clients need no certificate, because the listener does not use TLS", "listener", l.Name,
+				"key", own.Key(clientAuthKey))
+		case l.UsesTLS() && l.UsesSASL() && !own.Own(clientAuthKey):
+			b.log.Warn("clients need no certificate: as in Kafka, SASL_SSL takes ssl.client.auth only with the "+
+				"listener's prefix", "listener", l.Name, "key", own.OwnKey(clientAuthKey))
+		}
+	}
 }
 
 func (b *Broker) tlsSettings(node *config.Node, l *tlsListener) keystore.Settings {

@@ -79,6 +79,14 @@ func TestRenewedKeyStoreIsTakenOver(t *testing.T) {
 	logged(secretfile.Warning, 0)
 }
 
+func TestClientAuthWithoutTLSIsNamed(t *testing.T) {
+	t.Parallel()
+	log, _ := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), clientAuthKey: "required"})
+	if !strings.Contains(log, "the listener does not use TLS") {
+		t.Errorf("no warning in:\n%s", log)
+	}
+}
+
 func TestAdminToken(t *testing.T) {
 	t.Parallel()
 	file := certs.File(t, []byte("\ufefftopsecret\r\n"))

@@ -86,7 +86,8 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	// What hands configs to the rest of the program; the other files define and check them.
 	var obeying strings.Builder
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
-		"transactions.go", "../broker/limits.go"} {
+		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
+		"../broker/limits.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {

@@ -14,7 +14,7 @@ import (
 // ReadFile returns the content of a store's file. It must limit the size.
 type ReadFile func(path string) ([]byte, error)
 
-// material is what listeners and clients both get from their settings.
+// material holds the stores and protocols of a listener or a client.
 type material struct {
 	settings   Settings
 	read       ReadFile

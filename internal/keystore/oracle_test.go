@@ -141,7 +141,8 @@ func providerQuestions(t *testing.T) (questions []question) {
 	for _, parameter := range []string{"x=y", "env.param.allowlist.pattern=ASK", "env.param.allowlist.pattern=B|ASK.*",
 		"env.param.allowlist.pattern=", "file.param.allowed.paths=DIR/", "file.param.allowed.paths=/etc,DIR/f",
 		"file.param.allowed.paths=/etc", "file.param.allowed.paths=relative", "none.class=a.B"} {
-		for _, value := range []string{"${env:ASKED}", "<${env::ASKED}${file:DIR/f:a}>", "${env:UNSET_HERE}", "${env:a:ASKED}",
+		for _, value := range []string{"${env:ASKED}", "<${env::ASKED}${file:DIR/f:a}>", "${env:UNSET_HERE}",
+			"${env:a:ASKED}", "${env:}", "${:ASKED}", "${file::a}",
 			"${file:DIR/f:b:c}", "${file:DIR/f:empty}", "${file:DIR/f:z}", "${file:DIR/g:a}", "${file:a}", "${none:a}",
 			"${file:/etc/..DIR/f:a}", "${env}", "${other:a}", "${a${env:ASKED}}", "$${env:ASKED", "${x}${env:ASKED}"} {
 			file := strings.ReplaceAll(declared+parameter+"\nvalue="+value, "DIR", dir)

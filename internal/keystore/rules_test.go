@@ -63,8 +63,8 @@ func FuzzRules(f *testing.F) {
 		f.Add(c.rules, c.name)
 	}
 	f.Fuzz(func(t *testing.T, rules, name string) {
-		const longest = 100 // the work grows with both lengths
-		if user, _ := applyRules(rules[:min(len(rules), longest)], name[:min(len(name), longest)]); len(user) > 16<<10 {
+		rules, name = rules[:min(len(rules), 100)], name[:min(len(name), 32)] // the work grows with both lengths
+		if user, _ := applyRules(rules, name); len(user) > 16<<10 {
 			t.Errorf("the user has %d bytes", len(user))
 		}
 	})

@@ -30,9 +30,10 @@ func TestListenerSettings(t *testing.T) {
 		"truststore.password is wrong":                            {trustStorePassword, "topsecret"},
 		"look-around `(?!`":                                       {mappingRules, "RULE:(?!a).*/a/"},
 		"use required":                                            {clientAuth, "true"},
-		"[there is no trust store":                                {clientAuth, "requested", trustStoreLocation, "", trustStorePassword, ""},
-		"[the trust store is unusable":                            {trustStoreLocation, noTrust},
-		"error: Failed to load SSL key":                           {trustStoreLocation, noTrust, clientAuth, "required"},
+		"[there is no trust store": {clientAuth, "requested",
+			trustStoreLocation, "", trustStorePassword, ""},
+		"[the trust store is unusable":  {trustStoreLocation, noTrust},
+		"error: Failed to load SSL key": {trustStoreLocation, noTrust, clientAuth, "required"},
 	} {
 		s, err := NewServer(settingsOf(props, changes...), os.ReadFile)
 		got := fmt.Sprint("error: ", err)
