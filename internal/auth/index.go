@@ -109,12 +109,17 @@ func (x *index) link() {
 	}
 }
 
-// narrowest returns the first of the patterns that cover a name, or nil.
-func (x *index) narrowest(name string) *node {
-	if n := x.literals[name]; n != nil {
-		return n
+// chain returns the patterns that apply to a name, as the range from first to just before end.
+//
+// Kafka: the wildcard does not apply to longer names that begin with an asterisk.
+func (x *index) chain(name string) (first, end *node) {
+	if name != Wildcard && strings.HasPrefix(name, Wildcard) {
+		end = x.wildcard
 	}
-	return x.longestPrefix(name)
+	if n := x.literals[name]; n != nil {
+		return n, end
+	}
+	return x.longestPrefix(name), end
 }
 
 // longestPrefix returns the longest prefix of a name, or else the wildcard, or nil. Every prefix of the name is also a
@@ -140,9 +145,9 @@ func (n *node) widenTo(name string) *node {
 	return n
 }
 
-// find returns the ACL on the chain from n that decides an operation, or nil. A DENY wins over every ALLOW.
-func (n *node) find(c *Context, op Operation) (found *ACL) {
-	for ; n != nil; n = n.wider {
+// find returns the ACL that decides an operation, on the chain from n to just before end. A DENY wins over every ALLOW.
+func (n *node) find(c *Context, op Operation, end *node) (found *ACL) {
+	for ; n != end; n = n.wider {
 		for _, list := range [...][]*rule{n.byName[c.Principal.Name], n.forEveryone} {
 			for _, r := range list {
 				if !r.appliesTo(c, op) {
@@ -163,7 +168,7 @@ func (x *index) findAny(c *Context, op Operation) *ACL {
 	for _, list := range [...][]*rule{x.all.byName[c.Principal.Name], x.all.forEveryone} {
 		for _, r := range list {
 			if r.appliesTo(c, op) && (r.acl.Operation == op || r.acl.Operation == All) &&
-				x.existing(r.acl.Pattern).find(c, op).Permission == Allow {
+				x.existing(r.acl.Pattern).find(c, op, nil).Permission == Allow {
 				return r.acl
 			}
 		}

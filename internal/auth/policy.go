@@ -50,11 +50,11 @@ func (p *policy) decide(c *Context, op Operation, r Resource) decision {
 	if slices.Contains(p.SuperUsers, c.Principal) {
 		return decision{allowed: true, rule: "super-user"}
 	}
-	n := p.byType[r.Type].narrowest(r.Name)
-	if acl := n.find(c, op); acl != nil {
+	first, end := p.byType[r.Type].chain(r.Name)
+	if acl := first.find(c, op, end); acl != nil {
 		return decision{allowed: acl.Permission == Allow, acl: acl}
 	}
-	return decision{allowed: n == nil && p.AllowIfNoACL, rule: "default"}
+	return decision{allowed: first == end && p.AllowIfNoACL, rule: "default"}
 }
 
 // decideAny decides whether op is allowed on some resource of r's type.
