@@ -49,6 +49,7 @@ func (b *Broker) unsecuredBearer(settings config.ListenerSettings, options map[s
 			"%s=org.apache.kafka.common.security.oauthbearer%s and %s, or for tests %s=true",
 			settings.OwnKey(serverHandlerKey), validatorHandler, jwksKey, unsecuredKey)
 	}
-	b.log.Warn("OAUTHBEARER accepts unsigned tokens: any client can log in under any name", "key", settings.Key(unsecuredKey))
+	b.log.Warn("OAUTHBEARER accepts unsigned tokens: any client can log in under any name",
+		"key", settings.Key(unsecuredKey))
 	return oauth.Unsecured(options)
 }

@@ -46,7 +46,8 @@ func (b *Broker) signingKeys(settings config.ListenerSettings, options map[strin
 	return keys, nil
 }
 
-func (b *Broker) followKeys(endpoint oauth.Endpoint, settings config.ListenerSettings) (func(string) oauth.Keys, error) {
+func (b *Broker) followKeys(endpoint oauth.Endpoint, settings config.ListenerSettings,
+) (func(string) oauth.Keys, error) {
 	if endpoint.File != "" {
 		file, err := openKeyFile(b.log, endpoint.File, oauth.ParseKeys)
 		return func(string) oauth.Keys { return file.current() }, err

@@ -17,6 +17,9 @@ var errLong = fmt.Errorf("the name is longer than %d bytes", maxText)
 
 // Regexp is a compiled pattern. All three expressions hold the pattern as their first group.
 type Regexp struct {
+	// StrictGroups makes a replacement fail if it names a missing group, instead of keeping that text.
+	StrictGroups bool
+
 	whole *regexp.Regexp
 	first *regexp.Regexp
 	later *regexp.Regexp // finds a match after one character of context, which ^ and \b need
@@ -32,7 +35,7 @@ func Compile(java string) (*Regexp, error) {
 		return compiled
 	}
 	compile("", "") // the added parentheses would balance a pattern like )(
-	r := &Regexp{compile(`\A(`, `)\z`), compile(`(`, `)`), compile(`\A(?s:.+?)(`, `)`)}
+	r := &Regexp{whole: compile(`\A(`, `)\z`), first: compile(`(`, `)`), later: compile(`\A(?s:.+?)(`, `)`)}
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func (r *Regexp) reference(text string) (group, length int, err error) {
 		}
 		group, length = longer, length+1
 	}
-	if length == 0 && (digits == "" || groups == 0) {
+	if length == 0 && (digits == "" || groups == 0 || r.StrictGroups) {
 		return 0, 0, errors.New("a $ in the replacement names no group")
 	}
 	return group, length, nil

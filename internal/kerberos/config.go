@@ -38,7 +38,8 @@ func LoadConfig(env Environment) (_ Config, err error) {
 	}
 	for _, name := range filepath.SplitList(names) {
 		err := files.read(name)
-		if optional := name == defaultConfig && files.count == 1; err != nil && (!optional || !errors.Is(err, fs.ErrNotExist)) {
+		absent := name == defaultConfig && files.count == 1 && errors.Is(err, fs.ErrNotExist)
+		if err != nil && !absent {
 			return Config{}, fmt.Errorf("cannot read the Kerberos configuration: %w", err)
 		}
 	}

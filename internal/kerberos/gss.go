@@ -32,7 +32,8 @@ func frame(prefix string, message interface{ Marshal() ([]byte, error) }) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	return asn1.Marshal(asn1.RawValue{Class: asn1.ClassApplication, IsCompound: true, Bytes: append([]byte(prefix), body...)})
+	return asn1.Marshal(asn1.RawValue{Class: asn1.ClassApplication, IsCompound: true,
+		Bytes: append([]byte(prefix), body...)})
 }
 
 func unframe(data []byte, prefix string, message interface{ Unmarshal([]byte) error }) error {

@@ -63,7 +63,9 @@ func (r *rule) compile(filter, substitution string) (err error) {
 	if substitution != "" && err == nil {
 		parts := strings.Split(substitution, "/")
 		r.to, r.global = parts[2], parts[3] == "g"
-		r.from, err = javaregexp.Compile(parts[1])
+		if r.from, err = javaregexp.Compile(parts[1]); err == nil {
+			r.from.StrictGroups = true
+		}
 	}
 	return err
 }

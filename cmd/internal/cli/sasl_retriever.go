@@ -106,7 +106,8 @@ func (r *tokenRequest) setGrant(l login) (err error) {
 			r.form.Set("client_id", id)
 		}
 	default:
-		return r.setSecret(id, either(clientSecretKey, "clientSecret"), isTrue(l.setting("sasl.oauthbearer.header.urlencode")))
+		return r.setSecret(id, either(clientSecretKey, "clientSecret"),
+			isTrue(l.setting("sasl.oauthbearer.header.urlencode")))
 	}
 	r.assertion, err = l.assertion()
 	return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/jaas"
 	"tidemark/test/certs"
@@ -142,6 +143,7 @@ func (c *clients) compareLogins(t *testing.T, theirs, ours *server) {
 				listener, want, _ := strings.Cut(head, " ")
 				c.expect(t, on.addr[listener], strings.ReplaceAll(settings, "$HOLDER", holder), want)
 			}
+			c.produceAndConsume(t, on)
 		})
 	}
 }
@@ -152,6 +154,33 @@ func (c *clients) nameUnknownService(t *testing.T, on *server) {
 		c.config(t, `$KRB5 useTicketCache=true ticketCache="$CACHE" serviceName=unknown;`))
 	if r.Exit != 1 || !strings.Contains(r.Stderr, "Server not found in Kerberos database") {
 		t.Errorf("%+v", r)
+	}
+}
+
+// Producers and consumers open several connections, and each needs a fresh login.
+func (c *clients) produceAndConsume(t *testing.T, on *server) {
+	s := newScript(t, on)
+	s.allow("alice", kmsg.ACLOperationAll, kmsg.ACLResourceTypeTopic, "*")
+	k := credentials(s.create("alice", "", -1))
+	for topic, settings := range map[string]string{
+		"kerberos": `$KRB5 useKeyTab=true keyTab="$KEYTAB" principal=alice serviceName=kafka;`,
+		"oauth":    "$BEARER clientId=alice clientSecret=alice-secret;\n$HANDLER\nsasl.oauthbearer.token.endpoint.url=$URL",
+		"token": fmt.Sprintf("sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=$S.scram.ScramLoginModule required "+
+			"username=%q password=%q tokenauth=true;", k.User, k.Pass),
+	} {
+		var r proc.Result
+		for _, line := range []string{"kafka-topics --create", "kafka-console-producer",
+			"kafka-console-consumer --partition 0 --offset earliest --max-messages 1"} {
+			r = proc.Run(t, "hello\n", proc.Tidemark(t), append(strings.Fields(line), "--topic", topic,
+				"--bootstrap-server", on.addr["LOGIN"], "--command-config", c.config(t, settings))...)
+			if r.Exit != 0 || strings.Contains(r.Stderr, "no effect") {
+				t.Fatalf("%s, %s: %+v", topic, line, r)
+			}
+			s.settle()
+		}
+		if r.Stdout != "hello\n" {
+			t.Errorf("%s: %+v", topic, r)
+		}
 	}
 }
 
