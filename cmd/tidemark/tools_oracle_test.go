@@ -112,6 +112,7 @@ func TestToolsAgainstKafka(t *testing.T) {
 	mustWrite(t, filepath.Join(dir, "short.properties"), []byte("default.api.timeout.ms=2500\nrequest.timeout.ms=2000\n"))
 	mustWrite(t, filepath.Join(dir, "topic.properties"), []byte("segment.ms=100000\nretention.bytes = 5000\n"))
 	runScript(t, kafka, script(t, "lines.tsv", node.Addr), dir)
+	runScript(t, kafka, script(t, "settings.tsv", node.Addr), dir)
 }
 
 // runScript runs command lines with both tools. DIR stands for a directory.

@@ -55,3 +55,23 @@ func TestSettingsTakeEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitsFollowTheSettings(t *testing.T) {
+	b := tidemarktest.Start(t, tidemarktest.Options{})
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	line := "--bootstrap-server " + b.Addr() + " --topic t --group g --command-property "
+	clitest.ExpectCombined(t, ConsoleTool, line+"auto.offset.reset=none", 0, "no reset policy for partitions: [t-0]")
+	clitest.Expect(t, ConsoleTool, line+"enable.auto.commit=false --from-beginning --max-messages 2", 0, "a b")
+	clitest.Expect(t, PerfTool, line+"max.poll.records=1 --num-records 1 --timeout 60000", 0, ", 1, ")
+	offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), "g")
+	if err != nil || offsets["t"][0].At != 1 {
+		t.Errorf("want only the perf tool's commit of one record, got %+v, %v", offsets, err)
+	}
+}
