@@ -100,7 +100,8 @@ func sameMetrics(t *testing.T, kafka *oracle.Kafka, addr string) {
 			t.Errorf("%s: only %q", line, ours)
 		}
 		for _, one := range ours {
-			if !slices.Contains(theirs, one) {
+			// Kafka records a latency after the callbacks, so its tool may still print NaN.
+			if !slices.Contains(theirs, one) && !slices.Contains(theirs, strings.TrimSuffix(one, ".N")) {
 				t.Errorf("%s: Kafka's tool does not print %q", line, one)
 			}
 		}

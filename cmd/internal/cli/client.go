@@ -178,7 +178,7 @@ func (c *connectLog) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _
 	}
 	if c.brief {
 		if _, known := c.down.LoadOrStore(address, true); !known {
-			fmt.Fprintf(c.env.Stderr, "tidemark: cannot reach the broker at %s (%v); still trying, Ctrl-C stops\n", address, err)
+			c.env.Advise("cannot reach the broker at %s (%v); still trying, Ctrl-C stops", address, err)
 		}
 		return
 	}

@@ -33,7 +33,7 @@ func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 	}
 	slices.Sort(unused)
 	WarnAboutSettings(env, kind, settings, "These settings have no effect in this tool: "+
-		describeKeys(unused, slices.Concat(alwaysUsed, used)))
+		describeKeys(unused, slices.Concat(alwaysUsed, config.ProducerKeys().Names(), config.ConsumerKeys().Names())))
 }
 
 // WarnAboutSettings logs a warning that Kafka's client does not have.

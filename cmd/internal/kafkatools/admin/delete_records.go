@@ -68,7 +68,7 @@ func deleteRecords(ctx context.Context, env *cli.Env, o *deleteRecordsOptions, a
 		return err
 	}
 	defer admin.Close()
-	text, err := readJSONFile(o.offsetFile)
+	text, err := cli.ReadJSONFile(env, o.offsetFile)
 	if err != nil {
 		return err
 	}
@@ -87,15 +87,6 @@ func deleteRecords(ctx context.Context, env *cli.Env, o *deleteRecordsOptions, a
 		}
 	}
 	return nil
-}
-
-// readJSONFile reads the file that an option names.
-func readJSONFile(option *cli.Option) (string, error) {
-	name, err := option.Value()
-	if err != nil {
-		return "", err
-	}
-	return cli.ReadText(name)
 }
 
 // parseOffsets reads the partitions and offsets of a file, in the order in which Kafka's tool works on them.

@@ -94,7 +94,11 @@ func getOffsets(ctx context.Context, env *cli.Env, o *getOffsetsOptions, args []
 		return err
 	}
 	defer admin.Close()
-	return printOffsets(ctx, env, admin, filter, o.excludeInternal.Has(), timestamp)
+	err = printOffsets(ctx, env, admin, filter, o.excludeInternal.Has(), timestamp)
+	if err != nil && cli.AsFailure(err).Class == classTerse && o.topic.Has() {
+		admin.SuggestTopic(ctx, o.topic.Values()[0])
+	}
+	return err
 }
 
 func (o *getOffsetsOptions) parse(env *cli.Env, args []string) (err error) {

@@ -71,7 +71,7 @@ func electLeaders(ctx context.Context, env *cli.Env, o *electionOptions, args []
 	if err := o.check(); err != nil {
 		return err
 	}
-	if err := o.read(); err != nil {
+	if err := o.read(env); err != nil {
 		return err
 	}
 	admin, err := o.connect(env)
@@ -149,7 +149,7 @@ func (o *electionOptions) check() error {
 }
 
 // read reads the values of the options.
-func (o *electionOptions) read() error {
+func (o *electionOptions) read(env *cli.Env) error {
 	kind, err := o.electionType.Value()
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (o *electionOptions) read() error {
 		return &cli.Failure{Class: "joptsimple.OptionArgumentConversionException", Message: message, Cause: cause}
 	}
 	if o.jsonFile.Has() {
-		o.partitions, err = electionFile(o.jsonFile)
+		o.partitions, err = electionFile(env, o.jsonFile)
 		return err
 	}
 	if !o.topic.Has() {
@@ -212,8 +212,8 @@ func (o *electionOptions) connect(env *cli.Env) (*cli.Admin, error) {
 }
 
 // electionFile reads the partitions of a file.
-func electionFile(option *cli.Option) ([]cli.Partition, error) {
-	text, err := readJSONFile(option)
+func electionFile(env *cli.Env, option *cli.Option) ([]cli.Partition, error) {
+	text, err := cli.ReadJSONFile(env, option)
 	if err != nil {
 		return nil, inRuntime(err)
 	}

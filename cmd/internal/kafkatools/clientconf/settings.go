@@ -12,6 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
+	"tidemark/internal/properties"
 )
 
 // Settings holds the checked settings of a client, with Kafka's defaults.
@@ -41,6 +42,10 @@ var fixed = map[string]string{
 const byteArray = "org.apache.kafka.common.serialization.ByteArray"
 
 func newSettings(env *cli.Env, kind cli.Kind, keys *config.Definitions, given cli.Properties) (Settings, error) {
+	given, err := given.Resolved()
+	if err != nil {
+		return Settings{}, err
+	}
 	values, err := keys.WithDefaults(given)
 	if err != nil {
 		return Settings{}, invalid("%s", err)
@@ -106,6 +111,11 @@ func (s *Settings) warn(format string, args ...any) {
 // warnUnused names the given keys that are unknown, fixed or listed in ignored. The keys of the other kind of client
 // pass in silence, because one file often serves both.
 func (s *Settings) warnUnused(ignored []string) {
+	for _, key := range []string{"client.id", "client.rack", "group.id", "group.instance.id", "transactional.id"} {
+		if why := properties.Pitfall(s.values[key]); why != "" {
+			s.warn("%s: %s", key, why)
+		}
+	}
 	known := slices.Concat(config.ProducerKeys().Names(), config.ConsumerKeys().Names())
 	cli.WarnUnused(s.env, s.kind, s.Given, slices.DeleteFunc(known, func(key string) bool {
 		value, ours := s.values[key]

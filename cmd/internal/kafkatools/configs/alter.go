@@ -139,6 +139,11 @@ func (c *configsCommand) alterResource(ctx context.Context, kind, name string, a
 	}
 	for _, r := range response.Resources {
 		if f := cli.APIFailure(r.ErrorCode, r.ErrorMessage); f != nil {
+			if key, ok := strings.CutPrefix(f.Message, "Unknown topic config name: "); ok {
+				cli.SuggestTopicConfig(c.env, key)
+			} else if f.Code == cli.CodeUnknownTopic {
+				c.admin.SuggestTopic(ctx, name)
+			}
 			return cli.Execution(f)
 		}
 	}

@@ -177,6 +177,7 @@ func (c *consumer) checkAccess(ctx context.Context) *cli.Failure {
 	if response.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
 		return cli.TopicDenied(c.env, cli.Consumer, c.settings, c.topic)
 	}
+	cli.SuggestTopic(ctx, c.env, c.client, c.topic)
 	return nil
 }
 

@@ -64,6 +64,11 @@ func coordinatorFormatter(topic recordjson.Topic, types ...int16) func(io.Writer
 }
 
 func configuredFormatter(env *cli.Env, p cli.Properties) formatter {
+	cli.CheckPlugin(env, p,
+		[]string{"print.timestamp", "print.key", "print.offset", "print.delivery", "print.epoch", "print.partition",
+			"print.headers", "print.value"},
+		[]string{"key.separator", "line.separator", "headers.separator", "null.literal", "key.deserializer",
+			"value.deserializer", "headers.deserializer"})
 	isTrue := func(key, def string) bool { return strings.EqualFold(strings.TrimSpace(p.Get(key, def)), "true") }
 	return formatter{
 		timestamp: isTrue("print.timestamp", ""), key: isTrue("print.key", ""), offset: isTrue("print.offset", ""),

@@ -166,6 +166,8 @@ func (c *client) leaders(ctx context.Context, partitions []cli.Partition) ([]cli
 	for i, p := range led {
 		k := slices.IndexFunc(topics, func(t cli.Topic) bool { return t.Topic != nil && *t.Topic == p.Topic })
 		if k < 0 {
+			c.env.Advise("there is no topic %q", p.Topic)
+			c.admin.SuggestTopic(ctx, p.Topic)
 			return nil, runtimeFailure(cli.Execution(cli.APIFailure(cli.CodeUnknownTopic, nil)))
 		}
 		led[i].Leader = noPartition
@@ -418,86 +420,6 @@ func (c *consumerGroupsCommand) fromPlan(ctx context.Context, id string) ([]newO
 		return nil, err
 	}
 	return c.inRange(ctx, led, func(p cli.Partition) int64 { return asked[p] })
-}
-
-// readPlans reads a CSV file: lines of topic, partition and offset for the one group that is given, or lines that
-// begin with the group.
-func (c *consumerGroupsCommand) readPlans() (map[string][]newOffset, error) {
-	name, err := c.fromFile.Value()
-	if err != nil {
-		return nil, err
-	}
-	text, err := cli.ReadText(name)
-	if err != nil {
-		return nil, runtimeFailure(err)
-	}
-	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
-	groups := c.group.Values()
-	_, firstErr := parsePlanLine(lines[0], 0)
-	if firstErr != nil {
-		// Kafka reads the file twice for each group.
-		fmt.Fprint(c.env.Stderr, strings.Repeat(cli.AsFailure(firstErr).Trace(), 2))
-	}
-	withGroup := 1
-	if len(groups) == 1 && firstErr == nil {
-		withGroup = 0
-	}
-	plans := map[string][]newOffset{}
-	for _, line := range lines {
-		offset, err := parsePlanLine(line, withGroup)
-		if err != nil {
-			return nil, runtimeFailure(err)
-		}
-		group := ""
-		if withGroup == 1 {
-			group = splitCSV(line)[0]
-		} else {
-			group = groups[0]
-		}
-		plans[group] = append(plans[group], offset)
-	}
-	return plans, nil
-}
-
-// parsePlanLine reads topic, partition and offset, after some fields.
-func parsePlanLine(line string, skip int) (newOffset, error) {
-	fields := splitCSV(strings.TrimSuffix(line, "\r"))
-	for len(fields) < skip+3 {
-		fields = append(fields, "0") // Kafka's reader leaves out what is missing
-	}
-	const invalid = "com.fasterxml.jackson.databind.exc.InvalidFormatException"
-	id, err := strconv.ParseInt(strings.TrimSpace(fields[skip+1]), 10, 32)
-	if err != nil {
-		return newOffset{}, cli.Fail(invalid,
-			"Cannot deserialize value of type `int` from String \"%s\": not a valid `int` value", fields[skip+1])
-	}
-	offset, err := strconv.ParseInt(strings.TrimSpace(fields[skip+2]), 10, 64)
-	if err != nil {
-		return newOffset{}, cli.Fail(invalid,
-			"Cannot deserialize value of type `long` from String \"%s\": not a valid `long` value", fields[skip+2])
-	}
-	return newOffset{cli.Partition{Topic: fields[skip], ID: int32(id)}, offset}, nil
-}
-
-// splitCSV splits a line at commas outside of quotes.
-func splitCSV(line string) (fields []string) {
-	var field strings.Builder
-	quoted := false
-	for i := 0; i < len(line); i++ {
-		switch b := line[i]; {
-		case b == '"' && quoted && i+1 < len(line) && line[i+1] == '"':
-			field.WriteByte(b)
-			i++
-		case b == '"':
-			quoted = !quoted
-		case b == ',' && !quoted:
-			fields = append(fields, field.String())
-			field.Reset()
-		default:
-			field.WriteByte(b)
-		}
-	}
-	return append(fields, field.String())
 }
 
 // setOffsets commits offsets in the name of a group without members.

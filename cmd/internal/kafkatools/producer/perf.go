@@ -259,11 +259,11 @@ func decodePayloads(env *cli.Env, saved []byte, delimiter string) ([]byte, error
 		return nil, err
 	}
 	if err := textfile.CheckPlain(text); err != nil {
-		fmt.Fprintf(env.Stderr, "tidemark: the payloads are sent as they are, but %s\n", err)
+		env.Advise("the payloads are sent as they are, but %s", err)
 	} else if !utf8.Valid(text) {
-		fmt.Fprintln(env.Stderr, "tidemark: the payloads are sent as they are, but the file is not UTF-8")
+		env.Advise("the payloads are sent as they are, but the file is not UTF-8")
 	} else if delimiter == "\n" && bytes.ContainsRune(text, '\r') {
-		fmt.Fprintln(env.Stderr, `tidemark: the file's carriage returns stay in the payloads; to drop them, add `+
+		env.Advise(`the file's carriage returns stay in the payloads; to drop them, add ` +
 			`--payload-delimiter '\r\n?|\n'`)
 	}
 	return text, nil

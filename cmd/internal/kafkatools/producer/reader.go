@@ -35,6 +35,8 @@ type lineReader struct {
 }
 
 func newLineReader(env *cli.Env, p cli.Properties) (*lineReader, error) {
+	cli.CheckPlugin(env, p, []string{"parse.key", "parse.headers", "ignore.error"}, []string{"topic", "key.separator",
+		"headers.delimiter", "headers.separator", "headers.key.separator", "null.marker"})
 	isTrue := func(key string) bool { return strings.EqualFold(strings.TrimSpace(p[key]), "true") }
 	r := &lineReader{
 		topic: p["topic"], in: bufio.NewReaderSize(textfile.NewReader(env.Stdin), 64<<10), warnings: env.Stderr,

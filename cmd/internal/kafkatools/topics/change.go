@@ -57,10 +57,11 @@ func (c *topicsCommand) createTopic(ctx context.Context) error {
 }
 
 // checkTopicConfigs refuses what no broker would take, before one is asked, with the exceptions of Kafka's tool.
-func checkTopicConfigs(configs []kmsg.CreateTopicsRequestTopicConfig) error {
+func checkTopicConfigs(env *cli.Env, configs []kmsg.CreateTopicsRequestTopicConfig) error {
 	texts := make(map[string]string, len(configs))
 	for _, entry := range configs {
 		texts[entry.Name] = *entry.Value
+		cli.SuggestTopicConfig(env, entry.Name)
 	}
 	err := config.CheckTopicConfigs(texts)
 	switch {
@@ -106,7 +107,7 @@ func (c *topicsCommand) newTopic() (kmsg.CreateTopicsRequestTopic, error) {
 	if topic.Configs, err = c.topicConfigs(); err != nil {
 		return topic, err
 	}
-	return topic, checkTopicConfigs(topic.Configs)
+	return topic, checkTopicConfigs(c.env, topic.Configs)
 }
 
 var equalsSign = cli.Pattern(`\s*=\s*`)

@@ -250,6 +250,7 @@ func (c *topicsCommand) matching(ctx context.Context, mustExist bool) ([]string,
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !pattern.Match(name) })
 	if mustExist && len(names) == 0 && text != "" {
+		c.admin.SuggestTopic(ctx, text)
 		return nil, cli.BadArgument("Topic '%s' does not exist as expected", text)
 	}
 	return names, nil

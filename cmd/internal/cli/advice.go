@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/config"
+	"tidemark/internal/properties"
+)
+
+// Advise prints a line that Kafka's tool does not have. It leaves Kafka's own output and the exit status alone.
+func (e *Env) Advise(format string, args ...any) {
+	fmt.Fprintf(e.Stderr, "tidemark: "+format+"\n", args...)
+}
+
+// SuggestTopicConfig names the topic config that an unknown key resembles.
+func SuggestTopicConfig(env *Env, key string) {
+	if meant := config.Closest(strings.TrimPrefix(key, "log."), TopicConfigNames); meant != "" && meant != key {
+		env.Advise("there is no topic config %q: did you mean %s?", key, meant)
+	}
+}
+
+// SuggestTopic names the topic that a missing one resembles. It says nothing if the broker does not answer.
+func SuggestTopic(ctx context.Context, env *Env, client *kgo.Client, topic string) {
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	response, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	if err != nil {
+		return
+	}
+	var names []string
+	for _, t := range response.Topics {
+		if name := OrNull(t.Topic); name != topic { // a client may just have created it by mistake
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	if meant := config.Closest(topic, names); meant != "" {
+		env.Advise("did you mean topic %s instead of %q?", meant, topic)
+	}
+}
+
+// SuggestTopic is the function of that name with the admin's client.
+func (a *Admin) SuggestTopic(ctx context.Context, topic string) {
+	SuggestTopic(ctx, a.env, a.client, topic)
+}
+
+// CheckPlugin points out the settings of a reader or formatter that Kafka's would silently misread. switches are the
+// keys that take true or false, and texts the other keys.
+func CheckPlugin(env *Env, settings Properties, switches, texts []string) {
+	var unknown []string
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		value := settings[key]
+		switch word := strings.ToLower(strings.TrimSpace(value)); {
+		case slices.Contains(switches, key):
+			if word != "true" && word != "false" {
+				env.Advise("%s is %q, which counts as false: write only true or false", key, value)
+			}
+		case !slices.Contains(texts, key):
+			unknown = append(unknown, key)
+		case properties.Pitfall(value) != "":
+			env.Advise("%s is %q: %s", key, value, properties.Pitfall(value))
+		}
+	}
+	if len(unknown) > 0 {
+		env.Advise("these settings have no effect: %s", describeKeys(unknown, slices.Concat(switches, texts)))
+	}
+}

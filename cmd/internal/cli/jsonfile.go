@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// ReadJSONFile returns the text of the file that an option names. If the text is not valid JSON, it says where and why,
+// which Kafka's error does not.
+func ReadJSONFile(env *Env, option *Option) (string, error) {
+	name, err := option.Value()
+	if err != nil {
+		return "", err
+	}
+	text, err := ReadText(name)
+	if err != nil {
+		return "", err
+	}
+	var syntax *json.SyntaxError
+	if errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
+		at := max(int(syntax.Offset)-1, 0)
+		line := text[strings.LastIndexByte(text[:at], '\n')+1 : at]
+		env.Advise("%s: line %d, column %d: %s", name, 1+strings.Count(text[:at], "\n"), 1+utf8.RuneCountInString(line),
+			jsonMistake(text, at, syntax))
+	}
+	return text, nil
+}
+
+// jsonMistake describes the mistake at a position in terms of what the author did.
+func jsonMistake(text string, at int, syntax *json.SyntaxError) string {
+	switch c, _ := utf8.DecodeRuneInString(text[at:]); {
+	case strings.TrimSpace(text) == "":
+		return "the file is empty"
+	case json.Valid([]byte(text[:at])):
+		return "everything after the first JSON value is ignored"
+	case strings.ContainsRune("'“”„‘’", c):
+		return `JSON needs straight double quotes (")`
+	case c == '/' || c == '#':
+		return "JSON does not allow comments"
+	case (c == ']' || c == '}') && strings.HasSuffix(strings.TrimSpace(text[:at]), ","):
+		return "JSON does not allow a comma after the last item"
+	case c >= utf8.RuneSelf:
+		return fmt.Sprintf("unexpected character %U, which may be invisible", c)
+	}
+	return syntax.Error()
+}
