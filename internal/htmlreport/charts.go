@@ -59,21 +59,21 @@ func (d *drawing) line(x1, y1, x2, y2 float64, class string) {
 	fmt.Fprintf(d, `<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" class="%s"/>`, x1, y1, x2, y2, class)
 }
 
-// The vertical extent of the plot area. The axis labels are below it.
+// The vertical extent of the plot area. The labels are above and below it, with room for their larger font on a phone.
 const (
-	plotTop, plotBottom = 22, 230
+	plotTop, plotBottom = 32, 232
 	plotHeight          = plotBottom - plotTop
+	labelRow            = 26
 )
 
 // offsetTime draws a dot for each sampled batch and a band for each segment. Outliers are drawn at the edge, because
 // they would otherwise flatten the rest.
 func (p *partitionReport) offsetTime() markup {
 	samples := p.Stats.Samples
-	d := newDrawing(drawingWidth, 256, fmt.Sprintf("Offsets against time of %s", p.Target.Name()))
-	if len(samples) == 0 || len(p.Stats.Segments) == 0 {
-		d.text(drawingWidth/2, 120, "label", "middle", "no records with timestamps")
-		return d.end()
+	if len(samples) == 0 {
+		return `<p class="soft">No record has a timestamp.</p>`
 	}
+	d := newDrawing(drawingWidth, plotBottom+labelRow+6, "Timestamps by offset in "+p.Target.Name())
 	from, to := p.Stats.Segments[0].BaseOffset, p.Stats.Segments[len(p.Stats.Segments)-1].NextOffset
 	low, high := usualRange(samples)
 	for i, b := range p.bands() {
@@ -84,29 +84,25 @@ func (p *partitionReport) offsetTime() markup {
 		}
 		d.rect(x, plotTop, scale(b.to, from, to, drawingWidth)-x, plotHeight, class, b.title)
 	}
-	outside := 0
 	for _, s := range samples {
 		x, class := scale(s.Offset, from, to, drawingWidth), "dot"
-		if s.Late {
+		if inspect.InFuture(s.Timestamp, p.report.nowMs) {
+			class = "dot future"
+		} else if s.Late {
 			class = "dot late"
 		}
-		y := plotBottom - scale(s.Timestamp, low, high, plotHeight)
+		y := plotBottom - scale(min(max(s.Timestamp, low), high), low, high, plotHeight)
 		if s.Timestamp < low || s.Timestamp > high {
-			y, class = min(max(y, plotTop), plotBottom), "dot outlier"
-			outside++
-			fmt.Fprintf(d, `<circle cx="%.1f" cy="%.1f" r="4" class="%s"><title>%s</title></circle>`, x, y, class,
+			fmt.Fprintf(d, `<circle cx="%.1f" cy="%.1f" r="4" class="%s off"><title>%s</title></circle>`, x, y, class,
 				svgText("offset %d: %s", s.Offset, p.at(s.Timestamp)))
 			continue
 		}
 		fmt.Fprintf(d, `<circle cx="%.1f" cy="%.1f" r="2" class="%s"/>`, x, y, class)
 	}
-	d.text(2, plotTop-3, "label", "start", p.at(high))
-	d.text(2, plotBottom-3, "label", "start", p.at(low))
-	d.text(0, plotBottom+20, "label", "start", itoa(from))
-	d.text(drawingWidth, plotBottom+20, "label", "end", itoa(to))
-	if outside > 0 {
-		d.text(drawingWidth/2, plotBottom+20, "label", "middle", fmt.Sprintf("%d outliers, drawn at the edge", outside))
-	}
+	d.text(0, plotTop-12, "label", "start", "↑ time: "+inspect.FormatSpan(high-low)+" from "+p.at(low))
+	d.text(0, plotBottom+labelRow, "label", "start", itoa(from))
+	d.text(drawingWidth/2, plotBottom+labelRow, "label", "middle", "offset →")
+	d.text(drawingWidth, plotBottom+labelRow, "label", "end", itoa(to))
 	return d.end()
 }
 
@@ -188,6 +184,7 @@ func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribut
 	}
 	d.line(left, bottom, left+width, bottom, "axis")
 	d.text(left, bottom+14, "label", "start", inspect.FormatBytes(h.Buckets[0].UpTo))
+	d.text(left+width/2, bottom+14, "label", "middle", "↑ look-ups, bytes scanned →")
 	d.text(left+width, bottom+14, "label", "end", inspect.FormatBytes(h.Max))
 }
 
@@ -287,18 +284,18 @@ func (p *partitionReport) timeline() markup {
 	segments := p.Stats.Segments
 	const most, row = 24, 9
 	shown := segments[:min(len(segments), most)]
-	d := newDrawing(halfWidth, int64(len(shown)*row+26), "Retention of "+p.Target.Name())
 	if p.Stats.Retention.RetentionMs < 0 || !strings.Contains(p.Stats.Retention.Policy, "delete") || len(shown) == 0 {
-		d.text(halfWidth/2, 16, "label", "middle", "nothing is deleted by age")
-		return d.end()
+		return `<p class="soft">Nothing is deleted by age.</p>`
 	}
+	d := newDrawing(halfWidth, int64(len(shown)*row+38), "Retention of "+p.Target.Name())
 	low, high := p.report.nowMs, p.report.nowMs
 	for _, g := range shown {
 		low, high = min(low, max(g.LargestTimestamp, 0)),
 			max(high, min(g.DueMs, p.report.nowMs+10*p.Stats.Retention.RetentionMs))
 	}
 	for i, g := range shown {
-		x, end := scale(max(g.LargestTimestamp, low), low, high, halfWidth), scale(min(g.DueMs, high), low, high, halfWidth)
+		x, end := scale(min(max(g.LargestTimestamp, low), high), low, high, halfWidth-2),
+			scale(min(g.DueMs, high), low, high, halfWidth)
 		class := "due"
 		if g.DueMs <= p.report.nowMs {
 			class = "due over"
@@ -318,9 +315,10 @@ func (p *partitionReport) timeline() markup {
 		anchor = "end"
 	}
 	d.text(now, float64(len(shown)*row+18), "label strong", anchor, "now")
+	which := "each segment"
 	if len(segments) > most {
-		d.text(halfWidth, float64(len(shown)*row+18), "label", "end",
-			fmt.Sprintf("the oldest %d of %d segments", most, len(segments)))
+		which = fmt.Sprintf("first %d segments", most)
 	}
+	d.text(0, float64(len(shown)*row+34), "label", "start", "time → "+which+", from newest record to expiry")
 	return d.end()
 }

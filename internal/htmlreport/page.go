@@ -6,7 +6,6 @@ import (
 	"html"
 	"io"
 	"strings"
-	"time"
 
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
@@ -134,7 +133,8 @@ func (r *report) partitions(p *page) {
 	}
 	p.put("</table></div>\n")
 	if len(r.Drawn) < len(r.Partitions) {
-		p.put("<p class=\"soft\">Charts follow for %v partitions, ordered by findings and size.</p>\n", len(r.Drawn))
+		p.put("<p class=\"soft\">Charts follow for %v of them, ordered by findings and size. Empty ones have none.</p>\n",
+			len(r.Drawn))
 	}
 	p.put("</section>\n")
 }
@@ -152,12 +152,13 @@ func (one *partitionReport) write(p *page) {
 <section class="card">
 <h2>%v</h2>
 <p class="soft"><code>%v</code></p>
-<h3>Offsets against time</h3>
+<h3>Timestamps by offset</h3>
 %v
 `, one.Target.Name(), one.Target.Dir, one.offsetTime())
 	p.put(`<p class="soft key"><span><i style="background:var(--accent)"></i>batch</span>` +
 		`<span><i style="background:var(--late)"></i>older than an earlier batch</span>` +
-		`<span><i style="background:var(--bad)"></i>outlier</span></p>
+		`<span><i style="background:var(--bad)"></i>in the future</span>` +
+		`<span><i class="off"></i>off the scale, drawn at the edge</span></p>
 `)
 	writeTimestamps(p, &one.Stats.Timestamps)
 	p.put(`<h3>Bytes that look-ups scan</h3>
@@ -177,7 +178,7 @@ func writeTimestamps(p *page, t *inspect.Timestamps) {
 	p.put("<p class=\"soft\">%v records raise the largest timestamp, %v are out of order", thousands(t.MovesMaximum),
 		thousands(t.OutOfOrder))
 	if t.OutOfOrder > 0 {
-		p.put(", the worst by %v at offset %v", time.Duration(t.WorstLagMs)*time.Millisecond, t.WorstLagOffset)
+		p.put(", the worst by %v at offset %v", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
 	}
 	p.put(".")
 	if t.None > 0 {
@@ -188,7 +189,10 @@ func writeTimestamps(p *page, t *inspect.Timestamps) {
 			p.put(" <span class=\"warning\">%v %v</span> (first: offset %v).", thousands(o.Count), what, o.Offset)
 		}
 	}
-	odd(t.Future, "are in the future")
+	odd(t.Future, "in the future")
+	if t.Future.Count > 0 {
+		p.put(" Look-ups by time stop there, and retention by time keeps that segment and all later ones.")
+	}
 	odd(t.Seconds, "look like seconds")
 	odd(t.Microseconds, "look like microseconds")
 	p.put("</p>\n")
@@ -209,7 +213,7 @@ func (one *partitionReport) retention(p *page) {
 		p.put(" The next pass deletes %v segments (%v).", r.Expired, r.ExpiredReason)
 	}
 	if r.NextBase >= 0 {
-		p.put(" Then segment %v expires on %v.", r.NextBase, one.report.time(r.NextDueMs))
+		p.put(" Segment %v expires next, on %v.", r.NextBase, one.report.time(r.NextDueMs))
 	}
 	if r.HeldBy >= 0 {
 		p.put(" Segment %v keeps later segments with older data from being deleted.", r.HeldBy)

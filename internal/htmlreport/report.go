@@ -63,19 +63,24 @@ func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options
 		}
 	}
 	found := make(map[string]int)
-	summary, err := inspect.Verify(ctx, fsys, targets,
-		inspect.VerifyOptions{Settings: o.Settings, Progress: o.Progress, Report: func(f inspect.Finding) {
+	listed := make(map[inspect.Severity][]inspect.Finding)
+	summary, err := inspect.Verify(ctx, fsys, targets, inspect.VerifyOptions{
+		Settings: o.Settings, Progress: o.Progress, NowMs: r.nowMs,
+		Report: func(f inspect.Finding) {
 			found[f.Topic+" "+itoa(int64(f.Partition))]++
-			if len(r.Findings) < maxListed {
-				r.Findings = append(r.Findings, f)
-			} else {
-				r.More++
+			if len(listed[f.Severity]) < maxListed {
+				listed[f.Severity] = append(listed[f.Severity], f)
 			}
-		}})
+		},
+	})
 	if err != nil {
 		return err
 	}
-	r.Summary = summary
+	for _, severity := range inspect.Severities {
+		r.Findings = append(r.Findings, listed[severity]...)
+	}
+	r.Findings = r.Findings[:min(len(r.Findings), maxListed)]
+	r.Summary, r.More = summary, summary.Found()-int64(len(r.Findings))
 	for _, t := range targets {
 		p := &partitionReport{Target: t, report: r, Findings: found[t.Topic+" "+itoa(int64(t.Partition))]}
 		if p.Stats, err = inspect.Compute(fsys, t, o.Settings, o.Now, nil); err != nil {
@@ -85,7 +90,7 @@ func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options
 		r.IndexBytes += p.Stats.IndexBytes
 		r.Partitions = append(r.Partitions, p)
 	}
-	r.Drawn = slices.Clone(r.Partitions)
+	r.Drawn = slices.DeleteFunc(slices.Clone(r.Partitions), func(p *partitionReport) bool { return p.Stats.Batches == 0 })
 	slices.SortStableFunc(r.Drawn, func(a, b *partitionReport) int {
 		return cmp.Or(cmp.Compare(b.Findings, a.Findings), cmp.Compare(b.Stats.LogBytes, a.Stats.LogBytes))
 	})

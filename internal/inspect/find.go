@@ -7,12 +7,21 @@ import (
 	"tidemark/vfs"
 )
 
-// Query describes a look-up for [Find]. Exactly one field is set.
+// Query describes a look-up for [Find]. Exactly one of the first four fields is set.
 type Query struct {
 	Time   *int64 `json:"time,omitempty"`   // ms: the first record at that time or later
 	Offset *int64 `json:"offset,omitempty"` // the record at that offset, or the next one
 	Max    bool   `json:"max,omitempty"`    // the first record with the largest timestamp
+	Edge   string `json:"edge,omitempty"`   // Earliest or Latest
+	// Nearest asks for the smallest timestamp at or after Time, instead of the lowest offset. That needs a scan.
+	Nearest bool `json:"nearest,omitempty"`
 }
+
+// The values of Query.Edge: the first and the last record of a log.
+const (
+	Earliest = "earliest"
+	Latest   = "latest"
+)
 
 // FindResult is the result of a look-up in one partition, in the form of the JSON output.
 type FindResult struct {
@@ -26,6 +35,8 @@ type FindResult struct {
 	End       int64        `json:"endOffset"`
 	Damage    string       `json:"damage,omitempty"` // why the record cannot be read
 	Explain   *Explanation `json:"explain,omitempty"`
+	// Largest is the log's largest timestamp if a look-up by time finds nothing, and otherwise -1.
+	Largest int64 `json:"-"`
 }
 
 // Explanation is the trace of a look-up in the form of the JSON output, together with the list of segments.
@@ -70,12 +81,29 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 	defer log.Close()
 	f := &FindResult{
 		Type: "none", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Query: q,
-		Start: log.StartOffset(), End: log.EndOffset(),
+		Start: log.StartOffset(), End: log.EndOffset(), Largest: -1,
 	}
-	if q.Offset != nil {
-		return f, f.byOffset(log, explain)
+	switch {
+	case q.Offset != nil:
+		return f, f.byOffset(log, *q.Offset, explain)
+	case q.Edge == Earliest:
+		return f, f.byOffset(log, f.Start, explain)
+	case q.Edge == Latest:
+		return f, f.byOffset(log, max(f.End-1, f.Start), explain)
 	}
-	return f, f.byTime(log, explain)
+	if err := f.byTime(log, explain); err != nil || !q.Nearest || f.Record == nil {
+		return f, err
+	}
+	nearest := *f.Record // every record before it is too old
+	rest := CatOptions{Range: Range{FromOffset: &f.Record.Offset}, Warn: func(text string) { f.Damage = text }}
+	err = Cat(fsys, t, cfg, rest, func(r Record) error {
+		if *q.Time <= r.Timestamp && r.Timestamp < nearest.Timestamp {
+			nearest = Record{Offset: r.Offset, Timestamp: r.Timestamp, ProducerID: -1}
+		}
+		return nil
+	})
+	f.show(log, nearest.Offset, nearest)
+	return f, err
 }
 
 func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
@@ -96,6 +124,12 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	if ok {
 		f.show(log, found.Offset, Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch,
 			ProducerID: -1})
+	} else if segments, err := log.Segments(); err == nil {
+		for _, s := range segments {
+			if s.SizeBytes > 0 {
+				f.Largest = max(f.Largest, s.LargestTimestamp)
+			}
+		}
 	}
 	if !explain || f.Query.Max {
 		return nil
@@ -109,8 +143,7 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	return f.listSegments(log)
 }
 
-func (f *FindResult) byOffset(log *commitlog.Reader, explain bool) error {
-	offset := *f.Query.Offset
+func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool) error {
 	if offset >= f.Start && offset < f.End {
 		f.show(log, offset, Record{Offset: -1, Timestamp: -1})
 	}

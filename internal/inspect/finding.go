@@ -15,21 +15,25 @@ const (
 	Note    Severity = "note"    // harmless
 )
 
+// Severities lists the worst severity first.
+var Severities = []Severity{Error, Warning, Note}
+
 // Kind classifies a finding. The values are part of the output and must not change.
 type Kind string
 
 // The kinds of findings.
 const (
-	BadBatch     Kind = "bad-batch"      // bytes inside a log that are not a batch
-	BadChecksum  Kind = "wrong-checksum" // a batch whose bytes changed
-	BadRecords   Kind = "bad-records"    // the checksum is right, but the records contradict the header
-	TornTail     Kind = "torn-tail"      // the last batch is incomplete
-	ZeroTail     Kind = "zero-tail"      // zeros after the last batch
-	GarbageTail  Kind = "garbage-tail"   // other bytes after the last batch
-	OffsetOrder  Kind = "offset-order"   // a batch repeats offsets or goes back
-	OffsetRange  Kind = "offset-range"   // a batch lies outside of its segment's offsets
-	OffsetGap    Kind = "offset-gap"     // offsets without records in a log that was never compacted
-	WrongMaximum Kind = "wrong-maximum"  // the header's largest timestamp differs from the records'
+	BadBatch     Kind = "bad-batch"        // bytes inside a log that are not a batch
+	BadChecksum  Kind = "wrong-checksum"   // a batch whose bytes changed
+	BadRecords   Kind = "bad-records"      // the checksum is right, but the records contradict the header
+	TornTail     Kind = "torn-tail"        // the last batch is incomplete
+	ZeroTail     Kind = "zero-tail"        // zeros after the last batch
+	GarbageTail  Kind = "garbage-tail"     // other bytes after the last batch
+	OffsetOrder  Kind = "offset-order"     // a batch repeats offsets or goes back
+	OffsetRange  Kind = "offset-range"     // a batch lies outside of its segment's offsets
+	OffsetGap    Kind = "offset-gap"       // offsets without records in a log that was never compacted
+	WrongMaximum Kind = "wrong-maximum"    // the header's largest timestamp differs from the records'
+	FutureTime   Kind = "future-timestamp" // a producer's clock was ahead
 
 	IndexMissing    Kind = "index-missing"     // no .index beside a .log
 	IndexTorn       Kind = "index-torn"        // the last entry is incomplete

@@ -30,3 +30,17 @@ func FormatTime(ms int64, zone *time.Location) string {
 	}
 	return t.Format("2006-01-02T15:04:05.000Z07:00")
 }
+
+// FormatSpan formats a length of time that is not negative, in a unit that suits it.
+func FormatSpan(ms int64) string {
+	const day = 24 * 60 * 60 * 1000
+	switch {
+	case ms >= 3*365*day:
+		return fmt.Sprintf("%d years", ms/(365*day))
+	case ms >= 3*day:
+		return fmt.Sprintf("%d days", ms/day)
+	case ms >= time.Minute.Milliseconds():
+		ms -= ms % 1000
+	}
+	return (time.Duration(ms) * time.Millisecond).String()
+}

@@ -37,60 +37,41 @@ type Instant struct {
 	Warning string
 }
 
-// timeLayouts lists the accepted date formats without a zone, the most precise first.
-var timeLayouts = []string{
-	"2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999",
-	"2006-01-02T15:04", "2006-01-02 15:04", "2006-01-02",
-}
-
-// ParseTime parses a time argument: milliseconds since 1970, RFC 3339, "now", a span such as "2h ago" or "3 weeks ago",
-// or a day in zone with an optional time of day. A day is a date, "today" or "yesterday".
+// ParseTime parses a time argument: milliseconds since 1970, @ with seconds, "now", a span back from now such as
+// "2h ago" or "-2h", or a calendar time (see parseCalendar), which is in zone unless it names its own.
 func ParseTime(text string, zone *time.Location, now time.Time) (Instant, error) {
-	text = strings.TrimSpace(text)
+	text = strings.Trim(text, " \t\r\n[]\"'") // as copied from a log or from JSON
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return Instant{Ms: ms, Warning: unitWarning(ms, zone)}, nil
 	}
-	if t, err := time.Parse(time.RFC3339Nano, strings.Replace(text, " ", "T", 1)); err == nil {
-		return Instant{Ms: t.UnixMilli()}, nil
-	}
-	dated := replaceDayName(text, now.In(zone))
-	for _, layout := range timeLayouts {
-		if t, err := time.ParseInLocation(layout, dated, zone); err == nil {
-			return Instant{Ms: t.UnixMilli()}, nil
+	if seconds, ok := strings.CutPrefix(text, "@"); ok && strings.Trim(seconds, "0123456789.") == "" {
+		if d, err := time.ParseDuration(seconds + "s"); err == nil {
+			return Instant{Ms: d.Milliseconds()}, nil
 		}
 	}
-	if t, ok := wordTime(strings.ToLower(text), now); ok {
+	if t, ok := parseCalendar(text, now.In(zone)); ok {
 		return Instant{Ms: t.UnixMilli()}, nil
 	}
-	return Instant{}, fmt.Errorf("%q is not a time: give milliseconds since 1970, RFC 3339 (2026-11-30T12:00:00+01:00), "+
-		"a date (2026-11-30 or \"2026-11-30 12:00\", in --zone), \"2h ago\", now, today or \"yesterday 14:00\"", text)
+	if back, ok := parseAgo(strings.ToLower(text)); ok {
+		return Instant{Ms: now.Add(-back).UnixMilli()}, nil
+	}
+	return Instant{}, fmt.Errorf(`%q is not a time: give a date with the year first ("2026-11-30 12:00", in --zone or `+
+		`followed by UTC, +01:00 or Europe/Berlin), "yesterday 14:00", "2h ago", now, or milliseconds since 1970`, text)
 }
 
-// replaceDayName replaces a leading "today" or "yesterday" with the date.
-func replaceDayName(text string, now time.Time) string {
-	for daysBack, name := range []string{"today", "yesterday"} {
-		if rest, ok := strings.CutPrefix(strings.ToLower(text), name); ok {
-			return time.Date(now.Year(), now.Month(), now.Day()-daysBack, 0, 0, 0, 0, time.UTC).Format(time.DateOnly) + rest
+// parseAgo returns how far back "now", "now-2h", "-2h", "2h" or "2h ago" lies.
+func parseAgo(text string) (time.Duration, bool) {
+	if rest, ok := strings.CutPrefix(text, "now"); ok {
+		if text = strings.TrimSpace(rest); !strings.HasPrefix(text, "-") {
+			return 0, text == ""
 		}
 	}
-	return text
-}
-
-func wordTime(text string, now time.Time) (time.Time, bool) {
-	if text == "now" {
-		return now, true
-	}
-	span, ago := strings.CutSuffix(text, "ago")
-	if !ago {
-		return now, false
-	}
-	d, ok := parseSpan(span)
-	return now.Add(-d), ok
+	return parseSpan(strings.TrimSuffix(strings.TrimPrefix(text, "-"), "ago"))
 }
 
 var spanUnits = map[string]time.Duration{
 	"ms": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hour": time.Hour,
+	"m": time.Minute, "min": time.Minute, "minute": time.Minute, "h": time.Hour, "hr": time.Hour, "hour": time.Hour,
 	"d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
 }
 
@@ -115,7 +96,7 @@ func parseSpan(text string) (total time.Duration, ok bool) {
 		if !known {
 			unit, known = spanUnits[strings.TrimSuffix(word, "s")]
 		}
-		if !known || n*float64(unit) > float64(1<<62) {
+		if !known || float64(total)+n*float64(unit) > float64(1<<62) {
 			return 0, false
 		}
 		total, ok, text = total+time.Duration(n*float64(unit)), true, text[letters:]
@@ -132,8 +113,7 @@ func unitWarning(n int64, zone *time.Location) string {
 	var unit string
 	switch guess := guessUnit(n); {
 	case n == -1:
-		return `-1 is read as a timestamp, not as Kafka's "latest": "tidemark log ls" shows the end offset, and ` +
-			`"tidemark log find --time max" the newest record`
+		return `-1 is read as a timestamp, not as Kafka's "latest": for the end of the log, give latest`
 	case n >= -10 && n <= 0 || guess == time.Millisecond:
 		return ""
 	case guess == time.Second:

@@ -55,10 +55,30 @@ func TestParseTime(t *testing.T) {
 		t.Errorf("no timestamp is shown as %q", got)
 	}
 	for _, bad := range []string{
-		"", "soon", "2h", "ago", "5 parsecs ago", "2026-13-01", "12:00", "1e30 weeks ago", "today 25:00", "todays",
+		"", "soon", "+2h", "ago", "5 parsecs ago", "2026-13-01", "24:01", "1e30 weeks ago", "today 25:00", "todays",
+		"24.12.2026", "12/24/2026", "12:00 CST", "Mon 14:00", "now+1h", "UTC", "@1700000000000", "14.30", "2026-11",
 	} {
 		if got, err := inspect.ParseTime(bad, berlin, now); err == nil {
 			t.Errorf("%q: %+v", bad, got)
+		}
+	}
+}
+
+func TestSpellingsOfOneTime(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := time.Date(2026, 12, 24, 14, 0, 0, 0, berlin)
+	for _, text := range []string{
+		"14:00", "2pm", "today at 2:00 PM", "14:00 today", "13:00Z", "13:00 utc", "-1h", "1h", "now-1h", "now - 60 min",
+		"2026-12-24 13:00 UTC", "2026-12-24 14:00 +0100", "2026-12-24T14:00:00+0100", "2026-12-24 15:00+02",
+		"2026-12-24 08:00 America/New_York", "2026-12-24 15:00 CEST", "2026-12-24 14:00:00 +0100 CET", "2026/12/24 14:00",
+		"Dec 24 2026 14:00", "December 24, 2026 2 pm", "Thu Dec 24 14:00:00 CET 2026", "Thu Dec 24 01:00:00 PM UTC 2026",
+		"Thu, 24 Dec 2026 13:00:00 GMT", "@1798117200", "20261224T130000Z", "[2026-12-24 14:00:00,000]",
+	} {
+		if got, err := inspect.ParseTime(text, berlin, want.Add(time.Hour)); err != nil || got.Ms != want.UnixMilli() {
+			t.Errorf("%q: got %s, %v", text, inspect.FormatTime(got.Ms, berlin), err)
 		}
 	}
 }

@@ -90,9 +90,13 @@ type sampler struct {
 	all    []Sample
 	stride int64
 	seen   int64
+	newest Sample // always shown, because a single wrong clock matters
 }
 
 func (s *sampler) add(x Sample) {
+	if x.Timestamp >= s.newest.Timestamp {
+		s.newest = x
+	}
 	if s.stride == 0 {
 		s.stride = 1
 	}
@@ -136,7 +140,9 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 	}
 	s.out.BetweenEntries = s.between.Distribution()
 	s.out.ScanByOffset, s.out.ScanByTime = s.byOffset.Distribution(), s.byTime.Distribution()
-	s.out.Samples = s.samples.all
+	if s.out.Samples = s.samples.all; s.samples.stride > 1 {
+		s.out.Samples = append(s.out.Samples, s.samples.newest)
+	}
 	if t.IsMetadata() { // the controller trims this log after snapshots; topic retention does not apply
 		s.out.Retention = Retention{
 			Policy: "none", RetentionMs: -1, RetentionBytes: -1, NextBase: -1, NextDueMs: -1, HeldBy: -1,

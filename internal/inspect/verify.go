@@ -17,6 +17,8 @@ import (
 type VerifyOptions struct {
 	Settings *Settings // required
 	Jobs     int       // segments to check in parallel; 0 means one per processor
+	// NowMs, if it is positive, turns on the check for timestamps in the future.
+	NowMs int64
 	// Report is called with each finding, one call at a time, partition by partition in the order of the targets.
 	Report func(Finding)
 	// Progress receives the bytes checked, from several goroutines. It may be nil.

@@ -44,7 +44,7 @@ func (v *verifier) finish(p *partitionCheck) {
 	if complete && p.target.IsMetadata() {
 		p.folder.metadataRange(end)
 	}
-	all := slices.Concat(p.before, p.folder.finds.sorted())
+	all := slices.Concat(p.before, p.folder.finds.sorted(), v.futureTimes(p))
 	for i := range p.reports {
 		all = append(all, p.reports[i].findings...)
 	}

@@ -23,7 +23,7 @@ func VerifyFiles(t testing.TB, dirs ...string) {
 			t.Fatalf("tidemark log verify: %v in %s", err, line)
 		}
 		cut := f.Severity == inspect.Note && f.Kind == inspect.Leftover && strings.HasSuffix(f.File, ".tmp")
-		if f.Type == "finding" && !cut {
+		if f.Type == "finding" && !cut && f.Kind != inspect.FutureTime { // the tests choose their timestamps freely
 			t.Errorf("tidemark log verify: %s", line)
 		}
 	}

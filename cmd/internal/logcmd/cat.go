@@ -20,8 +20,8 @@ import (
 )
 
 const catHelp = `Cat prints records, starting at --from and stopping before --to. Each of the two is an offset,
-or "time:" followed by a time as for "tidemark log find". A time stands for the offset of the
-first record at or after that time.
+earliest, latest, or a time as for "tidemark log find". Milliseconds since 1970 need the prefix
+"time:". A time stands for the offset of the first record at or after that time.
 
 --format text   offset, time, key and value, separated by tabs; binary data is shown in hex
 --format json   one object per record (the same as --json)
@@ -53,8 +53,8 @@ func catCommand(o *options) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return o.cat(args, a) },
 	}
 	f := c.Flags()
-	f.StringVar(&a.from, "from", "", "first OFFSET or time:TIME")
-	f.StringVar(&a.to, "to", "", "OFFSET or time:TIME to stop before")
+	f.StringVar(&a.from, "from", "", "first OFFSET or TIME")
+	f.StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
 	f.StringVar(&a.key, "key", "", "only records whose key matches this regular expression")
 	f.StringVar(&a.grep, "grep", "", "only records whose key, value or headers match this regular expression")
 	f.StringVar(&a.format, "format", "text", strings.Join(catFormats, ", "))

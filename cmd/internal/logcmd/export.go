@@ -31,8 +31,8 @@ func exportCommand(o *options) *cobra.Command {
 		Long: exportHelp, Example: exportExample,
 		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, from, to, out) },
 	}
-	c.Flags().StringVar(&from, "from", "", "first OFFSET or time:TIME")
-	c.Flags().StringVar(&to, "to", "", "OFFSET or time:TIME to stop before")
+	c.Flags().StringVar(&from, "from", "", "first OFFSET or TIME")
+	c.Flags().StringVar(&to, "to", "", "OFFSET or TIME to stop before")
 	noFiles(c, "from", "to")
 	c.Flags().StringVarP(&out, "output", "o", "", "directory in which to create the new folders")
 	return c

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -15,10 +16,16 @@ import (
 const findHelp = `Find looks a record up by its time or its offset, as a broker does for a client.
 
 --time finds, in each partition, the first record (lowest offset) whose timestamp is at
-or after a time. Give milliseconds since 1970, RFC 3339, a date in --zone, "2h ago", now,
-today or "yesterday 14:00". "max" finds the first record with the largest timestamp. The
-parsed time is printed on standard error, with a warning if a number looks like seconds,
-microseconds or nanoseconds.
+or after a time. The parsed time is printed on standard error. These forms work:
+  14:00, today, "yesterday 14:00", "2026-11-30 12:00"    in --zone
+  2026-11-30T12:00:00Z, "2026-11-30 12:00 +0100", "14:00 UTC", the output of date
+  now, "2h ago", -2h, now-2h
+  1796040000000 (milliseconds since 1970), @1796040000 (seconds)
+  earliest, latest    the first and the last record
+  max                 the first record with the largest timestamp
+
+--nearest finds the record with the smallest timestamp at or after --time instead. That
+differs if timestamps are out of order, and it reads the rest of the log.
 
 --offset finds the record at an offset. If compaction removed it, the next record is shown.
 
@@ -35,7 +42,7 @@ const findExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /
 
 func findCommand(o *options) *cobra.Command {
 	var at, offset string
-	var explain bool
+	var explain, nearest bool
 	c := &cobra.Command{
 		Use: "find --time T | --offset N DIR...", Short: "Find a record by time or offset, and explain the look-up",
 		Long: findHelp, Example: findExample,
@@ -48,27 +55,33 @@ func findCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if q.Nearest = nearest; nearest && (q.Time == nil || explain) {
+				return errors.New("--nearest needs a point in time in --time, and does not work with --explain")
+			}
 			return o.find(args, q, explain)
 		},
 	}
 	c.Flags().StringVar(&at, "time", "", "the first record at this time or later")
 	c.Flags().StringVar(&offset, "offset", "", "the record at this offset")
+	c.Flags().BoolVar(&nearest, "nearest", false, "order by timestamp, not by offset")
 	noFiles(c, "time", "offset")
 	c.Flags().BoolVar(&explain, "explain", false, "show each step of the look-up")
 	return c
 }
 
 func (o *options) query(at, offset string, zone *time.Location) (q inspect.Query, err error) {
-	switch {
+	switch word := strings.ToLower(at + offset); {
 	case (at == "") == (offset == ""):
 		return q, errors.New("give either --time or --offset")
+	case word == inspect.Earliest, word == inspect.Latest:
+		q.Edge = word
 	case offset != "":
 		n, err := strconv.ParseInt(offset, 10, 64)
 		if err != nil || n < 0 {
 			return q, fmt.Errorf("--offset %s: must be a number, 0 or more", offset)
 		}
 		q.Offset = &n
-	case at == "max", at == "-3":
+	case word == "max", word == "max-timestamp", at == "-3":
 		q.Max = true
 	default:
 		ms, err := o.instant(at, zone)
@@ -85,19 +98,30 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	if err != nil {
 		return err
 	}
-	return o.each(in.targets, func(t inspect.Target) error {
+	var first *inspect.FindResult
+	err = o.each(in.targets, func(t inspect.Target) error {
 		cfg, _ := in.settings.Topic(t)
 		f, err := inspect.Find(o.fs, t, cfg, q, explain)
 		if err != nil {
 			return err
 		}
-		o.warnOfFuture(f)
+		if !q.Nearest {
+			o.warnOfFuture(f)
+		}
 		if o.json {
 			return o.emit(f)
 		}
 		o.printFound(f, in.zone)
+		if f.Record != nil && !t.IsMetadata() && (first == nil || f.Record.Timestamp < first.Record.Timestamp) {
+			first = f
+		}
 		return nil
 	})
+	if first != nil && q.Time != nil && len(in.targets) > 1 {
+		fmt.Fprintf(o.env.Stderr, "first in time: %s-%d offset %d at %s\n", first.Topic, first.Partition,
+			first.Record.Offset, inspect.FormatTime(first.Record.Timestamp, in.zone))
+	}
+	return err
 }
 
 // warnOfFuture warns if a look-up of a past time finds a record from the future. The result is right by Kafka's rule,
@@ -108,8 +132,8 @@ func (o *options) warnOfFuture(f *inspect.FindResult) {
 		return
 	}
 	fmt.Fprintf(o.env.Stderr, "warning: %s-%d: offset %d has a timestamp in the future, which hides later records from "+
-		"look-ups by time; check the producer's clock, and read on with tidemark log cat --from %d\n",
-		f.Topic, f.Partition, f.Record.Offset, f.Record.Offset+1)
+		"look-ups by time; check the producer's clock, and add --nearest to look past it\n",
+		f.Topic, f.Partition, f.Record.Offset)
 }
 
 func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
@@ -126,9 +150,15 @@ func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 		if q := f.Query.Offset; q != nil && r.Offset != *q {
 			fmt.Fprintf(w, "  (offset %d holds no record; this is the next)", *q)
 		}
+		if f.Query.Edge == inspect.Latest {
+			fmt.Fprintf(w, "  (the end offset is %d)", f.End)
+		}
 		fmt.Fprintln(w)
 	case f.Start == f.End:
 		fmt.Fprintf(w, "none  (the log is empty at offset %d)\n", f.End)
+	case f.Largest >= 0:
+		fmt.Fprintf(w, "none  (the log holds offsets %d to %d; its newest time is %s)\n", f.Start, f.End-1,
+			inspect.FormatTime(f.Largest, zone))
 	default:
 		fmt.Fprintf(w, "none  (the log holds offsets %d to %d)\n", f.Start, f.End-1)
 	}

@@ -1,22 +1,26 @@
 package logcmd
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
 	"tidemark/internal/inspect"
 	"tidemark/internal/provider"
+	"tidemark/internal/textfile"
 )
 
 // settings reads --config and --set.
 func (o *options) settings() (*inspect.Settings, error) {
 	var properties map[string]string
 	if o.config != "" {
-		data, err := os.ReadFile(o.config)
+		data, err := textfile.ReadBytes(o.config)
 		if err != nil {
 			return nil, err
 		}
@@ -28,6 +32,9 @@ func (o *options) settings() (*inspect.Settings, error) {
 	overrides, err := ParseSet(o.set)
 	if err != nil {
 		return nil, err
+	}
+	for key := range overrides {
+		cli.SuggestTopicConfig(o.env, key)
 	}
 	return inspect.NewSettings(o.fs, properties, overrides)
 }
@@ -51,7 +58,21 @@ func (o *options) location() (*time.Location, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--zone %s: no such time zone; use UTC, Local or a name such as Europe/Berlin", o.zone)
 	}
+	if name := os.Getenv("TZ"); zone == time.Local && !o.zoneChecked && !knownZone(strings.TrimPrefix(name, ":")) {
+		fmt.Fprintf(o.env.Stderr, "warning: TZ=%s is not a known time zone, so times are in UTC; use a name such as "+
+			"Europe/Berlin\n", name)
+	}
+	o.zoneChecked = true
 	return zone, nil
+}
+
+// knownZone reports whether Go can use a value of TZ. It would silently fall back to UTC.
+func knownZone(name string) bool {
+	_, err := time.LoadLocation(name)
+	if strings.HasPrefix(name, "/") {
+		_, err = os.Stat(name)
+	}
+	return err == nil
 }
 
 // instant parses a time argument. It echoes the result on standard error, so that the user can spot a wrong zone.
@@ -83,20 +104,43 @@ func (o *options) bounds(from, to string, zone *time.Location) (r inspect.Range,
 
 func backwards(from, to *int64) bool { return from != nil && to != nil && *from > *to }
 
+// bound reads an offset or a time. A plain number is an offset, unless "time:" precedes it.
 func (o *options) bound(flag, text string, zone *time.Location) (offset, ms *int64, err error) {
-	if text == "" {
+	at := strings.TrimPrefix(text, "time:")
+	n, notNumber := strconv.ParseInt(text, 10, 64)
+	switch {
+	case text == "":
 		return nil, nil, nil
+	case strings.EqualFold(at, inspect.Earliest):
+		return new(int64(0)), nil, nil
+	case strings.EqualFold(at, inspect.Latest):
+		return new(int64(math.MaxInt64)), nil, nil
+	case notNumber == nil && n < 0:
+		return nil, nil, fmt.Errorf("%s %s: must be an offset, a time, earliest or latest", flag, text)
+	case notNumber == nil:
+		return &n, nil, nil
 	}
-	if at, ok := strings.CutPrefix(text, "time:"); ok {
-		n, err := o.instant(at, zone)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", flag, err)
+	if n, err = o.instant(at, zone); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	return nil, &n, nil
+}
+
+// partitionRanges is the value of --partition. Each range holds its first and its last number.
+type partitionRanges [][2]int32
+
+func (r *partitionRanges) String() string { return "" }
+func (r *partitionRanges) Type() string   { return "NUMBERS" }
+
+func (r *partitionRanges) Set(text string) error {
+	for item := range strings.SplitSeq(text, ",") {
+		ends := strings.SplitN(item, "-", 2)
+		first, errFirst := strconv.ParseInt(strings.TrimSpace(ends[0]), 10, 32)
+		last, errLast := strconv.ParseInt(strings.TrimSpace(ends[len(ends)-1]), 10, 32)
+		if errFirst != nil || errLast != nil || first > last {
+			return errors.New("give numbers or ranges, such as 0,3-5")
 		}
-		return nil, &n, nil
+		*r = append(*r, [2]int32{int32(first), int32(last)})
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 0 {
-		return nil, nil, fmt.Errorf("%s %s: must be an offset, or time:TIME", flag, text)
-	}
-	return &n, nil, nil
+	return nil
 }

@@ -43,9 +43,11 @@ type options struct {
 	json   bool
 	zone   string
 	topics []string
-	parts  []int32
+	parts  partitionRanges
 	set    []string
 	config string
+
+	zoneChecked bool
 }
 
 // Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
@@ -70,7 +72,7 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.zone, "zone", "Local",
 		"`ZONE` of dates in arguments and output: UTC, Local or a name such as Europe/Berlin")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
-	f.Int32SliceVar(&o.parts, "partition", nil, "only partitions with these `NUMBERS`")
+	f.Var(&o.parts, "partition", "only partitions with these `NUMBERS`, such as 0,3-5")
 	f.StringArrayVar(&o.set, "set", nil, "`KEY=VALUE`, a topic config that applies to all topics")
 	_ = c.RegisterFlagCompletionFunc("topic", o.completeTopics)
 	_ = c.RegisterFlagCompletionFunc("partition", o.completePartitions)

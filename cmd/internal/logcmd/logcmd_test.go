@@ -92,7 +92,7 @@ func TestLogReportCommand(t *testing.T) {
 	if strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") {
 		t.Error("the page has a number or text that came out wrong")
 	}
-	if n := strings.Count(text, "<svg"); n != 20 || strings.Count(text, "</svg>") != n {
+	if n := strings.Count(text, "<svg"); n != 14 || strings.Count(text, "</svg>") != n {
 		t.Errorf("%d pictures", n)
 	}
 }

@@ -21,7 +21,8 @@ import (
 const listHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.
 
 Codecs and batch sizes are estimated from the first 16 KiB of each segment and shown with
-a ~. For exact numbers, --scan reads the headers of all batches.
+a ~. For exact numbers, --scan reads the headers of all batches. The ~ stays if the scan
+meets damage, because the damaged bytes cannot be counted; tidemark log verify shows where.
 
 --json: one object of type "partition" per line, including its segments.`
 

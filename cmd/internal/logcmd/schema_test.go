@@ -83,6 +83,7 @@ func TestLogSchema(t *testing.T) {
 		dir := c.TreePath(t, tree)
 		for _, command := range []string{
 			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
+			"find --time latest", "find --time 0 --nearest",
 			"verify", "repair", "stats", "txns", "cache", "export -o " + t.TempDir(),
 		} {
 			words := strings.Fields(command)

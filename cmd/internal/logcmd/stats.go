@@ -88,25 +88,42 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	}
 	printScan(w, "by offset", s.ScanByOffset)
 	printScan(w, "by time", s.ScanByTime)
+	if s.Batches > 0 {
+		fmt.Fprintf(w, "              %s\n", scanVerdict(s))
+	}
 	t := s.Timestamps
 	fmt.Fprintf(w, "  timestamps  first %s, smallest %s, largest %s\n", inspect.FormatTime(t.First, zone),
 		inspect.FormatTime(t.Smallest, zone), inspect.FormatTime(t.Largest, zone))
 	if s.Records > 0 {
-		fmt.Fprintf(w, "              %d records raise the largest timestamp, %d are out of order (%.1f%%)", t.MovesMaximum,
-			t.OutOfOrder,
+		fmt.Fprintf(w, "              %s the largest timestamp, %s out of order (%.1f%%)",
+			counted(t.MovesMaximum, "record raises", "records raise"), counted(t.OutOfOrder, "is", "are"),
 			100*float64(t.OutOfOrder)/float64(s.Records))
 		if t.OutOfOrder > 0 {
-			fmt.Fprintf(w, ", the worst by %s at offset %d", time.Duration(t.WorstLagMs)*time.Millisecond, t.WorstLagOffset)
+			fmt.Fprintf(w, ", the worst by %s at offset %d", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
 		}
 		fmt.Fprintln(w)
 	}
 	if t.None > 0 {
 		fmt.Fprintf(w, "              %d records have no timestamp: look-ups by time never find them\n", t.None)
 	}
-	printOutlier(w, "are more than an hour in the future: retention keeps their segments and all later ones", t.Future,
-		zone)
-	printOutlier(w, "look like seconds, not milliseconds", t.Seconds, zone)
-	printOutlier(w, "look like microseconds or nanoseconds", t.Microseconds, zone)
+	printOutlier(w, "more than an hour in the future, which holds up retention", t.Future, zone)
+	printOutlier(w, "apparently in seconds, not milliseconds", t.Seconds, zone)
+	printOutlier(w, "apparently in microseconds or nanoseconds", t.Microseconds, zone)
+}
+
+// scanVerdict says whether look-ups scan much, and names the likely cause.
+func scanVerdict(s *inspect.Statistics) string {
+	const short = 256 << 10 // about what a disk reads ahead anyway
+	scan, batch := max(s.ScanByOffset.P99, s.ScanByTime.P99), s.LogBytes/s.Batches
+	switch {
+	case scan <= short:
+		return "fine: the scans are short"
+	case scan <= 4*batch:
+		return "long scans: batches have " + inspect.FormatBytes(batch) + " on average; lower the producers' batch.size"
+	case s.ScanByOffset.P99 > short:
+		return "long scans: the offset index is sparse; run tidemark log verify, or lower index.interval.bytes"
+	}
+	return "long scans: the largest timestamp rarely rises, or a few batches are large; check the producers"
 }
 
 func printScan(w io.Writer, what string, d inspect.Distribution) {
@@ -119,8 +136,8 @@ func printScan(w io.Writer, what string, d inspect.Distribution) {
 
 func printOutlier(w io.Writer, what string, o inspect.Outlier, zone *time.Location) {
 	if o.Count > 0 {
-		fmt.Fprintf(w, "              %d records %s (the first: offset %d, %d = %s)\n", o.Count, what, o.Offset, o.Timestamp,
-			inspect.FormatTime(o.Timestamp, zone))
+		fmt.Fprintf(w, "              %s %s (the first: offset %d, %d = %s)\n", counted(o.Count, "record"), what,
+			o.Offset, o.Timestamp, inspect.FormatTime(o.Timestamp, zone))
 	}
 }
 
@@ -141,7 +158,7 @@ func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		fmt.Fprintf(w, "              the next pass deletes %d segments (%s)\n", r.Expired, r.ExpiredReason)
 	}
 	if r.NextBase >= 0 {
-		fmt.Fprintf(w, "              then segment %d expires on %s\n", r.NextBase, inspect.FormatTime(r.NextDueMs, zone))
+		fmt.Fprintf(w, "              segment %d expires next, on %s\n", r.NextBase, inspect.FormatTime(r.NextDueMs, zone))
 	}
 	if r.HeldBy >= 0 {
 		fmt.Fprintf(w, "              segment %d keeps later segments with older data from being deleted\n", r.HeldBy)

@@ -2,11 +2,14 @@ package logcmd
 
 import (
 	"fmt"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
 	"tidemark/internal/inspect"
 )
 
@@ -49,6 +52,8 @@ func (o *options) targets(args []string) ([]inspect.Target, error) {
 		hint := o.filterText()
 		if hint == "" && len(inspect.LogDirs(o.fs, args)) > 0 {
 			hint = ": tidemark log verify shows whether one is missing"
+		} else if hint != "" && len(all) > 0 {
+			hint += ": " + o.filterAdvice(all)
 		}
 		return nil, noPartitionError{fmt.Errorf("no partition in %s%s", strings.Join(args, ", "), hint)}
 	}
@@ -90,6 +95,38 @@ func (o *options) filterText() string {
 	return " matches --topic and --partition"
 }
 
+// filterAdvice says what the filters could have matched.
+func (o *options) filterAdvice(all []inspect.Target) string {
+	byTopic := map[string][]string{}
+	for _, t := range all {
+		if slices.Contains(o.topics, t.Name()) {
+			return fmt.Sprintf("did you mean --topic %s --partition %d?", t.Topic, t.Partition)
+		}
+		byTopic[t.Topic] = append(byTopic[t.Topic], itoa(int64(t.Partition)))
+	}
+	topics := slices.Sorted(maps.Keys(byTopic))
+	for _, typed := range o.topics {
+		if numbers := byTopic[typed]; numbers != nil {
+			return "the partitions of " + typed + " are " + abridged(numbers)
+		}
+		if meant := config.Closest(typed, topics); meant != "" {
+			return "did you mean --topic " + meant + "?"
+		}
+	}
+	if len(o.topics) == 0 {
+		return "tidemark log ls lists the partitions"
+	}
+	return "the topics are " + abridged(topics)
+}
+
+func abridged(names []string) string {
+	const most = 12
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
+
 // wantedPartition is like wanted, but a malformed pattern matches nothing.
 func (o *options) wantedPartition(topic string, partition int32) bool {
 	ok, err := o.wanted(inspect.Target{Topic: topic, Partition: partition})
@@ -107,7 +144,7 @@ func (o *options) wanted(t inspect.Target) (bool, error) {
 	}
 	number := len(o.parts) == 0
 	for _, p := range o.parts {
-		number = number || p == t.Partition
+		number = number || p[0] <= t.Partition && t.Partition <= p[1]
 	}
 	return match && number, nil
 }

@@ -41,7 +41,8 @@ the metadata log in one of them describes the others too.
 Unreadable files are reported on standard error, and the rest is still checked.
 
 Exit status: 0 no findings, 1 findings (with --fail-on: of at least that severity),
-2 not everything could be checked.`
+2 not everything could be checked. A timestamp in the future is not a flaw of the copy, so it
+counts only if you give --fail-on.`
 
 const verifyExample = `  tidemark log verify /var/lib/kafka
   tidemark log verify --fail-on error /backup/kafka
@@ -50,9 +51,6 @@ const verifyExample = `  tidemark log verify /var/lib/kafka
   tidemark log verify --json /var/lib/kafka | jq -r 'select(.severity == "error") | .file'
   tidemark log verify --jobs 2 --topic orders /var/lib/kafka`
 
-// severities lists the worst severity first.
-var severities = []inspect.Severity{inspect.Error, inspect.Warning, inspect.Note}
-
 func verifyCommand(o *options) *cobra.Command {
 	var jobs int
 	var failOn string
@@ -60,11 +58,14 @@ func verifyCommand(o *options) *cobra.Command {
 		Use: "verify DIR...", Short: "Is this copy whole? Find damaged and missing data",
 		Long: verifyHelp, Example: verifyExample,
 		RunE: func(c *cobra.Command, args []string) error {
-			least := slices.Index(severities, inspect.Severity(failOn))
+			least := slices.Index(inspect.Severities, inspect.Severity(failOn))
 			if least < 0 {
 				return fmt.Errorf("--fail-on %s: must be error, warning or note", failOn)
 			}
-			return o.verify(c.Context(), args, jobs, severities[:least+1])
+			return o.verify(c.Context(), args, jobs, func(f inspect.Finding) bool {
+				return slices.Index(inspect.Severities, f.Severity) <= least &&
+					(f.Kind != inspect.FutureTime || c.Flags().Changed("fail-on"))
+			})
 		},
 	}
 	c.Flags().IntVar(&jobs, "jobs", 0, "segments to check in parallel (0: one per processor)")
@@ -87,8 +88,8 @@ func pause(ctx context.Context) error {
 	}
 }
 
-// verify exits with status 1 if a finding has one of the severities in fails.
-func (o *options) verify(ctx context.Context, args []string, jobs int, fails []inspect.Severity) error {
+// verify exits with status 1 if fails returns true for a finding.
+func (o *options) verify(ctx context.Context, args []string, jobs int, fails func(inspect.Finding) bool) error {
 	settings, err := o.settings()
 	if err != nil {
 		return err
@@ -101,10 +102,12 @@ func (o *options) verify(ctx context.Context, args []string, jobs int, fails []i
 	settings.Near(dirs)
 	bar := o.startProgress("verify", targets)
 	var failed error
+	failing := false
 	summary, verifyErr := inspect.Verify(ctx, o.fs, targets, inspect.VerifyOptions{
 		Settings: settings, Jobs: jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs, Pause: pause,
-		Wanted: o.wantedPartition,
+		Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(),
 		Report: func(f inspect.Finding) {
+			failing = failing || fails(f)
 			if o.json && failed == nil {
 				failed = o.emit(f)
 			} else if !o.json {
@@ -131,7 +134,7 @@ func (o *options) verify(ctx context.Context, args []string, jobs int, fails []i
 		return err
 	case summary.Unreadable > 0:
 		return &cli.Exit{Code: 2}
-	case slices.ContainsFunc(fails, func(s inspect.Severity) bool { return summary.Findings[s] > 0 }):
+	case failing:
 		return &cli.Exit{Code: 1}
 	}
 	return nil
@@ -156,7 +159,7 @@ func (o *options) printVerdict(s *inspect.Summary) {
 	}
 	if s.Found() > 0 {
 		var found []string
-		for _, severity := range severities {
+		for _, severity := range inspect.Severities {
 			if n := s.Findings[severity]; n > 0 {
 				found = append(found, counted(n, string(severity)))
 			}
