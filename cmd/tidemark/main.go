@@ -54,7 +54,7 @@ func run(ctx context.Context, env *cli.Env, args []string) int {
 		return t.Run(ctx, env, args[1:])
 	}
 	if len(args) > 1 {
-		if t := toolNamed(args[1]); t != nil {
+		if t := toolNamed(strings.TrimSuffix(args[1], ".sh")); t != nil {
 			return t.Run(ctx, env, args[2:])
 		}
 	}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math"
 	"os"
 	"os/signal"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +18,6 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/jaas"
 	"tidemark/internal/secretfile"
-	"tidemark/vfs"
 )
 
 const (
@@ -55,7 +52,8 @@ Tidemark's own keys:
   tidemark.admin.token.file file with the bearer token that /metrics asks for
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
   tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
-  tidemark.lookup.slow.ms   log every look-up by time that takes this long (-1: never)
+  tidemark.lookup.slow.ms   log every look-up by time that takes this long (0: all, -1: none);
+                            kafka-configs can change it while the broker runs
   tidemark.memory.bytes     memory for requests and caches
   tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
   tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
@@ -207,23 +205,4 @@ func stopBroker(ctx context.Context, b *broker.Broker, signals <-chan os.Signal)
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return b.Stop(stopping)
-}
-
-// explainStart adds advice to an error from starting the broker.
-func explainStart(err error, readOnly bool, dirs []string) error {
-	var locked *vfs.LockedError
-	switch {
-	case errors.As(err, new(*broker.RefusedError)): // it already includes advice
-	case errors.As(err, &locked) && readOnly:
-		return fmt.Errorf("%w\nanother broker is using this directory (process %d): stop it, or serve a copy",
-			err, locked.PID)
-	case errors.Is(err, syscall.EROFS), errors.Is(err, fs.ErrPermission) && !readOnly:
-		return fmt.Errorf("%w\nto read it without writing: %s", err, broker.ReadOnlyCommand(dirs))
-	case errors.As(err, &locked) && locked.PID != 0:
-		return fmt.Errorf("%w\nanother broker is using this directory (process %d): stop it, or choose another --data",
-			err, locked.PID)
-	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%w\nanother program is listening on this address: stop it, or choose another --listen", err)
-	}
-	return err
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logcmd"
 	"tidemark/internal/config"
 	"tidemark/internal/provider"
@@ -25,6 +27,9 @@ type settings struct {
 const maxRemarks = 20
 
 func (s settings) warn(logger *slog.Logger, file string) {
+	for _, remark := range oddDirs(s.properties) {
+		logger.Warn(remark)
+	}
 	for _, remark := range s.remarks[:min(len(s.remarks), maxRemarks)] {
 		logger.Warn(remark, "file", file)
 	}
@@ -66,6 +71,9 @@ func (o serveOptions) settings() (s settings, err error) {
 		props["log.dirs"] = data
 	}
 	if o.listen != "" {
+		if _, port, ok := cli.HostPort("host" + o.listen); !ok || port > math.MaxUint16 { // the host may be empty
+			return s, fmt.Errorf("--listen %s: give HOST:PORT, such as %s", o.listen, defaultListen)
+		}
 		s.lost = config.ListenOn(props, o.listen)
 	} else if props["listeners"] == "" {
 		props["listeners"] = "PLAINTEXT://" + listen

@@ -26,7 +26,7 @@ func versionCommand(env *cli.Env) *cobra.Command {
 // addVersionFlag makes --version print the same line as the version command. It avoids cobra's version template,
 // which would link text/template and keep the linker from dropping unused methods.
 func addVersionFlag(root *cobra.Command) {
-	show := root.Flags().Bool("version", false, "show the version of this binary")
+	show := root.Flags().BoolP("version", "v", false, "show the version of this binary")
 	root.RunE = func(c *cobra.Command, _ []string) error {
 		if !*show {
 			return c.Help()

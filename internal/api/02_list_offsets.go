@@ -133,7 +133,7 @@ func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Fou
 	if a.Metrics.Lookup != nil {
 		a.Metrics.Lookup(trace.SegmentsConsidered, trace.BytesScanned, took)
 	}
-	if a.SlowLookup >= 0 && took >= a.SlowLookup {
+	if slow := a.Node().Broker().LookupSlow; slow >= 0 && took >= slow {
 		a.Logger.Warn("slow look-up by time", "partition", p.Name().String(), "timestamp", q.Timestamp,
 			"took", took, "offset", found.Offset, "segments_considered", trace.SegmentsConsidered,
 			"segments_searched", trace.SegmentsSearched, "segment", trace.SegmentBase,

@@ -61,8 +61,6 @@ type Options struct {
 	Memory record.Memory
 	// FetchSessionBytes limits the memory of all fetch sessions together. 0 means no limit.
 	FetchSessionBytes int64
-	// A look-up by time that takes at least SlowLookup is logged with its trace. A negative value turns this off.
-	SlowLookup time.Duration
 }
 
 // Metrics holds the callbacks that record metrics. Nil fields are skipped.

@@ -66,10 +66,13 @@ func newID() [16]byte {
 }
 
 // identify formats new log directories for this node.
-func (b *Broker) identify(context.Context) error {
+func (b *Broker) identify(ctx context.Context) error {
 	b.handleLost()
 	m, found := b.dirs.Identity()
 	if !found {
+		if err := b.checkPorts(ctx); err != nil {
+			return err
+		}
 		m.ClusterID = cmp.Or(b.opts.ClusterID, checkpoint.FormatID(newID()))
 	} else if b.opts.ClusterID != "" && b.opts.ClusterID != m.ClusterID {
 		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",

@@ -31,7 +31,7 @@ func (b *Broker) listen(ctx context.Context) (err error) {
 	for _, l := range b.listeners {
 		var lc net.ListenConfig
 		if l.Net, err = lc.Listen(ctx, "tcp", net.JoinHostPort(l.config.Host, strconv.Itoa(l.config.Port))); err != nil {
-			return fmt.Errorf("open listener %s: %w", l.Name, err)
+			return fmt.Errorf("%w %s: %w", ErrListener, l.Name, err)
 		}
 		l.advertised = b.advertised(l.config, l.Net.Addr().(*net.TCPAddr).Port)
 	}
@@ -77,7 +77,7 @@ func (b *Broker) serve(context.Context) error {
 		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.handlers,
 		Features: b.features, ConsumerGroups: b.consumerGroups,
-		SlowLookup: c.LookupSlow, Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
+		Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Quotas: b.quotas, Groups: b.groups})
 	var handler protocol.Handler = b.api

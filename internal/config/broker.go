@@ -264,7 +264,7 @@ func (b *Broker) fillOwn(n *Node) {
 	b.AdminTokenFile = n.text("tidemark.admin.token.file")
 	b.JAASFile = n.text(JAASFileKey)
 	b.APIVersions = n.text("tidemark.api.versions")
-	b.LookupSlow = n.ms("tidemark.lookup.slow.ms")
+	b.LookupSlow = n.ms(slowLookupKey)
 	b.MemoryBytes = n.long(MemoryKey)
 	b.OpenFiles = n.int("tidemark.open.files")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")

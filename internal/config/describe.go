@@ -180,7 +180,7 @@ func (n *Node) brokerEntry(name string, v value) Entry {
 	if def := brokerDefinition(name); def != nil {
 		e.Type, e.Sensitive = def.Type, def.Sensitive()
 	}
-	if def := dynamicBrokerDefinitions.Lookup(name); def != nil {
+	if dynamicBrokerDefinitions.Lookup(name) != nil || name == slowLookupKey {
 		e.ReadOnly = false
 	}
 	if def := documented(name); def != nil {

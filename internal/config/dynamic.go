@@ -54,7 +54,7 @@ func filter(names []string, keep func(string) bool) []string {
 }
 
 func isStatic(name string) bool {
-	return dynamicBrokerDefinitions.Lookup(name) == nil &&
+	return dynamicBrokerDefinitions.Lookup(name) == nil && name != slowLookupKey &&
 		(brokerDefinitions.Lookup(name) != nil || ownDefinitions.Lookup(name) != nil)
 }
 
@@ -76,6 +76,9 @@ func checkDynamicTypes(props map[string]string) error {
 	}
 	dropProviders(bases)
 	_, err := parseAll(dynamicBrokerDefinitions, bases)
+	if text, ok := props[slowLookupKey]; ok && err == nil {
+		_, err = parseAll(ownDefinitions, map[string]string{slowLookupKey: text})
+	}
 	return firstError(err, checkClasses(bases))
 }
 

@@ -9,6 +9,9 @@ const (
 	MinMemoryBytes     = 16 << 20
 )
 
+// slowLookupKey is the only own key that can change while the broker runs. Kafka stores it like any unknown key.
+const slowLookupKey = "tidemark.lookup.slow.ms"
+
 // ownKeys are Tidemark's own broker keys. Kafka ignores them, so that one server.properties serves both.
 var ownKeys = []Definition{
 	key("tidemark.admin.listener", String, "127.0.0.1:9464", nil, Medium,
@@ -19,7 +22,7 @@ var ownKeys = []Definition{
 		"Request versions to offer: kafka for exactly those of Kafka 4.3.1, wide to add the versions of old clients."),
 	nullKey(JAASFileKey, String, nil, Medium,
 		"Path of a JAAS file with a section KafkaServer; by default -Djava.security.auth.login.config in KAFKA_OPTS."),
-	key("tidemark.lookup.slow.ms", Long, "1000", atLeast(-1), Low,
+	key(slowLookupKey, Long, "1000", atLeast(-1), Low,
 		"A look-up by time that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
 		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker"
+	"tidemark/internal/layout"
+	"tidemark/internal/properties"
+	"tidemark/vfs"
+)
+
+// explainStart adds advice to an error from starting the broker.
+func explainStart(err error, readOnly bool, dirs []string) error {
+	if advice := startAdvice(err, readOnly, dirs); advice != "" {
+		return fmt.Errorf("%w\n%s", err, advice)
+	}
+	return err
+}
+
+func startAdvice(err error, readOnly bool, dirs []string) string {
+	var locked *vfs.LockedError
+	var file *fs.PathError
+	switch {
+	case errors.As(err, new(*broker.RefusedError)): // it already includes advice
+	case errors.As(err, &locked) && namedTwice(dirs):
+		return "log.dirs names this directory twice, perhaps through a link: name it once"
+	case errors.As(err, &locked) && readOnly:
+		return fmt.Sprintf("another broker is using this directory (process %d): stop it, or serve a copy", locked.PID)
+	case errors.As(err, &locked) && locked.PID != 0:
+		return fmt.Sprintf("another broker is using this directory (process %d): stop it, or choose another --data",
+			locked.PID)
+	case errors.Is(err, syscall.EROFS):
+		return "the file system is read-only: choose another --data" + readOnlyAdvice(readOnly, dirs)
+	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file):
+		return ownerAdvice(file.Path) + readOnlyAdvice(readOnly, dirs)
+	case !errors.Is(err, broker.ErrListener): // the error of the admin port names its own key
+	case errors.Is(err, syscall.EADDRINUSE):
+		return "another program is listening on this address: stop it, or choose another --listen"
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return "this machine does not have that address: listen on one that it has, and give the address for " +
+			"clients in advertised.listeners"
+	case errors.Is(err, fs.ErrPermission):
+		return "ports below 1024 need privileges: choose another --listen"
+	}
+	return ""
+}
+
+func namedTwice(dirs []string) bool {
+	var seen []fs.FileInfo
+	for _, dir := range dirs {
+		info, _ := os.Stat(dir) // SameFile is false for nil
+		if slices.ContainsFunc(seen, func(other fs.FileInfo) bool { return os.SameFile(info, other) }) {
+			return true
+		}
+		seen = append(seen, info)
+	}
+	return false
+}
+
+// ownerAdvice names the owner of a path, or of its nearest ancestor that is visible.
+func ownerAdvice(path string) string {
+	var stat syscall.Stat_t
+	for syscall.Stat(path, &stat) != nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+	}
+	return fmt.Sprintf("%s belongs to user %d and has mode %04o, and this process runs as user %d: change the owner or "+
+		"the mode, or run as another user", path, stat.Uid, stat.Mode&0o777, os.Geteuid())
+}
+
+// readOnlyAdvice offers --read-only if there is something that it could serve.
+func readOnlyAdvice(readOnly bool, dirs []string) string {
+	if readOnly || slices.ContainsFunc(dirs, func(dir string) bool {
+		entries, err := vfs.OS().ReadDir(dir)
+		return err != nil || !layout.IsLogDir(entries)
+	}) {
+		return ""
+	}
+	return "\nto read it without writing: " + broker.ReadOnlyCommand(dirs)
+}
+
+var (
+	shellName = cli.Pattern(`^~|\$\w|\$\{\w+\}|%\w+%`) // but not ${provider:…}
+	driveName = cli.Pattern(`^[A-Za-z]:`)
+)
+
+// oddDirs warns about names of log directories that are taken literally, as in Kafka, but were hardly meant so.
+func oddDirs(props map[string]string) (remarks []string) {
+	for _, dir := range append(broker.LogDirs(props), props["metadata.log.dir"]) {
+		why := properties.Pitfall(dir)
+		switch {
+		case strings.Contains(dir, "="): // a stray backslash has joined the next line, which may hold a secret
+			continue
+		case shellName().MatchString(dir):
+			why = "~ and variables are not expanded; write the full path"
+		case strings.Contains(dir, ";"):
+			why = "commas separate directories, not semicolons"
+		case driveName().MatchString(dir):
+			why = "it looks like a Windows path; write a path of this machine"
+		}
+		if why != "" {
+			remarks = append(remarks, fmt.Sprintf("the log directory is literally named %s: %s", dir, why))
+		}
+	}
+	return remarks
+}
