@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
 	"tidemark/internal/layout"
@@ -79,7 +81,9 @@ func ownerAdvice(path string) string {
 func readOnlyAdvice(readOnly bool, dirs []string) string {
 	if readOnly || slices.ContainsFunc(dirs, func(dir string) bool {
 		entries, err := vfs.OS().ReadDir(dir)
-		return err != nil || !layout.IsLogDir(entries)
+		return err != nil || !layout.IsLogDir(entries) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+			return e.Name() != "lost+found" && unix.Access(filepath.Join(dir, e.Name()), unix.R_OK) != nil
+		})
 	}) {
 		return ""
 	}

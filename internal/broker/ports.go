@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -35,6 +36,9 @@ var errProbed = errors.New("the probe found no obstacle")
 
 // bindOnly binds a socket and then fails, so that it never listens: scripts take an open port for a ready broker.
 func bindOnly(network, address string, socket syscall.RawConn) error {
+	if strings.HasPrefix(address, ":") {
+		address = map[string]string{"tcp4": "0.0.0.0", "tcp6": "[::]"}[network] + address
+	}
 	at, err := netip.ParseAddrPort(address)
 	if err != nil || at.Addr().Zone() != "" {
 		return errProbed

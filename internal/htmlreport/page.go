@@ -73,7 +73,7 @@ func (r *report) tiles(p *page) {
 		p.put("<div class=\"tile\"><b class=\"good\">none</b>findings</div>\n")
 	} else {
 		counted := r.Summary.Findings
-		p.put("<div class=\"tile\"><b class=\"error\">%v / %v / %v</b>errors / warnings / notes</div>\n",
+		p.put("<div class=\"tile\"><b class=\"%v\">%v / %v / %v</b>errors / warnings / notes</div>\n", r.Findings[0].Severity,
 			counted[inspect.Error], counted[inspect.Warning], counted[inspect.Note])
 	}
 	p.put("</div>\n")

@@ -61,12 +61,12 @@ func readValueFiles(variables map[string]string) error {
 			!matches("KAFKA_CFG_*_FILE KAFKA_*_PASSWORD*_FILE KAFKA_*_USER*_FILE KAFKA_*CLUSTER_ID_FILE", name) {
 			continue
 		}
-		value, err := os.ReadFile(file)
+		value, err := textfile.Read(file)
 		if err != nil {
 			return fmt.Errorf("cannot read the file in %s: %w", name, errors.Unwrap(err))
 		}
 		delete(variables, name)
-		variables[strings.TrimSuffix(name, "_FILE")] = strings.TrimPrefix(string(value), "\ufeff")
+		variables[strings.TrimSuffix(name, "_FILE")] = value
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func mountPoints() []string {
 func (c *commands) readProperties(files ...string) (map[string]string, error) {
 	merged := map[string]string{}
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadBytes(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {

@@ -27,6 +27,12 @@ func (o *transcript) Write(p []byte) (int, error) {
 	return o.text.Write(p)
 }
 
+func (o *transcript) String() string {
+	o.Lock()
+	defer o.Unlock()
+	return o.text.String()
+}
+
 func brokerWithTopic(t *testing.T) *tidemarktest.Broker {
 	t.Helper()
 	b := tidemarktest.Start(t, tidemarktest.Options{})
@@ -42,9 +48,7 @@ func produceWith(ctx context.Context, b *tidemarktest.Broker, tool cli.Tool, inp
 	env := &cli.Env{Stdin: strings.NewReader(input), Stdout: io.Discard, Stderr: &out, Now: time.Now}
 	tool.Run(ctx, env, strings.Fields(strings.ReplaceAll("--topic t --bootstrap-server "+b.Addr()+" "+line, " +",
 		" --command-property ")))
-	out.Lock()
-	defer out.Unlock()
-	return out.text.String()
+	return out.String()
 }
 
 // traffic sums up the Produce requests that a broker received.
@@ -134,5 +138,26 @@ func TestPerfRunWithinOneMillisecond(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("want %q in:\n%s", want, &out)
 		}
+	}
+}
+
+func TestPerfToolLimitsTheWaitForMemory(t *testing.T) {
+	b := brokerWithTopic(t)
+	b.Inject(kmsg.Produce, tidemarktest.Fault{Delay: time.Hour})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var out transcript
+	exhausted := func() bool { return strings.Contains(out.String(), "BufferExhaustedException") }
+	go func() {
+		for ctx.Err() == nil && !exhausted() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		cancel()
+	}()
+	PerfTool.Run(ctx, &cli.Env{Stdout: &out, Stderr: &out, Now: time.Now}, strings.Fields("--bootstrap-server "+b.Addr()+
+		" --topic t --num-records 1000 --throughput -1 --record-size 200"+
+		" --command-property buffer.memory=300 max.block.ms=100"))
+	if !exhausted() {
+		t.Errorf("got:\n%s", &out)
 	}
 }
