@@ -24,7 +24,8 @@ var alwaysUsed = []string{
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 	var unused []string
 	for key := range settings {
-		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, assertionPrefix) && !strings.HasPrefix(key, provider.Key) {
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, assertionPrefix) &&
+			!strings.HasPrefix(key, provider.Key) {
 			unused = append(unused, key)
 		}
 	}
