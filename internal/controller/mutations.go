@@ -8,5 +8,5 @@ func (q MutationQuota) charge(partitions int) *Error {
 	if q == nil || q(partitions) {
 		return nil
 	}
-	return refuse(ErrQuotaExceeded, "The throttling quota has been exceeded.")
+	return &Error{Reason: ErrQuotaExceeded}
 }
