@@ -43,6 +43,7 @@ type request struct {
 	Time          int64    `json:"time,omitempty"`  // milliseconds
 	From          string   `json:"from,omitempty"`  // the topic that is copied
 	Count         int      `json:"count,omitempty"` // of records to copy
+	Login         *login   `json:"login,omitempty"`
 }
 
 // answer is the answer to a request.

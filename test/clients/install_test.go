@@ -94,6 +94,24 @@ func pythonClient(module string) func(t *testing.T, addr string) *exec.Cmd {
 	}
 }
 
+// systemPythonClient is like pythonClient, but runs the system's Python, because PyPI has no Linux binaries with
+// Kerberos. It needs Debian's python3-gssapi, python3-confluent-kafka and libsasl2-modules-gssapi-mit. kafka-python is
+// still the pinned version.
+func systemPythonClient(module string) func(t *testing.T, addr string) *exec.Cmd {
+	return func(t *testing.T, addr string) *exec.Cmd {
+		t.Helper()
+		cmd := exec.Command("/usr/bin/python3", pythonClient(module)(t, addr).Args[1:]...)
+		pinned, _ := filepath.Glob(filepath.Join(cache(t), "python", "lib", "*", "site-packages", "kafka"))
+		if len(pinned) != 1 {
+			t.Fatalf("want one installation of kafka-python, found %q", pinned)
+		}
+		path := t.TempDir()
+		must(t, os.Symlink(pinned[0], filepath.Join(path, "kafka")))
+		cmd.Env = append(os.Environ(), "PYTHONPATH="+path)
+		return cmd
+	}
+}
+
 // nodeClient is KafkaJS, whose program is in the directory node.
 func nodeClient(t *testing.T, addr string) *exec.Cmd {
 	t.Helper()

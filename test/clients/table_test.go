@@ -35,11 +35,7 @@ const (
 var titles = [columns]string{"topics made, listed, deleted", "codecs", "idempotent", "transactions", "look-ups by time",
 	"assignors, classic", "assignors, consumer protocol", "static members", "patterns of topics", "offsets resumed"}
 
-const (
-	document = "../../doc/clients.md"
-	begin    = "<!-- clients:begin -->\n"
-	end      = "<!-- clients:end -->\n"
-)
+const document = "../../doc/clients.md"
 
 // table formats the results, one row per client.
 func table(runs []*run) string {
@@ -71,6 +67,13 @@ func compareTable(t *testing.T, runs []*run) {
 			return // a part of the matrix only, or not Tidemark
 		}
 	}
+	compareSection(t, "clients", table(runs))
+}
+
+// compareSection compares text with a marked section of the document, or writes it there.
+func compareSection(t *testing.T, name, text string) {
+	t.Helper()
+	begin, end := "<!-- "+name+":begin -->\n", "<!-- "+name+":end -->\n"
 	b, err := os.ReadFile(filepath.FromSlash(document))
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +83,6 @@ func compareTable(t *testing.T, runs []*run) {
 	if !found || !foundEnd {
 		t.Fatalf("%s has no place for the table", document)
 	}
-	text := table(runs)
 	if old == text {
 		return
 	}

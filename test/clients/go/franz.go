@@ -13,8 +13,9 @@ import (
 )
 
 type franz struct {
-	addr  string
-	admin *kadm.Client
+	addr     string
+	admin    *kadm.Client
+	security []kgo.Opt
 }
 
 func openFranz(addr string) (library, error) {
@@ -66,7 +67,7 @@ func (f *franz) producer(r request) (producer, error) {
 	} else if !r.Idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
-	c, err := kgo.NewClient(opts...)
+	c, err := kgo.NewClient(append(opts, f.security...)...)
 	if err == nil && r.Transactional != "" {
 		_, _, err = c.ProducerID(context.Background()) // otherwise first asked for with the first record
 	}
@@ -130,7 +131,7 @@ func (f *franz) consumer(r request) (consumer, error) {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	var err error
-	c.c, err = kgo.NewClient(opts...)
+	c.c, err = kgo.NewClient(append(opts, f.security...)...)
 	return c, err
 }
 

@@ -36,6 +36,7 @@ type request struct {
 	Time          int64    `json:"time"`  // milliseconds
 	From          string   `json:"from"`  // the topic that is copied
 	Count         int      `json:"count"` // of records to copy
+	Login         login    `json:"login"`
 }
 
 // answer is the answer to a request.
@@ -147,6 +148,10 @@ func (s *session) do(r request) (a answer, err error) {
 	switch r.Do {
 	case "version":
 		a.Version = s.version
+	case "login":
+		err = s.library.(secured).use(r.Login)
+	case "connect":
+		err = s.library.(secured).connect()
 	case "create":
 		err = s.create(r.Topic, r.Partitions)
 	case "delete":

@@ -16,6 +16,7 @@ type saramaLibrary struct {
 	addr   []string
 	client sarama.Client
 	admin  sarama.ClusterAdmin
+	config func() *sarama.Config
 }
 
 func openSarama(addr string) (library, error) {
@@ -25,7 +26,7 @@ func openSarama(addr string) (library, error) {
 		return nil, err
 	}
 	admin, err := sarama.NewClusterAdminFromClient(client)
-	return &saramaLibrary{addr: []string{addr}, client: client, admin: admin}, err
+	return &saramaLibrary{addr: []string{addr}, client: client, admin: admin, config: saramaConfig}, err
 }
 
 func saramaConfig() *sarama.Config {
@@ -69,7 +70,7 @@ var saramaCodecs = map[string]sarama.CompressionCodec{"": sarama.CompressionNone
 type saramaProducer struct{ sarama.SyncProducer }
 
 func (l *saramaLibrary) producer(r request) (producer, error) {
-	c := saramaConfig()
+	c := l.config()
 	c.Producer.Compression = saramaCodecs[r.Codec]
 	if r.Idempotent || r.Transactional != "" {
 		c.Producer.Idempotent = true
@@ -119,7 +120,7 @@ type saramaConsumer struct {
 func (l *saramaLibrary) consumer(r request) (consumer, error) { return l.member(r) }
 
 func (l *saramaLibrary) member(r request) (*saramaConsumer, error) {
-	c := saramaConfig()
+	c := l.config()
 	if s := saramaStrategies[r.Assignor]; s != nil {
 		c.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{s()}
 	}

@@ -33,24 +33,67 @@ import org.apache.kafka.common.utils.AppInfoParser;
  */
 public final class Driver {
     private static final ObjectMapper JSON = new ObjectMapper();
+    private static final String SECURITY = "org.apache.kafka.common.security.";
     private static final Duration POLL_WAIT = Duration.ofMillis(300);
     private static final Map<String, String> ASSIGNORS = Map.of("range", "RangeAssignor", "roundrobin",
         "RoundRobinAssignor", "sticky", "StickyAssignor", "cooperative-sticky", "CooperativeStickyAssignor");
 
-    private final String addr;
+    private final Properties connection = new Properties();
     private final Admin admin;
     private final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
     private final Map<String, KafkaConsumer<String, String>> consumers = new HashMap<>();
 
     private Driver(String addr) {
-        this.addr = addr;
+        connection.put("bootstrap.servers", addr);
         admin = Admin.create(settings());
     }
 
     private Properties settings() {
         Properties p = new Properties();
-        p.put("bootstrap.servers", addr);
+        p.putAll(connection);
         return p;
+    }
+
+    /** Sets how the next producers and consumers connect. */
+    private void login(JsonNode l) {
+        connection.clear();
+        Map.of("addr", "bootstrap.servers", "protocol", "security.protocol", "ca", "ssl.truststore.location",
+            "certificate", "ssl.keystore.location", "mechanism", "sasl.mechanism", "clientID", "client.id",
+            "service", "sasl.kerberos.service.name", "tokenURL", "sasl.oauthbearer.token.endpoint.url"
+        ).forEach((field, key) -> {
+            if (l.has(field)) {
+                connection.put(key, text(l, field));
+            }
+        });
+        connection.put("fetch.max.wait.ms", "100"); // closing a consumer waits for its fetch
+        connection.put("ssl.truststore.type", "PEM");
+        connection.put("ssl.keystore.type", "PEM");
+        if (l.has("tokenURL")) {
+            connection.put("sasl.login.callback.handler.class",
+                SECURITY + "oauthbearer.OAuthBearerLoginCallbackHandler");
+            connection.put("sasl.oauthbearer.client.credentials.client.id", text(l, "user"));
+            connection.put("sasl.oauthbearer.client.credentials.client.secret", text(l, "user") + "-secret");
+        }
+        if (l.has("mechanism")) {
+            connection.put("sasl.jaas.config", jaas(l).formatted(text(l, "user"), text(l, "secret")));
+        }
+    }
+
+    private static String jaas(JsonNode l) {
+        return switch (text(l, "mechanism")) {
+            case "PLAIN" -> SECURITY + "plain.PlainLoginModule required username='%s' password='%s';";
+            case "OAUTHBEARER" -> SECURITY + "oauthbearer.OAuthBearerLoginModule required;";
+            case "GSSAPI" ->
+                "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true principal='%s' keyTab='%s';";
+            default -> SECURITY + "scram.ScramLoginModule required username='%s' password='%s'"
+                + (l.has("delegated") ? " tokenauth=true;" : ";");
+        };
+    }
+
+    private void connect() throws Exception {
+        try (Admin once = Admin.create(settings())) {
+            once.describeCluster().clusterId().get();
+        }
     }
 
     private static String text(JsonNode r, String name) {
@@ -176,6 +219,8 @@ public final class Driver {
         String topic = text(r, "topic");
         switch (text(r, "do")) {
             case "version" -> answer.put("version", AppInfoParser.getVersion());
+            case "login" -> login(r.get("login"));
+            case "connect" -> connect();
             case "create" -> admin.createTopics(
                 List.of(new NewTopic(topic, r.path("partitions").asInt(), (short) 1))).all().get();
             case "delete" -> admin.deleteTopics(List.of(topic)).all().get();

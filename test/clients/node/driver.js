@@ -2,6 +2,7 @@
 // each with one line on standard output. The argument is the broker. Modules come from the directory in MODULES.
 'use strict';
 
+const fs = require('node:fs');
 const path = require('node:path');
 const readline = require('node:readline');
 const load = (name) => require(path.join(process.env.MODULES, 'node_modules', name));
@@ -26,7 +27,7 @@ const codecs = {
 
 const pollWait = 300; // milliseconds that a poll waits
 
-const kafka = new kafkajs.Kafka({
+const defaults = {
   brokers: [process.argv[2]],
   retry: { retries: 50, maxRetryTime: 2000 },
   logCreator: () => ({ namespace, level, log }) => {
@@ -34,9 +35,39 @@ const kafka = new kafkajs.Kafka({
       process.stderr.write(`${namespace} ${JSON.stringify(log)}\n`);
     }
   },
-});
+};
+let settings = defaults;
+let kafka = new kafkajs.Kafka(settings);
 const admin = kafka.admin();
 const connected = admin.connect();
+
+/** Sets how the next producers and consumers connect. */
+function login(l) {
+  const own = l.certificate && fs.readFileSync(l.certificate);
+  settings = {
+    ...defaults,
+    brokers: [l.addr],
+    connectionTimeout: 30000, // the default of a second includes the TLS handshake
+    authenticationTimeout: 30000,
+    ssl: l.ca && { ca: fs.readFileSync(l.ca), key: own, cert: own },
+    sasl: l.mechanism && {
+      mechanism: l.mechanism, username: l.user, password: l.secret,
+      oauthBearerProvider: async () => ({ value: l.secret }),
+    },
+  };
+  kafka = new kafkajs.Kafka(settings);
+}
+
+/** Makes one attempt to log in and send a request. */
+async function connect() {
+  const once = new kafkajs.Kafka({ ...settings, retry: { retries: 0 } }).admin();
+  try {
+    await once.connect();
+    await once.describeCluster();
+  } finally {
+    await once.disconnect();
+  }
+}
 
 /** A producer of KafkaJS, and its open transaction. */
 class Producer {
@@ -169,6 +200,12 @@ async function act(r) {
   switch (r.do) {
     case 'version':
       return { version: load('kafkajs/package.json').version };
+    case 'login':
+      login(r.login);
+      return {};
+    case 'connect':
+      await connect();
+      return {};
     case 'create': {
       const topics = [{ topic: r.topic, numPartitions: r.partitions, replicationFactor: 1 }];
       if (!await admin.createTopics({ topics, waitForLeaders: false })) {

@@ -4,7 +4,8 @@ Carries out requests, one JSON object a line on standard input, and answers each
 arguments are the library (the name of a module beside this one) and the broker.
 
 A library has the methods create, remove, list, offset_for_time, producer, consumer and copy; a producer has produce,
-begin, end and close; a consumer has poll, commit and close.
+begin, end and close; a consumer has poll, commit and close. For the test of logins, a library also has login, which
+sets how the next producers and consumers connect, and connect, which makes one attempt to log in and send a request.
 """
 import importlib
 import json
@@ -30,6 +31,10 @@ class Session:
             return {"version": self.library.version}
         if what == "create":
             self.library.create(r["topic"], r["partitions"])
+        elif what == "login":
+            self.library.login(r["login"])
+        elif what == "connect":
+            self.library.connect()
         elif what == "delete":
             self.library.remove(r["topic"])
         elif what == "list":

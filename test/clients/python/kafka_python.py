@@ -1,10 +1,13 @@
 """kafka-python."""
+import logging
+
 import kafka
 from kafka import admin
 from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
 from kafka.coordinator.assignors.range import RangePartitionAssignor
 from kafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
 from kafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitionAssignor
+from kafka.net.sasl.oauth import AbstractTokenProvider
 
 from driver import PATIENCE, POLL_WAIT, seen
 
@@ -13,12 +16,51 @@ ASSIGNORS = {
     "cooperative-sticky": CooperativeStickyAssignor}
 
 
+class Token(AbstractTokenProvider):
+    def __init__(self, jwt):
+        self.jwt = jwt
+
+    def token(self):
+        return self.jwt
+
+
+class Warnings(logging.Handler):
+    """Collects the warnings of the library."""
+
+    def __init__(self):
+        super().__init__()
+        self.lines = []
+
+    def emit(self, record):
+        self.lines.append(record.getMessage())
+
+
 class Library:
     version = kafka.__version__
 
     def __init__(self, addr):
-        self.addr = addr
-        self.admin = kafka.KafkaAdminClient(bootstrap_servers=addr)
+        self.base = {"bootstrap_servers": addr}
+        self.admin = kafka.KafkaAdminClient(**self.base)
+
+    def login(self, login):
+        keys = {"bootstrap_servers": "addr", "security_protocol": "protocol", "ssl_cafile": "ca",
+                "ssl_certfile": "certificate", "ssl_keyfile": "certificate", "sasl_mechanism": "mechanism",
+                "sasl_plain_username": "user", "sasl_plain_password": "secret", "sasl_kerberos_service_name": "service"}
+        self.base = {key: login[field] for key, field in keys.items() if field in login}
+        self.base["sasl_oauth_token_provider"] = Token(login.get("secret"))
+        self.timeout_ms = 250
+
+    def connect(self):
+        """The library retries until its timeout and only logs the reason. Each call allows it more time."""
+        self.timeout_ms *= 2
+        warnings = Warnings()
+        logging.root.addHandler(warnings)
+        try:
+            kafka.KafkaAdminClient(**self.base, bootstrap_timeout_ms=self.timeout_ms).close()
+        except kafka.errors.KafkaError as e:
+            raise ConnectionError("; ".join(line for line in warnings.lines if "failed" in line)) from e
+        finally:
+            logging.root.removeHandler(warnings)
 
     def create(self, topic, partitions):
         self.admin.create_topics([admin.NewTopic(topic, partitions, 1)])
@@ -30,22 +72,22 @@ class Library:
         return self.admin.list_topics()
 
     def offset_for_time(self, topic, ms):
-        consumer = kafka.KafkaConsumer(bootstrap_servers=self.addr)
+        consumer = kafka.KafkaConsumer(**self.base)
         partition = kafka.TopicPartition(topic, 0)
         found = consumer.offsets_for_times({partition: ms})[partition]
         consumer.close()
         return found.offset if found else -1
 
     def producer(self, r):
-        return Producer(self.addr, r)
+        return Producer(self.base, r)
 
     def consumer(self, r):
-        return Consumer(self.addr, r)
+        return Consumer(self.base, r)
 
     def copy(self, r):
-        producer = kafka.KafkaProducer(bootstrap_servers=self.addr, transactional_id=r["transactional"])
+        producer = kafka.KafkaProducer(**self.base, transactional_id=r["transactional"])
         producer.init_transactions()
-        consumer = Consumer(self.addr, r | {"topics": [r["from"]], "committed": True}).c
+        consumer = Consumer(self.base, r | {"topics": [r["from"]], "committed": True}).c
         left = r["count"]
         while left > 0:
             records = sum(consumer.poll(1000, max_records=min(left, 4)).values(), [])
@@ -63,13 +105,13 @@ class Library:
 
 
 class Producer:
-    def __init__(self, addr, r):
+    def __init__(self, base, r):
         codec = r.get("codec", "none")
         config = {"compression_type": None if codec == "none" else codec, "acks": "all", "linger_ms": 10,
                   "enable_idempotence": bool(r.get("idempotent") or r.get("transactional"))}
         if r.get("transactional"):
             config["transactional_id"] = r["transactional"]
-        self.p = kafka.KafkaProducer(bootstrap_servers=addr, **config)
+        self.p = kafka.KafkaProducer(**base, **config)
         if r.get("transactional"):
             self.p.init_transactions()
 
@@ -92,7 +134,7 @@ class Producer:
 
 
 class Consumer:
-    def __init__(self, addr, r):
+    def __init__(self, base, r):
         config = {"group_id": r["group"], "auto_offset_reset": "earliest", "enable_auto_commit": False,
                   "isolation_level": "read_committed" if r.get("committed") else "read_uncommitted",
                   "heartbeat_interval_ms": 300, "fetch_max_wait_ms": 100,
@@ -101,7 +143,7 @@ class Consumer:
             config["partition_assignment_strategy"] = [ASSIGNORS[r["assignor"]]]
         if r.get("instance"):
             config["group_instance_id"] = r["instance"]
-        self.c = kafka.KafkaConsumer(bootstrap_servers=addr, **config)
+        self.c = kafka.KafkaConsumer(**base, **config)
         if r.get("pattern"):
             self.c.subscribe(pattern=r["pattern"])
         else:

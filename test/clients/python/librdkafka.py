@@ -1,4 +1,6 @@
 """librdkafka, through confluent-kafka."""
+import contextlib
+
 import confluent_kafka as ck
 from confluent_kafka import admin
 
@@ -11,6 +13,30 @@ class Library:
     def __init__(self, addr):
         self.base = {"bootstrap.servers": addr}
         self.admin = admin.AdminClient(self.base)
+
+    def login(self, login):
+        keys = {"bootstrap.servers": "addr", "security.protocol": "protocol", "client.id": "clientID",
+                "ssl.ca.location": "ca", "ssl.certificate.location": "certificate", "ssl.key.location": "certificate",
+                "sasl.mechanism": "mechanism", "sasl.username": "user", "sasl.password": "secret"}
+        self.base = {key: login[field] for key, field in keys.items() if field in login}
+        self.base["broker.address.family"] = "v4"
+        if "tokenURL" in login:
+            self.base |= {"sasl.oauthbearer.method": "oidc", "sasl.oauthbearer.token.endpoint.url": login["tokenURL"],
+                          "sasl.oauthbearer.client.id": login["user"],
+                          "sasl.oauthbearer.client.secret": login["user"] + "-secret"}
+        if "service" in login:  # the ticket is in KRB5CCNAME, so kinit is turned off
+            self.base |= {"sasl.kerberos.service.name": login["service"], "sasl.kerberos.principal": login["user"],
+                          "sasl.kerberos.min.time.before.relogin": 0}
+
+    def connect(self):
+        errors = []
+        producer = ck.Producer(self.base | {"error_cb": errors.append})
+        while not errors:
+            with contextlib.suppress(ck.KafkaException):  # a timeout; the reason goes to the callback
+                producer.list_topics(timeout=POLL_WAIT)
+                return
+            producer.poll(0)
+        raise ConnectionError("; ".join(e.str() for e in errors))
 
     def create(self, topic, partitions):
         self.admin.create_topics([admin.NewTopic(topic, partitions, 1)])[topic].result(PATIENCE)
