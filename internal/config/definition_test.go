@@ -87,12 +87,15 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	var obeying strings.Builder
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
+		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
 		"../broker/limits.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {
 		isBound := strings.HasPrefix(name, "group.consumer.min.") || strings.HasPrefix(name, "group.consumer.max.")
-		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`)
+		ending := strings.TrimPrefix(name, "sasl.oauthbearer.jwks.endpoint.") // oauth_keys.go adds this prefix itself
+		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`) ||
+			strings.Contains(obeying.String(), `("`+ending+`")`)
 		if !obeyed && !isOneOf(documented, name) {
 			t.Errorf("%s has no effect, and doc/compat.md does not say so", name)
 		}

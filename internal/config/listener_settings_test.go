@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-const twoListeners = "listeners=PLAINTEXT://:1,OUT://:2;listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SASL_SSL;"
+const twoListeners = "listeners=PLAINTEXT://:1,OUT://:2;" +
+	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:SASL_SSL;"
 
 func TestLongestPrefixWins(t *testing.T) {
 	const key = "connections.max.reauth.ms"

@@ -59,7 +59,7 @@ var files = map[string]string{
 	"# ours\nS { M required; };":                            "line 1: a comment begins with //",
 	"S {};\nS {};":                                          `line 2: section "S" appears twice`,
 	`M required a="topsecret";`:                             "line 1: expected the start of a section",
-	`S { M required a="${topsecret}"; };`:                   `the value of "a" refers to a system property that is not set`,
+	`S { M required a="${topsecret}"; };`:                   `"a" refers to a system property that is not set`,
 	"S\x00 \x00{\x00":                                       "UTF-16",
 }
 

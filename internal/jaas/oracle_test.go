@@ -17,9 +17,9 @@ import (
 )
 
 func randomTexts(n int) (all []string) {
-	parts := []string{"org.x.Module", " required", " REQUIRED", " ", " ", "\n", "\r\n", ";", ";", "=", "=", `"pa ss"`, `'q'`,
+	parts := []string{"org.x.Module", " required", " REQUIRED", " ", " ", "\n", "\r\n", ";", ";", "=", "=", `"pa ss"`,
 		`"a\"b"`, `"a\\b"`, `"\101\n\477"`, "user_a", "user_a.b", "user_1", "username", "password", "12", "1.5", "-x", "-",
-		".", "a@b", "//c\n", "/* c */", "/", "ü", "$x", `"`, "a/b", "#", "*", "true", "_", `"${dir}"`}
+		".", "a@b", "//c\n", "/* c */", "/", "ü", "$x", `"`, "a/b", "#", "*", "true", "_", `"${dir}"`, `'q'`}
 	r := rand.New(rand.NewPCG(1, 2))
 	part := func() string { return parts[r.IntN(len(parts))] }
 	for range n {

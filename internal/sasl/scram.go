@@ -23,7 +23,7 @@ const (
 
 const minIterations = 4096
 
-// Credential is what a server keeps of a SCRAM password.
+// Credential holds the keys that a server keeps in place of a SCRAM password.
 type Credential struct {
 	Salt, StoredKey, ServerKey []byte
 	Iterations                 int32
@@ -73,8 +73,8 @@ func (s *Scram) sign(key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// Salt turns a secret seed into a salt of the form that Kafka's tools use: a number of 130 bits in base 36. Salts of any
-// other form would distinguish real users from unknown ones.
+// Salt turns a secret seed into a salt of the form that Kafka's tools use: a number of 130 bits in base 36. Salts of
+// any other form would distinguish real users from unknown ones.
 func Salt(seed string) []byte {
 	random := sha256.Sum256([]byte(seed))
 	number := new(big.Int).SetBytes(random[:])

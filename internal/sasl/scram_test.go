@@ -33,7 +33,8 @@ var rfcKeys = sync.OnceValues(func() (Credential, []byte) {
 	s := Scram{Mechanism: ScramSHA256}
 	clientKey := s.sign(salted, "Client Key")
 	stored := sha256.Sum256(clientKey)
-	return Credential{Salt: salt, StoredKey: stored[:], ServerKey: s.sign(salted, "Server Key"), Iterations: 4096}, clientKey
+	return Credential{Salt: salt, StoredKey: stored[:], ServerKey: s.sign(salted, "Server Key"),
+		Iterations: 4096}, clientKey
 })
 
 // rfcScram knows "user", "weak" and the token "id", all with the password of the example.

@@ -39,7 +39,7 @@ type conn struct {
 	taken    []*exchange // scratch space of the reader
 	wakeups  atomic.Uint64
 
-	// Only the reader uses these two.
+	// Only the reader uses these.
 	session    *sasl.Session // nil without SASL
 	refused    bool          // a failed login was reported
 	loginTimer *time.Timer   // nil unless a handshake or a login is under way
