@@ -34,6 +34,7 @@ const kafkasName, ourName = "mineAa", "mineBB"
 
 func TestToolbox(t *testing.T) {
 	kafka, tidemark := pair.Start(t, map[string]string{"metadata.log.max.record.bytes.between.snapshots": "3000",
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200"})
 	b := &toolbox{t: t, kafka: oracle.Get(t, oracle.Version), servers: []*pair.Server{kafka, tidemark}, dir: t.TempDir()}
 	t.Run("clients", func(t *testing.T) { b.play(t, "toolbox.tsv") })
@@ -57,7 +58,7 @@ func (b *toolbox) play(t *testing.T, file string) {
 			b.prepare(args, stdin)
 		case strings.Contains(command, "HOST"):
 			b.compare(args, stdin, b.servers...)
-		case strings.Contains(command, "SEGMENT") || strings.Contains(command, "SNAPSHOT"):
+		case readsMetadata(args):
 			for _, s := range b.servers {
 				b.compare(args, stdin, s)
 			}
@@ -65,6 +66,10 @@ func (b *toolbox) play(t *testing.T, file string) {
 			b.compare(args, stdin, b.servers[0])
 		}
 	}
+}
+
+func readsMetadata(args []string) bool {
+	return slices.Contains(args, "SEGMENT") || slices.Contains(args, "SNAPSHOT")
 }
 
 func usesMine(args []string) bool { return strings.Contains(strings.Join(args, " "), "MINE") }
@@ -178,10 +183,14 @@ func (b *toolbox) fill(args []string, s *pair.Server, name string) (filled []str
 
 // run runs a line with the tool that has this name for MINE.
 func (b *toolbox) run(args []string, stdin string, s *pair.Server, name string) shown {
+	needsImage := readsMetadata(args) && slices.Contains(args, "-s")
 	args = b.fill(args, s, name)
 	own := args[0] == "own"
 	if own {
 		args = args[1:]
+	}
+	if needsImage && name == kafkasName {
+		args[0] = "loaded-metadata-shell"
 	}
 	var r proc.Result
 	switch {

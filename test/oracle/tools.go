@@ -46,6 +46,7 @@ var classes = map[string][]string{
 	"kafka-client-metrics":            {"org.apache.kafka.tools.ClientMetricsCommand"},
 	"kafka-e2e-latency":               {"org.apache.kafka.tools.EndToEndLatency"},
 	"kafka-metadata-shell":            {"org.apache.kafka.shell.MetadataShell"}, // see [Kafka.Shell]
+	"loaded-metadata-shell":           {"Runner$LoadedShell"},
 	"kafka-streams-application-reset": {"org.apache.kafka.tools.StreamsResetter"},
 }
 

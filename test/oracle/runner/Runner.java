@@ -9,13 +9,16 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.lang.reflect.Field;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * Runs main methods of Kafka's tools in one JVM, as if each had a process of its own, or guards one long-running main.
@@ -92,6 +95,42 @@ public final class Runner {
         @Override public int read(byte[] b, int from, int n) throws IOException {
             Call c = Call.current();
             return c == null ? -1 : c.in.read(b, from, n);
+        }
+    }
+
+    /**
+     * Kafka's metadata shell, with the arguments {@code -s FILE COMMAND...}. Its own main may run the command before the
+     * file is loaded, and then shows an empty cluster. This one waits when the shell first looks at the command.
+     */
+    public static final class LoadedShell {
+        public static void main(String[] args) throws Exception {
+            Class<?> type = Class.forName("org.apache.kafka.shell.MetadataShell$Builder");
+            Object builder = type.getConstructor().newInstance();
+            type.getMethod("setSnapshotPath", String.class).invoke(builder, args[1]);
+            Object shell = type.getMethod("build").invoke(builder);
+            List<String> command = new ArrayList<>(List.of(args).subList(2, args.length)) {
+                @Override public boolean isEmpty() {
+                    while (((Map<?, ?>) field(field(shell, "loader"), "publishers")).isEmpty()) {
+                        LockSupport.parkNanos(1_000_000);
+                    }
+                    return super.isEmpty();
+                }
+            };
+            try {
+                shell.getClass().getMethod("run", List.class).invoke(shell, command);
+            } finally {
+                shell.getClass().getMethod("close").invoke(shell);
+            }
+        }
+
+        private static Object field(Object owner, String name) {
+            try {
+                Field field = owner.getClass().getDeclaredField(name);
+                field.setAccessible(true);
+                return field.get(owner);
+            } catch (ReflectiveOperationException e) {
+                throw new IllegalStateException(e);
+            }
         }
     }
 
