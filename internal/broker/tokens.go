@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"strings"
@@ -29,9 +28,8 @@ func (b *Broker) tokenCredential(mechanism int8, id string) (sasl.Credential, bo
 	}
 	derived, ok := b.tokenKeys.Load(tokenLogin{id, mechanism})
 	if !ok {
-		salt := sha256.Sum256([]byte(id))
 		password := base64.StdEncoding.EncodeToString(controller.TokenHMAC(settings.Secret, id))
-		derived = sasl.NewCredential(mechanism, password, salt[:])
+		derived = sasl.NewCredential(mechanism, password, sasl.Salt("salt of "+password))
 		b.tokenKeys.Store(tokenLogin{token.TokenID, mechanism}, derived)
 	}
 	credential := derived.(sasl.Credential)

@@ -88,7 +88,7 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
 		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
-		"../broker/limits.go"} {
+		"../broker/limits.go", "tokens.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {
