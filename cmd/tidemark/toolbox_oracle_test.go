@@ -125,8 +125,8 @@ func (b *toolbox) join(s *pair.Server, group string) {
 	b.await("demo-b", "kafka-consumer-groups", "--bootstrap-server", s.Addr, "--describe", "--group", group)
 }
 
-// compare holds all runs of a line against that of Kafka's tool at the first server. Kafka applies changes with a delay,
-// and some of its tools have races, so a line is tried again unless that would repeat a change.
+// compare holds all runs of a line against that of Kafka's tool at the first server. Kafka applies changes with a
+// delay, and some of its tools have races, so a line is tried again unless that would repeat a change.
 func (b *toolbox) compare(args []string, stdin string, servers ...*pair.Server) {
 	repeatable := !usesMine(args) || onlyReads(args) || slices.Contains(args, "--dry-run")
 	for tries := 1; ; tries++ {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -137,13 +138,9 @@ func (v *verifiable) commit(ctx context.Context, last []*kgo.Record) error {
 	for _, r := range last {
 		offsets = append(offsets, eventOffset{eventPartition{r.Topic, r.Partition}, r.Offset + 1})
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), v.conf.Millis("default.api.timeout.ms"))
-	defer cancel()
-	err := v.client.CommitRecords(ctx, last...)
-	if coded, ok := errors.AsType[*kerr.Error](err); ok {
-		if err = cli.APIFailure(coded.Code, nil); coded.Code == kerr.FencedInstanceID.Code {
-			return err
-		}
+	err := v.commitPatiently(ctx, last)
+	if err != nil && cli.AsFailure(err).Code == kerr.FencedInstanceID.Code {
+		return err
 	}
 	if err != nil {
 		v.events.Print("offsets_committed", "offsets", offsets, "error", err.Error(), "success", false)
@@ -151,6 +148,22 @@ func (v *verifiable) commit(ctx context.Context, last []*kgo.Record) error {
 		v.events.Print("offsets_committed", "offsets", offsets, "success", true)
 	}
 	return nil
+}
+
+// commitPatiently outlasts a restart of the broker, like Java's commitSync. After a signal it does not try again.
+func (v *verifiable) commitPatiently(ctx context.Context, last []*kgo.Record) error {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), v.conf.Millis("default.api.timeout.ms"))
+	defer cancel()
+	for tries := 1; ; tries++ {
+		err := v.client.CommitRecords(limited, last...)
+		if coded, ok := errors.AsType[*kerr.Error](err); ok && !coded.Retriable {
+			return cli.APIFailure(coded.Code, nil)
+		}
+		if err == nil || ctx.Err() != nil || limited.Err() != nil {
+			return err
+		}
+		time.Sleep(v.conf.Backoff(tries))
+	}
 }
 
 func (v *verifiable) assigned(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {

@@ -71,7 +71,8 @@ func (s *streamsReset) announceTopics() {
 
 // partitionsOf returns the partitions of the named topics, and lists the topics that do not exist.
 func (s *streamsReset) partitionsOf(names []string, role, label string) []cli.Partition {
-	topics := slices.DeleteFunc(slices.Clone(s.topics), func(t cli.Topic) bool { return !slices.Contains(names, *t.Topic) })
+	topics := slices.DeleteFunc(slices.Clone(s.topics),
+		func(t cli.Topic) bool { return !slices.Contains(names, *t.Topic) })
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return slices.ContainsFunc(topics, func(t cli.Topic) bool { return *t.Topic == name })
 	})
