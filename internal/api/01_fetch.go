@@ -102,7 +102,7 @@ func (a *API) startFetch(f *fetching) {
 func (a *API) findPartitions(f *fetching) bool {
 	follower := f.request.ReplicaID >= 0
 	f.c.replicates = follower && a.allowed(f.c, auth.ClusterAction, auth.Cluster)
-	var unread []wanted
+	var unknownIDs, unread []wanted
 	read := f.wanted[:0]
 	for i := range f.wanted {
 		w := f.wanted[i]
@@ -111,13 +111,16 @@ func (a *API) findPartitions(f *fetching) bool {
 		} else {
 			w.found(a.fetchedPartition(f.c, &w))
 		}
-		if w.unread {
-			unread = append(unread, w)
-		} else {
+		switch {
+		case !w.unread:
 			read = append(read, w)
+		case !follower && errors.Is(w.err, replica.ErrUnknownTopicID):
+			unknownIDs = append(unknownIDs, w)
+		default:
+			unread = append(unread, w)
 		}
 	}
-	f.wanted = append(read, unread...)
+	f.wanted = append(append(read, unknownIDs...), unread...)
 	return len(read) > 0
 }
 

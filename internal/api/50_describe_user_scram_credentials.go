@@ -16,10 +16,9 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 	response := answerTo[*kmsg.DescribeUserSCRAMCredentialsResponse](request)
 	if !a.allowed(c, auth.Describe, auth.Cluster) {
 		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
-		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
-		for _, u := range request.Users {
-			response.Results = append(response.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name,
-				ErrorCode: response.ErrorCode, ErrorMessage: response.ErrorMessage})
+		for range request.Users { // Kafka: one result for each user, but without the name
+			response.Results = append(response.Results,
+				kmsg.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: response.ErrorCode})
 		}
 		return response
 	}

@@ -59,12 +59,13 @@ func (a *API) mayBeat(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) erro
 	case !a.allowed(c, auth.Read, auth.Group(request.Group)):
 		return kerr.GroupAuthorizationFailed
 	}
+	var err error // the loop goes on, so that the audit log names every missing right
 	for _, topic := range request.SubscribedTopicNames {
 		if !a.allowed(c, auth.Describe, auth.Topic(topic)) {
-			return kerr.TopicAuthorizationFailed
+			err = kerr.TopicAuthorizationFailed
 		}
 	}
-	return nil
+	return err
 }
 
 func (a *API) heartbeatOf(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeat {

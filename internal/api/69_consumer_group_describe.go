@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -72,16 +74,17 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 
 // mayDescribe reports whether the caller may see every topic in the current and target assignments.
 func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {
+	topics := map[string]bool{}
 	for _, m := range d.Members {
-		for _, all := range [][]group.DescribedPartitions{m.Assigned, m.Target} {
-			for _, t := range all {
-				if !a.allowed(c, auth.Describe, auth.Topic(t.Topic)) {
-					return false
-				}
-			}
+		for _, t := range slices.Concat(m.Assigned, m.Target) {
+			topics[t.Topic] = true
 		}
 	}
-	return true
+	all := true
+	for topic := range topics {
+		all = a.allowed(c, auth.Describe, auth.Topic(topic)) && all
+	}
+	return all
 }
 
 func describedPartitions(all []group.DescribedPartitions) []kmsg.AssignmentTopicPartition {
