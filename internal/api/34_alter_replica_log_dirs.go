@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/replica"
 )
 
-// AlterReplicaLogDirs (34). Moving a partition to another log directory is not supported. Naming its current directory
-// is allowed, and cancels a move that Kafka had begun.
+// AlterReplicaLogDirs (34). The answer comes when the move has begun; DescribeLogDirs shows its progress. Naming a
+// partition's present directory cancels its move.
 //
 // v0: KIP-113. v1: throttling. v2: flexible.
 
@@ -46,7 +46,7 @@ func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequ
 	return response
 }
 
-// moveTo checks that a partition is in a log directory.
+// moveTo moves a partition, or chooses its directory if this broker does not have it yet.
 func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
 	if !a.allowed(c, auth.Alter, auth.Cluster) {
 		return kerr.ClusterAuthorizationFailed
@@ -61,8 +61,13 @@ func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
 		return kerr.LogDirNotFound
 	case dirs[i].Err != nil:
 		return kerr.KafkaStorageError
+	case dirs[i].Cordoned:
+		return kerr.InvalidReplicaAssignment
 	}
 	p, err := a.partitionByName(tp.Topic, tp.Partition)
+	if err != nil {
+		a.Dirs.Prefer(tp, dir)
+	}
 	if errors.Is(err, replica.ErrNotLeader) {
 		return kerr.ReplicaNotAvailable
 	}
@@ -72,16 +77,10 @@ func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
 	if _, err := p.Log(); err != nil {
 		return kerr.KafkaStorageError
 	}
-	if at, ok := a.Dirs.DirectoryOf(tp); !ok || at.Path != dir {
-		a.Logger.Warn("moving a partition to another log directory is not supported", "partition", tp.String(),
-			"dir", dir)
-		return kerr.UnsupportedVersion
+	if err = a.Dirs.Move(tp, dir); errors.Is(err, logdir.ErrUnknownPartition) {
+		return kerr.UnknownTopicOrPartition
+	} else if err != nil {
+		a.Logger.Warn("cannot move a partition", "partition", tp.String(), "to", dir, "error", err)
 	}
-	if dropped, err := a.Dirs.DropCopy(tp); err != nil {
-		return kerr.KafkaStorageError
-	} else if dropped {
-		a.Logger.Info("the move of a partition was cancelled; its copy in the other log directory is deleted",
-			"partition", tp.String())
-	}
-	return nil
+	return err
 }

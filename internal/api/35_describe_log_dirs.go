@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,7 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
 		return response
 	}
-	wanted := func(checkpoint.TopicPartition) bool { return true }
+	logs := a.Dirs.Locate()
 	if request.Topics != nil {
 		set := map[checkpoint.TopicPartition]bool{}
 		for _, t := range request.Topics {
@@ -33,13 +34,13 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 				set[checkpoint.TopicPartition{Topic: t.Topic, Partition: id}] = true
 			}
 		}
-		wanted = func(tp checkpoint.TopicPartition) bool { return set[tp] }
+		logs = slices.DeleteFunc(logs, func(l logdir.Located) bool { return !set[l.Partition] })
 	}
 	for _, d := range a.Dirs.Directories() {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, -1, -1
 		out.IsCordoned = d.Cordoned
-		if err := a.describeLogDir(d, wanted, &out); err != nil {
+		if err := a.describeLogDir(d, logs, &out); err != nil {
 			a.Logger.Warn("log directory cannot be described", "dir", d.Path, "error", err)
 			out.ErrorCode, out.Topics = a.failed(c, kerr.KafkaStorageError), nil
 		}
@@ -48,9 +49,7 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 	return response
 }
 
-func (a *API) describeLogDir(d logdir.Directory, wanted func(checkpoint.TopicPartition) bool,
-	out *kmsg.DescribeLogDirsResponseDir,
-) (err error) {
+func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kmsg.DescribeLogDirsResponseDir) (err error) {
 	if d.Err != nil {
 		return d.Err
 	}
@@ -58,26 +57,23 @@ func (a *API) describeLogDir(d logdir.Directory, wanted func(checkpoint.TopicPar
 		return err
 	}
 	topics := map[string]*kmsg.DescribeLogDirsResponseDirTopic{}
-	add := func(logs map[checkpoint.TopicPartition]*commitlog.Log, copies bool) error {
-		for tp, log := range logs {
-			if !wanted(tp) {
-				continue
-			}
-			one, err := a.describeLog(tp, log, copies)
-			if err != nil {
-				return err
-			}
-			t := topics[tp.Topic]
-			if t == nil {
-				t = &kmsg.DescribeLogDirsResponseDirTopic{Topic: tp.Topic}
-				topics[tp.Topic] = t
-			}
-			t.Partitions = append(t.Partitions, one)
+	for _, l := range logs {
+		if l.Dir != d.Path {
+			continue
 		}
-		return nil
-	}
-	if err := errors.Join(add(a.Dirs.Logs(d.Path), false), add(a.Dirs.Copies(d.Path), true)); err != nil {
-		return err
+		one, err := a.describeLog(l.Partition, l.Log, l.Future)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // it was moved or deleted a moment ago
+		}
+		if err != nil {
+			return err
+		}
+		t := topics[l.Partition.Topic]
+		if t == nil {
+			t = &kmsg.DescribeLogDirsResponseDirTopic{Topic: l.Partition.Topic}
+			topics[t.Topic] = t
+		}
+		t.Partitions = append(t.Partitions, one)
 	}
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
@@ -89,7 +85,7 @@ func (a *API) describeLogDir(d logdir.Directory, wanted func(checkpoint.TopicPar
 	return nil
 }
 
-// describeLog describes a partition's log, or the copy of it that was being made for another log directory.
+// describeLog describes a partition's log, or the copy of it that is being made for another log directory.
 func (a *API) describeLog(tp checkpoint.TopicPartition, log *commitlog.Log, copied bool) (
 	kmsg.DescribeLogDirsResponseDirTopicPartition, error,
 ) {

@@ -12,6 +12,8 @@ import (
 // assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single
 // log directory the controller assigns it without being asked.
 func (b *Broker) assignDirectories(ctx context.Context) error {
+	b.assigning.Lock()
+	defer b.assigning.Unlock()
 	image := b.quorum.Image()
 	if !metadata.SupportsDirectories(image.MetadataVersion()) {
 		return nil

@@ -79,6 +79,7 @@ type Broker struct {
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
 	replicas  *replica.Manager
+	assigning sync.Mutex // keeps a move from overtaking assignDirectories
 
 	producerIDs  *coordinator.ProducerIDs
 	markers      *coordinator.LocalMarkers

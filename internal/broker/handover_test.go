@@ -74,7 +74,7 @@ func TestHalfMovedPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := startBroker(t, strings.Join(dirs, ","), nil)
+	b := startBroker(t, strings.Join(dirs, ","), map[string]string{"replica.alter.log.dirs.io.max.bytes.per.second": "0"})
 	admin := kadm.NewClient(client(t, b))
 	described := func() (home string, copies int) {
 		all, err := admin.DescribeBrokerLogDirs(t.Context(), b.config().NodeID, nil)

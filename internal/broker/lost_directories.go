@@ -135,7 +135,8 @@ func (b *Broker) directoryOnline(_ string, partitions []checkpoint.TopicPartitio
 	})
 }
 
-// announceOnline records in the metadata which log directories have come back since the broker registered.
+// announceOnline records in the metadata which log directories have come back since the broker registered, and
+// continues the unfinished moves between them.
 func (b *Broker) announceOnline() {
 	command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.onlineIDs()}
 	_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
@@ -143,6 +144,7 @@ func (b *Broker) announceOnline() {
 		b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
 	}
 	b.assignDirectoriesSoon()
+	b.dirs.ResumeMoves()
 }
 
 // onlineIDs returns the sorted ids of the online log directories.

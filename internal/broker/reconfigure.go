@@ -21,6 +21,7 @@ func (b *Broker) reconfigure() {
 		VerifyTransactions:        c.Transactions.VerifyPartitions,
 		DeleteDelay:               c.LogSegmentDeleteDelay,
 		Cordoned:                  cordonedPaths(c),
+		MoveBytesPerSecond:        c.MoveBytesPerSecond,
 	})
 	if !b.ready.Load() {
 		return // the remaining parts read the current configs when they start

@@ -39,7 +39,7 @@ func (b *Broker) dirOptions(dirs []string) logdir.Options {
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
 		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
 		Memory: b.decompression, Offline: b.directoryFailed,
-		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs,
+		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs, Hold: b.holdPartition,
 	}
 }
 

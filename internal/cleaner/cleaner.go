@@ -234,6 +234,17 @@ func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
 	})
 }
 
+// Moved carries the first dirty offset of a paused partition to its new log directory.
+func (c *Cleaner) Moved(tp checkpoint.TopicPartition, from, to string) {
+	offset, known, _ := c.points.of(from, tp) // Forget reports the error; without an offset, the whole log is dirty
+	c.Forget(from, tp)
+	c.note(to, func(all checkpoint.Offsets) {
+		if delete(all, tp); known {
+			all[tp] = offset
+		}
+	})
+}
+
 // note changes the checkpoint of a directory.
 func (c *Cleaner) note(dir string, change func(checkpoint.Offsets)) {
 	there := make(map[checkpoint.TopicPartition]bool)

@@ -28,25 +28,30 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	if err := l.writable(); err != nil {
 		return l.failedInfo(), err
 	}
-	if end := l.EndOffset(); w.first.BaseOffset < end {
-		return l.failedInfo(), reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
-			"than the next offset %d. Last offset in append: %d. Log start offset = %d",
-			l.name, w.first.BaseOffset, end, w.lastOffset, l.StartOffset())
-	}
-	if err := l.prepareWrite(&w, l.cfg.Load()); err != nil {
-		return l.failedInfo(), err
-	}
-	update, err := l.followerUpdate(w.bytes)
-	if err != nil {
-		return l.failedInfo(), err
-	}
-	if err := l.store(&w, update); err != nil {
+	if err := l.storeFetched(&w, l.cfg.Load()); err != nil {
 		return l.failedInfo(), err
 	}
 	info := l.failedInfo()
 	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
 	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, w.lastEpoch, len(w.bytes)
 	return info, nil
+}
+
+// storeFetched appends batches that followerWrite has checked. The caller holds mu.
+func (l *Log) storeFetched(w *write, cfg *Config) error {
+	if end := l.EndOffset(); w.first.BaseOffset < end {
+		return reject(ErrUnexpectedOffset, "Unexpected offset in append to %s. First offset %d is less "+
+			"than the next offset %d. Last offset in append: %d. Log start offset = %d",
+			l.name, w.first.BaseOffset, end, w.lastOffset, l.StartOffset())
+	}
+	if err := l.prepareWrite(w, cfg); err != nil {
+		return err
+	}
+	update, err := l.followerUpdate(w.bytes)
+	if err != nil {
+		return err
+	}
+	return l.store(w, update)
 }
 
 // followerWrite checks the batches and selects the complete ones up to the given leader epoch.

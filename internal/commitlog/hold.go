@@ -14,6 +14,7 @@ type Held struct {
 	LastStable int64              // last stable offset, at most the high watermark
 
 	log      *Log
+	view     *view
 	released int
 }
 
@@ -23,7 +24,7 @@ func (l *Log) Hold() (*Held, error) {
 		v := l.view.Load()
 		h := &Held{
 			Segments: v.segments, Start: l.StartOffset(), End: v.end,
-			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, released: len(v.segments),
+			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, view: v, released: len(v.segments),
 		}
 		for i, s := range slices.Backward(v.segments) {
 			if !l.acquire(v, s) {

@@ -92,6 +92,8 @@ type Broker struct {
 
 	ScrubInterval       time.Duration // 0: none
 	ScrubBytesPerSecond int64
+	// MoveBytesPerSecond limits the copying between log directories.
+	MoveBytesPerSecond  int64
 	ScrubSealedInterval time.Duration // 0: never
 }
 
@@ -268,6 +270,7 @@ func (b *Broker) fillOwn(n *Node) {
 	b.MemoryBytes = n.long(MemoryKey)
 	b.OpenFiles = n.int("tidemark.open.files")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
+	b.MoveBytesPerSecond = n.long("replica.alter.log.dirs.io.max.bytes.per.second")
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")
 	b.ScrubSealedInterval = n.ms("tidemark.scrub.sealed.interval.ms")
 }

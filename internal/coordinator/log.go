@@ -48,11 +48,7 @@ func (l partitionLog) Bounds() (start, end int64, err error) {
 }
 
 func (l partitionLog) Read(dst []byte, offset int64, maxBytes int) ([]byte, error) {
-	log, err := l.Log()
-	if err != nil {
-		return dst, err
-	}
-	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: log.EndOffset()})
+	slice, err := l.ReadToEnd(offset, maxBytes)
 	if err != nil {
 		return dst, fmt.Errorf("read %s at %d: %w", l.Name(), offset, err)
 	}

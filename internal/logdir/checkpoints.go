@@ -82,10 +82,10 @@ func (s *Set) saveRecoveryPoints(d *directory) {
 // checkpointed returns the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
 // copies, unless the same directory also serves the partition.
 func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
-	logs := s.online(d)
-	for tp, log := range s.Copies(d.path) {
-		if logs[tp] == nil {
-			logs[tp] = log
+	logs := map[checkpoint.TopicPartition]*commitlog.Log{}
+	for _, l := range s.Locate() {
+		if l.Dir == d.path && logs[l.Partition] == nil {
+			logs[l.Partition] = l.Log
 		}
 	}
 	return logs

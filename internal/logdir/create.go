@@ -90,7 +90,10 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 	if c.made.Err = s.mayBeElsewhere(c.New); c.made.Err != nil {
 		return false
 	}
-	if c.dir = choose(); c.dir == nil {
+	if c.dir = s.takePreferred(c.Partition); c.dir == nil {
+		c.dir = choose()
+	}
+	if c.dir == nil {
 		c.made.Err = ErrNoDirectory
 		return false
 	}

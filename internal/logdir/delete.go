@@ -20,6 +20,11 @@ func (s *Set) Delete(tp checkpoint.TopicPartition) error {
 
 // DeleteAll deletes partitions and syncs each directory once. It returns the errors in the order of the partitions.
 func (s *Set) DeleteAll(tps []checkpoint.TopicPartition) []error {
+	if len(tps) == 0 {
+		return nil
+	}
+	s.moves.mu.Lock()
+	defer s.moves.mu.Unlock()
 	errs := make([]error, len(tps))
 	in := make([]*directory, len(tps))
 	gone := map[*directory][]checkpoint.TopicPartition{}
@@ -62,6 +67,7 @@ func (s *Set) withdraw(tp checkpoint.TopicPartition) (*directory, error) {
 	s.mu.Lock()
 	e, ok := s.logs[tp]
 	delete(s.logs, tp)
+	delete(s.misplaced, tp)
 	s.mu.Unlock()
 	if !ok {
 		return nil, ErrUnknownPartition

@@ -1,6 +1,6 @@
 // Package logdir manages the log directories of a node (log.dirs). It locks them, loads and recovers their partitions,
-// creates and deletes partitions, and runs the periodic work: flush, checkpoints, retention and scrub. If a disk fails,
-// its directory goes offline. If a disk is merely full, its directory stays online.
+// creates, moves and deletes partitions, and runs the periodic work: flush, checkpoints, retention and scrub. If a disk
+// fails, its directory goes offline. If a disk is merely full, its directory stays online.
 //
 // In each directory, the package owns .lock, .kafka_cleanshutdown, meta.properties and the recovery-point-, log-start-
 // and replication-offset-checkpoint files. Partition folders belong to package commitlog, and the folder of the

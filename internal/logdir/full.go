@@ -148,6 +148,10 @@ func (s *Set) persistInMemory() {
 }
 
 func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
+	if !e.replacing.TryLock() {
+		return nil // a move is switching to its copy
+	}
+	defer e.replacing.Unlock()
 	start := e.log.StartOffset()
 	if err := e.log.Abandon(); err != nil {
 		return err

@@ -130,6 +130,9 @@ func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
 	}
 	s.mu.Lock()
 	s.logs[f.tp] = e
+	if len(s.dirs) > 1 && a.Directory != f.dir.meta.DirectoryID {
+		s.misplaced[f.tp] = a.Directory
+	}
 	s.mu.Unlock()
 	return nil
 }

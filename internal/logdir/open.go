@@ -27,7 +27,7 @@ func Open(o Options) (*Set, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Set{opts: o, logs: map[checkpoint.TopicPartition]*entry{}, begun: map[checkpoint.TopicPartition]*directory{},
-		unserved: newUnserved()}
+		misplaced: map[checkpoint.TopicPartition][16]byte{}, unserved: newUnserved()}
 	s.cleaner = s.newCleaner()
 	s.loading, s.stopLoading = context.WithCancel(context.Background())
 	open := s.openAll

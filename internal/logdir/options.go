@@ -37,6 +37,9 @@ type Options struct {
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see New.Known.
 	AcceptLost bool
 
+	// Hold is needed to move partitions.
+	Hold Hold
+
 	// Offline, if not nil, is called with a directory's partitions when its disk fails.
 	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
 	// Online, if not nil, is called with partitions whose logs were opened after Load, because their directory came
@@ -77,6 +80,7 @@ type Settings struct {
 	ScrubInterval                time.Duration // tidemark.scrub.interval.ms, between scrubs; 0: none
 	ScrubBytesPerSecond          int64         // tidemark.scrub.bytes.per.second
 	ScrubSealedInterval          time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
+	MoveBytesPerSecond           int64         // replica.alter.log.dirs.io.max.bytes.per.second; 0: moves wait
 
 	Cleaner cleaner.Config // log.cleaner.*; the zero value turns compaction off
 }
@@ -97,6 +101,7 @@ func DefaultSettings() Settings {
 		ScrubInterval:                time.Hour,
 		ScrubBytesPerSecond:          20 << 20,
 		ScrubSealedInterval:          30 * 24 * time.Hour,
+		MoveBytesPerSecond:           1<<63 - 1,
 	}
 }
 
@@ -107,6 +112,7 @@ type Dynamic struct {
 	VerifyTransactions        bool          // transaction.partition.verification.enable
 	DeleteDelay               time.Duration // log.segment.delete.delay.ms
 	Cordoned                  []string      // cordoned.log.dirs: get new partitions only as a last resort
+	MoveBytesPerSecond        int64         // replica.alter.log.dirs.io.max.bytes.per.second
 }
 
 // Configure applies the settings to existing and future logs.
@@ -116,6 +122,7 @@ func (s *Set) Configure(d Dynamic) {
 	same := c.ProducerIDExpirationMs == d.ProducerIDExpirationMs && c.VerifyTransactions == d.VerifyTransactions
 	c.RecoveryThreadsPerDataDir, c.DeleteDelay = d.RecoveryThreadsPerDataDir, d.DeleteDelay
 	c.ProducerIDExpirationMs, c.VerifyTransactions = d.ProducerIDExpirationMs, d.VerifyTransactions
+	c.MoveBytesPerSecond = d.MoveBytesPerSecond
 	s.cordoned = slices.Clone(d.Cordoned)
 	s.mu.Unlock()
 	if same {

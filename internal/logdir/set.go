@@ -29,7 +29,12 @@ type Set struct {
 	stopLoading context.CancelFunc
 	closed      bool
 	begun       map[checkpoint.TopicPartition]*directory // where a failed Create may have left a folder
+	preferred   map[checkpoint.TopicPartition]string     // see Prefer
+	// misplaced holds the directory that the metadata on disk named when a log was found or put elsewhere. On a full
+	// disk the correction stays in memory, so assign does not show this.
+	misplaced map[checkpoint.TopicPartition][16]byte
 
+	moves    moves
 	cleaner  *cleaner.Cleaner
 	progress progress
 	warnings retentionWarnings
@@ -46,6 +51,9 @@ type entry struct {
 	memory  *found  // the folder, if the log is in memory because the disk is full
 	first   int64   // first base offset of the in-memory log when it was opened
 	backoff backoff // of the attempts to move the in-memory log to disk
+
+	replacing sync.Mutex // held while a move or reopenOnDisk replaces the entry; only ever tried
+	queued    bool       // the entry is a copy in moves.queue; guarded by moves.mu
 }
 
 // ErrUnknownPartition means that the set has no log for a partition.
@@ -183,12 +191,32 @@ func (s *Set) partitionsIn(d *directory) (in []checkpoint.TopicPartition) {
 	return in
 }
 
+// Located is a log with its log directory.
+type Located struct {
+	Partition checkpoint.TopicPartition
+	Log       *commitlog.Log
+	Dir       string
+	Future    bool // the log is the copy of a move
+}
+
+// Locate lists all logs at one moment, so that a partition that moves is never missed. The copies come last.
+func (s *Set) Locate() []Located {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	all := make([]Located, 0, len(s.logs)+len(s.copies))
+	for tp, e := range s.logs {
+		all = append(all, Located{Partition: tp, Log: e.log, Dir: e.dir.path})
+	}
+	for tp, e := range s.copies {
+		all = append(all, Located{Partition: tp, Log: e.log, Dir: e.dir.path, Future: true})
+	}
+	return all
+}
+
 // Logs returns the logs of a log directory, or none if it is offline.
 func (s *Set) Logs(path string) map[checkpoint.TopicPartition]*commitlog.Log {
-	for _, d := range s.all() {
-		if d.path == path {
-			return s.online(d)
-		}
+	if d := s.directoryAt(path); d != nil {
+		return s.online(d)
 	}
 	return nil
 }

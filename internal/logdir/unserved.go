@@ -12,9 +12,10 @@ import (
 
 // unserved tracks the folders that the directories hold but do not serve. Set.mu guards it.
 type unserved struct {
-	// copies holds the logs of -future folders. Kafka leaves such a copy if it stops while it moves a partition to
-	// another directory, and resumes the move at its next start. Tidemark never appends to a copy.
+	// copies holds the logs of -future folders, which are on their way to another directory; see move.go.
 	copies map[checkpoint.TopicPartition]*entry
+	// spareCopies holds the -future folders that cannot be loaded, or whose partition has another copy.
+	spareCopies map[checkpoint.TopicPartition][]found
 	// links holds the partitions whose folder is a broken link.
 	links map[checkpoint.TopicPartition]*brokenLink
 	// abandoned holds the directories of the in-memory logs that Close has dropped.
@@ -26,7 +27,8 @@ type unserved struct {
 
 func newUnserved() unserved {
 	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, links: map[checkpoint.TopicPartition]*brokenLink{},
-		abandoned: map[checkpoint.TopicPartition]*directory{}, unclean: map[*directory]string{}}
+		abandoned: map[checkpoint.TopicPartition]*directory{}, unclean: map[*directory]string{},
+		spareCopies: map[checkpoint.TopicPartition][]found{}}
 }
 
 // leaveUnclean prevents Close from writing the directory's clean marker.
@@ -65,7 +67,7 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 }
 
 // promote turns a -future copy into the partition's log if the cluster has already assigned the partition to the copy's
-// directory. It is called when no other log exists, because the source disk was lost before the copy was renamed.
+// directory. It is called when no other log exists, because a move was interrupted before the copy was renamed.
 func (s *Set) promote(f *found, assign Assign) bool {
 	a, err := s.assignment(*f, assign)
 	if err != nil || !a.Assigned || a.Directory != f.dir.meta.DirectoryID || a.Directory == [16]byte{} {
@@ -99,8 +101,7 @@ func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
 	a, err := s.assignment(f, assign)
 	copied := err == nil && f.state == layout.Future && a.Assigned
 	if copied {
-		s.opts.Logger.Warn("a partition was being moved to another log directory: the copy is kept unchanged, "+
-			"so that Kafka can finish the move", "partition", f.tp.String(), "folder", f.path())
+		s.opts.Logger.Info("found an unfinished move to another log directory", "partition", f.tp.String(), "folder", f.path())
 	} else {
 		s.opts.Logger.Warn("folder left alone: it holds no partition of this node", "dir", f.dir.path, "folder", f.folder)
 	}
@@ -109,6 +110,9 @@ func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
 	}
 	if err == nil {
 		err = s.recoverOther(f, a, copied)
+	}
+	if err != nil && f.state == layout.Future {
+		s.noteSpareCopy(f)
 	}
 	if err != nil {
 		s.leaveUnclean(f.dir, f.folder)
@@ -132,7 +136,7 @@ func (s *Set) recoverOther(f found, a Assignment, copied bool) error {
 // checking it. A damaged copy is therefore truncated, so that Kafka copies that part again.
 func (s *Set) keepCopy(f found, e *entry) error {
 	s.mu.RLock()
-	original, twice := s.logs[f.tp], s.copies[f.tp] != nil
+	original := s.logs[f.tp]
 	s.mu.RUnlock()
 	if bad, damaged := e.log.FirstDamage(); damaged {
 		if original == nil || !isIntact(original.log, e.log.EndOffset()) {
@@ -146,12 +150,16 @@ func (s *Set) keepCopy(f found, e *entry) error {
 		s.opts.Logger.Warn("unfinished copy was truncated at damage; the original still has the records",
 			"partition", f.tp.String(), "folder", f.path(), "offset", bad)
 	}
+	s.mu.Lock()
+	twice := s.copies[f.tp] != nil
+	if !twice {
+		s.copies[f.tp] = e
+	}
+	s.mu.Unlock()
 	if twice {
+		s.noteSpareCopy(f)
 		return e.log.Close()
 	}
-	s.mu.Lock()
-	s.copies[f.tp] = e
-	s.mu.Unlock()
 	return nil
 }
 
@@ -174,14 +182,10 @@ func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
 	return out
 }
 
-// DropCopy cancels the move of a partition to another log directory by deleting the copy. It reports whether a copy
-// existed.
-func (s *Set) DropCopy(tp checkpoint.TopicPartition) (bool, error) {
-	d, err := s.withdrawCopy(tp)
-	if err == nil && d != nil {
-		err = s.syncRenamed(d)
-	}
-	return d != nil, err
+func (s *Set) noteSpareCopy(f found) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spareCopies[f.tp] = append(s.spareCopies[f.tp], f)
 }
 
 // withdrawCopy is like withdraw for a -future copy. It returns a nil directory if there is no copy.

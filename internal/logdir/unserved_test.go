@@ -155,11 +155,11 @@ func TestDamagedCopyWithoutOriginalIsNotCut(t *testing.T) {
 	}
 }
 
-// A copy is deleted with its partition, or by DropCopy.
+// A copy is deleted with its partition, or when its move is cancelled.
 func TestCopyIsDeletedWithItsPartition(t *testing.T) {
 	for _, drop := range []func(*Set) error{
 		func(s *Set) error { return s.Delete(partitionA) },
-		func(s *Set) error { _, err := s.DropCopy(partitionA); return err },
+		func(s *Set) error { return s.Move(partitionA, "/one") },
 	} {
 		fsys, _, copied := movedHalf(t)
 		hand := &byHand{}

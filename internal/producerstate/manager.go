@@ -149,6 +149,18 @@ func (m *Manager) clear() {
 	m.ongoing, m.unreplicated = nil, nil
 }
 
+// Adopt replaces the state with a copy of other's, which must end at the same offset.
+func (m *Manager) Adopt(other *Manager) {
+	m.clear()
+	for _, e := range other.producers.all {
+		own := *e
+		own.batches = slices.Clone(e.batches)
+		m.loadEntry(own)
+	}
+	m.ongoing, m.unreplicated = slices.Clone(other.ongoing), slices.Clone(other.unreplicated)
+	m.lastEnd = 0 // a snapshot at this offset would be out of date
+}
+
 // ongoingTxn is a transaction that has records in the log.
 type ongoingTxn struct {
 	producerID  int64

@@ -1,0 +1,38 @@
+package broker
+
+import (
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
+	"tidemark/internal/controller"
+	"tidemark/internal/logdir"
+	"tidemark/internal/quorum"
+)
+
+// holdPartition implements logdir.Hold.
+func (b *Broker) holdPartition(tp checkpoint.TopicPartition, work func(logdir.Record) error) error {
+	q, writable := b.quorum.(*quorum.Quorum)
+	if !writable || !b.ready.Load() {
+		return commitlog.ErrClosed
+	}
+	b.assigning.Lock()
+	defer b.assigning.Unlock()
+	return q.Hold(func(submit func(controller.Command) (any, error)) error {
+		p, err := b.replicas.Partition(tp.Topic, tp.Partition)
+		if err != nil {
+			return commitlog.ErrClosed // it was deleted a moment ago
+		}
+		record := func(directory [16]byte) error {
+			result, err := submit(controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch,
+				Assignments: []controller.DirectoryAssignment{{Directory: directory, TopicID: p.TopicID, Partition: p.ID}}})
+			if err != nil {
+				b.assignDirectoriesSoon()
+				return err
+			}
+			if refused := result.(controller.AssignReplicasToDirsResult).Errs[0]; refused != nil {
+				return refused
+			}
+			return nil
+		}
+		return b.replicas.Hold(p, func() error { return work(record) })
+	})
+}

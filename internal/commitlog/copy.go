@@ -1,0 +1,265 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"tidemark/record"
+)
+
+// A copy is a Log that follows another log of this process, so that it can take its place in another log directory. It
+// gets the same segments with the same bytes. Only one goroutine may fill a copy, and the original must not be
+// compacted or truncated in the meantime.
+
+// CopyFrom appends the next batches of original, about maxBytes and at least one batch, and follows its log start
+// offset. It returns the number of bytes. Every checksum is verified, so damage in the original gives
+// ErrCorruptMessage.
+func (l *Log) CopyFrom(original *Log, maxBytes int) (int, error) {
+	for {
+		v, start := original.view.Load(), original.StartOffset()
+		if base := v.segments[max(v.floor(start), 0)].BaseOffset(); base > l.EndOffset() {
+			if err := l.TruncateFully(base); err != nil {
+				return 0, err
+			}
+		}
+		batches, base, err := original.readToCopy(v, l.EndOffset(), maxBytes)
+		if original.outdated(v, err) {
+			continue
+		}
+		if err != nil {
+			return 0, closedError(err)
+		}
+		n, err := l.appendCopied(v, base, batches)
+		if err == nil && n == 0 && l.EndOffset() != v.end {
+			err = fmt.Errorf("%w: %s has no batch from offset %d to its end", ErrCorruptMessage, l.name, l.EndOffset())
+		}
+		if err != nil {
+			return 0, err
+		}
+		return n, l.followStart(start)
+	}
+}
+
+// readToCopy returns batches and the base offset of their segment, or of the active segment if no batch is left.
+func (r *Reader) readToCopy(v *view, offset int64, maxBytes int) (batches []byte, base int64, err error) {
+	slice, err := r.readView(v, offset, ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: v.end})
+	defer r.afterRead()
+	defer slice.Release()
+	if err != nil || slice.SizeBytes == 0 {
+		return nil, v.active().BaseOffset(), err
+	}
+	batches, err = slice.Bytes()
+	return batches, slice.SegmentBase, err
+}
+
+// appendCopied stores the complete batches in a segment that begins at base. It flushes rolled segments before it
+// returns, so that no background task uses the folder when that is renamed.
+func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, err error) {
+	l.mu.Lock()
+	defer func() {
+		tasks := l.writer.afterUnlock
+		l.writer.afterUnlock = nil
+		l.mu.Unlock()
+		for _, task := range tasks {
+			task()
+		}
+	}()
+	if err := l.writable(); err != nil {
+		return 0, err
+	}
+	if base > l.ActiveBaseOffset() && base >= l.EndOffset() {
+		if err := l.rollLike(original, base); err != nil {
+			return 0, l.failUnlessFull("roll "+l.name, err)
+		}
+	}
+	unlimited := l.Config() // the limits may have been higher when the original was written
+	unlimited.SegmentBytes, unlimited.SegmentMs, unlimited.MaxCompactionLagMs = math.MaxInt32, math.MaxInt64, math.MaxInt64
+	for {
+		w, err := l.followerWrite(throughMarker(batches[n:]), math.MaxInt32)
+		if err != nil || len(w.bytes) == 0 {
+			return n, err
+		}
+		if err := l.storeFetched(&w, &unlimited); err != nil {
+			return n, err
+		}
+		n += len(w.bytes)
+	}
+}
+
+// throughMarker cuts batches after the first marker. Its entry in the transaction index must not depend on later
+// batches.
+func throughMarker(batches []byte) []byte {
+	for rest := batches; ; {
+		h, _, more, err := record.NextEntry(rest)
+		if err != nil {
+			return batches
+		}
+		if rest = more; h.IsControl() {
+			return batches[:len(batches)-len(rest)]
+		}
+	}
+}
+
+// rollLike starts a segment at base. The finished segment gets the modification time of its original, which retention
+// uses for records without timestamps. The caller holds mu.
+func (l *Log) rollLike(original *view, base int64) error {
+	finished := l.view.Load().active()
+	l.writer.producers.Expire(l.now())
+	if err := l.roll(base); err != nil {
+		return err
+	}
+	v := *l.view.Load()
+	v.end = base // compaction or damage may have left a gap
+	l.view.Store(&v)
+	if i := original.floor(base - 1); i >= 0 && original.segments[i].Acquire() {
+		defer original.segments[i].Release()
+		if modified, err := original.segments[i].LastModified(); err == nil {
+			return finished.SetLastModified(modified)
+		}
+	}
+	return nil
+}
+
+// followStart deletes from a copy what was deleted from its original.
+func (l *Log) followStart(start int64) error {
+	l.UpdateHighWatermark(l.EndOffset())
+	if start <= l.StartOffset() || start > l.EndOffset() {
+		return nil
+	}
+	if err := l.SetStartOffset(start); err != nil {
+		return err
+	}
+	_, err := l.deleteAllExpired(BelowStart, l.o.Clock())
+	return err
+}
+
+// CompleteCopy copies the rest of original, to which the caller has stopped the appends, and makes the copy durable.
+// It also takes over what the batches do not show: leader epochs without records, and producers whose records were
+// deleted.
+func (l *Log) CompleteCopy(original *Log) error {
+	for {
+		n, err := l.CopyFrom(original, 1<<20)
+		if err != nil {
+			return err
+		}
+		if n == 0 {
+			break
+		}
+	}
+	if err := l.adopt(original); err != nil {
+		return err
+	}
+	if err := l.epochs.Flush(); err != nil {
+		return l.failUnlessFull("write leader epochs of "+l.name, err)
+	}
+	if err := l.Flush(); err != nil {
+		return err
+	}
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return l.fail("flush "+l.name, err)
+	}
+	return nil
+}
+
+// adopt is the only function that locks two logs, so their order does not matter.
+func (l *Log) adopt(original *Log) error {
+	original.mu.Lock()
+	defer original.mu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := errors.Join(original.writable(), l.writable()); err != nil {
+		return err
+	}
+	if l.EndOffset() != original.EndOffset() {
+		return fmt.Errorf("%s grew while its copy was being completed", l.name)
+	}
+	l.cfg.Store(original.cfg.Load())
+	l.highWatermark.Store(original.highWatermark.Load())
+	l.writer.producers.Adopt(original.writer.producers)
+	l.refreshFirstUnstable()
+	l.epochs.Clear()
+	for _, e := range original.epochs.Entries() {
+		if _, err := l.epochs.Note(e.Epoch, e.StartOffset); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CopyState says how an interrupted copy relates to its original.
+type CopyState int
+
+// The results of [Log.CompareCopy].
+const (
+	CopyCurrent  CopyState = iota // it can be continued
+	CopyStale                     // it is empty, damaged, or older than a compaction of the original
+	CopyDiverged                  // it has records that the original has lost
+)
+
+// CompareCopy decides whether a copy can be continued. Scrub the copy first, so that its damage is known.
+//
+// Leader epochs show whether both logs hold the same records. Sizes show whether one of them lacks some. That matters
+// after a compaction too, which may have removed the tombstone for a key that the copy still holds.
+func (l *Log) CompareCopy(original *Log) (CopyState, error) {
+	v, shared := l.view.Load(), original.EndOffset()
+	if size, err := l.SizeBytes(); err != nil || size == 0 {
+		return CopyStale, err
+	}
+	if epoch, known := l.LatestEpoch(); known {
+		_, shared = original.EpochEnd(epoch)
+	}
+	start := original.StartOffset()
+	switch {
+	case v.end > shared:
+		return CopyDiverged, nil
+	case v.end <= start || l.StartOffset() > start:
+		return CopyStale, nil
+	}
+	want, err := original.bytesBetween(start, v.end)
+	if err != nil {
+		return CopyStale, err
+	}
+	have, err := l.bytesBetween(start, v.end)
+	if err == nil {
+		err = l.proveActive()
+	}
+	if _, damaged := l.FirstDamage(); damaged || err != nil || have != want {
+		return CopyStale, nil
+	}
+	return CopyCurrent, nil
+}
+
+// proveActive verifies the checksums of the segment that a scrub leaves out.
+func (l *Log) proveActive() error {
+	slice, err := l.Read(max(l.ActiveBaseOffset(), l.StartOffset()),
+		ReadOptions{MaxBytes: math.MaxInt32, UpTo: math.MaxInt64})
+	slice.Release()
+	return err
+}
+
+// bytesBetween returns the size of the batches that end at from or later, and before to.
+func (l *Log) bytesBetween(from, to int64) (total int64, err error) {
+	held, err := l.Hold()
+	if err != nil {
+		return 0, err
+	}
+	defer held.Release(len(held.Segments))
+	v := held.view
+	for i := max(v.floor(from), 0); i <= v.floor(to-1); i++ {
+		end, err := v.endOf(i)
+		if err != nil {
+			return 0, err
+		}
+		upper, err := l.visibleEnd(v, i, to, end)
+		lower := int64(0)
+		if err == nil && v.segments[i].BaseOffset() < from {
+			lower, err = l.visibleEnd(v, i, from, end)
+		}
+		if err != nil {
+			return 0, err
+		}
+		total += upper - lower
+	}
+	return total, nil
+}
