@@ -89,6 +89,10 @@ func TestStorageAgainstKafka(t *testing.T) {
 			"log.dirs="+dir+"/d/a,"+dir+"/d/b\n"))
 	}
 	steps := storageSteps()
+	for _, line := range script(t, "storage.tsv", "") {
+		steps = append(steps, strings.TrimPrefix(line[0], "kafka-storage "))
+	}
+	keys := regexp.MustCompile(`(salt|storedKey|serverKey)=\[[-\d, ]+\]`) // the dumps compare them
 	play := func(tool func(args []string) proc.Result) []shown {
 		results := make([]shown, len(steps))
 		for i, step := range steps {
@@ -101,7 +105,9 @@ func TestStorageAgainstKafka(t *testing.T) {
 				dump := kafka.MustTool(t, "kafka-dump-log", "--cluster-metadata-decoder", "--files", args[1])
 				results[i] = steady(proc.Result{Stdout: dump})
 			default:
-				results[i] = steady(tool(args))
+				r := tool(args)
+				r.Stdout = keys.ReplaceAllString(r.Stdout, "$1=[hidden]")
+				results[i] = steady(r)
 			}
 		}
 		return results

@@ -24,6 +24,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/groups"
 	"tidemark/cmd/internal/kafkatools/metashell"
 	"tidemark/cmd/internal/kafkatools/producer"
+	"tidemark/cmd/internal/kafkatools/reassign"
 	"tidemark/cmd/internal/kafkatools/replicas"
 	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
@@ -34,7 +35,7 @@ import (
 // tools are all of Kafka's command lines that the binary knows.
 var tools = []cli.Tool{
 	acls.Tool,
-	serverStartTool,
+	serverStartTool, serverStopTool, storage.FeaturesTool, reassign.Tool,
 	topics.Tool, configs.Tool, groups.Tool, admin.GetOffsetsTool, producer.ConsoleTool, consumer.ConsoleTool, dumplog.Tool,
 	transactions.Tool, admin.DeleteRecordsTool, admin.LogDirsTool, admin.LeaderElectionTool, admin.QuorumTool,
 	admin.DelegationTokensTool,

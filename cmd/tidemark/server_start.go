@@ -6,19 +6,27 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/container"
 	"tidemark/internal/broker"
 )
 
-const serverStartUsage = "usage: kafka-server-start server.properties [--override key=value]…"
+const (
+	serverStartName  = "kafka-server-start"
+	serverStartUsage = "USAGE: " + serverStartName + " [-daemon] server.properties [--override property=value]*"
+)
 
 // serverStartTool is serve with the command line and the defaults of Kafka's start script.
 var serverStartTool = cli.Tool{
-	Name:  "kafka-server-start",
+	Name:  serverStartName,
 	Short: "Start the broker from a server.properties file",
 	Run: func(ctx context.Context, env *cli.Env, args []string) int {
 		return exitStatus(env, serverStart(ctx, env, args))
@@ -32,7 +40,15 @@ var serverStartTool = cli.Tool{
 }
 
 func serverStart(ctx context.Context, env *cli.Env, args []string) error {
-	if len(args) == 1 && args[0] == "--version" {
+	if len(args) == 0 {
+		fmt.Fprintln(env.Stdout, serverStartUsage)
+		return &cli.Exit{Code: 1}
+	}
+	daemon := args[0] == "-daemon"
+	if daemon {
+		args = args[1:]
+	}
+	if slices.Contains(args, "--version") {
 		_, err := fmt.Fprintln(env.Stdout, cli.Version)
 		return err
 	}
@@ -44,6 +60,9 @@ func serverStart(ctx context.Context, env *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	if daemon {
+		return startInBackground(args)
+	}
 	from.warn(newLogger(env), o.config)
 	// The broker refuses an id that is not a number.
 	id, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(from.properties["node.id"], from.properties["broker.id"], "1")))
@@ -51,12 +70,30 @@ func serverStart(ctx context.Context, env *cli.Env, args []string) error {
 		func(*broker.Broker) { container.Announce(env, int32(id)) })
 }
 
+// startInBackground runs the broker in a session of its own. Like Kafka's script, it does not wait for the start.
+func startInBackground(args []string) error {
+	binary, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	dir := cmp.Or(os.Getenv("LOG_DIR"), ".")
+	_ = os.MkdirAll(dir, 0o755) // opening the file reports the problem
+	out, err := os.OpenFile(filepath.Join(dir, "kafkaServer.out"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	if err != nil {
+		return fmt.Errorf("cannot write the broker's output; set LOG_DIR to a writable directory: %w", err)
+	}
+	defer out.Close()
+	child := exec.Cmd{Path: binary, Args: append([]string{"tidemark", serverStartName}, args...), Stdout: out,
+		Stderr: out, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+	if err := child.Start(); err != nil {
+		return err
+	}
+	return child.Process.Release()
+}
+
 // parseServerStart never quotes an argument in an error, because it may hold a password.
 func parseServerStart(args []string) (serveOptions, error) {
 	o := serveOptions{kafkaDefaults: true}
-	if len(args) > 0 && args[0] == "-daemon" {
-		return o, errors.New("-daemon is not supported: use the systemd service, or end the command with &")
-	}
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return o, errors.New(serverStartUsage)
 	}

@@ -23,11 +23,11 @@ func TestServerStartSettings(t *testing.T) {
 
 func TestServerStartRefusesBadArguments(t *testing.T) {
 	for args, want := range map[string]string{
-		"": "usage:", "--help": "usage:", "-daemon file": "-daemon is not", "missing": "open missing",
+		"": "USAGE:", "--help": "USAGE:", "-daemon": "USAGE:", "-daemon missing": "missing", "missing": "open missing",
 		"file --override": "argument 2", "file --override topsecret": "argument 3", "file a=topsecret": "argument 2",
 	} {
-		_, errs, status := call(t, "", strings.Fields("kafka-server-start "+args)...)
-		if status != 1 || !strings.Contains(errs, want) || strings.Contains(errs, "topsecret") {
+		out, errs, status := call(t, "", strings.Fields("kafka-server-start "+args)...)
+		if status != 1 || !strings.Contains(out+errs, want) || strings.Contains(errs, "topsecret") {
 			t.Errorf("%q: exit status %d, %s", args, status, errs)
 		}
 	}

@@ -79,7 +79,8 @@ type Broker struct {
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
 	replicas  *replica.Manager
-	assigning sync.Mutex // keeps a move from overtaking assignDirectories
+	assigning sync.Mutex      // keeps a move from overtaking assignDirectories
+	followed  *metadata.Image // the last image that followRegistration saw
 
 	producerIDs  *coordinator.ProducerIDs
 	markers      *coordinator.LocalMarkers

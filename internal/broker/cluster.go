@@ -25,6 +25,7 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
 	b.notifyGroups(d, image)
+	b.followRegistration(image)
 	if d.QuotasChanged() {
 		b.quotas.Apply(image)
 	}
@@ -81,15 +82,16 @@ func (b *Broker) features() protocol.Features {
 			f.Finalized = append(f.Finalized, protocol.FinalizedFeature{Name: name, Min: level, Max: level})
 		}
 	}
+	if b.quorum.VoterDirectory() != metadata.ZeroUUID { // only a dynamic quorum has one
+		f.Finalized = append(f.Finalized, protocol.FinalizedFeature{Name: "kraft.version", Min: 1, Max: 1})
+	}
 	return f
 }
 
-// register registers this process as a new incarnation of its broker and then unfences it, which raises the leader
-// epochs of its partitions.
-func (b *Broker) register(ctx context.Context) error {
+func (b *Broker) registration(incarnation metadata.UUID) controller.Registration {
 	c := b.config()
 	_, previous := b.dirs.CleanShutdown()
-	r := controller.Registration{BrokerID: c.NodeID, ClusterID: b.clusterID(), IncarnationID: ownIncarnation(),
+	r := controller.Registration{BrokerID: c.NodeID, ClusterID: b.clusterID(), IncarnationID: incarnation,
 		Features: controller.FollowedFeatures(b.quorum.Image()), PreviousEpoch: previous, LogDirs: b.onlineIDs()}
 	if c.Rack != "" {
 		r.Rack = &c.Rack
@@ -97,6 +99,13 @@ func (b *Broker) register(ctx context.Context) error {
 	for _, l := range b.listeners {
 		r.Endpoints = append(r.Endpoints, l.advertised)
 	}
+	return r
+}
+
+// register registers this process as a new incarnation of its broker and then unfences it, which raises the leader
+// epochs of its partitions.
+func (b *Broker) register(ctx context.Context) error {
+	r := b.registration(ownIncarnation())
 	registered, err := quorum.Ask[controller.BrokerRegistered](ctx, b.quorum, controller.RegisterBroker{Registration: r},
 		auth.Anonymous)
 	if err != nil {
@@ -122,7 +131,7 @@ func (b *Broker) heartbeat(ctx context.Context, shutdown bool) (controller.Heart
 
 // leave gives up the leaderships and fences the broker, as a controlled shutdown does.
 func (b *Broker) leave(ctx context.Context) error {
-	if b.quorum == nil || b.epoch < 0 {
+	if b.quorum == nil || b.epoch < 0 || b.quorum.Image().Broker(b.config().NodeID) == nil {
 		return nil
 	}
 	if err := b.assignDirectories(ctx); err != nil { // partitions may have been created a moment ago

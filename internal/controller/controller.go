@@ -81,6 +81,8 @@ type State struct {
 	NextOffset int64
 	// Random gives the ids of new topics.
 	Random io.Reader
+	// KRaftVersion is the level of kraft.version, which the quorum keeps outside the image.
+	KRaftVersion int16
 }
 
 // Decision is the outcome of a command.
@@ -90,6 +92,8 @@ type Decision struct {
 	Atomic bool
 	// DryRun means that the client only asked for validation, so the records must not be appended.
 	DryRun bool
+	// UpgradeKRaft asks the quorum to raise kraft.version to 1 before it appends the records.
+	UpgradeKRaft bool
 	// Result is the command's result, of the type that the command names.
 	Result any
 }
@@ -110,7 +114,8 @@ func (c *Controller) Decide(s State, cmd Command) (Decision, error) {
 	if d.atomic && len(d.records) > MaxRecords {
 		return Decision{}, refuse(ErrPolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	return Decision{Records: d.records, Atomic: d.atomic, DryRun: d.dryRun, Result: result}, nil
+	return Decision{Records: d.records, Atomic: d.atomic, DryRun: d.dryRun, UpgradeKRaft: d.upgradeKRaft,
+		Result: result}, nil
 }
 
 // decider is the state of one decision.
@@ -121,6 +126,8 @@ type decider struct {
 	records []metadata.Record
 	atomic  bool
 	dryRun  bool // the records are not to be appended
+
+	upgradeKRaft bool
 	// returned holds the log directories that the command brings back online. The image does not list them yet.
 	returned []metadata.UUID
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/wire"
 )
 
 // feature describes a feature that Tidemark knows.
@@ -161,7 +162,7 @@ func (c UpdateFeatures) decide(d *decider) (any, error) {
 	for _, u := range c.Updates {
 		proposed[u.Name] = u.Level
 	}
-	for _, u := range c.Updates {
+	for _, u := range inKafkaOrder(c.Updates) {
 		if err := d.updateFeature(u, proposed); err != nil {
 			return nil, refuse(err.Reason,
 				"The update failed for all features since the following feature had an error: %s", err.Message)
@@ -172,6 +173,25 @@ func (c UpdateFeatures) decide(d *decider) (any, error) {
 	}
 	d.dryRun = c.ValidateOnly
 	return nil, nil
+}
+
+// inKafkaOrder keeps the last update of each feature and sorts them as a small java.util.HashMap does. The order
+// decides which of several errors the client sees.
+func inKafkaOrder(updates []FeatureUpdate) (distinct []FeatureUpdate) {
+	at := map[string]int{}
+	for _, u := range updates {
+		if i, seen := at[u.Name]; seen {
+			distinct[i] = u
+		} else {
+			at[u.Name], distinct = len(distinct), append(distinct, u)
+		}
+	}
+	bucket := func(u FeatureUpdate) int {
+		h := uint32(wire.JavaHash(u.Name))
+		return int((h ^ h>>16) % 16)
+	}
+	slices.SortStableFunc(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
+	return distinct
 }
 
 // elrSafetyRecords returns records that make min.insync.replicas the same for all brokers, on which eligible leader
@@ -196,6 +216,9 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 			u.Level, u.Name, fmt.Sprintf(format, args...))
 	}
 	current := d.Image.FeatureLevel(u.Name)
+	if u.Name == kraftVersion {
+		current = d.KRaftVersion
+	}
 	switch {
 	case u.Type < Upgrade || u.Type > UnsafeDowngrade:
 		return invalid("The controller does not support the given upgrade type.")
@@ -215,9 +238,12 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 		if err := d.checkMetadataVersion(u); err != nil {
 			return err
 		}
-	case u.Name == kraftVersion && u.Level != current:
-		return invalid("The static quorum of this node does not support it.")
+	case u.Name == kraftVersion && u.Level < current:
+		return invalid("Can't downgrade the version of this feature.")
 	case u.Name == kraftVersion:
+		if d.upgradeKRaft = u.Level > current; d.upgradeKRaft {
+			d.add(0, &metadata.NoOpRecord{}) // so that the image, and with it the epoch of the features, moves on
+		}
 		return nil
 	default:
 		if err := checkDependencies(u, proposed); err != nil {

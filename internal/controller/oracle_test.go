@@ -43,8 +43,7 @@ func kafkaAnswer(code int16, message *string) string {
 }
 
 // Left out: more than 10000 new partitions for a topic, where Kafka answers -1
-// and adds those that fit all the same; and an upgrade of kraft.version, which
-// this node's quorum refuses.
+// and adds those that fit all the same.
 
 // TestRefusalsEqualKafka sends requests to Kafka, and the same commands to a
 // controller over an image with the same topics, and compares codes and texts.

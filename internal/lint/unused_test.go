@@ -17,8 +17,6 @@ import (
 var keptUnused = map[string]string{
 	"replica.Partition.AppendFetched":     "the follower's side of replication",
 	"replica.Partition.TruncateDiverging": "the follower's side of replication",
-	"controller.UpdateFeatures":           "the API of the same name will submit it",
-	"controller.UnregisterBroker":         "the API of the same name will submit it",
 	"metadata.Delta.Brokers":              "a member of a cluster will follow other brokers with it",
 
 	"commitlog.Log.Roll":    "tests of higher packages choose where segments end",

@@ -107,9 +107,9 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for tp, in := range s.abandoned {
-		if start, known := d.startOffsets[tp]; known && in == d {
-			starts[tp] = start
+	for tp, e := range s.abandoned {
+		if e.dir == d {
+			starts[tp] = e.log.StartOffset()
 		}
 	}
 	return starts

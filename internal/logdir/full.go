@@ -113,8 +113,7 @@ func (s *Set) abandonInMemory() {
 			continue
 		}
 		s.unclean[e.dir] = e.memory.folder
-		e.dir.startOffsets[tp] = e.log.StartOffset()
-		s.abandoned[tp] = e.dir
+		s.abandoned[tp] = e
 		_ = e.log.Abandon() // it never fails
 		delete(s.logs, tp)
 	}

@@ -1,6 +1,8 @@
 package logdir
 
 import (
+	"path/filepath"
+
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
@@ -74,9 +76,8 @@ func (s *Set) exchange(m *move, original *entry, record Record) error {
 	for _, e := range order {
 		if err := s.renameLog(e.log, e.dir, names[e]); err != nil {
 			s.fail(e.dir, err)
-			s.leaveUnclean(original.dir, m.tp.String())
 			if e == m.copy {
-				s.serveCopy(m) // which takes the partition offline too
+				s.strand(m, original, recorded)
 			}
 			return err
 		}
@@ -90,6 +91,21 @@ func (s *Set) exchange(m *move, original *entry, record Record) error {
 		s.misplaced[m.tp] = before
 	}
 	return nil
+}
+
+// strand takes a partition offline with the target, which has failed during the switch. The original stays on its
+// disk, in case the target does not come back.
+func (s *Set) strand(m *move, original *entry, renamed bool) {
+	s.mu.Lock()
+	s.unclean[original.dir], s.abandoned[m.tp] = m.tp.String(), original
+	s.mu.Unlock()
+	s.serveCopy(m)
+	if renamed {
+		deleted := found{dir: original.dir, folder: filepath.Base(original.log.Dir()), tp: m.tp}
+		if _, err := s.setReplacedStray(deleted, m.copy.log.Dir()); err != nil {
+			s.fail(original.dir, err)
+		}
+	}
 }
 
 func (s *Set) serveCopy(m *move) {

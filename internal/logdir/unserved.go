@@ -18,8 +18,8 @@ type unserved struct {
 	spareCopies map[checkpoint.TopicPartition][]found
 	// links holds the partitions whose folder is a broken link.
 	links map[checkpoint.TopicPartition]*brokenLink
-	// abandoned holds the directories of the in-memory logs that Close has dropped.
-	abandoned map[checkpoint.TopicPartition]*directory
+	// abandoned holds the logs that Close or a failed move has dropped, for their log start offsets.
+	abandoned map[checkpoint.TopicPartition]*entry
 	// unclean maps a directory to a folder that could not be checked. Such a directory gets no clean marker, so that the
 	// next start recovers it.
 	unclean map[*directory]string
@@ -27,7 +27,7 @@ type unserved struct {
 
 func newUnserved() unserved {
 	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, links: map[checkpoint.TopicPartition]*brokenLink{},
-		abandoned: map[checkpoint.TopicPartition]*directory{}, unclean: map[*directory]string{},
+		abandoned: map[checkpoint.TopicPartition]*entry{}, unclean: map[*directory]string{},
 		spareCopies: map[checkpoint.TopicPartition][]found{}}
 }
 

@@ -91,8 +91,9 @@ type Quorum struct {
 	log       *commitlog.Log                // guarded by turn
 	sharedLog atomic.Pointer[commitlog.Log] // log, for readers that do not hold the turn
 
-	image atomic.Pointer[metadata.Image] // published
-	epoch int32                          // leader epoch
+	image   atomic.Pointer[metadata.Image] // published
+	epoch   int32                          // leader epoch
+	dynamic atomic.Bool                    // kraft.version is 1
 
 	// turn is a lock that a context can interrupt: a goroutine takes the token to decide, append and publish. It guards
 	// the fields below.
@@ -127,6 +128,7 @@ func Open(o Options) (*Quorum, error) {
 		}
 		return nil, fmt.Errorf("open metadata log %s: %w", q.dir, err)
 	}
+	q.dynamic.Store(q.voters.kraftVersion > 0)
 	q.turn <- struct{}{}
 	return q, nil
 }
@@ -177,7 +179,7 @@ func (q *Quorum) EndOffset() int64 { return q.sharedLog.Load().EndOffset() }
 // VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
 // voters by node id alone.
 func (q *Quorum) VoterDirectory() metadata.UUID {
-	if q.voters.kraftVersion == 0 { // needs no lock, because it does not change after Open
+	if !q.dynamic.Load() {
 		return metadata.ZeroUUID
 	}
 	return q.o.DirectoryID

@@ -130,11 +130,16 @@ func (q *Quorum) reload() error {
 }
 
 func (q *Quorum) decide(cmd controller.Command) (controller.Decision, error) {
-	return q.o.Controller.Decide(
-		controller.State{Image: q.Image(), NextOffset: q.log.EndOffset(), Random: q.o.Random}, cmd)
+	return q.o.Controller.Decide(controller.State{Image: q.Image(), NextOffset: q.log.EndOffset(), Random: q.o.Random,
+		KRaftVersion: q.voters.kraftVersion}, cmd)
 }
 
 func (q *Quorum) commit(d controller.Decision) error {
+	if d.UpgradeKRaft {
+		if err := q.upgradeKRaft(); err != nil {
+			return err
+		}
+	}
 	if err := q.append(d); err != nil {
 		return err
 	}

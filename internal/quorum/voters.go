@@ -46,6 +46,29 @@ func (v *voters) messages() []record.ControlMessage {
 	return list
 }
 
+// upgradeKRaft turns a static quorum into a dynamic one (KIP-853) by writing its voter into the log.
+func (q *Quorum) upgradeKRaft() error {
+	self := record.VoterInfo{Voter: record.Voter{ID: q.o.NodeID, DirectoryID: q.o.DirectoryID},
+		MaxKRaftVersion: maxKRaftVersion}
+	for _, e := range q.o.Endpoints {
+		if e.Host == "" || e.Host == "0.0.0.0" {
+			e.Host = "localhost"
+		}
+		self.Endpoints = append(self.Endpoints, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+	}
+	before, after := q.voters, voters{kraftVersion: 1, list: &record.Voters{Voters: []record.VoterInfo{self}}}
+	batch, err := record.ControlBatch(q.batchOptions(), q.o.Clock().UnixMilli(), after.messages()...)
+	if err == nil {
+		err = q.appendBatch(batch)
+	}
+	if err != nil {
+		q.voters = before // the batch was replayed, but not written
+		return err
+	}
+	q.dynamic.Store(true)
+	return nil
+}
+
 // checkVoters returns an error unless this node is the only voter.
 func (q *Quorum) checkVoters(state electionState, known bool) error {
 	if q.voters.kraftVersion == 0 {

@@ -264,6 +264,9 @@ func Ask[R kmsg.Response](ctx context.Context, a *Admin, call string, request km
 // AskBroker is like Ask, for a specific broker.
 func AskBroker[R kmsg.Response](ctx context.Context, a *Admin, node int32, call string, r kmsg.Request) (R, error) {
 	return askWith[R](ctx, a, call, func(ctx context.Context) (kmsg.Response, error) {
+		if a.controllers != nil {
+			return a.controllers.askNode(ctx, a.client, node, call, r)
+		}
 		return a.client.Broker(int(node)).Request(ctx, r)
 	})
 }

@@ -26,11 +26,23 @@ const endpointOfController = 2
 // controllerCalls are the calls that Kafka's admin client sends to controllers.
 var controllerCalls = []string{
 	"describeConfigs", "incrementalAlterConfigs", "listNodes", "describeMetadataQuorum", "describeFeatures",
-	"updateFeatures", "unregisterBroker",
+	"updateFeatures", "unregisterBroker", "listPartitionReassignments", "alterPartitionReassignments",
 }
 
 // ask sends a request to the controller that it is for.
 func (c *controllers) ask(ctx context.Context, client *kgo.Client, call string, r kmsg.Request) (kmsg.Response, error) {
+	id, named := namedNode(r)
+	if !named {
+		id = activeController
+	}
+	return c.askNode(ctx, client, id, call, r)
+}
+
+// activeController stands for the id of the quorum's leader.
+const activeController = -1
+
+func (c *controllers) askNode(ctx context.Context, client *kgo.Client, id int32, call string, r kmsg.Request,
+) (kmsg.Response, error) {
 	if !slices.Contains(controllerCalls, call) {
 		return nil, Fail(classErrors+"UnsupportedEndpointTypeException",
 			"This Admin API is not yet supported when communicating directly with the controller quorum.")
@@ -43,9 +55,8 @@ func (c *controllers) ask(ctx context.Context, client *kgo.Client, call string, 
 	if cluster, ok := r.(*kmsg.DescribeClusterRequest); ok {
 		cluster.EndpointType = endpointOfController
 	}
-	id := c.active
-	if named, ok := namedNode(r); ok {
-		id = named
+	if id == activeController {
+		id = c.active
 	}
 	node, ok := c.nodes[id]
 	if !ok {

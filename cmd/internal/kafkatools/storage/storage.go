@@ -1,5 +1,6 @@
-// Package storage implements kafka-storage. Tidemark formats empty log directories by itself, but start scripts
-// written for Kafka run this tool first, and it lets them choose the cluster id.
+// Package storage implements kafka-storage and kafka-features, which share Kafka's table of releases. Tidemark formats
+// empty log directories by itself, but start scripts written for Kafka run kafka-storage first, and it lets them choose
+// the cluster id, the features and the first users.
 package storage
 
 import (

@@ -1,0 +1,198 @@
+package reassign
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// refusal turns an error code into the error of a call, or nil.
+func refusal(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return cli.Execution(cli.APIFailure(code, message))
+}
+
+// reassignments holds the running moves between brokers.
+type reassignments map[partition]kmsg.ListPartitionReassignmentsResponseTopicPartition
+
+func (j *job) running(ctx context.Context) (reassignments, error) {
+	response, err := cli.Ask[*kmsg.ListPartitionReassignmentsResponse](ctx, j.admin, "listPartitionReassignments",
+		kmsg.NewPtrListPartitionReassignmentsRequest())
+	if err != nil {
+		return nil, cli.Execution(err)
+	}
+	all := reassignments{}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			all[partition{t.Topic, p.Partition}] = p
+		}
+	}
+	return all, refusal(response.ErrorCode, response.ErrorMessage)
+}
+
+// cluster describes the live brokers and some topics.
+type cluster struct {
+	racks    map[int32]*string // by broker
+	replicas assignment
+	missing  []string // topics
+}
+
+func (j *job) describe(ctx context.Context, topics []string) (cluster, error) {
+	c := cluster{racks: map[int32]*string{}, replicas: assignment{}}
+	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation, request.Topics = false, make([]kmsg.MetadataRequestTopic, len(topics))
+	for i := range topics {
+		request.Topics[i].Topic = &topics[i]
+	}
+	response, err := cli.Ask[*kmsg.MetadataResponse](ctx, j.admin, "describeTopics", request)
+	if err != nil {
+		return c, cli.Execution(err)
+	}
+	for _, b := range response.Brokers {
+		c.racks[b.NodeID] = b.Rack
+	}
+	for _, t := range response.Topics {
+		if t.ErrorCode == cli.CodeUnknownTopic {
+			c.missing = append(c.missing, cli.OrNull(t.Topic))
+		} else if err := refusal(t.ErrorCode, nil); err != nil {
+			return c, err
+		}
+		for _, p := range t.Partitions {
+			c.replicas[partition{cli.OrNull(t.Topic), p.Partition}] = p.Replicas
+		}
+	}
+	return c, nil
+}
+
+func (c cluster) requireTopics() error {
+	if c.missing == nil {
+		return nil
+	}
+	return refusal(cli.CodeUnknownTopic, kmsg.StringPtr("Topic "+hashSet(c.missing, cli.JavaHash)[0]+" not found."))
+}
+
+// snapshot returns a plan that restores the present brokers and log directories.
+func (j *job) snapshot(ctx context.Context, c cluster) (string, error) {
+	var live []replica
+	for tp, brokers := range c.replicas {
+		for _, broker := range brokers {
+			if _, up := c.racks[broker]; up {
+				live = append(live, replica{tp, broker})
+			}
+		}
+	}
+	places, err := j.locate(ctx, live)
+	return c.replicas.format(places), err
+}
+
+// place holds the log directory of a replica and the one to which it is moving. Either may be empty.
+type place struct{ current, future string }
+
+// group returns the ids of partitions by a key and then by topic, as requests want them.
+func group[K comparable](replicas []replica, key func(replica) K) map[K]map[string][]int32 {
+	groups := map[K]map[string][]int32{}
+	for _, r := range replicas {
+		k := key(r)
+		if groups[k] == nil {
+			groups[k] = map[string][]int32{}
+		}
+		groups[k][r.topic] = append(groups[k][r.topic], r.id)
+	}
+	return groups
+}
+
+func (j *job) locate(ctx context.Context, replicas []replica) (map[replica]place, error) {
+	places := map[replica]place{}
+	for broker, topics := range group(replicas, func(r replica) int32 { return r.broker }) {
+		request := kmsg.NewPtrDescribeLogDirsRequest()
+		for topic, ids := range topics {
+			request.Topics = append(request.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: ids})
+		}
+		response, err := cli.AskBroker[*kmsg.DescribeLogDirsResponse](ctx, j.admin, broker, "describeReplicaLogDirs", request)
+		if err != nil {
+			return nil, cli.Execution(err)
+		}
+		for _, d := range response.Dirs {
+			notePlaces(places, broker, d)
+		}
+	}
+	return places, nil
+}
+
+func notePlaces(places map[replica]place, broker int32, d kmsg.DescribeLogDirsResponseDir) {
+	for _, t := range d.Topics {
+		for _, p := range t.Partitions {
+			r := replica{partition{t.Topic, p.Partition}, broker}
+			if p.IsFuture {
+				places[r] = place{places[r].current, d.Dir}
+			} else {
+				places[r] = place{d.Dir, places[r].future}
+			}
+		}
+	}
+}
+
+// reassign gives partitions new brokers; nil cancels a reassignment. It returns a line for each refusal.
+func (j *job) reassign(ctx context.Context, target assignment) (refused []string) {
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	request.AllowReplicationFactorChange = !j.keepFactor.Has()
+	for _, tp := range sortedPartitions(target) {
+		if n := len(request.Topics); n == 0 || request.Topics[n-1].Topic != tp.topic {
+			request.Topics = append(request.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: tp.topic})
+		}
+		t := &request.Topics[len(request.Topics)-1]
+		t.Partitions = append(t.Partitions,
+			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.id, Replicas: target[tp]})
+	}
+	response, err := cli.Ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, j.admin, "alterPartitionReassignments", request)
+	all, own := cli.AsFailure(err), map[partition]*cli.Failure{}
+	if err == nil {
+		all = cli.APIFailure(response.ErrorCode, response.ErrorMessage)
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				own[partition{t.Topic, p.Partition}] = cli.APIFailure(p.ErrorCode, p.ErrorMessage)
+			}
+		}
+	}
+	for _, tp := range sortedPartitions(target) {
+		if f := cmp.Or(all, own[tp]); f != nil {
+			refused = append(refused, tp.String()+": "+f.Message)
+		}
+	}
+	return refused
+}
+
+// alterDirs asks the brokers to move replicas, and returns the failures.
+func (j *job) alterDirs(ctx context.Context, dirs map[replica]string) map[replica]*cli.Failure {
+	type target struct {
+		broker int32
+		dir    string
+	}
+	failures := map[replica]*cli.Failure{}
+	for to, topics := range group(sortedReplicas(dirs), func(r replica) target { return target{r.broker, dirs[r]} }) {
+		dir := kmsg.AlterReplicaLogDirsRequestDir{Dir: to.dir}
+		for _, topic := range slices.Sorted(maps.Keys(topics)) {
+			dir.Topics = append(dir.Topics, kmsg.AlterReplicaLogDirsRequestDirTopic{Topic: topic, Partitions: topics[topic]})
+		}
+		response, err := cli.AskBroker[*kmsg.AlterReplicaLogDirsResponse](ctx, j.admin, to.broker, "alterReplicaLogDirs",
+			&kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{dir}})
+		if err != nil { // one failure ends the tool
+			first := dir.Topics[0]
+			failures[replica{partition{first.Topic, first.Partitions[0]}, to.broker}] = cli.AsFailure(err)
+			continue
+		}
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				failures[replica{partition{t.Topic, p.Partition}, to.broker}] = cli.APIFailure(p.ErrorCode, nil)
+			}
+		}
+	}
+	return failures
+}

@@ -1,0 +1,155 @@
+package reassign
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+func (j *job) execute(ctx context.Context) error {
+	p, err := readPlan(j.planFile)
+	if err == nil {
+		err = p.check()
+	}
+	if err != nil {
+		return err
+	}
+	running, err := j.running(ctx)
+	if err != nil {
+		return err
+	}
+	if len(running) > 0 && !j.additional.Has() {
+		return cli.Fail(classTerse, "Cannot execute because there is an existing partition assignment.  Use "+
+			"--additional to override this and create a new partition assignment in addition to the existing one. The "+
+			"--additional flag can also be used to change the throttle by resubmitting the current reassignment.")
+	}
+	c, err := j.describePlanned(ctx, p)
+	if err != nil {
+		return err
+	}
+	rollback, err := j.snapshot(ctx, c)
+	if err != nil {
+		return err
+	}
+	j.say("Current partition replica assignment\n\n%s\n\n"+
+		"Save this to use as the --reassignment-json-file option during rollback", rollback)
+	if err := j.setThrottles(ctx, p, c.replicas, running); err != nil {
+		return err
+	}
+	if refused := j.reassign(ctx, p.replicas); refused != nil {
+		return cli.Fail(classTerse, "Error reassigning partition(s):\n%s", join(refused, "\n"))
+	}
+	j.say("Successfully started partition reassignment%s for %s", plural(len(p.replicas)),
+		join(sortedPartitions(p.replicas), ","))
+	return j.beginMoves(ctx, p.dirs)
+}
+
+// describePlanned describes the partitions of a plan. They and their new brokers must all exist.
+func (j *job) describePlanned(ctx context.Context, p *plan) (cluster, error) {
+	c, err := j.describe(ctx, p.topics())
+	if err != nil {
+		return c, err
+	}
+	for _, broker := range p.brokers() {
+		if _, up := c.racks[broker]; !up {
+			return c, cli.Fail(classFailed, "Unknown broker id %d", broker)
+		}
+	}
+	if err := c.requireTopics(); err != nil {
+		return c, err
+	}
+	missing := slices.DeleteFunc(hashSet(p.listed, partition.hash),
+		func(tp partition) bool { return c.replicas[tp] != nil })
+	if len(missing) > 0 {
+		return c, refusal(cli.CodeUnknownTopic, kmsg.StringPtr("Unable to find partition: "+join(missing, ", ")))
+	}
+	maps.DeleteFunc(c.replicas, func(tp partition, _ []int32) bool { return p.replicas[tp] == nil })
+	return c, nil
+}
+
+// beginMoves empties pending. It asks again for replicas that are still on their way to their broker.
+func (j *job) beginMoves(ctx context.Context, pending map[replica]string) error {
+	for deadline := time.Now().Add(j.patience); ; time.Sleep(100 * time.Millisecond) {
+		failures := j.alterDirs(ctx, pending)
+		asked := sortedReplicas(pending)
+		cli.HashOrderBy(asked, len(asked), replica.hash)
+		for _, r := range asked {
+			if f := failures[r]; f != nil && f.Code != kerr.ReplicaNotAvailable.Code {
+				return &cli.Failure{Class: classFailed, Message: "Failed to alter dir for " + r.String(),
+					Cause: cli.AsFailure(cli.Execution(f))}
+			}
+		}
+		for _, r := range sortedReplicas(pending) {
+			if failures[r] == nil {
+				j.say("Successfully started moving log directory to %s for replica %s with broker %d ", pending[r],
+					r.partition, r.broker)
+				delete(pending, r)
+			}
+		}
+		if len(pending) == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return cli.Fail(classTerse, "Timed out before log directory move%s could be started for: %s",
+				plural(len(pending)), join(sortedReplicas(pending), ","))
+		}
+	}
+}
+
+func (j *job) cancel(ctx context.Context) error {
+	p, err := readPlan(j.planFile)
+	if err == nil {
+		err = j.cancelReassignments(ctx, p)
+	}
+	if err != nil {
+		return err
+	}
+	places, err := j.locate(ctx, sortedReplicas(p.dirs))
+	if err != nil {
+		return err
+	}
+	stay := map[replica]string{}
+	for r := range p.dirs {
+		if at := places[r]; at.current != "" && at.future != "" {
+			stay[r] = at.current
+		}
+	}
+	if len(stay) == 0 {
+		fmt.Fprint(j.env.Stdout, "None of the specified partition moves are active.") // Kafka does not end this line
+	}
+	if err := j.beginMoves(ctx, stay); err != nil {
+		return err
+	}
+	return j.clearThrottles(ctx, p)
+}
+
+func (j *job) cancelReassignments(ctx context.Context, p *plan) error {
+	running, err := j.running(ctx)
+	if err != nil {
+		return err
+	}
+	active := assignment{}
+	for _, tp := range p.listed {
+		if r := running[tp]; len(r.AddingReplicas)+len(r.RemovingReplicas) > 0 {
+			active[tp] = nil
+		}
+	}
+	if len(active) == 0 {
+		j.say("None of the specified partition reassignments are active.")
+		return nil
+	}
+	if refused := j.reassign(ctx, active); refused != nil {
+		return cli.Fail(classTerse, "Error cancelling partition reassignment%s for:\n%s", plural(len(refused)),
+			join(refused, "\n"))
+	}
+	j.say("Successfully cancelled partition reassignment%s for: %s", plural(len(active)),
+		join(sortedPartitions(active), ","))
+	return nil
+}

@@ -1,0 +1,97 @@
+package reassign
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+func (j *job) list(ctx context.Context) error {
+	running, err := j.running(ctx)
+	if err != nil {
+		return err
+	}
+	if len(running) == 0 {
+		j.say("No partition reassignments found.")
+		return nil
+	}
+	part := func(name string, brokers []int32) string {
+		if len(brokers) == 0 {
+			return ""
+		}
+		return fmt.Sprintf(" %s: %s.", name, join(brokers, ","))
+	}
+	j.say("Current partition reassignments:")
+	for _, tp := range sortedPartitions(running) {
+		r := running[tp]
+		j.say("%s:%s%s%s", tp, part("replicas", r.Replicas), part("adding", r.AddingReplicas),
+			part("removing", r.RemovingReplicas))
+	}
+	return nil
+}
+
+func (j *job) verify(ctx context.Context) error {
+	p, err := readPlan(j.planFile)
+	if err != nil {
+		return err
+	}
+	done, err := j.verifyBrokers(ctx, p)
+	if err != nil {
+		return err
+	}
+	places, err := j.locate(ctx, sortedReplicas(p.dirs))
+	if err != nil {
+		return err
+	}
+	var lines []string
+	for _, r := range sortedReplicas(p.dirs) {
+		lines = append(lines, places[r].progress(r, p.dirs[r]))
+		done = done && places[r].current != "" && places[r].future == ""
+	}
+	if j.say("%s", join(lines, "\n")); !done {
+		return nil
+	}
+	return j.clearThrottles(ctx, p)
+}
+
+// verifyBrokers also counts the reassignments of other plans, because they share the throttles of the brokers.
+func (j *job) verifyBrokers(ctx context.Context, p *plan) (done bool, err error) {
+	running, err := j.running(ctx)
+	if err != nil {
+		return false, err
+	}
+	c, err := j.describe(ctx, p.topics())
+	if err != nil {
+		return false, err
+	}
+	j.say("Status of partition reassignment:")
+	for _, tp := range sortedPartitions(p.replicas) {
+		switch _, active := running[tp]; {
+		case active:
+			j.say("Reassignment of partition %s is still in progress.", tp)
+		case slices.Equal(c.replicas[tp], p.replicas[tp]):
+			j.say("Reassignment of partition %s is completed.", tp)
+		default:
+			j.say("There is no active reassignment of partition %s, but replica set is %s rather than %s.", tp,
+				join(c.replicas[tp], ","), join(p.replicas[tp], ","))
+		}
+	}
+	return len(running) == 0, nil
+}
+
+func (at place) progress(r replica, target string) string {
+	switch {
+	case at.current == "":
+		return fmt.Sprintf("Partition %s is not found in any live log dir on broker %d. There is likely an offline log "+
+			"directory on the broker.", r.partition, r.broker)
+	case at.future == "" && at.current == target:
+		return fmt.Sprintf("Reassignment of replica %s completed successfully.", r)
+	case at.future == "":
+		return fmt.Sprintf("Partition %s on broker %d is not being moved from log dir %s to %s.", r.partition, r.broker,
+			at.current, target)
+	case at.future == target:
+		return fmt.Sprintf("Reassignment of replica %s is still in progress.", r)
+	}
+	return fmt.Sprintf("Partition %s on broker %d is being moved to log dir %s instead of %s.", r.partition, r.broker,
+		at.future, target)
+}

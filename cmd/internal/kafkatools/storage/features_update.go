@@ -1,0 +1,138 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/controller"
+)
+
+// update is a call of kafka-features upgrade, downgrade or disable.
+type update struct {
+	verb   string
+	kind   controller.UpgradeType
+	dryRun bool
+	names  []string // in the order of the command line
+	levels map[string]int16
+}
+
+func parseUpdate(env *cli.Env, verb string, values argparse.Values) (u *update, err error) {
+	u = &update{verb: verb, kind: controller.SafeDowngrade, dryRun: values.Has("--dry-run"), levels: map[string]int16{}}
+	if verb == "upgrade" {
+		u.kind = controller.Upgrade
+	} else if values.Has("--unsafe") {
+		u.kind = controller.UnsafeDowngrade
+	}
+	switch version, whole := values.Text("--release-version"); {
+	case whole && (values.Has("--metadata") || values.Has("--feature")):
+		err = terse("Can not specify `release-version` with other feature flags.")
+	case whole:
+		err = u.addRelease(version, features)
+	case values.Has("--metadata"):
+		fmt.Fprintln(env.Stdout, " `metadata` flag is deprecated and may be removed in a future release.")
+		err = u.addRelease(values["--metadata"], nil)
+	}
+	for _, text := range values.All("--feature") {
+		if err == nil {
+			err = u.addFeature(text)
+		}
+	}
+	if err == nil && len(u.names) == 0 {
+		err = terse("You must specify at least one feature to " + verb)
+	}
+	return u, err
+}
+
+func (u *update) add(name string, level int16) {
+	u.names, u.levels[name] = append(u.names, name), level
+}
+
+// addRelease adds metadata.version and the given features, at the levels of a release.
+func (u *update) addRelease(version string, with []feature) error {
+	r, err := findRelease(version, unstableRelease)
+	if err != nil {
+		return err
+	}
+	u.add(metadataVersion, int16(r))
+	for _, f := range with {
+		if level := f.defaultLevel(r); level > 0 || u.kind != controller.Upgrade {
+			u.add(f.name, level)
+		}
+	}
+	return nil
+}
+
+func (u *update) addFeature(text string) (err error) {
+	name, level := text, int16(0)
+	if u.verb != "disable" {
+		name, level, err = parseLevel(text)
+	}
+	switch {
+	case err != nil:
+		return err
+	case level == 0 && u.kind == controller.Upgrade:
+		return terse("The upgradeType flag should be set to SAFE_DOWNGRADE or UNSAFE_DOWNGRADE when the provided " +
+			"maxVersionLevel:0 is < 1.")
+	case level < 0:
+		return terse("Cannot specify a negative version level.")
+	case slices.Contains(u.names, name):
+		return tersef("Feature %s was specified more than once.", name)
+	case strings.TrimSpace(name) == "":
+		return terse("Provided feature can not be empty.")
+	}
+	u.add(name, level)
+	return nil
+}
+
+// send returns the failures by feature.
+func (u *update) send(ctx context.Context, admin *cli.Admin) map[string]*cli.Failure {
+	request := kmsg.NewPtrUpdateFeaturesRequest()
+	request.ValidateOnly = u.dryRun
+	for _, name := range u.names {
+		request.FeatureUpdates = append(request.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{
+			Feature: name, MaxVersionLevel: u.levels[name], UpgradeType: int8(u.kind)})
+	}
+	response, err := cli.Ask[*kmsg.UpdateFeaturesResponse](ctx, admin, "updateFeatures", request)
+	failures, all := map[string]*cli.Failure{}, cli.AsFailure(err)
+	if err == nil {
+		all = cli.APIFailure(response.ErrorCode, response.ErrorMessage)
+		for _, r := range response.Results { // Kafka 3 decides each feature by itself
+			failures[r.Feature] = cli.APIFailure(r.ErrorCode, r.ErrorMessage)
+		}
+	}
+	if all != nil {
+		for _, name := range u.names {
+			failures[name] = all
+		}
+	}
+	return failures
+}
+
+func (u *update) report(env *cli.Env, failures map[string]*cli.Failure) error {
+	success, refusal, failed := "was", "Could not", 0
+	if u.dryRun {
+		success, refusal = "can be", "Can not"
+	}
+	for _, name := range slices.Sorted(slices.Values(u.names)) {
+		level := fmt.Sprintf(" to %d", u.levels[name])
+		if u.verb == "disable" {
+			level = ""
+		}
+		if f := failures[name]; f != nil {
+			fmt.Fprintf(env.Stdout, "%s %s %s%s. %s\n", refusal, u.verb, name, level, f.Message)
+			failed++
+		} else {
+			fmt.Fprintf(env.Stdout, "%s %s %sd%s.\n", name, success, u.verb, level)
+		}
+	}
+	if failed > 0 {
+		return tersef("%d out of %d operation(s) failed.", failed, len(u.names))
+	}
+	return nil
+}

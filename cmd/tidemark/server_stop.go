@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/layout"
+	"tidemark/vfs"
+)
+
+const serverStopUsage = "usage: [SIGNAL=TERM] kafka-server-stop [--node-id=ID] [--process-role=broker,controller]"
+
+// serverStopTool signals brokers and, like Kafka's script, does not wait for them.
+var serverStopTool = cli.Tool{
+	Name:  "kafka-server-stop",
+	Short: "Stop the brokers that run from this binary",
+	Run: func(_ context.Context, env *cli.Env, args []string) int {
+		return exitStatus(env, serverStop(env, args))
+	},
+	Options: func() *cli.Parser {
+		p := new(cli.Parser)
+		p.Text("node-id", "id", "Stop only the broker with this node.id.")
+		p.Text("process-role", "roles", "Stop only nodes with exactly these roles. Tidemark has broker,controller.")
+		p.Flag("help", "Show the usage.")
+		return p
+	},
+}
+
+func serverStop(env *cli.Env, args []string) error {
+	wanted, err := parseStopFilter(env, args)
+	if err != nil {
+		return err
+	}
+	signal, err := parseSignal(cmp.Or(os.Getenv("SIGNAL"), "TERM"))
+	if err != nil {
+		return err
+	}
+	brokers, err := findBrokers()
+	if err != nil {
+		return fmt.Errorf("cannot list the processes, which needs the /proc of Linux; use kill instead: %w", err)
+	}
+	if len(brokers) == 0 {
+		fmt.Fprintln(env.Stdout, "No kafka server to stop")
+		return &cli.Exit{Code: 1}
+	}
+	brokers = slices.DeleteFunc(brokers, func(b runningBroker) bool { return !wanted(b.nodeID) })
+	if len(brokers) == 0 {
+		fmt.Fprintln(env.Stderr, "tidemark: no running broker has that node id or exactly those roles; none was stopped")
+	}
+	for _, b := range brokers {
+		if failed := b.Signal(signal); failed != nil && !errors.Is(failed, os.ErrProcessDone) {
+			err = errors.Join(err, fmt.Errorf("signal process %d: %w", b.Pid, failed))
+		}
+	}
+	return err
+}
+
+// parseStopFilter refuses what it does not understand. Kafka's script ignores a misspelled filter and stops everything.
+func parseStopFilter(env *cli.Env, args []string) (wanted func(nodeID int32) bool, err error) {
+	given := map[string]string{}
+	for i := 0; i < len(args); i++ {
+		if strings.HasSuffix(args[i], ".properties") && args[i][0] != '-' {
+			continue // many unit files pass the config, which Kafka's script ignores too
+		}
+		option, value, joined := strings.Cut(args[i], "=")
+		if !joined && i+1 < len(args) {
+			i++
+			value = args[i]
+		}
+		if option != "--node-id" && option != "--process-role" || value == "" || given[option] != "" {
+			return nil, errors.New(serverStopUsage)
+		}
+		given[option] = value
+	}
+	node, roles := given["--node-id"], given["--process-role"]
+	if node != "" && roles != "" {
+		fmt.Fprintln(env.Stdout, "When both node-id and process-role are provided, the value for node-id will take "+
+			"precedence")
+	}
+	return func(nodeID int32) bool {
+		if node != "" {
+			return node == strconv.Itoa(int(nodeID))
+		}
+		return roles == "" || roles == "broker,controller" || roles == "controller,broker"
+	}, nil
+}
+
+func parseSignal(name string) (syscall.Signal, error) {
+	if number, err := strconv.ParseUint(name, 10, 6); err == nil {
+		return syscall.Signal(number), nil
+	}
+	if signal := unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG")); signal != 0 {
+		return signal, nil
+	}
+	return 0, fmt.Errorf("SIGNAL=%q names no signal: use TERM, INT or KILL", name)
+}
+
+type runningBroker struct {
+	*os.Process
+	nodeID int32
+}
+
+// findBrokers returns the processes that run this binary in this PID namespace, were started as brokers, and hold the
+// lock of a log directory. Brokers in containers and those of other installations are left alone.
+func findBrokers() (brokers []runningBroker, err error) {
+	own, err := installationOf("/proc/self")
+	if err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir("/proc")
+	for _, e := range entries {
+		pid, notProcess := strconv.Atoi(e.Name())
+		if notProcess != nil {
+			continue
+		}
+		// The handle comes first. It keeps referring to this process even if another one gets its id.
+		process, _ := os.FindProcess(pid) // it cannot fail on Unix
+		dir := "/proc/" + e.Name()
+		if theirs, err := installationOf(dir); err == nil && theirs == own && startedAsBroker(dir) {
+			if nodeID, locked := lockedNode(dir, pid); locked {
+				brokers = append(brokers, runningBroker{process, nodeID})
+				continue
+			}
+		}
+		_ = process.Release()
+	}
+	return brokers, err
+}
+
+// installation compares paths rather than files, because an upgrade replaces the binary of a running broker.
+type installation struct{ binary, pidNamespace string }
+
+func installationOf(procDir string) (installation, error) {
+	binary, err1 := os.Readlink(procDir + "/exe")
+	namespace, err2 := os.Readlink(procDir + "/ns/pid")
+	return installation{strings.TrimSuffix(binary, " (deleted)"), namespace}, errors.Join(err1, err2)
+}
+
+// startedAsBroker excludes the other commands that lock a log directory, such as a repair.
+func startedAsBroker(procDir string) bool {
+	line, _ := os.ReadFile(procDir + "/cmdline") // empty if the process has ended
+	args := strings.Split(string(line), "\x00")
+	return strings.TrimSuffix(filepath.Base(args[0]), ".sh") == serverStartName ||
+		len(args) > 1 && slices.Contains([]string{"serve", "container", serverStartName}, args[1])
+}
+
+// lockedNode returns the node id in a log directory that a process has locked.
+func lockedNode(procDir string, pid int) (nodeID int32, locked bool) {
+	descriptors, _ := filepath.Glob(procDir + "/fd/*")
+	for _, fd := range descriptors {
+		name, err := os.Readlink(fd)
+		if err != nil || filepath.Base(name) != layout.LockFile {
+			continue
+		}
+		if holder, _ := vfs.Locked(vfs.OS(), name); holder == nil || holder.PID != pid {
+			continue
+		}
+		meta, err := checkpoint.ReadMetaProperties(vfs.OS(), filepath.Join(filepath.Dir(name), checkpoint.MetaPropertiesFile))
+		if err == nil {
+			return meta.NodeID, true
+		}
+	}
+	return 0, false
+}
