@@ -81,7 +81,7 @@ func splitWords(line string) ([]string, error) {
 
 func TestZookeeperNamesItsReplacement(t *testing.T) {
 	for _, tool := range tools {
-		if tool.Name == "kafka-server-start" { // not a client
+		if strings.HasPrefix(tool.Name, "kafka-server-") { // not a client
 			continue
 		}
 		_, errs, _ := call(t, "", tool.Name, "--zookeeper", "localhost:2181", "--topic", "t")

@@ -61,6 +61,7 @@ var codes = []errorCode{
 	{commitlog.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{record.ErrUnsupportedCodec, kerr.UnsupportedCompressionType.Code},
 	{logdir.ErrNoDirectory, kerr.KafkaStorageError.Code},
+	{logdir.ErrNoLogDirectory, kerr.LogDirNotFound.Code},
 
 	{txn.ErrInvalidRequest, kerr.InvalidRequest.Code},
 	{txn.ErrInvalidTimeout, kerr.InvalidTransactionTimeout.Code},

@@ -91,6 +91,7 @@ func (p *Parser) end(env *cli.Env, s *stop) int {
 		return 1
 	case p.PrintError != nil:
 		p.PrintError(env, s.text)
+		p.Options().SuggestReplacement(env, s.unknown)
 		return 1
 	}
 	fmt.Fprint(env.Stderr, p.usage(s.command)+justify(p.Program+": error: "+s.text+"\n", 0))

@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/logdir"
+)
+
+// moveEverything returns when all partitions are in dir.
+func moveEverything(t *testing.T, b *Broker, dir string) {
+	for _, tp := range b.dirs.Partitions() {
+		if err := b.dirs.Move(tp, dir); err != nil {
+			t.Errorf("move %s: %v", tp, err)
+		}
+	}
+	deadline := time.Now().Add(2 * time.Minute)
+	for slices.ContainsFunc(b.dirs.Locate(), func(l logdir.Located) bool { return l.Future }) {
+		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
+			t.Error("the moves do not end")
+			return
+		}
+	}
+}
+
+// A compacted topic and the topics of both coordinators move while transactions are open, commit and abort.
+func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
+	t.Parallel()
+	dirs := []string{t.TempDir(), t.TempDir()}
+	settings := map[string]string{"log.cleanup.policy": "compact", "log.roll.ms": "20", "log.cleaner.backoff.ms": "5",
+		"log.cleaner.min.cleanable.ratio": "0", "offsets.topic.num.partitions": "1",
+		"transaction.state.log.num.partitions": "1", "log.segment.delete.delay.ms": "0"}
+	b := startBroker(t, strings.Join(dirs, ","), settings)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	c := client(t, b, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("a"))
+	var want, got []string
+	var moving sync.WaitGroup
+	defer moving.Wait()
+	for i := range 12 {
+		value, commit := fmt.Sprint(i), i%3 != 1
+		errs := []error{c.BeginTransaction(), c.ProduceSync(ctx, kgo.KeyStringRecord(value, value)).FirstErr()}
+		if i%4 == 1 {
+			moving.Wait()
+			moving.Go(func() { moveEverything(t, b, dirs[i/4%2]) })
+		}
+		errs = append(errs, c.EndTransaction(ctx, kgo.TransactionEndTry(commit)),
+			kadm.NewClient(c).CommitAllOffsets(ctx, "g", kadm.Offsets{"a": {0: {Topic: "a", At: int64(i)}}}))
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+		if commit {
+			want = append(want, value)
+		}
+	}
+	moving.Wait()
+	stopBroker(t, b)
+
+	b = startBroker(t, strings.Join(dirs, ","), settings)
+	c = client(t, b, kgo.ConsumeTopics("a"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	for len(got) < len(want) && ctx.Err() == nil {
+		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
+	}
+	offsets, err := kadm.NewClient(c).FetchOffsets(ctx, "g")
+	if !slices.Equal(got, want) || err != nil || offsets["a"][0].At != 11 || b.dirs.Directories()[0].Partitions != 3 {
+		t.Errorf("read %v, want %v; offsets %v, %v; %+v", got, want, offsets, err, b.dirs.Directories())
+	}
+}
+
+func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
+	t.Parallel()
+	first, second := t.TempDir(), t.TempDir()
+	b := startBroker(t, first+","+second, nil)
+	admin, request := kadm.NewClient(client(t, b)), kadm.AlterReplicaLogDirsReq{}
+	request.Add(second, kadm.TopicsSet{"a": {0: {}}})
+	answer, err := admin.AlterBrokerReplicaLogDirs(t.Context(), b.config().NodeID, request)
+	if err != nil || !errors.Is(answer["a"][0].Err, kerr.UnknownTopicOrPartition) {
+		t.Fatalf("%v, %v", answer, err)
+	}
+	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "a")
+	if at, _ := b.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
+		t.Errorf("created in %q: %v", at.Path, err)
+	}
+}

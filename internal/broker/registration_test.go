@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestChangedFeaturesApplyAtOnce(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, t.TempDir(), nil)
+	node := client(t, b).SeedBrokers()[0]
+	request := kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "group.version", UpgradeType: 2}, {Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2},
+		{Feature: "kraft.version", MaxVersionLevel: 1, UpgradeType: 1}}}
+	if r, err := request.RequestWith(t.Context(), node); err != nil || r.ErrorCode != 0 {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	r, err := (&kmsg.ConsumerGroupHeartbeatRequest{Group: "g"}).RequestWith(t.Context(), node)
+	if err != nil || r.ErrorCode != kerr.UnsupportedVersion.Code {
+		t.Errorf("heartbeat: %+v, %v", r, err)
+	}
+	if b.transactionVersion() != 1 || b.quorum.VoterDirectory() != b.dirs.Directories()[0].ID {
+		t.Errorf("features: %+v", b.features().Finalized)
+	}
+}
+
+func TestUnregisteredBrokerReturnsAfterARestart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	b := startBroker(t, dir, nil)
+	c := client(t, b, kgo.AllowAutoTopicCreation())
+	produceValues(t, c, "a", 0, 3)
+	request, node := kmsg.UnregisterBrokerRequest{BrokerID: b.config().NodeID}, c.SeedBrokers()[0]
+	if r, err := request.RequestWith(t.Context(), node); err != nil || r.ErrorCode != 0 {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	if r, err := new(kmsg.MetadataRequest).RequestWith(t.Context(), node); err != nil || len(r.Brokers) != 0 {
+		t.Errorf("metadata: %+v, %v", r, err)
+	}
+	stopBroker(t, b)
+	if got := consumeValues(t, startBroker(t, dir, nil), "a", 3); len(got) != 3 {
+		t.Errorf("read %v", got)
+	}
+}
