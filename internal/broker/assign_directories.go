@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/controller"
@@ -37,7 +38,7 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 	}
 	result, err := quorum.Ask[controller.AssignReplicasToDirsResult](ctx, b.quorum, command, auth.Anonymous)
 	for _, refused := range result.Errs {
-		if refused != nil {
+		if refused != nil && !errors.Is(refused, controller.ErrUnknownTopicID) { // the topic may just have been deleted
 			return refused
 		}
 	}

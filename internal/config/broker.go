@@ -3,6 +3,8 @@ package config
 import (
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -113,6 +115,15 @@ func (n *Node) long(name string) int64    { return n.values[name].i }
 func (n *Node) bool(name string) bool     { return n.values[name].b }
 func (n *Node) text(name string) string   { return n.values[name].s }
 func (n *Node) list(name string) []string { return n.values[name].list }
+
+// moveRate parses its key itself, because values lacks the keys that Kafka has only as dynamic configs.
+func (n *Node) moveRate() int64 {
+	rate, err := strconv.ParseInt(strings.TrimSpace(n.effective["replica.alter.log.dirs.io.max.bytes.per.second"]), 10, 64)
+	if err != nil || rate < 0 {
+		return math.MaxInt64
+	}
+	return rate
+}
 
 // intIfSet returns -1 for a key that is not set: its default in Kafka is better left to the system.
 func (n *Node) intIfSet(name string) int32 {
@@ -270,7 +281,7 @@ func (b *Broker) fillOwn(n *Node) {
 	b.MemoryBytes = n.long(MemoryKey)
 	b.OpenFiles = n.int("tidemark.open.files")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
-	b.MoveBytesPerSecond = n.long("replica.alter.log.dirs.io.max.bytes.per.second")
+	b.MoveBytesPerSecond = n.moveRate()
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")
 	b.ScrubSealedInterval = n.ms("tidemark.scrub.sealed.interval.ms")
 }

@@ -233,7 +233,7 @@ func eachSwitch(t *testing.T, test func(t *testing.T, fresh func() *mover, mostL
 
 func moveStride() int {
 	if testing.Short() {
-		return 7
+		return 19
 	}
 	return 1
 }
