@@ -15,6 +15,7 @@ import (
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
+	"tidemark/tidemarktest"
 )
 
 // Both tools play the script against both brokers. Kafka's tool against Kafka is the reference.
@@ -33,6 +34,21 @@ func TestACLsAgainstKafka(t *testing.T) {
 			if d := cmp.Diff(want[line], got[line]); d != "" {
 				t.Errorf("%s, line %s (-want +got):\n%s", name, line, d)
 			}
+		}
+	}
+}
+
+// The other tools report a refusal as Kafka's do. The caller may describe topic t and group g, and nothing else.
+func TestRefusedToolsAgainstKafka(t *testing.T) {
+	kafka := oracle.Get(t, oracle.Version)
+	b := tidemarktest.Start(t, tidemarktest.Options{Config: map[string]string{
+		"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true"}})
+	for _, line := range script(t, "refused.tsv", b.Addr()) {
+		args := strings.Fields(line[0])
+		if args[0] == "once" {
+			kafka.MustTool(t, args[1], args[2:]...)
+		} else if d := cmp.Diff(steady(kafka.Tool(t, args[0], args[1:]...)), steady(ourTool(t, args...))); d != "" {
+			t.Errorf("%s (-Kafka's tool +ours):\n%s", line[0], d)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func notElected(env *cli.Env, cause *cli.Failure) error {
 	case strings.HasSuffix(cause.Class, ".TimeoutException"):
 		message = "Timeout waiting for election results"
 	case cause.Code == kerr.ClusterAuthorizationFailed.Code:
-		message = "Not authorized to perform leader election"
+		message, cause = "Not authorized to perform leader election", nil
 	default:
 		return inRuntime(cli.Execution(cause))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -65,6 +66,10 @@ func (c *client) coordinator(ctx context.Context, call, group string) (coordinat
 		if len(response.Coordinators) > 0 {
 			one := response.Coordinators[0]
 			code, message, node = one.ErrorCode, one.ErrorMessage, coordinatorNode{one.NodeID, one.Port, one.Host}
+		}
+		if code == kerr.GroupAuthorizationFailed.Code {
+			message = new("FindCoordinator request for groupId `CoordinatorKey(idValue='" + group +
+				"', type=GROUP)` failed due to authorization failure")
 		}
 		if code == 0 || !cli.Retriable(code) || c.env.Now().After(deadline) {
 			return node, groupFailure(code, message)

@@ -450,7 +450,31 @@ func (c *client) setOffsets(ctx context.Context, id string, offsets []newOffset)
 	if err != nil {
 		return err
 	}
-	return groupFailure(commitCode(response), nil)
+	return groupFailure(commitCode(response),
+		new("Failed altering group offsets for the following partitions: "+failedCommits(response, request)))
+}
+
+// failedCommits lists the partitions with an error, as Java prints them.
+func failedCommits(r *kmsg.OffsetCommitResponse, request *kmsg.OffsetCommitRequest) string {
+	var failed []cli.Partition
+	for _, t := range r.Topics {
+		for _, asked := range request.Topics {
+			if t.Topic == "" && t.TopicID == asked.TopicID { // since v10, the response has only ids
+				t.Topic = asked.Topic
+			}
+		}
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				failed = append(failed, cli.Partition{Topic: t.Topic, ID: p.Partition})
+			}
+		}
+	}
+	cli.HashOrderBy(failed, 0, cli.Partition.Hash)
+	names := make([]string, len(failed))
+	for i, p := range failed {
+		names[i] = cli.PartitionName(p)
+	}
+	return "[" + strings.Join(names, ", ") + "]"
 }
 
 // commitCode is the first error among the partitions.

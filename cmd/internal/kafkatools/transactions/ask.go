@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -95,6 +96,10 @@ func (c *transactionsCall) coordinator(ctx context.Context, call, id string) (no
 		}
 		if code == codeNotAvailable || code == codeLoading {
 			return false, nil
+		}
+		if code == kerr.TransactionalIDAuthorizationFailed.Code {
+			return false, cli.APIFailure(code, new("FindCoordinator request for transactionalId `CoordinatorKey(idValue='"+
+				id+"', type=TRANSACTION)` failed due to authorization failure"))
 		}
 		if f := cli.APIFailure(code, nil); f != nil {
 			return false, f

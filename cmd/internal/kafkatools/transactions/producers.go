@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -85,6 +86,13 @@ func (c *producersCall) take(node int32, answer *kmsg.DescribeProducersResponse)
 			case part.ErrorCode == codeNotLeader:
 				failure.Message = fmt.Sprintf("Failed to describe active producers for partition %s on brokerId %d",
 					cli.PartitionName(p), node)
+				return failure
+			case part.ErrorCode == kerr.TopicAuthorizationFailed.Code:
+				c.handlerLog("DescribeProducersHandler", "Authorization failed in `DescribeProducers` response for partition %s",
+					cli.PartitionName(p))
+				fmt.Fprint(c.env.Stderr, failure.Trace())
+				failure.Message = fmt.Sprintf("Failed to describe active producers for partition %s due to authorization "+
+					"failure on topic `%s`", cli.PartitionName(p), p.Topic)
 				return failure
 			default:
 				failure.Message = fmt.Sprintf("Failed to describe active producers for partition %s due to unexpected error",
