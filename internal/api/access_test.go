@@ -41,7 +41,6 @@ func BenchmarkACLs(b *testing.B) {
 		for _, acls := range []bool{false, true} {
 			b.Run(fmt.Sprint(c.name, "/acls=", acls), func(b *testing.B) {
 				w := newWorld(b)
-				w.SlowLookup = -1
 				w.topic("a", 100, self)
 				w.prepare(produceRequest(b, "a", acksAll, partitionRange(100)...)).run()
 				if acls {
