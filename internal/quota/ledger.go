@@ -27,7 +27,7 @@ type ledger struct {
 	recent  list.List // of *usage, most recently used first
 }
 
-// usage is what one account has used.
+// usage holds the counts of one account.
 type usage struct {
 	owner   Client
 	used    int64 // the expiry counts from here

@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// Kind is what a quota limits.
+// Kind names the resource that a quota limits.
 type Kind int
 
 // The kinds of quotas.

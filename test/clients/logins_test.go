@@ -28,6 +28,7 @@ type loginClient struct {
 	name, title string
 	start       func(t *testing.T, addr string) *exec.Cmd
 	lacks       []string // columns
+	notOnKafka  []string // columns that only Tidemark accepts from it
 	// vague matches what the client reports for some refusals instead of the reason.
 	vague  string
 	renews bool // it takes part in the test of re-authentication
@@ -40,7 +41,7 @@ var loginClients = []loginClient{
 	{name: "librdkafka", title: "confluent-kafka from PyPI", start: pythonClient("librdkafka"),
 		lacks: []string{withToken, withKerberos}, renews: true},
 	{name: "librdkafka-debian", title: "confluent-kafka from Debian", start: systemPythonClient("librdkafka"),
-		lacks: []string{"SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", withToken}},
+		lacks: []string{"OAUTHBEARER", withToken}, notOnKafka: []string{"SCRAM-SHA-256", "SCRAM-SHA-512"}},
 	{name: "kafka-python", title: "kafka-python", start: systemPythonClient("kafka_python"), lacks: []string{withToken},
 		vague: closed},
 	{name: "kafkajs", title: "KafkaJS", start: nodeClient, lacks: []string{withToken, withKerberos},
@@ -72,15 +73,16 @@ func TestLogins(t *testing.T) {
 
 func (r *run) logins(t *testing.T, c loginClient, b *guardedBroker) {
 	r.call(t, request{Do: "version"}) // waits until the driver has started
+	tidemark := b.name == "tidemark" && !pair.Twin()
 	for _, w := range b.ways {
-		if !slices.Contains(c.lacks, w.column) {
+		if !slices.Contains(c.lacks, w.column) && (tidemark || !slices.Contains(c.notOnKafka, w.column)) {
 			t.Run(w.name(), func(t *testing.T) {
 				r.workAs(t, b, w)
 				r.expectRefusal(t, c, w)
 			})
 		}
 	}
-	if b.name == "tidemark" && !pair.Twin() {
+	if tidemark {
 		t.Run("quotas", func(t *testing.T) { r.throttled(t, b) })
 	}
 	if c.renews {
