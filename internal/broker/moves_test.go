@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +18,8 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/logdir"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // moveEverything returns when all partitions are in dir.
@@ -91,5 +95,36 @@ func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "a")
 	if at, _ := b.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
 		t.Errorf("created in %q: %v", at.Path, err)
+	}
+}
+
+// The full disk also holds the metadata, and the broker starts on it, so both logs are in memory.
+func TestMoveOffAFullDisk(t *testing.T) {
+	t.Parallel()
+	first, second := t.TempDir(), t.TempDir()
+	b := startBroker(t, first+","+second, nil)
+	produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
+	stopBroker(t, b)
+	if err := os.Remove(first + "/.kafka_cleanshutdown"); err != nil {
+		t.Fatal(err)
+	}
+	full := faultfs.Wrap(vfs.OS(), faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && strings.HasPrefix(name, first) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	b, err := Start(t.Context(), Options{FS: full, Properties: map[string]string{"log.dirs": first + "," + second,
+		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stopBroker(t, b)
+	moveEverything(t, b, second)
+	produceValues(t, client(t, b, kgo.DisableIdempotentWrite()), "a", 3, 3)
+	stopBroker(t, b)
+	again := startBroker(t, first+","+second, nil)
+	if got := consumeValues(t, again, "a", 6); len(got) != 6 || again.dirs.Directories()[1].Partitions != 1 {
+		t.Errorf("read %v from %+v", got, again.dirs.Directories())
 	}
 }

@@ -58,7 +58,10 @@ func (p *Partition) read(r ReadRequest) (ReadResult, error) {
 		return ReadResult{}, err
 	}
 	if r.Replica >= 0 && !p.state.isReplica(r.Replica) {
-		return ReadResult{}, ErrUnknownPartition
+		if r.LeaderEpoch != NoEpoch {
+			return ReadResult{}, ErrUnknownLeaderEpoch // the caller may know of a reassignment before this broker does
+		}
+		return ReadResult{}, ErrNotLeader
 	}
 	result := ReadResult{HighWatermark: p.hw.Load(), LogStartOffset: log.StartOffset()}
 	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)

@@ -66,6 +66,7 @@ func TestDifferential(t *testing.T) {
 	w.run(t, "reports", w.testReports)
 	w.run(t, "OffsetForLeaderEpoch", w.testOffsetForLeaderEpoch)
 	w.run(t, "Fetch", w.testFetch)
+	w.run(t, "fetch by a stranger", w.testStrangerFetch)
 	w.run(t, "fetch session", w.testFetchSession)
 	w.run(t, "long poll", w.testLongPoll)
 	w.run(t, "sessions", w.testSessions)

@@ -14,7 +14,7 @@ import (
 )
 
 func (j *job) execute(ctx context.Context) error {
-	p, err := readPlan(j.planFile)
+	p, err := readPlan(j.env, j.planFile)
 	if err == nil {
 		err = p.check()
 	}
@@ -104,7 +104,7 @@ func (j *job) beginMoves(ctx context.Context, pending map[replica]string) error 
 }
 
 func (j *job) cancel(ctx context.Context) error {
-	p, err := readPlan(j.planFile)
+	p, err := readPlan(j.env, j.planFile)
 	if err == nil {
 		err = j.cancelReassignments(ctx, p)
 	}

@@ -15,7 +15,7 @@ const classReplicationFactor = "org.apache.kafka.common.errors.InvalidReplicatio
 
 func (j *job) generate(ctx context.Context) error {
 	brokers, err1 := readBrokers(j.brokerList)
-	topics, err2 := readTopics(j.topicsFile)
+	topics, err2 := readTopics(j.env, j.topicsFile)
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
@@ -58,8 +58,8 @@ func readBrokers(option *cli.Option) (brokers []int32, err error) {
 	return brokers, nil
 }
 
-func readTopics(option *cli.Option) ([]string, error) {
-	entries, err := readEntries(option, "topics")
+func readTopics(env *cli.Env, option *cli.Option) ([]string, error) {
+	entries, err := readEntries(env, option, "topics")
 	topics := make([]string, len(entries))
 	for i := 0; i < len(entries) && err == nil; i++ {
 		topics[i], err = field(entries[i], "topic", cli.JSON.Text)

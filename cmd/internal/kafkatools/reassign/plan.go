@@ -23,12 +23,8 @@ type plan struct {
 }
 
 // readEntries returns the objects of a list in a JSON file of version 1.
-func readEntries(option *cli.Option, list string) ([]map[string]cli.JSON, error) {
-	name, err := option.Value()
-	if err != nil {
-		return nil, err
-	}
-	text, err := cli.ReadText(name)
+func readEntries(env *cli.Env, option *cli.Option, list string) ([]map[string]cli.JSON, error) {
+	text, err := cli.ReadJSONFile(env, option)
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +46,9 @@ func readEntries(option *cli.Option, list string) ([]map[string]cli.JSON, error)
 	if _, given := fields[list]; !given {
 		return nil, nil
 	}
+	if _, err := fields[list].Array(); err != nil {
+		return nil, err
+	}
 	return field(fields, list, listOf(cli.JSON.Object))
 }
 
@@ -64,6 +63,10 @@ func field[T any](object map[string]cli.JSON, name string, read func(cli.JSON) (
 func listOf[T any](read func(cli.JSON) (T, error)) func(cli.JSON) ([]T, error) {
 	return func(j cli.JSON) ([]T, error) {
 		elements, err := j.Array()
+		if err != nil { // Kafka words this differently for the lists inside an entry
+			f := cli.AsFailure(err)
+			return nil, cli.Fail(f.Class, "%s", strings.Replace(f.Message, "JSON array", "`JSON array` value", 1))
+		}
 		values := make([]T, len(elements))
 		for i := 0; i < len(elements) && err == nil; i++ {
 			values[i], err = read(elements[i])
@@ -72,8 +75,8 @@ func listOf[T any](read func(cli.JSON) (T, error)) func(cli.JSON) ([]T, error) {
 	}
 }
 
-func readPlan(option *cli.Option) (*plan, error) {
-	entries, err := readEntries(option, "partitions")
+func readPlan(env *cli.Env, option *cli.Option) (*plan, error) {
+	entries, err := readEntries(env, option, "partitions")
 	p := &plan{replicas: assignment{}, dirs: map[replica]string{}}
 	for i := 0; i < len(entries) && err == nil; i++ {
 		err = p.add(entries[i])

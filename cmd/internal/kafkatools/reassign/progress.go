@@ -31,7 +31,7 @@ func (j *job) list(ctx context.Context) error {
 }
 
 func (j *job) verify(ctx context.Context) error {
-	p, err := readPlan(j.planFile)
+	p, err := readPlan(j.env, j.planFile)
 	if err != nil {
 		return err
 	}
