@@ -14,7 +14,7 @@ func Pitfall(value string) string {
 	case strings.Index(value, " #") > 0 || strings.Index(value, "\t#") > 0:
 		return "the comment is part of the value; give it a line of its own"
 	case misreadUTF8(value):
-		return `the file is UTF-8, but properties are read as ISO-8859-1; write letters outside ASCII as \uXXXX`
+		return `the file is UTF-8, but properties are read as ISO-8859-1; use escapes such as \u00e9`
 	}
 	return ""
 }
