@@ -49,7 +49,8 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 	return response
 }
 
-func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kmsg.DescribeLogDirsResponseDir) (err error) {
+func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kmsg.DescribeLogDirsResponseDir,
+) (err error) {
 	if d.Err != nil {
 		return d.Err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/cleaner"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
 	"tidemark/record"
@@ -62,6 +63,7 @@ func (m *mover) start() {
 	o := testOptions(faultfs.Wrap(m.disk, m), m.hand, "/d", "/e", "/f")
 	o.Clock = func() time.Time { return m.now }
 	o.Settings.MoveBytesPerSecond = 2500 // three batches per step
+	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 10, LoadFactor: 0.9}
 	o.Hold = func(_ checkpoint.TopicPartition, work func(Record) error) error {
 		m.write(1) // it arrives while the move waits for the partition
 		return work(func(id [16]byte) error {
@@ -384,6 +386,41 @@ func TestInterruptedMove(t *testing.T) {
 		if strays := m.folders(layout.Stray); (m.log() == copied) != c.continued || len(strays) != c.strays {
 			t.Errorf("%s: continued %v, strays %v", name, m.log() == copied, strays)
 		}
+	}
+}
+
+// Compaction waits for a move. If it ran while the move was interrupted, the copy is made again.
+func TestMoveAndCompaction(t *testing.T) {
+	m, compacted := newMover(t, 0), moveConfig()
+	compacted.CleanupPolicy, compacted.MinCleanableDirtyRatio = commitlog.CleanupCompact, 0
+	fill := func() {
+		m.log().UpdateConfig(compacted) // from now on, it refuses the keyless records of run
+		for range 20 {
+			appendKey(t, m.log(), "key", "value")
+		}
+	}
+	fill()
+	must(t, m.Move(partitionA, "/e"))
+	if m.run(4); m.Cleaner().Pass(t.Context()) {
+		t.Error("compacted during the move")
+	}
+	must(t, m.Close(-1))
+	m.epoch = -1 // appendKey writes in epoch 0
+	m.start()
+	m.log().UpdateConfig(compacted)
+	m.log().UpdateHighWatermark(m.log().EndOffset())
+	compactedOnce := m.Cleaner().Pass(t.Context())
+	want, _ := m.log().SizeBytes()
+	m.ResumeMoves()
+	m.finish()
+	if got, err := m.log().SizeBytes(); !compactedOnce || got != want || m.log().Dir() != "/e/a-0" {
+		t.Errorf("%s has %d bytes, want %d: %v", m.log().Dir(), got, want, err)
+	}
+	if m.Cleaner().Pass(t.Context()) || m.folders(layout.Stray) != nil {
+		t.Error("the first dirty offset was lost, or the stale copy was kept")
+	}
+	if fill(); !m.Cleaner().Pass(t.Context()) {
+		t.Error("compaction does not resume")
 	}
 }
 

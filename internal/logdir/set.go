@@ -213,14 +213,6 @@ func (s *Set) Locate() []Located {
 	return all
 }
 
-// Logs returns the logs of a log directory, or none if it is offline.
-func (s *Set) Logs(path string) map[checkpoint.TopicPartition]*commitlog.Log {
-	if d := s.directoryAt(path); d != nil {
-		return s.online(d)
-	}
-	return nil
-}
-
 // Space returns the total and usable bytes of a log directory's disk, or -1 if they are unknown.
 func (s *Set) Space(path string) (total, usable int64, err error) {
 	total, known, err := vfs.TotalBytes(s.opts.FS, path)

@@ -101,7 +101,8 @@ func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
 	a, err := s.assignment(f, assign)
 	copied := err == nil && f.state == layout.Future && a.Assigned
 	if copied {
-		s.opts.Logger.Info("found an unfinished move to another log directory", "partition", f.tp.String(), "folder", f.path())
+		s.opts.Logger.Info("found an unfinished move to another log directory", "partition", f.tp.String(),
+			"folder", f.path())
 	} else {
 		s.opts.Logger.Warn("folder left alone: it holds no partition of this node", "dir", f.dir.path, "folder", f.folder)
 	}
