@@ -255,8 +255,9 @@ func (w *world) checkDuplicates() {
 }
 
 // expected matches the warnings that are normal after a kill: a batch of which a part was written, a producer snapshot
-// that was just being written.
+// that was just being written, a move between its two renames.
 var expected = regexp.MustCompile(`msg="(cut a log at its first bad batch|` +
+	`partition is served from the copy of an unfinished move[^"]*|` +
 	`producer snapshot is not usable, trying the one before)"|` + stray)
 
 var complaint = regexp.MustCompile(`level=(ERROR|WARN)`)
