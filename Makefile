@@ -37,7 +37,7 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) ./...
 
-test-oracle: ## run the tests against real Kafka: needs a JDK 17, Python 3 with venv, Node.js with npm, and Maven
+test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/run installs
 	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint

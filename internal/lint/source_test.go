@@ -91,16 +91,18 @@ var forbidden = map[string][]string{
 	"math/rand": {"Int", "Intn", "Int31", "Int31n", "Int63", "Int63n", "Float64", "Perm", "Shuffle", "Read", "Seed"},
 	"math/rand/v2": {"Int", "IntN", "Int32", "Int32N", "Int64", "Int64N", "Uint32", "Uint64", "N", "Float64", "Perm",
 		"Shuffle"},
+	"tidemark/internal/textfile": {"Read", "ReadBytes"},
 }
 
 // free reports whether a file may make forbidden calls: its package injects the real clock and disk, or wraps them.
 func free(name string) bool {
-	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "internal/lint/", "tools/", "packaging/"} {
+	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "internal/lint/", "tools/", "packaging/",
+		"vfs/", "internal/textfile/"} {
 		if strings.HasPrefix(name, dir) {
 			return true
 		}
 	}
-	return strings.HasPrefix(name, "vfs/") || !strings.Contains(name, "/")
+	return !strings.Contains(name, "/")
 }
 
 func TestClockDiskAndChanceAreInjected(t *testing.T) {
