@@ -16,8 +16,8 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// startsWith starts a broker on ports that are already taken and returns its error. A network error means that the
-// start passed every check and tried to open a socket.
+// startsWith starts a broker whose admin port is taken, and returns its error. That port opens first, so a network
+// error means that the start passed every check.
 func startsWith(t *testing.T, o Options, more map[string]string) (log string, err error) {
 	t.Helper()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -25,12 +25,8 @@ func startsWith(t *testing.T, o Options, more map[string]string) (log string, er
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	address := taken.Addr().String()
-	_, port, _ := net.SplitHostPort(address)
-	o.Properties = map[string]string{"listeners": "PLAINTEXT://" + address, "tidemark.admin.listener": address}
-	for key, value := range more {
-		o.Properties[key] = strings.ReplaceAll(value, "PORT", port)
-	}
+	o.Properties = map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: taken.Addr().String()}
+	maps.Copy(o.Properties, more)
 	var lines bytes.Buffer
 	o.Logger = slog.New(slog.NewTextHandler(&lines, nil))
 	b, err := Start(t.Context(), o)
@@ -67,7 +63,7 @@ func TestMissingGuardsKeepFromStarting(t *testing.T) {
 func TestSecureListenersNeedTheirSettings(t *testing.T) {
 	for _, protocol := range []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
 		_, err := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), "tidemark.without.guards": "listeners",
-			"listeners": "PLAINTEXT://127.0.0.1:PORT," + protocol + "://127.0.0.1:0"})
+			"listeners": "PLAINTEXT://127.0.0.1:0," + protocol + "://127.0.0.1:0"})
 		if isNetwork(err) || !strings.HasPrefix(err.Error(), "listener "+protocol+": ") {
 			t.Errorf("%s: %v", protocol, err)
 		}

@@ -17,6 +17,9 @@ func TestKafka(t *testing.T) {
 	s.kafka = true
 	s.settings["num.network.threads"] = "1" // each thread reloads the stores for itself
 	node := k.Start(t, oracle.NodeOptions{Port: s.ports["PLAINTEXT"], Properties: s.settings})
+	for name := range s.ports {
+		node.WaitListening(t, s.address(name))
+	}
 	s.connect(t)
 	s.check(t)
 	s.checkTool(t, func(args ...string) proc.Result {
