@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"tidemark/internal/config"
@@ -12,7 +13,7 @@ import (
 // checkDynamicChange refuses a change of configs that a listener could not work with. New listeners and SASL settings
 // apply only at the next start, and a broker that fails to start cannot be asked to undo them.
 func (b *Broker) checkDynamicChange(next *config.Node, keys []string) error {
-	if err := b.checkStores(next, keys); err != nil || next.SameListeners(b.node.Load()) {
+	if err := b.checkStores(next, keys); err != nil {
 		return err
 	}
 	for _, l := range next.Broker().Listeners {
@@ -24,22 +25,39 @@ func (b *Broker) checkDynamicChange(next *config.Node, keys []string) error {
 }
 
 func (b *Broker) checkFutureListener(next *config.Node, l config.Listener) error {
+	current := b.node.Load()
+	same := next.SameListeners(current)
 	if slices.Contains(next.Broker().ControllerListenerNames, l.Name) {
+		if same {
+			return nil
+		}
 		return b.checkControllerLogins(next, l)
 	}
-	if l.UsesTLS() {
-		if _, err := keystore.NewServer(b.tlsSettings(next, &tlsListener{Listener: l}), secretfile.Read); err != nil {
+	if settings := b.tlsSettings(next, l); l.UsesTLS() && (!same || !settings.Equal(b.tlsSettings(current, l))) {
+		if _, err := keystore.NewServer(settings, secretfile.Read); err != nil {
 			return err
 		}
 	}
-	if !l.UsesSASL() {
+	if same || !l.UsesSASL() {
 		return nil
 	}
 	enabled, err := enabledMechanisms(next.OfListener(l.Name))
 	for _, name := range enabled {
-		if _, err := b.supportedModules(next, l.Name, name); err != nil {
+		if err := b.tryMechanism(next, l.Name, name); err != nil {
 			return fmt.Errorf("mechanism %s: %w", name, err)
 		}
 	}
+	return err
+}
+
+// tryMechanism sets a mechanism up as a start would, but leaves no warning and no background task.
+func (b *Broker) tryMechanism(next *config.Node, listener, name string) error {
+	modules, err := b.supportedModules(next, listener, name)
+	if err != nil || name != "OAUTHBEARER" && name != "GSSAPI" {
+		return err
+	}
+	trial := &Broker{opts: b.opts, log: slog.New(slog.DiscardHandler), scheduler: newScheduler(1)}
+	defer trial.scheduler.stop()
+	_, err = trial.mechanism(name, next.OfListener(listener).OfMechanism(name), modules)
 	return err
 }

@@ -72,9 +72,9 @@ func (b *Broker) loadStores(l *tlsListener) (*keystore.Server, error) {
 		return nil, fmt.Errorf("-D%s is not supported: to run without revocation checks, remove it from KAFKA_OPTS",
 			revocation)
 	}
-	settings := b.tlsSettings(b.node.Load(), l)
+	settings := b.tlsSettings(b.node.Load(), l.Listener)
 	loaded, err := keystore.NewServer(settings, secretfile.Read)
-	if err != nil && !settings.Equal(b.tlsSettings(b.static, l)) {
+	if err != nil && !settings.Equal(b.tlsSettings(b.static, l.Listener)) {
 		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
 			"that they name, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)
 	}
@@ -98,7 +98,7 @@ func (b *Broker) warnOfUnusedClientAuth() {
 	}
 }
 
-func (b *Broker) tlsSettings(node *config.Node, l *tlsListener) keystore.Settings {
+func (b *Broker) tlsSettings(node *config.Node, l config.Listener) keystore.Settings {
 	own := node.OfListener(l.Name)
 	return keystore.Settings(func(key string) (string, bool) {
 		if l.UsesSASL() && (key == clientAuthKey && !own.Own(key) || key == "ssl.principal.mapping.rules") {
@@ -143,7 +143,7 @@ func (b *Broker) renewStores(now time.Time) {
 	defer b.tls.mu.Unlock()
 	for _, l := range b.tls.all {
 		current, logged := l.current.Load(), l.failure
-		next, err := current.Renew(b.tlsSettings(b.node.Load(), l))
+		next, err := current.Renew(b.tlsSettings(b.node.Load(), l.Listener))
 		l.failure = ""
 		switch {
 		case err != nil:
@@ -179,9 +179,9 @@ func (b *Broker) checkStores(next *config.Node, keys []string) error {
 	all := b.tls.all
 	b.tls.mu.Unlock()
 	for _, l := range all {
-		settings, prefix := b.tlsSettings(next, l), next.OfListener(l.Name).OwnKey("ssl.")
+		settings, prefix := b.tlsSettings(next, l.Listener), next.OfListener(l.Name).OwnKey("ssl.")
 		named := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) })
-		if !named && settings.Equal(b.tlsSettings(b.node.Load(), l)) {
+		if !named && settings.Equal(b.tlsSettings(b.node.Load(), l.Listener)) {
 			continue
 		}
 		_, err := l.current.Load().Renew(settings)

@@ -147,7 +147,7 @@ func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []
 	if err := next.resolve(); err != nil {
 		return err
 	}
-	if err := firstError(n.checkSteps(&next), n.checkWithHost(&next, keys)); err != nil {
+	if err := firstError(n.checkSteps(&next), n.checkWithHost(&next, props, keys)); err != nil {
 		// Kafka: the cause ends up in the place of a value.
 		return invalidConfig("Invalid value %s%s for configuration Invalid dynamic configuration",
 			"org.apache.kafka.common.config.ConfigException: ", err)

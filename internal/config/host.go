@@ -2,7 +2,11 @@ package config
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"tidemark/internal/provider"
 )
@@ -66,9 +70,35 @@ func (n *Node) filler(dynamic map[string]string) func(key, text string) (string,
 	}
 }
 
-func (n *Node) checkWithHost(next *Node, keys []string) error {
+// fileOnlyKeys decide whose tokens are accepted and where the broker sends requests, so clients cannot choose their
+// values, with any prefix. Kafka has a list of allowed URLs for that.
+var fileOnlyKeys = []string{"sasl.oauthbearer.jwks.endpoint.url", "tidemark.oauth.unsecured"}
+
+// checkWithHost checks what a running broker can take. dynamic holds the new configs with their placeholders.
+func (n *Node) checkWithHost(next *Node, dynamic map[string]string, keys []string) error {
 	if n.host == nil {
 		return nil
 	}
-	return n.host.Check(next, keys)
+	for name, text := range next.effective {
+		fileOnly := slices.ContainsFunc(fileOnlyKeys, func(key string) bool { return strings.HasSuffix(name, key) })
+		if fileOnly && text != n.effective[name] && text != n.static[name] {
+			return fmt.Errorf("%s can be changed only in server.properties", name)
+		}
+	}
+	err := n.host.Check(next, keys)
+	if err != nil && n.static[provider.Key] == "" && (next.fillsJAAS(dynamic) || next.fillsJAAS(n.dynamicBroker)) {
+		return errors.New("a listener cannot work with these settings; the reason may quote a value from a config " +
+			"provider, and is shown only if server.properties declares config.providers")
+	}
+	return err
+}
+
+// fillsJAAS reports whether a provider has supplied part of a JAAS text. Errors quote its class and its paths.
+func (n *Node) fillsJAAS(dynamic map[string]string) bool {
+	for name, text := range dynamic {
+		if strings.HasSuffix(name, JAASKey) && strings.Contains(text, "${") && n.effective[name] != text {
+			return true
+		}
+	}
+	return false
 }
