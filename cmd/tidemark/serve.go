@@ -128,7 +128,7 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 		AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs}
 	if o.readOnly {
 		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
-			options.ReadOnly = broker.LogDirs(from.properties)
+			options.ReadOnly = from.readOnlyDirs()
 		}
 	}
 	started := false

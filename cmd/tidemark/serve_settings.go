@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logcmd"
+	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/provider"
 	"tidemark/internal/secretfile"
@@ -93,4 +95,14 @@ func resolveEarly(props, set map[string]string) map[string]string {
 	}
 	resolved, _ := provider.Resolve(props, provider.Local())
 	return resolved
+}
+
+// readOnlyDirs returns the directories that the settings name. The one for the metadata log holds the users and ACLs,
+// but a copy of the data may lack it.
+func (s settings) readOnlyDirs() []string {
+	dirs, metadata := broker.LogDirs(s.properties), config.Trim(s.properties["metadata.log.dir"])
+	if _, err := os.Stat(metadata); err == nil && !slices.Contains(dirs, metadata) {
+		dirs = append(dirs, metadata)
+	}
+	return dirs
 }

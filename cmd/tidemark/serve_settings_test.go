@@ -3,6 +3,7 @@ package main
 import (
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -70,5 +71,15 @@ func TestSettingsOfServe(t *testing.T) {
 	mustWrite(t, file, []byte("l\x00o\x00g"))
 	if _, err := o.settings(); err == nil || !strings.Contains(err.Error(), file+": the text begins as UTF-16") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestReadOnlyIncludesTheMetadataDirectory(t *testing.T) {
+	dir := t.TempDir()
+	for metadata, want := range map[string][]string{"": {"data"}, dir + "/missing": {"data"}, dir: {"data", dir}} {
+		s := settings{properties: map[string]string{"log.dirs": "data", "metadata.log.dir": metadata}}
+		if got := s.readOnlyDirs(); !slices.Equal(got, want) {
+			t.Errorf("%q: got %q, want %q", metadata, got, want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,7 +47,7 @@ func (b *Broker) followACLs(context.Context) error {
 		return err
 	}
 	if b.readOnly() {
-		if err := b.checkACLsAreComplete(); err != nil {
+		if err := cmp.Or(b.checkACLsAreFound(settings), b.checkACLsAreComplete()); err != nil {
 			return err
 		}
 		b.loadACLs(b.found.stored)
@@ -64,6 +65,15 @@ func (b *Broker) followACLs(context.Context) error {
 // loadACLs puts the ACLs of an image in force. In a cluster of Kafka 4.4, their hosts may be networks (KIP-1276).
 func (b *Broker) loadACLs(image *metadata.Image) {
 	b.authorizer.Load(controller.StoredACLs(image), image.MetadataVersion() > metadata.MaxMetadataVersion)
+}
+
+// checkACLsAreFound stops a read-only broker that would open every topic because it has no metadata log.
+func (b *Broker) checkACLsAreFound(s *auth.Settings) error {
+	if b.found.storedIn != "" || !s.AllowIfNoACL {
+		return nil
+	}
+	return b.checkGuards([]config.Guard{{Key: config.ACLs, Lost: "allow.everyone.if.no.acl.found opens every topic, " +
+		"because the given paths have no metadata log; to enforce the ACLs, add the directory with __cluster_metadata-0"}})
 }
 
 // checkACLsAreComplete stops a read-only broker whose metadata log is damaged, because the lost part may revoke rights.

@@ -17,12 +17,13 @@ const maxNamed = 20
 // warnOfConfigs logs the static configs that have no effect.
 func (b *Broker) warnOfConfigs() {
 	b.warnOfKeys("config is not known and has no effect", b.static.Unknown(), config.Suggest)
-	none := func(string) string { return "" }
-	b.warnOfKeys("config has no effect: the feature is not supported", b.static.WithoutEffect(), none)
+	b.warnOfKeys("config has no effect: the feature is not supported", b.static.WithoutEffect(), noSuggestion)
 	b.warnOfKeys("tidemark.without.guards lists a key that needs no waiver: it is misspelled, or the protection is "+
 		"supported",
-		b.static.UnknownWithoutGuards(), none)
+		b.static.UnknownWithoutGuards(), noSuggestion)
 }
+
+func noSuggestion(string) string { return "" }
 
 // warnOfKeys logs message for each of the first maxNamed keys, and then the number of remaining keys.
 func (b *Broker) warnOfKeys(message string, keys []string, meant func(key string) string) {
@@ -60,7 +61,10 @@ func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 	own := image.Config(metadata.ConfigResource{Type: metadata.ResourceBroker,
 		Name: strconv.Itoa(int(b.config().NodeID))}).Map()
 	node, asked := b.static, []config.Guard(nil)
-	if !b.readOnly() { // a read-only broker ignores stored listener settings
+	if b.readOnly() {
+		b.warnOfKeys("stored config has no effect on a read-only broker: to apply it, pass it with --set",
+			config.SecurityKeys(own), noSuggestion)
+	} else {
 		node, _ = b.static.WithDynamic(cluster, own)
 		asked = b.static.DynamicGuards(cluster, own)
 	}

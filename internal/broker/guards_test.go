@@ -94,7 +94,8 @@ func TestStoredGuardsKeepFromStarting(t *testing.T) {
 	if !isNetwork(err) || !strings.Contains(log, "SCRAM credentials") || strings.Contains(log, "topsecret") {
 		t.Errorf("named: %v\n%s", err, log)
 	}
-	if _, err := startsWith(t, Options{ReadOnly: []string{dir}}, nil); !isNetwork(err) {
+	log, err = startsWith(t, Options{ReadOnly: []string{dir}}, nil)
+	if !isNetwork(err) || !strings.Contains(log, `pass it with --set" key=`+key) {
 		t.Errorf("read-only, which does not heed how the node was reached: %v", err)
 	}
 }

@@ -33,6 +33,7 @@ type foundPartitions struct {
 	cluster     string              // from the same file, or ""
 	clusterFrom string              // the log directory with that file
 	stored      *metadata.Image     // from the metadata log; empty if there is none
+	storedIn    string              // the log directory with that metadata log, or ""
 	// unreadable is the reason why stored may lack the latest changes, or nil.
 	unreadable error
 }

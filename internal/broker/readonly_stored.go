@@ -18,7 +18,6 @@ import (
 // the broker was started with.
 func (b *Broker) readStoredMetadata(f *foundPartitions) {
 	f.stored = metadata.NewImage()
-	from := ""
 	for _, dir := range f.dirs {
 		image, err := quorum.ReadImage(b.opts.FS, dir)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -29,17 +28,17 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 			b.log.Warn("part of the metadata log cannot be read, so the latest changes may be missing",
 				"dir", dir, "error", err)
 		}
-		if from == "" || cmp.Or(cmp.Compare(image.Epoch(), f.stored.Epoch()),
+		if f.storedIn == "" || cmp.Or(cmp.Compare(image.Epoch(), f.stored.Epoch()),
 			cmp.Compare(image.Offset(), f.stored.Offset())) > 0 {
-			f.stored, from = image, dir
+			f.stored, f.storedIn = image, dir
 		}
 	}
-	if from == "" {
+	if f.storedIn == "" {
 		b.log.Info("there is no metadata log: topics get the default configs, and their folders decide the number of " +
 			"partitions")
 		return
 	}
-	b.log.Info("using the topic configs from the metadata log", "dir", from, "offset", f.stored.Offset(),
+	b.log.Info("using the topic configs from the metadata log", "dir", f.storedIn, "offset", f.stored.Offset(),
 		"topics", f.stored.NumTopics())
 	tiered := slices.DeleteFunc(tieredTopics(f.stored), func(name string) bool { return !f.has(name) })
 	if len(tiered) > 0 {

@@ -101,6 +101,16 @@ func (n *Node) SameListeners(other *Node) bool {
 	return slices.Equal(n.broker.Listeners, other.broker.Listeners)
 }
 
+// SecurityKeys returns the keys of props that configure TLS or logins, sorted.
+func SecurityKeys(props map[string]string) []string {
+	return filter(slices.Sorted(maps.Keys(props)), func(name string) bool {
+		base, _ := listenerBase(name) // the listener itself may be named ssl or sasl
+		base = cmp.Or(base, name)
+		return strings.Contains(base, "ssl.") || strings.Contains(base, "sasl.") || strings.HasSuffix(base, ".reauth.ms") ||
+			name == protocolsKey
+	})
+}
+
 // checkListenerSettings checks the values with the prefix of a listener that uses TLS or SASL.
 func (n *Node) checkListenerSettings() error {
 	for _, l := range n.broker.Listeners {

@@ -183,3 +183,21 @@ func TestLimitsOfOneChange(t *testing.T) {
 		t.Errorf("%d ACLs are left after a refused deletion", len(left.Resources))
 	}
 }
+
+func TestReadOnlyNeedsTheMetadataDirectory(t *testing.T) {
+	t.Parallel()
+	data, metadata := t.TempDir(), t.TempDir()
+	o := broker.Options{Properties: map[string]string{"log.dirs": data, "allow.everyone.if.no.acl.found": "true"}}
+	writer := startTidemark(t, o)
+	writer.populate(t)
+	writer.stop()
+	check(t, os.Rename(filepath.Join(data, "__cluster_metadata-0"), filepath.Join(metadata, "__cluster_metadata-0")))
+	o.ReadOnly = []string{data}
+	if _, err := tryTidemark(t, o); err == nil || !strings.Contains(err.Error(), "no metadata log") {
+		t.Errorf("without the ACLs: %v", err)
+	}
+	o.ReadOnly = []string{data, metadata}
+	s := startTidemark(t, o)
+	s.expect(t, "named", fetchSeen, ok)
+	s.expect(t, "none", fetchSeen, "29")
+}
