@@ -16,8 +16,9 @@ func (b *Broker) secureListeners(context.Context) error {
 	c := b.config()
 	b.opened = b.node.Load()
 	b.warnOfKeys("config has no effect: a JAAS text needs the prefix listener.name.LISTENER.MECHANISM. of a SASL "+
-		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(),
-		func(string) string { return "" })
+		"listener and one of its enabled mechanisms, in lower case", b.opened.IgnoredJAAS(), noSuggestion)
+	b.warnOfKeys("config has no effect: its prefix must name a listener, and optionally one of its enabled mechanisms, "+
+		"in lower case", b.opened.MisdirectedKeys(), noSuggestion)
 	b.warnIfExposed(b.jaasFile())
 	b.warnOfUnusedClientAuth()
 	for _, l := range c.Listeners {

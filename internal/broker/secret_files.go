@@ -9,6 +9,8 @@ import (
 
 // resolveProviders fills in the placeholders of config.providers, before anything reads the static configs.
 func (b *Broker) resolveProviders(context.Context) (err error) {
+	b.warnOfKeys("the text ${…} itself is used as a secret, because it names none of config.providers",
+		provider.Undeclared(b.opts.Properties), noSuggestion)
 	system := provider.Local()
 	system.ReadFile = func(path string) ([]byte, error) {
 		b.warnIfExposed(path)

@@ -26,7 +26,7 @@ var guardKeys = []guardKey{
 	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
 	{key: "client.quota.callback.class", lost: "only the quotas in the metadata apply"},
-	{key: "principal.builder.class", lost: "every client is User:ANONYMOUS"},
+	{key: "principal.builder.class", lost: "users are named by their logins and the mapping rules"},
 	{key: "*.callback.handler.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},
 	{key: "sasl.login.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},
 	{key: "sasl.oauthbearer.jwt.validator.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},

@@ -156,3 +156,23 @@ func (n *Node) checkInterBrokerLogin() error {
 		"sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for "+
 			"inter-broker communication")
 }
+
+// MisdirectedKeys returns the TLS and login keys whose prefixes name no listener, or none of its mechanisms, sorted.
+// It leaves out the keys that [Node.Unknown] and [Node.IgnoredJAAS] report.
+func (n *Node) MisdirectedKeys() []string {
+	var prefixes []string
+	for _, l := range n.broker.Listeners {
+		settings := n.OfListener(l.Name)
+		prefixes = append(prefixes, settings.OwnKey(""))
+		for _, mechanism := range settings.List(MechanismsKey) {
+			prefixes = append(prefixes, settings.OfMechanism(mechanism).OwnKey(""))
+		}
+	}
+	return filter(SecurityKeys(n.effective), func(name string) bool {
+		read := slices.ContainsFunc(prefixes, func(prefix string) bool {
+			return documented(strings.TrimPrefix(name, prefix)) != nil
+		})
+		return !read && strings.HasPrefix(name, listenerPrefix) && (isBrokerKey(name) || isMechanismKey(name)) &&
+			!strings.HasSuffix(name, JAASKey)
+	})
+}

@@ -145,3 +145,20 @@ func HoldsSecrets(props map[string]string) bool {
 	}
 	return false
 }
+
+// Undeclared returns the secrets with a placeholder whose provider props does not list, sorted. As in Kafka, the text
+// of such a placeholder becomes the secret.
+func Undeclared(props map[string]string) (keys []string) {
+	declared := strings.Fields(strings.ReplaceAll(props[Key], ",", " "))
+	undeclared := func(found string) bool {
+		name, _, _ := strings.Cut(found[len("${"):], ":")
+		return !slices.Contains(declared, name)
+	}
+	for key, text := range props {
+		if isSecret(key) && slices.ContainsFunc(placeholder().FindAllString(text, -1), undeclared) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

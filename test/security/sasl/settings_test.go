@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -121,4 +122,19 @@ func (n *node) saltOf(t *testing.T, user string) string {
 	c.handshake(1, "SCRAM-SHA-256")
 	challenge, _, _ := c.send([]byte("n,,n=" + user + ",r=x"))
 	return strings.Split(string(challenge), ",")[1]
+}
+
+// Kafka ignores these mistakes too, but each one leaves a listener less protected than it seems.
+func TestSettingsWithoutEffectAreNamed(t *testing.T) {
+	props := properties(`listener.name.SASL.ssl.client.auth=required
+listener.name.other.connections.max.reauth.ms=1
+listener.name.sasl.PLAIN.connections.max.reauth.ms=1
+listener.name.sasl.oauth.sasl.oauthbearer.expected.issuer=a
+delegation.token.secret.key=${env:topsecret}`)
+	log := start(t, broker.Options{Properties: props, LogLevel: slog.LevelWarn}).log.String()
+	for key := range props {
+		if strings.Count(log, " key="+key+"\n") != 1 || strings.Count(log, " key=") != len(props) {
+			t.Errorf("want one warning about %s, and none about other keys:\n%s", key, log)
+		}
+	}
 }
