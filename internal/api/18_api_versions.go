@@ -21,7 +21,5 @@ func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Respon
 		a.failed(c, kerr.InvalidRequest) // counts the error
 		return protocol.InvalidApiVersions(request.Version)
 	}
-	c.request.Conn.SetSoftware(protocol.Software{Name: request.ClientSoftwareName,
-		Version: request.ClientSoftwareVersion})
 	return response
 }

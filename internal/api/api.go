@@ -154,11 +154,9 @@ func (a *API) Handle(ctx context.Context, r *protocol.Request, reply func(protoc
 		reply(protocol.Response{Close: true})
 		return
 	}
-	software := r.Conn.Software()
 	c := &call{ctx: ctx, request: r, send: reply, caller: auth.Context{
 		Principal: auth.Principal(r.Conn.Principal()), APIKey: r.Header.Key, Listener: r.Conn.Listener,
-		Client: r.Conn.Remote, SoftwareName: software.Name, SoftwareVersion: software.Version,
-		SecurityProtocol: r.Conn.SecurityProtocol, Token: r.Conn.UsesToken()}}
+		Client: r.Conn.Remote, SecurityProtocol: r.Conn.SecurityProtocol, Token: r.Conn.UsesToken()}}
 	if r.Header.ClientID != nil {
 		c.caller.ClientID = *r.Header.ClientID
 	}

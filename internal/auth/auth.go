@@ -30,6 +30,4 @@ type Context struct {
 	Listener         string         // name of the listener, upper case
 	Client           netip.AddrPort // address of the sender
 	ClientID         string         // of the request; "" when null
-	SoftwareName     string         // from ApiVersions; "" if the client sent none
-	SoftwareVersion  string
 }

@@ -96,12 +96,8 @@ type Conn struct {
 	mu        sync.Mutex
 	principal Principal
 	token     bool
-	software  Software
 	names     Names
 }
-
-// Software is the client library named in ApiVersions (KIP-511). Both fields are empty if the client named none.
-type Software struct{ Name, Version string }
 
 // Principal returns the connection's principal, which is [Anonymous] until it is set.
 func (c *Conn) Principal() Principal {
@@ -125,20 +121,6 @@ func (c *Conn) UsesToken() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.token
-}
-
-// Software names the client library.
-func (c *Conn) Software() Software {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.software
-}
-
-// SetSoftware records the client library named in ApiVersions.
-func (c *Conn) SetSoftware(s Software) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.software = s
 }
 
 // Names returns the connection's cache of strings. It may be used only inside Handle, before it returns.

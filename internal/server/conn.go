@@ -259,7 +259,11 @@ func (c *conn) readReason(err error) CloseReason {
 func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	x := &exchange{conn: c, size: len(buf.b), budget: c.frames.budget}
 	x.body.Store(buf)
-	header, body, err := protocol.ParseRequestHeaderNames(buf.b, c.info.Names())
+	names := c.info.Names()
+	if c.loggingIn() { // no budget counts the cache
+		names = nil
+	}
+	header, body, err := protocol.ParseRequestHeaderNames(buf.b, names)
 	if err != nil {
 		x.FreeBody()
 		return BadFrame, err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
 )
@@ -71,5 +72,24 @@ func TestBadNeighbours(t *testing.T) {
 	t.Logf("memory grew by %d KiB; the log has %d lines and %d bytes", grown>>10, lines, len(log))
 	if grown > neighbours*bytesPerNeighbour || lines > 200*intervals || len(log) > 500*lines {
 		t.Error("that is too much")
+	}
+}
+
+func TestRequestsBeforeALoginAreNotKept(t *testing.T) {
+	const clients, bytesPerClient = 100, 128 << 10
+	n := start(t, broker.Options{})
+	before := liveBytes()
+	for range clients {
+		c := dial(t, n.addresses["SASL"])
+		for id := range 7 {
+			format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(strings.Repeat("c", 32_000+id)))
+			c.exchange(format.AppendRequest(nil, newRequest("ApiVersions", 3, "?"), 1))
+		}
+		if got := c.run("ask ApiVersions 3 " + strings.Repeat("s", 32_000)); got != "ApiVersions 0" {
+			t.Fatal(got)
+		}
+	}
+	if grown := liveBytes() - before; grown > clients*bytesPerClient {
+		t.Errorf("each connection holds %d KiB", grown/clients>>10)
 	}
 }
