@@ -63,7 +63,9 @@ func (a *API) fetch(c *call) {
 		return
 	}
 	c.request.ReleaseBody()
-	f.exemptFollower()
+	if c.replicates = f.request.ReplicaID >= 0 && a.allowed(c, auth.ClusterAction, auth.Cluster); c.replicates {
+		c.exempt()
+	}
 	if a.sessions.enter(f) {
 		a.startFetch(f)
 	}
@@ -73,6 +75,7 @@ func (a *API) fetch(c *call) {
 func (a *API) startFetch(f *fetching) {
 	if n := a.sessions.begin(f); n != none {
 		response := cmp.Or(f.throttled(nil), &protocol.FetchResponse{ErrorCode: n})
+		response.ThrottleMs = f.c.meter.throttleMs()
 		f.c.reply(protocol.Response{Body: response.Encode(f.c.version())})
 		a.nextFetch(f)
 		return
@@ -101,7 +104,6 @@ func (a *API) startFetch(f *fetching) {
 // reports whether any partition can be read.
 func (a *API) findPartitions(f *fetching) bool {
 	follower := f.request.ReplicaID >= 0
-	f.c.replicates = follower && a.allowed(f.c, auth.ClusterAction, auth.Cluster)
 	var unknownIDs, unread []wanted
 	read := f.wanted[:0]
 	for i := range f.wanted {
@@ -328,7 +330,7 @@ func (a *API) answerFetch(f *fetching, read []protocol.FetchPartitionResponse) {
 		a.countFetch(f, read)
 		response = f.session.respond(f, read)
 	}
-	response.NodeEndpoints = f.endpoints
+	response.NodeEndpoints, response.ThrottleMs = f.endpoints, f.c.meter.throttleMs()
 	f.c.reply(protocol.Response{Body: response.Encode(f.c.version()), Release: f.releaseSlices})
 	a.nextFetch(f)
 }

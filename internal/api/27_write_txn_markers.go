@@ -25,6 +25,7 @@ func (a *API) writeTxnMarkers(c *call, request *kmsg.WriteTxnMarkersRequest, don
 		done(response)
 		return
 	}
+	c.exempt()
 	markers, broken := possibleMarkers(request.Markers, a.Metadata.Image())
 	results := make([]markerResults, len(markers))
 	var left sync.WaitGroup

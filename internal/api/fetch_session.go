@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/auth"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
 )
@@ -44,6 +45,7 @@ type sessionPartition struct {
 // fetchSession is one session. The lock of its shard guards it.
 type fetchSession struct {
 	id, epoch  int32
+	owner      auth.Principal
 	usesIDs    bool
 	privileged bool // a follower's
 	order      *list.List
@@ -72,6 +74,7 @@ const (
 
 type sessionShard struct {
 	number int
+	access *auth.Authorizer
 	limit  func() int
 	memory *sessionMemory
 	clock  func() time.Time
@@ -86,8 +89,8 @@ func newFetchSessions(o Options) *fetchSessions {
 	memory := &sessionMemory{limit: o.FetchSessionBytes}
 	for i := range s.shards {
 		s.shards[i] = sessionShard{number: i, clock: o.Clock, rand: o.Rand, byID: map[int32]*fetchSession{},
-			memory: memory,
-			limit:  func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
+			memory: memory, access: o.Authorizer,
+			limit: func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
 	}
 	return s
 }
@@ -171,7 +174,7 @@ func (s *fetchSessions) begin(f *fetching) int16 {
 	defer shard.mu.Unlock()
 	f.session.shard = shard
 	if f.c.version() < sessionFetch || r.SessionEpoch == initialEpoch || r.SessionEpoch == finalEpoch {
-		if r.SessionID != 0 {
+		if shard.sessionOf(f) != nil {
 			shard.remove(r.SessionID)
 		}
 		f.session.wantsNew = f.c.version() >= sessionFetch && r.SessionEpoch == initialEpoch
@@ -210,10 +213,20 @@ func (f *fetching) wantAll() {
 	}
 }
 
+// sessionOf returns the session that a fetch names, or nil. With ACLs only its owner finds it, unlike in Kafka: an id
+// can be guessed, and responses name the session's topics.
+func (s *sessionShard) sessionOf(f *fetching) *fetchSession {
+	session := s.byID[f.request.SessionID]
+	if session != nil && session.owner != f.c.caller.Principal && s.access.UsesACLs() {
+		return nil
+	}
+	return session
+}
+
 // continueSession is begin for an incremental fetch.
 func (s *sessionShard) continueSession(f *fetching) int16 {
 	r := &f.request
-	session := s.byID[r.SessionID]
+	session := s.sessionOf(f)
 	switch {
 	case session == nil:
 		return kerr.FetchSessionIDNotFound.Code
@@ -349,7 +362,7 @@ func (p *sessionPartition) note(read *protocol.FetchPartitionResponse) bool {
 // protocol allows that: the client continues with full fetches.
 func (s *sessionShard) create(f *fetching) *fetchSession {
 	now := s.clock()
-	privileged := f.request.ReplicaID >= 0
+	privileged := f.c.replicates
 	if len(s.byID) >= s.limit() && !s.evict(now, privileged, len(f.wanted)) {
 		return nil
 	}
@@ -359,7 +372,7 @@ func (s *sessionShard) create(f *fetching) *fetchSession {
 	}
 	session := &fetchSession{id: s.newID(), epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
 		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now,
-		bytes: bytes}
+		owner: f.c.caller.Principal, bytes: bytes}
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		w.cached = session.put(partitionKey{w.topic, w.topicID, w.in.Index}, w.in)

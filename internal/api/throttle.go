@@ -31,7 +31,7 @@ type meter struct {
 
 // serveMetered runs a handler on a broker that has quotas.
 func (a *API) serveMetered(h handler, c *call) {
-	if exemptFromQuotas(c.request) {
+	if beforeLogin(c.request) {
 		h.serve(a, c)
 		return
 	}
@@ -43,13 +43,13 @@ func (a *API) serveMetered(h handler, c *call) {
 	m.handled.Store(int64(a.Clock().Sub(m.began)))
 }
 
-// exemptFromQuotas reports whether a request comes before a login, or is one that brokers send to each other.
-func exemptFromQuotas(r *protocol.Request) bool {
-	if kmsg.Key(r.Header.Key) == kmsg.ApiVersions {
-		return strings.HasPrefix(r.Conn.SecurityProtocol, "SASL_") && r.Conn.Principal() == protocol.Anonymous
-	}
-	return kmsg.Key(r.Header.Key) == kmsg.WriteTxnMarkers
+func beforeLogin(r *protocol.Request) bool {
+	return kmsg.Key(r.Header.Key) == kmsg.ApiVersions && strings.HasPrefix(r.Conn.SecurityProtocol, "SASL_") &&
+		r.Conn.Principal() == protocol.Anonymous
 }
+
+// exempt takes a request out of all quotas, once its sender has shown the rights of a broker.
+func (c *call) exempt() { c.meter = nil }
 
 func (m *meter) account(kind quota.Kind) quota.Account { return m.quotas.Account(kind, m.client) }
 
@@ -60,7 +60,12 @@ func (m *meter) impose(kind quota.Kind, wait time.Duration) {
 	}
 }
 
-func (m *meter) throttleMs() int32 { return int32(m.throttle.Milliseconds()) }
+func (m *meter) throttleMs() int32 {
+	if m == nil {
+		return 0
+	}
+	return int32(m.throttle.Milliseconds())
+}
 
 // chargeTime charges the time that was spent on a request, and returns the throttle time for its response. Waits are
 // free.

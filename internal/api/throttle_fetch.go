@@ -9,13 +9,6 @@ import (
 	"tidemark/internal/quota"
 )
 
-// exemptFollower takes the fetch of another broker out of all client quotas.
-func (f *fetching) exemptFollower() {
-	if f.request.ReplicaID >= 0 {
-		f.c.meter = nil
-	}
-}
-
 // burst returns the most bytes that the client's quota admits at once. Reading more would only lead to an empty
 // response.
 func (f *fetching) burst() int32 {
@@ -33,18 +26,20 @@ func (f *fetching) throttled(read []protocol.FetchPartitionResponse) *protocol.F
 	if m == nil {
 		return nil
 	}
-	emptied := f.c.chargeTime() > 0
+	// Even empty responses can use up a small request quota, so it never empties two in a row.
+	lastEmptied := &f.c.request.Conn.FetchEmptied
+	emptied := f.c.chargeTime() > 0 && !lastEmptied.Load()
 	if account := m.account(quota.Fetch); account.Limited() {
 		const header = 4 // Kafka counts the same for all versions
 		size := header + f.session.preview(f, read).Encode(f.c.version()).SizeBytes()
-		m.impose(quota.Fetch, account.ChargeFetch(size, emptied))
+		wait := account.ChargeFetch(size, emptied)
+		m.impose(quota.Fetch, wait)
+		emptied = emptied || wait > 0
 	}
-	if m.throttle == 0 {
+	if lastEmptied.Store(emptied); !emptied {
 		return nil
 	}
-	response := f.session.preview(f, nil)
-	response.ThrottleMs = m.throttleMs()
-	return response
+	return f.session.preview(f, nil)
 }
 
 // preview is like respond, but changes neither the session nor read.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/auth"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
 	"tidemark/internal/quota"
@@ -82,6 +83,32 @@ func TestRequestQuota(t *testing.T) {
 		if got := w.throttleOf(req); got != 0 {
 			t.Errorf("an exempt %T is throttled for %v", req, got)
 		}
+	}
+}
+
+func TestOnlyBrokersAreExempt(t *testing.T) {
+	w := newMeteredWorld(t)
+	w.limit(quota.Request, 0.001)
+	w.tick, w.Authorizer = time.Millisecond, auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{}})
+	for _, req := range []kmsg.Request{fetchRequest("t", other, 0, 0), &kmsg.WriteTxnMarkersRequest{Version: 1}} {
+		if r := <-w.send(t.Context(), req); r.Throttle == 0 {
+			t.Errorf("a refused %T is not throttled", req)
+		}
+	}
+}
+
+func TestRequestQuotaStarvesNoConsumer(t *testing.T) {
+	w := newMeteredWorld(t)
+	w.throttleOf(produceRequest(t, "t", acksAll, 0))
+	w.limit(quota.Request, 0.001)
+	w.tick = time.Millisecond
+	for i, want := range []bool{false, true, false, true} {
+		r := ask[*kmsg.FetchResponse](w.world, fetchRequest("t", -1, 0, 0))
+		got := len(r.Topics) > 0 && len(r.Topics[0].Partitions[0].RecordBatches) > 0
+		if got != want || r.ThrottleMillis != 1000 {
+			t.Errorf("fetch %d has records: %v, and is throttled for %d ms", i, got, r.ThrottleMillis)
+		}
+		w.now = w.now.Add(time.Second)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,13 +86,16 @@ var Anonymous = Principal{Type: "User", Name: "ANONYMOUS"}
 // String returns Kafka's notation, such as "User:ANONYMOUS".
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// Conn describes a connection and its client. The exported fields never change. All methods except Names are safe for
-// concurrent use.
+// Conn describes a connection and its client. The fields up to Remote never change. All methods except Names are safe
+// for concurrent use.
 type Conn struct {
 	ID               uint64
 	Listener         string
 	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Local, Remote    netip.AddrPort
+
+	// FetchEmptied is set if a quota emptied the last Fetch response.
+	FetchEmptied atomic.Bool
 
 	mu        sync.Mutex
 	principal Principal

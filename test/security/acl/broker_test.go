@@ -201,3 +201,15 @@ func TestReadOnlyNeedsTheMetadataDirectory(t *testing.T) {
 	s.expect(t, "named", fetchSeen, ok)
 	s.expect(t, "none", fetchSeen, "29")
 }
+
+func TestFetchSessionBelongsToItsUser(t *testing.T) {
+	t.Parallel()
+	s := startTidemark(t, broker.Options{})
+	s.populate(t)
+	first := s.ask(t, "named", `Fetch 12 {ReplicaID:-1, SessionEpoch:0, Topics:[{Topic:"seen", Partitions:[$fetched]}]}`)
+	s.values["session"] = first.(*kmsg.FetchResponse).SessionID
+	const next = `Fetch 12 {ReplicaID:-1, SessionID:$session, SessionEpoch:1}`
+	s.expect(t, "none", next, "70")
+	s.expect(t, "none", `Fetch 12 {ReplicaID:-1, SessionID:$session, SessionEpoch:-1}`, ok) // would close it
+	s.expect(t, "named", next, ok)
+}
