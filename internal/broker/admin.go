@@ -26,7 +26,9 @@ const adminKey = "tidemark.admin.listener"
 // adminTimeout limits how long a client may take to send its request.
 const adminTimeout = 10 * time.Second
 
-// adminIdle limits how long an idle connection stays open.
+const adminHeaderBytes = 64 << 10
+
+// adminIdle limits how long an idle connection stays open, and how long a client may take to read a page.
 const adminIdle = time.Minute
 
 // startAdmin opens the admin port before the partitions are loaded, so that a long recovery can be watched.
@@ -57,7 +59,8 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		b.metrics.write(w)
 	}))
-	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadHeaderTimeout: adminTimeout,
+	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadTimeout: adminTimeout,
+		WriteTimeout: adminIdle, MaxHeaderBytes: adminHeaderBytes,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
 	limited := &limitedListener{Listener: listener, spare: b.fds.spare}
 	go func() {
@@ -105,7 +108,7 @@ func (c *limitedConn) Close() error {
 
 // answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It
 // answers 503 if no log directory is online, and during the start, when it also reports the progress of loading.
-func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
+func (b *Broker) answerReady(w http.ResponseWriter, r *http.Request) {
 	if b.ready.Load() {
 		online, offline := b.directoryStates()
 		if online == 0 {
@@ -113,6 +116,9 @@ func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 			_, _ = fmt.Fprintln(w, "not ready: no log directory is online")
 		} else {
 			_, _ = fmt.Fprintln(w, "ready")
+		}
+		if !b.mayReadNames(r) {
+			return
 		}
 		for _, text := range offline {
 			_, _ = fmt.Fprintln(w, text)

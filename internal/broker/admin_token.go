@@ -71,6 +71,16 @@ func (b *Broker) withToken(page http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
+// mayReadNames reports whether a page that answers every client may name topics and directories to this one.
+func (b *Broker) mayReadNames(r *http.Request) bool {
+	path := b.config().AdminTokenFile
+	if path == "" {
+		return true
+	}
+	token, err := readToken(path)
+	return err == nil && hasToken(r, token)
+}
+
 // hasToken compares hashes, so that the time reveals neither the token nor its length.
 func hasToken(r *http.Request, token string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")

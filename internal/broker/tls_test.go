@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -127,5 +128,19 @@ func TestOpenAdminPortIsNamed(t *testing.T) {
 			adminKey: "127.0.0.1:0", adminTokenKey: c.token})
 		b.warnOfOpenAdmin(&net.TCPAddr{Port: 9464})
 		logged("other machines can read /metrics", c.warnings)
+	}
+}
+
+func TestReadyNamesTopicsOnlyWithTheToken(t *testing.T) {
+	t.Parallel()
+	dir, _ := unmountedPartition(t)
+	b := startBroker(t, dir, map[string]string{adminTokenKey: certs.File(t, []byte("right"))})
+	for _, token := range []string{"", "wrong", "right"} {
+		request, response := httptest.NewRequest(http.MethodGet, "/ready", nil), httptest.NewRecorder()
+		request.Header.Set("Authorization", "Bearer "+token)
+		b.answerReady(response, request)
+		if response.Code != http.StatusOK || strings.Contains(response.Body.String(), "a-0") != (token == "right") {
+			t.Errorf("%q: %d %s", token, response.Code, response.Body)
+		}
 	}
 }
