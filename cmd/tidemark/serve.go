@@ -55,6 +55,7 @@ Tidemark's own keys:
   tidemark.lookup.slow.ms   log every look-up by time that takes this long (0: all, -1: none);
                             kafka-configs can change it while the broker runs
   tidemark.memory.bytes     memory for requests and caches
+  tidemark.oauth.unsecured  accept unsigned OAUTHBEARER tokens, under any name (for tests)
   tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
   tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
                             how often and how fast segments are checked in the background

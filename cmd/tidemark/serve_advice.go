@@ -43,6 +43,11 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 		return "the file system is read-only: choose another --data" + readOnlyAdvice(readOnly, dirs)
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file):
 		return ownerAdvice(file.Path) + readOnlyAdvice(readOnly, dirs)
+	// Kafka's next two texts complain about keys that the file usually does not set.
+	case strings.Contains(fmt.Sprint(err), "inter.broker.listener.name must be a listener name"):
+		return "set inter.broker.listener.name to one of them; its default is PLAINTEXT"
+	case strings.Contains(fmt.Sprint(err), "sasl.mechanism.inter.broker.protocol must be included"):
+		return "set sasl.mechanism.inter.broker.protocol to an enabled mechanism; its default is GSSAPI"
 	case !errors.Is(err, broker.ErrListener): // the error of the admin port names its own key
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "another program is listening on this address: stop it, or choose another --listen"

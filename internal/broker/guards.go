@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"tidemark/internal/config"
 	"tidemark/internal/metadata"
@@ -95,12 +96,16 @@ func (b *Broker) ignoredACLs(node *config.Node, image *metadata.Image) []config.
 // checkFound runs checkStoredGuards for the metadata log of a read-only broker.
 func (b *Broker) checkFound(context.Context) error { return b.checkStoredGuards(b.found.stored) }
 
-// warnOfUsers logs credentials that the metadata holds but the broker does not enforce.
+// warnOfUsers logs credentials that the metadata holds but the broker does not enforce, and the reverse.
 func (b *Broker) warnOfUsers(context.Context) error {
-	if slices.ContainsFunc(b.config().ClientListeners(), config.Listener.UsesSASL) {
+	image, listeners := b.quorum.Image(), b.config().ClientListeners()
+	if !slices.ContainsFunc(listeners, b.worksWithoutSCRAM) && count(image.ScramCredentials()) == 0 {
+		b.log.Warn("all listeners need a SCRAM login, but there is no user: create one with kafka-configs through a " +
+			"PLAINTEXT listener on loopback, or format an empty directory with kafka-storage format --add-scram")
+	}
+	if slices.ContainsFunc(listeners, config.Listener.UsesSASL) {
 		return nil
 	}
-	image := b.quorum.Image()
 	warn := func(what string, number int) {
 		if number > 0 {
 			b.log.Warn(what, "number", number)
@@ -109,6 +114,11 @@ func (b *Broker) warnOfUsers(context.Context) error {
 	warn("SCRAM credentials are stored, but clients do not have to log in", count(image.ScramCredentials()))
 	warn("delegation tokens are stored, but clients do not have to log in", count(image.DelegationTokens()))
 	return nil
+}
+
+func (b *Broker) worksWithoutSCRAM(l config.Listener) bool {
+	return !l.UsesSASL() || slices.ContainsFunc(b.node.Load().OfListener(l.Name).List(config.MechanismsKey),
+		func(mechanism string) bool { return !strings.HasPrefix(mechanism, "SCRAM-") })
 }
 
 // checkListeners refuses configs that leave no listener to open.

@@ -22,7 +22,8 @@ type guardKey struct {
 
 // guardKeys lists every such key except [listenersKey], whose guard only [ListenOn] can remove.
 var guardKeys = []guardKey{
-	{key: authorizerKey, asks: isOtherAuthorizer, lost: "every client may do everything"},
+	{key: authorizerKey, asks: isOtherAuthorizer,
+		lost: "every client may do everything; to use ACLs, set it to " + StandardAuthorizer},
 	{key: "create.topic.policy.class.name", lost: "topics are created without its checks", changes: true},
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
 	{key: "client.quota.callback.class", lost: "only the quotas in the metadata apply"},
