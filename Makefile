@@ -64,9 +64,9 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (75 min; BENCHFLAGS=-targets: 15 min, -h: all flags)
+bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (80 min; BENCHFLAGS=-targets: 15, -security: 3, -h: all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
-	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth' -test.benchtime 1x \
+	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth|Security' -test.benchtime 1x \
 	  -out $(CURDIR) $(BENCHFLAGS)
 
 include packaging/packaging.mk

@@ -27,6 +27,8 @@ type document struct {
 	Targets []targetResult `json:"targets"` // those whose case was measured
 	Cases   []result       `json:"cases"`
 	Growth  []growth       `json:"growth"`
+
+	Security *securityCosts `json:"security,omitempty"`
 }
 
 // targetResult is a target and what was measured. Kafka and Tidemark are means of the rounds.
@@ -82,13 +84,13 @@ type point struct {
 // shared is the document of all benchmarks of this process.
 var shared *document
 
-// openDocument returns the document; the first time it is new, or with -add that of bench.json.
+// openDocument returns the document; the first time it is new, or with -add or -security that of bench.json.
 func openDocument() (*document, error) {
 	if shared != nil {
 		return shared, nil
 	}
 	d := &document{}
-	if *addFlag && *outFlag != "" {
+	if (*addFlag || *securityFlag) && *outFlag != "" {
 		text, err := os.ReadFile(filepath.Join(*outFlag, figuresFile))
 		if err == nil {
 			err = json.Unmarshal(text, d)
@@ -97,10 +99,12 @@ func openDocument() (*document, error) {
 			return nil, err
 		}
 	}
-	d.Format, d.Command = 1, command()
-	var err error
-	if d.Machine, err = thisMachine(); err != nil {
-		return nil, err
+	if d.Format == 0 || !*securityFlag {
+		d.Format, d.Command = 1, command()
+		var err error
+		if d.Machine, err = thisMachine(); err != nil {
+			return nil, err
+		}
 	}
 	shared = d
 	return d, nil
@@ -186,7 +190,9 @@ func (d *document) judge() {
 
 // write writes both files, whole or not at all.
 func (d *document) write() error {
-	d.Date = time.Now().UTC().Format(time.RFC3339)
+	if d.Date == "" || !*securityFlag {
+		d.Date = time.Now().UTC().Format(time.RFC3339)
+	}
 	d.judge()
 	if *outFlag == "" {
 		return nil

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,6 +25,7 @@ type rig struct {
 	process         *proc.Process
 	other           *rig
 	has             map[string]bool // topics that are there
+	tls             *tls.Config     // of the loads; nil for plain text
 }
 
 // load is one case: the topic it needs, and what is done to the broker until the context ends.
@@ -131,6 +133,10 @@ func (r *rig) each(ctx context.Context, m *meter, n int, work func(ctx context.C
 		w, err := connect(r.addr)
 		if err != nil {
 			return err
+		}
+		if r.tls != nil {
+			w.conn = tls.Client(w.conn, r.tls)
+			w.in.Reset(w.conn)
 		}
 		if wires = append(wires, w); n > 100 {
 			time.Sleep(time.Millisecond) // a full queue of connections to be accepted costs seconds

@@ -27,6 +27,9 @@ func (d *document) markdown() string {
 	var out strings.Builder
 	out.WriteString(head)
 	d.writeTargets(&out)
+	if d.Security != nil {
+		out.WriteString(d.Security.markdown())
+	}
 	if len(d.Growth) > 0 {
 		out.WriteString("## How costs grow\n\n")
 	}

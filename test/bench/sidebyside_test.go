@@ -96,7 +96,9 @@ func (s *session) end() {
 	if s.ctx.Err() != nil {
 		s.b.Error("interrupted; what was measured before is written")
 	}
-	s.doc.print()
+	if !*securityFlag {
+		s.doc.print()
+	}
 }
 
 // wants says whether a case or curve was selected.
@@ -105,7 +107,7 @@ func (s *session) wants(name string) bool {
 	if err != nil {
 		s.b.Fatal(err)
 	}
-	return expression.MatchString(name) && (!*targetsFlag || isTarget(name))
+	return !*securityFlag && expression.MatchString(name) && (!*targetsFlag || isTarget(name))
 }
 
 // selected are the groups with the trials that are wanted; the first of each has the full time to warm up.
@@ -191,15 +193,25 @@ type pair struct {
 
 // startPair starts both brokers; the end of the session's benchmark ends them at the latest.
 func (s *session) startPair(disk bool) (*pair, error) {
+	p, err := newPair(disk, s.both[0].name, s.both[1].name)
+	if err != nil {
+		return nil, err
+	}
+	for i, r := range p.rigs {
+		r.process, r.addr = s.both[i].onFreePort(s.b, r.dir)
+	}
+	return p, nil
+}
+
+// newPair returns a pair whose brokers have not started yet.
+func newPair(disk bool, first, second string) (*pair, error) {
 	parent, err := workDir(disk)
 	if err != nil {
 		return nil, err
 	}
 	p := &pair{parent: parent}
-	for _, c := range s.both {
-		r := &rig{name: c.name, dir: filepath.Join(parent, c.name), has: map[string]bool{}}
-		r.process, r.addr = c.onFreePort(s.b, r.dir)
-		p.rigs = append(p.rigs, r)
+	for _, name := range []string{first, second} {
+		p.rigs = append(p.rigs, &rig{name: name, dir: filepath.Join(parent, name), has: map[string]bool{}})
 	}
 	p.rigs[0].other, p.rigs[1].other = p.rigs[1], p.rigs[0]
 	return p, nil
@@ -207,7 +219,9 @@ func (s *session) startPair(disk bool) (*pair, error) {
 
 func (p *pair) close(b *testing.B) {
 	for _, r := range p.running() {
-		r.process.Kill(b)
+		if r.process != nil {
+			r.process.Kill(b)
+		}
 	}
 	if err := os.RemoveAll(p.parent); err != nil {
 		b.Error(err)
