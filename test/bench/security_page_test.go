@@ -87,7 +87,8 @@ Measured %s on %s, %s, data on %s, at %s, by
 func TestCostRow(t *testing.T) {
 	c := cost{What: "fetch", Against: "none", Unit: "µs", Limit: 1.03,
 		Rounds: []costRound{{10, 90}, {10, 10}, {20, 21}, {10, 11}, {40, 4}}}
-	if got, want := c.row(), "| fetch | none: 10.0 µs | 11.0 µs | **1.050** (1.000–1.100) | 1.03, missed |\n"; got != want {
+	const want = "| fetch | none: 10.0 µs | 11.0 µs | **1.050** (1.000–1.100) | 1.03, missed |\n"
+	if got := c.row(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
