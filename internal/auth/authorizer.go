@@ -39,7 +39,9 @@ func (a *Authorizer) UsesACLs() bool { return a.o.Settings != nil }
 
 // Load replaces all ACLs at once, and keeps the slice. With ranges, a host may be a network such as 10.0.0.0/8.
 func (a *Authorizer) Load(acls []ACL, ranges bool) {
-	a.policy.Store(newPolicy(*a.o.Settings, acls, ranges))
+	p := newPolicy(*a.o.Settings, acls, ranges)
+	p.ballast = ballastFor(len(acls), a.policy.Load().ballast)
+	a.policy.Store(p)
 }
 
 // ACLs returns the ACLs in force, sorted. The caller must not change them.

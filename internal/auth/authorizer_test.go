@@ -44,6 +44,36 @@ func TestUserNamedLikeTheWildcardHasNoOtherRights(t *testing.T) {
 	}
 }
 
+func TestNamesWithTheSameKeyShareNoRights(t *testing.T) {
+	seen, name := map[uint32]string{}, "first"
+	for i := 0; seen[keyOf(name)] == ""; i++ {
+		seen[keyOf(name)] = name
+		name = fmt.Sprint(i)
+	}
+	acl := reading("t", "*", Allow)
+	acl.Principal = "User:" + name
+	w, other := watch(slog.LevelInfo, acl), fetchBy(Principal{"User", seen[keyOf(name)]})
+	if !w.Allowed(fetchBy(Principal{"User", name}), Read, Topic("t")) || w.Allowed(other, Read, Topic("t")) ||
+		w.AllowedOnAny(other, Read, TopicType) {
+		t.Errorf("%s and %s are confused", acl.Principal, other.Principal)
+	}
+}
+
+func TestEachOfManyUsersIsFound(t *testing.T) {
+	var acls []ACL
+	for i := range 300 {
+		acl := reading("t", "*", Deny)
+		acl.Principal = fmt.Sprint("User:", 2*i)
+		acls = append(acls, acl)
+	}
+	w := watch(slog.LevelInfo, append(acls, ACL{acls[0].Pattern, Entry{"User:*", "*", Read, Allow}})...)
+	for i := range 600 {
+		if w.Permits(fetchBy(Principal{"User", fmt.Sprint(i)}), Read, Topic("t")) != (i%2 == 1) {
+			t.Errorf("wrong decision for user %d", i)
+		}
+	}
+}
+
 func TestNetworksMatchOnlyWithRanges(t *testing.T) {
 	for _, ranges := range []bool{false, true} {
 		a := NewAuthorizer(Options{Settings: &Settings{}})

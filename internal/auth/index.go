@@ -5,60 +5,10 @@ import (
 	"strings"
 )
 
-// everyone is the principal of an ACL that applies to all principals, of any type.
-var everyone = Principal{Type: "User", Name: Wildcard}
-
-// rule is an ACL in the form that is quick to check.
-type rule struct {
-	acl           *ACL
-	principalType string
-	hosts         hosts
-	operations    uint32 // bit n stands for operation n
-}
-
-// impliedOperations returns the operations that an ACL decides. Only an ALLOW implies other operations.
-func impliedOperations(e Entry) uint32 {
-	own := uint32(1) << uint8(e.Operation)
-	switch op := e.Operation; {
-	case op == All:
-		return ^uint32(0)
-	case e.Permission != Allow:
-		return own
-	case op == Read, op == Write, op == Delete, op == Alter:
-		return own | 1<<Describe
-	case op == AlterConfigs:
-		return own | 1<<DescribeConfigs
-	}
-	return own
-}
-
-// appliesTo checks everything but the principal's name, by which the rule was found.
-func (r *rule) appliesTo(c *Context, op Operation) bool {
-	return r.operations&(1<<op) != 0 && r.hosts.contains(c.Client) &&
-		(r.principalType == c.Principal.Type || r.acl.Principal == "User:*")
-}
-
-// rules holds rules by principal.
-type rules struct {
-	byName      map[string][]*rule
-	forEveryone []*rule
-}
-
-func (s *rules) add(p Principal, r *rule) {
-	if p == everyone {
-		s.forEveryone = append(s.forEveryone, r)
-		return
-	}
-	if s.byName == nil {
-		s.byName = map[string][]*rule{}
-	}
-	s.byName[p.Name] = append(s.byName[p.Name], r)
-}
-
 // node holds the rules of one pattern.
 type node struct {
 	pattern Pattern
-	rules
+	rules   rules
 	// wider is the narrowest other pattern that covers all names of this one: a prefix, or else the wildcard. The
 	// chain of these links therefore visits exactly the patterns that apply to a name.
 	wider *node
@@ -66,34 +16,50 @@ type node struct {
 
 // index holds the ACLs of one resource type.
 type index struct {
+	acls     []ACL
+	hosts    []hosts
 	literals map[string]*node
 	prefixes []*node // sorted by name
 	wildcard *node
 	all      rules
 }
 
-// add adds an ACL. ACLs must be added in the order of [ACL.Compare], and link must follow the last one.
-func (x *index) add(acl *ACL, ranges bool) {
-	kind, name, _ := strings.Cut(acl.Principal, ":")
-	r := &rule{acl, kind, parseHosts(acl.Host, ranges), impliedOperations(acl.Entry)}
-	x.nodeOf(acl.Pattern).add(Principal{kind, name}, r)
-	x.all.add(Principal{kind, name}, r)
+// newIndex indexes ACLs of one type, which must be in the order of [ACL.Compare].
+func newIndex(acls []ACL, ranges bool) index {
+	x := index{acls: acls, literals: map[string]*node{}}
+	byPattern, first := x.makeRules(ranges), 0
+	x.all = slices.Clone(byPattern)
+	x.all.sort()
+	for i, acl := range acls {
+		if i+1 < len(acls) && acls[i+1].Pattern == acl.Pattern {
+			continue
+		}
+		n := &node{pattern: acl.Pattern, rules: byPattern[first : i+1]}
+		n.rules.sort()
+		if first = i + 1; acl.PatternType == Prefixed {
+			x.prefixes = append(x.prefixes, n)
+		} else {
+			x.literals[acl.Name] = n
+		}
+	}
+	x.link()
+	return x
 }
 
-func (x *index) nodeOf(p Pattern) *node {
-	if p.PatternType == Prefixed {
-		if len(x.prefixes) == 0 || x.prefixes[len(x.prefixes)-1].pattern != p {
-			x.prefixes = append(x.prefixes, &node{pattern: p})
+// makeRules returns a rule for each ACL, in their order, and fills x.hosts.
+func (x *index) makeRules(ranges bool) rules {
+	made, positions := make(rules, len(x.acls)), map[string]int32{}
+	for i, acl := range x.acls {
+		if _, known := positions[acl.Host]; !known {
+			positions[acl.Host] = int32(len(x.hosts))
+			x.hosts = append(x.hosts, parseHosts(acl.Host, ranges))
 		}
-		return x.prefixes[len(x.prefixes)-1]
+		made[i] = rule{forEveryone, impliedOperations(acl.Entry), int32(i), positions[acl.Host]}
+		if kind, name, _ := strings.Cut(acl.Principal, ":"); everyone != (Principal{kind, name}) {
+			made[i].who = keyOf(name)
+		}
 	}
-	if x.literals == nil {
-		x.literals = map[string]*node{}
-	}
-	if x.literals[p.Name] == nil {
-		x.literals[p.Name] = &node{pattern: p}
-	}
-	return x.literals[p.Name]
+	return made
 }
 
 // link sets the wider pattern of every node.
@@ -146,14 +112,15 @@ func (n *node) widenTo(name string) *node {
 }
 
 // find returns the ACL that decides an operation, on the chain from n to just before end. A DENY wins over every ALLOW.
-func (n *node) find(c *Context, op Operation, end *node) (found *ACL) {
+func (x *index) find(c *Context, op Operation, n, end *node) (found *ACL) {
+	who := keyOf(c.Principal.Name)
 	for ; n != end; n = n.wider {
-		for _, list := range [...][]*rule{n.byName[c.Principal.Name], n.forEveryone} {
+		for _, list := range [...]rules{n.rules.of(who), n.rules.of(forEveryone)} {
 			for _, r := range list {
-				if !r.appliesTo(c, op) {
+				if !x.appliesTo(r, c, op) {
 					continue
 				}
-				if found = r.acl; found.Permission != Allow {
+				if found = &x.acls[r.acl]; found.Permission != Allow {
 					return found
 				}
 			}
@@ -165,11 +132,12 @@ func (n *node) find(c *Context, op Operation, end *node) (found *ACL) {
 // findAny returns an ALLOW of an operation that no DENY covers completely, or nil. As in Kafka, implied operations do
 // not count here.
 func (x *index) findAny(c *Context, op Operation) *ACL {
-	for _, list := range [...][]*rule{x.all.byName[c.Principal.Name], x.all.forEveryone} {
+	for _, list := range [...]rules{x.all.of(keyOf(c.Principal.Name)), x.all.of(forEveryone)} {
 		for _, r := range list {
-			if r.appliesTo(c, op) && (r.acl.Operation == op || r.acl.Operation == All) &&
-				x.existing(r.acl.Pattern).find(c, op, nil).Permission == Allow {
-				return r.acl
+			acl := &x.acls[r.acl]
+			if x.appliesTo(r, c, op) && (acl.Operation == op || acl.Operation == All) &&
+				x.find(c, op, x.existing(acl.Pattern), nil).Permission == Allow {
+				return acl
 			}
 		}
 	}

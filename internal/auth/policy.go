@@ -16,18 +16,32 @@ type policy struct {
 	acls   []ACL // sorted
 	ranges bool
 	byType [UserType + 1]index
+
+	// ballast is never read. A broker's heap is so small that it is collected many times a second, and 1 000 ACLs nearly
+	// double the work of each collection. A heap that looks larger is collected less often, which evens that out.
+	ballast []byte
+}
+
+// ballastFor returns 2 KiB for each ACL, in whole MiB and at most 4 MiB. It keeps the previous ballast if that fits.
+func ballastFor(acls int, previous []byte) []byte {
+	if size := min((acls+256)/512, 4) << 20; size != len(previous) {
+		return make([]byte, size)
+	}
+	return previous
 }
 
 func newPolicy(s Settings, acls []ACL, ranges bool) *policy {
 	slices.SortFunc(acls, ACL.Compare)
 	p := &policy{Settings: s, acls: acls, ranges: ranges}
-	for i := range acls {
-		if acl := &acls[i]; Known(acl.Type) { // a later Kafka may add types, which no request here uses
-			p.byType[acl.Type].add(acl, ranges)
+	first := 0
+	for i, acl := range acls {
+		if i+1 < len(acls) && acls[i+1].Type == acl.Type {
+			continue
 		}
-	}
-	for i := range p.byType {
-		p.byType[i].link()
+		if Known(acl.Type) { // a later Kafka may add types, which no request here uses
+			p.byType[acl.Type] = newIndex(acls[first:i+1], ranges)
+		}
+		first = i + 1
 	}
 	return p
 }
@@ -50,8 +64,9 @@ func (p *policy) decide(c *Context, op Operation, r Resource) decision {
 	if slices.Contains(p.SuperUsers, c.Principal) {
 		return decision{allowed: true, rule: "super-user"}
 	}
-	first, end := p.byType[r.Type].chain(r.Name)
-	if acl := first.find(c, op, end); acl != nil {
+	x := &p.byType[r.Type]
+	first, end := x.chain(r.Name)
+	if acl := x.find(c, op, first, end); acl != nil {
 		return decision{allowed: acl.Permission == Allow, acl: acl}
 	}
 	return decision{allowed: first == end && p.AllowIfNoACL, rule: "default"}

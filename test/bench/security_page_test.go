@@ -64,7 +64,7 @@ func (s *securityCosts) markdown() string {
 	}
 	return fmt.Sprintf(securitySection, rows.String(), aclStarts*aclRounds, aclTurn.Milliseconds(), aclStarts,
 		tls.CipherSuiteName(tlsSuite), tlsRounds, tlsTurn.Seconds(), s.KafkaWarmSeconds, s.Date, s.Machine.CPU,
-		count(s.Machine.Cores, "core"), s.Machine.FileSystem, s.Machine.Tidemark, s.Command)
+		count(s.Machine.Cores, "core"), s.Machine.Tidemark, s.Command)
 }
 
 const securitySection = `## What security costs
@@ -78,7 +78,7 @@ For the ACLs, two Tidemark brokers on one core alternate for %d rounds of %d ms,
 100 bytes. The client is not a super user, and a tenth of the ACLs apply to its topics. For TLS, both brokers use
 %s and alternate for %d rounds of %g s, after Kafka has run the load for %g s.
 
-Measured %s on %s, %s, data on %s, at %s, by
+Measured %s on %s, %s, at %s, by
 
     %s
 
