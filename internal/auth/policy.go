@@ -17,8 +17,8 @@ type policy struct {
 	ranges bool
 	byType [UserType + 1]index
 
-	// ballast is never read. A broker's heap is so small that it is collected many times a second, and 1 000 ACLs nearly
-	// double the work of each collection. A heap that looks larger is collected less often, which evens that out.
+	// ballast is never read. A broker's heap is so small that it is collected many times a second, and 1 000 ACLs
+	// nearly double the work each time. A heap that looks larger is collected less often, which makes up for that.
 	ballast []byte
 }
 

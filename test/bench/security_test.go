@@ -77,9 +77,6 @@ func (s *session) aclCosts() []cost {
 		}
 		s.done += 80 * time.Second / aclStarts
 	}
-	for _, c := range costs {
-		fmt.Print(c.row())
-	}
 	return costs
 }
 
