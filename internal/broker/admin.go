@@ -48,9 +48,9 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
-			adminKey, err)
+		return adminPortError(err)
 	}
+	b.log.Info("admin port is open", "address", listener.Addr().String(), "paths", "/metrics /ready /live")
 	b.warnOfOpenAdmin(listener.Addr())
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
@@ -69,6 +69,11 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		}
 	}()
 	return nil
+}
+
+func adminPortError(err error) error {
+	return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
+		adminKey, err)
 }
 
 // adminClients limits the connections of the admin port, because they count against ownDescriptors.
