@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -23,6 +24,7 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"); err == nil {
 		t.Fatal("the topic was created twice")
 	}
+	b.metrics.patience.Store(int64(time.Minute))
 	_, page := get(t, b, "/metrics")
 	ca := certs.NewCA(t)
 	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))

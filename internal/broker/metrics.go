@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
+	"runtime/debug"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -20,6 +22,7 @@ import (
 type brokerMetrics struct {
 	set     *metrics.Set
 	version string
+	log     *slog.Logger
 
 	apis          [maxKey]*apiMetrics
 	requestBytes  *metrics.Counter
@@ -29,12 +32,16 @@ type brokerMetrics struct {
 	handlers      api.Metrics
 	groups        group.Counters
 
-	scraping sync.Mutex    // guards node
+	ready    *atomic.Bool
+	patience atomic.Int64  // scrapeTime, unless a test has changed it
+	scraping chan struct{} // a lock that guards node
 	node     *monitor.Node // nil during the start and the stop
 }
 
 func newMetrics(b *Broker) *brokerMetrics {
-	m := &brokerMetrics{set: metrics.NewSet(), version: b.opts.Version}
+	m := &brokerMetrics{set: metrics.NewSet(), version: b.opts.Version, log: b.log, ready: &b.ready,
+		scraping: make(chan struct{}, 1)}
+	m.patience.Store(int64(scrapeTime))
 	m.handlers = m.watchHandlers()
 	m.watchRequests()
 	m.watchStorage(b)
@@ -75,9 +82,9 @@ func (m *brokerMetrics) watchLoads(coordinator string) func(int32, int, time.Dur
 // watchNode sets the source of the metrics of partitions and groups. It waits for a scrape in progress, so the logs may
 // be closed after a call with nil.
 func (m *brokerMetrics) watchNode(node *monitor.Node) {
-	m.scraping.Lock()
-	defer m.scraping.Unlock()
+	m.scraping <- struct{}{}
 	m.node = node
+	<-m.scraping
 }
 
 func (b *Broker) monitorNode() *monitor.Node {
@@ -85,30 +92,61 @@ func (b *Broker) monitorNode() *monitor.Node {
 		Clock: time.Now, MaxTxnTimeout: b.config().Transactions.MaxTimeout}
 }
 
-// scrapeTime limits how long a scrape waits for the coordinator and reads logs. Prometheus gives up after 10 s.
+// scrapeTime limits how long a scrape waits for the coordinator and reads logs. A scrape that is blocked for twice as
+// long is answered without the node's metrics. Prometheus gives up after 10 s.
 const scrapeTime = 3 * time.Second
 
 // write prints all metrics, including those of the process.
 func (m *brokerMetrics) write(w io.Writer) {
+	page, ready, blocked := m.collectNode(), 1.0, 0.0
+	switch {
+	case !m.ready.Load(): // a stop closes the coordinator first, which would look like no groups and no lag
+		page, ready = new(monitor.Page), 0
+	case page == nil:
+		page, blocked = new(monitor.Page), 1
+	}
 	var text strings.Builder
 	m.set.WritePrometheus(&text)
 	metrics.WriteProcessMetrics(&text)
-	var page monitor.Page
 	page.AddText(text.String())
 	page.Add("tidemark_build_info", 1, m.version)
-	m.collectNode(&page)
+	page.Add("tidemark_ready", ready)
+	page.Add("tidemark_scrape_blocked", blocked)
 	_, _ = w.Write(page.Text())
 }
 
-func (m *brokerMetrics) collectNode(page *monitor.Page) {
-	ctx, cancel := context.WithTimeout(context.Background(), scrapeTime)
+// collectNode returns nil if it runs out of time. A disk that hangs keeps the locks of its logs, and the operator
+// needs the other metrics all the more then. At most one goroutine stays blocked.
+func (m *brokerMetrics) collectNode() *monitor.Page {
+	patience := time.Duration(m.patience.Load())
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	m.scraping.Lock()
-	defer m.scraping.Unlock()
-	if m.node == nil {
-		page.Add("tidemark_ready", 0)
-		return
+	late := time.After(2 * patience)
+	select {
+	case m.scraping <- struct{}{}:
+	case <-late:
+		return nil
 	}
-	page.Add("tidemark_ready", 1)
-	m.node.Collect(ctx, page)
+	collected := make(chan *monitor.Page, 1)
+	go func() {
+		page := new(monitor.Page)
+		defer func() {
+			if failure := recover(); failure != nil { // as in the HTTP server, a bug here must not end the broker
+				m.log.Error("a scrape panicked", "panic", failure, "stack", string(debug.Stack()))
+				m.panics.Inc()
+				page = nil
+			}
+			<-m.scraping
+			collected <- page
+		}()
+		if m.node != nil {
+			m.node.Collect(ctx, page)
+		}
+	}()
+	select {
+	case page := <-collected:
+		return page
+	case <-late:
+		return nil
+	}
 }

@@ -79,8 +79,13 @@ func (b *Broker) scrubState() scrubbed {
 	return scrubbed{b.dirs.Scrubbed()}
 }
 
+// hasReplicas reports whether a scrape may read b.replicas. A read-only start sets it after opening the admin port.
+func (b *Broker) hasReplicas() bool {
+	return (!b.readOnly() || b.startTook.Load() > 0) && b.replicas != nil
+}
+
 func (b *Broker) partitionCount() int64 {
-	if b.replicas == nil {
+	if !b.hasReplicas() {
 		return 0
 	}
 	return int64(len(b.replicas.Partitions()))
@@ -95,7 +100,7 @@ func (b *Broker) loadProgress() (done, total int64) {
 }
 
 func (b *Broker) wakeUps() int64 {
-	if b.replicas == nil {
+	if !b.hasReplicas() {
 		return 0
 	}
 	return b.replicas.WakeUps()

@@ -21,6 +21,12 @@ type samples map[string]float64
 
 func scrape(t *testing.T, b *Broker) samples {
 	t.Helper()
+	return scrapeWithin(t, b, time.Minute)
+}
+
+func scrapeWithin(t *testing.T, b *Broker, patience time.Duration) samples {
+	t.Helper()
+	b.metrics.patience.Store(int64(patience))
 	_, body := get(t, b, "/metrics")
 	if unknown := regexp.MustCompile(`HELP (tidemark_\w+) Reported by`).FindStringSubmatch(body); unknown != nil {
 		t.Errorf("%s is not in the catalog", unknown[1])
@@ -182,7 +188,7 @@ func TestRebalanceMetrics(t *testing.T) {
 	c := client(t, b, kgo.ConsumerGroup("old"), kgo.ConsumeTopics("a"))
 	produceValues(t, c, "a", 0, 1)
 	must(0, c.PollFetches(t.Context()).Err())
-	join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "new", MemberID: "m", RebalanceTimeoutMillis: 60000,
+	join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "new", MemberID: "m", RebalanceTimeoutMillis: 600000,
 		SubscribedTopicNames: []string{"a"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
 	must(join.RequestWith(t.Context(), c))
 	checkSamples(t, b, samples{`group_members{group="old"}`: 1, `group_members{group="new"}`: 1,

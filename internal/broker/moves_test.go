@@ -48,7 +48,8 @@ func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 	b := startBroker(t, strings.Join(dirs, ","), settings)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	c := client(t, b, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("a"))
+	c := client(t, b, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("a"),
+		kgo.TransactionTimeout(10*time.Minute))
 	var want, got []string
 	var moving sync.WaitGroup
 	defer moving.Wait()

@@ -114,6 +114,18 @@ func (s *Set) ResumeMoves() {
 	}
 }
 
+// Moves counts the moves that are running or waiting for their turn, and those that an error has stopped.
+func (s *Set) Moves() (running, stopped int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, copied := range s.copies {
+		if copied.queued.Load() {
+			running++
+		}
+	}
+	return running, len(s.copies) - running
+}
+
 // moving returns the log of a partition and its copy, which may be nil. The errors are those of [Set.Log].
 func (s *Set) moving(tp checkpoint.TopicPartition) (original, copied *entry, err error) {
 	s.mu.RLock()

@@ -35,10 +35,9 @@ var errCancelled = errors.New("the move was cancelled")
 
 // enqueue adds a move unless its copy is queued already. The caller holds moves.mu.
 func (s *Set) enqueue(m *move) {
-	if m.copy.queued {
+	if m.copy.queued.Swap(true) {
 		return
 	}
-	m.copy.queued = true
 	s.moves.queue = append(s.moves.queue, m)
 	if !s.moves.running {
 		s.moves.running = true
@@ -58,7 +57,8 @@ func (s *Set) stepMoves() {
 	s.moves.mu.Lock()
 	defer s.moves.mu.Unlock()
 	if done || err != nil {
-		s.moves.queue[0], m.copy.queued = nil, false
+		m.copy.queued.Store(false)
+		s.moves.queue[0] = nil
 		s.moves.queue = s.moves.queue[1:]
 		s.endMove(m, err)
 	}

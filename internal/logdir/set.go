@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/cleaner"
@@ -52,8 +53,8 @@ type entry struct {
 	first   int64   // first base offset of the in-memory log when it was opened
 	backoff backoff // of the attempts to move the in-memory log to disk
 
-	replacing sync.Mutex // held while a move or reopenOnDisk replaces the entry; only ever tried
-	queued    bool       // the entry is a copy in moves.queue; guarded by moves.mu
+	replacing sync.Mutex  // held while a move or reopenOnDisk replaces the entry; only ever tried
+	queued    atomic.Bool // the entry is a copy in moves.queue; changed under moves.mu
 }
 
 // ErrUnknownPartition means that the set has no log for a partition.

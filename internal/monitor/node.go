@@ -41,11 +41,14 @@ func (n *Node) collectDirectories(p *Page) {
 		if d.Err != nil {
 			continue
 		}
-		if total, usable, err := n.Dirs.Space(d.Path); err == nil {
+		if total, usable, err := n.Dirs.Space(d.Path); err == nil && total >= 0 {
 			p.Add("tidemark_log_directory_capacity_bytes", float64(total), d.Path)
 			p.Add("tidemark_log_directory_free_bytes", float64(usable), d.Path)
 		}
 	}
+	running, stopped := n.Dirs.Moves()
+	p.Add("tidemark_partition_moves", float64(running), "running")
+	p.Add("tidemark_partition_moves", float64(stopped), "stopped")
 	uncleanable := p.Detail("uncleanable")
 	for _, u := range n.Dirs.Cleaner().Uncleanable() {
 		uncleanable.Add("tidemark_cleaner_uncleanable", 1, u.Name.Topic, strconv.Itoa(int(u.Name.Partition)), u.Dir,

@@ -56,6 +56,20 @@ groups:
         annotations:
           summary: "Flushes take {{ $value | humanizeDuration }}"
           description: "Check the disk and the other programs that write to it."
+      - alert: TidemarkScrapeBlocked
+        expr: tidemark_scrape_blocked == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The broker cannot read the state of its partitions"
+          description: "A disk probably hangs. Read the kernel's log and the broker's."
+      - alert: TidemarkMoveStopped
+        expr: tidemark_partition_moves{state="stopped"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} moves to another log directory have stopped"
+          description: "The broker's log names the partition and the cause. Repeat the reassignment, or cancel it."
       - alert: TidemarkHangingTransaction
         expr: tidemark_partitions_with_late_transactions > 0
         for: 5m
@@ -83,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the produced batches are refused"
-          description: "tidemark_errors_total names the error, and tidemark_topic_failed_produces_total the topic."
+          description: "tidemark_errors_total names the error, and tidemark_topic_failed_produces_total or the audit log the topic."
       - alert: TidemarkCompactionFails
         expr: tidemark_cleaner_uncleanable_partitions > 0
         for: 15m

@@ -1,0 +1,117 @@
+package broker
+
+import (
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// troubled is a broker whose second log directory holds only partition a-0, in which the group "g" lags by 2 records.
+type troubled struct {
+	*Broker
+	first, second string
+	onWrite       atomic.Pointer[func() error] // to a-0
+}
+
+func startTroubled(t *testing.T) *troubled {
+	b := &troubled{first: t.TempDir(), second: t.TempDir()}
+	fsys := faultfs.Wrap(vfs.OS(), faultfs.Func(func(op faultfs.Op, name string) error {
+		if fault := b.onWrite.Load(); fault != nil && op == faultfs.WriteAt && strings.Contains(name, "/a-0/") {
+			return (*fault)()
+		}
+		return nil
+	}))
+	b.Broker = must(Start(t.Context(), Options{FS: fsys, Properties: map[string]string{
+		"log.dirs": b.first + "," + b.second, "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0",
+		"offsets.topic.num.partitions": "1"}}))
+	t.Cleanup(func() { stopBroker(t, b.Broker) })
+	b.dirs.Prefer(checkpoint.TopicPartition{Topic: "a"}, b.second)
+	b.dirs.Prefer(checkpoint.TopicPartition{Topic: "__consumer_offsets"}, b.first)
+	c := client(t, b.Broker)
+	must(kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"))
+	produceValues(t, c, "a", 0, 2)
+	commitOffset(t, c, "g", 0)
+	return b
+}
+
+func checkAbsent(t *testing.T, all samples, prefixes ...string) {
+	t.Helper()
+	for series, value := range all {
+		for _, prefix := range prefixes {
+			if strings.HasPrefix(series, prefix) {
+				t.Errorf("%s is %v, although it is not known", series, value)
+			}
+		}
+	}
+}
+
+func TestScrapeWhileADiskHangsAndDuringTheStop(t *testing.T) {
+	t.Parallel()
+	b := startTroubled(t)
+	var hangs atomic.Bool
+	var disk, stopped sync.WaitGroup
+	defer stopped.Wait()
+	disk.Add(1)
+	defer disk.Done()
+	b.onWrite.Store(new(func() error { hangs.Store(true); disk.Wait(); return nil }))
+	client(t, b.Broker).Produce(t.Context(), &kgo.Record{Topic: "a"}, nil)
+	waitFor(t, "the write", hangs.Load)
+	for range 2 {
+		all := scrapeWithin(t, b.Broker, time.Millisecond)
+		if all["scrape_blocked"] != 1 || all["ready"] != 1 || all["partitions"] != 2 {
+			t.Errorf("blocked %v, ready %v, %v partitions", all["scrape_blocked"], all["ready"], all["partitions"])
+		}
+	}
+
+	stopped.Go(func() { stopBroker(t, b.Broker) })
+	waitFor(t, "the stop", func() bool { return scrapeWithin(t, b.Broker, time.Millisecond)["ready"] == 0 })
+	checkAbsent(t, scrapeWithin(t, b.Broker, time.Millisecond), "lag_records", "groups{")
+}
+
+func TestOfflinePartitionDoesNotLookCaughtUp(t *testing.T) {
+	t.Parallel()
+	old := startTroubled(t)
+	stopBroker(t, old.Broker)
+	must(0, os.RemoveAll(old.second))
+	must(0, os.WriteFile(old.second, nil, 0o600))
+	b := startBroker(t, old.first+","+old.second, map[string]string{"offsets.topic.num.partitions": "1"})
+	waitFor(t, "the group", func() bool { return scrape(t, b)["group_offsets"] == 1 })
+	checkSamples(t, b, samples{"partitions_offline": 1, "lag_unmeasured_offsets": 1,
+		`log_directory_offline{dir="` + old.second + `"}`: 1})
+	checkAbsent(t, scrape(t, b), "group_lag", "group_topic_lag", "lag_records", "max_lag")
+}
+
+func TestScrapeOfAReadOnlyBroker(t *testing.T) {
+	t.Parallel()
+	old := startTroubled(t)
+	stopBroker(t, old.Broker)
+	b := must(Start(t.Context(), Options{ReadOnly: []string{old.first, old.second},
+		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0"}}))
+	defer stopBroker(t, b)
+	waitFor(t, "the lag", func() bool { return scrape(t, b)["lag_records"] == 2 })
+	checkSamples(t, b, samples{"partitions": 2, "scrape_blocked": 0})
+	checkAbsent(t, scrape(t, b), "log_directory_free", "log_directory_capacity")
+}
+
+func TestMetricsShowAMoveThatDamageHasStopped(t *testing.T) {
+	t.Parallel()
+	b, tp := startTroubled(t), checkpoint.TopicPartition{Topic: "a"}
+	file := must(os.OpenFile(b.second+"/a-0/00000000000000000000.log", os.O_WRONLY, 0))
+	must(file.WriteAt([]byte("xx"), 66))
+	must(0, file.Close())
+	must(0, b.dirs.Move(tp, b.first))
+	const running, stopped = `partition_moves{state="running"}`, `partition_moves{state="stopped"}`
+	waitFor(t, "the move stops", func() bool { return scrape(t, b.Broker)[stopped] == 1 })
+	must(0, b.dirs.Move(tp, b.second))
+	checkSamples(t, b.Broker, samples{running: 0, stopped: 0})
+}

@@ -1,0 +1,74 @@
+//go:build long
+
+package broker
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/checkpoint"
+)
+
+// keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.
+func keepMoving(ctx context.Context, b *Broker, dirs []string) {
+	tp := checkpoint.TopicPartition{Topic: "a"}
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		target := dirs[0]
+		if at, _ := b.dirs.DirectoryOf(tp); at.Path == target {
+			target = dirs[1]
+		}
+		_ = b.dirs.Move(tp, target) // the topic may be deleted
+		b.metrics.collectNode()
+	}
+}
+
+func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
+	t.Parallel()
+	base := t.TempDir()
+	dirs := []string{base + "/1", base + "/2"}
+	b := startBroker(t, strings.Join(dirs, ","), map[string]string{"log.initial.task.delay.ms": "0",
+		"log.retention.check.interval.ms": "2", "log.segment.delete.delay.ms": "3", "log.cleaner.backoff.ms": "2",
+		"log.cleaner.min.cleanable.ratio": "0", "auto.create.topics.enable": "false"})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	var moving sync.WaitGroup
+	defer moving.Wait()
+	defer cancel()
+	moving.Go(func() { keepMoving(ctx, b, dirs) })
+	for _, policy := range []string{"delete", "compact,delete", "delete"} {
+		admin := kadm.NewClient(client(t, b))
+		must(admin.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": &policy,
+			"internal.segment.bytes": new("1024"), "retention.bytes": new("2000")}, "a"))
+		writeAndReadBack(ctx, t, b)
+		must(admin.DeleteTopic(ctx, "a"))
+	}
+	waitFor(t, "the folders are removed", func() bool { return must(filepath.Glob(base+"/*/a-0*")) == nil })
+	if _, offline := b.directoryStates(); offline != nil {
+		t.Error(offline)
+	}
+}
+
+// writeAndReadBack expects each record at its offset, and deletes the earlier ones now and then.
+func writeAndReadBack(ctx context.Context, t *testing.T, b *Broker) {
+	c := client(t, b, kgo.ConsumeTopics("a"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	defer c.Close()
+	for i := range int64(60) {
+		sent := &kgo.Record{Topic: "a", Key: []byte{byte(i % 20)}, Value: fmt.Appendf(nil, "%200d", i)}
+		must(0, c.ProduceSync(ctx, sent).FirstErr())
+		fetches := c.PollFetches(ctx)
+		if got := fetches.Records(); len(got) != 1 || got[0].Offset != i || string(got[0].Value) != string(sent.Value) {
+			t.Fatalf("offset %d: got %v, %v", i, got, fetches.Err())
+		}
+		if i%25 == 24 {
+			must(0, must(kadm.NewClient(c).DeleteRecords(ctx, kadm.Offsets{"a": {0: {Topic: "a", At: i}}})).Error())
+		}
+		time.Sleep(2 * time.Millisecond) // leaves room for several moves
+	}
+}
