@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -112,5 +113,17 @@ func TestLogArgumentsAsPeopleTypeThem(t *testing.T) {
 	t.Setenv("TZ", "Europe/Atlantis")
 	if out, _ := callJoined(t, "log", "find", "--time", "-1h", dir); strings.Count(out, "TZ=Europe/Atlantis") != 1 {
 		t.Errorf("want one warning about TZ in:\n%s", out)
+	}
+}
+
+func TestVerifyWithAStarCountsALossOnce(t *testing.T) {
+	t.Chdir(guideData(t))
+	if err := os.RemoveAll("orders-1"); err != nil {
+		t.Fatal(err)
+	}
+	names, _ := filepath.Glob("[^.]*")
+	out, status := callJoined(t, append([]string{"log", "verify"}, names...)...)
+	if status != 1 || strings.Count(out, "orders-1 is missing") != 1 {
+		t.Errorf("status %d:\n%s", status, out)
 	}
 }

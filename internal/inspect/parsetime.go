@@ -50,7 +50,7 @@ func ParseTime(text string, zone *time.Location, now time.Time) (Instant, error)
 		}
 	}
 	if t, ok := parseCalendar(text, now.In(zone)); ok {
-		return Instant{Ms: t.UnixMilli()}, nil
+		return Instant{Ms: t.UnixMilli(), Warning: repeatedHourWarning(t, text)}, nil
 	}
 	if back, ok := parseAgo(strings.ToLower(text)); ok {
 		return Instant{Ms: now.Add(-back).UnixMilli()}, nil
@@ -59,12 +59,29 @@ func ParseTime(text string, zone *time.Location, now time.Time) (Instant, error)
 		`followed by UTC, +01:00 or Europe/Berlin), "yesterday 14:00", "2h ago", now, or milliseconds since 1970`, text)
 }
 
+// repeatedHourWarning names both readings of a time that occurs twice because the clocks go back.
+func repeatedHourWarning(t time.Time, text string) string {
+	if strings.Contains(text, t.Format("-07:00")) || strings.Contains(text, t.Format("-0700")) {
+		return ""
+	}
+	for _, other := range []time.Time{t.Add(-time.Hour), t.Add(time.Hour)} {
+		if other.Format(time.DateTime) == t.Format(time.DateTime) {
+			return fmt.Sprintf("this time occurs twice, and %s is used; for the other one, give %s",
+				t.Format(time.RFC3339), other.Format(time.RFC3339))
+		}
+	}
+	return ""
+}
+
 // parseAgo returns how far back "now", "now-2h", "-2h", "2h" or "2h ago" lies.
 func parseAgo(text string) (time.Duration, bool) {
 	if rest, ok := strings.CutPrefix(text, "now"); ok {
 		if text = strings.TrimSpace(rest); !strings.HasPrefix(text, "-") {
 			return 0, text == ""
 		}
+	}
+	if article, rest, _ := strings.Cut(text, " "); article == "a" || article == "an" {
+		text = "1 " + rest
 	}
 	return parseSpan(strings.TrimSuffix(strings.TrimPrefix(text, "-"), "ago"))
 }
@@ -104,10 +121,18 @@ func parseSpan(text string) (total time.Duration, ok bool) {
 	return total, ok
 }
 
+// digitDates maps the layouts of dates that look like numbers to layouts that do not.
+var digitDates = map[string]string{
+	"20060102": time.DateOnly, "200601021504": "2006-01-02T15:04", "20060102150405": "2006-01-02T15:04:05",
+}
+
 // unitWarning suggests what the user meant if n is implausible as milliseconds. Otherwise it returns "".
 func unitWarning(n int64, zone *time.Location) string {
-	if day, err := time.Parse("20060102", strconv.FormatInt(n, 10)); err == nil {
-		return fmt.Sprintf("%d ms is %s; if a date is meant, give %s", n, FormatTime(n, zone), day.Format(time.DateOnly))
+	for digits, spelled := range digitDates {
+		if t, err := time.Parse(digits, strconv.FormatInt(n, 10)); err == nil && t.Year()/100 == 20 &&
+			len(strconv.FormatInt(n, 10)) == len(digits) {
+			return fmt.Sprintf("%d ms is %s; if a date is meant, give %s", n, FormatTime(n, zone), t.Format(spelled))
+		}
 	}
 	var divisor int64
 	var unit string

@@ -35,7 +35,7 @@ func parseCalendar(text string, now time.Time) (time.Time, bool) {
 	}
 	noon := time.Date(now.Year(), now.Month(), now.Day(), 12, 0, 0, 0, time.UTC)
 	today, yesterday := noon.Format(time.DateOnly), noon.AddDate(0, 0, -1).Format(time.DateOnly)
-	text = strings.NewReplacer("TODAY", today, "YESTERDAY", yesterday).Replace(strings.Join(words, " "))
+	text = strings.NewReplacer("TODAY", today, "YESTERDAY", yesterday, "NOON", "12:00").Replace(strings.Join(words, " "))
 	if t, ok := parseDated(text, now.Location()); ok {
 		return t, true
 	}

@@ -314,8 +314,8 @@ func (v *verifier) findMissing(targets []Target) error {
 // wholeDirs returns the log directories that were named as a whole, in order.
 func (v *verifier) wholeDirs(targets []Target) (out []string) {
 	add := func(dir string) {
-		if dir = filepath.Clean(dir); !slices.Contains(out, dir) {
-			out = append(out, dir)
+		if !slices.ContainsFunc(out, func(known string) bool { return absolute(known) == absolute(dir) }) {
+			out = append(out, filepath.Clean(dir))
 		}
 	}
 	for _, t := range targets {
