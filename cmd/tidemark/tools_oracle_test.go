@@ -111,6 +111,8 @@ func TestToolsAgainstKafka(t *testing.T) {
 	dir := t.TempDir()
 	mustWrite(t, filepath.Join(dir, "short.properties"), []byte("default.api.timeout.ms=2500\nrequest.timeout.ms=2000\n"))
 	mustWrite(t, filepath.Join(dir, "topic.properties"), []byte("segment.ms=100000\nretention.bytes = 5000\n"))
+	mustWrite(t, filepath.Join(dir, "long.properties"), []byte("client.id=c\nrequest.timeout.ms=90000\n"))
+	mustWrite(t, filepath.Join(dir, "unit.properties"), []byte("request.timeout.ms=5s\n"))
 	runScript(t, kafka, script(t, "lines.tsv", node.Addr), dir)
 	runScript(t, kafka, script(t, "settings.tsv", node.Addr), dir)
 }

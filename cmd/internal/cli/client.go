@@ -227,17 +227,26 @@ type Admin struct {
 	controllers *controllers // nil: brokers are asked
 }
 
-// NewAdmin makes an Admin from client settings; see NewClient.
+// NewAdmin makes an Admin from client settings, and names those that it ignores; see NewClient.
 func NewAdmin(env *Env, settings Properties) (*Admin, error) {
-	client, err := NewClient(env, AdminClient, settings, kgo.RequestRetries(0))
+	a, err := NewQuietAdmin(env, settings)
+	if err == nil {
+		adviseUnusedByAdmin(env, settings)
+	}
+	return a, err
+}
+
+// NewQuietAdmin is NewAdmin for a tool whose producer or consumer applies the other settings.
+func NewQuietAdmin(env *Env, settings Properties) (*Admin, error) {
+	request, call, err := adminTimeouts(env, settings)
 	if err != nil {
 		return nil, err
 	}
-	ms, err := strconv.Atoi(settings.Get("default.api.timeout.ms", strconv.Itoa(defaultAPITimeoutMs)))
+	client, err := NewClient(env, AdminClient, settings, kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(request))
 	if err != nil {
-		ms = defaultAPITimeoutMs
+		return nil, err
 	}
-	a := &Admin{env: env, settings: settings, client: client, timeout: time.Duration(ms) * time.Millisecond}
+	a := &Admin{env: env, settings: settings, client: client, timeout: call}
 	if settings["bootstrap.controllers"] != "" {
 		a.controllers = &controllers{env: env, prefix: logPrefix(AdminClient, settings)}
 	}
@@ -312,7 +321,9 @@ func unsupported(err error) bool {
 		strings.Contains(text, "request key is unknown")
 }
 
+const adminClientClass = "org.apache.kafka.clients.admin.KafkaAdminClient"
+
 // LogError logs an error in the name of Kafka's admin client.
 func (a *Admin) LogError(text string) {
-	a.env.Log("ERROR", "org.apache.kafka.clients.admin.KafkaAdminClient", logPrefix(AdminClient, a.settings)+" "+text)
+	a.env.Log("ERROR", adminClientClass, logPrefix(AdminClient, a.settings)+" "+text)
 }

@@ -22,6 +22,12 @@ var alwaysUsed = []string{
 
 // WarnUnused logs the settings that Kafka's client would use but this tool ignores.
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
+	if unused := describeUnused(settings, used); unused != "" {
+		WarnAboutSettings(env, kind, settings, "These settings have no effect in this tool: "+unused)
+	}
+}
+
+func describeUnused(settings Properties, used []string) string {
 	var unused []string
 	for key := range settings {
 		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, assertionPrefix) &&
@@ -30,11 +36,10 @@ func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 		}
 	}
 	if len(unused) == 0 {
-		return
+		return ""
 	}
 	slices.Sort(unused)
-	WarnAboutSettings(env, kind, settings, "These settings have no effect in this tool: "+
-		describeKeys(unused, slices.Concat(alwaysUsed, config.ProducerKeys().Names(), config.ConsumerKeys().Names())))
+	return describeKeys(unused, slices.Concat(alwaysUsed, config.ProducerKeys().Names(), config.ConsumerKeys().Names()))
 }
 
 // WarnAboutSettings logs a warning that Kafka's client does not have.
@@ -52,7 +57,7 @@ func describeKeys(keys, known []string) string {
 	for _, key := range keys[:min(len(keys), most)] {
 		if meant := config.Closest(key, known); meant != "" && meant != key {
 			shown = append(shown, fmt.Sprintf("%s (did you mean %s?)", key, meant))
-		} else if plainKey().MatchString(key) {
+		} else if meant == key || plainKey().MatchString(key) {
 			shown = append(shown, key)
 		}
 	}

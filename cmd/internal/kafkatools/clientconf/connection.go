@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
 )
 
 // The limits of the client library.
 const (
-	shortestTimeout = 100 * time.Millisecond
-	longestTimeout  = 15 * time.Minute
+	shortestTimeout = cli.ShortestTimeout
+	longestTimeout  = cli.LongestTimeout
 	shortestAge     = 25 * time.Millisecond
 	largestFrame    = 1 << 30
 )

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -332,11 +333,11 @@ func (c *consumerGroupsCommand) connect() error {
 	if err != nil {
 		return err
 	}
-	timeout, err := c.timeout.Value()
+	timeout, err := c.timeout.Int()
 	if err != nil {
 		return err
 	}
-	settings["bootstrap.servers"], settings["default.api.timeout.ms"] = brokers, timeout
+	settings["bootstrap.servers"], settings["default.api.timeout.ms"] = brokers, fmt.Sprint(min(max(timeout, 0), math.MaxInt32))
 	c.admin, err = cli.NewAdmin(c.env, settings)
 	return err
 }

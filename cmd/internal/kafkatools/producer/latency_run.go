@@ -71,7 +71,7 @@ func (l *latencyRun) settingsFor(own, other *config.Definitions, clientID string
 
 // startAtEnd creates the topic if needed, and puts the consumer at the end of its partitions.
 func (l *latencyRun) startAtEnd(ctx context.Context) error {
-	admin, err := cli.NewAdmin(l.env, l.settings)
+	admin, err := cli.NewQuietAdmin(l.env, l.settings)
 	if err != nil {
 		return err
 	}

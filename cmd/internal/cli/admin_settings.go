@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"tidemark/internal/config"
+)
+
+// The range of timeouts that the client library accepts.
+const (
+	ShortestTimeout = 100 * time.Millisecond
+	LongestTimeout  = 15 * time.Minute
+)
+
+const requestTimeoutKey, apiTimeoutKey = "request.timeout.ms", "default.api.timeout.ms"
+
+// adminTimeouts returns the time for one request, and for a call with all its retries.
+func adminTimeouts(env *Env, settings Properties) (request, call time.Duration, err error) {
+	resolved, err := settings.Resolved()
+	if err != nil {
+		return 0, 0, err
+	}
+	given := maps.Clone(resolved)
+	maps.DeleteFunc(given, func(key, _ string) bool { return key != requestTimeoutKey && key != apiTimeoutKey })
+	values, err := config.ConsumerKeys().WithDefaults(given) // the consumer defines both keys as the admin client does
+	if err != nil {
+		return 0, 0, Fail(classConfig, "%s", err)
+	}
+	request, _ = time.ParseDuration(values[requestTimeoutKey] + "ms")
+	call, _ = time.ParseDuration(values[apiTimeoutKey] + "ms")
+	if given[apiTimeoutKey] == "" && call < request {
+		call = request
+		env.Log("WARN", adminClientClass, fmt.Sprintf("%s Overriding the default value for %s (0) with the explicitly "+
+			"configured request timeout %d", logPrefix(AdminClient, settings), apiTimeoutKey, request.Milliseconds()))
+	}
+	possible := min(max(request, ShortestTimeout), LongestTimeout)
+	if possible != request {
+		env.Advise("%s=%d is not supported in this tool, which uses %d", requestTimeoutKey, request.Milliseconds(),
+			possible.Milliseconds())
+	}
+	return possible, call, nil
+}
+
+// adviseUnusedByAdmin names unknown keys, and the changed settings that Kafka's admin client would apply. Those are
+// retries and the keys that producer and consumer share. Their other keys pass in silence, because one file often
+// serves all tools.
+func adviseUnusedByAdmin(env *Env, settings Properties) {
+	producer, _ := config.ProducerKeys().WithDefaults(nil) // defaults are always valid
+	consumer := config.ConsumerKeys().Names()
+	silent := slices.DeleteFunc(slices.Concat(config.ProducerKeys().Names(), consumer), func(key string) bool {
+		usual, ok := producer[key]
+		return ok && settings[key] != usual && (key == "retries" || slices.Contains(consumer, key))
+	})
+	if unused := describeUnused(settings, append(silent, requestTimeoutKey, "bootstrap.controllers")); unused != "" {
+		env.Advise("these settings have no effect in this tool: %s", unused)
+	}
+}
