@@ -19,14 +19,14 @@ func TestAdviceAfterFailedStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	for _, c := range []struct {
-		line, want, wrong string
-		formats           bool
-	}{
-		{"--listen TAKEN", "another --listen", "admin", false},
-		{"--listen 127.0.0.1", "HOST:PORT", "PLAINTEXT", false},
-		{"--data DIR,DIR/", "names this directory twice", "stop it", false},
-		{"--set tidemark.admin.listener=TAKEN", "set tidemark.admin.listener", "--listen", true},
+	for _, c := range []struct{ line, want, wrong string }{
+		{"--listen TAKEN", "another --listen", "admin"},
+		{"--listen 127.0.0.1", "HOST:PORT", "PLAINTEXT"},
+		{"--listen PLAINTEXT://127.0.0.1:0", "HOST:PORT", "security protocol"},
+		{"--data DIR,DIR/", "names this directory twice", "stop it"},
+		{"--set tidemark.admin.listener=TAKEN", "set tidemark.admin.listener", "--listen"},
+		{"--set tidemark.admin.listener=nine", "set tidemark.admin.listener", "--listen"},
+		{"server.properties", "--config", "--listen"},
 	} {
 		dir := t.TempDir()
 		line := strings.NewReplacer("DIR", dir, "TAKEN", taken.Addr().String()).Replace(
@@ -35,7 +35,7 @@ func TestAdviceAfterFailedStart(t *testing.T) {
 		if status != 1 || !strings.Contains(out, c.want) || strings.Contains(out, c.wrong) {
 			t.Errorf("%s: status %d\n%s", c.line, status, out)
 		}
-		if _, err := os.Stat(dir + "/meta.properties"); err == nil && !c.formats {
+		if _, err := os.Stat(dir + "/meta.properties"); err == nil {
 			t.Errorf("%s: the failed start made a cluster", c.line)
 		}
 	}
@@ -75,14 +75,43 @@ func TestDidYouMean(t *testing.T) {
 		"kafka-configs --alter --topic orders --add-config retention.m=1": "retention.ms",
 		"kafka-topics --create --topic a --config log.retention.ms=1":     "retention.ms",
 		"kafka-console-producer --topic a --reader-property parse_key=1":  "parse.key",
+
+		"kafka-configs --describe --topic ordres":                                              "topic orders",
+		"kafka-configs --alter --broker-defaults --add-config retention.ms=9":                  "log.retention.ms",
+		"kafka-leader-election --election-type preferred --topic ordres --partition 0":         "topic orders",
+		"kafka-consumer-groups --group g --reset-offsets --to-latest --dry-run --topic ordres": "topic orders",
+		"kafka-streams-application-reset --application-id a --input-topics ordres":             "topic orders",
 	} {
 		out, _ := callJoined(t, strings.Fields(line+" --bootstrap-server "+b.Addr())...)
 		if !strings.Contains(out, "did you mean "+want) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}
+	for topic, want := range map[string]string{"ordres": "did you mean topic orders", "orders": "without a slash"} {
+		plan := t.TempDir() + "/plan.json"
+		mustWrite(t, plan, []byte(`{"partitions":[{"topic":"`+topic+`","partition":0,"replicas":[1],"log_dirs":["d/"]}]}`))
+		out, _ := callJoined(t, "kafka-reassign-partitions", "--bootstrap-server", b.Addr(), "--execute",
+			"--reassignment-json-file", plan)
+		if !strings.Contains(out, want) {
+			t.Errorf("want %q in:\n%s", want, out)
+		}
+	}
+	for typed, meant := range map[string]string{"topics": "kafka-topics", "verify": "log", "start": "serve"} {
+		if out, _ := callJoined(t, typed); !strings.Contains(out, "\t"+meant+"\n") {
+			t.Errorf("%s:\n%s", typed, out)
+		}
+	}
 	if out, status := callJoined(t, "-v"); status != 0 || !strings.Contains(out, "Kafka 4.") {
 		t.Errorf("-v: status %d, %s", status, out)
+	}
+}
+
+func TestStartNamesTheAdminPort(t *testing.T) {
+	var log lockedBuffer
+	tidemarktest.Start(t, tidemarktest.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Config: map[string]string{"tidemark.admin.listener": "127.0.0.1:0"}})
+	if !strings.Contains(log.String(), `"admin port is open" address=127.0.0.1:`) {
+		t.Errorf("got:\n%s", log.String())
 	}
 }
 

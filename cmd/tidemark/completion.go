@@ -14,6 +14,7 @@ func toolCommand(t cli.Tool) *cobra.Command {
 	return &cobra.Command{
 		Use:                t.Name,
 		Short:              t.Short,
+		SuggestFor:         []string{strings.TrimPrefix(t.Name, "kafka-")},
 		DisableFlagParsing: true,
 		Run:                func(*cobra.Command, []string) {},
 		ValidArgsFunction: func(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {

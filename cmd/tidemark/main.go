@@ -86,7 +86,11 @@ func rootCommand(env *cli.Env) *cobra.Command {
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
-	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), logcmd.Command(env))
+	log := logcmd.Command(env)
+	for _, sub := range log.Commands() {
+		log.SuggestFor = append(log.SuggestFor, sub.Name())
+	}
+	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), log)
 	root.AddCommand(container.Command(env, runBroker))
 	for _, t := range tools {
 		root.AddCommand(toolCommand(t))

@@ -60,7 +60,8 @@ func TestSavedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	call(t, "first\nsecond\n", "kafka-console-producer", "--bootstrap-server", b.Addr(), "--topic", "a")
+	call(t, "first\nsecond\n", "kafka-console-producer", "--bootstrap-server", b.Addr(), "--topic", "a",
+		"--request-timeout-ms", "60000")
 	name := t.TempDir() + "/file"
 	for _, f := range savedFiles() {
 		mustWrite(t, name, []byte(f.text))

@@ -86,10 +86,12 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	var o serveOptions
 	cmd := &cobra.Command{
 		Use: "serve [--read-only DIR...]", Short: "Start the broker", Long: serveHelp, Example: serveExample,
+		SuggestFor: []string{"start", "run", "broker"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && !o.readOnly {
-				return errors.New("unexpected argument: pass directories with --data or --read-only, and write --set " +
-					"key=value without spaces around =") // the argument is not quoted because it may be a password
+				// The argument is not quoted because it may be a password.
+				return errors.New("unexpected argument: pass directories with --data or --read-only and a properties file " +
+					"with --config, and write --set key=value without spaces around =")
 			}
 			o.dirs = args
 			return serve(cmd.Context(), env, o)

@@ -73,7 +73,8 @@ func (o serveOptions) settings() (s settings, err error) {
 		props["log.dirs"] = data
 	}
 	if o.listen != "" {
-		if _, port, ok := cli.HostPort("host" + o.listen); !ok || port > math.MaxUint16 { // the host may be empty
+		_, port, ok := cli.HostPort("host" + o.listen) // the host may be empty
+		if first, _, _ := strings.Cut(o.listen, ","); !ok || port > math.MaxUint16 || strings.Contains(first, "://") {
 			return s, fmt.Errorf("--listen %s: give HOST:PORT, such as %s", o.listen, defaultListen)
 		}
 		s.lost = config.ListenOn(props, o.listen)

@@ -94,6 +94,11 @@ func electLeaders(ctx context.Context, env *cli.Env, o *electionOptions, args []
 	if err != nil {
 		return notElected(env, cli.AsFailure(err))
 	}
+	if t := response.Topics; len(t) == 1 && len(t[0].Partitions) > 0 {
+		if p := t[0].Partitions[0]; strings.HasPrefix(cli.OrNull(p.ErrorMessage), "No such topic") {
+			admin.SuggestTopic(ctx, t[0].Topic)
+		}
+	}
 	return o.print(env, response)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
 )
 
 // A setting is a name and the value to give it.
@@ -147,7 +148,19 @@ func (c *configsCommand) alterResource(ctx context.Context, kind, name string, a
 			return cli.Execution(f)
 		}
 	}
+	if kind == brokerEntity {
+		c.suggestBrokerKeys(add)
+	}
 	return nil
+}
+
+// suggestBrokerKeys points out typos. A broker stores any key, because a plugin might read it.
+func (c *configsCommand) suggestBrokerKeys(added []setting) {
+	for _, s := range added {
+		if meant := config.Suggest(s.name); meant != "" && meant != s.name {
+			c.env.Advise("%q was stored, but it is not a broker config: did you mean %s?", s.name, meant)
+		}
+	}
 }
 
 // checkLoggers refuses names that are no logger of the broker.

@@ -74,6 +74,9 @@ func (c *configsCommand) describeResources(ctx context.Context, kind string) err
 			if err != nil {
 				return err
 			}
+			if !found && kind == topicEntity {
+				c.admin.SuggestTopic(ctx, names[0])
+			}
 			if !found {
 				_, err := fmt.Fprintf(c.env.Stdout, "The %s '%s' doesn't exist and doesn't have dynamic config.\n",
 					singular(kind), names[0])

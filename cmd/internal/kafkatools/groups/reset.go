@@ -96,6 +96,7 @@ func (c *consumerGroupsCommand) partitionsToReset(ctx context.Context, id string
 	case c.topic.Has():
 		partitions, missing, err := c.topicArguments(ctx)
 		if err == nil && len(missing) > 0 {
+			c.admin.SuggestTopic(ctx, missing[0])
 			err = cli.APIFailure(cli.CodeUnknownTopic, nil)
 		}
 		return partitions, err

@@ -13,8 +13,8 @@ import (
 // resetOffsets moves the group to the chosen position in the input topics, and to the end of the intermediate topics.
 func (s *streamsReset) resetOffsets(ctx context.Context) error {
 	s.announceTopics()
-	input := s.partitionsOf(s.input.Values(), "input", "Topic: ")
-	intermediate := slices.DeleteFunc(s.partitionsOf(s.intermediate.Values(), "intermediate", "Topic:"),
+	input := s.partitionsOf(ctx, s.input.Values(), "input", "Topic: ")
+	intermediate := slices.DeleteFunc(s.partitionsOf(ctx, s.intermediate.Values(), "intermediate", "Topic:"),
 		func(p cli.Partition) bool { return slices.Contains(s.input.Values(), p.Topic) })
 	if len(input)+len(intermediate) == 0 {
 		return nil
@@ -70,7 +70,7 @@ func (s *streamsReset) announceTopics() {
 }
 
 // partitionsOf returns the partitions of the named topics, and lists the topics that do not exist.
-func (s *streamsReset) partitionsOf(names []string, role, label string) []cli.Partition {
+func (s *streamsReset) partitionsOf(ctx context.Context, names []string, role, label string) []cli.Partition {
 	topics := slices.DeleteFunc(slices.Clone(s.topics),
 		func(t cli.Topic) bool { return !slices.Contains(names, *t.Topic) })
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
@@ -79,6 +79,7 @@ func (s *streamsReset) partitionsOf(names []string, role, label string) []cli.Pa
 	if len(missing) > 0 {
 		s.say("Following %s topics are not found, skipping them\n%s%s", role, label, strings.Join(missing, "\n"+label))
 		s.skippedTopics = true
+		s.admin.SuggestTopic(ctx, missing[0])
 	}
 	cli.HashOrder(topics, len(s.input.Values())+len(s.intermediate.Values()), func(t cli.Topic) string { return *t.Topic })
 	partitions := cli.Partitions(topics)

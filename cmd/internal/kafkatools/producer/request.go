@@ -88,11 +88,30 @@ func (s *sender) wantMeta(ctx context.Context) *cli.Failure {
 		if len(s.meta.ids) > 0 {
 			return nil
 		}
+		if code == cli.CodeUnknownTopic && tries == creationTries {
+			if s.denied = s.explainMissingTopic(ctx); s.denied != nil {
+				return s.denied
+			}
+		}
 		if !s.pause(ctx, tries) {
 			return cli.Fail(classKafkaTimeout, "Topic %s not present in metadata after %d ms.", s.topic,
 				s.conf.Int("max.block.ms"))
 		}
 	}
+}
+
+// creationTries is how often the producer asks for a topic before it suspects that the broker will not create it.
+const creationTries = 3
+
+// explainMissingTopic suggests a similar topic. It returns a failure if waiting is useless, because the producer may
+// not write to any topic, as on a read-only broker.
+func (s *sender) explainMissingTopic(ctx context.Context) *cli.Failure {
+	cli.SuggestTopic(ctx, s.env, s.client, s.topic)
+	var f *cli.Failure
+	if s.conf.Idempotent && errors.As(s.askIdentity(ctx), &f) && f.Code == kerr.ClusterAuthorizationFailed.Code {
+		return f
+	}
+	return nil
 }
 
 // pause waits before the next try, and reports whether there is still time for it.

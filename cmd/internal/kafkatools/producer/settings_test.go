@@ -161,3 +161,15 @@ func TestPerfToolLimitsTheWaitForMemory(t *testing.T) {
 		t.Errorf("got:\n%s", &out)
 	}
 }
+
+func TestProducerWithoutRightsDoesNotWaitForItsTopic(t *testing.T) {
+	b := tidemarktest.Start(t, tidemarktest.Options{Config: map[string]string{"auto.create.topics.enable": "false"}})
+	if err := b.CreateTopic(t.Context(), "T", 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	b.Inject(kmsg.InitProducerID, tidemarktest.Fault{Err: kerr.ClusterAuthorizationFailed})
+	said := produceWith(t.Context(), b, ConsoleTool, "v\n", "+retry.backoff.ms=1 +request.timeout.ms=60000")
+	if !strings.Contains(said, "ClusterAuthorizationException") || !strings.Contains(said, "did you mean topic T") {
+		t.Errorf("got:\n%s", said)
+	}
+}

@@ -68,6 +68,9 @@ func (j *job) describe(ctx context.Context, topics []string) (cluster, error) {
 			c.replicas[partition{cli.OrNull(t.Topic), p.Partition}] = p.Replicas
 		}
 	}
+	if len(c.missing) > 0 {
+		j.admin.SuggestTopic(ctx, c.missing[0])
+	}
 	return c, nil
 }
 

@@ -82,6 +82,10 @@ func (j *job) beginMoves(ctx context.Context, pending map[replica]string) error 
 		cli.HashOrderBy(asked, len(asked), replica.hash)
 		for _, r := range asked {
 			if f := failures[r]; f != nil && f.Code != kerr.ReplicaNotAvailable.Code {
+				if f.Code == kerr.LogDirNotFound.Code {
+					j.env.Advise("broker %d has no log directory %q: write it as kafka-log-dirs shows it, as an absolute "+
+						"path without a slash at the end", r.broker, pending[r])
+				}
 				return &cli.Failure{Class: classFailed, Message: "Failed to alter dir for " + r.String(),
 					Cause: cli.AsFailure(cli.Execution(f))}
 			}
