@@ -337,7 +337,8 @@ func (c *consumerGroupsCommand) connect() error {
 	if err != nil {
 		return err
 	}
-	settings["bootstrap.servers"], settings["default.api.timeout.ms"] = brokers, fmt.Sprint(min(max(timeout, 0), math.MaxInt32))
+	settings["bootstrap.servers"] = brokers
+	settings["default.api.timeout.ms"] = fmt.Sprint(min(max(timeout, 0), math.MaxInt32))
 	c.admin, err = cli.NewAdmin(c.env, settings)
 	return err
 }
