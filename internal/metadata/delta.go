@@ -30,18 +30,24 @@ func NewDelta(base *Image) *Delta {
 }
 
 // FullDelta returns the change from an empty image to image.
-func FullDelta(image *Image) *Delta {
-	d := NewDelta(NewImage())
-	d.next = *image
+func FullDelta(image *Image) *Delta { return Between(NewImage(), image) }
+
+// Between returns the change from one image to a later one that was read from a snapshot. Everything in either image
+// counts as touched, so the delta includes the deletions.
+func Between(before, after *Image) *Delta {
+	d := NewDelta(before)
+	d.next = *after
 	d.features, d.security, d.quotas = true, true, true
-	for t := range image.Topics() {
-		d.topics[t.ID] = struct{}{}
-	}
-	for r := range image.ConfigResources() {
-		d.configs[r] = struct{}{}
-	}
-	for b := range image.Brokers() {
-		d.brokers[b.ID] = struct{}{}
+	for _, image := range []*Image{before, after} {
+		for t := range image.Topics() {
+			d.topics[t.ID] = struct{}{}
+		}
+		for r := range image.ConfigResources() {
+			d.configs[r] = struct{}{}
+		}
+		for b := range image.Brokers() {
+			d.brokers[b.ID] = struct{}{}
+		}
 	}
 	return d
 }

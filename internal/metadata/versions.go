@@ -48,3 +48,32 @@ func SupportsDelegationTokens(level int16) bool { return level >= 14 } // 3.6-IV
 // SupportsControllerRegistration reports whether controllers register at that
 // level.
 func SupportsControllerRegistration(level int16) bool { return level >= 15 }
+
+// pinned lists the versions in which followers send requests, each row from its level on. Brokers do not negotiate
+// them.
+var pinned = []pinnedVersions{
+	{7, 13, 7},   // 3.3-IV3
+	{9, 14, 8},   // 3.5-IV0
+	{10, 15, 8},  // 3.5-IV1
+	{19, 16, 8},  // 3.7-IV4
+	{21, 17, 9},  // 3.9-IV0
+	{25, 17, 10}, // 4.0-IV3
+	{27, 18, 10}, // 4.1-IV1
+	{29, 18, 11}, // 4.2-IV1
+}
+
+type pinnedVersions struct{ level, fetch, listOffsets int16 }
+
+func pinnedAt(level int16) pinnedVersions {
+	i := len(pinned) - 1
+	for i > 0 && pinned[i].level > level {
+		i--
+	}
+	return pinned[i]
+}
+
+// FetchVersion returns the version of a follower's Fetch request.
+func FetchVersion(level int16) int16 { return pinnedAt(level).fetch }
+
+// ListOffsetsVersion returns the version of a follower's ListOffsets request.
+func ListOffsetsVersion(level int16) int16 { return pinnedAt(level).listOffsets }
