@@ -1,5 +1,7 @@
 package protocol
 
+import "tidemark/internal/wire"
+
 // KafkaRange returns the versions of a known API in Kafka 4.3.1.
 func KafkaRange(key int16) Range {
 	a, _ := lookup(key)
@@ -27,4 +29,20 @@ func ResponseBody(frame []byte, key, version int16) ([]byte, error) {
 		return nil, err
 	}
 	return frame[r.Pos():], nil
+}
+
+// AppendTo appends the encoded header.
+func (h RequestHeader) AppendTo(dst []byte) []byte {
+	dst = wire.AppendInt16(dst, h.Key)
+	dst = wire.AppendInt16(dst, h.Version)
+	dst = wire.AppendInt32(dst, h.CorrelationID)
+	if h.ClientID == nil {
+		dst = wire.AppendInt16(dst, -1)
+	} else {
+		dst = append(wire.AppendInt16(dst, int16(len(*h.ClientID))), *h.ClientID...)
+	}
+	if IsFlexible(h.Key, h.Version) {
+		dst = append(dst, 0)
+	}
+	return dst
 }

@@ -135,10 +135,10 @@ func (q *Quorum) damageBelow(end int64) (damage *record.CorruptError, err error)
 func isDamage(err error) bool { return errors.As(err, new(*record.CorruptError)) }
 
 // setAside renames an unusable file.
-func (q *Quorum) setAside(name string, cause error) error {
-	kept, err := vfs.SetAside(q.o.FS, name)
+func (j *journal) setAside(name string, cause error) error {
+	kept, err := vfs.SetAside(j.o.FS, name)
 	if err == nil {
-		q.o.Logger.Warn("unusable file of the metadata log was set aside", "file", name, "kept", kept,
+		j.o.Logger.Warn("unusable file of the metadata log was set aside", "file", name, "kept", kept,
 			"error", cause)
 	}
 	return err

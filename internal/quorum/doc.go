@@ -7,10 +7,15 @@
 //	quorum-state             the leader and its epoch
 //	../bootstrap.checkpoint  the first records of a new cluster
 //
-// This node is the only voter. [Open] replays the newest snapshot and the log after it, raises the leader epoch and
-// appends a leader change. [Quorum.Submit] asks package controller to turn a command into records. It replays, appends
-// and syncs the records, publishes the new image to all subscribers, and only then returns. New records and records
-// read at the start go through the same replay code.
+// A journal keeps these files and the image, and one of two types drives it.
+//
+// With a [Quorum], this node is the only voter. [Open] replays the newest snapshot and the log after it, raises the
+// leader epoch and appends a leader change. [Quorum.Submit] asks package controller to turn a command into records. It
+// replays, appends and syncs the records, publishes the new image to all subscribers, and only then returns. New
+// records and records read at the start go through the same replay code.
+//
+// With an [Observer], remote controllers decide. It copies their log and publishes the committed part. The next two
+// paragraphs describe a Quorum.
 //
 // Concurrency: all methods are safe for concurrent use. Commands run one at a time. Subscribers are called in sequence
 // on the command's goroutine, and must not call Submit.

@@ -98,10 +98,10 @@ func (e electionState) write(fsys vfs.FS, dir string) error {
 
 // readState reads quorum-state. It can set a malformed file aside, because the log also records the leader epochs and
 // the voters.
-func (q *Quorum) readState() (electionState, bool, error) {
-	state, known, err := readState(q.o.FS, q.dir)
+func (j *journal) readState() (electionState, bool, error) {
+	state, known, err := readState(j.o.FS, j.dir)
 	if !errors.As(err, new(*checkpoint.MalformedError)) {
 		return state, known, err
 	}
-	return electionState{}, false, q.setAside(filepath.Join(q.dir, layout.QuorumStateFile), err)
+	return electionState{}, false, j.setAside(filepath.Join(j.dir, layout.QuorumStateFile), err)
 }

@@ -8,7 +8,7 @@ func (q *Quorum) Log() *commitlog.Log { return q.sharedLog.Load() }
 
 func (q *Quorum) Snapshot() (SnapshotID, bool, error) {
 	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
+	defer q.turn.release()
 	if q.failure != nil {
 		return SnapshotID{}, false, q.failure
 	}
@@ -17,6 +17,6 @@ func (q *Quorum) Snapshot() (SnapshotID, bool, error) {
 
 func (q *Quorum) Err() error {
 	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
+	defer q.turn.release()
 	return q.failure
 }

@@ -81,7 +81,7 @@ func (q *Quorum) switchToMemory(cause error) error {
 // The broker calls it periodically.
 func (q *Quorum) Settle() bool {
 	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
+	defer q.turn.release()
 	return q.settle()
 }
 
@@ -182,10 +182,10 @@ func (q *Quorum) awaitSpace(ctx context.Context) {
 }
 
 // closeFull ignores an error of Close that was caused by a full disk, because the next start recovers the log.
-func (q *Quorum) closeFull(err error) error {
+func (j *journal) closeFull(err error) error {
 	if !vfs.IsFull(err) {
 		return err
 	}
-	q.o.Logger.Warn("the disk is full: the metadata log is recovered at the next start", "dir", q.dir, "error", err)
+	j.o.Logger.Warn("the disk is full: the metadata log is recovered at the next start", "dir", j.dir, "error", err)
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 // readChunkBytes limits the size of one read from the log.
 const readChunkBytes = 1 << 20
 
+var errNoSnapshot = errors.New("no snapshot covers the earlier records")
+
 // load opens the log, and replays the newest snapshot and the records after it.
 func (q *Quorum) load() error {
 	list, err := listSnapshots(q.o.FS, q.dir)
@@ -35,136 +37,152 @@ func (q *Quorum) load() error {
 }
 
 func (q *Quorum) replayAll(list []SnapshotID, clean bool) error {
-	q.log, q.voters, q.snapshots = nil, voters{}, snapshotState{}
+	q.log = nil
 	if !clean {
 		if err := q.refuseDamage(); err != nil {
 			return err
 		}
 	}
-	log, err := commitlog.Open(q.logOptions(clean))
+	next, err := q.openLog(list, clean)
 	if err != nil {
 		return err
 	}
-	q.setLog(log)
-	if list, err = q.dropOldSnapshots(list); err != nil {
-		return err
-	}
-	base, list, err := q.loadSnapshot(list)
-	if err != nil {
-		return err
-	}
-	q.snapshots.list, q.snapshots.takenAt = list, q.o.Clock()
-	q.loader = metadata.NewLoader(base)
-	if err := q.replayLog(base.Offset() + 1); err != nil {
+	if _, err := q.replayLog(next, q.log.EndOffset()); err != nil {
 		return err
 	}
 	q.image.Store(q.loader.Publish().Image())
 	return nil
 }
 
-func (q *Quorum) logOptions(clean bool) commitlog.Options {
+// openLog opens the log and starts the loader at the newest snapshot. It returns the offset of the first record that
+// the snapshot does not cover.
+func (j *journal) openLog(list []SnapshotID, clean bool) (next int64, err error) {
+	j.voters = voters{}
+	log, err := commitlog.Open(j.logOptions(clean))
+	if err != nil {
+		return 0, err
+	}
+	j.setLog(log)
+	if list, err = j.dropOldSnapshots(list); err != nil {
+		return 0, err
+	}
+	base, list, err := j.loadSnapshot(list)
+	if err != nil {
+		return 0, err
+	}
+	j.snapshots = snapshotState{list: list, takenAt: j.o.Clock()}
+	j.loader = metadata.NewLoader(base)
+	return base.Offset() + 1, nil
+}
+
+func (j *journal) logOptions(clean bool) commitlog.Options {
 	config := commitlog.DefaultConfig()
-	config.SegmentBytes, config.SegmentMs = q.o.SegmentBytes, q.o.SegmentMs
+	config.SegmentBytes, config.SegmentMs = j.o.SegmentBytes, j.o.SegmentMs
 	config.MaxMessageBytes = maxBatchBytes
 	config.RetentionMs, config.RetentionBytes = -1, -1
 	return commitlog.Options{
-		FS: q.o.FS, Dir: q.dir, Topic: layout.MetadataTopic, TopicID: topicID, Config: config, Clean: clean,
+		FS: j.o.FS, Dir: j.dir, Topic: layout.MetadataTopic, TopicID: topicID, Config: config, Clean: clean,
 		Gapless: true,
-		Clock:   q.o.Clock, Logger: q.o.Logger, Files: q.o.Files, Pages: q.o.Pages,
-		Background: q.o.Background, After: q.o.After, Failed: q.o.Failed, Metrics: q.o.Metrics,
+		Clock:   j.o.Clock, Logger: j.o.Logger, Files: j.o.Files, Pages: j.o.Pages,
+		Background: j.o.Background, After: j.o.After, Failed: j.o.Failed, Metrics: j.o.Metrics,
 	}
 }
 
 // dropOldSnapshots removes snapshots that end before the log begins.
-func (q *Quorum) dropOldSnapshots(list []SnapshotID) ([]SnapshotID, error) {
-	start := q.log.StartOffset()
+func (j *journal) dropOldSnapshots(list []SnapshotID) ([]SnapshotID, error) {
+	start := j.log.StartOffset()
 	for len(list) > 0 && list[0].EndOffset < start {
-		if err := q.o.FS.Remove(filepath.Join(q.dir, list[0].FileName())); err != nil {
+		if err := j.o.FS.Remove(filepath.Join(j.dir, list[0].FileName())); err != nil {
 			return nil, err
 		}
 		list = list[1:]
 	}
 	if start > 0 && len(list) == 0 {
-		return nil, fmt.Errorf("the log begins at offset %d and no snapshot covers the earlier records", start)
+		return nil, fmt.Errorf("the log begins at offset %d and %w", start, errNoSnapshot)
 	}
 	return list, nil
 }
 
-// replayLog replays the log from an offset on.
-func (q *Quorum) replayLog(offset int64) error {
-	end := q.log.EndOffset()
+// replayLog replays the batches from offset up to end, and returns the next offset.
+func (j *journal) replayLog(offset, end int64) (int64, error) {
+	return j.readLog(offset, end, func(h record.Header, entry []byte) error {
+		j.snapshots.bytesSince += int64(h.SizeBytes)
+		return j.replayBatch(h, entry)
+	})
+}
+
+// readLog calls each for the batches from offset up to end, and returns the next offset.
+func (j *journal) readLog(offset, end int64, each func(record.Header, []byte) error) (int64, error) {
 	var buf []byte
 	for offset < end {
-		slice, err := q.log.Read(offset, commitlog.ReadOptions{MaxBytes: readChunkBytes, MinOneBatch: true, UpTo: end})
+		slice, err := j.log.Read(offset, commitlog.ReadOptions{MaxBytes: readChunkBytes, MinOneBatch: true, UpTo: end})
 		if err != nil {
-			return err
+			return offset, err
 		}
 		buf, err = slice.AppendTo(buf[:0])
 		slice.Release()
 		if err != nil {
-			return err
+			return offset, err
 		}
-		next, n, err := q.replayChunk(buf, offset)
+		next, err := readChunk(buf, offset, each)
 		if err != nil {
-			return err
+			return next, err
 		}
 		if next == offset {
-			return &record.CorruptError{Offset: offset, Pos: slice.Pos, Reason: "no whole batch can be read here"}
+			return offset, &record.CorruptError{Offset: offset, Pos: slice.Pos, Reason: "no whole batch can be read here"}
 		}
 		offset = next
-		q.snapshots.bytesSince += n
 	}
-	return nil
+	return offset, nil
 }
 
-// replayChunk replays the complete batches of a chunk, starting at offset. It returns the next offset and the number of
-// bytes replayed.
-func (q *Quorum) replayChunk(chunk []byte, offset int64) (next int64, n int64, err error) {
+// readChunk calls each for the complete batches of a chunk, starting at offset. It returns the next offset.
+func readChunk(chunk []byte, offset int64, each func(record.Header, []byte) error) (int64, error) {
 	for len(chunk) > 0 {
 		h, entry, rest, err := record.NextEntry(chunk)
 		if errors.Is(err, record.ErrShort) {
 			break
 		}
 		if err != nil {
-			return offset, n, err
+			return offset, err
 		}
 		if !record.ValidCRC(entry) {
-			return offset, n, &record.CorruptError{Offset: h.BaseOffset, Reason: "the checksum of a batch is wrong"}
+			return offset, &record.CorruptError{Offset: h.BaseOffset, Reason: "the checksum of a batch is wrong"}
 		}
 		chunk = rest
 		if h.LastOffset < offset {
 			continue
 		}
-		if err := q.replayBatch(h, entry); err != nil {
-			return offset, n, fmt.Errorf("batch at offset %d: %w", h.BaseOffset, err)
+		if err := each(h, entry); err != nil {
+			return offset, fmt.Errorf("batch at offset %d: %w", h.BaseOffset, err)
 		}
-		offset, n = h.NextOffset(), n+int64(h.SizeBytes)
+		offset = h.NextOffset()
 	}
-	return offset, n, nil
+	return offset, nil
 }
 
-func (q *Quorum) replayBatch(h record.Header, entry []byte) error {
-	b, err := decodeBatch(h, entry, func(m record.ControlMessage) error { q.voters.note(m); return nil }, nil)
+func (j *journal) replayBatch(h record.Header, entry []byte) error {
+	b, err := decodeBatch(h, entry, func(m record.ControlMessage) error { j.voters.note(m); return nil }, nil)
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(b.Records, removesCredential) {
-		q.snapshots.uncoveredRemoval = true
+		j.snapshots.uncoveredRemoval = true
 	}
-	return q.loader.Replay(b)
+	return j.loader.Replay(b)
 }
 
 // loadSnapshot returns the image of the newest snapshot, or an empty image, and the remaining snapshots. It sets a
 // damaged snapshot aside if the previous snapshot and the log hold the same records.
 //
 // If the log ends before the snapshot, for example because its files were lost, it restarts at the snapshot's end.
-func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID, error) {
+func (j *journal) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID, error) {
 	for len(list) > 0 {
 		id := list[len(list)-1]
-		name := filepath.Join(q.dir, id.FileName())
-		content, err := readSnapshot(q.o.FS, name)
-		if isDamage(err) && q.logCoversNewest(list) {
-			if err := q.setAside(name, err); err != nil {
+		name := filepath.Join(j.dir, id.FileName())
+		content, err := readSnapshot(j.o.FS, name)
+		if isDamage(err) && j.logCoversNewest(list) {
+			if err := j.setAside(name, err); err != nil {
 				return nil, nil, err
 			}
 			list = list[:len(list)-1]
@@ -173,23 +191,23 @@ func (q *Quorum) loadSnapshot(list []SnapshotID) (*metadata.Image, []SnapshotID,
 		if err != nil {
 			return nil, nil, err
 		}
-		epoch, _ := q.log.LatestEpoch()
-		if id.Epoch > epoch || id.EndOffset > q.log.EndOffset() {
-			if err := q.log.TruncateFully(id.EndOffset); err != nil {
+		epoch, _ := j.log.LatestEpoch()
+		if id.Epoch > epoch || id.EndOffset > j.log.EndOffset() {
+			if err := j.log.TruncateFully(id.EndOffset); err != nil {
 				return nil, nil, err
 			}
 		}
-		q.voters = content.voters
+		j.voters = content.voters
 		return content.at(id), list, nil
 	}
 	return metadata.NewImage(), nil, nil
 }
 
 // logCoversNewest reports whether the log holds every record between the previous snapshot and the newest one.
-func (q *Quorum) logCoversNewest(list []SnapshotID) bool {
+func (j *journal) logCoversNewest(list []SnapshotID) bool {
 	from, last := int64(0), list[len(list)-1]
 	if len(list) > 1 {
 		from = list[len(list)-2].EndOffset
 	}
-	return q.log.StartOffset() <= from && last.EndOffset <= q.log.EndOffset()
+	return j.log.StartOffset() <= from && last.EndOffset <= j.log.EndOffset()
 }

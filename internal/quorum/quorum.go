@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -30,7 +28,7 @@ var (
 	ErrNotSoleVoter = errors.New("this node is not the only voter of the metadata quorum")
 )
 
-// Options configure a [Quorum].
+// Options configure a [Quorum] or an [Observer]. An observer needs no Controller, Endpoints, OtherDirs or Random.
 type Options struct {
 	FS          vfs.FS
 	LogDir      string        // the log directory with the folder of the metadata log
@@ -86,23 +84,9 @@ func setDefault[T comparable](v *T, value T) {
 
 // Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
 type Quorum struct {
-	o         Options
-	dir       string
-	log       *commitlog.Log                // guarded by turn
-	sharedLog atomic.Pointer[commitlog.Log] // log, for readers that do not hold the turn
-
-	image atomic.Pointer[metadata.Image] // published
-	epoch int32                          // leader epoch
-
-	// turn is a lock that a context can interrupt: a goroutine takes the token to decide, append and publish. It guards
-	// the fields below.
-	turn        chan struct{}
-	loader      *metadata.Loader
-	voters      voters
-	subscribers []*subscriber
-	failure     error // ErrFailed or ErrClosed, wrapped
-	snapshots   snapshotState
-	unwritten   unwritten
+	journal
+	epoch     int32     // leader epoch
+	unwritten unwritten // guarded by turn
 
 	closing sync.Once
 }
@@ -111,8 +95,7 @@ type Quorum struct {
 //
 // Errors: ErrNotSoleVoter, *[record.CorruptError], *[metadata.UnknownRecordError], other replay errors, I/O errors.
 func Open(o Options) (*Quorum, error) {
-	o = o.withDefaults()
-	q := &Quorum{o: o, dir: filepath.Join(o.LogDir, folder), turn: make(chan struct{}, 1)}
+	q := &Quorum{journal: newJournal(o)}
 	err := q.open()
 	if vfs.IsFull(err) && hasLog(o.FS, q.dir) {
 		if q.log != nil {
@@ -127,16 +110,12 @@ func Open(o Options) (*Quorum, error) {
 		}
 		return nil, fmt.Errorf("open metadata log %s: %w", q.dir, err)
 	}
-	q.turn <- struct{}{}
 	return q, nil
 }
 
 func (q *Quorum) open() error {
 	began := q.o.Clock()
-	if err := q.o.FS.MkdirAll(q.dir, 0o755); err != nil {
-		return err
-	}
-	if err := q.o.FS.SyncDir(q.o.LogDir); err != nil {
+	if err := q.makeFolder(); err != nil {
 		return err
 	}
 	state, known, err := q.readState()
@@ -165,14 +144,8 @@ func (q *Quorum) open() error {
 	return nil
 }
 
-// Image returns the newest image. It never blocks.
-func (q *Quorum) Image() *metadata.Image { return q.image.Load() }
-
 // LeaderEpoch returns this node's leader epoch.
 func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
-
-// EndOffset returns the offset of the next record.
-func (q *Quorum) EndOffset() int64 { return q.sharedLog.Load().EndOffset() }
 
 // VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
 // voters by node id alone.
@@ -183,17 +156,12 @@ func (q *Quorum) VoterDirectory() metadata.UUID {
 	return q.o.DirectoryID
 }
 
-func (q *Quorum) setLog(log *commitlog.Log) {
-	q.log = log
-	q.sharedLog.Store(log)
-}
-
 // Close ends the quorum after the command in progress. Later commands are
 // refused with ErrClosed. A second call does nothing.
 func (q *Quorum) Close() (err error) {
 	q.closing.Do(func() {
 		<-q.turn
-		defer func() { q.turn <- struct{}{} }()
+		defer q.turn.release()
 		written := q.settle()
 		failed := q.failure
 		q.failure = ErrClosed

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/commitlog"
@@ -36,7 +35,7 @@ func Ask[R any](ctx context.Context, door Door, cmd controller.Command, principa
 // wait; a command that has started runs to its end. On a full disk, Submit accepts only topic deletions and the
 // commands of a start or stop.
 //
-// The principal is not checked here, because handlers ask the authorizer. A remote controller would need it.
+// The principal is not checked here, because handlers ask the authorizer.
 //
 // Errors: *[controller.Error] if the command is refused; commitlog.ErrDiskFull if it may succeed later; ErrFailed;
 // ErrClosed; the error of ctx.
@@ -58,7 +57,7 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 	case <-ctx.Done():
 		return nil, false, ctx.Err()
 	}
-	defer func() { q.turn <- struct{}{} }()
+	defer q.turn.release()
 	if !q.settle() && q.failure == nil && !allowedWhenFull(cmd) {
 		return nil, false, fmt.Errorf("the metadata cannot be changed now: %w", commitlog.ErrDiskFull)
 	}
@@ -122,7 +121,7 @@ func (q *Quorum) reload() error {
 	if q.log.EndOffset() <= before.Offset()+1 {
 		return nil
 	}
-	if err := q.replayLog(before.Offset() + 1); err != nil {
+	if _, err := q.replayLog(before.Offset()+1, q.log.EndOffset()); err != nil {
 		return err
 	}
 	q.publish(q.loader.Publish())
@@ -212,32 +211,16 @@ func (q *Quorum) appendBatch(batch record.Batch) error {
 	return nil
 }
 
-type subscriber struct {
-	f func(*metadata.Delta, *metadata.Image)
-}
-
 // Subscribe calls f with the whole image as a delta, and then with every change, in order and before Submit returns. f
 // runs on the command's goroutine, so it must be quick and must not call Submit. After cancel returns, f is not called
 // again.
 func (q *Quorum) Subscribe(f func(d *metadata.Delta, i *metadata.Image)) (cancel func()) {
-	<-q.turn
-	defer func() { q.turn <- struct{}{} }()
-	s := &subscriber{f}
-	q.subscribers = append(q.subscribers, s)
-	f(metadata.FullDelta(q.Image()), q.Image())
-	return func() {
-		<-q.turn
-		defer func() { q.turn <- struct{}{} }()
-		q.subscribers = slices.DeleteFunc(q.subscribers, func(o *subscriber) bool { return o == s })
-	}
+	return q.subscribe(q.turn, f)
 }
 
 func (q *Quorum) publish(d *metadata.Delta) {
-	image := d.Image()
-	q.image.Store(image)
-	for _, s := range q.subscribers {
-		s.f(d, image)
-	}
+	q.image.Store(d.Image())
+	q.notify(d)
 }
 
 // IsFailure reports whether err means that the quorum has failed or is closed.

@@ -1,0 +1,116 @@
+package quorum
+
+import (
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	maxBackoff      = time.Second      // between two attempts at the same controller
+	warningInterval = 10 * time.Second // between warnings that no controller answers
+)
+
+// retriable marks an error that another attempt or another controller may not have. Any other error of a fetch stops
+// the observer.
+type retriable struct{ error }
+
+// redirect is the answer of a node that names the active controller.
+type redirect struct {
+	error
+	address  string
+	newEpoch bool
+}
+
+// search is the state of looking for the active controller.
+type search struct {
+	turns    int // counts through the candidates
+	failures int
+	failed   string // the last address that failed
+	warned   time.Time
+}
+
+// run fetches until the observer stops or an error is final.
+func (f *fetcher) run() error {
+	var s search
+	f.connect(f.candidates()[0])
+	defer func() { f.conn.Close() }()
+	for f.life.Err() == nil {
+		err := f.fetch()
+		hint, redirected := errors.AsType[redirect](err)
+		switch {
+		case f.life.Err() != nil:
+		case err == nil:
+			s = search{turns: s.turns, warned: s.warned}
+			f.trouble.set(nil)
+		case redirected && hint.newEpoch:
+			f.connect(hint.address)
+		case redirected && hint.address != s.failed && hint.address != f.address:
+			pause(f.life, f.remote.RetryBackoff)
+			f.connect(hint.address)
+		case redirected || errors.As(err, new(retriable)): // voters go on naming a dead leader for some seconds
+			f.tryAnother(&s, err)
+		default:
+			return err
+		}
+	}
+	return f.life.Err()
+}
+
+func (f *fetcher) tryAnother(s *search, cause error) {
+	if !errors.As(cause, new(redirect)) || f.trouble.get() == nil {
+		f.trouble.set(cause)
+	}
+	if now := f.o.Clock(); now.Sub(s.warned) >= warningInterval {
+		s.warned = now
+		f.o.Logger.Warn("looking for the active controller", "error", f.trouble.get())
+	}
+	candidates := f.candidates()
+	rounds := min(s.failures/len(candidates), 10)
+	pause(f.life, min(f.remote.RetryBackoff<<rounds, maxBackoff/time.Duration(len(candidates))))
+	s.failures, s.failed = s.failures+1, f.address
+	if s.turns++; candidates[s.turns%len(candidates)] == s.failed {
+		s.turns++
+	}
+	f.connect(candidates[s.turns%len(candidates)])
+}
+
+func (f *fetcher) connect(address string) {
+	if f.conn != nil && address == f.address {
+		return
+	}
+	if f.conn != nil {
+		f.conn.Close()
+	}
+	f.address, f.conn = address, f.remote.Dialer.To(address, f.remote.RequestTimeout+fetchWait)
+}
+
+// candidates returns the configured addresses of the controllers, and those of the voters in the log.
+func (ob *Observer) candidates() []string {
+	list := slices.Clone(ob.remote.Bootstrap)
+	add := func(address string) {
+		if !slices.Contains(list, address) {
+			list = append(list, address)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ob.remote.Voters)) {
+		add(ob.remote.Voters[id])
+	}
+	<-ob.turn
+	defer ob.turn.release()
+	if ob.voters.list == nil {
+		return list
+	}
+	for _, voter := range ob.voters.list.Voters {
+		for _, e := range voter.Endpoints {
+			if strings.EqualFold(e.Name, ob.remote.Listener) {
+				add(net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			}
+		}
+	}
+	return list
+}
