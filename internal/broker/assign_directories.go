@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/controller"
@@ -12,6 +13,8 @@ import (
 // assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single
 // log directory the controller assigns it without being asked.
 func (b *Broker) assignDirectories(ctx context.Context) error {
+	b.assigning.Lock()
+	defer b.assigning.Unlock()
 	image := b.quorum.Image()
 	if !metadata.SupportsDirectories(image.MetadataVersion()) {
 		return nil
@@ -35,7 +38,7 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 	}
 	result, err := quorum.Ask[controller.AssignReplicasToDirsResult](ctx, b.quorum, command, auth.Anonymous)
 	for _, refused := range result.Errs {
-		if refused != nil {
+		if refused != nil && !errors.Is(refused, controller.ErrUnknownTopicID) { // the topic may just have been deleted
 			return refused
 		}
 	}

@@ -113,8 +113,7 @@ func (s *Set) abandonInMemory() {
 			continue
 		}
 		s.unclean[e.dir] = e.memory.folder
-		e.dir.startOffsets[tp] = e.log.StartOffset()
-		s.abandoned[tp] = e.dir
+		s.abandoned[tp] = e
 		_ = e.log.Abandon() // it never fails
 		delete(s.logs, tp)
 	}
@@ -148,6 +147,10 @@ func (s *Set) persistInMemory() {
 }
 
 func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
+	if !e.replacing.TryLock() {
+		return nil // a move is switching to its copy
+	}
+	defer e.replacing.Unlock()
 	start := e.log.StartOffset()
 	if err := e.log.Abandon(); err != nil {
 		return err

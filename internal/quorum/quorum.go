@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/commitlog"
@@ -85,8 +86,9 @@ func setDefault[T comparable](v *T, value T) {
 // Quorum runs the metadata quorum with this node as its only voter. Create it with [Open].
 type Quorum struct {
 	journal
-	epoch     int32     // leader epoch
-	unwritten unwritten // guarded by turn
+	epoch     int32       // leader epoch
+	unwritten unwritten   // guarded by turn
+	dynamic   atomic.Bool // kraft.version is 1
 
 	closing sync.Once
 }
@@ -110,6 +112,7 @@ func Open(o Options) (*Quorum, error) {
 		}
 		return nil, fmt.Errorf("open metadata log %s: %w", q.dir, err)
 	}
+	q.dynamic.Store(q.voters.kraftVersion > 0)
 	return q, nil
 }
 
@@ -150,7 +153,7 @@ func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
 // VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
 // voters by node id alone.
 func (q *Quorum) VoterDirectory() metadata.UUID {
-	if q.voters.kraftVersion == 0 { // needs no lock, because it does not change after Open
+	if !q.dynamic.Load() {
 		return metadata.ZeroUUID
 	}
 	return q.o.DirectoryID
