@@ -147,6 +147,7 @@ func newLogger(env *cli.Env) *slog.Logger {
 func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready func(*broker.Broker)) error {
 	secretfile.RestrictNewFiles()
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
+	options.ClientLogin = cli.NodeLogin
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, cli.StopSignals()...)

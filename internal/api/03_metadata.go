@@ -152,7 +152,7 @@ func (a *API) refuseMetadata(c *call, request *kmsg.MetadataRequest, err error) 
 // fillBrokers lists the brokers that clients can reach on the listener they asked on. A client that wants the
 // controller may ask any broker: requests are forwarded.
 func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.MetadataResponse) {
-	response.ControllerID = -1
+	var live []int32
 	for b := range image.Brokers() {
 		endpoint, ok := b.Endpoint(c.caller.Listener)
 		if b.Fenced || !ok {
@@ -161,8 +161,9 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 		out := kmsg.NewMetadataResponseBroker()
 		out.NodeID, out.Host, out.Port, out.Rack = b.ID, endpoint.Host, int32(endpoint.Port), b.Rack
 		response.Brokers = append(response.Brokers, out)
-		response.ControllerID = b.ID
+		live = append(live, b.ID)
 	}
+	response.ControllerID = a.anyController(live)
 	cluster := a.ClusterID
 	response.ClusterID = &cluster
 }
@@ -218,7 +219,7 @@ func (a *API) describePartition(c *call, version int16, image *metadata.Image, i
 	out.Partition, out.Leader, out.LeaderEpoch = id, p.Leader, p.LeaderEpoch
 	out.Replicas, out.ISR = p.Replicas, p.ISR
 	for _, replica := range p.Replicas {
-		if b := image.Broker(replica); b == nil || b.Fenced {
+		if b := image.Broker(replica); b == nil || b.Fenced || a.Forwarder != nil && !canServe(c, b, p) {
 			out.OfflineReplicas = append(out.OfflineReplicas, replica)
 		}
 	}
@@ -234,4 +235,11 @@ func (a *API) describePartition(c *call, version int16, image *metadata.Image, i
 		}
 	}
 	return out
+}
+
+// canServe reports whether a broker has the caller's listener, and its replica is in an online log directory.
+func canServe(c *call, b *metadata.Broker, p *metadata.Partition) bool {
+	_, reachable := b.Endpoint(c.caller.Listener)
+	dir, _ := p.Directory(b.ID)
+	return reachable && b.HasLogDir(dir)
 }

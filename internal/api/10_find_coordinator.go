@@ -85,7 +85,7 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 	image := a.Metadata.Image()
 	t := image.Topic(topic)
 	if t == nil {
-		a.createAutomatic([]string{topic}, auth.Principal{}, nil) // the client asks again meanwhile
+		a.createAutomatic([]string{topic}, creator{}, nil) // the client asks again meanwhile
 		return nowhere(coordinator.ErrNotAvailable)
 	}
 	leader := a.leaderOf(image, t, coordinator.PartitionFor(key, int32(t.NumPartitions())))

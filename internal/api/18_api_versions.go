@@ -14,6 +14,7 @@ import (
 
 func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Response {
 	response := a.table.ApiVersions(request.Version, a.Features())
+	response.ApiKeys = a.limitToController(response.ApiKeys)
 	if request.Version < 3 {
 		return response
 	}

@@ -5,7 +5,6 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
 )
 
 // AlterConfigs (33).
@@ -31,7 +30,7 @@ func (a *API) alterConfigs(c *call, request *kmsg.AlterConfigsRequest) kmsg.Resp
 		alter.Resources = append(alter.Resources, replace)
 	}
 	if len(alter.Resources) > 0 {
-		result, err := quorum.Ask[controller.AlterConfigsResult](c.ctx, a.Metadata, alter, c.caller.Principal)
+		result, err := a.decideAlterations(c, request, alter, all)
 		takeOutcomes(all, result, err)
 		a.warnOfClientMetrics(all, request.ValidateOnly)
 	}

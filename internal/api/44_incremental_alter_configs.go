@@ -5,7 +5,6 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
 )
 
 // IncrementalAlterConfigs (44).
@@ -27,7 +26,7 @@ func (a *API) incrementalAlterConfigs(c *call, request *kmsg.IncrementalAlterCon
 		alter.Resources = append(alter.Resources, controller.AlterResource{Resource: x.resource, Ops: x.ops})
 	}
 	if len(alter.Resources) > 0 {
-		result, err := quorum.Ask[controller.AlterConfigsResult](c.ctx, a.Metadata, alter, c.caller.Principal)
+		result, err := a.decideAlterations(c, request, alter, all)
 		takeOutcomes(all, result, err)
 		a.warnOfClientMetrics(all, request.ValidateOnly)
 	}

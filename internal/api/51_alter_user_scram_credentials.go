@@ -14,14 +14,7 @@ import (
 // v0: KIP-554.
 
 func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
-	var alter controller.AlterUserScramCredentials
-	for _, x := range request.Deletions {
-		alter.Deletions = append(alter.Deletions, controller.ScramDeletion{User: x.Name, Mechanism: x.Mechanism})
-	}
-	for _, x := range request.Upsertions {
-		alter.Upsertions = append(alter.Upsertions, controller.ScramUpsertion{User: x.Name, Mechanism: x.Mechanism,
-			Iterations: x.Iterations, Salt: x.Salt, SaltedPassword: x.SaltedPassword})
-	}
+	alter := scramChanges(request)
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.AlterScramResult
 	if a.allowed(c, auth.Alter, auth.Cluster) {
@@ -39,6 +32,18 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 		response.Results = append(response.Results, out)
 	}
 	return response
+}
+
+func scramChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) controller.AlterUserScramCredentials {
+	var alter controller.AlterUserScramCredentials
+	for _, x := range request.Deletions {
+		alter.Deletions = append(alter.Deletions, controller.ScramDeletion{User: x.Name, Mechanism: x.Mechanism})
+	}
+	for _, x := range request.Upsertions {
+		alter.Upsertions = append(alter.Upsertions, controller.ScramUpsertion{User: x.Name, Mechanism: x.Mechanism,
+			Iterations: x.Iterations, Salt: x.Salt, SaltedPassword: x.SaltedPassword})
+	}
+	return alter
 }
 
 // auditCredentials writes the changes that the controller accepted to the audit log.

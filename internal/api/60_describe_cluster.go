@@ -36,6 +36,7 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
 	}
 	response.ClusterID = a.ClusterID
+	var live []int32
 	for b := range a.Metadata.Image().Brokers() {
 		endpoint, ok := b.Endpoint(c.caller.Listener)
 		if !ok || b.Fenced && !request.IncludeFencedBrokers {
@@ -45,8 +46,9 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 		out.NodeID, out.Host, out.Port, out.Rack, out.IsFenced = b.ID, endpoint.Host, int32(endpoint.Port), b.Rack, b.Fenced
 		response.Brokers = append(response.Brokers, out)
 		if !b.Fenced {
-			response.ControllerID = b.ID
+			live = append(live, b.ID)
 		}
 	}
+	response.ControllerID = a.anyController(live)
 	return response
 }

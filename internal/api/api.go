@@ -40,6 +40,8 @@ type Options struct {
 	Rand       func() uint64
 	Logger     *slog.Logger
 	Metrics    Metrics
+	// Forwarder reaches a remote controller; nil: Metadata decides all changes.
+	Forwarder Forwarder
 	// Quotas throttle clients; nil: there are none.
 	Quotas *quota.Manager
 	// Features returns the features for ApiVersions.
@@ -136,7 +138,7 @@ func New(o Options) *API {
 		buildingMetadata: make(chan struct{}, metadataBuilders),
 		creations:        creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
-	for _, h := range handlers() {
+	for _, h := range a.withForwarding(handlers()) {
 		a.handlers[h.Key] = h
 		built = append(built, h.Range)
 	}

@@ -73,7 +73,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, creationPatience)
 	defer cancel()
-	for _, end := range a.createAutomatic(missing, c.caller.Principal, c.automaticQuota()) {
+	for _, end := range a.createAutomatic(missing, c.creator(), c.automaticQuota()) {
 		select {
 		case <-end:
 		case <-ctx.Done():
@@ -84,7 +84,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 
 // createAutomatic creates topics in the background, except those that are being created already. It returns channels
 // that are closed when the creation of some of the topics is over.
-func (a *API) createAutomatic(names []string, who auth.Principal, quota controller.MutationQuota) []<-chan struct{} {
+func (a *API) createAutomatic(names []string, who creator, quota controller.MutationQuota) []<-chan struct{} {
 	a.creations.mu.Lock()
 	defer a.creations.mu.Unlock()
 	var all []<-chan struct{}
@@ -117,7 +117,7 @@ func (a *API) createAutomatic(names []string, who auth.Principal, quota controll
 }
 
 // createAll creates topics, several per command.
-func (a *API) createAll(names []string, who auth.Principal, quota controller.MutationQuota) {
+func (a *API) createAll(names []string, who creator, quota controller.MutationQuota) {
 	create := controller.CreateTopics{Quota: quota}
 	records := 0
 	for _, name := range names {
@@ -143,9 +143,9 @@ func (a *API) automaticPartitions(t controller.NewTopic) int {
 }
 
 // createTogether creates topics with one command. It reports false when the broker stops.
-func (a *API) createTogether(create controller.CreateTopics, who auth.Principal) bool {
-	result, err := quorum.Ask[controller.CreateTopicsResult](context.Background(), a.Metadata, create, who)
-	if errors.Is(err, quorum.ErrClosed) {
+func (a *API) createTogether(create controller.CreateTopics, who creator) bool {
+	result, err := a.submitAutomatic(create, who)
+	if errors.Is(err, quorum.ErrClosed) || errors.Is(err, context.Canceled) {
 		return false
 	}
 	a.logNotCreated(create, result, err)
@@ -169,6 +169,7 @@ func (a *API) logNotCreated(create controller.CreateTopics, result controller.Cr
 func (a *API) automaticTopic(name string) controller.NewTopic {
 	b := a.Node().Broker()
 	topic := controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
+	a.applyOwnDefaults(&topic)
 	set := func(t config.InternalTopic, configs map[string]string) {
 		topic.Partitions, topic.ReplicationFactor = t.NumPartitions, t.ReplicationFactor
 		configs["segment.bytes"] = strconv.Itoa(int(t.SegmentBytes))

@@ -76,7 +76,7 @@ func (b *Broker) serve(context.Context) error {
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
 		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.handlers,
-		Features: b.features, ConsumerGroups: b.consumerGroups,
+		Features: b.features, ConsumerGroups: b.consumerGroups, Forwarder: b.door.forwarder(),
 		Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Quotas: b.quotas, Groups: b.groups})

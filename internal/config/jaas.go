@@ -26,6 +26,11 @@ func (n *Node) IgnoredJAAS() []string {
 			read = append(read, settings.OfMechanism(mechanism).OwnKey(JAASKey))
 		}
 	}
+	for _, name := range n.broker.ControllerListenerNames { // a broker logs in there without having the listener
+		if n.RemoteListener(name).UsesSASL() {
+			read = append(read, n.OfListener(name).OfMechanism(n.text("sasl.mechanism.controller.protocol")).OwnKey(JAASKey))
+		}
+	}
 	return filter(slices.Sorted(maps.Keys(n.effective)), func(name string) bool {
 		def := brokerDefinition(name)
 		return def != nil && strings.HasSuffix(name, JAASKey) && !slices.Contains(read, name)

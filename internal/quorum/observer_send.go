@@ -80,7 +80,7 @@ func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.R
 		case code(resp.(R)) == kerr.NotController.Code:
 			last = kerr.NotController
 		case code(resp.(R)) != 0:
-			return none, remoteError(code(resp.(R)), nil)
+			return none, RemoteError(code(resp.(R)), nil)
 		default:
 			return resp.(R), nil
 		}

@@ -47,14 +47,15 @@ var reasons = map[int16]error{
 	kerr.InvalidUpdateVersion.Code:        controller.ErrInvalidUpdateVersion,
 	kerr.NotLeaderForPartition.Code:       controller.ErrNotLeaderOrFollower,
 	kerr.StaleBrokerEpoch.Code:            controller.ErrStaleBrokerEpoch,
+	kerr.ThrottlingQuotaExceeded.Code:     controller.ErrQuotaExceeded,
 	kerr.TopicAlreadyExists.Code:          controller.ErrTopicExists,
 	kerr.UnknownTopicID.Code:              controller.ErrUnknownTopicID,
 	kerr.UnknownTopicOrPartition.Code:     controller.ErrUnknownTopic,
 	kerr.UnsupportedVersion.Code:          controller.ErrUnsupportedVersion,
 }
 
-// remoteError returns nil for the code of success.
-func remoteError(code int16, message *string) *controller.Error {
+// RemoteError converts the error code and text in an answer of a remote controller. It returns nil for success.
+func RemoteError(code int16, message *string) *controller.Error {
 	if code == 0 {
 		return nil
 	}

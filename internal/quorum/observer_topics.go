@@ -62,7 +62,7 @@ func (ob *Observer) alterPartition(ctx context.Context, c controller.AlterPartit
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			answers[partitionKey{t.TopidID, p.Partition}] = controller.AlteredPartition{
-				Err: remoteError(p.ErrorCode, nil), Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch,
+				Err: RemoteError(p.ErrorCode, nil), Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch,
 				PartitionEpoch: p.PartitionEpoch, ISR: p.ISR, LeaderRecoveryState: p.LeaderRecoveryState}
 		}
 	}
@@ -99,7 +99,7 @@ func (ob *Observer) assignDirectories(ctx context.Context, c controller.AssignRe
 		for _, d := range resp.Directories {
 			for _, t := range d.Topics {
 				for _, p := range t.Partitions {
-					answers[assignment{Directory: d.ID, TopicID: t.TopicID, Partition: p.Partition}] = remoteError(p.ErrorCode, nil)
+					answers[assignment{Directory: d.ID, TopicID: t.TopicID, Partition: p.Partition}] = RemoteError(p.ErrorCode, nil)
 				}
 			}
 		}
@@ -135,7 +135,7 @@ func (ob *Observer) createTopics(ctx context.Context, c controller.CreateTopics)
 	answers := map[string]controller.CreatedTopic{}
 	for _, t := range resp.Topics {
 		answers[t.Topic] = controller.CreatedTopic{Name: t.Topic, ID: t.TopicID, Partitions: t.NumPartitions,
-			ReplicationFactor: t.ReplicationFactor, Err: remoteError(t.ErrorCode, t.ErrorMessage)}
+			ReplicationFactor: t.ReplicationFactor, Err: RemoteError(t.ErrorCode, t.ErrorMessage)}
 	}
 	list, err := inOrder(c.Topics, answers, func(t controller.NewTopic) string { return t.Name })
 	return controller.CreateTopicsResult{Topics: list}, err

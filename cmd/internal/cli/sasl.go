@@ -63,6 +63,10 @@ func (l login) mechanism(name string) (sasl.Mechanism, error) {
 	if err != nil {
 		return nil, err
 	}
+	return l.withModules(name, modules)
+}
+
+func (l login) withModules(name string, modules []jaas.Module) (sasl.Mechanism, error) {
 	i := slices.IndexFunc(modules, func(m jaas.Module) bool { return slices.Contains(loginModules[name], m.Class) })
 	if i < 0 {
 		return nil, loginFailure("sasl.mechanism is %s, which needs the login module %s, not %s", name,

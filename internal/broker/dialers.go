@@ -1,0 +1,101 @@
+package broker
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/config"
+	"tidemark/internal/jaas"
+	"tidemark/internal/keystore"
+	"tidemark/internal/peer"
+	"tidemark/internal/secretfile"
+)
+
+// ClientLogin prepares the client's side of a SASL mechanism from JAAS modules, sasl.* settings and system properties.
+type ClientLogin func(name string, modules []jaas.Module, settings, system map[string]string) (sasl.Mechanism, error)
+
+// controllerDialer returns the settings for connections to the controllers.
+func (b *Broker) controllerDialer() (*peer.Dialer, error) {
+	return b.dialer(b.config().ControllerListenerNames[0], "sasl.mechanism.controller.protocol")
+}
+
+// brokerDialer returns the settings for connections to the other brokers.
+func (b *Broker) brokerDialer() (*peer.Dialer, error) {
+	return b.dialer(b.config().InterBrokerListenerName, "sasl.mechanism.inter.broker.protocol")
+}
+
+// dialer uses the stores and the JAAS text that this node has for a listener, as Kafka does.
+func (b *Broker) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) {
+	l := b.node.Load().RemoteListener(listener)
+	if l.Protocol == "" {
+		return nil, fmt.Errorf("listener %s has no security protocol: add it to listener.security.protocol.map", l.Name)
+	}
+	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", b.config().NodeID), Clock: time.Now}
+	if l.UsesTLS() {
+		stores := &clientStores{b: b, listener: l.Name}
+		d.TLS, err = stores.forHost, stores.load()
+	}
+	if err == nil && l.UsesSASL() {
+		d.SASL, err = b.clientLogin(l, mechanismKey)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("prepare connections to listener %s of other nodes: %w", l.Name, err)
+	}
+	return d, nil
+}
+
+func (b *Broker) clientLogin(l config.Listener, mechanismKey string) (login sasl.Mechanism, err error) {
+	if b.opts.ClientLogin == nil {
+		return nil, errors.New("SASL between nodes is not supported in an embedded broker: use `tidemark serve`")
+	}
+	node := b.node.Load()
+	settings := node.OfListener(l.Name)
+	name := settings.Text(mechanismKey)
+	modules, err := b.supportedModules(node, l.Name, name)
+	if err == nil {
+		login, err = b.opts.ClientLogin(name, modules, settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)
+	}
+	return login, nil
+}
+
+// clientStores holds the certificates with which this node connects to one listener of other nodes.
+type clientStores struct {
+	b        *Broker
+	listener string
+
+	mu      sync.Mutex
+	current *tls.Config
+	node    *config.Node // the configs of the last load
+	loaded  time.Time
+}
+
+func (s *clientStores) load() error {
+	s.node, s.loaded = s.b.node.Load(), time.Now()
+	settings := keystore.Settings(s.node.OfListener(s.listener).Raw).WithSystemProperties(s.b.opts.SystemProperties)
+	next, err := keystore.ClientConfig(settings, secretfile.Read)
+	if err == nil {
+		s.current = next
+	}
+	return err
+}
+
+// forHost takes over changed settings and files, so that a renewed certificate needs no restart.
+func (s *clientStores) forHost(host string) *tls.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.node != s.b.node.Load() || time.Since(s.loaded) >= renewalInterval {
+		if err := s.load(); err != nil {
+			s.b.log.Error("cannot use the changed TLS stores, so connections to other nodes keep the previous ones",
+				"listener", s.listener, "error", err)
+		}
+	}
+	return keystore.ForHost(s.current, host)
+}

@@ -1,0 +1,31 @@
+package broker
+
+import (
+	"context"
+
+	"tidemark/internal/api"
+	"tidemark/internal/protocol"
+)
+
+// forwarder returns the way to the remote controller, or nil if the cluster has none.
+func (d *door) forwarder() api.Forwarder {
+	if remote, ok := d.cluster.(api.Forwarder); ok {
+		return forwardingDoor{remote, d.open}
+	}
+	return nil
+}
+
+// forwardingDoor ends forwarded requests when the door shuts, so that a missing controller does not delay a stop.
+type forwardingDoor struct {
+	api.Forwarder
+	open context.Context
+}
+
+// Forward implements api.Forwarder.
+func (d forwardingDoor) Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader,
+	body []byte) ([]byte, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(d.open, cancel)()
+	return d.Forwarder.Forward(ctx, client, h, body)
+}
