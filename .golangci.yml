@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [oracle, browser, long, dist]
+  build-tags: [oracle, browser, long, dist, cluster]
 
 linters:
   default: none

@@ -1,6 +1,6 @@
 # The verbs of this project; .ci/run calls the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-kafka build ci clean cross fuzz help lint race run test test-long test-oracle
+.PHONY: bench bench-kafka build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
 
 GO        ?= go
 FUZZTIME  ?= 30s
@@ -20,7 +20,7 @@ STRIPPED  := -tags nethttpomithttp2 -ldflags '-s -w'
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 
 help: ## list the verbs
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 14
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
 
 run: build ## start a broker: data in ./tidemark-data, clients on 127.0.0.1:9092; ARGS="--set key=value" adds to it
 	bin/tidemark serve $(ARGS)
@@ -39,6 +39,13 @@ race: ## run the quick, load and crash tests with the race detector (needs a C c
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Python 3 with venv, Node.js with npm, and Maven
 	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
+
+test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
+	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 40m $(TESTFLAGS) ./test/cluster
+
+test-cluster-long: ## run 200 faults and 20 relays per cluster, and print seeds and figures; SEED=n repeats a run
+	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster \
+	  -faults 200 -rounds 20 -seed $(or $(SEED),0)
 
 lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint
 	$(GO) mod tidy -diff

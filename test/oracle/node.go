@@ -57,12 +57,16 @@ func (k *Kafka) Start(t testing.TB, o NodeOptions) *Node {
 	if _, err := os.Stat(filepath.Join(o.Dir, "meta.properties")); err != nil {
 		k.MustTool(t, "kafka-storage", "format", "-t", ClusterID, "-c", config)
 	}
-	heap := []string{fmt.Sprintf("-Xmx%dm", cmp.Or(o.HeapMB, 512)), "-Xms192m"}
-	args := k.java(k.serverLog, heap, "Runner", "guard", "kafka.Kafka", config)
-	n.Process = proc.Start(t, "kafka-"+k.Version, "java", args...)
+	n.Process = proc.Start(t, "kafka-"+k.Version, "java", k.ServerArgs(config, cmp.Or(o.HeapMB, 512))...)
 	n.WaitListening(t, n.Addr)
 	WaitReady(t, n.Process, n.Addr)
 	return n
+}
+
+// ServerArgs returns the arguments with which java runs a server. The server ends when its standard input closes.
+func (k *Kafka) ServerArgs(config string, heapMB int) []string {
+	heap := []string{fmt.Sprintf("-Xmx%dm", heapMB), "-Xms192m"}
+	return k.java(k.serverLog, heap, "Runner", "guard", "kafka.Kafka", config)
 }
 
 // properties are the server's settings: those that one node needs, then the caller's.

@@ -1,0 +1,172 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/peer"
+	"tidemark/test/oracle"
+	"tidemark/test/pair"
+	"tidemark/test/proc"
+)
+
+// Node is a broker or a controller. A test may change Kind and Settings between two starts.
+type Node struct {
+	*proc.Process // of the last start
+	ID            int32
+	Kind          Kind
+	Settings      map[string]string // its server.properties
+	Dir           string            // log.dirs
+	Addr          string            // for clients; network cuts do not affect it
+	AdminAddr     string
+	Conn          *peer.Conn // to Addr
+
+	cluster   *Cluster
+	proxyAddr string // other nodes connect here
+	innerAddr string // the proxy connects here
+	runs      []*proc.Process
+	frozen    bool
+}
+
+func (c *Cluster) newNode(id int32, kind Kind) *Node {
+	n := &Node{ID: id, Kind: kind, Dir: filepath.Join(c.owner.TempDir(), "data"), cluster: c}
+	for _, addr := range []*string{&n.Addr, &n.AdminAddr, &n.proxyAddr, &n.innerAddr} {
+		*addr = fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(c.owner, 1)[0])
+	}
+	c.listen(c.owner, n)
+	return n
+}
+
+func (n *Node) String() string { return fmt.Sprintf("%s-%d", n.Kind, n.ID) }
+
+// Format prepares the log directories with Kafka's tool.
+func (n *Node) Format(t testing.TB) {
+	t.Helper()
+	c := n.cluster
+	args := []string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings),
+		"--feature", "share.version=0", "--feature", "streams.version=0"}
+	if c.options.Release != "" {
+		args = append(args, "--release-version", c.options.Release)
+	}
+	c.Kafka.MustTool(t, "kafka-storage", append(args, c.security.formatArgs()...)...)
+}
+
+func propertiesFile(t testing.TB, settings map[string]string) string {
+	t.Helper()
+	var text []byte
+	for key, value := range settings {
+		text = fmt.Appendf(text, "%s=%s\n", key, value)
+	}
+	path := filepath.Join(t.TempDir(), "server.properties")
+	must(t, os.WriteFile(path, text, 0o600))
+	return path
+}
+
+// Start starts the node and waits until it serves. The flags are for "tidemark serve".
+func (n *Node) Start(t testing.TB, flags ...string) {
+	t.Helper()
+	n.Launch(t, flags...)
+	n.WaitReady(t)
+}
+
+// Launch is Start without the wait.
+func (n *Node) Launch(t testing.TB, flags ...string) {
+	t.Helper()
+	c := n.cluster
+	config := propertiesFile(c.owner, n.Settings)
+	program, args := proc.Tidemark(t), append([]string{"serve", "--config", config}, flags...)
+	if n.Kind == Java || pair.Twin() {
+		// Verifying the classes would only make the start more expensive.
+		program, args = "java", append([]string{"-XX:-BytecodeVerificationRemote"}, c.Kafka.ServerArgs(config, 384)...)
+	}
+	n.Process, n.frozen = proc.Start(c.owner, n.String(), program, args...), false
+	n.runs = append(n.runs, n.Process)
+	c.started(n)
+	n.Conn = c.security.dialer().To(n.Addr, proc.Patience)
+	c.owner.Cleanup(n.Conn.Close)
+}
+
+// WaitReady waits until a broker lists itself as live, or until a controller listens.
+func (n *Node) WaitReady(t testing.TB) {
+	t.Helper()
+	if slices.Contains(n.cluster.Controllers, n) {
+		n.WaitListening(t, n.Addr)
+		return
+	}
+	eventually(t, n.String()+" to serve", func(ctx context.Context) error {
+		if !n.Running() {
+			t.Fatalf("%v has ended:\n%s", n, proc.Tail(n.Log(), 30))
+		}
+		m, err := n.Metadata(ctx)
+		if err == nil && !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+			return b.NodeID == n.ID
+		}) {
+			return errors.New("it is fenced")
+		}
+		return err
+	})
+}
+
+// Running reports whether the node's process exists.
+func (n *Node) Running() bool {
+	if n.Process == nil {
+		return false
+	}
+	select {
+	case <-n.Ended():
+		return false
+	default:
+		return true
+	}
+}
+
+// Freeze sends SIGSTOP.
+func (n *Node) Freeze(t testing.TB) { n.setFrozen(t, true, syscall.SIGSTOP) }
+
+// Thaw sends SIGCONT.
+func (n *Node) Thaw(t testing.TB) { n.setFrozen(t, false, syscall.SIGCONT) }
+
+func (n *Node) setFrozen(t testing.TB, frozen bool, s syscall.Signal) {
+	t.Helper()
+	if !n.Running() {
+		t.Fatalf("%v has ended:\n%s", n, proc.Tail(n.History(), 30))
+	}
+	must(t, syscall.Kill(n.PID(), s))
+	n.frozen = frozen
+	eventually(t, "the signal to take effect", func(context.Context) error {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
+		if err == nil && strings.Contains(string(status), "(stopped)") != frozen {
+			return errors.New("the state is unchanged")
+		}
+		return err
+	})
+}
+
+// History returns the output of all the node's starts.
+func (n *Node) History() string {
+	var all strings.Builder
+	for _, p := range n.runs {
+		all.WriteString(p.Log())
+	}
+	return all.String()
+}
+
+// Metadata returns the broker's own view of the live brokers and of some topics.
+func (n *Node) Metadata(ctx context.Context, topics ...string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	return req.RequestWith(ctx, n.Conn)
+}
