@@ -42,9 +42,10 @@ type producing struct {
 }
 
 type appended struct {
-	partition  *replica.Partition
-	lastOffset int64
-	answer     *protocol.ProducePartitionResponse
+	partition   *replica.Partition
+	leaderEpoch int32
+	lastOffset  int64
+	answer      *protocol.ProducePartitionResponse
 }
 
 func (a *API) produce(c *call) {
@@ -205,7 +206,7 @@ func (a *API) acknowledge(p *producing) {
 // waiting. An append that fails now keeps its offset in the response, because it is already in the log.
 func (a *API) mustWait(p *producing) bool {
 	p.appended = slices.DeleteFunc(p.appended, func(one appended) bool {
-		done, err := one.partition.Replicated(one.lastOffset)
+		done, err := one.partition.Replicated(one.leaderEpoch, one.lastOffset)
 		if err != nil {
 			one.answer.ErrorCode = a.failed(p.c, err)
 		}
@@ -283,7 +284,7 @@ func (p *producing) append(partition *replica.Partition, batch []byte, verificat
 	}
 	answer.BaseOffset, answer.LogAppendTimeMs = info.BaseOffset, info.LogAppendTime
 	if p.request.Acks == acksAll {
-		p.appended = append(p.appended, appended{partition, info.LastOffset, answer})
+		p.appended = append(p.appended, appended{partition, info.LeaderEpoch, info.LastOffset, answer})
 	}
 	return nil
 }

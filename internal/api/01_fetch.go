@@ -29,6 +29,7 @@ const (
 	storageFetch = 6  // KAFKA_STORAGE_ERROR
 	sessionFetch = 7  // sessions
 	zstdFetch    = 10 // the client knows zstd
+	nearestFetch = 11 // consumers may read from a follower
 	idFetch      = 13 // topics by id, errors of the whole request without partitions
 	leaderFetch  = 16 // errors about a stale leader name the current one
 )
@@ -52,6 +53,7 @@ type fetching struct {
 	session sessionContext
 	wanted  []wanted
 	slices  []commitlog.Slice
+	waited  bool
 	// endpoints holds the addresses of the leaders that the response names.
 	endpoints []protocol.NodeEndpoint
 }
@@ -228,7 +230,9 @@ func (a *API) refuseFetch(f *fetching, errorCode int16) {
 func (f *fetching) readRequest(w *wanted) replica.ReadRequest {
 	return replica.ReadRequest{Offset: w.in.FetchOffset, LeaderEpoch: w.in.CurrentLeaderEpoch,
 		LastFetchedEpoch: w.in.LastFetchedEpoch, MaxBytes: int(w.in.MaxBytes),
-		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID}
+		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
+		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
+		LogStartOffset: w.in.LogStartOffset, Waited: f.waited}
 }
 
 func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (protocol.FetchPartitionResponse, error) {
@@ -296,6 +300,7 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 			partitions = append(partitions, f.wanted[i].partition)
 		}
 	}
+	f.waited = true
 	f.c.waits(a.Clock())
 	a.Replicas.Park(f.c.ctx, partitions, wait, f.ready, func(bool) {
 		f.c.woken(a.Clock())

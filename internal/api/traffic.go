@@ -27,6 +27,10 @@ func (a *API) countProduce(partition *replica.Partition, batch []byte, bytes int
 func (a *API) countFetch(f *fetching, read []protocol.FetchPartitionResponse) {
 	for i := range read {
 		w, failed := &f.wanted[i], read[i].ErrorCode != none
+		if f.c.replicates {
+			a.Replicas.Replication.BytesOut.Add(int64(w.sizeBytes))
+			continue
+		}
 		a.Replicas.Traffic.Fetched(w.sizeBytes, failed)
 		if w.partition != nil {
 			w.partition.Traffic.Fetched(w.sizeBytes, failed)

@@ -4,20 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"math"
-
-	"tidemark/record"
 )
 
 // A copy is a Log that follows another log of this process, so that it can take its place in another log directory. It
 // gets the same segments with the same bytes. Only one goroutine may fill a copy, and the original must not be
-// compacted or truncated in the meantime.
+// compacted in the meantime.
 
 // CopyFrom appends the next batches of original, about maxBytes and at least one batch, and follows its log start
-// offset. It returns the number of bytes. Every checksum is verified, so damage in the original gives
-// ErrCorruptMessage.
+// offset and its truncations. It returns the number of bytes. Every checksum is verified, so damage in the original
+// gives ErrCorruptMessage.
 func (l *Log) CopyFrom(original *Log, maxBytes int) (int, error) {
 	for {
-		v, start := original.view.Load(), original.StartOffset()
+		v, start, cut := original.stateToCopy()
+		if cut < l.EndOffset() {
+			if err := l.TruncateTo(cut); err != nil {
+				return 0, err
+			}
+		}
 		if base := v.segments[max(v.floor(start), 0)].BaseOffset(); base > l.EndOffset() {
 			if err := l.TruncateFully(base); err != nil {
 				return 0, err
@@ -39,6 +42,15 @@ func (l *Log) CopyFrom(original *Log, maxBytes int) (int, error) {
 		}
 		return n, l.followStart(start)
 	}
+}
+
+// stateToCopy returns the view, the log start offset, and the lowest truncation since the last call. The lock keeps a
+// truncation from coming between them.
+func (l *Log) stateToCopy() (v *view, start, cut int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	cut, l.writer.cutForCopy = l.writer.cutForCopy, math.MaxInt64
+	return l.view.Load(), l.StartOffset(), cut
 }
 
 // readToCopy returns batches and the base offset of their segment, or of the active segment if no batch is left.
@@ -76,7 +88,7 @@ func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, e
 	unlimited := l.Config() // the limits may have been higher when the original was written
 	unlimited.SegmentBytes, unlimited.SegmentMs, unlimited.MaxCompactionLagMs = math.MaxInt32, math.MaxInt64, math.MaxInt64
 	for {
-		w, err := l.followerWrite(throughMarker(batches[n:]), math.MaxInt32)
+		w, err := l.followerWrite(nextPiece(batches[n:], false), math.MaxInt32)
 		if err != nil || len(w.bytes) == 0 {
 			return n, err
 		}
@@ -84,20 +96,6 @@ func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, e
 			return n, err
 		}
 		n += len(w.bytes)
-	}
-}
-
-// throughMarker cuts batches after the first marker. Its entry in the transaction index must not depend on later
-// batches.
-func throughMarker(batches []byte) []byte {
-	for rest := batches; ; {
-		h, _, more, err := record.NextEntry(rest)
-		if err != nil {
-			return batches
-		}
-		if rest = more; h.IsControl() {
-			return batches[:len(batches)-len(rest)]
-		}
 	}
 }
 
@@ -176,6 +174,7 @@ func (l *Log) adopt(original *Log) error {
 	}
 	l.cfg.Store(original.cfg.Load())
 	l.highWatermark.Store(original.highWatermark.Load())
+	l.truncatedTo.Store(original.truncatedTo.Load())
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()
 	l.epochs.Clear()

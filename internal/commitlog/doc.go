@@ -5,7 +5,7 @@
 //
 // The package owns these files in the partition's folder: the segments (package segment), the producer snapshots
 // (producerstate), leader-epoch-checkpoint and partition.metadata (checkpoint), [SealsFile], and cut-* files. A cut-*
-// file keeps bytes that recovery cut from the log; Kafka ignores it and nothing removes it.
+// file keeps bytes that recovery or an unclean election cut; Kafka ignores it and nothing removes it.
 //
 // # Appends
 //

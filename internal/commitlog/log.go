@@ -42,6 +42,7 @@ type Log struct {
 		pending       []pendingFlush // rolled segments that wait for the background flush
 		flushing      bool           // a background task for pending is scheduled or running
 		epochsPending bool           // the leader epochs could not be written; the next append tries again
+		cutForCopy    int64          // see [Log.stateToCopy]
 	}
 
 	deleting deletionQueues
@@ -59,6 +60,7 @@ func newLog(o Options) *Log {
 	l.verifyTransactions.Store(o.VerifyTransactions)
 	l.firstUnstable.Store(-1)
 	l.truncatedTo.Store(math.MaxInt64)
+	l.writer.cutForCopy = math.MaxInt64
 	l.lastFlushMs.Store(l.now())
 	return l
 }

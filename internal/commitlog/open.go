@@ -155,6 +155,9 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err := l.loadProducers(end); err != nil {
 		return err
 	}
+	if err := l.cutAtHole(); err != nil {
+		return err
+	}
 	return l.isolateDamageAtOpen()
 }
 

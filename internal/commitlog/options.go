@@ -34,6 +34,8 @@ type Options struct {
 	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
 	// cut there, even if it is known to have been longer.
 	Gapless bool
+	// Replicated is for the partitions of a broker in a cluster. Recovery then leaves no hole above the recovery point.
+	Replicated bool
 
 	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
 	Pages *index.Cache     // caches index pages; if nil, the log creates its own

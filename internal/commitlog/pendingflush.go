@@ -66,7 +66,7 @@ func (l *Log) flushWork(work []pendingFlush) error {
 	if f := l.failure.Load(); f != nil {
 		return l.fail("flush "+l.name, f.err)
 	}
-	next := work[len(work)-1].next
+	next := min(work[len(work)-1].next, l.ActiveBaseOffset()) // a truncation may have undone the roll
 	segments := l.unflushed(next, false)
 	defer release(segments)
 	err := l.flushSegments(withPending(segments, work))

@@ -27,8 +27,11 @@ func (l *Log) TruncateTo(offset int64) error {
 	return nil
 }
 
-// noteTruncation records offset for TruncatedTo. The caller holds mu.
-func (l *Log) noteTruncation(offset int64) { l.truncatedTo.Store(min(l.truncatedTo.Load(), offset)) }
+// noteTruncation records offset for the cleaner and for a copy. The caller holds mu.
+func (l *Log) noteTruncation(offset int64) {
+	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
+	l.writer.cutForCopy = min(l.writer.cutForCopy, offset)
+}
 
 // TruncatedTo returns the lowest offset to which the log was truncated since the last call, or false if it was not
 // truncated. The caller must discard its knowledge of the offsets from there on.

@@ -15,9 +15,6 @@ import (
 
 // keptUnused lists exported names that stay although only tests use them, each with its reason.
 var keptUnused = map[string]string{
-	"replica.Partition.AppendFetched":     "the follower's side of replication",
-	"replica.Partition.TruncateDiverging": "the follower's side of replication",
-	"metadata.Delta.Brokers":              "a member of a cluster will follow other brokers with it",
 
 	"commitlog.Log.Roll":    "tests of higher packages choose where segments end",
 	"cleaner.DefaultConfig": "the comparison with Kafka runs a cleaner without a broker",

@@ -182,7 +182,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
 		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
 		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.dir.clean.Found && !f.unclean,
-		Files: s.opts.Files, Pages: s.opts.Pages,
+		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated,
 		Background:             s.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(f.dir, delay), task) },
 		Failed:                 func(err error) { s.fail(f.dir, err) },

@@ -34,6 +34,9 @@ type Options struct {
 	// in memory.
 	ReadOnly map[string][]Folder
 
+	// Replicated is set for a broker in a cluster; see commitlog.Options.Replicated.
+	Replicated bool
+
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see New.Known.
 	AcceptLost bool
 

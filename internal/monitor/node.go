@@ -32,6 +32,7 @@ func (n *Node) Collect(ctx context.Context, p *Page) {
 	n.collectGroups(ctx, p, groups, groupTopics)
 	n.collectTraffic(p, topics)
 	n.collectPartitions(p, topics, partitions)
+	n.collectReplication(p, partitions)
 }
 
 func (n *Node) collectDirectories(p *Page) {

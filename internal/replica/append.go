@@ -20,7 +20,7 @@ type AppendOptions struct {
 }
 
 // Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
-// For acks=all, the caller then waits until the high watermark is above AppendInfo.LastOffset.
+// For acks=all, the caller then waits for [Partition.Replicated].
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
 // and those of commitlog.Log.AppendAsLeader.
@@ -45,21 +45,27 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 	}
 	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
 		TransactionVersion: o.TransactionVersion}
+	var info commitlog.AppendInfo
 	if len(batch) >= record.HeaderSize && p.concernsVerifications(batch) {
-		return p.appendVerified(log, batch, o, c)
+		info, err = p.appendVerified(log, batch, o, c)
+	} else {
+		info, err = log.AppendAsLeader(batch, c)
 	}
-	return log.AppendAsLeader(batch, c)
+	if info.Duplicate {
+		info.LeaderEpoch = c.LeaderEpoch
+	}
+	return info, err
 }
 
-// Replicated reports whether all in-sync replicas have the records up to and including an offset. An error means that
-// waiting longer is of no use.
+// Replicated reports whether all in-sync replicas have an append, given its AppendInfo.LeaderEpoch and LastOffset. An
+// error means that waiting longer is of no use.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted. If the records are
 // replicated but fewer than min.insync.replicas are in sync now, it returns true and ErrTooFewAfterAppend.
-func (p *Partition) Replicated(offset int64) (bool, error) {
+func (p *Partition) Replicated(leaderEpoch int32, offset int64) (bool, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if _, err := p.leaderLog(NoEpoch); err != nil {
+	if err := p.checkLedSince(leaderEpoch); err != nil {
 		return false, err
 	}
 	switch {
@@ -76,7 +82,7 @@ const HighWatermarkOffset = -1
 
 // DeleteRecords moves the log start offset of the leader's log up to an offset, at most to the high watermark, and
 // returns the new start. The next retention pass deletes the segments below it. Followers get the new start with their
-// next fetch.
+// next fetch; see [Partition.LowWatermark].
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrNotDeletable, *commitlog.OffsetOutOfRangeError and those of
 // commitlog.Log.SetStartOffset.

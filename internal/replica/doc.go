@@ -5,6 +5,9 @@
 // follows the log end at once. Consumers read below it (read_committed: below the last stable offset). Followers
 // read up to the log end; the offset that a follower asks for also reports how far it has copied.
 //
+// In a cluster, a leader keeps its in-sync set (ISR) with a pure state machine (sync.go) and sends the changes to the
+// controller (proposals.go). A follower's log is filled and truncated by a fetcher (fetcher.go).
+//
 // The package supplies the high watermarks that logdir writes to replication-offset-checkpoint.
 //
 // Concurrency: a [Manager] and a [Partition] may be used by any number of goroutines. Lock order: Partition.mu

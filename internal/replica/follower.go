@@ -1,70 +1,106 @@
 package replica
 
-import (
-	"fmt"
-)
+import "errors"
 
-// AppendFetched appends batches fetched from the leader without changing them, and adopts the leader's high watermark
-// and log start offset as far as the log reaches. It is kept for replication; no fetcher calls it yet.
+// errOutdated means that the role or the log of a follower has changed since it sent a request.
+var errOutdated = errors.New("the answer is out of date")
+
+// fetchPoint is the place at which a follower asks its leader to continue.
+type fetchPoint struct {
+	leaderEpoch int32
+	start, end  int64
+	lastEpoch   int32 // NoEpoch if the log has none
+}
+
+// fetchPoint returns false if the partition is offline or does not follow in that leader epoch.
+func (p *Partition) fetchPoint(leaderEpoch int32) (fetchPoint, bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if !p.followsIn(leaderEpoch) {
+		return fetchPoint{}, false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch}
+	if epoch, known := p.log.LatestEpoch(); known {
+		at.lastEpoch = epoch
+	}
+	return at, true
+}
+
+func (p *Partition) followsIn(leaderEpoch int32) bool {
+	return p.offline == nil && p.state.Leader != p.nodeID && p.state.LeaderEpoch == leaderEpoch
+}
+
+func (p *Partition) isAt(at fetchPoint) bool {
+	return p.followsIn(at.leaderEpoch) && p.log.EndOffset() == at.end
+}
+
+// delivery is a leader's answer to a follower whose log matches its own.
+type delivery struct {
+	batches       []byte
+	highWatermark int64
+	logStart      int64
+}
+
+// appendFetched appends the leader's batches unchanged, and adopts its high watermark and log start offset as far as
+// the log reaches.
 //
-// Errors: ErrNotLeader if this broker leads the partition; the errors of commitlog.Log.AppendFetched.
-func (p *Partition) AppendFetched(batches []byte, leaderHighWatermark, leaderLogStart int64) error {
-	err := p.appendFetched(batches, leaderHighWatermark, leaderLogStart)
-	if err == nil {
+// Errors: errOutdated and those of commitlog.Log.Replicate.
+func (p *Partition) appendFetched(at fetchPoint, d delivery) error {
+	before := p.hw.Load()
+	err := p.store(at, d)
+	if p.hw.Load() != before {
 		p.notify()
 	}
 	return err
 }
 
-func (p *Partition) appendFetched(batches []byte, leaderHighWatermark, leaderLogStart int64) error {
+func (p *Partition) store(at fetchPoint, d delivery) error {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if p.offline != nil {
-		return p.offline
-	}
-	if p.state.Leader == p.nodeID {
-		return fmt.Errorf("append fetched batches to %s: %w", p.Name(), ErrNotLeader)
-	}
-	if len(batches) > 0 {
-		if _, err := p.log.AppendFetched(batches, p.state.LeaderEpoch); err != nil {
-			return err
-		}
-	}
-	p.hwMu.Lock()
+	p.hwMu.Lock() // two fetchers overlap when num.replica.fetchers changes
 	defer p.hwMu.Unlock()
-	if hw := min(leaderHighWatermark, p.log.EndOffset()); hw > p.hw.Load() {
+	if !p.isAt(at) {
+		return errOutdated
+	}
+	err := p.log.Replicate(d.batches, at.leaderEpoch, d.logStart)
+	end := p.log.EndOffset()
+	p.lag.Store(max(0, d.highWatermark-end))
+	if hw := min(max(p.hw.Load(), d.highWatermark, p.log.StartOffset()), end); hw != p.hw.Load() || end != at.end {
 		p.setHighWatermark(p.log, hw)
 	}
-	if leaderLogStart > p.log.StartOffset() {
-		return p.log.SetStartOffset(leaderLogStart)
-	}
-	return nil
+	return err
 }
 
-// TruncateDiverging truncates a follower's log where it differs from the leader's. diverging is the leader's answer:
-// its largest epoch that is not above the follower's last one, and the end of that epoch. The result is the new log end
-// offset, where the next fetch starts.
-func (p *Partition) TruncateDiverging(diverging EpochEnd) (int64, error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.offline != nil {
-		return 0, p.offline
+// truncate cuts a follower's log where it differs from the leader's, and returns the new log end. The leader has named
+// its largest epoch that is not above the follower's last one, and the end of that epoch. If the follower never had
+// that epoch, the next fetch finds the next difference.
+func (p *Partition) truncate(at fetchPoint, leader EpochEnd) (int64, error) {
+	return p.rewrite(at, func() error {
+		to := leader.EndOffset
+		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
+			to = min(to, end)
+		}
+		return p.log.TruncateReplica(to, to < p.hw.Load())
+	})
+}
+
+// restart empties a follower's log that ends before the leader's begins.
+func (p *Partition) restart(at fetchPoint, start int64) (int64, error) {
+	return p.rewrite(at, func() error { return p.log.TruncateFully(start) })
+}
+
+// rewrite keeps readers out while the high watermark may lie outside the log.
+func (p *Partition) rewrite(at fetchPoint, change func() error) (end int64, err error) {
+	defer p.notify()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isAt(at) {
+		return 0, errOutdated
 	}
-	if p.state.Leader == p.nodeID {
-		return 0, fmt.Errorf("truncate %s: %w", p.Name(), ErrNotLeader)
-	}
-	to := diverging.EndOffset
-	if epoch, end := p.log.EpochEnd(diverging.Epoch); epoch >= 0 {
-		to = min(to, end)
-	}
-	to = min(to, p.log.EndOffset())
-	if err := p.log.TruncateTo(to); err != nil {
-		return 0, err
-	}
-	p.hwMu.Lock()
-	defer p.hwMu.Unlock()
-	if to < p.hw.Load() {
-		p.setHighWatermark(p.log, to)
-	}
-	return p.log.EndOffset(), nil
+	err = change()
+	end = p.log.EndOffset()
+	p.setHighWatermark(p.log, min(max(p.hw.Load(), p.log.StartOffset()), end))
+	return end, err
 }

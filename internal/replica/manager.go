@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
@@ -19,7 +22,7 @@ type TopicConfig struct {
 	MinInSyncReplicas int
 }
 
-// Options configure a [Manager]. All but Logger and Leadership are required.
+// Options configure a [Manager]. All but Logger, Leadership and Cluster are required.
 type Options struct {
 	NodeID int32
 	Dirs   *logdir.Set
@@ -30,14 +33,17 @@ type Options struct {
 	// leading: because another broker leads, the partition was deleted, or its log directory failed. It must not block.
 	Leadership func(p *Partition, leaderEpoch int32, leads bool)
 	Logger     *slog.Logger // nil: silent
+	Cluster    *Cluster     // nil: a single node
 }
 
 // Manager holds this broker's replicas, as the last applied metadata image lists them.
 type Manager struct {
 	// Traffic is the total of all partitions, including deleted and unknown ones.
-	Traffic Traffic
+	Traffic     Traffic
+	Replication ReplicationCounts
 
-	opts Options
+	opts    Options
+	cluster *replication // nil on a single node
 
 	changing sync.Mutex // held while roles change; taken before mu
 	applied  bool       // an image was applied; guarded by changing
@@ -60,8 +66,12 @@ func NewManager(o Options) *Manager {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{opts: o, partitions: map[checkpoint.TopicPartition]*Partition{},
+	m := &Manager{opts: o, partitions: map[checkpoint.TopicPartition]*Partition{},
 		byID: map[idPartition]*Partition{}}
+	if o.Cluster != nil {
+		m.cluster = newReplication(m)
+	}
+	return m
 }
 
 // Partition finds a partition by the name of its topic.
@@ -113,14 +123,14 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	defer func() { m.applied = true }()
 	var errs []error
 	changes := d.LocalChanges(m.opts.NodeID)
+	if m.cluster != nil {
+		m.cluster.see(d)
+		defer m.cluster.follow(d, changes)
+	}
 	errs = append(errs, m.remove(changes.Deleted))
 	a := applying{image: d.Image(), configs: map[string]TopicConfig{}}
 	m.createAll(&a, changes)
-	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
-		for _, changed := range list {
-			errs = append(errs, m.change(&a, changed))
-		}
-	}
+	errs = append(errs, m.changeAll(&a, slices.Concat(changes.Leaders, changes.Followers)))
 	m.reconfigure(d)
 	return errors.Join(errs...)
 }
@@ -142,6 +152,9 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 		}
 		p.fail(ErrUnknownPartition)
 		m.leads(p, false)
+		if m.cluster != nil {
+			m.cluster.withdraw(p)
+		}
 		names = append(names, name)
 	}
 	var errs []error
@@ -169,23 +182,55 @@ func (m *Manager) config(a *applying, topic string) TopicConfig {
 	return c
 }
 
-// change sets the role of a partition, which it creates if it is new.
-func (m *Manager) change(a *applying, tp metadata.LocalPartition) error {
-	c := m.config(a, tp.Topic.Name)
-	p, err := m.obtain(a, tp)
-	if err != nil {
-		return err
+// roleChange is the step of one partition to its state in a new image.
+type roleChange struct {
+	partition     *Partition
+	before, after State
+	err           error
+}
+
+// changeAll sets the roles of partitions, and adds those that are new. Each new leader waits for the disk, and a
+// failover can bring thousands, so in a cluster they wait together.
+func (m *Manager) changeAll(a *applying, all []metadata.LocalPartition) error {
+	var errs []error
+	var changes []*roleChange
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for _, tp := range all {
+		p, err := m.obtain(a, tp)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		c := &roleChange{partition: p, before: p.State(), after: State{Leader: tp.Partition.Leader,
+			LeaderEpoch: tp.Partition.LeaderEpoch, PartitionEpoch: tp.Partition.PartitionEpoch,
+			Replicas: tp.Partition.Replicas, ISR: tp.Partition.ISR, Adding: len(tp.Partition.AddingReplicas),
+			MinInSyncReplicas: m.config(a, tp.Topic.Name).MinInSyncReplicas}}
+		if m.cluster == nil {
+			c.err = p.apply(c.after)
+			errs = append(errs, m.announce(c))
+			continue
+		}
+		changes = append(changes, c)
+		group.Go(func() error {
+			c.err = p.apply(c.after)
+			return nil
+		})
 	}
-	state := State{Leader: tp.Partition.Leader, LeaderEpoch: tp.Partition.LeaderEpoch,
-		PartitionEpoch: tp.Partition.PartitionEpoch, Replicas: tp.Partition.Replicas, ISR: tp.Partition.ISR,
-		MinInSyncReplicas: c.MinInSyncReplicas}
-	before := p.State()
-	if err := p.apply(state); err != nil {
-		return fmt.Errorf("change role of %s: %w", p.Name(), err)
+	_ = group.Wait()
+	for _, c := range changes {
+		errs = append(errs, m.announce(c))
 	}
-	led, leads := before.Leader == m.opts.NodeID, state.Leader == m.opts.NodeID
-	if led != leads || leads && before.LeaderEpoch != state.LeaderEpoch {
-		m.leads(p, leads)
+	return errors.Join(errs...)
+}
+
+func (m *Manager) announce(c *roleChange) error {
+	if c.err != nil {
+		return fmt.Errorf("change role of %s: %w", c.partition.Name(), c.err)
+	}
+	led, leads := c.before.Leader == m.opts.NodeID, c.after.Leader == m.opts.NodeID
+	if led != leads || leads && c.before.LeaderEpoch != c.after.LeaderEpoch {
+		m.leads(c.partition, leads)
 	}
 	return nil
 }
@@ -200,16 +245,16 @@ func (m *Manager) leads(p *Partition, leads bool) {
 
 // begin opens an offline partition with its log and applies the role it has. The caller holds changing.
 func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
-	p.mu.Lock()
-	state := p.state
-	p.state = noState()
-	p.mu.Unlock()
-	p.open(log, m.opts.Dirs.HighWatermark(p.Name()))
-	if err := p.apply(state); err != nil {
+	if old, failure := p.Log(); m.cluster != nil && old != nil && failure != nil {
+		// The log may have lost records that the other nodes count on until this broker registers again.
+		m.opts.Logger.Warn("partition stays offline until the broker restarts", "partition", p.Name().String())
+		return false
+	}
+	if err := p.reopen(log, m.opts.Dirs.HighWatermark(p.Name())); err != nil {
 		m.opts.Logger.Error("partition could not change its role", "partition", p.Name().String(), "error", err)
 		return false
 	}
-	m.leads(p, state.Leader == m.opts.NodeID)
+	m.leads(p, p.State().Leader == m.opts.NodeID)
 	return true
 }
 
@@ -272,11 +317,15 @@ func (m *Manager) reconfigure(d *metadata.Delta) {
 
 func (p *Partition) reconfigure(c TopicConfig) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	lowered := p.sync != nil && c.MinInSyncReplicas < p.state.MinInSyncReplicas
 	p.state.MinInSyncReplicas = c.MinInSyncReplicas
 	p.config = c
 	if p.log != nil {
 		p.log.UpdateConfig(c.Log)
+	}
+	p.mu.Unlock()
+	if lowered {
+		p.advance()
 	}
 }
 

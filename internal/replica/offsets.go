@@ -36,7 +36,7 @@ var noOffset = commitlog.Found{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(q.LeaderEpoch)
+	log, err := p.logFor(q.Replica, q.LeaderEpoch, false)
 	if q.Replica == DebugReplica {
 		log, err = p.anyLog(q.LeaderEpoch)
 	}
@@ -87,7 +87,7 @@ func (p *Partition) lookUp(log *commitlog.Log, q OffsetQuery, upTo, hw int64) (c
 // lagsBehindEpoch reports whether a consumer must wait, because a new leader does not know yet which records of earlier
 // leaders are on all in-sync replicas. The caller holds mu.
 func (p *Partition) lagsBehindEpoch(replica int32, hw int64) bool {
-	return replica == Consumer && p.epochStart > hw
+	return replica == Consumer && p.epochStart > hw && p.state.Leader == p.nodeID
 }
 
 // LegacyOffsets answers ListOffsets version 0: at most n offsets, newest first, see commitlog.Log.LegacyOffsets.
@@ -96,7 +96,7 @@ func (p *Partition) lagsBehindEpoch(replica int32, hw int64) bool {
 func (p *Partition) LegacyOffsets(timestamp int64, n int, replica int32) ([]int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(NoEpoch)
+	log, err := p.logFor(replica, NoEpoch, false)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,8 @@ type Partition struct {
 	ID      int32
 	Traffic Traffic
 
-	nodeID int32
+	nodeID  int32
+	cluster *replication // nil on a single node
 
 	mu    sync.RWMutex // guards the fields up to hwMu
 	state State
@@ -34,10 +35,16 @@ type Partition struct {
 	config TopicConfig
 	// epochStart is the log end offset at which this broker became leader of the epoch.
 	epochStart int64
+	// ledSince is the leader epoch since which this broker has led without a break.
+	ledSince int32
+	// sync is nil unless this broker leads and has followers. Its content needs hwMu, or mu for writing.
+	sync *syncState
 
-	hwMu      sync.Mutex // guards followers and the movement of hw
-	followers map[int32]*follower
-	hw        atomic.Int64
+	hwMu sync.Mutex // guards the movement of hw, and a follower's appends
+	hw   atomic.Int64
+
+	lag     atomic.Int64 // see Health
+	stalled atomic.Bool
 
 	watchMu  sync.Mutex
 	watchers map[*Watcher]struct{}
@@ -53,13 +60,9 @@ type State struct {
 	PartitionEpoch int32
 	Replicas       []int32
 	ISR            []int32
+	Adding         int // number of Replicas that a reassignment is adding
 	// MinInSyncReplicas is the topic's min.insync.replicas. If it is above the number of replicas, that number counts.
 	MinInSyncReplicas int
-}
-
-// follower is the leader's view of another replica.
-type follower struct {
-	logEnd int64 // -1: has not fetched in this epoch
 }
 
 func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
@@ -99,6 +102,10 @@ func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.useLog(log, highWatermark)
+}
+
+func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.log, p.offline = log, nil
 	p.setHighWatermark(log, min(max(highWatermark, log.StartOffset()), log.EndOffset()))
 }
@@ -111,61 +118,59 @@ func (p *Partition) fail(cause error) {
 	p.notify()
 }
 
-// apply changes the role of this broker's replica.
-//
-// A new leader writes its epoch with the log end offset into leader-epoch-checkpoint and starts again to track its
-// followers. A new follower does not truncate yet: the leader's answer to its first fetch says where (KIP-595).
-func (p *Partition) apply(s State) error {
+// apply changes the role of this broker's replica. It ignores an older state, because the controller's answer to a
+// proposal can overtake the images.
+func (p *Partition) apply(s State) (err error) {
 	p.mu.Lock()
-	if p.offline != nil {
+	switch {
+	case p.offline != nil:
 		p.state = s
-		p.mu.Unlock()
-		return nil
+	case s.LeaderEpoch > p.state.LeaderEpoch ||
+		s.LeaderEpoch == p.state.LeaderEpoch && s.PartitionEpoch >= p.state.PartitionEpoch:
+		err = p.takeRole(p.state, s)
 	}
-	if s.LeaderEpoch < p.state.LeaderEpoch {
-		p.mu.Unlock()
-		return nil
-	}
-	newEpoch := s.LeaderEpoch > p.state.LeaderEpoch
-	p.state = s
-	leads := s.Leader == p.nodeID
-	if newEpoch {
-		p.dropVerifications()
-	}
-	if leads && newEpoch {
-		if err := p.log.AssignEpoch(s.LeaderEpoch); err != nil {
-			p.mu.Unlock()
-			return err
-		}
-		p.epochStart = p.log.EndOffset()
-	}
-	p.trackFollowers(s, leads, newEpoch)
 	p.mu.Unlock()
-	if leads {
-		p.advance()
-	}
 	p.notify()
-	return nil
+	return err
 }
 
-func (p *Partition) trackFollowers(s State, leads, newEpoch bool) {
-	p.hwMu.Lock()
-	defer p.hwMu.Unlock()
-	if !leads {
-		p.followers = nil
-		return
+// reopen gives the partition another log, in the role that it has.
+func (p *Partition) reopen(log *commitlog.Log, highWatermark int64) error {
+	defer p.notify()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.useLog(log, highWatermark)
+	return p.takeRole(noState(), p.state)
+}
+
+// takeRole makes a new leader's epoch durable before any append can use it. A new follower does not truncate: its high
+// watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). The caller holds mu for
+// writing.
+func (p *Partition) takeRole(before, s State) error {
+	p.state = s
+	newEpoch := s.LeaderEpoch > before.LeaderEpoch
+	if newEpoch {
+		p.dropVerifications()
+		p.epochStart = p.log.EndOffset()
 	}
-	known := p.followers
-	p.followers = map[int32]*follower{}
-	for _, id := range s.Replicas {
-		switch {
-		case id == p.nodeID:
-		case !newEpoch && known[id] != nil:
-			p.followers[id] = known[id]
-		default:
-			p.followers[id] = &follower{logEnd: -1}
+	p.trackFollowers()
+	if s.Leader != p.nodeID {
+		return nil
+	}
+	if before.Leader != p.nodeID {
+		p.ledSince = s.LeaderEpoch
+	}
+	if newEpoch {
+		if err := p.log.AssignEpoch(s.LeaderEpoch); err != nil {
+			return err
+		}
+		if p.cluster != nil {
+			p.cluster.logger.Info("leading a partition", "partition", p.Name().String(), "epoch", s.LeaderEpoch,
+				"offset", p.epochStart)
 		}
 	}
+	p.raiseHighWatermark()
+	return nil
 }
 
 // leaderLog returns the log if this broker leads the partition and the caller's leader epoch matches. The caller holds
@@ -191,6 +196,15 @@ func (p *Partition) anyLog(callerEpoch int32) (*commitlog.Log, error) {
 	return p.log, p.checkEpoch(callerEpoch)
 }
 
+// logFor returns the log if this replica may answer a reader. Brokers must ask the leader. Consumers may ask a follower
+// if they know of that possibility (KIP-392), or if it is a standby.
+func (p *Partition) logFor(reader, callerEpoch int32, anyReplica bool) (*commitlog.Log, error) {
+	if p.cluster != nil && reader < 0 && (anyReplica || p.cluster.Standby) {
+		return p.anyLog(callerEpoch)
+	}
+	return p.leaderLog(callerEpoch)
+}
+
 func (p *Partition) checkEpoch(caller int32) error {
 	switch {
 	case caller == NoEpoch || caller == p.state.LeaderEpoch:
@@ -202,53 +216,17 @@ func (p *Partition) checkEpoch(caller int32) error {
 	}
 }
 
-// advance moves the high watermark to the smallest log end offset of the in-sync replicas. It always wakes the
-// watchers, because the log end may have moved even if the high watermark has not.
-func (p *Partition) advance() {
-	p.mu.RLock()
-	log, isr := p.log, p.state.ISR
-	if p.offline != nil || p.state.Leader != p.nodeID {
-		p.mu.RUnlock()
-		return
-	}
-	p.hwMu.Lock()
-	hw := log.EndOffset()
-	for _, id := range isr {
-		if f := p.followers[id]; f != nil {
-			hw = min(hw, f.logEnd)
-		}
-	}
-	if hw > p.hw.Load() {
-		p.setHighWatermark(log, hw)
-	}
-	p.hwMu.Unlock()
-	p.mu.RUnlock()
-	p.notify()
-}
-
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	p.hw.Store(hw)
 	log.UpdateHighWatermark(hw)
-}
-
-// updateFollower records a follower's log end offset.
-func (p *Partition) updateFollower(replica int32, logEnd int64) {
-	p.hwMu.Lock()
-	f := p.followers[replica]
-	moved := f != nil && logEnd > f.logEnd
-	if moved {
-		f.logEnd = logEnd
-	}
-	p.hwMu.Unlock()
-	if moved {
-		p.advance()
-	}
 }
 
 // enoughInSync reports whether min.insync.replicas allows an append with acks=all.
 func (s State) enoughInSync() bool {
 	return len(s.ISR) >= min(s.MinInSyncReplicas, len(s.Replicas))
 }
+
+func (s State) inSync(id int32) bool { return slices.Contains(s.ISR, id) }
 
 // isReplica reports whether a broker has a replica of the partition.
 func (s State) isReplica(id int32) bool { return slices.Contains(s.Replicas, id) }

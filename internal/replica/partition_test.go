@@ -156,7 +156,11 @@ func TestLegacyOffsetsAreCutAtTheHighWatermark(t *testing.T) {
 		for _, n := range example.batches {
 			produceSmall(t, p, n)
 		}
-		p.updateFollower(other, example.hw)
+		r, err := p.Read(ReadRequest{Offset: example.hw, LastFetchedEpoch: NoEpoch, Replica: other})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Slice.Release()
 		got, err := p.LegacyOffsets(Latest, 10, Consumer)
 		if err != nil || !slices.Equal(got, example.want) {
 			t.Errorf("batches %v, high watermark %d: got %v, %v, want %v", example.batches, example.hw, got, err,
@@ -270,7 +274,7 @@ func TestFollowerAppendsVerbatimAndTruncatesWhereItDiverged(t *testing.T) {
 	first := batch(t, record.BuilderOptions{BaseOffset: 0, LeaderEpoch: 1}, baseTime, baseTime)
 	second := batch(t, record.BuilderOptions{BaseOffset: 2, LeaderEpoch: 1}, baseTime)
 	sent := append(slices.Clone(first), second...)
-	if err := p.AppendFetched(slices.Clone(sent), 2, 0); err != nil {
+	if err := p.appendFetched(fetchPoint{leaderEpoch: 1}, delivery{slices.Clone(sent), 2, 0}); err != nil {
 		t.Fatal(err)
 	}
 	log, _ := p.Log()
@@ -286,7 +290,7 @@ func TestFollowerAppendsVerbatimAndTruncatesWhereItDiverged(t *testing.T) {
 		t.Errorf("high watermark %d, end %d, want 2 and 3", hw, end)
 	}
 	follow(2)
-	end, err := p.TruncateDiverging(EpochEnd{Epoch: 1, EndOffset: 2})
+	end, err := p.truncate(fetchPoint{leaderEpoch: 2, end: 3}, EpochEnd{Epoch: 1, EndOffset: 2})
 	if err != nil || end != 2 {
 		t.Errorf("truncate where epoch 1 ended at the leader: end %d, %v, want 2", end, err)
 	}

@@ -20,6 +20,14 @@ type ReadRequest struct {
 	Isolation        commitlog.Isolation
 	// Replica is Consumer, or the id of a follower. A follower reads up to the log end, and Offset is its own log end.
 	Replica int32
+	// AnyReplica lets a follower answer a consumer, up to its own high watermark.
+	AnyReplica bool
+
+	// The rest concerns only followers.
+	BrokerEpoch    int64 // -1: not checked
+	LogStartOffset int64
+	// Waited marks the second read of a parked fetch, which says nothing new about the follower.
+	Waited bool
 }
 
 // EpochEnd is a leader epoch and the offset after its last record; (-1, -1) if unknown.
@@ -38,41 +46,46 @@ type ReadResult struct {
 	Diverging *EpochEnd
 }
 
-// Read reads from the leader's log.
+// Read reads from the log. A follower's request also reports how far it has copied.
 //
 // Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError,
 // *commitlog.OffsetOutOfRangeError and those of commitlog.Log.Read.
 func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
-	result, err := p.read(r)
-	if err == nil && r.Replica >= 0 && result.Diverging == nil {
-		p.updateFollower(r.Replica, r.Offset)
+	result, moved, err := p.read(r)
+	if moved {
+		p.notify()
 	}
 	return result, err
 }
 
-func (p *Partition) read(r ReadRequest) (ReadResult, error) {
+func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(r.LeaderEpoch)
+	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
 	if err != nil {
-		return ReadResult{}, err
+		return result, false, err
 	}
 	if r.Replica >= 0 && !p.state.isReplica(r.Replica) {
-		if r.LeaderEpoch != NoEpoch {
-			return ReadResult{}, ErrUnknownLeaderEpoch // the caller may know of a reassignment before this broker does
+		if r.LeaderEpoch == NoEpoch {
+			return result, false, ErrNotLeader
 		}
-		return ReadResult{}, ErrNotLeader
+		return result, false, ErrUnknownLeaderEpoch // it may know of a reassignment that this image lacks
 	}
-	result := ReadResult{HighWatermark: p.hw.Load(), LogStartOffset: log.StartOffset()}
-	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
+	result.LogStartOffset = log.StartOffset() // first, because Kafka's followers fail on a start above the high watermark
 	result.Diverging, err = diverging(log, r)
+	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
+		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
+		moved, err = p.noteFetch(r)
+	}
+	result.HighWatermark = p.hw.Load()
+	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
 	if err != nil || result.Diverging != nil {
-		return result, err
+		return result, moved, err
 	}
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
 		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
 		UpTo: bound(log, r, result.HighWatermark)})
-	return result, err
+	return result, moved, err
 }
 
 // Readable returns how many bytes Read would return, if possible without reading. With measure false, any positive
@@ -82,7 +95,7 @@ func (p *Partition) read(r ReadRequest) (ReadResult, error) {
 func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(r.LeaderEpoch)
+	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
 	if err != nil {
 		return 0, err
 	}
@@ -150,10 +163,13 @@ func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
 func (p *Partition) EpochEnd(callerEpoch, epoch int32) (EpochEnd, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(callerEpoch)
+	log, err := p.logFor(Consumer, callerEpoch, false)
 	if err != nil {
 		return EpochEnd{Epoch: -1, EndOffset: -1}, err
 	}
 	e, end := log.EpochEnd(epoch)
+	if e < 0 && p.state.Leader != p.nodeID && epoch >= 0 && epoch <= p.state.LeaderEpoch {
+		e, end = epoch, log.EndOffset() // a standby's log learns of an epoch only with its first record
+	}
 	return EpochEnd{Epoch: e, EndOffset: end}, nil
 }

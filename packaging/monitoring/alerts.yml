@@ -30,6 +30,54 @@ groups:
         annotations:
           summary: "{{ $value }} partitions are offline"
           description: "/ready on the admin port and the broker's log name the cause."
+      - alert: TidemarkPartitionsLeaderless
+        expr: tidemark_partitions_leaderless > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader"
+          description: "kafka-topics --describe --unavailable-partitions lists them. Start the brokers that were last in sync."
+      - alert: TidemarkUnderMinISR
+        expr: tidemark_partitions_under_min_isr > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions refuse writes with acks=all"
+          description: "kafka-topics --describe --under-min-isr-partitions shows which brokers are missing."
+      - alert: TidemarkUnderReplicated
+        expr: tidemark_partitions_under_replicated > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions have a replica that is not in sync"
+          description: "kafka-topics --describe --under-replicated-partitions shows which. The replicas of a standby always count."
+      - alert: TidemarkReplicationStalled
+        expr: tidemark_partitions_stalled > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "This broker cannot copy {{ $value }} partitions"
+          description: "The broker's log names the leader or the partition, and the cause."
+      - alert: TidemarkFollowerLags
+        expr: tidemark_max_fetch_lag > 10000 and deriv(tidemark_max_fetch_lag[10m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower lags by {{ $value }} offsets and is not catching up"
+          description: "Check the disk and the network, or raise num.replica.fetchers."
+      - alert: TidemarkISRShrinksOften
+        expr: increase(tidemark_isr_shrinks_total[10m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Followers drop out of sync again and again"
+          description: "The broker's log names the partitions. Check the disks and the network of their followers."
+      - alert: TidemarkCommittedRecordsLost
+        expr: increase(tidemark_unclean_truncations_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A new leader lacks records that were committed"
+          description: "The broker's log names the partition. Save the cut-* files in its folder: they hold the records."
       - alert: TidemarkDiskFull
         expr: increase(tidemark_disk_full_refusals_total[5m]) > 0
         labels: {severity: critical}
