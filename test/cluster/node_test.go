@@ -80,6 +80,9 @@ func (n *Node) Start(t testing.TB, flags ...string) {
 	n.WaitReady(t)
 }
 
+// quickStart saves the JVM the time for verifying Kafka's classes.
+var quickStart = []string{"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"}
+
 // Launch is Start without the wait.
 func (n *Node) Launch(t testing.TB, flags ...string) {
 	t.Helper()
@@ -87,8 +90,7 @@ func (n *Node) Launch(t testing.TB, flags ...string) {
 	config := propertiesFile(c.owner, n.Settings)
 	program, args := proc.Tidemark(t), append([]string{"serve", "--config", config}, flags...)
 	if n.Kind == Java || pair.Twin() {
-		// Verifying the classes would only make the start more expensive.
-		program, args = "java", append([]string{"-XX:-BytecodeVerificationRemote"}, c.Kafka.ServerArgs(config, 384)...)
+		program, args = "java", slices.Concat(quickStart, c.Kafka.ServerArgs(config, 384))
 	}
 	n.Process, n.frozen = proc.Start(c.owner, n.String(), program, args...), false
 	n.runs = append(n.runs, n.Process)
