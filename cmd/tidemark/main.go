@@ -30,6 +30,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
 	"tidemark/cmd/internal/logcmd"
+	"tidemark/cmd/internal/standby"
 )
 
 // tools are all of Kafka's command lines that the binary knows.
@@ -87,7 +88,7 @@ func rootCommand(env *cli.Env) *cobra.Command {
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)
 	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), logcmd.Command(env))
-	root.AddCommand(container.Command(env, runBroker))
+	root.AddCommand(container.Command(env, runBroker), standby.Command(env))
 	for _, t := range tools {
 		root.AddCommand(toolCommand(t))
 	}

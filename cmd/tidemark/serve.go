@@ -40,6 +40,9 @@ If one of several log directories is unusable (its disk is dead or not mounted),
 offline and the broker serves the others. It comes back online when it works again. If
 it is gone for good, start once with --accept-lost-logs to recreate its partitions empty.
 
+With process.roles=broker, the broker joins the Apache Kafka cluster whose controllers
+are in controller.quorum.bootstrap.servers or controller.quorum.voters.
+
 With --read-only, the broker serves a copy, a snapshot or a mounted disk without writing
 to it. Each DIR is a log directory, a partition's folder, or a folder that contains such
 folders; the default is --data or log.dirs. If a DIR has a metadata log, topics get their
@@ -54,6 +57,8 @@ Tidemark's own keys:
   tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
   tidemark.lookup.slow.ms   log every look-up by time that takes this long (0: all, -1: none);
                             kafka-configs can change it while the broker runs
+  tidemark.membership       in a cluster: standby (only copies), chosen (only partitions
+                            that you assign to it) or full (the default)
   tidemark.memory.bytes     memory for requests and caches
   tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
   tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
@@ -167,6 +172,7 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	ready(b)
 	select {
 	case <-signals:
+	case <-b.Failed():
 	case <-starting.Done(): // ctx ended, or a signal arrived just as the start finished
 	}
 	return stopBroker(ctx, b, signals)

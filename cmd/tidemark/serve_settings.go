@@ -61,7 +61,7 @@ func (o serveOptions) settings() (s settings, err error) {
 		props = resolveEarly(props, set)
 	}
 	data, listen := defaultData, defaultListen
-	if o.kafkaDefaults {
+	if o.kafkaDefaults || !o.readOnly && (config.BrokerOnly(props) || config.BrokerOnly(set)) {
 		data, listen = "/tmp/kafka-logs", ":9092"
 	}
 	if o.data != "" {

@@ -106,6 +106,10 @@ func (c *limitedConn) Close() error {
 // answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It
 // answers 503 if no log directory is online, and during the start, when it also reports the progress of loading.
 func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
+	if trouble := b.memberTrouble(); trouble != "" {
+		http.Error(w, "not ready: "+trouble, http.StatusServiceUnavailable)
+		return
+	}
 	if b.ready.Load() {
 		online, offline := b.directoryStates()
 		if online == 0 {
@@ -114,7 +118,7 @@ func (b *Broker) answerReady(w http.ResponseWriter, _ *http.Request) {
 		} else {
 			_, _ = fmt.Fprintln(w, "ready")
 		}
-		for _, text := range offline {
+		for _, text := range append(offline, b.memberRemarks()...) {
 			_, _ = fmt.Fprintln(w, text)
 		}
 		for _, link := range b.dirs.BrokenLinks() {

@@ -48,6 +48,10 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 // assignDirectoriesSoon works in the background, because the caller is applying an image and must not wait for the next
 // one.
 func (b *Broker) assignDirectoriesSoon() {
+	if b.member != nil {
+		b.member.assign.raise()
+		return
+	}
 	b.scheduler.Soon(func() {
 		if !b.ready.Load() {
 			return

@@ -20,8 +20,8 @@ func (b *Broker) makeAuthorizer(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.authorizer = auth.NewAuthorizer(auth.Options{Settings: settings, ReadOnly: b.readOnly(), Audit: b.audit,
-		Refused: b.metrics.refusalCounter()})
+	b.authorizer = auth.NewAuthorizer(auth.Options{Settings: settings, ReadOnly: b.readOnly() || b.standby(),
+		Audit: b.audit, Refused: b.metrics.refusalCounter()})
 	if settings != nil {
 		b.metrics.set.NewGauge("tidemark_acls", func() float64 { return float64(len(b.authorizer.ACLs())) })
 		return nil

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -77,6 +78,7 @@ type Broker struct {
 	logs      commitlog.Metrics
 	dirs      *logdir.Set
 	lost      []*lostDirectory // as found at the start
+	member    *member          // nil unless process.roles is broker
 	quorum    cluster
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
@@ -113,6 +115,9 @@ type Broker struct {
 
 	decompression *decompression
 
+	// hasReplicas publishes replicas to the admin port, which may open first.
+	hasReplicas atomic.Bool
+
 	ready     atomic.Bool
 	startTook atomic.Int64 // ns
 	epoch     int64        // broker epoch of this start; -1 until registered
@@ -134,14 +139,12 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{opts: o, loggers: levels, log: levels.logger(rootLogger), started: time.Now(), epoch: -1}
 	b.fds = &descriptors{limit: vfs.Descriptors(), log: b.log}
 	b.opts.FS = vfs.Patient(o.FS, b.fds.again)
-	for _, step := range slices.Insert(b.steps(), 0, b.resolveProviders) {
-		err := ctx.Err()
-		if err == nil {
-			err = step(ctx)
-		}
-		if err != nil {
-			return nil, errors.Join(err, b.abort())
-		}
+	err := runSteps(ctx, b.resolveProviders)
+	if err == nil {
+		err = runSteps(ctx, b.steps()...)
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.abort())
 	}
 	b.startTook.Store(int64(time.Since(b.started)))
 	b.metrics.watchNode(b.monitorNode())
@@ -157,12 +160,27 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	return b, nil
 }
 
+func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // steps returns the steps of a start, in order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
 		return []func(context.Context) error{b.findPartitions, b.configure, b.makeAuthorizer, b.checkFound,
 			b.openReadOnly, b.followACLs, b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze,
 			b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
+	}
+	if config.BrokerOnly(b.opts.Properties) {
+		return []func(context.Context) error{b.join}
 	}
 	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
 		b.identify, b.openMetadata, b.followACLs, b.warnOfUsers, b.makeCoordinators, b.makeReplicas,
@@ -219,7 +237,10 @@ func (b *Broker) Stop(ctx context.Context) (err error) {
 	b.stopping.Do(func() {
 		b.log.Info("stopping")
 		start := time.Now()
-		err = b.stop(ctx, true)
+		if b.member != nil && b.member.life.Err() != nil {
+			err = fmt.Errorf("the broker had to leave the cluster: %w", context.Cause(b.member.life))
+		}
+		err = errors.Join(err, b.stop(ctx, true))
 		b.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))
 	})
 	return err

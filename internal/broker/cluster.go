@@ -25,13 +25,17 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
 	b.notifyGroups(d, image)
-	b.followRegistration(image)
 	if d.QuotasChanged() {
 		b.quotas.Apply(image)
 	}
 	if d.QuotasChanged() && b.ready.Load() {
 		b.scheduler.Soon(b.limitConnections)
 	}
+	if b.member != nil {
+		b.followAsMember(d, image)
+		return
+	}
+	b.followRegistration(image)
 	if len(b.dirs.Directories()) > 1 && len(d.Topics()) > 0 {
 		b.assignDirectoriesSoon()
 	}
@@ -62,6 +66,9 @@ var builtFeatures = map[string]metadata.FeatureRange{
 
 // features returns the features for ApiVersions: the implemented ranges, and the finalized levels capped to them.
 func (b *Broker) features() protocol.Features {
+	if b.member != nil {
+		return b.clusterFeatures()
+	}
 	image := b.quorum.Image()
 	f := protocol.Features{FinalizedEpoch: image.Offset()}
 	followed := controller.FollowedFeatures(image)

@@ -6,5 +6,8 @@
 // of the newest image, registers and unfences the broker (which raises the leader epochs), and then serves. A stop runs
 // in reverse and writes the clean markers last.
 //
+// With process.roles=broker, the broker is a member of a cluster whose controllers are other nodes. The member*.go
+// files hold its start, its session with the controller and the checks of its directories.
+//
 // Concurrency: a [Broker] is started once and stopped once. Its other methods are safe for concurrent use.
 package broker

@@ -21,7 +21,7 @@ func (b *Broker) makeGroups(c *config.Broker) {
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
 			NewShortID: func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
 		Loaded: b.metrics.watchLoads("group"),
-		Image:  b.quorum.Image, Clock: time.Now, Timer: replica.RealTimer,
+		Image:  b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
 		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),

@@ -41,7 +41,7 @@ func (b *Broker) warnOfKeys(message string, keys []string, meant func(key string
 // checkGuards refuses to start if the configs ask for a protection that Tidemark lacks. If tidemark.without.guards
 // waives the protection, it only warns.
 func (b *Broker) checkGuards(asked []config.Guard) error {
-	if b.readOnly() {
+	if b.readOnly() || b.member != nil { // in a cluster, the controllers apply the policies for changes
 		asked = slices.DeleteFunc(asked, func(g config.Guard) bool { return g.ChangesOnly })
 	}
 	given, err := b.static.WithoutGuards(asked)

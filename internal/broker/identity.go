@@ -21,6 +21,9 @@ const firstNodeID = 1
 // meta.properties of the log directories.
 func (b *Broker) fillProperties() (map[string]string, error) {
 	props := maps.Clone(b.opts.Properties)
+	if b.member != nil {
+		return props, nil
+	}
 	config.FillStandalone(props)
 	if b.readOnly() {
 		b.readOnlyProperties(props)

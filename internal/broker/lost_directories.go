@@ -138,10 +138,12 @@ func (b *Broker) directoryOnline(_ string, partitions []checkpoint.TopicPartitio
 // announceOnline records in the metadata which log directories have come back since the broker registered, and
 // continues the unfinished moves between them.
 func (b *Broker) announceOnline() {
-	command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.onlineIDs()}
-	_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
-	if err != nil && !quorum.IsFailure(err) {
-		b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
+	if b.member == nil { // the directories of a member come back only with a restart
+		command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.onlineIDs()}
+		_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
+		if err != nil && !quorum.IsFailure(err) {
+			b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
+		}
 	}
 	b.assignDirectoriesSoon()
 	b.dirs.ResumeMoves()

@@ -80,7 +80,7 @@ func (b *Broker) scrubState() scrubbed {
 }
 
 func (b *Broker) partitionCount() int64 {
-	if b.replicas == nil {
+	if !b.hasReplicas.Load() {
 		return 0
 	}
 	return int64(len(b.replicas.Partitions()))
@@ -95,7 +95,7 @@ func (b *Broker) loadProgress() (done, total int64) {
 }
 
 func (b *Broker) wakeUps() int64 {
-	if b.replicas == nil {
+	if !b.hasReplicas.Load() {
 		return 0
 	}
 	return b.replicas.WakeUps()

@@ -73,10 +73,6 @@ func (b *Broker) refuse(format string, args ...any) error {
 // names it as the only voter, and no partition has a replica elsewhere. It runs before the first write, so it replays
 // the metadata on a file system that keeps changes in memory.
 func (b *Broker) checkOwnership(context.Context) error {
-	if !slices.Contains(b.config().ProcessRoles, "controller") {
-		return b.refuse("process.roles is %v: a broker without the controller role is part of a larger cluster",
-			b.config().ProcessRoles)
-	}
 	if !slices.Contains(b.config().ProcessRoles, "broker") {
 		return b.refuse("process.roles is %v: a controller without the broker role serves other brokers, which is "+
 			"not supported",
@@ -217,24 +213,30 @@ func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error)
 	o.FS, o.Files, o.Pages, o.Logger = vfs.Overlay(b.opts.FS), nil, nil, nil
 	o.Background, o.After, o.Metrics = nil, nil, nil
 	q, err := quorum.Open(o)
+	if errors.Is(err, quorum.ErrNotSoleVoter) {
+		return nil, b.refuse("%w%s", err, joinAdvice)
+	}
 	if err != nil {
 		return nil, b.refuse("%w", err)
 	}
 	return q.Image(), q.Close()
 }
 
+const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config"
+
 // checkSingleNode refuses an image with another controller or with a replica on another node.
 func (b *Broker) checkSingleNode(image *metadata.Image) error {
 	node := b.config().NodeID
 	for c := range image.Controllers() {
 		if c.ID != node {
-			return b.refuse("the metadata lists another controller, node %d", c.ID)
+			return b.refuse("the metadata lists another controller, node %d%s", c.ID, joinAdvice)
 		}
 	}
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			if !slices.Equal(p.Replicas, []int32{node}) {
-				return b.refuse("partition %s-%d has replicas %v, this is node %d", topic.Name, id, p.Replicas, node)
+				return b.refuse("partition %s-%d has replicas %v, this is node %d%s", topic.Name, id, p.Replicas, node,
+					joinAdvice)
 			}
 		}
 	}

@@ -183,7 +183,7 @@ func (f *foundPartitions) checkTopicIDs() error {
 func (b *Broker) readOnlyProperties(props map[string]string) {
 	for key := range props {
 		if slices.Contains([]string{"process.roles", "broker.id", "node.id", "log.dir", "metadata.log.dir"}, key) ||
-			strings.HasPrefix(key, "controller.quorum.") {
+			strings.HasPrefix(key, "controller.quorum.") || key == config.MembershipKey {
 			delete(props, key)
 		}
 	}

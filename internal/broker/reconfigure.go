@@ -66,6 +66,10 @@ func (b *Broker) cordonedIDs() []metadata.UUID {
 
 // announceCordoned records in the metadata which log directories take no new partitions (KIP-1066).
 func (b *Broker) announceCordoned() {
+	if b.member != nil {
+		b.member.beat.raise()
+		return
+	}
 	self := b.quorum.Image().Broker(b.config().NodeID)
 	if self == nil || slices.Equal(self.CordonedLogDirs, b.cordonedIDs()) {
 		return

@@ -19,6 +19,9 @@ const answerGrace = 2 * time.Second
 // stop shuts down the parts that were started. clean is false after a failed start.
 func (b *Broker) stop(ctx context.Context, clean bool) error {
 	b.ready.Store(false)
+	if b.member != nil {
+		b.leaveCluster(ctx)
+	}
 	b.fds.serving.Store(false)
 	var errs []error
 	note := func(what string, err error) {
@@ -36,7 +39,10 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 			note("close listener "+l.Name, err)
 		}
 	}
-	if clean {
+	if b.member != nil && b.quorum != nil { // no image may arrive while the partitions close
+		note("close metadata log", b.quorum.Close())
+		note("close groups", b.member.view.closeGroups())
+	} else if clean {
 		note("leave the cluster", b.leave(ctx))
 	}
 	if b.metrics != nil {
@@ -44,6 +50,9 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	}
 	if b.transactions != nil {
 		b.transactions.Close()
+	}
+	if b.replicas != nil {
+		b.replicas.Close()
 	}
 	if b.dirs != nil {
 		b.dirs.StopLoading()

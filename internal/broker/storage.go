@@ -35,7 +35,7 @@ func (b *Broker) openDirectories(context.Context) error {
 }
 
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
-	return logdir.Options{
+	return logdir.Options{Replicated: b.member != nil,
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
 		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
 		Memory: b.decompression, Offline: b.directoryFailed,
@@ -66,6 +66,9 @@ func dirSettings(b *Broker) logdir.Settings {
 // directoryFailed is called by logdir, possibly while partitions are still loading. It must not block, because the
 // append that hit the failure holds its partition's lock.
 func (b *Broker) directoryFailed(dir string, partitions []checkpoint.TopicPartition, err error) {
+	if b.member != nil {
+		b.scheduler.Soon(func() { b.reportFailed(dir, err) })
+	}
 	if b.replicas != nil {
 		b.scheduler.Soon(func() { b.replicas.Offline(dir, partitions, err) })
 	}
@@ -159,24 +162,32 @@ func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
 		TopicConfig: b.topicConfig, Timer: replica.RealTimer, Leadership: b.leadership,
-		Logger: b.loggers.logger(replicaLogger)})
+		Logger: b.loggers.logger(replicaLogger), Cluster: b.replication()})
+	b.hasReplicas.Store(true)
 	b.markers.Replicas = b.replicas
 	return nil
 }
 
 // loadPartitions opens the logs and gives every partition its role.
 func (b *Broker) loadPartitions(ctx context.Context) error {
-	assign := func(tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
-		return b.assignment(b.quorum.Image(), tp, id)
-	}
-	if err := b.dirs.Load(ctx, assign); err != nil {
+	if err := b.loadLogs(ctx, b.quorum.Image); err != nil {
 		return err
 	}
 	b.warnOfMissing(b.quorum.Image())
 	b.quorum.Subscribe(b.follow)
+	b.scheduleHighWatermarks()
+	return nil
+}
+
+func (b *Broker) loadLogs(ctx context.Context, image func() *metadata.Image) error {
+	return b.dirs.Load(ctx, func(tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
+		return b.assignment(image(), tp, id)
+	})
+}
+
+func (b *Broker) scheduleHighWatermarks() {
 	every := b.config().ReplicaHighWatermarkCheckpointInterval
 	b.scheduler.Every(every, every, b.replicas.CheckpointHighWatermarks)
-	return nil
 }
 
 // assignment returns the metadata's view of a partition that was found in a log directory.

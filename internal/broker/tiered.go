@@ -19,12 +19,15 @@ const tieredKey = "remote.storage.enable"
 func tieredTopics(image *metadata.Image) []string {
 	var names []string
 	for topic := range image.Topics() {
-		value, set := image.Config(metadata.TopicConfigs(topic.Name)).Map()[tieredKey]
-		if set && strings.EqualFold(config.Trim(value), "true") {
+		if isTiered(image, topic.Name) {
 			names = append(names, topic.Name)
 		}
 	}
 	return names
+}
+
+func isTiered(image *metadata.Image, topic string) bool {
+	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[tieredKey]), "true")
 }
 
 // refuseTiered refuses log directories with tiered topics. Kafka finds their remote records through the leader epochs

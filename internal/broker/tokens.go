@@ -41,7 +41,12 @@ func (b *Broker) tokenCredential(mechanism int8, id string) (sasl.Credential, bo
 // watchTokens schedules the removal of expired delegation tokens.
 func (b *Broker) watchTokens(context.Context) error {
 	if settings := b.static.Tokens(); settings.Enabled() {
-		b.scheduler.Every(settings.CheckInterval, settings.CheckInterval, b.removeExpiredTokens)
+		b.scheduler.Every(settings.CheckInterval, settings.CheckInterval, func() {
+			if b.member == nil { // in a cluster, the controller removes them
+				b.removeExpiredTokens()
+			}
+			b.forgetTokenKeys()
+		})
 		return nil
 	}
 	for range b.quorum.Image().DelegationTokens() {
@@ -60,6 +65,9 @@ func (b *Broker) removeExpiredTokens() {
 	} else if removed > 0 {
 		b.log.Info("removed expired delegation tokens", "tokens", removed)
 	}
+}
+
+func (b *Broker) forgetTokenKeys() {
 	for key := range b.tokenKeys.Range {
 		if b.quorum.Image().DelegationToken(key.(tokenLogin).id) == nil {
 			b.tokenKeys.Delete(key)

@@ -20,23 +20,31 @@ type CleanShutdown struct {
 	BrokerEpoch int64 // UnknownBrokerEpoch if the content is not understood
 }
 
-// TakeCleanShutdown reads the clean marker and durably removes it, so that the next start notices a crash.
-func TakeCleanShutdown(fsys vfs.FS, dir string) (CleanShutdown, error) {
-	name := filepath.Join(dir, CleanShutdownFile)
-	data, err := vfs.ReadFile(fsys, name)
+// ReadCleanShutdown reads the clean marker and leaves it in place.
+func ReadCleanShutdown(fsys vfs.FS, dir string) (CleanShutdown, error) {
+	data, err := vfs.ReadFile(fsys, filepath.Join(dir, CleanShutdownFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return CleanShutdown{BrokerEpoch: UnknownBrokerEpoch}, nil
 	}
 	if err != nil {
 		return CleanShutdown{}, fmt.Errorf("read clean marker: %w", err)
 	}
-	if err := fsys.Remove(name); err != nil {
+	return CleanShutdown{Found: true, BrokerEpoch: parseCleanShutdown(data)}, nil
+}
+
+// TakeCleanShutdown reads the clean marker and durably removes it, so that the next start notices a crash.
+func TakeCleanShutdown(fsys vfs.FS, dir string) (CleanShutdown, error) {
+	marker, err := ReadCleanShutdown(fsys, dir)
+	if !marker.Found {
+		return marker, err
+	}
+	if err := fsys.Remove(filepath.Join(dir, CleanShutdownFile)); err != nil {
 		return CleanShutdown{}, fmt.Errorf("remove clean marker: %w", err)
 	}
 	if err := fsys.SyncDir(dir); err != nil {
 		return CleanShutdown{}, fmt.Errorf("remove clean marker: %w", err)
 	}
-	return CleanShutdown{Found: true, BrokerEpoch: parseCleanShutdown(data)}, nil
+	return marker, nil
 }
 
 func parseCleanShutdown(data []byte) int64 {

@@ -25,6 +25,7 @@ type Broker struct {
 	InterBrokerListenerName string
 	QuorumVoters            []Voter
 	QuorumBootstrapServers  []string // HOST:PORT
+	Member                  Member
 
 	SocketSendBufferBytes        int32 // -1: the system's default
 	SocketReceiveBufferBytes     int32 // likewise, and so it is when the key is not set
@@ -166,6 +167,7 @@ func newBroker(n *Node) (*Broker, error) {
 		NodeID:       n.int("node.id"),
 		ProcessRoles: n.list("process.roles"),
 		Rack:         n.text("broker.rack"),
+		Member:       n.member(),
 	}
 	b.fillDirs(n)
 	b.fillLimits(n)

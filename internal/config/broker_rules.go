@@ -10,7 +10,7 @@ import (
 func (n *Node) checkRules() error {
 	for _, check := range []func() error{
 		n.checkLogTimes, n.checkReplication, n.checkRoles, n.checkBrokerListeners, n.checkListenerSettings,
-		n.checkInterBrokerLogin, n.checkConnections,
+		n.checkInterBrokerLogin, n.checkConnections, n.checkMembership,
 	} {
 		if err := check(); err != nil {
 			return err

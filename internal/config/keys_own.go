@@ -24,6 +24,8 @@ var ownKeys = []Definition{
 		"Path of a JAAS file with a section KafkaServer; by default -Djava.security.auth.login.config in KAFKA_OPTS."),
 	key(slowLookupKey, Long, "1000", atLeast(-1), Low,
 		"A look-up by time that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
+	key(MembershipKey, String, FullMember, oneOf(Standby, Chosen, FullMember), High,
+		"With process.roles=broker: standby only copies, chosen takes only explicitly assigned partitions, full takes any."),
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
 		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+
 			"cgroup's memory limit."),

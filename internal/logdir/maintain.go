@@ -38,7 +38,8 @@ func (s *Set) schedule() {
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
 	every(spaceCheckInterval, spaceCheckInterval, s.persistInMemory)
-	if len(s.opts.Dirs) > 1 || len(s.BrokenLinks()) > 0 {
+	// A replica must not return within a broker epoch, because it may have lost records that it has acknowledged.
+	if !s.opts.Replicated && (len(s.opts.Dirs) > 1 || len(s.BrokenLinks()) > 0) {
 		every(retryInterval, retryInterval, s.RetryOffline)
 	}
 	s.cleaner.Start()

@@ -63,7 +63,10 @@ func (s *Set) mayBeElsewhere(n New) error {
 		return s.inFailed(n.Partition)
 	}
 	err := s.checkOnline(n.Directory)
-	if err == nil || !s.opts.AcceptLost {
+	if s.opts.Replicated && (errors.Is(err, errNotGiven) || n.Directory == [16]byte{}) {
+		return s.inFailed(n.Partition) // the log is fetched again, and the broker keeps it from leading until then
+	}
+	if err == nil || !s.opts.AcceptLost || s.opts.Replicated {
 		return err
 	}
 	var lost *OfflineError

@@ -14,6 +14,8 @@ var (
 	ZeroUUID = UUID{}
 	// DirUnassigned means that the broker has yet to choose a directory.
 	DirUnassigned = UUID{15: 1}
+	// DirLost means that the replica is in no usable directory. The controller does not elect it.
+	DirLost = UUID{15: 2}
 )
 
 // String returns the URL-safe base64 form without padding, 22 characters.

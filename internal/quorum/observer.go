@@ -44,9 +44,10 @@ type Observer struct {
 	ending  sync.Once
 	closing sync.Once
 
-	active  watched[*activeController] // nil until a controller has answered
-	applied watched[int64]
-	trouble watched[error] // why the last fetch failed
+	active     watched[*activeController] // nil until a controller has answered
+	applied    watched[int64]
+	kraftLevel watched[int16]
+	trouble    watched[error] // why the last fetch failed
 
 	publishing lock          // taken before turn
 	progress   chan struct{} // wakes the publisher

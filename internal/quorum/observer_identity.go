@@ -85,3 +85,6 @@ func (v *voters) ids() (ids []int32) {
 	}
 	return ids
 }
+
+// KRaftVersion returns the level of kraft.version, which control records hold in place of the image.
+func (ob *Observer) KRaftVersion() int16 { return ob.kraftLevel.get() }

@@ -88,6 +88,7 @@ func (ob *Observer) nextImage() (d *metadata.Delta, err error) {
 	if ob.reloaded {
 		d, ob.reloaded = metadata.Between(ob.Image(), d.Image()), false
 	}
+	ob.kraftLevel.set(ob.voters.kraftVersion)
 	ob.image.Store(d.Image())
 	return d, nil
 }

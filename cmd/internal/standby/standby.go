@@ -1,0 +1,114 @@
+// Package standby implements "tidemark standby", which chooses the topics that a standby copies. Kafka's own
+// reassignment tool cannot do that, because it does not know fenced brokers.
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+const help = `A standby is a broker that runs with tidemark.membership=standby. It keeps copies of
+topics, but never leads them and never counts as in sync.
+
+"add" starts a reassignment that appends the standby to the replicas of each partition.
+The reassignment stays open until "remove" cancels it or the standby becomes a member.
+Run "add" again after a topic gets more partitions.`
+
+type options struct {
+	bootstrap, config string
+	node              int32
+}
+
+// Command returns "tidemark standby".
+func Command(env *cli.Env) *cobra.Command {
+	var o options
+	root := &cobra.Command{Use: "standby", Short: "Choose the topics that a standby copies", Long: help,
+		Example: "  tidemark standby add --bootstrap-server kafka1:9092 --node 7 orders payments",
+		Args:    cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	sub := func(use, short string, plan planner) {
+		cmd := &cobra.Command{Use: use + " TOPIC...", Short: short, Long: help, Args: cobra.MinimumNArgs(1),
+			RunE: func(cmd *cobra.Command, topics []string) error { return o.run(cmd.Context(), env, topics, plan) }}
+		f := cmd.Flags()
+		f.StringVar(&o.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker other than the standby")
+		f.StringVar(&o.config, "command-config", "", "`file` with settings for the client")
+		f.Int32Var(&o.node, "node", 0, "node `id` of the standby")
+		_ = cmd.MarkFlagRequired("bootstrap-server") // fails only for an unknown flag
+		_ = cmd.MarkFlagRequired("node")
+		root.AddCommand(cmd)
+	}
+	sub("add", "Give a standby copies of topics", add)
+	sub("remove", "Delete a standby's copies of topics", remove)
+	return root
+}
+
+func (o options) connect(env *cli.Env) (_ *cli.Admin, err error) {
+	settings := cli.Properties{}
+	if o.config != "" {
+		if settings, err = cli.LoadProperties(o.config); err != nil {
+			return nil, err
+		}
+	}
+	settings["bootstrap.servers"] = o.bootstrap
+	return cli.NewAdmin(env, settings)
+}
+
+// run plans all topics before it changes any.
+func (o options) run(ctx context.Context, env *cli.Env, topics []string, plan planner) error {
+	admin, err := o.connect(env)
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	c, err := describe(ctx, admin, o.node)
+	if err != nil {
+		return err
+	}
+	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	for _, topic := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+		partitions, err := c.partitions(ctx, topic)
+		if err != nil {
+			return fmt.Errorf("nothing was changed: topic %q: %w", topic, err)
+		}
+		changes := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}
+		for _, p := range partitions {
+			switch replicas, err := plan(p, o.node); {
+			case err == nil:
+				changes.Partitions = append(changes.Partitions,
+					kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.id, Replicas: replicas})
+			case !errors.Is(err, errDone):
+				return fmt.Errorf("nothing was changed: partition %s-%d %w", topic, p.id, err)
+			}
+		}
+		request.Topics = append(request.Topics, changes)
+	}
+	return reassign(ctx, env, admin, request)
+}
+
+func reassign(ctx context.Context, env *cli.Env, a *cli.Admin, request *kmsg.AlterPartitionAssignmentsRequest) error {
+	response, err := cli.Ask[*kmsg.AlterPartitionAssignmentsResponse](ctx, a, "alterPartitionReassignments", request)
+	if err != nil {
+		return err
+	}
+	if f := cli.APIFailure(response.ErrorCode, response.ErrorMessage); f != nil {
+		return f
+	}
+	for _, t := range response.Topics {
+		changed := 0
+		for _, p := range t.Partitions {
+			if f := cli.APIFailure(p.ErrorCode, p.ErrorMessage); f != nil {
+				err = errors.Join(err, fmt.Errorf("partition %s-%d: %w", t.Topic, p.Partition, f))
+			} else {
+				changed++
+			}
+		}
+		fmt.Fprintf(env.Stdout, "%s: partitions changed: %d\n", t.Topic, changed)
+	}
+	return err
+}

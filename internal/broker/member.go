@@ -1,0 +1,265 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
+	"tidemark/internal/peer"
+	"tidemark/internal/quorum"
+)
+
+// member is the state of a broker whose controllers are other nodes.
+type member struct {
+	observer             *quorum.Observer
+	controllers, brokers *peer.Dialer
+
+	// life ends, with the reason as its cause, when the broker cannot stay in the cluster.
+	life context.Context
+	fail context.CancelCauseFunc
+	// working ends the loops that talk to the controller.
+	working  context.Context
+	endLoops context.CancelFunc
+	loops    sync.WaitGroup
+
+	state    atomic.Int32  // a memberState
+	contact  atomic.Int64  // time of the last answered heartbeat, in ns since the start
+	beat     signal        // asks for a heartbeat now
+	assign   signal        // asks for a check of the directory assignments
+	released chan struct{} // closed when the heartbeats have ended
+
+	// Set before the registration.
+	survey        *logdir.Survey
+	previousEpoch int64
+	lost          map[replicaID]bool // see member_lost.go
+
+	view *standbyView // nil unless the broker is a standby
+}
+
+type memberState int32
+
+const (
+	catchingUp memberState = iota
+	registering
+	recovering
+	running
+	leaving
+)
+
+func (m *member) enter(s memberState) {
+	m.state.Store(int32(s))
+	m.beat.raise()
+}
+
+func (m *member) current() memberState { return memberState(m.state.Load()) }
+
+// signal wakes a loop. Several raises before the loop looks count as one.
+type signal chan struct{}
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// pause waits for a time, or for wake if that is not nil. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake signal) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func newMember() *member {
+	m := &member{beat: make(signal, 1), assign: make(signal, 1), released: make(chan struct{})}
+	m.life, m.fail = context.WithCancelCause(context.Background())
+	m.working, m.endLoops = context.WithCancel(context.Background())
+	return m
+}
+
+// Failed returns a channel that is closed when a member cannot stay in its cluster. The caller must then call
+// [Broker.Stop], which returns the reason. For any other broker the channel is nil.
+func (b *Broker) Failed() <-chan struct{} {
+	if b.member == nil {
+		return nil
+	}
+	return b.member.life.Done()
+}
+
+// join starts a member. It touches no log before it has caught up, because its own copy of the metadata may be older
+// than its logs. It takes on no role before it has registered, because until then the roles are those of its last run.
+func (b *Broker) join(ctx context.Context) error {
+	b.member = newMember()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(b.member.life, cancel)()
+	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.checkMemberDirectories, b.identifyMember,
+		b.observe, b.startAdmin, b.catchUp, b.checkCluster, b.followACLs, b.warnOfUsers, b.secureListeners,
+		b.makeBrokerDialer, b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
+		b.registerMember, b.reportLostLogs, b.loadReplicas, b.openStandby, b.serve, b.unfence, b.watchTokens)
+	if cause := context.Cause(b.member.life); cause != nil {
+		return cause
+	}
+	return err
+}
+
+// remote says where the controllers are.
+func (b *Broker) remote() quorum.Remote {
+	c := b.config()
+	r := quorum.Remote{ClusterID: b.clusterID(), Dialer: b.member.controllers, Listener: c.ControllerListenerNames[0],
+		Voters: map[int32]string{}, RequestTimeout: c.Member.QuorumRequestTimeout,
+		RetryBackoff: c.Member.QuorumRetryBackoff, Stopped: b.member.fail}
+	for _, v := range c.QuorumVoters {
+		r.Voters[v.ID] = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
+	}
+	for _, address := range c.QuorumBootstrapServers {
+		if _, rest, found := strings.Cut(address, "://"); found {
+			address = rest
+		}
+		r.Bootstrap = append(r.Bootstrap, address)
+	}
+	return r
+}
+
+// observe begins to fetch the metadata log.
+func (b *Broker) observe(context.Context) error {
+	home, err := b.metadataDirectory()
+	if err != nil {
+		return err
+	}
+	options, err := b.quorumOptions(home)
+	if err != nil {
+		return err
+	}
+	o, err := quorum.Observe(options, b.remote())
+	if errors.Is(err, quorum.ErrVoter) {
+		return b.refuse("a broker without the controller role cannot use them: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	b.quorum, b.member.observer = o, o
+	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
+		if _, _, err := o.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
+			b.log.Error("cannot write a snapshot of the metadata", "error", err)
+		}
+	})
+	return nil
+}
+
+func (b *Broker) catchUp(ctx context.Context) error {
+	c := b.config().Member
+	b.log.Info("joining the cluster", "cluster", b.clusterID(), "membership", c.Membership)
+	limited, cancel := context.WithTimeout(ctx, c.RegistrationTimeout)
+	defer cancel()
+	err := b.member.observer.CaughtUp(limited)
+	if err != nil && limited.Err() != nil {
+		return b.noController(ctx, err)
+	}
+	return err
+}
+
+// noController explains why a wait for the controllers has ended. ctx is that of the start.
+func (b *Broker) noController(ctx context.Context, last error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("no active controller answered within %v (initial.broker.registration.timeout.ms): %w\n"+
+		"check that the controllers at %s are running, and that listener %s has their security settings",
+		b.config().Member.RegistrationTimeout, last, strings.Join(b.controllerAddresses(), ", "), b.remote().Listener)
+}
+
+// awaitImage waits until an image that meets a condition has been applied.
+func (b *Broker) awaitImage(ctx context.Context, met func(*metadata.Image) bool) error {
+	for o := b.member.observer; ; {
+		image := o.Image()
+		if met(image) {
+			return o.Await(ctx, image.Offset())
+		}
+		if err := o.Await(ctx, image.Offset()+1); err != nil {
+			return err
+		}
+	}
+}
+
+// loadReplicas opens the logs and gives them their roles. Both happen in the first call of the subscriber, and so with
+// one image. Otherwise a topic that is deleted and recreated in between would inherit the old records.
+func (b *Broker) loadReplicas(ctx context.Context) error {
+	var load sync.Once
+	var err error
+	b.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+		load.Do(func() { err = b.loadLogs(ctx, func() *metadata.Image { return image }) })
+		if err != nil {
+			return
+		}
+		if replaced := b.checkRegistered(image); replaced != nil {
+			b.member.fail(replaced) // the roles in this image are not meant for this process
+			return
+		}
+		b.follow(d, image)
+	})
+	if err == nil {
+		b.scheduleHighWatermarks()
+	}
+	return err
+}
+
+// followAsMember is the part of follow that only a member needs.
+func (b *Broker) followAsMember(d *metadata.Delta, image *metadata.Image) {
+	if err := b.checkChange(d, image); err != nil {
+		b.member.fail(err)
+	}
+	if len(d.Topics()) > 0 {
+		b.member.assign.raise()
+	}
+}
+
+func (b *Broker) standby() bool { return b.config().Member.Membership == config.Standby }
+
+// memberTrouble returns why a member is not ready, or "" if it is ready or loading its logs.
+func (b *Broker) memberTrouble() string {
+	m := b.member
+	if m == nil {
+		return ""
+	}
+	switch m.current() {
+	case catchingUp:
+		return "fetching the metadata from the controllers"
+	case registering:
+		return "registering with the controller, which waits until the session of the last run has ended"
+	case leaving:
+		return "leaving the cluster"
+	case running:
+		if self := b.quorum.Image().Broker(b.config().NodeID); self == nil || self.Fenced && !b.standby() {
+			return "fenced by the controller"
+		}
+	}
+	return ""
+}
+
+// memberRemarks returns the problems that leave a member ready. Without controllers, the present leaders keep working.
+func (b *Broker) memberRemarks() (lines []string) {
+	if b.member == nil {
+		return nil
+	}
+	silence := time.Since(b.started) - time.Duration(b.member.contact.Load())
+	if silence > b.config().Member.SessionTimeout {
+		lines = append(lines, fmt.Sprintf("no controller has answered for %v", silence.Round(time.Second)))
+	}
+	if names := b.stillLost(); len(names) > 0 {
+		lines = append(lines, "lost logs that are not in sync again: "+list(names))
+	}
+	return lines
+}

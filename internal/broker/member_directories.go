@@ -1,0 +1,98 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+)
+
+// misplaced returns the assignments that make the metadata agree with the disks. It leaves out a lost log until a
+// leader has taken it back into the in-sync set.
+func (b *Broker) misplaced() (all []controller.DirectoryAssignment) {
+	for r := range b.ownReplicas(b.quorum.Image()) {
+		dir, found := b.dirs.DirectoryOf(r.name)
+		inSync := r.Leader != metadata.NoLeader && slices.Contains(r.ISR, b.config().NodeID)
+		if found && dir.ID != r.directory && (inSync || !b.member.lost[r.id]) {
+			all = append(all, r.assignedTo(dir.ID))
+		}
+	}
+	return all
+}
+
+// keepAssigning records the directories of new replicas, and of lost logs that are in sync again.
+func (b *Broker) keepAssigning() {
+	m := b.member
+	for pause(m.working, quickHeartbeat, nil) { // one pass covers a burst of changes
+		select {
+		case <-m.assign:
+			_ = b.sendAssignments(m.working, b.misplaced) // it fails only at the stop
+		case <-m.working.Done():
+		}
+	}
+}
+
+// longestAssignPause limits the back-off between attempts to assign directories.
+const longestAssignPause = 10 * time.Second
+
+// sendAssignments sends what due returns, until the controller has accepted all of it or ctx ends.
+func (b *Broker) sendAssignments(ctx context.Context, due func() []controller.DirectoryAssignment) error {
+	for wait := quickHeartbeat; ; wait = min(2*wait, longestAssignPause) {
+		err := b.assignOnce(ctx, due)
+		if err == nil {
+			return nil
+		}
+		if !pause(ctx, wait, nil) {
+			return ctx.Err()
+		}
+		if wait > time.Second { // a refusal is normal for a topic that was just deleted
+			b.log.Warn("cannot record the log directories of partitions in the metadata; trying again", "error", err)
+		}
+	}
+}
+
+func (b *Broker) assignOnce(ctx context.Context, due func() []controller.DirectoryAssignment) error {
+	b.assigning.Lock()
+	defer b.assigning.Unlock()
+	command := controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, Assignments: due()}
+	if len(command.Assignments) == 0 {
+		return nil
+	}
+	result, err := quorum.Ask[controller.AssignReplicasToDirsResult](ctx, b.quorum, command, auth.Anonymous)
+	for _, refused := range result.Errs {
+		if refused != nil {
+			return refused
+		}
+	}
+	return err
+}
+
+// reportFailed makes the controller move the leaderships of a failed directory. If the controller cannot be reached,
+// only the end of the broker's session moves them, so the broker stops.
+func (b *Broker) reportFailed(path string, cause error) {
+	m := b.member
+	if home, _ := b.metadataDirectory(); home.Path == path {
+		m.fail(fmt.Errorf("log directory %s, which holds the metadata log, has failed: %w; repair it, or remove it "+
+			"from log.dirs", path, cause))
+		return
+	}
+	m.beat.raise()
+	timeout := b.config().Member.LogDirFailureTimeout
+	b.scheduler.After(timeout, func() {
+		if m.current() != running {
+			return // the heartbeat that unfences the broker reports the failure
+		}
+		self := b.quorum.Image().Broker(b.config().NodeID)
+		for _, d := range b.dirs.Directories() {
+			if d.Path == path && self != nil && slices.Contains(self.LogDirs, d.ID) {
+				m.fail(fmt.Errorf("log directory %s has failed, and the controller has not confirmed that within %v "+
+					"(log.dir.failure.timeout.ms): %w", path, timeout, cause))
+			}
+		}
+	})
+}

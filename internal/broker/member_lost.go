@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/controller"
+	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
+)
+
+// The controller takes the id of a log directory as a promise that nothing is missing in it. If it elected a replica
+// that has lost records, the other replicas would truncate their logs to match. So a directory with such a replica gets
+// a new id, and the replica is assigned to metadata.DirLost until it is in sync again. That assignment outlives a
+// restart, after which the recreated log could not be distinguished from a whole one.
+
+type replicaID struct {
+	topic     metadata.UUID
+	partition int32
+}
+
+// ownReplica is a replica on this broker, as an image shows it.
+type ownReplica struct {
+	*metadata.Partition
+	id        replicaID
+	name      checkpoint.TopicPartition
+	directory metadata.UUID
+}
+
+func (b *Broker) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
+	node := b.config().NodeID
+	return func(yield func(ownReplica) bool) {
+		for topic := range image.Topics() {
+			for id, p := range topic.Partitions() {
+				directory, here := p.Directory(node)
+				name := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
+				if here && !yield(ownReplica{p, replicaID{topic.ID, id}, name, directory}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r ownReplica) assignedTo(directory metadata.UUID) controller.DirectoryAssignment {
+	return controller.DirectoryAssignment{Directory: directory, TopicID: r.id.topic, Partition: r.id.partition}
+}
+
+// findLostLogs checks every replica that the controller could elect.
+func (b *Broker) findLostLogs(context.Context) (err error) {
+	m, image := b.member, b.quorum.Image()
+	if m.survey, err = b.dirs.Survey(); err != nil {
+		return err
+	}
+	m.lost, m.previousEpoch = map[replicaID]bool{}, m.survey.PreviousEpoch()
+	var accepted []string
+	for r, why := range b.lostLogs(image) {
+		if r.directory != metadata.DirLost {
+			m.previousEpoch = checkpoint.UnknownBrokerEpoch
+		}
+		if err := b.dirs.RenewID(r.directory); err != nil {
+			return err
+		}
+		if b.opts.AcceptLostLogs && !b.hasOtherCopy(image, r) {
+			accepted = append(accepted, r.name.String())
+			continue
+		}
+		if m.lost[r.id] = true; len(m.lost) <= maxNoted {
+			b.log.Error("a log has lost records, so this broker does not lead it until it is in sync again",
+				"partition", r.name.String(), "cause", why, "next", adviceOnLost(r))
+		}
+	}
+	if more := len(m.lost) - maxNoted; more > 0 {
+		b.log.Error("more logs have lost records", "partitions", more)
+	}
+	if accepted != nil {
+		b.log.Warn("accepting the loss of records: these logs may lead as they are", "partitions", list(accepted))
+	}
+	return nil
+}
+
+// lostLogs returns the replicas that must not lead, each with the reason.
+func (b *Broker) lostLogs(image *metadata.Image) map[ownReplica]string {
+	node, lost := b.config().NodeID, map[ownReplica]string{}
+	last := image.Broker(node)
+	for r := range b.ownReplicas(image) {
+		if r.directory == metadata.DirLost {
+			lost[r] = "an earlier start found it incomplete"
+			continue
+		}
+		if !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
+			continue
+		}
+		e := logdir.Expected{Partition: r.name, TopicID: r.id.topic, BrokerEpoch: checkpoint.UnknownBrokerEpoch}
+		if !r.directory.Reserved() {
+			e.Directory = r.directory
+		}
+		if len(r.Replicas) > 1 && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
+			e.BrokerEpoch = last.Epoch
+		}
+		if err := b.member.survey.Check(e); err != nil {
+			lost[r] = err.Error()
+		}
+	}
+	return lost
+}
+
+// hasOtherCopy reports whether a running broker has a replica of the partition in a working directory.
+func (b *Broker) hasOtherCopy(image *metadata.Image, r ownReplica) bool {
+	return slices.ContainsFunc(b.otherBrokers(image), func(other *metadata.Broker) bool {
+		directory, has := r.Directory(other.ID)
+		return has && other.HasLogDir(directory)
+	})
+}
+
+func adviceOnLost(r ownReplica) string {
+	if len(r.Replicas) == 1 {
+		return "there is no other replica: restore the folder if you can, and start once with --accept-lost-logs"
+	}
+	return fmt.Sprintf("the log is fetched again; if the partition stays without a leader, run: tidemark "+
+		"kafka-leader-election --bootstrap-server HOST:PORT --election-type unclean --topic %s --partition %d",
+		r.name.Topic, r.name.Partition)
+}
+
+// reportLostLogs records the lost logs in the metadata before loading removes the evidence. It returns when the image
+// shows the new registration.
+func (b *Broker) reportLostLogs(ctx context.Context) error {
+	err := b.sendAssignments(ctx, func() (all []controller.DirectoryAssignment) {
+		for r := range b.ownReplicas(b.quorum.Image()) {
+			if b.member.lost[r.id] {
+				all = append(all, r.assignedTo(metadata.DirLost))
+			}
+		}
+		return all
+	})
+	if err != nil {
+		return err
+	}
+	b.member.survey.Restamp(b.epoch)
+	b.member.survey = nil
+	return b.awaitImage(ctx, func(image *metadata.Image) bool {
+		self := image.Broker(b.config().NodeID)
+		return self != nil && self.Epoch >= b.epoch
+	})
+}
+
+// stillLost returns the names of the lost logs that are not in sync again.
+func (b *Broker) stillLost() (names []string) {
+	if len(b.member.lost) == 0 {
+		return nil
+	}
+	for r := range b.ownReplicas(b.quorum.Image()) {
+		if r.directory == metadata.DirLost {
+			names = append(names, r.name.String())
+		}
+	}
+	return names
+}

@@ -1,0 +1,46 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/internal/replica"
+)
+
+func (b *Broker) makeBrokerDialer(context.Context) (err error) {
+	b.member.brokers, err = b.brokerDialer()
+	return err
+}
+
+// replication connects the partitions to their leaders and to the controller. It returns nil for a single node.
+func (b *Broker) replication() *replica.Cluster {
+	if b.member == nil {
+		return nil
+	}
+	return &replica.Cluster{BrokerEpoch: func() int64 { return b.epoch }, Connect: b.connectToLeader,
+		Settings: b.replicaSettings, Clock: time.Now, Standby: b.standby(),
+		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
+			return quorum.Ask[controller.AlterPartitionResult](ctx, b.quorum, c, auth.Anonymous)
+		}}
+}
+
+func (b *Broker) connectToLeader(_ context.Context, leader *metadata.Broker) (replica.Conn, error) {
+	c := b.config()
+	e, found := leader.Endpoint(c.InterBrokerListenerName)
+	if !found {
+		return nil, fmt.Errorf("broker %d has no listener named %s", leader.ID, c.InterBrokerListenerName)
+	}
+	return b.member.brokers.To(hostPort(e), c.Member.ReplicaSocketTimeout), nil
+}
+
+func (b *Broker) replicaSettings() replica.Settings {
+	c := &b.config().Member
+	return replica.Settings{LagTime: c.ReplicaLagTime, FetchWait: c.FetchWait, FetchBackoff: c.FetchBackoff,
+		SocketTimeout: c.ReplicaSocketTimeout, Fetchers: c.Fetchers, FetchMinBytes: c.FetchMinBytes,
+		FetchMaxBytes: c.FetchMaxBytes, ResponseMaxBytes: c.FetchResponseMaxBytes}
+}

@@ -1,0 +1,74 @@
+package config
+
+import (
+	"slices"
+	"time"
+)
+
+// MembershipKey says how much of a cluster's work a broker takes on.
+const MembershipKey = "tidemark.membership"
+
+// The values of MembershipKey.
+const (
+	Standby    = "standby" // fenced and cordoned: it only copies
+	Chosen     = "chosen"  // cordoned: it gets only the partitions that an operator assigns to it
+	FullMember = "full"
+)
+
+// Member holds the settings of a broker whose controllers are other nodes.
+type Member struct {
+	Membership           string
+	HeartbeatInterval    time.Duration
+	SessionTimeout       time.Duration
+	RegistrationTimeout  time.Duration
+	ControlledShutdown   bool
+	LogDirFailureTimeout time.Duration
+	QuorumRequestTimeout time.Duration
+	QuorumRetryBackoff   time.Duration
+
+	ReplicaLagTime        time.Duration
+	ReplicaSocketTimeout  time.Duration
+	Fetchers              int32
+	FetchWait             time.Duration
+	FetchBackoff          time.Duration
+	FetchMinBytes         int32
+	FetchMaxBytes         int32
+	FetchResponseMaxBytes int32
+}
+
+func (n *Node) member() Member {
+	return Member{
+		Membership:           n.text(MembershipKey),
+		HeartbeatInterval:    n.ms("broker.heartbeat.interval.ms"),
+		SessionTimeout:       n.ms("broker.session.timeout.ms"),
+		RegistrationTimeout:  n.ms("initial.broker.registration.timeout.ms"),
+		ControlledShutdown:   n.bool("controlled.shutdown.enable"),
+		LogDirFailureTimeout: n.ms("log.dir.failure.timeout.ms"),
+		QuorumRequestTimeout: n.ms("controller.quorum.request.timeout.ms"),
+		QuorumRetryBackoff:   n.ms("controller.quorum.retry.backoff.ms"),
+
+		ReplicaLagTime:        n.ms("replica.lag.time.max.ms"),
+		ReplicaSocketTimeout:  n.ms("replica.socket.timeout.ms"),
+		Fetchers:              n.int("num.replica.fetchers"),
+		FetchWait:             n.ms("replica.fetch.wait.max.ms"),
+		FetchBackoff:          n.ms("replica.fetch.backoff.ms"),
+		FetchMinBytes:         n.int("replica.fetch.min.bytes"),
+		FetchMaxBytes:         n.int("replica.fetch.max.bytes"),
+		FetchResponseMaxBytes: n.int("replica.fetch.response.max.bytes"),
+	}
+}
+
+// BrokerOnly reports whether props describe a node that has the broker role but not the controller role.
+func BrokerOnly(props map[string]string) bool {
+	roles := splitList(Trim(props["process.roles"]))
+	return slices.Contains(roles, "broker") && !slices.Contains(roles, "controller")
+}
+
+// checkMembership keeps a node that was meant to join a cluster from starting one of its own.
+func (n *Node) checkMembership() error {
+	if value, set := n.static[MembershipKey]; set && !BrokerOnly(n.static) {
+		return invalidConfig("%s=%s is for a broker that joins a cluster: set process.roles=broker and "+
+			"controller.quorum.bootstrap.servers", MembershipKey, value)
+	}
+	return nil
+}
