@@ -147,3 +147,14 @@ func TestErrorsNameTheNewLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowersAreNoClientTraffic(t *testing.T) {
+	w := newWorld(t)
+	w.topic("a", 1, self, other)
+	ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, 0))
+	sent := len(ask[*kmsg.FetchResponse](w, fetchRequest("a", other, 0, 0)).Topics[0].Partitions[0].RecordBatches)
+	clients, followers := &w.Replicas.Traffic, w.Replicas.Replication.BytesOut.Load()
+	if clients.Fetches.Load() != 0 || clients.BytesOut.Load() != 0 || followers != int64(sent) {
+		t.Errorf("%d bytes count as %d for clients and %d for followers", sent, clients.BytesOut.Load(), followers)
+	}
+}

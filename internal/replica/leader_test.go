@@ -206,3 +206,17 @@ func TestCrashAtEveryStepOfBecomingLeader(t *testing.T) {
 		t.Error("no crash left a record of the short leadership")
 	}
 }
+
+func TestImageOfAnAnsweredProposalLeavesTheNextOneOpen(t *testing.T) {
+	w := newWorld(t, 0)
+	w.setISR(0)
+	w.publish()
+	w.nodes[1].fetch()
+	w.leader().propose()
+	w.nodes[2].fetch()
+	w.publish()
+	w.pass(2 * lagTime)
+	w.leader().write(1)
+	w.nodes[1].catchUp()
+	w.leader().expectHighWatermark(0)
+}

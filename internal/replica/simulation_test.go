@@ -14,7 +14,7 @@ import (
 	"tidemark/record"
 )
 
-var seeds = flag.Uint64("seeds", 100, "number of simulated histories; -short runs a tenth")
+var seeds = flag.Uint64("seeds", 100, "number of simulated histories; -short runs a fifth")
 
 // simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash.
 type simulation struct {
@@ -27,8 +27,15 @@ type simulation struct {
 
 	committed map[int64]string // by last offset: acknowledged, or below some high watermark
 	deleted   int64
-	marks     map[*node]int64 // the last high watermarks
+	seen      [3]seenLog      // by broker id
 	leaders   map[int32]*node // by leader epoch
+}
+
+// seenLog is a log as the last check found it.
+type seenLog struct {
+	node           *node
+	start, hw, end int64
+	batches        map[int64]string
 }
 
 type unacknowledged struct {
@@ -40,12 +47,12 @@ type unacknowledged struct {
 func TestSimulation(t *testing.T) {
 	count := *seeds
 	if testing.Short() {
-		count /= 10
+		count /= 5
 	}
 	for seed := range count {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := &simulation{world: newWorld(t, seed), unclean: seed%5 == 4, timeouts: map[any]*func(){},
-				committed: map[int64]string{}, marks: map[*node]int64{}, leaders: map[int32]*node{}}
+				committed: map[int64]string{}, leaders: map[int32]*node{}}
 			s.simulate(1500)
 		})
 	}
@@ -212,6 +219,25 @@ func (s *simulation) commit(n *node, offset int64, batch string) {
 	s.committed[offset] = batch
 }
 
+func (s *simulation) look(n *node) {
+	before := s.seen[n.id]
+	now := seenLog{node: n, start: n.p.log.StartOffset(), hw: n.p.HighWatermark(), end: n.p.log.EndOffset()}
+	if before.node == n && before.start == now.start && before.hw == now.hw && before.end == now.end {
+		return
+	}
+	if before.node == n && now.hw < before.hw || now.hw > now.end || now.hw < now.start {
+		s.t.Fatalf("broker %d: the high watermark went from %d to %d, in a log from %d to %d", n.id, before.hw, now.hw,
+			now.start, now.end)
+	}
+	now.batches = n.batches(s.deleted)
+	for offset, batch := range now.batches {
+		if offset < now.hw {
+			s.commit(n, offset, batch)
+		}
+	}
+	s.seen[n.id] = now
+}
+
 // check holds after every step: committed records never change, and every broker that may be elected has them all.
 func (s *simulation) check() {
 	if s.unclean {
@@ -224,23 +250,12 @@ func (s *simulation) check() {
 		}
 		return done
 	})
-	var logs [3]map[int64]string
-	for id, n := range s.nodes {
-		hw := n.p.HighWatermark()
-		if hw < s.marks[n] || hw > n.p.log.EndOffset() || n.p.log.StartOffset() > hw {
-			s.t.Fatalf("broker %d: the high watermark went from %d to %d, in a log from %d to %d", id, s.marks[n], hw,
-				n.p.log.StartOffset(), n.p.log.EndOffset())
-		}
-		s.marks[n], logs[id] = hw, n.batches(s.deleted)
-		for offset, batch := range logs[id] {
-			if offset < hw {
-				s.commit(n, offset, batch)
-			}
-		}
+	for _, n := range s.nodes {
+		s.look(n)
 	}
 	for offset, batch := range s.committed {
 		for _, id := range s.partition.ISR {
-			if offset >= s.deleted && logs[id][offset] != batch {
+			if offset >= s.deleted && s.seen[id].batches[offset] != batch {
 				s.t.Fatalf("broker %d lacks the committed offset %d: %+v", id, offset, s.partition)
 			}
 		}

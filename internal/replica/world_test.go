@@ -51,7 +51,8 @@ type node struct {
 	fault   atomic.Pointer[faultfs.Func]
 	p       *Partition
 	image   *metadata.Image
-	applied int // metadata records
+	applied int      // metadata records
+	loops   []func() // not started
 }
 
 // idle is a scheduler that runs nothing, so that rolled segments stay unflushed.
@@ -110,7 +111,7 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 		TopicConfig: func(*metadata.Image, string) TopicConfig { return w.config },
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
 			Settings: func() Settings { return w.settings }}})
-	n.cluster.spawn = func(func()) {}
+	n.cluster.spawn = func(loop func()) { n.loops = append(n.loops, loop) }
 	n.learn(len(w.records))
 	n.p, err = n.Partition("a", 0)
 	w.must(err)
