@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -93,7 +94,7 @@ func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response,
 		}
 		return err
 	})
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
 		return nil, fmt.Errorf("the node closed the connection; if it is running, compare the listener's security "+
 			"protocol on both nodes: %w", err)
 	}

@@ -1,0 +1,181 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"tidemark/test/scripted"
+)
+
+// link is a Conn to a scripted node that records its requests.
+type link struct {
+	*Conn
+	t   *testing.T
+	now time.Time
+
+	mu   sync.Mutex
+	seen []string
+}
+
+func newLink(t *testing.T, d Dialer, script scripted.Script) *link {
+	l := &link{t: t, now: time.UnixMilli(1796008988536)}
+	d.Clock = func() time.Time { return l.now }
+	l.Conn = d.To(scripted.Serve(t, scripted.Listen(t), func(req kmsg.Request) kmsg.Response {
+		l.mu.Lock()
+		l.seen = append(l.seen, kmsg.NameForKey(req.Key()))
+		l.mu.Unlock()
+		return script(req)
+	}), time.Minute)
+	t.Cleanup(l.Close)
+	return l
+}
+
+// expect sends Metadata, and checks the error and the requests that arrive.
+func (l *link) expect(wantErr error, want string) {
+	l.t.Helper()
+	_, err := l.Request(l.t.Context(), kmsg.NewPtrMetadataRequest())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if got := strings.Join(l.seen, " "); got != want || !errors.Is(err, wantErr) {
+		l.t.Fatalf("sent %q with error %v; want %q with %v", got, err, want, wantErr)
+	}
+	l.seen = nil
+}
+
+func TestVersions(t *testing.T) {
+	l := newLink(t, Dialer{}, func(req kmsg.Request) kmsg.Response {
+		switch req := req.(type) {
+		case *kmsg.ApiVersionsRequest:
+			return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
+				{ApiKey: 1, MaxVersion: 16}, {ApiKey: 2, MaxVersion: 99}, {ApiKey: 3, MinVersion: 90, MaxVersion: 99}}}
+		case *kmsg.FetchRequest:
+			if p := req.Topics[0].Partitions[0]; p.HighWatermark != math.MaxInt64 || p.ReplicaDirectoryID != [16]byte{} {
+				t.Errorf("version %d has tags of later versions: %+v", req.Version, p)
+			}
+		}
+		return req.ResponseKind()
+	})
+	l.expect(kerr.UnsupportedVersion, "ApiVersions")
+	fetch := &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{
+		{Partitions: []kmsg.FetchRequestTopicPartition{{HighWatermark: 5, ReplicaDirectoryID: [16]byte{1}}}}}}
+	for want, req := range map[int16]kmsg.Request{16: fetch, 11: kmsg.NewPtrListOffsetsRequest()} {
+		if _, err := l.Request(t.Context(), req); err != nil || req.GetVersion() != want {
+			t.Errorf("%T: version %d, want %d: %v", req, req.GetVersion(), want, err)
+		}
+	}
+	if resp, err := l.RequestPinned(t.Context(), &kmsg.ListOffsetsRequest{Version: 7}); err != nil ||
+		resp.GetVersion() != 7 {
+		t.Errorf("pinned to version 7: %+v, %v", resp, err)
+	}
+}
+
+func TestReconnectsButNeverRepeats(t *testing.T) {
+	var hangUp atomic.Bool
+	l := newLink(t, Dialer{}, func(req kmsg.Request) kmsg.Response {
+		if hangUp.Swap(false) {
+			return nil
+		}
+		return scripted.Usual(req)
+	})
+	l.expect(nil, "ApiVersions Metadata")
+	hangUp.Store(true)
+	l.expect(io.EOF, "Metadata")
+	l.expect(nil, "ApiVersions Metadata")
+	l.now = l.now.Add(maxIdle)
+	l.expect(nil, "ApiVersions Metadata")
+	l.Close()
+	l.expect(net.ErrClosed, "")
+}
+
+func TestFrozenNode(t *testing.T) {
+	for _, want := range []error{context.Canceled, net.ErrClosed, context.DeadlineExceeded} {
+		ctx, cancel := context.WithCancel(t.Context())
+		listener := scripted.Listen(t)
+		conn := (&Dialer{Clock: time.Now}).To(listener.Addr().String(), time.Minute)
+		interrupt := map[error]func(){context.Canceled: cancel, net.ErrClosed: conn.Close}[want]
+		if interrupt == nil {
+			conn.timeout, interrupt = 10*time.Millisecond, func() {}
+		}
+		scripted.Serve(t, listener, func(kmsg.Request) kmsg.Response { interrupt(); <-t.Context().Done(); return nil })
+		_, err := conn.Request(ctx, kmsg.NewPtrMetadataRequest())
+		if dial, ok := errors.AsType[*net.OpError](err); !errors.Is(err, want) && (!ok || !dial.Timeout()) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		cancel()
+	}
+}
+
+func TestLoginIsRenewedBeforeTheSessionEnds(t *testing.T) {
+	var refusals atomic.Int32
+	script := func(req kmsg.Request) kmsg.Response {
+		switch req, ok := req.(*kmsg.SASLAuthenticateRequest); {
+		case !ok:
+		case refusals.Add(-1) >= 0 || string(req.SASLAuthBytes) != "\x00broker\x00secret":
+			return &kmsg.SASLAuthenticateResponse{ErrorCode: kerr.SaslAuthenticationFailed.Code}
+		default:
+			return &kmsg.SASLAuthenticateResponse{SessionLifetimeMillis: 10_000}
+		}
+		return scripted.Usual(req)
+	}
+	const login = "SASLHandshake SASLAuthenticate"
+	l := newLink(t, Dialer{SASL: plain.Auth{User: "broker", Pass: "secret"}.AsMechanism()}, script)
+	refusals.Store(1)
+	l.expect(kerr.SaslAuthenticationFailed, "ApiVersions "+login)
+	l.expect(nil, "ApiVersions "+login+" Metadata")
+	l.now = l.now.Add(7 * time.Second)
+	l.expect(nil, "Metadata")
+	l.now = l.now.Add(2 * time.Second)
+	l.expect(nil, login+" Metadata")
+	l.expect(nil, "Metadata")
+	l.now = l.now.Add(time.Minute)
+	refusals.Store(1)
+	l.expect(nil, login+" ApiVersions "+login+" Metadata")
+}
+
+func TestTLS(t *testing.T) {
+	web := httptest.NewTLSServer(nil) // only for its certificate
+	defer web.Close()
+	roots := web.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+	address := scripted.Serve(t, tls.NewListener(scripted.Listen(t), web.TLS.Clone()), scripted.Usual)
+	try := func(config func(string) *tls.Config) error {
+		conn := (&Dialer{Clock: time.Now, TLS: config}).To(address, time.Minute)
+		defer conn.Close()
+		_, err := conn.Request(t.Context(), kmsg.NewPtrMetadataRequest())
+		return err
+	}
+	if err := try(func(host string) *tls.Config { return &tls.Config{ServerName: host, RootCAs: roots} }); err != nil {
+		t.Error(err)
+	}
+	err := try(func(host string) *tls.Config { return &tls.Config{ServerName: host} })
+	if !errors.As(err, new(*tls.CertificateVerificationError)) {
+		t.Errorf("with an unknown authority: %v", err)
+	}
+	if err := try(nil); err == nil || !strings.Contains(err.Error(), "security protocol") {
+		t.Errorf("without TLS: %v", err)
+	}
+}
+
+func TestAnswerOfAnotherProtocol(t *testing.T) {
+	s := socket{correlationID: 1, stream: struct {
+		io.Reader
+		io.Writer
+	}{Reader: strings.NewReader("HTTP/1.1 400 Bad Request")}}
+	if _, err := s.readFrame(); err == nil || !strings.Contains(err.Error(), `"HTTP/1.1"`) {
+		t.Error(err)
+	}
+}
