@@ -126,6 +126,8 @@ func (a *API) refusedOffsets(c *call, err error) error {
 		return kerr.InvalidProducerEpoch
 	case errors.Is(err, txn.ErrAbortable) && c.version() < abortableTxnOffsets:
 		return kerr.InvalidTxnState
+	case errors.Is(err, kerr.NetworkException): // clients retry this one without looking for another coordinator
+		return coordinator.ErrLoading
 	}
 	return err
 }

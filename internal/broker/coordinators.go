@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinator"
+	"tidemark/internal/metadata"
 	"tidemark/internal/replica"
 	"tidemark/internal/txn"
 )
@@ -17,7 +18,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 	c := b.config()
 	b.producerIDs = &coordinator.ProducerIDs{Door: b.quorum, Image: b.quorum.Image, NodeID: c.NodeID}
 	b.markers = &coordinator.LocalMarkers{Clock: time.Now, Timeout: c.RequestTimeout}
-	b.transactions = coordinator.NewTransactions(coordinator.TransactionsOptions{
+	o := coordinator.TransactionsOptions{
 		Machine: txn.Options{MaxTimeoutMs: int32(c.Transactions.MaxTimeout.Milliseconds()),
 			ExpirationMs: c.Transactions.IDExpiration.Milliseconds(), Version: b.transactionVersion,
 			NewProducerID: b.producerIDs.New},
@@ -26,9 +27,20 @@ func (b *Broker) makeCoordinators(context.Context) error {
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AdmitRetryAfter: c.Transactions.AddRetryBackoff, AdmitRetryMax: c.Transactions.AddRetryBackoffMax,
 		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: b.metrics.watchLoads("transaction"),
-	})
+	}
+	if b.member != nil {
+		routes := &coordinator.Routes{NodeID: c.NodeID, Image: b.quorum.Image, Connect: b.connectForTransactions,
+			Local: b.markers, Logger: o.Logger}
+		b.quorum.Subscribe(routes.Apply)
+		o.Markers, o.Routes, b.producerIDs.Timer = routes, routes, replica.RealTimer
+	}
+	b.transactions = coordinator.NewTransactions(o)
 	b.makeGroups(c)
 	return nil
+}
+
+func (b *Broker) connectForTransactions(other *metadata.Broker) (coordinator.Conn, error) {
+	return b.connectToBroker(other, b.config().RequestTimeout)
 }
 
 // transactionVersion returns the finalized level of transaction.version, capped to the highest implemented level.

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
+	"tidemark/internal/peer"
 	"tidemark/internal/quorum"
 	"tidemark/internal/replica"
 )
@@ -30,12 +31,20 @@ func (b *Broker) replication() *replica.Cluster {
 }
 
 func (b *Broker) connectToLeader(_ context.Context, leader *metadata.Broker) (replica.Conn, error) {
-	c := b.config()
-	e, found := leader.Endpoint(c.InterBrokerListenerName)
-	if !found {
-		return nil, fmt.Errorf("broker %d has no listener named %s", leader.ID, c.InterBrokerListenerName)
+	conn, err := b.connectToBroker(leader, b.config().Member.ReplicaSocketTimeout)
+	if err != nil {
+		return nil, err
 	}
-	return b.member.brokers.To(hostPort(e), c.Member.ReplicaSocketTimeout), nil
+	return conn, nil
+}
+
+func (b *Broker) connectToBroker(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error) {
+	c := b.config()
+	e, found := other.Endpoint(c.InterBrokerListenerName)
+	if !found {
+		return nil, fmt.Errorf("broker %d has no listener named %s", other.ID, c.InterBrokerListenerName)
+	}
+	return b.member.brokers.To(hostPort(e), timeout), nil
 }
 
 func (b *Broker) replicaSettings() replica.Settings {

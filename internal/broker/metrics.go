@@ -82,7 +82,8 @@ func (m *brokerMetrics) watchNode(node *monitor.Node) {
 
 func (b *Broker) monitorNode() *monitor.Node {
 	return &monitor.Node{Dirs: b.dirs, Replicas: b.replicas, Groups: b.groups, Memory: b.decompression,
-		Clock: time.Now, MaxTxnTimeout: b.config().Transactions.MaxTimeout}
+		Clock: time.Now, MaxTxnTimeout: b.config().Transactions.MaxTimeout,
+		ID: b.config().NodeID, Member: b.member != nil && !b.standby()}
 }
 
 // scrapeTime limits how long a scrape waits for the coordinator and reads logs. Prometheus gives up after 10 s.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/metadata"
 	"tidemark/internal/txn"
 )
 
@@ -20,7 +21,8 @@ type Admission struct {
 // Admit is called by a partition leader before the first records of a transaction are appended. If the previous
 // transaction is still completing, Admit waits briefly, because a producer may begin the next one that early.
 //
-// The errors are those of Add or of Verify, one for each partition.
+// The errors are those of Add or of Verify, one for each partition. If the coordinator is another broker, they can also
+// be *kerr.Error.
 //
 // Kafka: AddPartitionsToTxnManager; the wait is add.partitions.to.txn.retry.backoff.max.ms.
 func (t *Transactions) Admit(a Admission, done func(each []error)) {
@@ -29,21 +31,42 @@ func (t *Transactions) Admit(a Admission, done func(each []error)) {
 }
 
 func (t *Transactions) admit(a Admission, until time.Time, done func(each []error)) {
-	answer := func(each []error, err error) {
-		if errors.Is(err, txn.ErrConcurrent) && t.o.Clock().Before(until) {
+	t.askCoordinator(a, func(each []error) {
+		if len(each) > 0 && errors.Is(each[0], txn.ErrConcurrent) && t.o.Clock().Before(until) {
 			t.o.Timer(t.o.AdmitRetryAfter, func() { t.admit(a, until, done) })
 			return
 		}
+		done(each)
+	})
+}
+
+func (t *Transactions) askCoordinator(a Admission, done func(each []error)) {
+	answer := func(each []error, err error) {
 		if each == nil || err != nil {
 			each = repeated(err, len(a.Partitions))
 		}
 		done(each)
 	}
-	if a.Adding {
+	switch remote := t.remoteCoordinator(a.ID); {
+	case remote != nil:
+		t.o.Routes.admit(remote, a, done)
+	case a.Adding:
 		t.Add(a.ID, a.Producer, a.Partitions, version2, func(err error) { answer(nil, err) })
-		return
+	default:
+		t.Verify(a.ID, a.Producer, a.Partitions, answer)
 	}
-	t.Verify(a.ID, a.Producer, a.Partitions, answer)
+}
+
+// remoteCoordinator returns nil unless another broker coordinates a transactional id.
+func (t *Transactions) remoteCoordinator(id string) *metadata.Broker {
+	if t.o.Routes == nil {
+		return nil
+	}
+	partition, ok := t.Partition(id)
+	if !ok {
+		return nil
+	}
+	return t.o.Routes.remoteLeader(t.o.Image(), checkpoint.TopicPartition{Topic: TransactionsTopic, Partition: partition})
 }
 
 // version2 is the transaction version at which partitions are added by produce requests (KIP-890).

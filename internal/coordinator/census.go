@@ -32,11 +32,14 @@ func (g *Groups) Census(done func(Census)) {
 	})
 	for i, partition := range partitions {
 		queuedAt := g.o.Clock()
-		g.commandOn(partition, "", func(m *group.Machine) *group.Write {
-			parts[i].QueueTime = g.o.Clock().Sub(queuedAt)
-			parts[i].Groups = m.Census()
-			return nil
-		}, func(err error) { gathered.set(i, err) })
+		g.runtime.Do(partition, Command[*groupShard]{Immediate: true,
+			Run: func(s *groupShard) *Write {
+				parts[i].QueueTime = g.o.Clock().Sub(queuedAt)
+				parts[i].Groups = s.machine.Census()
+				return nil
+			},
+			Done: func(err error) { gathered.set(i, err) },
+		})
 	}
 }
 

@@ -9,14 +9,15 @@
 // lost its partition cannot write any more: it is fenced, and waiting commands fail with [ErrNotCoordinator].
 //
 // [Transactions] is the transaction coordinator: package txn decides, this package writes the markers to the partitions
-// and runs the timers.
+// and runs the timers. In a cluster, [Routes] carries markers and admissions to the other brokers.
 //
 // Concurrency: a partition's loop runs on a goroutine only while there is something to do; an idle partition costs
 // none. Shards are called by their loop alone and need no lock. Done functions are called on the loop (or by Do
 // itself when it refuses at once) and must not block. Lock order: a partition's mutex is a leaf.
 //
 // Durability: a command is answered with success only when its records are below the high watermark. A write that
-// was appended but not replicated in time answers [ErrNotAvailable]; it stays in the log and in the shard.
+// was appended but not replicated in time answers [ErrNotAvailable]; it stays in the log and in the shard. Reads
+// wait for the writes before them, and loading ends only when the whole log is below the high watermark.
 //
 // Source: Kafka 4.3.1 CoordinatorRuntime, TransactionStateManager, TransactionMarkerChannelManager; KIP-848.
 package coordinator

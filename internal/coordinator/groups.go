@@ -322,11 +322,12 @@ func (g *Groups) List(f group.Filter, done func([]group.Listed, error)) {
 	gathered := newGathering(len(partitions), func(errs []error) {
 		var all []group.Listed
 		for i, err := range errs {
-			if errors.Is(err, ErrLoading) {
+			if err == nil {
+				all = append(all, lists[i]...)
+			} else if !errors.Is(err, ErrNotCoordinator) {
 				done(nil, err)
 				return
 			}
-			all = append(all, lists[i]...)
 		}
 		done(all, nil)
 	})

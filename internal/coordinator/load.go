@@ -13,7 +13,11 @@ import (
 // understand are skipped.
 func (p *partition[S]) load() {
 	start := p.now()
-	records, err := p.replayLog()
+	records := 0
+	offset, end, err := p.log.Bounds()
+	if err == nil {
+		records, err = p.replayLog(offset, end)
+	}
 	name := fmt.Sprintf("%s-%d", p.o.Topic, p.env.partition)
 	if err != nil && p.isUnloaded() {
 		return // errors are expected while the partition is unloaded
@@ -22,24 +26,19 @@ func (p *partition[S]) load() {
 		p.o.Logger.Error("coordinator cannot load its partition", "partition", name, "epoch", p.env.epoch, "error", err)
 		return
 	}
-	if !p.activate() {
-		return
-	}
-	took := p.now().Sub(start)
-	p.o.Logger.Debug("coordinator loaded", "partition", name, "epoch", p.env.epoch, "records", records, "took", took)
-	if p.o.Loaded != nil {
-		p.o.Loaded(p.env.partition, records, took)
-	}
+	p.activateAt(end, func() {
+		took := p.now().Sub(start)
+		p.o.Logger.Debug("coordinator loaded", "partition", name, "epoch", p.env.epoch, "records", records, "took", took)
+		if p.o.Loaded != nil {
+			p.o.Loaded(p.env.partition, records, took)
+		}
+	})
 }
 
 // errUnloaded ends a load that is no longer needed.
 var errUnloaded = errors.New("partition was unloaded before loading finished")
 
-func (p *partition[S]) replayLog() (records int, err error) {
-	offset, end, err := p.log.Bounds()
-	if err != nil {
-		return 0, err
-	}
+func (p *partition[S]) replayLog(offset, end int64) (records int, err error) {
 	l := loader[S]{p: p, next: offset}
 	var buf []byte
 	for l.next < end {

@@ -15,6 +15,7 @@ type Log interface {
 	Read(dst []byte, offset int64, maxBytes int) ([]byte, error)
 	// Append appends one batch, which is rewritten in place, and returns the offsets of its first and last record.
 	Append(batch []byte, o AppendOptions) (base, last int64, err error)
+	// HighWatermark returns -1 once the broker has lost the partition, because its records may have been replaced.
 	HighWatermark() int64
 	// Watch calls moved whenever the high watermark moves, until stop is called. moved must not block.
 	Watch(moved func()) (stop func())
@@ -60,6 +61,14 @@ func (l partitionLog) Append(batch []byte, o AppendOptions) (base, last int64, e
 	info, err := l.Partition.Append(batch, replica.AppendOptions{Origin: commitlog.OriginCoordinator, AllInSync: true,
 		LeaderEpoch: l.epoch, Verification: o.Verification, TransactionVersion: o.TransactionVersion})
 	return info.BaseOffset, info.LastOffset, err
+}
+
+func (l partitionLog) HighWatermark() int64 {
+	highWatermark, err := l.LeaderHighWatermark(l.epoch)
+	if err != nil {
+		return -1
+	}
+	return highWatermark
 }
 
 func (l partitionLog) Watch(moved func()) (stop func()) {

@@ -56,43 +56,55 @@ func (l *LocalMarkers) Write(m Marker, partitions []checkpoint.TopicPartition, d
 			l.Offsets(tp.Partition, m, func(err error) { results.set(i, err) })
 			continue
 		}
-		p, last, err := l.append(m, tp)
-		if err != nil || p.HighWatermark() > last {
+		a, err := l.append(m, tp)
+		if err == nil {
+			err = a.outcome()
+		}
+		if !errors.Is(err, ErrTimedOut) {
 			results.set(i, err)
 			continue
 		}
-		appended = append(appended, appendedMarker{i, p, last})
+		a.index = i
+		appended = append(appended, a)
 	}
 	if len(appended) > 0 {
 		l.wait(appended, results)
 	}
 }
 
-func (l *LocalMarkers) append(m Marker, tp checkpoint.TopicPartition) (*replica.Partition, int64, error) {
+func (l *LocalMarkers) append(m Marker, tp checkpoint.TopicPartition) (appendedMarker, error) {
 	p, err := l.Replicas.Partition(tp.Topic, tp.Partition)
 	if err != nil {
-		return nil, 0, err
+		return appendedMarker{}, err
 	}
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch = m.Producer.ID, m.Producer.Epoch
 	batch, err := record.EndTxnMarker(o, l.Clock().UnixMilli(),
 		record.EndTxn{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch})
 	if err != nil {
-		return nil, 0, err
+		return appendedMarker{}, err
 	}
 	info, err := p.Append(batch, replica.AppendOptions{Origin: commitlog.OriginCoordinator, AllInSync: true,
 		LeaderEpoch: replica.NoEpoch, TransactionVersion: m.Version})
-	return p, info.LastOffset, err
+	return appendedMarker{partition: p, leaderEpoch: info.LeaderEpoch, last: info.LastOffset}, err
 }
 
 // appendedMarker waits for its replication.
 type appendedMarker struct {
-	index     int
-	partition *replica.Partition
-	last      int64 // offset
+	index       int
+	partition   *replica.Partition
+	leaderEpoch int32
+	last        int64 // offset
 }
 
-func (a appendedMarker) replicated() bool { return a.partition.HighWatermark() > a.last }
+// outcome returns the result if the wait ended now.
+func (a appendedMarker) outcome() error {
+	replicated, err := a.partition.Replicated(a.leaderEpoch, a.last)
+	if err == nil && !replicated {
+		return ErrTimedOut
+	}
+	return err
+}
 
 func (l *LocalMarkers) wait(all []appendedMarker, results *gathering) {
 	partitions := make([]*replica.Partition, len(all))
@@ -101,7 +113,7 @@ func (l *LocalMarkers) wait(all []appendedMarker, results *gathering) {
 	}
 	ready := func() bool {
 		for _, a := range all {
-			if !a.replicated() {
+			if errors.Is(a.outcome(), ErrTimedOut) {
 				return false
 			}
 		}
@@ -109,11 +121,7 @@ func (l *LocalMarkers) wait(all []appendedMarker, results *gathering) {
 	}
 	l.Replicas.Park(context.Background(), partitions, l.Timeout, ready, func(bool) {
 		for _, a := range all {
-			var err error
-			if !a.replicated() {
-				err = ErrTimedOut
-			}
-			results.set(a.index, err)
+			results.set(a.index, a.outcome())
 		}
 	})
 }

@@ -13,7 +13,8 @@ import (
 type state uint8
 
 const (
-	loading state = iota
+	loading  state = iota
+	replayed       // but the end of the log is not on all in-sync replicas yet
 	active
 	unloaded
 )
@@ -44,9 +45,10 @@ type partition[S Shard] struct {
 	firstWaiting atomic.Int64
 }
 
-// waiting is a write that waits for the high watermark.
+// waiting is a command that waits for the high watermark.
 type waiting struct {
 	last      int64 // offset
+	read      bool  // it wrote nothing and waits for the write before it
 	committed func()
 	done      func(error) // nil: answered
 	deadline  time.Time
@@ -67,7 +69,7 @@ func (p *partition[S]) submit(task func()) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch p.state {
-	case loading:
+	case loading, replayed:
 		return ErrLoading
 	case unloaded:
 		return ErrNotCoordinator
@@ -110,19 +112,29 @@ func (p *partition[S]) drain() {
 	}
 }
 
-// activate ends the loading. It reports false when the partition was unloaded meanwhile.
-func (p *partition[S]) activate() bool {
+// activateAt ends the loading once the high watermark reaches end. Until then, the next leader may lack the last
+// records. The shard must neither show them nor act on them, for example by writing the markers of a commit.
+func (p *partition[S]) activateAt(end int64, activated func()) {
+	p.enter(replayed, func() {
+		p.stopWatch = p.log.Watch(p.moved)
+		p.waiting = append(p.waiting, waiting{last: end - 1, committed: func() {
+			p.enter(active, func() {
+				p.shard.Loaded()
+				activated()
+			})
+		}})
+		p.advance()
+	})
+}
+
+// enter changes the state and queues its first task, unless the partition was unloaded.
+func (p *partition[S]) enter(s state, first func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state != loading {
-		return false
+	if p.state != unloaded {
+		p.state = s
+		p.enqueue(first)
 	}
-	p.state = active
-	p.enqueue(func() {
-		p.stopWatch = p.log.Watch(p.moved)
-		p.shard.Loaded()
-	})
-	return true
 }
 
 // unload lets the queued tasks finish, refuses new ones, and fails the waiting requests.
@@ -131,7 +143,7 @@ func (p *partition[S]) unload() {
 	defer p.mu.Unlock()
 	was := p.state
 	p.state = unloaded
-	if was == active {
+	if was == replayed || was == active {
 		p.enqueue(p.close)
 	}
 }

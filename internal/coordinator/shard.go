@@ -63,9 +63,11 @@ type Command[S Shard] struct {
 	Key string
 	// Run executes the command and returns its write, or nil if there is nothing to write.
 	Run func(s S) *Write
-	// Done, if set, is called once. It gets nil when the write is on all in-sync replicas or if there was no write.
-	// Otherwise it gets an error of this package or of the log.
+	// Done, if set, is called once. It gets nil when the write and all earlier ones are on all in-sync replicas, so
+	// that even a read shows nothing that can still be lost. Otherwise it gets an error of this package or of the log.
 	Done func(err error)
+	// Immediate skips that wait if the command writes nothing. It is for results that no client sees.
+	Immediate bool
 }
 
 // Env is a shard's view of its partition. Except for Do, its methods may be called only from the partition's loop.

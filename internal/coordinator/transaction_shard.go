@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/producerstate"
 	"tidemark/internal/txn"
@@ -174,14 +176,16 @@ func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPa
 		switch err := errs[i]; {
 		case err == nil:
 			done = s.machine.Marked(m.ID, m.Producer, tp) || done
-		case errors.As(err, &later):
+		case errors.As(err, &later), errors.Is(err, kerr.InvalidProducerEpoch):
 			s.t.o.Logger.Warn("transaction marker refused: the partition has a newer producer epoch",
 				"transactional id", m.ID, "partition", tp, "error", err)
 			done = s.machine.Marked(m.ID, m.Producer, tp) || done
-		case errors.As(err, &fenced):
+		case errors.As(err, &fenced), errors.Is(err, kerr.TransactionCoordinatorFenced):
 			s.t.o.Logger.Warn("the partition has a newer coordinator epoch; no more transaction markers are sent",
 				"transactional id", m.ID, "partition", tp, "error", err)
 			return nil
+		case kerr.IsRetriable(err): // usual while another broker fails over
+			again = true
 		default:
 			s.t.o.Logger.Info("retrying a transaction marker", "transactional id", m.ID, "partition", tp, "error", err)
 			again = true

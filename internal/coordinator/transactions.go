@@ -13,13 +13,14 @@ import (
 	"tidemark/internal/txn"
 )
 
-// TransactionsOptions configures the transaction coordinator. All but Go, Logger and Loaded are required.
+// TransactionsOptions configures the transaction coordinator. All but Routes, Go, Logger and Loaded are required.
 type TransactionsOptions struct {
 	Machine txn.Options
 	// Image returns the newest metadata. The coordinator needs it for the partition count of __transaction_state, and
 	// to skip markers for deleted partitions.
 	Image   func() *metadata.Image
 	Markers Markers
+	Routes  *Routes // for admissions; nil on a single node
 	Clock   func() time.Time
 	Timer   replica.Timer
 	// ExpireEvery is the interval of the check for expired ids
@@ -72,7 +73,12 @@ func (t *Transactions) Leadership(p *replica.Partition, leaderEpoch int32, leads
 }
 
 // Close gives up all partitions. Waiting requests fail with ErrNotCoordinator.
-func (t *Transactions) Close() { t.runtime.Close() }
+func (t *Transactions) Close() {
+	t.runtime.Close()
+	if t.o.Routes != nil {
+		t.o.Routes.Close()
+	}
+}
 
 // Partition returns an id's partition of __transaction_state. ok is false if the topic does not exist.
 func (t *Transactions) Partition(id string) (partition int32, ok bool) {
@@ -196,11 +202,12 @@ func (t *Transactions) List(f txn.Filter, done func([]txn.Listed, error)) {
 	g := newGathering(len(partitions), func(errs []error) {
 		var all []txn.Listed
 		for i, err := range errs {
-			if errors.Is(err, ErrLoading) {
+			if err == nil {
+				all = append(all, lists[i]...)
+			} else if !errors.Is(err, ErrNotCoordinator) {
 				done(nil, err)
 				return
 			}
-			all = append(all, lists[i]...)
 		}
 		slices.SortFunc(all, func(a, b txn.Listed) int { return strings.Compare(a.ID, b.ID) })
 		done(all, nil)

@@ -135,6 +135,7 @@ func (w *txnWorld) start() {
 	w.log.mu.Lock()
 	clear(w.log.watchers)
 	w.log.mu.Unlock()
+	w.log.commit() // as a new leader does, once its followers have fetched
 	w.epoch++
 	w.coord = NewTransactions(TransactionsOptions{
 		Machine: txn.Options{MaxTimeoutMs: 900_000, ExpirationMs: 604_800_000,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"tidemark/record"
 )
@@ -16,8 +17,12 @@ func (p *partition[S]) run(c Command[S]) {
 	}
 	w := c.Run(p.shard)
 	switch {
-	case w == nil:
+	case w == nil && (len(p.waiting) == 0 || c.Immediate || c.Done == nil):
 		answer(c.Done, nil)
+	case w == nil:
+		p.waiting = append(p.waiting, waiting{last: p.waiting[len(p.waiting)-1].last, read: true, done: c.Done,
+			deadline: p.now().Add(p.o.WriteTimeout)})
+		p.minWait()
 	case !w.joins():
 		p.flush()
 		p.append([]openWrite{{w, c.Done}})
@@ -34,7 +39,7 @@ func (p *partition[S]) run(c Command[S]) {
 
 // execute runs a command that the shard initiated.
 func (p *partition[S]) execute(key string, run func() *Write, done func(error)) {
-	p.run(Command[S]{Key: key, Run: func(S) *Write { return run() }, Done: done})
+	p.run(Command[S]{Key: key, Run: func(S) *Write { return run() }, Done: done, Immediate: true})
 }
 
 // maxJointBytes bounds the records of a batch with the writes of several commands.
@@ -195,16 +200,17 @@ func (p *partition[S]) advance() {
 	}
 	p.firstWaiting.Store(first)
 	p.minWait()
+	p.moved() // a move since the first line has been compared with the old firstWaiting
 }
 
 // moved is the log's watcher: it wakes the loop when a write that waits is below the high watermark.
 func (p *partition[S]) moved() {
-	if p.log.HighWatermark() <= p.firstWaiting.Load() {
+	if first := p.firstWaiting.Load(); first == math.MaxInt64 || p.log.HighWatermark() <= first {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state == active {
+	if p.state != unloaded {
 		p.enqueue(p.advance)
 	}
 }
@@ -221,6 +227,7 @@ func (p *partition[S]) expireWaiting() {
 		answer(w.done, fmt.Errorf("%w: not replicated in time", ErrNotAvailable))
 		w.done = nil
 	}
+	p.waiting = slices.DeleteFunc(p.waiting, func(w waiting) bool { return w.read && w.done == nil })
 	p.minWait()
 }
 

@@ -2,16 +2,30 @@ package monitor
 
 import (
 	"context"
+	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/group"
 )
 
 // lag is how far a group is from the high watermarks of some partitions.
-type lag struct{ records, seconds float64 }
+type lag struct {
+	records, seconds float64
+	partial          bool // only other brokers know some of the partitions
+}
 
 func (l lag) plus(other lag) lag {
-	return lag{l.records + other.records, max(l.seconds, other.seconds)}
+	return lag{l.records + other.records, max(l.seconds, other.seconds), l.partial || other.partial}
+}
+
+// show adds the lag to a page. A partial lag is a lower bound. It can raise an alert, but a 0 would be misleading.
+func (l lag) show(p *Page, records, seconds string, labels ...string) {
+	if l.records > 0 || !l.partial {
+		p.Add(records, l.records, labels...)
+	}
+	if l.seconds > 0 || !l.partial {
+		p.Add(seconds, l.seconds, labels...)
+	}
 }
 
 // position is a committed offset in one incarnation of a partition.
@@ -35,17 +49,14 @@ func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page
 	for _, g := range all {
 		var ofGroup lag
 		for topic, l := range s.byTopic(ctx, g.Positions) {
-			groupTopics.Add("tidemark_group_topic_lag_records", l.records, g.ID, topic)
-			groupTopics.Add("tidemark_group_topic_lag_seconds", l.seconds, g.ID, topic)
+			l.show(groupTopics, "tidemark_group_topic_lag_records", "tidemark_group_topic_lag_seconds", g.ID, topic)
 			ofGroup = ofGroup.plus(l)
 		}
-		groups.Add("tidemark_group_lag_records", ofGroup.records, g.ID)
-		groups.Add("tidemark_group_lag_seconds", ofGroup.seconds, g.ID)
+		ofGroup.show(groups, "tidemark_group_lag_records", "tidemark_group_lag_seconds", g.ID)
 		total = total.plus(ofGroup)
 	}
 	n.unread = s.found
-	totals.Add("tidemark_lag_records", total.records)
-	totals.Add("tidemark_max_lag_seconds", total.seconds)
+	total.show(totals, "tidemark_lag_records", "tidemark_max_lag_seconds")
 	totals.Add("tidemark_lag_unmeasured_offsets", float64(s.unmeasured))
 }
 
@@ -56,7 +67,7 @@ func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map
 			continue
 		}
 		l, err := s.measure(ctx, at)
-		if err != nil {
+		if err != nil || l.partial {
 			s.unmeasured++
 		}
 		topics[at.Topic] = topics[at.Topic].plus(l)
@@ -67,6 +78,9 @@ func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map
 // measure returns the lag in one partition. If only the read fails, it returns the lag in records with the error.
 func (s *lagScrape) measure(ctx context.Context, at group.Position) (lag, error) {
 	p, err := s.Replicas.Partition(at.Topic, at.Partition)
+	if s.Member && (err != nil || !slices.Contains(p.State().ISR, s.ID)) {
+		return lag{partial: true}, nil
+	}
 	if err != nil {
 		return lag{}, err
 	}

@@ -19,6 +19,8 @@ type Node struct {
 	Memory        record.Memory // for decompression
 	Clock         func() time.Time
 	MaxTxnTimeout time.Duration // transaction.max.timeout.ms
+	ID            int32
+	Member        bool // its groups also read from other brokers
 
 	unread map[position]unreadRecord // found by the previous scrape
 }
