@@ -51,9 +51,10 @@ type Cluster struct {
 	Kafka                *oracle.Kafka
 	*network
 
-	owner    *testing.T
-	options  Options
-	security *security // nil: PLAINTEXT
+	owner     *testing.T
+	options   Options
+	security  *security          // nil: PLAINTEXT
+	afterStop []func(testing.TB) // see Finish
 }
 
 // Start starts a cluster and waits until all brokers serve.

@@ -37,6 +37,7 @@ type Node struct {
 	innerAddr string // the proxy connects here
 	runs      []*proc.Process
 	frozen    bool
+	signalled bool // the test has ended the last process
 }
 
 func (c *Cluster) newNode(id int32, kind Kind) *Node {
@@ -92,7 +93,7 @@ func (n *Node) Launch(t testing.TB, flags ...string) {
 	if n.Kind == Java || pair.Twin() {
 		program, args = "java", slices.Concat(quickStart, c.Kafka.ServerArgs(config, 384))
 	}
-	n.Process, n.frozen = proc.Start(c.owner, n.String(), program, args...), false
+	n.Process, n.frozen, n.signalled = proc.Start(c.owner, n.String(), program, args...), false, false
 	n.runs = append(n.runs, n.Process)
 	c.started(n)
 	n.Conn = c.security.dialer().To(n.Addr, proc.Patience)
@@ -131,6 +132,20 @@ func (n *Node) Running() bool {
 	default:
 		return true
 	}
+}
+
+// Kill sends SIGKILL and waits for the end.
+func (n *Node) Kill(t testing.TB) {
+	t.Helper()
+	n.signalled = n.signalled || n.Running()
+	n.Process.Kill(t)
+}
+
+// Stop sends SIGTERM and returns the exit status.
+func (n *Node) Stop(t testing.TB) int {
+	t.Helper()
+	n.signalled = n.signalled || n.Running()
+	return n.Process.Stop(t)
 }
 
 // Freeze sends SIGSTOP.

@@ -1,0 +1,122 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/metadata"
+)
+
+// evidence holds the facts about one topic on which the judge decides.
+type evidence struct {
+	history
+	replicas [][]storedLog  // by partition
+	leaders  map[term]int32 // from the controller's log
+	claims   []claim        // from the output of Tidemark's brokers
+}
+
+type term struct{ partition, epoch int32 }
+
+// claim says that a broker has acted as the leader.
+type claim struct {
+	term
+	broker int32
+}
+
+// storedLog is the content of a replica's .log files. The client library decodes it, not the code under test.
+type storedLog struct {
+	node    int32
+	bytes   []byte
+	records []*kgo.Record
+}
+
+func (n *Node) segmentFiles(topic string, partition int32) (files []string) {
+	for dir := range strings.SplitSeq(n.Settings["log.dirs"], ",") {
+		found, _ := filepath.Glob(fmt.Sprintf("%s/%s-%d/[0-9]*.log", dir, topic, partition)) // the pattern is valid
+		files = append(files, found...)
+	}
+	return files
+}
+
+func (n *Node) storedLog(topic string, partition int32) (storedLog, error) {
+	l := storedLog{node: n.ID}
+	files := n.segmentFiles(topic, partition)
+	if len(files) == 0 {
+		return l, fmt.Errorf("%v has no log of %s-%d", n, topic, partition)
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return l, err
+		}
+		l.bytes = append(l.bytes, content...)
+	}
+	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Partition: partition},
+		&kmsg.FetchResponseTopicPartition{Partition: partition, RecordBatches: l.bytes}, kgo.DefaultDecompressor(), nil)
+	l.records = decoded.Records
+	return l, decoded.Err
+}
+
+func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]storedLog, err error) {
+	all = make([][]storedLog, len(partitions))
+	for i, p := range partitions {
+		for _, id := range p.Replicas {
+			l, failed := c.Broker(id).storedLog(topic, p.Partition)
+			all[i], err = append(all[i], l), errors.Join(err, failed)
+		}
+	}
+	return all, err
+}
+
+// electedLeaders reads from a controller's log which broker has led a topic's partitions in each epoch.
+func (n *Node) electedLeaders(topic string) (map[term]int32, error) {
+	log, err := n.storedLog("__cluster_metadata", 0)
+	leaders, epochs := map[term]int32{}, map[int32]int32{}
+	var id metadata.UUID
+	for _, stored := range log.records {
+		if stored.Attrs.IsControl() {
+			continue
+		}
+		r, err := metadata.DecodeRecord(stored.Value)
+		if err != nil {
+			return nil, err
+		}
+		switch r := r.Body.(type) {
+		case *metadata.TopicRecord:
+			if r.Name == topic {
+				id = r.TopicID
+			}
+		case *metadata.PartitionRecord:
+			if r.TopicID == id {
+				leaders[term{r.PartitionID, 0}] = r.Leader
+			}
+		case *metadata.PartitionChangeRecord:
+			if r.TopicID == id && r.Leader != metadata.NoLeaderChange {
+				epochs[r.PartitionID]++
+				leaders[term{r.PartitionID, epochs[r.PartitionID]}] = r.Leader
+			}
+		}
+	}
+	return leaders, err
+}
+
+func (c *Cluster) leadershipClaims(topic string) (claims []claim) {
+	line := regexp.MustCompile(`leading a partition.* partition=` + regexp.QuoteMeta(topic) + `-(\d+ epoch=\d+)`)
+	for _, n := range c.Brokers {
+		for _, match := range line.FindAllStringSubmatch(n.History(), -1) {
+			one := claim{broker: n.ID}
+			_, _ = fmt.Sscanf(match[1], "%d epoch=%d", &one.partition, &one.epoch) // the pattern has checked it
+			claims = append(claims, one)
+		}
+	}
+	return claims
+}

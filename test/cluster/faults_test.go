@@ -1,0 +1,176 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/ledger"
+	"tidemark/test/proc"
+)
+
+// brokerFault is something that happens to a broker until [Cluster.restore].
+type brokerFault struct {
+	name string
+	// survivable means that all partitions take records again while the fault lasts.
+	survivable bool
+	begin      func(*Node, testing.TB)
+}
+
+var brokerFaults = []brokerFault{
+	{"kill", true, (*Node).Kill},
+	{"stop", true, (*Node).stopCleanly},
+	{"freeze", true, (*Node).Freeze},
+	{"isolate", true, func(n *Node, _ testing.TB) { n.cluster.Isolate(n) }},
+	{"cut from controllers", true, func(n *Node, _ testing.TB) { n.cluster.Cut(n, n.cluster.Controllers...) }},
+	{"cut from leaders", false, func(n *Node, _ testing.TB) { n.cluster.Cut(n, n.cluster.Brokers...) }},
+	{"cut from followers", false, func(n *Node, _ testing.TB) {
+		for _, follower := range n.cluster.Brokers {
+			n.cluster.Cut(follower, n)
+		}
+	}},
+	{"kill two", false, func(n *Node, t testing.TB) {
+		n.Kill(t)
+		n.cluster.Broker(n.ID%3 + 1).Kill(t)
+	}},
+}
+
+// restore ends all faults.
+func (c *Cluster) restore(t testing.TB) {
+	t.Helper()
+	c.Heal()
+	for _, n := range c.Nodes() {
+		switch {
+		case n.frozen:
+			n.Thaw(t)
+		case !n.Running() && !n.signalled:
+			t.Fatalf("%v has ended by itself:\n%s", n, proc.Tail(n.Log(), 30))
+		case !n.Running():
+			n.Launch(t)
+		}
+	}
+	for _, n := range c.Nodes() {
+		n.WaitReady(t)
+	}
+}
+
+// ledgerScenario hits random brokers with faults. The clusters share one sequence of faults, in which all kinds are
+// equally frequent, and each takes its own part of it.
+func ledgerScenario(part int) func(*testing.T, *Cluster) {
+	return func(t *testing.T, c *Cluster) {
+		seed := cmp.Or(*seedFlag, rand.Uint64())
+		t.Logf("seed %d", seed)
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var sequence []int
+		for len(sequence) < (part+1)**faultCount {
+			sequence = append(sequence, rng.Perm(len(brokerFaults))...)
+		}
+		w, counts := c.StartLoad(t, "ledger"), map[string]int{}
+		w.UseCoordinators(t)
+		for round, kind := range sequence[part**faultCount:][:*faultCount] {
+			f, n := brokerFaults[kind], c.Brokers[rng.IntN(len(c.Brokers))]
+			length := time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond
+			t.Logf("%s round %d: %s, %v, %v", time.Now().Format(time.TimeOnly), round+1, f.name, n, length)
+			f.begin(n, t)
+			time.Sleep(length)
+			if f.survivable && length > sessionTimeout && c.canFailOver(t, w.topic, n) {
+				w.Flow(t)
+			}
+			c.restore(t)
+			if rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
+				c.WaitInSync(t, w.topic)
+				c.ElectPreferred(t, w.topic)
+				w.Progress(t)
+			}
+			counts[f.name]++
+		}
+		t.Logf("%d rounds: %v", *faultCount, counts)
+		w.Judge(t)
+	}
+}
+
+// canFailOver waits until a broker leads no partition of a topic, and reports whether all have another leader. They do
+// not if the broker was the last one in sync.
+func (c *Cluster) canFailOver(t testing.TB, topic string, from *Node) bool {
+	t.Helper()
+	partitions := c.WaitFor(t, topic, "other leaders", func(p Partition) bool { return p.Leader != from.ID })
+	return !slices.ContainsFunc(partitions, func(p Partition) bool { return p.Leader < 0 })
+}
+
+// isolatedScenario writes to a leader that reaches neither its followers nor the controller, for longer than it would
+// take to drop the followers from the in-sync set.
+func isolatedScenario(t *testing.T, c *Cluster) {
+	const partition = 1
+	w, leader := c.StartLoad(t, "isolated"), c.Broker(2)
+	c.WaitInSync(t, w.topic)
+	c.ElectPreferred(t, w.topic)
+	c.Isolate(leader)
+	var unsafe []sighting
+	plain := ledger.Batch{ProducerID: -1}
+	for i, end := 0, time.Now().Add(2*maxLag); time.Now().Before(end); i++ {
+		if at, err := w.send(leader.Conn, partition, 1, plain, fmt.Sprint("one/", i)); err == nil {
+			unsafe = append(unsafe, at)
+		}
+		if at, err := w.send(leader.Conn, partition, -1, plain, fmt.Sprint("all/", i)); err == nil {
+			t.Fatalf("the isolated leader acknowledged %+v", at)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	if c.canFailOver(t, w.topic, leader) {
+		w.Flow(t)
+	}
+	c.restore(t)
+	records, taken := w.Judge(t).replicas[partition][0].records, len(unsafe)
+	lost := slices.DeleteFunc(unsafe, func(s sighting) bool { return findSighted(records, s) >= 0 })
+	t.Logf("%d of %d records with acks=1 were lost", len(lost), taken)
+}
+
+// controllersScenario kills the active controller, and then takes the majority away.
+func controllersScenario(t *testing.T, c *Cluster) {
+	w := c.StartLoad(t, "controllers")
+	for round := range *roundCount {
+		c.ActiveController(t).Kill(t)
+		c.CreateTopic(t, fmt.Sprint("after-kill-", round), nil, []int32{1, 2, 3})
+		w.Progress(t)
+		c.restore(t)
+	}
+	// A busy machine can fence a broker just before the majority goes. Its partitions may then stand still.
+	eventually(t, "a loss of the majority with all replicas in sync", func(context.Context) error {
+		c.restore(t)
+		c.WaitInSync(t, w.topic)
+		c.Controllers[0].Freeze(t)
+		c.Controllers[1].Freeze(t)
+		c.failToCreateTopic(t, fmt.Sprint("no-majority-", time.Now().UnixNano()))
+		leaders := map[int32]int32{}
+		_, err := c.check(t.Context(), w.topic, func(p Partition) bool {
+			leaders[p.Partition] = cmp.Or(leaders[p.Partition], p.Leader)
+			return inSync(p) && p.Leader == leaders[p.Partition]
+		})
+		return err
+	})
+	w.Progress(t)
+	c.restore(t)
+	c.CreateTopic(t, "majority", nil, []int32{1, 2, 3})
+	t.Logf("%d active controllers were killed", *roundCount)
+	w.Judge(t)
+}
+
+// failToCreateTopic takes longer than a session.
+func (c *Cluster) failToCreateTopic(t *testing.T, name string) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*sessionTimeout)
+	defer cancel()
+	req := kmsg.CreateTopicsRequest{TimeoutMillis: 1000,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}}
+	if resp, err := req.RequestWith(ctx, c); err == nil && resp.Topics[0].ErrorCode == 0 {
+		t.Fatalf("the topic %s was created", name)
+	}
+	<-ctx.Done()
+}

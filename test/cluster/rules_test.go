@@ -1,0 +1,167 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// verdict returns the first violation of each rule.
+func (e *evidence) verdict() error {
+	err := errors.Join(e.nothingLost(), e.nothingTwice(), e.oneLeaderPerEpoch(), equalReplicas(e.replicas),
+		e.consumersSawTheLog(), e.transfersAreWhole())
+	if len(e.complaints) > 0 {
+		err = errors.Join(err, errors.New(e.complaints[0]))
+	}
+	return err
+}
+
+// findSighted returns the index of a record in a list that is sorted by offset, or -1.
+func findSighted(records []*kgo.Record, s sighting) int {
+	i, found := slices.BinarySearchFunc(records, s.offset, func(r *kgo.Record, o int64) int { return int(r.Offset - o) })
+	if !found || string(records[i].Key) != s.key {
+		return -1
+	}
+	return i
+}
+
+func (e *evidence) nothingLost() error {
+	for _, a := range e.acknowledged {
+		for _, l := range e.replicas[a.partition] {
+			if i := findSighted(l.records, a.sighting); i < 0 || !bytes.Equal(l.records[i].Value, payload(a.key)) {
+				return fmt.Errorf("broker %d has lost the acknowledged record %+v", l.node, a)
+			}
+		}
+	}
+	return nil
+}
+
+func (e *evidence) nothingTwice() error {
+	stored := map[string]bool{}
+	for _, replicas := range e.replicas {
+		for _, r := range replicas[0].records {
+			if stored[string(r.Key)] && r.ProducerID >= 0 && len(r.Key) > 0 && !r.Attrs.IsControl() {
+				return fmt.Errorf("%+v is stored twice", sightingOf(r))
+			}
+			stored[string(r.Key)] = true
+		}
+	}
+	return nil
+}
+
+func (e *evidence) oneLeaderPerEpoch() error {
+	for _, c := range e.claims {
+		if e.leaders[c.term] != c.broker {
+			return fmt.Errorf("%+v had two leaders: %d and %d", c.term, e.leaders[c.term], c.broker)
+		}
+	}
+	for _, a := range e.acknowledged {
+		records := e.replicas[a.partition][0].records
+		i := findSighted(records, a.sighting)
+		if i < 0 || a.broker == 0 {
+			continue
+		}
+		at := term{a.partition, records[i].LeaderEpoch}
+		// A later leader acknowledges a retry if it already has the record.
+		for a.retried && e.leaders[at] != a.broker && e.leaders[at] != 0 {
+			at.epoch++
+		}
+		if e.leaders[at] != a.broker {
+			return fmt.Errorf("%+v comes from a broker that did not lead in epoch %d", a, records[i].LeaderEpoch)
+		}
+	}
+	return nil
+}
+
+// equalReplicas compares the bytes from the latest start to the end.
+func equalReplicas(partitions [][]storedLog) error {
+	for partition, replicas := range partitions {
+		longest := slices.MaxFunc(replicas, func(a, b storedLog) int { return len(a.bytes) - len(b.bytes) })
+		for _, l := range replicas {
+			if !bytes.HasSuffix(longest.bytes, l.bytes) || len(l.bytes) == 0 && len(longest.bytes) > 0 {
+				return fmt.Errorf("the replicas of partition %d differ: broker %d has %d bytes, broker %d has %d",
+					partition, longest.node, len(longest.bytes), l.node, len(l.bytes))
+			}
+		}
+	}
+	return nil
+}
+
+// committed returns the records that read_committed shows, and the number of records in open transactions.
+func (l storedLog) committed() (records []*kgo.Record, open int) {
+	commits := map[int64]bool{} // the next marker of each producer
+	for _, r := range slices.Backward(l.records) {
+		commit, ended := commits[r.ProducerID]
+		switch {
+		case r.Attrs.IsControl():
+			commits[r.ProducerID] = r.Key[3] == 1
+		case commit || !r.Attrs.IsTransactional():
+			records = append(records, r)
+		case !ended:
+			open++
+		}
+	}
+	slices.Reverse(records)
+	return records, open
+}
+
+// consumersSawTheLog allows only the members of a group to go back, because they resume at a committed offset.
+func (e *evidence) consumersSawTheLog() error {
+	logs := make([][]*kgo.Record, len(e.replicas))
+	for i, replicas := range e.replicas {
+		logs[i], _ = replicas[0].committed()
+	}
+	for name, seen := range e.consumed {
+		unread := make([]int, len(logs))
+		for _, s := range seen {
+			i, next := findSighted(logs[s.partition], s), unread[s.partition]
+			switch {
+			case i < 0:
+				return fmt.Errorf("the %s saw %+v, which is not committed in the final log", name, s)
+			case i > next || i < next && name == plainConsumer:
+				return fmt.Errorf("the %s saw %+v out of order, as number %d instead of %d", name, s, next, i)
+			}
+			unread[s.partition] = max(next, i+1)
+		}
+	}
+	return nil
+}
+
+// bookings counts the committed records of each transfer, and the records in open transactions.
+func (e *evidence) bookings() (booked map[string]int, open int) {
+	booked = map[string]int{}
+	for _, replicas := range e.replicas {
+		records, undecided := replicas[0].committed()
+		open += undecided
+		for _, r := range records {
+			if name, _, _ := strings.Cut(string(r.Key), " "); r.Attrs.IsTransactional() {
+				booked[name]++
+			}
+		}
+	}
+	return booked, open
+}
+
+func (e *evidence) transfersAreWhole() error {
+	booked, open := e.bookings()
+	if open > 0 {
+		return fmt.Errorf("%d records are in transactions that never ended", open)
+	}
+	for name, n := range booked {
+		if n != 2 {
+			return fmt.Errorf("the sum is wrong: transfer %s has %d committed records", name, n)
+		}
+	}
+	for name, committed := range e.transfers {
+		if committed != (booked[name] > 0) {
+			return fmt.Errorf("transfer %s has the wrong outcome: its client saw committed=%v", name, committed)
+		}
+	}
+	return nil
+}

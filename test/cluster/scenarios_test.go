@@ -1,0 +1,60 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"flag"
+	"testing"
+)
+
+var (
+	faultCount = flag.Int("faults", 4, "rounds of the ledger scenario, in each cluster")
+	roundCount = flag.Int("rounds", 1, "rounds of the relay and controllers scenarios")
+	seedFlag   = flag.Uint64("seed", 1, "seed of the faults; 0 picks one")
+)
+
+// Run runs a scenario, which must leave all nodes running. A failure ends the test, because it may leave some down.
+func (c *Cluster) Run(name string, scenario func(*testing.T, *Cluster)) {
+	if !c.owner.Run(name, func(t *testing.T) { scenario(t, c) }) {
+		c.owner.FailNow()
+	}
+}
+
+func TestMixedBrokers(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Brokers: Mixed, Release: "4.2-IV1"})
+	c.Run("upgrade", upgradeScenario)
+	c.Run("verification", verificationScenario)
+	c.Run("isolated", isolatedScenario)
+	c.Run("reassign", reassignScenario)
+	c.Run("relay", relayScenario)
+	c.Run("ledger", ledgerScenario(0))
+	c.Finish(t)
+}
+
+func TestSecuredBrokers(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Brokers: Mixed, Secured: true})
+	c.Run("relay", relayScenario)
+	c.Run("ledger", ledgerScenario(1))
+	c.Finish(t)
+}
+
+func TestGoBrokers(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Brokers: AllGo, Settings: map[string]string{"offsets.commit.timeout.ms": "2000",
+		"min.insync.replicas": "2"}})
+	c.Run("rolling", rollingScenario)
+	c.Run("coordinators", coordinatorsScenario)
+	c.Run("offsets", offsetsScenario)
+	c.Run("lag", lagScenario)
+	c.Run("ledger", ledgerScenario(2))
+	c.Finish(t)
+}
+
+func TestThreeControllers(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 3, Brokers: AllGo})
+	c.Run("controllers", controllersScenario)
+	c.Finish(t)
+}
