@@ -1,0 +1,275 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/test/proc"
+	"tidemark/vfs"
+)
+
+// membership follows one Tidemark broker with two log directories, from its first start until Kafka replaces it.
+type membership struct {
+	*Cluster
+	java, ours *Node
+	second     string // the second log directory
+}
+
+const seeded = 500 // records in each topic
+
+func TestMembership(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Brokers: []Kind{Java}, Settings: map[string]string{"offsets.topic.replication.factor": "1",
+		"replica.lag.time.max.ms": "30000"}})
+	m := membership{c, c.Broker(1), c.AddBroker(Go), filepath.Join(t.TempDir(), "second")}
+	m.ours.Settings["log.dirs"] += "," + m.second
+	m.ours.Settings["controller.quorum.bootstrap.servers"] = c.Controllers[0].proxyAddr
+	delete(m.ours.Settings, "controller.quorum.voters")
+	_ = t.Run("refusals", m.refusals) && t.Run("standby", m.standby) && t.Run("chosen", m.chosen) &&
+		t.Run("vanished-log", m.vanishedLog) && t.Run("old-image", m.oldImage) && t.Run("old-disk", m.oldDisk) &&
+		t.Run("emptied-disk", m.emptiedDisk) && t.Run("failed-disk", m.failedDisk) && t.Run("twin", m.twin) &&
+		t.Run("hand-back", m.handBack) && t.Run("leave-beside", m.leaveBeside) && t.Run("unregistered", m.unregistered)
+}
+
+func (membership) says(t *testing.T, text string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			t.Fatalf("%q is missing in:\n%s", want, proc.Tail(text, 30))
+		}
+	}
+}
+
+func (membership) run(t *testing.T, exit int, args ...string) string {
+	t.Helper()
+	r := proc.Run(t, "", proc.Tidemark(t), args...)
+	if r.Exit != exit {
+		t.Fatalf("%v: %+v, want status %d", args, r, exit)
+	}
+	return r.Stdout + r.Stderr
+}
+
+// ends waits until a node stops by itself.
+func (m membership) ends(t *testing.T, n *Node, wanted ...string) {
+	t.Helper()
+	eventually(t, "the end of "+n.String(), func(context.Context) error {
+		if n.Running() {
+			return errors.New(proc.Tail(n.Log(), 5))
+		}
+		return nil
+	})
+	m.says(t, n.Log(), wanted...)
+}
+
+// awaitRecord waits for a state of the controller's own log.
+func (m membership) awaitRecord(t *testing.T, what string, holds func(*metadata.Image) bool) (image *metadata.Image) {
+	t.Helper()
+	eventually(t, what, func(context.Context) (err error) {
+		if image, err = quorum.ReadImage(vfs.OS(), m.Controllers[0].Dir); err == nil && !holds(image) {
+			return errors.New("the metadata does not show it")
+		}
+		return err
+	})
+	return image
+}
+
+func (m membership) awaitProbe(t *testing.T, n *Node, status int, want string) {
+	t.Helper()
+	eventually(t, "/ready to say "+want, func(ctx context.Context) error {
+		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.AdminAddr+"/ready", nil)
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return err
+		}
+		text, err := io.ReadAll(response.Body)
+		if response.StatusCode != status || !strings.Contains(string(text), want) {
+			err = fmt.Errorf("%s: %s", response.Status, text)
+		}
+		return errors.Join(err, response.Body.Close())
+	})
+}
+
+// seed creates a topic with one partition and fills it.
+func (m membership) seed(t *testing.T, topic string, replicas ...int32) {
+	t.Helper()
+	m.CreateTopic(t, topic, nil, replicas)
+	m.fill(t, topic)
+}
+
+func (m membership) fill(t *testing.T, topic string) {
+	t.Helper()
+	var records []*kgo.Record
+	for i := range seeded {
+		records = append(records, &kgo.Record{Topic: topic, Value: fmt.Append(nil, i)})
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), proc.Patience)
+	defer cancel()
+	must(t, m.Client(t).ProduceSync(ctx, records...).FirstErr())
+}
+
+// holds waits until the replicas on the nodes end at an offset.
+func (m membership) holds(t *testing.T, topic string, end int64, nodes ...*Node) {
+	t.Helper()
+	request := kmsg.ListOffsetsRequest{ReplicaID: -2, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: topic,
+		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}}
+	for _, n := range nodes {
+		eventually(t, fmt.Sprintf("%d records of %s on %v", end, topic, n), func(ctx context.Context) error {
+			response, err := request.RequestWith(ctx, n.Conn)
+			if err == nil && response.Topics[0].Partitions[0].Offset != end {
+				return fmt.Errorf("%+v", response.Topics[0].Partitions[0])
+			}
+			return err
+		})
+	}
+}
+
+func (m membership) stop(t *testing.T) {
+	t.Helper()
+	if status := m.ours.Stop(t); status != 0 {
+		t.Fatalf("status %d:\n%s", status, m.ours.Log())
+	}
+}
+
+func (m membership) refusals(t *testing.T) {
+	m.ours.Launch(t, "--set", "controller.quorum.bootstrap.servers="+m.java.Addr)
+	m.ends(t, m.ours, "is a broker")
+	m.run(t, 0, "kafka-features", "--bootstrap-server", m.java.Addr, "upgrade", "--feature", "share.version=1",
+		"--feature", "streams.version=1")
+	m.ours.Launch(t)
+	m.ends(t, m.ours, "downgrade --feature share.version=0", "downgrade --feature streams.version=0")
+	for line := range strings.Lines(m.ours.Log()) {
+		if command, found := strings.CutPrefix(line, "  kafka-features.sh "); found {
+			m.java.Tool(t, "kafka-features", strings.Fields(command)[2:]...)
+		}
+	}
+	m.awaitRecord(t, "the downgrade, and no registration", func(i *metadata.Image) bool {
+		return i.FeatureLevel("share.version")+i.FeatureLevel("streams.version") == 0 && i.Broker(2) == nil
+	})
+}
+
+func (m membership) standby(t *testing.T) {
+	m.ours.Settings["tidemark.membership"] = "standby"
+	m.seed(t, "copied", 1)
+	m.seed(t, "dropped", 1)
+	m.ours.Start(t)
+	m.awaitProbe(t, m.ours, http.StatusOK, "ready")
+	m.says(t, m.run(t, 0, "standby", "add", "--bootstrap-server", m.java.Addr, "--node", "2", "copied", "dropped"),
+		"copied: partitions changed: 1")
+	m.fill(t, "copied")
+	m.holds(t, "copied", 2*seeded, m.ours)
+	m.holds(t, "dropped", seeded, m.ours)
+	m.says(t, m.run(t, 0, "kafka-console-consumer", "--bootstrap-server", m.ours.Addr, "--topic", "copied",
+		"--from-beginning", "--max-messages", fmt.Sprint(2*seeded)), "499\n0\n")
+	m.says(t, m.run(t, 1, "kafka-topics", "--bootstrap-server", m.ours.Addr, "--delete", "--topic", "copied"), "uthoriz")
+	m.WaitFor(t, "dropped", "a leader", func(p Partition) bool { return p.Leader == 1 && len(p.Replicas) == 2 })
+	m.run(t, 0, "standby", "remove", "--bootstrap-server", m.java.Addr, "--node", "2", "dropped")
+	m.holds(t, "dropped", -1, m.ours)
+	m.awaitRecord(t, "a fenced and cordoned standby", func(i *metadata.Image) bool {
+		return i.Broker(2).Fenced && len(i.Broker(2).CordonedLogDirs) == 2 &&
+			slices.Equal(i.Topic("copied").Partition(0).ISR, []int32{1})
+	})
+}
+
+func (m membership) chosen(t *testing.T) {
+	m.stop(t)
+	m.ours.Settings["tidemark.membership"] = "chosen"
+	m.ours.Start(t)
+	m.WaitInSync(t, "copied")
+	m.says(t, m.run(t, 1, "kafka-topics", "--bootstrap-server", m.ours.Addr, "--create", "--topic", "placed",
+		"--replication-factor", "2"), "cordoned")
+	before := m.awaitRecord(t, "the end of the reassignment", func(i *metadata.Image) bool {
+		return len(i.Topic("copied").Partition(0).AddingReplicas) == 0
+	}).Broker(2)
+	m.stop(t)
+
+	// A client that connects during the start must not see an empty cluster.
+	delete(m.ours.Settings, "tidemark.membership")
+	m.ours.Launch(t)
+	m.ours.WaitListening(t, m.ours.Addr)
+	first, err := m.ours.Metadata(t.Context(), "copied")
+	must(t, err)
+	must(t, kerr.ErrorForCode(first.Topics[0].ErrorCode))
+	m.says(t, m.ours.Log(), fmt.Sprintf("previous_epoch=%d\n", before.Epoch))
+	m.awaitRecord(t, "a new incarnation without a cordon", func(i *metadata.Image) bool {
+		b := i.Broker(2)
+		return b.Active() && b.Epoch > before.Epoch && b.IncarnationID != before.IncarnationID &&
+			len(b.CordonedLogDirs) == 0 && slices.Equal(b.LogDirs, before.LogDirs)
+	})
+}
+
+// twin starts a second process with the same node id. It gets in only when the first one's session ends.
+func (m membership) twin(t *testing.T) {
+	first, second := m.AddBroker(Go), m.AddBroker(Go)
+	m.Isolate(first)
+	first.Format(t)
+	must(t, os.CopyFS(second.Dir, os.DirFS(first.Dir)))
+	first.Launch(t)
+	m.awaitProbe(t, first, http.StatusServiceUnavailable, "fetching the metadata")
+	m.Heal()
+	first.WaitReady(t)
+	second.ID, second.Settings["node.id"] = first.ID, first.Settings["node.id"]
+	second.Launch(t)
+	eventually(t, "the refusal of the twin", func(context.Context) error {
+		if first.Running() && !strings.Contains(second.Log(), "ends the last session") {
+			return errors.New(second.Log())
+		}
+		return nil
+	})
+	if first.Running() { // a busy machine may have ended its session already
+		first.Freeze(t)
+		second.WaitReady(t)
+		first.Thaw(t)
+	}
+	m.ends(t, first, "another process has registered as broker 3")
+	second.Stop(t)
+}
+
+func (m membership) handBack(t *testing.T) {
+	m.seed(t, "handed", 2)
+	m.stop(t)
+	m.says(t, m.run(t, 1, "serve", "--data", m.ours.Settings["log.dirs"], "--listen", m.ours.Addr,
+		"--set", "tidemark.admin.listener="), "nothing was changed", "--config")
+	m.ours.Kind = Java
+	m.ours.Start(t)
+	m.WaitInSync(t, "copied")
+	m.fill(t, "handed")
+	m.holds(t, "handed", 2*seeded, m.ours)
+}
+
+// leaveBeside stops a Java broker, which the controller releases only when all others have reported its shutdown as
+// applied. Kafka would wait longer for that than the test does.
+func (m membership) leaveBeside(t *testing.T) {
+	busy := m.AddBroker(Go)
+	busy.Start(t)
+	partitions := int(proc.Number(t, "TIDEMARK_BUSY_PARTITIONS", 200))
+	m.ElectPreferred(t, "handed")
+	m.run(t, 0, "kafka-topics", "--bootstrap-server", m.java.Addr, "--create", "--topic", "many",
+		"--replica-assignment", strings.Join(slices.Repeat([]string{fmt.Sprint(busy.ID)}, partitions), ","))
+	began := time.Now()
+	m.ours.Stop(t)
+	t.Logf("Kafka left after %v, beside %d new partitions", time.Since(began), partitions)
+	m.WaitFor(t, "many", "leaders", func(p Partition) bool { return p.Leader == busy.ID })
+}
+
+func (m membership) unregistered(t *testing.T) {
+	n := m.Brokers[len(m.Brokers)-1]
+	m.run(t, 0, "kafka-cluster", "unregister", "--bootstrap-server", m.java.Addr, "--id", fmt.Sprint(n.ID))
+	m.ends(t, n, "was unregistered")
+}
