@@ -118,7 +118,7 @@ func (b *Broker) join(ctx context.Context) error {
 // remote says where the controllers are.
 func (b *Broker) remote() quorum.Remote {
 	c := b.config()
-	r := quorum.Remote{ClusterID: b.clusterID(), Dialer: b.member.controllers, Listener: c.ControllerListenerNames[0],
+	r := quorum.Remote{Dialer: b.member.controllers, Listener: c.ControllerListenerNames[0],
 		Voters: map[int32]string{}, RequestTimeout: c.Member.QuorumRequestTimeout,
 		RetryBackoff: c.Member.QuorumRetryBackoff, Stopped: b.member.fail}
 	for _, v := range c.QuorumVoters {
@@ -143,7 +143,9 @@ func (b *Broker) observe(context.Context) error {
 	if err != nil {
 		return err
 	}
-	o, err := quorum.Observe(options, b.remote())
+	remote := b.remote()
+	remote.ClusterID = b.clusterID()
+	o, err := quorum.Observe(options, remote)
 	if errors.Is(err, quorum.ErrVoter) {
 		return b.refuse("a broker without the controller role cannot use them: %w", err)
 	}

@@ -108,11 +108,12 @@ func (b *Broker) lostLogs(image *metadata.Image) map[ownReplica]string {
 	return lost
 }
 
-// hasOtherCopy reports whether a running broker has a replica of the partition in a working directory.
+// hasOtherCopy reports whether another broker, even a stopped one, has the partition in a working directory.
 func (b *Broker) hasOtherCopy(image *metadata.Image, r ownReplica) bool {
-	return slices.ContainsFunc(b.otherBrokers(image), func(other *metadata.Broker) bool {
-		directory, has := r.Directory(other.ID)
-		return has && other.HasLogDir(directory)
+	return slices.ContainsFunc(r.Replicas, func(id int32) bool {
+		other := image.Broker(id)
+		directory, _ := r.Directory(id)
+		return id != b.config().NodeID && other != nil && other.HasLogDir(directory)
 	})
 }
 

@@ -146,7 +146,8 @@ func (f *fetcher) follow(leader int32) error {
 	if f.storedEpoch != f.epoch {
 		state := electionState{LeaderID: leader, LeaderEpoch: f.epoch, Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
 		if len(state.Voters) == 0 {
-			state.DataVersion = 1
+			// Kafka 4.3.1 can crash at its start if the file names a leader that is not among the voters it knows.
+			state.DataVersion, state.LeaderID = 1, -1
 		}
 		if err := state.write(f.o.FS, f.dir); err != nil {
 			return err

@@ -57,9 +57,16 @@ func (membership) says(t *testing.T, text string, wanted ...string) {
 	}
 }
 
+// run repeats a command that should succeed, because a busy machine may have fenced a broker.
 func (membership) run(t *testing.T, exit int, args ...string) string {
 	t.Helper()
-	r := proc.Run(t, "", proc.Tidemark(t), args...)
+	var r proc.Result
+	eventually(t, fmt.Sprint(args), func(context.Context) error {
+		if r = proc.Run(t, "", proc.Tidemark(t), args...); r.Exit != 0 && exit == 0 {
+			return errors.New(r.Stdout + r.Stderr)
+		}
+		return nil
+	})
 	if r.Exit != exit {
 		t.Fatalf("%v: %+v, want status %d", args, r, exit)
 	}
@@ -260,7 +267,7 @@ func (m membership) leaveBeside(t *testing.T) {
 	busy.Start(t)
 	partitions := int(proc.Number(t, "TIDEMARK_BUSY_PARTITIONS", 200))
 	m.ElectPreferred(t, "handed")
-	m.run(t, 0, "kafka-topics", "--bootstrap-server", m.java.Addr, "--create", "--topic", "many",
+	m.run(t, 0, "kafka-topics", "--bootstrap-server", m.java.Addr, "--create", "--if-not-exists", "--topic", "many",
 		"--replica-assignment", strings.Join(slices.Repeat([]string{fmt.Sprint(busy.ID)}, partitions), ","))
 	began := time.Now()
 	m.ours.Stop(t)

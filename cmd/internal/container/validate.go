@@ -37,8 +37,10 @@ func (p *plan) refuseCluster() error {
 	if signs == nil {
 		return nil
 	}
-	return fmt.Errorf("clusters of several nodes are not supported:\n  %s\nrun one container with the roles "+
-		"broker,controller, itself as the only voter, and replication factor 1", strings.Join(signs, "\n  "))
+	return fmt.Errorf("the image's variables do not support clusters of several nodes:\n  %s\n"+
+		"to join a Kafka cluster as a broker, run tidemark serve --config FILE; otherwise\n"+
+		"run one container with the roles broker,controller, itself as the only voter, and replication factor 1",
+		strings.Join(signs, "\n  "))
 }
 
 // validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the
