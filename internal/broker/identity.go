@@ -21,10 +21,9 @@ const firstNodeID = 1
 // meta.properties of the log directories.
 func (b *Broker) fillProperties() (map[string]string, error) {
 	props := maps.Clone(b.opts.Properties)
-	if b.member != nil {
-		return props, nil
+	if b.member == nil {
+		config.FillStandalone(props)
 	}
-	config.FillStandalone(props)
 	if b.readOnly() {
 		b.readOnlyProperties(props)
 		config.FillStandalone(props)
@@ -33,7 +32,9 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	if props["node.id"] != "" || props["broker.id"] != "" {
 		return props, nil
 	}
-	props["node.id"] = strconv.Itoa(firstNodeID)
+	if b.member == nil { // in a cluster, that id may be taken
+		props["node.id"] = strconv.Itoa(firstNodeID)
+	}
 	for _, dir := range LogDirs(props) {
 		// An unreadable file is reported later, when the log directories are opened.
 		m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))

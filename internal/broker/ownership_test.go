@@ -187,7 +187,7 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 		}, "ghost-3"},
 		{"a broker without the controller role", []string{"d"}, func(_ *testing.T, dirs []string) ([]string,
 			map[string]string) {
-			return dirs, map[string]string{"process.roles": "broker", "controller.quorum.voters": "9@127.0.0.1:9093",
+			return dirs, map[string]string{"process.roles": "broker", "controller.quorum.voters": "9@127.0.0.1:0",
 				"controller.listener.names": "CONTROLLER"}
 		}, "without the controller role"},
 		{"partitions without metadata", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
