@@ -55,6 +55,7 @@ func TestGoBrokers(t *testing.T) {
 func TestThreeControllers(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 3, Brokers: AllGo})
+	c.Run("uncommitted", ignoresUncommittedMetadata)
 	c.Run("controllers", controllersScenario)
 	c.Finish(t)
 }
