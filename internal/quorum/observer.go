@@ -53,10 +53,11 @@ type Observer struct {
 	progress   chan struct{} // wakes the publisher
 
 	// Guarded by turn.
-	replayed  int64 // the loader has the records below this offset
-	committed int64 // the records below this offset are final
-	current   bool  // committed has reached the high watermark of a controller
-	reloaded  bool  // the loader does not continue the published image
+	replayed  int64    // the loader has the records below this offset
+	committed int64    // the records below this offset are final
+	current   bool     // committed has reached the high watermark of a controller
+	reloaded  bool     // the loader does not continue the published image
+	disk      *Options // the original options while the log is in memory, or nil
 }
 
 // Observe opens the metadata log and begins to follow the controllers. The image is empty until [Observer.CaughtUp]
@@ -74,6 +75,10 @@ func Observe(options Options, remote Remote) (*Observer, error) {
 	ob.image.Store(metadata.NewImage())
 	ob.applied.set(-1)
 	f, err := ob.open()
+	if isFull(err) {
+		ob.useMemory(err)
+		f, err = ob.open()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log %s: %w", ob.dir, errors.Join(err, ob.abandon()))
 	}
@@ -114,18 +119,10 @@ func (ob *Observer) Close() (err error) {
 func (ob *Observer) MaybeSnapshot() (SnapshotID, bool, error) {
 	<-ob.turn
 	defer ob.turn.release()
-	if ob.reloaded || ob.loader.TransactionStart() >= 0 {
+	if ob.reloaded || ob.disk != nil || ob.loader.TransactionStart() >= 0 {
 		return SnapshotID{}, false, ob.failure
 	}
 	return ob.snapshotIfDue()
-}
-
-// LeaderID returns the node id of the last known active controller, or -1.
-func (ob *Observer) LeaderID() int32 {
-	if active := ob.active.get(); active != nil {
-		return active.id
-	}
-	return -1
 }
 
 // LeaderEpoch returns the leader epoch of the last published record.

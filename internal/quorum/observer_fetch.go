@@ -39,6 +39,8 @@ type fetcher struct {
 
 	checkedEpoch int32 // the epoch in which checkVoters passed, or -1
 	nameless     bool  // the controller refused to list the voters
+
+	triedDisk time.Time // when the disk was last found full
 }
 
 // fetch sends one Fetch and acts on its answer.
@@ -156,7 +158,7 @@ func (f *fetcher) follow(leader int32) error {
 	}
 	if old := f.active.get(); old == nil || old.epoch != f.epoch || old.address != f.address {
 		f.o.Logger.Info("following the active controller", "controller", leader, "address", f.address, "epoch", f.epoch)
-		f.active.set(f.newActiveController(leader))
+		f.active.set(f.newActiveController())
 		old.close()
 	}
 	return nil

@@ -40,7 +40,7 @@ func (f *fetcher) run() error {
 	f.connect(f.candidates()[0])
 	defer func() { f.conn.Close() }()
 	for f.life.Err() == nil {
-		err := f.fetch()
+		err := f.fetchDespiteFullDisk()
 		hint, redirected := errors.AsType[redirect](err)
 		switch {
 		case f.life.Err() != nil:

@@ -34,14 +34,14 @@ var laneTimeouts = [numLanes]time.Duration{heartbeatLane: 4500 * time.Millisecon
 
 // activeController is the leader of one epoch. Its successor closes it, which moves waiting requests over at once.
 type activeController struct {
-	id, epoch int32
-	address   string
-	versions  []protocol.Range
-	lanes     [numLanes]*peer.Conn
+	epoch    int32
+	address  string
+	versions []protocol.Range
+	lanes    [numLanes]*peer.Conn
 }
 
-func (f *fetcher) newActiveController(id int32) *activeController {
-	a := &activeController{id: id, epoch: f.epoch, address: f.address, versions: f.conn.Versions()}
+func (f *fetcher) newActiveController() *activeController {
+	a := &activeController{epoch: f.epoch, address: f.address, versions: f.conn.Versions()}
 	for l, timeout := range laneTimeouts {
 		a.lanes[l] = f.remote.Dialer.To(f.address, timeout)
 	}

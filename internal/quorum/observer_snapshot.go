@@ -83,7 +83,7 @@ func (f *fetcher) fetchPiece(id SnapshotID, position int64) (*kmsg.FetchSnapshot
 
 // install restarts the log and the loader at a downloaded snapshot. It first drops the uncommitted records, so that
 // after a crash the log ends before the snapshot, and loadSnapshot finishes the job.
-func (ob *Observer) install(id SnapshotID, part string, content *snapshotContent) (err error) {
+func (ob *Observer) install(id SnapshotID, part string, content *snapshotContent) error {
 	<-ob.turn
 	defer ob.turn.release()
 	if err := ob.log.TruncateTo(ob.committed); err != nil {
@@ -99,13 +99,21 @@ func (ob *Observer) install(id SnapshotID, part string, content *snapshotContent
 	if err := ob.o.FS.SyncDir(ob.dir); err != nil {
 		return err
 	}
-	if err := ob.log.TruncateFully(id.EndOffset); err != nil {
+	if err := ob.restartAt(id, append(ob.snapshots.list, id)); err != nil {
 		return err
 	}
 	ob.o.Logger.Info("metadata snapshot fetched", "file", name, "partitions", content.image.NumPartitions())
 	ob.loader, ob.voters = metadata.NewLoader(content.at(id)), content.voters
 	ob.replayed, ob.committed, ob.reloaded = id.EndOffset, id.EndOffset, true
-	ob.snapshots = snapshotState{list: append(ob.snapshots.list, id), takenAt: ob.o.Clock()}
-	ob.snapshots.list, err = ob.dropOldSnapshots(ob.snapshots.list)
+	return nil
+}
+
+// restartAt empties the log, and removes the snapshots of the list that are older than id.
+func (j *journal) restartAt(id SnapshotID, list []SnapshotID) error {
+	if err := j.log.TruncateFully(id.EndOffset); err != nil {
+		return err
+	}
+	list, err := j.dropOldSnapshots(list)
+	j.snapshots = snapshotState{list: list, takenAt: j.o.Clock()}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -190,6 +191,44 @@ func TestObserverLoadsASnapshotDespiteCrashes(t *testing.T) {
 		a.expect("+b +c +d")
 		must(t, a.Close())
 	}
+}
+
+func TestObserverOutlastsAFullDisk(t *testing.T) {
+	s, disk := newStage(t, "a"), vfs.NewMem()
+	var full atomic.Bool
+	var ticks atomic.Int64
+	o := observerOptions(faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.WriteAt && full.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	o.Clock = func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * returnInterval) }
+	o.Failed = func(err error) { t.Errorf("the log directory went offline: %v", err) }
+	a := s.observeWith(o, s.remote())
+	s.do(func() { s.create("ghost") })
+	a.expect("+a")
+	full.Store(true)
+	s.do(func() { s.create("phantom") })
+	a.expect("+a")
+	s.do(func() { s.elect().create("b").commit() })
+	a.expect("+a +b")
+	must(t, a.Close())
+
+	a = s.observeWith(o, s.remote())
+	s.do(func() { s.create("c").compact() })
+	a.expect("+a +b +c")
+	full.Store(false)
+	for _, topic := range []string{"d", "e"} {
+		s.do(func() { s.create(topic).commit() })
+		eventually(t, "the return to the disk", func() bool {
+			stored, _ := ReadImage(disk, "/data")
+			return stored.Topic(topic) != nil
+		})
+	}
+	a.expect("+a +b +c +d +e")
+	must(t, a.Close())
+	s.observe(disk).expect("+a +b +c +d +e")
 }
 
 func TestObserverFetchesADamagedFolderAgain(t *testing.T) {
