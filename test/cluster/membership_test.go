@@ -231,8 +231,9 @@ func (m membership) twin(t *testing.T) {
 	m.awaitProbe(t, first, http.StatusServiceUnavailable, "fetching the metadata")
 	m.Heal()
 	first.WaitReady(t)
-	second.ID, second.Settings["node.id"] = first.ID, first.Settings["node.id"]
+	second.Settings["node.id"] = first.Settings["node.id"]
 	second.Launch(t)
+	second.ID = first.ID // only now, because the proxies know one process for each id
 	eventually(t, "the refusal of the twin", func(context.Context) error {
 		if first.Running() && !strings.Contains(second.Log(), "ends the last session") {
 			return errors.New(second.Log())
