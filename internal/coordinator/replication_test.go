@@ -1,0 +1,92 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+)
+
+func look(done *[]error) Command[*listShard] {
+	return Command[*listShard]{Run: func(*listShard) *Write { return nil },
+		Done: func(err error) { *done = append(*done, err) }}
+}
+
+// withUnreplicatedWrite returns a partition whose last record is above the high watermark.
+func withUnreplicatedWrite(t *testing.T) *bench {
+	b := newBench(t)
+	b.rt.Elect(0, 1, b.log)
+	b.settle(t)
+	b.log.behind = true
+	b.rt.Do(0, put("a", "1", new([]error)))
+	b.settle(t)
+	return b
+}
+
+func TestReadsWaitForEarlierWrites(t *testing.T) {
+	for want, event := range map[error]func(*bench){
+		nil:               func(b *bench) { b.log.commit() },
+		ErrNotAvailable:   func(b *bench) { b.pass(t, 5*time.Second) },
+		ErrNotCoordinator: func(b *bench) { b.rt.Resign(0) },
+	} {
+		b := withUnreplicatedWrite(t)
+		b.pass(t, time.Minute) // a write that has timed out still counts
+		var answers []error
+		b.rt.Do(0, look(&answers))
+		b.settle(t)
+		wantAnswers(t, answers)
+		event(b)
+		b.settle(t)
+		wantAnswers(t, answers, want)
+	}
+}
+
+func TestImmediateReadsDoNotWait(t *testing.T) {
+	b := withUnreplicatedWrite(t)
+	var answers []error
+	c := look(&answers)
+	c.Immediate = true
+	b.rt.Do(0, c)
+	b.settle(t)
+	wantAnswers(t, answers, nil)
+}
+
+func TestLoadingEndsWhenTheLogIsReplicated(t *testing.T) {
+	b := withUnreplicatedWrite(t)
+	var answers []error
+	for epoch := range int32(2) {
+		b.rt.Elect(0, 2+epoch, b.log)
+		b.pass(t, time.Minute)
+		b.rt.Do(0, look(&answers))
+		b.expect("0:a=1")
+	}
+	b.log.commit()
+	b.settle(t)
+	b.expect("loaded")
+	b.rt.Do(0, look(&answers))
+	b.settle(t)
+	wantAnswers(t, answers, ErrLoading, ErrLoading, nil)
+	if n := len(b.log.watchers); n != 1 {
+		t.Errorf("the log has %d watchers, want 1", n)
+	}
+}
+
+// overtakenLog moves its high watermark right after it was read.
+type overtakenLog struct{ *memLog }
+
+func (l overtakenLog) HighWatermark() int64 {
+	read := l.memLog.HighWatermark()
+	if read < l.end {
+		l.commit()
+	}
+	return read
+}
+
+func TestHighWatermarkMovesDuringTheCheck(t *testing.T) {
+	b := newBench(t)
+	b.log.behind = true
+	b.rt.Elect(0, 1, overtakenLog{b.log})
+	b.settle(t)
+	var answers []error
+	b.rt.Do(0, put("a", "1", &answers))
+	b.settle(t)
+	wantAnswers(t, answers, nil)
+}
