@@ -255,6 +255,9 @@ func (m membership) handBack(t *testing.T) {
 	m.says(t, m.run(t, 1, "serve", "--data", m.ours.Settings["log.dirs"], "--listen", m.ours.Addr,
 		"--set", "tidemark.admin.listener="), "nothing was changed", "--config")
 	m.ours.Kind = Java
+	// Kafka cannot join a fixed quorum through bootstrap servers.
+	m.ours.Settings["controller.quorum.voters"] = m.java.Settings["controller.quorum.voters"]
+	delete(m.ours.Settings, "controller.quorum.bootstrap.servers")
 	m.ours.Start(t)
 	m.WaitInSync(t, "copied")
 	m.fill(t, "handed")
