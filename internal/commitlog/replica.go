@@ -81,6 +81,9 @@ func (l *Log) TruncateReplica(offset int64, keep bool) error {
 	if err != nil {
 		return fmt.Errorf("truncate log %s: %w", l.name, err)
 	}
+	if offset < l.StartOffset() { // the older records are deleted, and their epochs with them
+		return l.TruncateFully(offset)
+	}
 	return l.TruncateTo(offset)
 }
 
@@ -135,16 +138,18 @@ func (l *Log) cutAtHole() error {
 }
 
 // firstHole looks above the recovery point for damage, and for a gap between segments that compaction cannot explain.
+// Damage at the log end always counts, because a new log start offset raises the recovery point without a flush.
 func (l *Log) firstHole() (offset int64, found bool, err error) {
 	v := l.view.Load()
-	for i := max(v.floor(l.o.RecoveryPoint), 0); i < len(v.segments); i++ {
+	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
 		s := v.segments[i]
 		for _, d := range s.Damage() {
-			if d.To > l.o.RecoveryPoint {
+			// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
+			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint || d.To >= v.end {
 				return d.From, true, nil
 			}
 		}
-		if s == v.active() || l.cfg.Load().CleanupPolicy.Compact() {
+		if s == v.active() || v.segments[i+1].BaseOffset() <= l.o.RecoveryPoint || l.cfg.Load().CleanupPolicy.Compact() {
 			continue
 		}
 		size, err := s.Size()

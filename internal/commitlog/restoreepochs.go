@@ -147,7 +147,7 @@ func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
 		return nil, err
 	}
 	if !malformed && (len(epochs.Entries()) > 0 || !l.hasEpochs(found)) {
-		return epochs, nil
+		return l.extendEpochs(epochs, found)
 	}
 	var old []byte
 	kept := ""
@@ -166,6 +166,29 @@ func (l *Log) openEpochs(found *listing) (*checkpoint.LeaderEpochs, error) {
 	l.o.Logger.Warn("the leader epoch checkpoint is unusable; restoring it from the batches", "file", name,
 		"epochs", len(entries), "kept", kept)
 	return checkpoint.NewLeaderEpochs(l.o.FS, name, entries), nil
+}
+
+// extendEpochs restores the epochs of a replica's oldest records. They go as soon as the log start offset rises, but a
+// crash takes that offset back to its last checkpoint. Without them, two replicas could differ there unnoticed.
+func (l *Log) extendEpochs(epochs *checkpoint.LeaderEpochs, found *listing) (*checkpoint.LeaderEpochs, error) {
+	first, ok := epochs.Earliest()
+	if !l.o.Replicated || !ok || len(found.logs) == 0 || first.StartOffset <= max(l.o.StartOffset, found.logs[0]) {
+		return epochs, nil
+	}
+	r := epochReader{fs: l.o.FS, dir: l.Dir(), end: -1}
+	if h, err := r.first(found.logs[0]); err != nil || h.SizeBytes > 0 && h.Magic < 2 {
+		return epochs, err // old formats have no epochs, so every start would scan them again
+	}
+	if err := r.read(); err != nil {
+		return nil, err
+	}
+	older := slices.DeleteFunc(r.entries, func(e checkpoint.EpochEntry) bool {
+		return e.StartOffset >= first.StartOffset || e.Epoch > first.Epoch
+	})
+	all := slices.CompactFunc(append(older, epochs.Entries()...), func(a, b checkpoint.EpochEntry) bool {
+		return a.Epoch == b.Epoch
+	})
+	return checkpoint.NewLeaderEpochs(l.o.FS, l.path(checkpoint.LeaderEpochFile), all), nil
 }
 
 // hasEpochs reports whether recent batches have leader epochs. It tries two segments because the last may be empty.

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -224,6 +225,36 @@ func TestPowerLossLeavesNoHole(t *testing.T) {
 			t.Errorf("seed %d: the log starts at %d", seed, start)
 		}
 	}
+}
+
+// The second batch keeps its checksum, but now claims the offsets of the first.
+func TestPowerLossZeroesABaseOffset(t *testing.T) {
+	w := newWorld(t, 0)
+	w.leader().write(2, 2, 2)
+	w.expectEqual()
+	f, err := w.nodes[1].disk.OpenFile("/data/a-0/00000000000000000000.log", os.O_WRONLY, 0)
+	w.must(err)
+	_, err = f.WriteAt(make([]byte, len(w.leader().batches(0)[1])+8), 0)
+	w.must(errors.Join(err, f.Close()))
+	w.crash(1, 1)
+	w.expectEqual()
+	if !slices.Equal(w.nodes[1].files(".log")[:1], w.leader().files(".log")) {
+		t.Error("the segment differs from the leader's")
+	}
+}
+
+func TestDivergenceBelowALogStartThatACrashUndid(t *testing.T) {
+	w := newWorld(t, 0)
+	w.leader().write(2) // no other broker gets it
+	w.elect(1, 1, 2)
+	w.publish()
+	w.leader().write(2, 2, 2)
+	w.run(2)
+	_, err := w.leader().p.DeleteRecords(4)
+	w.must(err)
+	w.setISR(1)
+	w.crash(1, 1)
+	w.expectEqual()
 }
 
 func TestConsumersOnAFollower(t *testing.T) {
