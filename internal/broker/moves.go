@@ -10,6 +10,9 @@ import (
 
 // holdPartition implements logdir.Hold.
 func (b *Broker) holdPartition(tp checkpoint.TopicPartition, work func(logdir.Record) error) error {
+	if b.member != nil && b.ready.Load() {
+		return b.holdAsMember(tp, work)
+	}
 	q, writable := b.quorum.(*quorum.Quorum)
 	if !writable || !b.ready.Load() {
 		return commitlog.ErrClosed
