@@ -30,6 +30,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
 	"tidemark/cmd/internal/logcmd"
+	"tidemark/cmd/internal/standby"
 )
 
 // tools are all of Kafka's command lines that the binary knows.
@@ -91,7 +92,7 @@ func rootCommand(env *cli.Env) *cobra.Command {
 		log.SuggestFor = append(log.SuggestFor, sub.Name())
 	}
 	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), log)
-	root.AddCommand(container.Command(env, runBroker))
+	root.AddCommand(container.Command(env, runBroker), standby.Command(env))
 	for _, t := range tools {
 		root.AddCommand(toolCommand(t))
 	}

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/group"
@@ -66,7 +67,7 @@ func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map
 			continue
 		}
 		l, err := s.measure(ctx, at)
-		if l.partial = err != nil; l.partial {
+		if l.partial = l.partial || err != nil; l.partial {
 			s.unmeasured++
 		}
 		topics[at.Topic] = topics[at.Topic].plus(l)
@@ -77,6 +78,9 @@ func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map
 // measure returns the lag in one partition. If only the read fails, it returns the lag in records with the error.
 func (s *lagScrape) measure(ctx context.Context, at group.Position) (lag, error) {
 	p, err := s.Replicas.Partition(at.Topic, at.Partition)
+	if s.Member && (err != nil || !slices.Contains(p.State().ISR, s.ID)) {
+		return lag{partial: true}, nil
+	}
 	if err != nil {
 		return lag{}, err
 	}

@@ -19,6 +19,8 @@ type Node struct {
 	Memory        record.Memory // for decompression
 	Clock         func() time.Time
 	MaxTxnTimeout time.Duration // transaction.max.timeout.ms
+	ID            int32
+	Member        bool // its groups also read from other brokers
 
 	unread map[position]unreadRecord // found by the previous scrape
 }
@@ -32,6 +34,7 @@ func (n *Node) Collect(ctx context.Context, p *Page) {
 	n.collectGroups(ctx, p, groups, groupTopics)
 	n.collectTraffic(p, topics)
 	n.collectPartitions(p, topics, partitions)
+	n.collectReplication(p, partitions)
 }
 
 func (n *Node) collectDirectories(p *Page) {
