@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/logdir"
+	"tidemark/internal/sorting"
 )
 
 // DescribeLogDirs (35).
@@ -78,7 +79,7 @@ func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kms
 	}
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
-		slices.SortFunc(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
+		sorting.By(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
 			return cmp.Compare(a.Partition, b.Partition)
 		})
 		out.Topics = append(out.Topics, *t)

@@ -3,6 +3,8 @@ package config
 import (
 	"maps"
 	"slices"
+
+	"tidemark/internal/sorting"
 )
 
 // Source says where a value comes from; the numbers are those of a DescribeConfigs answer.
@@ -134,7 +136,7 @@ func (e Entry) withSource() Entry {
 }
 
 func sorted(entries []Entry) []Entry {
-	slices.SortFunc(entries, func(a, b Entry) int {
+	sorting.By(entries, func(a, b Entry) int {
 		switch {
 		case a.Name < b.Name:
 			return -1

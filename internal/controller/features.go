@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -190,7 +191,7 @@ func inKafkaOrder(updates []FeatureUpdate) (distinct []FeatureUpdate) {
 		h := uint32(wire.JavaHash(u.Name))
 		return int((h ^ h>>16) % 16)
 	}
-	slices.SortStableFunc(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
+	sorting.StableBy(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
 	return distinct
 }
 

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
+	"tidemark/internal/sorting"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -126,7 +127,7 @@ func (c *catter) prepareCommitted() error {
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(c.txns, func(a, b abortedTxn) int { return cmp.Compare(a.first, b.first) })
+	sorting.By(c.txns, func(a, b abortedTxn) int { return cmp.Compare(a.first, b.first) })
 	c.to = min(c.to, s.LastStableOffset)
 	return nil
 }

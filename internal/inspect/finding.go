@@ -2,7 +2,8 @@ package inspect
 
 import (
 	"cmp"
-	"slices"
+
+	"tidemark/internal/sorting"
 )
 
 // Severity ranks findings.
@@ -119,7 +120,7 @@ func (f *findings) add(n Finding) *Finding {
 
 // sorted returns the findings ordered by file and position.
 func (f *findings) sorted() []Finding {
-	slices.SortStableFunc(f.list, func(a, b Finding) int {
+	sorting.StableBy(f.list, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Pos, b.Pos))
 	})
 	return f.list

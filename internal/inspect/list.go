@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
+	"tidemark/internal/sorting"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -284,7 +285,7 @@ func Sort(all []*PartitionInfo, key string) {
 
 // SortTargets orders targets by topic and partition.
 func SortTargets(all []Target) {
-	slices.SortStableFunc(all, func(a, b Target) int {
+	sorting.StableBy(all, func(a, b Target) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
+	"tidemark/internal/sorting"
 	"tidemark/vfs"
 )
 
@@ -78,7 +79,7 @@ func (v *inventory) missingPartitions() []missingPartition {
 	if v.metadata.whole && v.state.node != nil {
 		out = v.missingByMetadata()
 	}
-	slices.SortFunc(out, func(a, b missingPartition) int {
+	sorting.By(out, func(a, b missingPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out

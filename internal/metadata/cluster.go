@@ -3,6 +3,8 @@ package metadata
 import (
 	"slices"
 	"strings"
+
+	"tidemark/internal/sorting"
 )
 
 // Broker is the registration of a broker; read only.
@@ -132,7 +134,7 @@ func sortedFeatures(list []FeatureRange) []FeatureRange {
 func sortedBy[T any](list []T, compare func(a, b T) int) []T {
 	list = slices.Clone(list)
 	slices.Reverse(list)
-	slices.SortStableFunc(list, compare)
+	sorting.StableBy(list, compare)
 	return slices.CompactFunc(list, func(a, b T) bool { return compare(a, b) == 0 })
 }
 

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"tidemark/internal/sorting"
 )
 
 // ClientQuota holds the quotas of one entity; read only.
@@ -33,7 +35,7 @@ func QuotaKey(entity []QuotaEntity) string {
 // quotaKey is like QuotaKey, but also returns the sorted parts.
 func quotaKey(entity []QuotaEntity) (string, []QuotaEntity) {
 	entity = slices.Clone(entity)
-	slices.SortFunc(entity, func(a, b QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
+	sorting.By(entity, func(a, b QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
 	var key strings.Builder
 	for _, e := range entity {
 		fmt.Fprintf(&key, "%q", e.Type)

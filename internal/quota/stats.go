@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"tidemark/internal/sorting"
 )
 
 // Throttle times are kept for trackedUsers users, and those of reportedUsers are reported.
@@ -51,7 +53,7 @@ func (m *Manager) Throttled(kind Kind, user string, wait time.Duration) {
 
 // most returns the n users with the largest sums, largest first.
 func (s *stats) most(n int) []UserTotal {
-	slices.SortStableFunc(s.users, func(a, b UserTotal) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	sorting.StableBy(s.users, func(a, b UserTotal) int { return cmp.Compare(b.Seconds, a.Seconds) })
 	return s.users[:min(n, len(s.users))]
 }
 

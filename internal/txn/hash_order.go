@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -52,6 +53,6 @@ func inHashOrder[T any](elements []T, hash func(T) int32) []T {
 		return (h ^ h>>16) & (buckets - 1)
 	}
 	out := slices.Clone(elements)
-	slices.SortStableFunc(out, func(a, b T) int { return int(bucket(a)) - int(bucket(b)) })
+	sorting.StableBy(out, func(a, b T) int { return int(bucket(a)) - int(bucket(b)) })
 	return out
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/sorting"
 )
 
 // Topics asks for all topics, in the order of the broker's answer.
@@ -196,7 +198,7 @@ func Partitions(topics []kmsg.MetadataResponseTopic) []Partition {
 		for _, p := range t.Partitions {
 			all = append(all, Partition{Topic: strings.Clone(*t.Topic), ID: p.Partition, Leader: p.Leader})
 		}
-		slices.SortFunc(all[from:], func(x, y Partition) int { return int(x.ID) - int(y.ID) })
+		sorting.By(all[from:], func(x, y Partition) int { return int(x.ID) - int(y.ID) })
 	}
 	return all
 }

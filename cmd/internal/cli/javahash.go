@@ -3,10 +3,10 @@ package cli
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -34,7 +34,7 @@ func HashOrderBy[T any](items []T, capacity int, hash func(T) uint32) {
 		h := hash(item)
 		return (h ^ h>>16) & uint32(size-1)
 	}
-	slices.SortStableFunc(items, func(a, b T) int { return cmp.Compare(bucket(a), bucket(b)) })
+	sorting.StableBy(items, func(a, b T) int { return cmp.Compare(bucket(a), bucket(b)) })
 }
 
 // JavaHash computes Java's String.hashCode.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/sorting"
 )
 
 type configEntry = kmsg.DescribeConfigsResponseResourceConfig
@@ -244,7 +245,7 @@ func (c *configsCommand) resourceConfig(ctx context.Context, kind, name string, 
 			}
 		}
 	}
-	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
+	sorting.By(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/sorting"
 )
 
 func (c *consumerGroupsCommand) deleteGroups(ctx context.Context) error {
@@ -158,7 +159,7 @@ func (c *consumerGroupsCommand) printDeletion(id string, top *cli.Failure) {
 }
 
 func (c *consumerGroupsCommand) printDeleted(outcomes []deletedOffset) {
-	slices.SortFunc(outcomes, func(a, b deletedOffset) int {
+	sorting.By(outcomes, func(a, b deletedOffset) int {
 		name := func(o deletedOffset) string { return o.Topic + strconv.Itoa(int(o.ID)) }
 		return cmp.Compare(name(a), name(b))
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/sorting"
 )
 
 func (c *consumerGroupsCommand) describeGroups(ctx context.Context) error {
@@ -89,7 +90,7 @@ func (c *consumerGroupsCommand) offsetRows(ctx context.Context, g describedGroup
 		return nil, err
 	}
 	members := slices.DeleteFunc(slices.Clone(g.members), func(m describedMember) bool { return len(m.assigned) == 0 })
-	slices.SortStableFunc(members, func(a, b describedMember) int { return cmp.Compare(len(b.assigned), len(a.assigned)) })
+	sorting.StableBy(members, func(a, b describedMember) int { return cmp.Compare(len(b.assigned), len(a.assigned)) })
 	var rows []offsetRow
 	taken := map[cli.Partition]bool{}
 	for _, m := range members {
@@ -126,7 +127,7 @@ func (c *consumerGroupsCommand) partitionRows(ctx context.Context, partitions []
 		return nil, err
 	}
 	sorted := slices.Clone(partitions)
-	slices.SortFunc(sorted, func(a, b cli.Partition) int {
+	sorting.By(sorted, func(a, b cli.Partition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
 	})
 	rows := make([]offsetRow, len(sorted))

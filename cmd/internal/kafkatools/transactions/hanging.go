@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/sorting"
 )
 
 // openTransaction is a transaction that a partition holds open.
@@ -98,7 +99,7 @@ func partitionsOn(t cli.Topic, broker int32) (all []cli.Partition) {
 			all = append(all, cli.Partition{Topic: *t.Topic, ID: p.Partition})
 		}
 	}
-	slices.SortFunc(all, func(a, b cli.Partition) int { return int(a.ID) - int(b.ID) })
+	sorting.By(all, func(a, b cli.Partition) int { return int(a.ID) - int(b.ID) })
 	return all
 }
 
