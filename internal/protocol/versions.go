@@ -84,10 +84,10 @@ var apis = []api{
 	{35, 1, 5, 0, 2, true},             // DescribeLogDirs
 	{36, 0, 2, 0, 2, true},             // SaslAuthenticate
 	{37, 0, 3, 0, 2, true},             // CreatePartitions
-	{38, 1, 3, 1, 2, true},             // CreateDelegationToken
-	{39, 1, 2, 1, 2, true},             // RenewDelegationToken
-	{40, 1, 2, 1, 2, true},             // ExpireDelegationToken
-	{41, 1, 3, 1, 2, true},             // DescribeDelegationToken
+	{38, 1, 3, 0, 2, true},             // CreateDelegationToken
+	{39, 1, 2, 0, 2, true},             // RenewDelegationToken
+	{40, 1, 2, 0, 2, true},             // ExpireDelegationToken
+	{41, 1, 3, 0, 2, true},             // DescribeDelegationToken
 	{42, 0, 2, 0, 2, true},             // DeleteGroups
 	{43, 0, 2, 0, 2, true},             // ElectLeaders
 	{44, 0, 1, 0, 1, true},             // IncrementalAlterConfigs

@@ -55,7 +55,8 @@ func TestKafkaTable(t *testing.T) {
 
 func TestWideTable(t *testing.T) {
 	table := NewTable(Wide, everything())
-	lows := map[int16]int16{0: 0, 1: 0, 2: 0, 8: 0, 9: 0, 19: 0, 20: 0, 23: 0, 29: 0, 32: 0, 35: 0, 27: 1, 76: 1}
+	lows := map[int16]int16{0: 0, 1: 0, 2: 0, 8: 0, 9: 0, 19: 0, 20: 0, 23: 0, 29: 0, 32: 0, 35: 0, 38: 0, 41: 0,
+		27: 1, 76: 1}
 	for key, low := range lows {
 		if !table.Accepts(key, low) || low > 0 && table.Accepts(key, low-1) {
 			t.Errorf("key %d does not begin at version %d", key, low)
