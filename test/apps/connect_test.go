@@ -118,8 +118,10 @@ func TestConnectStandalone(t *testing.T) {
 	w.create(1, "copied")
 	dir := t.TempDir()
 	from, to := &file{t: t, path: filepath.Join(dir, "from.txt")}, filepath.Join(dir, "to.txt")
+	port := proc.FreePorts(t, 1)[0]
 	args := []string{
-		properties(t, "worker", worker(w.addr, proc.FreePorts(t, 1)[0],
+		properties(t, "worker", worker(w.addr, port, "task.shutdown.graceful.timeout.ms=80000",
+			"offset.flush.timeout.ms=80000",
 			"offset.storage.file.filename="+filepath.Join(dir, "offsets"))...),
 		properties(t, "source", "name=source", "connector.class=FileStreamSource", "tasks.max=1", "file="+from.path,
 			"topic=copied"),
@@ -134,7 +136,10 @@ func TestConnectStandalone(t *testing.T) {
 		from.grow(500)
 		from.waitFor(app, to, false)
 		from.topicHolds(w, app, "copied")
-		app.Stop(t)
+		// The JVM's shutdown hooks sometimes hang after SIGTERM, so the tasks are stopped through the REST API.
+		disconnect(t, port, "source")
+		disconnect(t, port, "sink")
+		app.Kill(t)
 		from.grow(100)
 	}
 	seen(t, "Kafka Connect, standalone")
@@ -176,6 +181,24 @@ func TestConnectDistributed(t *testing.T) {
 	from.waitFor(app, to, true)
 	from.topicHolds(w, app, "copied")
 	seen(t, "Kafka Connect, distributed")
+}
+
+// disconnect removes a connector. A standalone worker answers when the tasks have committed their offsets and stopped.
+func disconnect(t *testing.T, port int, name string) {
+	t.Helper()
+	url := fmt.Sprintf("http://127.0.0.1:%d/connectors/%s", port, name)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusNoContent {
+		t.Fatalf("removing connector %s: %s", name, answer.Status)
+	}
 }
 
 // connect sets a connector up, as soon as the worker serves.
