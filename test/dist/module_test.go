@@ -14,7 +14,7 @@ const gitURL = "git.example.invalid/team/tidemark.git"
 // that contains testdata/user and can fetch the copy from gitURL.
 func publish(t *testing.T, repository place, tag string) place {
 	t.Helper()
-	repository.run(t, "go", "mod", "tidy") // fills the module cache, which is the user's only proxy
+	repository.run(t, "go", "mod", "tidy") // fills the module cache, which is the user's first proxy
 	config := t.TempDir() + "/gitconfig"
 	write(t, config, "[user]\nname = Test\nemail = test@example.invalid\n"+
 		"[protocol]\nallow = never\n[protocol \"file\"]\nallow = always\n"+
@@ -26,9 +26,11 @@ func publish(t *testing.T, repository place, tag string) place {
 		repository.run(t, "git", "tag", "--force", tag)
 	}
 
+	// The user's module can select other versions for the tests of dependencies. Those are not in the cache.
+	proxies := "file://" + run(t, "go", "env", "GOMODCACHE") + "/cache/download," + run(t, "go", "env", "GOPROXY")
 	dir := t.TempDir()
 	user := place{dir, []string{"GIT_CONFIG_GLOBAL=" + config, "GOPRIVATE=" + gitURL,
-		"GONOPROXY=" + gitURL, "GOPROXY=file://" + run(t, "go", "env", "GOMODCACHE") + "/cache/download", "GOSUMDB=off",
+		"GONOPROXY=" + gitURL, "GOPROXY=" + proxies, "GOSUMDB=off",
 		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw"}}
 	user.run(t, "cp", repository.dir+"/test/dist/testdata/user/user_test.go", ".")
 	user.run(t, "go", "mod", "init", "user")
