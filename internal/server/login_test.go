@@ -199,7 +199,9 @@ func TestShutdownWaitsForNoLogin(t *testing.T) {
 	s.listen(t, Listener{TLS: handshake, SASL: logins})
 	s.dial(t)
 	dialTLS().send(loginFrames("wrong"))
-	<-refused
+	if <-refused == nil {
+		t.Fatal("the wrong password was accepted")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := s.Shutdown(ctx); err != nil {

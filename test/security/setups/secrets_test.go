@@ -65,7 +65,7 @@ func TestNoSecretIsShown(t *testing.T) {
 	for _, secret := range w.secrets {
 		raw := []byte(secret)
 		for _, form := range []string{secret, hex.EncodeToString(raw), base64.RawStdEncoding.EncodeToString(raw),
-			strings.Trim(fmt.Sprint(raw), "[]")} {
+			strings.Trim(fmt.Sprintf("%d", raw), "[]")} {
 			if at := strings.Index(shown, form); at >= 0 {
 				t.Errorf("a secret is shown: %q", shown[max(0, at-300):at+len(form)])
 			}

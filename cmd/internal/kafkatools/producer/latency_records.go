@@ -77,5 +77,5 @@ func headerText(key string, value []byte) string {
 	if value == nil {
 		return key + ":null"
 	}
-	return key + ":" + strings.ReplaceAll(fmt.Sprint(value), " ", ", ")
+	return key + ":" + strings.ReplaceAll(fmt.Sprintf("%d", value), " ", ", ")
 }
