@@ -62,7 +62,7 @@ func (x *TxnIndex) Check() error {
 			return ZeroFilled, "all zeros"
 		case e.LastOffset < x.o.BaseOffset:
 			return OutOfRange, fmt.Sprintf("last offset %d in a segment from %d", e.LastOffset, x.o.BaseOffset)
-		case e.FirstOffset < 0 || e.FirstOffset > e.LastOffset || e.LastStableOffset > e.LastOffset+1:
+		case !e.Plausible():
 			return OutOfRange, fmt.Sprintf("offsets %d…%d, last stable %d", e.FirstOffset, e.LastOffset, e.LastStableOffset)
 		case e.LastOffset <= prev:
 			return NotIncreasing, fmt.Sprintf("last offset %d after %d", e.LastOffset, prev)

@@ -3,6 +3,7 @@ package index
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"sort"
 )
 
@@ -17,6 +18,29 @@ type AbortedTxn struct {
 	FirstOffset      int64 // of its first record, perhaps in an earlier segment
 	LastOffset       int64 // of the abort marker
 	LastStableOffset int64 // at the time of the marker, not counting this transaction
+}
+
+// looksAhead reports whether LastStableOffset names a transaction that began after the marker. Kafka's followers write
+// such entries, because they apply all batches of a fetch before they index its markers.
+func (t AbortedTxn) looksAhead() bool { return t.LastStableOffset > t.LastOffset+1 }
+
+// Plausible reports whether the offsets fit together. A fetch never spans more offsets than a segment.
+func (t AbortedTxn) Plausible() bool {
+	return 0 <= t.FirstOffset && t.FirstOffset <= t.LastOffset && t.LastStableOffset <= t.LastOffset+math.MaxInt32
+}
+
+// Matches reports whether a leader or a follower may have written t for the entry that a replay of the log gives.
+func (t AbortedTxn) Matches(replayed AbortedTxn) bool {
+	if t.looksAhead() {
+		t.LastStableOffset = t.LastOffset + 1
+	}
+	return t == replayed
+}
+
+// Settles reports whether all transactions that began below an offset had ended at this marker. An entry that looks
+// ahead does not show that, because it passes over the later transactions of its own producer.
+func (t AbortedTxn) Settles(offset int64) bool {
+	return t.LastStableOffset >= offset && !t.looksAhead()
 }
 
 // txnEntry is an AbortedTxn with the version it was written in.
@@ -78,8 +102,8 @@ func (x *TxnIndex) Append(a AbortedTxn) error {
 	})
 }
 
-// Collect returns the transactions that overlap the offsets [from, to). done is true if it met an entry with
-// LastStableOffset ≥ to. Every transaction that began below to had ended by then, so later segments have no more.
+// Collect returns the transactions that overlap the offsets [from, to). done is true if it met an entry that settles
+// to, so later segments have no more.
 func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err error) {
 	err = x.read(func(s state[txnEntry]) error {
 		txns, done = nil, false
@@ -96,7 +120,7 @@ func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err er
 			if e.LastOffset >= from && e.FirstOffset < to {
 				txns = append(txns, e.AbortedTxn)
 			}
-			if e.LastStableOffset >= to {
+			if e.Settles(to) {
 				done = true
 				return nil
 			}
@@ -107,7 +131,7 @@ func (x *TxnIndex) Collect(from, to int64) (txns []AbortedTxn, done bool, err er
 }
 
 // firstEndingAt returns the number of the first entry with LastOffset ≥ offset, or the entry count. Collect may skip
-// the earlier entries, because their LastStableOffset ≤ LastOffset+1 ≤ offset cannot end its search.
+// the earlier entries, because they settle nothing above offset.
 func firstEndingAt(r *reader[txnEntry], offset int64) (int64, error) {
 	var failed error
 	i := sort.Search(int(r.s.n), func(i int) bool {

@@ -3,7 +3,9 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"tidemark/internal/filecache"
 	"tidemark/internal/index"
@@ -24,6 +26,8 @@ type producerCheck struct {
 	broken  error // the error that stopped the replay
 	present bool
 	markers markerCheck
+	// ahead holds, by last stable offset, the entries that are wrong unless a transactional batch begins there.
+	ahead map[int64]Finding
 }
 
 func (x *producerCheck) name(c *segmentCheck) string { return c.path(layout.TxnIndex) }
@@ -31,6 +35,7 @@ func (x *producerCheck) name(c *segmentCheck) string { return c.path(layout.TxnI
 // start reads the transaction index and the snapshot at the segment's start.
 func (x *producerCheck) start(c *segmentCheck) {
 	x.readIndex(c)
+	x.ahead = map[int64]Finding{}
 	snapshot := false
 	if c.hasSnapshot(c.base) {
 		_, err := readSnapshot(c.fs, c.target.Dir, c.base)
@@ -76,6 +81,9 @@ func (x *producerCheck) batch(c *segmentCheck, h record.Header, pos int64, entry
 		return
 	}
 	x.markers.batch(x, c, h, entry)
+	if h.IsTransactional() && !h.IsControl() {
+		delete(x.ahead, h.BaseOffset)
+	}
 	if x.broken != nil {
 		return
 	}
@@ -100,9 +108,12 @@ func (x *producerCheck) batch(c *segmentCheck, h record.Header, pos int64, entry
 		return
 	}
 	if got := x.file[x.at]; got != aborted && x.known {
-		x.later(c, TxnEntryWrong, got.LastOffset,
-			fmt.Sprintf("entry %d is %s; the log says %s", x.at, txnText(got), txnText(aborted)),
-			filtersOthers)
+		what := fmt.Sprintf("entry %d is %s; the log says %s", x.at, txnText(got), txnText(aborted))
+		if got.Matches(aborted) {
+			x.ahead[got.LastStableOffset] = x.finding(c, x.at, TxnEntryWrong, got.LastOffset, what, filtersOthers)
+		} else {
+			x.later(c, TxnEntryWrong, got.LastOffset, what, filtersOthers)
+		}
 	}
 	x.at++
 }
@@ -167,6 +178,9 @@ func (x *producerCheck) finish(c *segmentCheck) error {
 	}
 	for _, f := range x.pending {
 		c.finds.add(f)
+	}
+	for _, offset := range slices.Sorted(maps.Keys(x.ahead)) {
+		c.finds.add(x.ahead[offset])
 	}
 	next := c.nextBase
 	if c.last() {

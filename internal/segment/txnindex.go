@@ -73,7 +73,7 @@ func (s *Segment) collectPending(txns []index.AbortedTxn, from, to int64) (all [
 		if t.LastOffset >= from && t.FirstOffset < to {
 			txns = append(txns, t)
 		}
-		if t.LastStableOffset >= to {
+		if t.Settles(to) {
 			return txns, true
 		}
 	}

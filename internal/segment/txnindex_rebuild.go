@@ -99,7 +99,7 @@ func (s *Segment) plausibleTxns(txns []index.AbortedTxn) []index.AbortedTxn {
 		if t.LastOffset <= last {
 			break
 		}
-		if t.FirstOffset < 0 || t.FirstOffset > t.LastOffset || t.LastStableOffset > t.LastOffset+1 || t.ProducerID < 0 {
+		if !t.Plausible() || t.ProducerID < 0 {
 			continue
 		}
 		out, last = append(out, t), t.LastOffset
@@ -128,7 +128,7 @@ func (k *txnFilter) batch(h record.Header, load func() ([]byte, error)) error {
 	return nil
 }
 
-// mergeTxns merges two lists that are sorted by LastOffset. If both have an entry for the same marker, b wins.
+// mergeTxns merges two lists that are sorted by LastOffset. If their entries for a marker do not match, b wins.
 func mergeTxns(a, b []index.AbortedTxn) []index.AbortedTxn {
 	var out []index.AbortedTxn
 	for len(a) > 0 || len(b) > 0 {
@@ -137,6 +137,10 @@ func mergeTxns(a, b []index.AbortedTxn) []index.AbortedTxn {
 			continue
 		}
 		if len(a) > 0 && a[0].LastOffset == b[0].LastOffset {
+			if a[0].Matches(b[0]) {
+				b = b[1:]
+				continue
+			}
 			a = a[1:]
 		}
 		out, b = append(out, b[0]), b[1:]

@@ -75,3 +75,14 @@ func TestTruncationDropsAborts(t *testing.T) {
 		}
 	})
 }
+
+// A Java follower takes the last stable offset from another producer's later transaction in the same fetch.
+func TestTransactionIndexOfAJavaFollower(t *testing.T) {
+	s, want := withAborts(t)
+	spoil(t, s, layout.TxnIndex, func(b []byte) []byte { b[index.TxnEntrySize-1] = 110; return b })
+	want[0].LastStableOffset = 110
+	got, _, err := reopen(s).CollectAborted(100, 105)
+	if n := s.env.Metrics.TxnIndexesRebuilt.Load(); !slices.Equal(got, want) || n != 0 || err != nil {
+		t.Errorf("%v after %d rebuilds (%v), want %v", got, n, err, want)
+	}
+}
