@@ -129,7 +129,7 @@ func TestSearchIgnoresABatchInsideARecord(t *testing.T) {
 
 func TestSearchAcrossWindows(t *testing.T) {
 	for pos := int64(searchWindow - record.HeaderSize - 1); pos < searchWindow+2; pos++ {
-		s := searchOf(append(make([]byte, pos), logOf(t, 7)...))
+		s := searchOf(append(make([]byte, pos), logOf(t, 1<<24)...)) // zeros cannot have shortened this offset
 		if m, found, err := s.Between(0, pos+1); !found || m.Pos != pos {
 			t.Fatalf("batch at %d: %d, %v, %v", pos, m.Pos, found, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"math/bits"
 
 	"tidemark/record"
 )
@@ -161,7 +162,36 @@ func (s *Search) try(pos int64) (Match, bool, error) {
 	if corrupt, err := s.corruptOffset(&h, sc.End()); corrupt || err != nil {
 		return Match{}, false, err
 	}
+	if zeroed, err := s.zeroedOffset(&h, pos); zeroed || err != nil {
+		return Match{}, false, err
+	}
 	return Match{Pos: pos, Header: h}, true, nil
+}
+
+// sectorBytes is the smallest unit that a disk loses.
+const sectorBytes = 512
+
+// zeroedOffset reports whether zeros before the batch h reach into its base offset, and have left only its low bytes.
+// The following batch shows the true offset. Without one, a batch counts as damage if a sector ends in those bytes.
+func (s *Search) zeroedOffset(h *record.Header, pos int64) (bool, error) {
+	var before [8]byte
+	if pos < int64(len(before)) {
+		return false, nil
+	}
+	if _, err := s.Log.ReadAt(before[:], pos-int64(len(before))); err != nil || before != [8]byte{} {
+		return false, err
+	}
+	left := (bits.Len64(uint64(h.BaseOffset)) + 7) / 8
+	after, err := HeaderAt(s.Log, pos+int64(h.SizeBytes), s.End)
+	switch {
+	case err == nil:
+		gap := after.BaseOffset - h.NextOffset()
+		return gap > 0 && bits.TrailingZeros64(uint64(gap)) >= 8*left, nil
+	case AsDamage(err) == nil && !errors.Is(err, record.ErrShort) && !errors.Is(err, io.EOF):
+		return false, err
+	}
+	inNextSector := int((pos + lengthAt) % sectorBytes)
+	return left == 0 || left <= inNextSector && inNextSector < 4, nil
 }
 
 // corruptOffset reports whether the damage reaches into the base offset of the batch h, which the checksum does not

@@ -87,3 +87,28 @@ func TestKeepNeverOverwrites(t *testing.T) {
 		}
 	}
 }
+
+// Zeros that end inside a base offset leave a batch with a valid checksum and the wrong offsets.
+func TestRecoverMovesNoBatchToAZeroedOffset(t *testing.T) {
+	for _, batches := range []int64{2, 3} {
+		for zeroed := range 9 {
+			s, err := Create(testEnv(t), 0, testConfig)
+			must(t, err)
+			add(t, s, sized(t, 0, 512-zeroed, 0))
+			for offset := range batches - 1 {
+				add(t, s, sized(t, 0x10203+offset, 200, 0x10203+offset))
+			}
+			s = reopen(s)
+			spoil(t, s, layout.Log, func(b []byte) []byte { clear(b[:512]); return b })
+			r, err := s.Recover(true, 0, func(h record.Header, _ func() ([]byte, error)) error {
+				if h.BaseOffset != h.MaxTimestamp {
+					t.Errorf("%d batches, %d zeros: offset %d became %d", batches, zeroed, h.MaxTimestamp, h.BaseOffset)
+				}
+				return nil
+			})
+			if must(t, err); r.CutBytes > 0 && (batches == 3 || zeroed <= 4) {
+				t.Errorf("%d batches, %d zeros: a good batch is lost: %+v", batches, zeroed, r)
+			}
+		}
+	}
+}
