@@ -66,6 +66,9 @@ func (l *Log) truncateTo(offset int64) error {
 	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
 	l.view.Store(&next)
 	l.scrub.restart.Store(true)
+	if err := l.dropFromEnd(v.segments[keep+1:]); err != nil {
+		return err
+	}
 	if last.Shared() {
 		fresh, err := last.Replace(offset, pos)
 		if err != nil {
@@ -78,12 +81,21 @@ func (l *Log) truncateTo(offset int64) error {
 	} else if err := last.Truncate(offset, pos); err != nil {
 		return err
 	}
-	for _, s := range v.segments[keep+1:] {
+	return l.afterTruncation(offset)
+}
+
+// dropFromEnd removes the last segments of the log in an order in which a crash leaves no gap. A leader compares only
+// the end of a follower's log, so it would not notice one.
+func (l *Log) dropFromEnd(segments []*segment.Segment) error {
+	for _, s := range slices.Backward(segments) {
 		if err := l.dropSegment(s); err != nil {
 			return err
 		}
+		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+			return err
+		}
 	}
-	return l.afterTruncation(offset)
+	return nil
 }
 
 // afterTruncation updates the state that depends on the log end and makes the truncation durable. Otherwise a power
