@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
+	"tidemark/internal/replica"
 )
 
 // misplaced returns the assignments that make the metadata agree with the disks. It leaves out a lost log until a
@@ -59,7 +61,32 @@ func (b *Broker) sendAssignments(ctx context.Context, due func() []controller.Di
 func (b *Broker) assignOnce(ctx context.Context, due func() []controller.DirectoryAssignment) error {
 	b.assigning.Lock()
 	defer b.assigning.Unlock()
-	command := controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, Assignments: due()}
+	return b.submitAssignments(ctx, due())
+}
+
+// resign gives up leaderships. Kafka has no request for that, but the controller replaces a leader whose replica is
+// assigned to a lost directory. The true directory then follows twice: the first request makes the replica electable
+// again, and the second elects it if the other replicas have failed meanwhile.
+func (b *Broker) resign(ctx context.Context, partitions []*replica.Partition) error {
+	b.assigning.Lock()
+	defer b.assigning.Unlock()
+	defer b.member.assign.raise()
+	var away, back []controller.DirectoryAssignment
+	for _, p := range partitions {
+		a := controller.DirectoryAssignment{Directory: metadata.DirLost, TopicID: p.TopicID, Partition: p.ID}
+		away = append(away, a)
+		a.Directory = b.recordedDirectory(b.quorum.Image(), p)
+		if dir, found := b.dirs.DirectoryOf(p.Name()); found {
+			a.Directory = dir.ID
+		}
+		back = append(back, a)
+	}
+	return errors.Join(b.submitAssignments(ctx, away), b.submitAssignments(ctx, back), b.submitAssignments(ctx, back))
+}
+
+// submitAssignments makes one attempt. The caller holds assigning.
+func (b *Broker) submitAssignments(ctx context.Context, all []controller.DirectoryAssignment) error {
+	command := controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, Assignments: all}
 	if len(command.Assignments) == 0 {
 		return nil
 	}

@@ -24,7 +24,7 @@ func (b *Broker) replication() *replica.Cluster {
 		return nil
 	}
 	return &replica.Cluster{BrokerEpoch: func() int64 { return b.epoch }, Connect: b.connectToLeader,
-		Settings: b.replicaSettings, Clock: time.Now, Standby: b.standby(),
+		Settings: b.replicaSettings, Clock: time.Now, Standby: b.standby(), Resign: b.resign,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, b.quorum, c, auth.Anonymous)
 		}}

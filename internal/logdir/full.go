@@ -235,6 +235,14 @@ func (s *Set) dropDeleted(e *entry) error {
 	return nil
 }
 
+// LacksRoom reports whether the disk of a partition has no space for a few small files.
+func (s *Set) LacksRoom(tp checkpoint.TopicPartition) bool {
+	s.mu.RLock()
+	e := s.logs[tp]
+	s.mu.RUnlock()
+	return e != nil && (s.isNearlyFull(e.dir) || commitlog.NoRoomToOpen(s.opts.FS, e.log.Dir()))
+}
+
 // isNearlyFull returns false if the free space is unknown.
 func (s *Set) isNearlyFull(d *directory) bool {
 	free, known, err := vfs.FreeBytes(s.opts.FS, d.path)

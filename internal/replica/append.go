@@ -29,6 +29,9 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	if err == nil && !info.Duplicate {
 		p.advance()
 	}
+	if err != nil {
+		p.noteFullDisk(err)
+	}
 	return info, err
 }
 

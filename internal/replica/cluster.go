@@ -19,6 +19,8 @@ type Cluster struct {
 	// Connect opens a connection to a leader. After an error, the fetcher closes it and calls Connect again.
 	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
+	// Resign asks the controller to elect other leaders.
+	Resign func(context.Context, []*Partition) error
 	// Settings is called when the broker's configs may have changed.
 	Settings func() Settings
 	Clock    func() time.Time
@@ -62,6 +64,7 @@ type replication struct {
 	spawn   func(loop func()) // a simulation replaces it and takes the steps of the loops itself
 
 	proposals proposalQueue
+	filled    signal // a partition has found its disk full
 
 	// Manager.changing guards these.
 	fetchers map[fetcherID]*fetcher
@@ -70,8 +73,8 @@ type replication struct {
 
 func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
-		proposals: proposalQueue{added: newSignal()},
-		fetchers:  map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
+		proposals: proposalQueue{added: newSignal()}, filled: newSignal(),
+		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
 		if r.ctx.Err() == nil {
@@ -103,6 +106,7 @@ func (r *replication) see(d *metadata.Delta) {
 	case old == nil:
 		r.spawn(r.sendProposals)
 		r.spawn(r.watchLag)
+		r.spawn(r.watchFullDisks)
 	case old.Fetchers != settings.Fetchers:
 		for _, p := range r.manager.Partitions() {
 			r.place(p)

@@ -117,7 +117,9 @@ func (f *fetcher) deliver(one *followed, d delivery) error {
 }
 
 // isLasting reports whether another attempt to change the log is of no use. A closed log is about to be replaced.
-func isLasting(err error) bool { return err != nil && !isAny(err, errOutdated, commitlog.ErrClosed) }
+func isLasting(err error) bool {
+	return err != nil && !isAny(err, errOutdated, commitlog.ErrClosed, commitlog.ErrDiskFull)
+}
 
 func (f *fetcher) release(one *followed) {
 	if one.held != nil {

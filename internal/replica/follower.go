@@ -1,6 +1,10 @@
 package replica
 
-import "errors"
+import (
+	"errors"
+
+	"tidemark/internal/commitlog"
+)
 
 // errOutdated means that the role or the log of a follower has changed since it sent a request.
 var errOutdated = errors.New("the answer is out of date")
@@ -12,11 +16,11 @@ type fetchPoint struct {
 	lastEpoch   int32 // NoEpoch if the log has none
 }
 
-// fetchPoint returns false if the partition is offline or does not follow in that leader epoch.
+// fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
 func (p *Partition) fetchPoint(leaderEpoch int32) (fetchPoint, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if !p.followsIn(leaderEpoch) {
+	if !p.followsIn(leaderEpoch) || p.full.Load() {
 		return fetchPoint{}, false
 	}
 	p.hwMu.Lock()
@@ -93,6 +97,10 @@ func (p *Partition) restart(at fetchPoint, start int64) (int64, error) {
 
 // rewrite keeps readers out while the high watermark may lie outside the log.
 func (p *Partition) rewrite(at fetchPoint, change func() error) (end int64, err error) {
+	// A truncation that fails takes the log directory offline.
+	if p.cluster != nil && p.cluster.manager.opts.Dirs.LacksRoom(p.Name()) {
+		return 0, commitlog.ErrDiskFull
+	}
 	defer p.notify()
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -45,6 +45,7 @@ type Partition struct {
 
 	lag     atomic.Int64 // see Health
 	stalled atomic.Bool
+	full    atomic.Bool // see resign.go
 
 	watchMu  sync.Mutex
 	watchers map[*Watcher]struct{}
