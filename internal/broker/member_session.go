@@ -81,7 +81,7 @@ func (b *Broker) sendHeartbeats() {
 		reply, err := quorum.Ask[controller.HeartbeatReply](ctx, b.quorum, request, auth.Anonymous)
 		cancel()
 		stale := errors.Is(err, controller.ErrStaleBrokerEpoch) // the metadata will show why
-		if reply.ShouldShutDown || stale && request.WantShutdown || m.working.Err() != nil {
+		if reply.ShouldShutDown || stale && request.WantShutdown || m.working.Err() != nil || quorum.IsFailure(err) {
 			return
 		}
 		if err == nil {
