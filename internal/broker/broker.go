@@ -115,6 +115,9 @@ type Broker struct {
 
 	decompression *decompression
 
+	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
+	metadataDir *logdir.Set
+
 	// hasReplicas publishes replicas to the admin port, which may open first.
 	hasReplicas atomic.Bool
 

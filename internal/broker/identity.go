@@ -74,13 +74,18 @@ func (b *Broker) identify(ctx context.Context) error {
 	b.handleLost()
 	m, found := b.dirs.Identity()
 	if !found {
-		if err := b.checkPorts(ctx); err != nil {
+		if err := runSteps(ctx, b.checkPorts, b.checkSecurity); err != nil {
 			return err
 		}
 		m.ClusterID = cmp.Or(b.opts.ClusterID, checkpoint.FormatID(newID()))
 	} else if b.opts.ClusterID != "" && b.opts.ClusterID != m.ClusterID {
 		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
 			"configured", b.opts.ClusterID, "stored", m.ClusterID)
+	}
+	if b.metadataDir != nil {
+		if err := b.metadataDir.Format(m.ClusterID, b.config().NodeID); err != nil {
+			return err
+		}
 	}
 	return b.dirs.Format(m.ClusterID, b.config().NodeID)
 }

@@ -170,5 +170,6 @@ func (b *Broker) refuseWithoutMetadata(home logdir.Directory, why string) error 
 				d.Path, shellWord(d.Path))
 		}
 	}
-	return b.refuse("%s; mount its disk, or put the log directory that holds the metadata log into log.dirs", why)
+	return b.refuse("%s; mount its disk, or put the log directory that holds the metadata log into log.dirs or "+
+		"metadata.log.dir", why)
 }

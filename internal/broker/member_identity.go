@@ -22,7 +22,7 @@ func (b *Broker) checkMemberDirectories(context.Context) error {
 	}
 	home, err := b.metadataDirectory()
 	if err != nil {
-		return fmt.Errorf("%w; remove the key, and the broker fetches the metadata into its first log directory", err)
+		return err
 	}
 	if home.Err != nil {
 		return b.refuse("log directory %s, which holds the metadata log, cannot be used: %v; repair it, or remove it "+
@@ -42,11 +42,15 @@ func (b *Broker) checkMemberDirectories(context.Context) error {
 	}
 	for _, d := range b.dirs.Directories() {
 		if d.Err == nil && (d.ID == [16]byte{} || d.IdentityErr != nil) {
-			return b.refuse("%s has no usable meta.properties. If its disk is not mounted, mount it. Otherwise run: %s",
-				d.Path, formatCommand(m.ClusterID))
+			return b.refuseUnformatted(d.Path, m.ClusterID)
 		}
 	}
 	return nil
+}
+
+func (b *Broker) refuseUnformatted(path, clusterID string) error {
+	return b.refuse("%s has no usable meta.properties. If its disk is not mounted, mount it. Otherwise run: %s", path,
+		formatCommand(clusterID))
 }
 
 func formatCommand(clusterID string) string {

@@ -69,6 +69,9 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if b.dirs != nil {
 		note("close log directories", b.dirs.Close(b.epoch))
 	}
+	if b.metadataDir != nil {
+		note("close metadata.log.dir", b.metadataDir.Close(b.epoch))
+	}
 	if b.admin != nil {
 		note("close admin port", b.admin.close())
 	}

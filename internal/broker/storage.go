@@ -31,7 +31,7 @@ func (b *Broker) openDirectories(context.Context) error {
 		return err
 	}
 	b.dirs = dirs
-	return nil
+	return b.openMetadataDirectory()
 }
 
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
@@ -127,6 +127,9 @@ func controllerEndpoints(c *config.Broker) []metadata.Endpoint {
 
 // metadataDirectory returns the log directory that holds, or will hold, the metadata log.
 func (b *Broker) metadataDirectory() (logdir.Directory, error) {
+	if b.metadataDir != nil {
+		return b.metadataDir.Directories()[0], nil
+	}
 	want, err := filepath.Abs(b.config().MetadataLogDir)
 	if err != nil {
 		return logdir.Directory{}, err
@@ -136,8 +139,7 @@ func (b *Broker) metadataDirectory() (logdir.Directory, error) {
 			return d, nil
 		}
 	}
-	return logdir.Directory{}, fmt.Errorf("metadata.log.dir %s is not one of log.dirs: a separate directory for the "+
-		"metadata log is not supported", want)
+	return logdir.Directory{}, errSeparateMetadata
 }
 
 // writeBootstrap writes the first records of a new cluster, as "kafka-storage format" does. If a metadata log exists,
@@ -147,7 +149,7 @@ func (b *Broker) writeBootstrap(home logdir.Directory) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, d := range b.dirs.Directories() {
+	for _, d := range append(b.dirs.Directories(), home) {
 		if d.Err != nil {
 			continue
 		}
@@ -217,14 +219,31 @@ func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition,
 }
 
 // topicConfig resolves a topic's configs. Overrides were checked when they were set, but another Kafka version may have
-// stored values that are invalid here. The topic then gets the broker's defaults, with a warning.
+// stored values that are invalid here. They are left out, with a warning.
 func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicConfig {
 	node := b.node.Load()
 	overrides := image.Config(metadata.TopicConfigs(topic)).Map()
 	log, err := node.Topic(overrides)
 	if err != nil {
-		b.log.Warn("topic has invalid configs; using the broker's defaults", "topic", topic, "error", err)
-		log, _ = node.Topic(nil)
+		b.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
+		log, _ = node.Topic(validOverrides(node, overrides))
 	}
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
+}
+
+// validOverrides drops the invalid values. If one of them concerns retention, the topic keeps all its records, because
+// the broker's default might delete some that it was meant to keep.
+func validOverrides(node *config.Node, overrides map[string]string) map[string]string {
+	valid, keep := map[string]string{}, false
+	for key, value := range overrides {
+		if _, err := node.Topic(map[string]string{key: value}); err == nil {
+			valid[key] = value
+		} else if key == "cleanup.policy" || key == "retention.ms" || key == "retention.bytes" {
+			keep = true
+		}
+	}
+	if keep {
+		valid["retention.ms"], valid["retention.bytes"] = "-1", "-1"
+	}
+	return valid
 }

@@ -12,8 +12,8 @@ const (
 	bitnamiData = "/bitnami/kafka/data"
 )
 
-// fillDirectories chooses the log directory. The broker cannot keep the metadata log in a separate directory. That
-// makes no difference to a new node; if the directory is already in use, the key stays and the broker refuses to start.
+// fillDirectories chooses the log directory. A new node keeps its metadata log there too, because a separate directory
+// may not be on a volume. If that directory is already in use, the key stays.
 func (p *plan) fillDirectories(in input) {
 	if p.properties["log.dir"] == "" {
 		p.setDefault("log.dirs", p.dataDirectory(in))
