@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// hangUpsBeforeAdvice rules out a broker that is just stopping.
+const hangUpsBeforeAdvice = 3
+
+// protocolAdvice points out a wrong security.protocol. A broker gives no reason for that; it only hangs up.
+type protocolAdvice struct {
+	env      *Env
+	protocol string
+	served   atomic.Bool // a broker has answered more than ApiVersions, which needs no login
+	hangUps  atomic.Int64
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (a *protocolAdvice) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if a.usesTLS() && hungUp(err) {
+		a.note(meta, "does not use TLS", "PLAINTEXT or SASL_PLAINTEXT")
+	}
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (a *protocolAdvice) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	first := key == kmsg.ApiVersions.Int16()
+	switch {
+	case err == nil:
+		a.served.CompareAndSwap(false, !first)
+	case first && !a.usesTLS() && (hungUp(err) || strings.Contains(err.Error(), "tls")): // kgo recognizes an alert
+		a.note(meta, "uses TLS", "SSL or SASL_SSL")
+	case !first && hungUp(err) && !strings.HasPrefix(a.protocol, "SASL_"):
+		a.note(meta, "needs a login", "SASL_"+a.protocol+", with sasl.mechanism and sasl.jaas.config")
+	}
+}
+
+func (a *protocolAdvice) usesTLS() bool { return strings.HasSuffix(a.protocol, "SSL") }
+
+func (a *protocolAdvice) note(meta kgo.BrokerMetadata, guess, remedy string) {
+	if !a.served.Load() && a.hangUps.Add(1) == hangUpsBeforeAdvice {
+		a.env.Advise("%s keeps closing the connection. If its listener %s, change the client's security.protocol from "+
+			"%s to %s", net.JoinHostPort(meta.Host, strconv.Itoa(int(meta.Port))), guess, a.protocol, remedy)
+	}
+}
+
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+}
