@@ -28,7 +28,8 @@ const (
 )
 
 const serveHelp = `Serve runs a broker until it receives SIGTERM, SIGINT or SIGHUP, and then shuts it down
-cleanly. A second signal ends the process at once, and the next start recovers the logs.
+cleanly. Another signal, two or more seconds later, ends the process at once, and the
+next start recovers the logs.
 
 The data directory is a Kafka log directory (log.dirs). An empty directory is formatted
 automatically. If another process is using the directory, the broker does not start.
@@ -157,9 +158,11 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
 	options.ClientLogin = cli.NodeLogin
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, cli.StopSignals()...)
-	defer signal.Stop(signals)
+	received := make(chan os.Signal, 2)
+	signal.Notify(received, cli.StopSignals()...)
+	defer close(received)
+	defer signal.Stop(received)
+	signals := withoutEchoes(received)
 
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -179,6 +182,28 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	case <-starting.Done(): // ctx ended, or a signal arrived just as the start finished
 	}
 	return stopBroker(ctx, b, signals)
+}
+
+// echoTime is the time in which further signals count as copies of the first. timeout(1) signals both its child and
+// the process group, and systemd may follow SIGTERM with SIGHUP.
+const echoTime = 2 * time.Second
+
+// withoutEchoes passes on the first signal, and the next one that is not a copy of it.
+func withoutEchoes(received <-chan os.Signal) <-chan os.Signal {
+	signals := make(chan os.Signal, 2)
+	go func() {
+		var first time.Time
+		for s := range received {
+			if first.IsZero() {
+				first = time.Now()
+				signals <- s
+			} else if time.Since(first) >= echoTime {
+				signals <- s
+				return
+			}
+		}
+	}()
+	return signals
 }
 
 // startUnlessSignalled starts the broker. One signal cancels the start, and a second one ends the process.

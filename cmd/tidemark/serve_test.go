@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tidemark/cmd/internal/cli"
@@ -40,4 +41,18 @@ func TestServeStopsBySignal(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRepeatedSignalCountsOnlyAfterAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		received := make(chan os.Signal, 2)
+		signals := withoutEchoes(received)
+		for want := 1; want <= 2; want++ {
+			received <- syscall.SIGTERM
+			received <- syscall.SIGTERM
+			if time.Sleep(echoTime); len(signals) != want {
+				t.Errorf("%d signals count, want %d", len(signals), want)
+			}
+		}
+	})
 }
