@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
 	"tidemark/test/proc"
@@ -34,11 +37,16 @@ func TestFullDiskBesideAMetadataDirectory(t *testing.T) {
 	m.mu.Lock()
 	m.pids[n.ID] = os.Getpid()
 	m.mu.Unlock()
+	n.Conn = m.security.dialer().To(n.Addr, proc.Patience)
+	defer n.Conn.Close()
+	m.CreateTopic(t, "early", nil, []int32{1})
+	early := firstAnswer(t.Context(), n, "early")
 	b, err := broker.Start(t.Context(), broker.Options{Properties: n.Settings, FS: disk})
 	must(t, err)
 	defer func() { must(t, b.Stop(context.Background())) }()
-	n.Conn = m.security.dialer().To(n.Addr, proc.Patience)
-	defer n.Conn.Close()
+	if first := <-early; first.Topics[0].ErrorCode != 0 {
+		t.Errorf("a client that connected during the start got %+v", first.Topics)
+	}
 
 	m.seed(t, "filled", 2, 1)
 	m.ElectPreferred(t, "filled")
@@ -57,4 +65,18 @@ func TestFullDiskBesideAMetadataDirectory(t *testing.T) {
 	must(t, b.Stop(t.Context()))
 	n.Start(t)
 	m.holds(t, "sole", seeded, n)
+}
+
+// firstAnswer asks a broker for a topic until it answers.
+func firstAnswer(ctx context.Context, n *Node, topic string) <-chan *kmsg.MetadataResponse {
+	first := make(chan *kmsg.MetadataResponse, 1)
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+			if answer, err := n.Metadata(ctx, topic); err == nil {
+				first <- answer
+				return
+			}
+		}
+	}()
+	return first
 }
