@@ -11,7 +11,7 @@ import (
 
 const (
 	mainPackage = "./cmd/tidemark"
-	buildTags   = "-tags=nethttpomithttp2" // as in "make build"
+	flagsFile   = "packaging/build-flags.txt"
 )
 
 type binary struct {
@@ -40,6 +40,20 @@ func (r *release) runGo(p platform, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
+// runGoOnMain runs "go build" or "go list" on the program, with the flags that "make build" uses.
+func (r *release) runGoOnMain(p platform, args ...string) (string, error) {
+	text, err := os.ReadFile(flagsFile)
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(string(text)) {
+		if strings.HasPrefix(line, "-") {
+			args = append(args, strings.TrimSpace(line))
+		}
+	}
+	return r.runGo(p, append(args, mainPackage)...)
+}
+
 // compile builds the binary for a platform, unless the release already has it.
 func (r *release) compile(p platform) (b binary, err error) {
 	if i := slices.IndexFunc(r.binaries, func(b binary) bool { return b.platform == p }); i >= 0 {
@@ -48,7 +62,7 @@ func (r *release) compile(p platform) (b binary, err error) {
 	fmt.Printf("compiling tidemark %s for %s\n", r.version, p)
 	b = binary{platform: p, path: filepath.Join(r.scratch, p.String(), "tidemark")}
 	ldflags := fmt.Sprintf("-ldflags=-s -w -X main.stampedVersion=v%s -X main.stampedCommit=%s", r.version, r.commit)
-	if _, err := r.runGo(p, "build", buildTags, ldflags, "-o", b.path, mainPackage); err != nil {
+	if _, err := r.runGoOnMain(p, "build", ldflags, "-o", b.path); err != nil {
 		return b, err
 	}
 	b.data, err = os.ReadFile(b.path)
