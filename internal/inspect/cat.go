@@ -32,6 +32,8 @@ type CatOptions struct {
 	// Warn receives a message for each part that cannot be read. It may be nil.
 	Warn     func(text string)
 	Progress func(bytes int64) // receives the bytes read; may be nil
+
+	intactOnly bool // skip batches with a wrong checksum instead of trying to read them
 }
 
 const readChunk = 1 << 20
@@ -252,11 +254,12 @@ func (c *catter) batches(data []byte, at int64) (next int64, err error) {
 }
 
 func (c *catter) batch(h record.Header, entry []byte) error {
-	if !record.ValidCRC(entry) {
+	intact := record.ValidCRC(entry)
+	if !intact {
 		c.o.Warn((&record.CorruptError{File: c.file(h.BaseOffset), Pos: -1, Offset: h.BaseOffset,
 			Reason: "wrong checksum"}).Error())
 	}
-	if c.o.Committed && c.hidden(h) || h.IsControl() && !c.o.Control {
+	if c.o.Committed && c.hidden(h) || h.IsControl() && !c.o.Control || !intact && c.o.intactOnly {
 		return nil
 	}
 	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {

@@ -29,6 +29,9 @@ type Target struct {
 // Name returns "topic-partition".
 func (t Target) Name() string { return fmt.Sprintf("%s-%d", t.Topic, t.Partition) }
 
+// InWholeDir reports whether the user named the directory around the folder, not the folder itself.
+func (t Target) InWholeDir() bool { return t.whole }
+
 // Lost returns an error if the folder is a broken link.
 func (t Target) Lost() error { return t.lost }
 

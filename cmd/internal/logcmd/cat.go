@@ -27,17 +27,23 @@ earliest, latest, or a time as for "tidemark log find". Milliseconds since 1970 
 --format json   one object per record (the same as --json)
 --format hex    a hex dump of key and value
 
+--decode shows keys and values that were written with a schema registry (Avro, Protobuf, JSON
+Schema) as JSON. It reads the schemas from the folder _schemas-0 in the same directory. --key
+and --grep then search that JSON. --json adds the fields decodedKey and decodedValue.
+
 --isolation read_committed skips aborted records and stops at the first open transaction.
 Damage is reported on standard error and skipped.`
 
 const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orders-0
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
+  tidemark log cat --decode --grep '"country":"NO"' /var/lib/kafka/orders-0
   tidemark log cat --format json --isolation read_committed --limit 10 /var/lib/kafka/orders-0`
 
 type catOptions struct {
 	from, to, key, grep, format, isolation string
 	limit                                  int64
 	control                                bool
+	decodeFlags
 }
 
 var (
@@ -61,6 +67,7 @@ func catCommand(o *options) *cobra.Command {
 	f.StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
 	f.Int64Var(&a.limit, "limit", 0, "stop after this many records per partition (0: no limit)")
 	f.BoolVar(&a.control, "control", false, "show control records too")
+	a.addTo(c)
 	noFiles(c, "from", "to", "key", "grep", "limit")
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(catFormats, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
@@ -75,11 +82,18 @@ func (o *options) cat(args []string, a catOptions) error {
 	if a.limit < 0 {
 		return fmt.Errorf("--limit %d: must be 0 or more", a.limit)
 	}
+	if a.wanted() && a.format == "hex" {
+		return errors.New("--format hex shows the stored bytes: leave out --decode and --schemas")
+	}
 	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
 	wanted, err := o.catFilter(a, in.zone)
+	if err != nil {
+		return err
+	}
+	registry, err := o.loadSchemas(a.decodeFlags, args, in)
 	if err != nil {
 		return err
 	}
@@ -93,7 +107,7 @@ func (o *options) cat(args []string, a catOptions) error {
 		if len(in.targets) > 1 {
 			prefix = t.Name() + "\t"
 		}
-		err := inspect.Cat(o.fs, t, cfg, wanted, func(r inspect.Record) error {
+		err := inspect.CatDecoded(o.fs, t, cfg, wanted, registry, func(r inspect.DecodedRecord) error {
 			return printRecord(out, prefix, t, r, a.format == "json" || o.json, a.format == "hex", in.zone)
 		})
 		return errors.Join(err, out.Flush())
@@ -124,14 +138,15 @@ type catLine struct {
 	Type      string `json:"type"` // "record"
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	inspect.Record
+	inspect.DecodedRecord
 }
 
-func printRecord(w io.Writer, prefix string, t inspect.Target, r inspect.Record, asJSON, asHex bool,
+func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.DecodedRecord, asJSON, asHex bool,
 	zone *time.Location) error {
 	if asJSON {
-		return writeJSON(w, catLine{"record", t.Topic, t.Partition, r})
+		return writeJSON(w, catLine{"record", t.Topic, t.Partition, d})
 	}
+	r := d.Readable()
 	if asHex {
 		_, err := fmt.Fprintf(w, "%soffset %d  %s  key %s\n%svalue %s\n%s", prefix, r.Offset,
 			inspect.FormatTime(r.Timestamp, zone),

@@ -3,6 +3,8 @@ package logcmd
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,36 +20,62 @@ them. Kafka's tools and these tools can read the new folders, and a broker can s
 first record of the range. Batches with a wrong checksum are skipped and counted. An existing
 folder is never overwritten. Until a new folder is complete, its name ends in .part.
 
---json: one object of type "export" per partition.`
+--format parquet writes one file TOPIC-PARTITION.parquet per partition instead, with exactly the
+records of the range. Its columns are topic, partition, offset, timestamp, key, value and headers.
+--decode adds key_json and value_json. --decode and --isolation work as in "tidemark log cat".
+
+--json: one object of type "export" or "parquet" per partition.`
 
 const exportExample = `  tidemark log export --from "time:2026-11-30 08:00" --to "time:2026-11-30 09:00" ` +
 	`-o /tmp/hour /var/lib/kafka/orders-0
-  tidemark log export --from 4000 --to 5000 -o /tmp/part /backup/orders-0`
+  tidemark log export --from 4000 --to 5000 -o /tmp/part /backup/orders-0
+  tidemark log export --format parquet --decode --topic orders -o /tmp/orders /var/lib/kafka`
+
+var exportFormats = []string{"log", "parquet"}
 
 func exportCommand(o *options) *cobra.Command {
-	var from, to, out string
+	var a catOptions
+	var out string
 	c := &cobra.Command{
-		Use: "export -o OUT DIR...", Short: "Copy a range into a new, valid partition folder",
+		Use: "export -o OUT DIR...", Short: "Copy a range into a new partition folder or a Parquet file",
 		Long: exportHelp, Example: exportExample,
-		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, from, to, out) },
+		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, a, out) },
 	}
-	c.Flags().StringVar(&from, "from", "", "first OFFSET or TIME")
-	c.Flags().StringVar(&to, "to", "", "OFFSET or TIME to stop before")
+	c.Flags().StringVar(&a.from, "from", "", "first OFFSET or TIME")
+	c.Flags().StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
 	noFiles(c, "from", "to")
-	c.Flags().StringVarP(&out, "output", "o", "", "directory in which to create the new folders")
+	c.Flags().StringVarP(&out, "output", "o", "", "directory in which to create the new folders or files")
+	c.Flags().StringVar(&a.format, "format", exportFormats[0], strings.Join(exportFormats, " or "))
+	c.Flags().StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
+	a.addTo(c)
+	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(exportFormats, cobra.ShellCompDirectiveNoFileComp))
+	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
-func (o *options) export(args []string, from, to, out string) error {
+func (o *options) export(args []string, a catOptions, out string) error {
 	secretfile.RestrictNewFiles()
-	if out == "" {
+	switch {
+	case out == "":
 		return errors.New("name the output directory with -o")
+	case !slices.Contains(exportFormats, a.format) || !slices.Contains(isolations, a.isolation):
+		return fmt.Errorf("--format must be %s, and --isolation must be %s",
+			strings.Join(exportFormats, " or "), strings.Join(isolations, " or "))
+	case a.format == "log" && (a.wanted() || a.isolation != isolations[0]):
+		return errors.New("--decode, --schemas and --isolation need --format parquet: a folder gets the batches unchanged")
 	}
 	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
-	r, err := o.bounds(from, to, in.zone)
+	if a.format == "parquet" {
+		return o.exportParquet(args, in, a, out)
+	}
+	return o.exportFolders(in, a, out)
+}
+
+func (o *options) exportFolders(in input, a catOptions, out string) error {
+	r, err := o.bounds(a.from, a.to, in.zone)
 	if err != nil {
 		return err
 	}

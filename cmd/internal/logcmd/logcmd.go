@@ -31,7 +31,7 @@ Topic configs (index.interval.bytes, retention.ms, …) are read from the metada
 the log directory. If there is no metadata log, give them with --set, or give the broker's
 settings with --config. Otherwise Kafka's defaults apply.
 
-Exit status: 0 success, 1 verify found a problem or repair left one, 2 the command failed.`
+Exit status: 0 success, 1 verify or diff found a problem or repair left one, 2 the command failed.`
 
 // exitPrefix starts the paragraph of a help text that becomes the section EXIT STATUS of the manual page.
 const exitPrefix = "Exit status:"
@@ -83,6 +83,7 @@ func Command(env *cli.Env) *cobra.Command {
 	for _, add := range []func(*options) *cobra.Command{
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand,
+		topCommand, diffCommand,
 	} {
 		sub := add(o)
 		if !strings.Contains(sub.Long, exitPrefix) {

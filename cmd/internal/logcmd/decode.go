@@ -1,0 +1,69 @@
+package logcmd
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/inspect"
+	"tidemark/internal/schemas"
+)
+
+const schemasFolder = schemas.Topic + "-0"
+
+// decodeFlags are shared by cat and export.
+type decodeFlags struct {
+	decode  bool
+	schemas string
+}
+
+func (d *decodeFlags) addTo(c *cobra.Command) {
+	c.Flags().BoolVar(&d.decode, "decode", false, "decode Avro, Protobuf and JSON Schema in Confluent's wire format")
+	c.Flags().StringVar(&d.schemas, "schemas", "",
+		"decode with the schemas in this `FOLDER` instead of "+schemasFolder+" next to the partitions")
+}
+
+func (d *decodeFlags) wanted() bool { return d.decode || d.schemas != "" }
+
+// loadSchemas returns nil if the user did not ask for decoding.
+func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.Registry, error) {
+	if !d.wanted() {
+		return nil, nil
+	}
+	folder := d.schemas
+	if folder != "" {
+		args, in.targets = []string{folder}, nil
+	}
+	if found := o.findSchemas(args, in.targets); found != "" {
+		folder = found
+	}
+	if folder == "" {
+		return nil, fmt.Errorf("--decode: there is no folder %s next to %s; if the schema registry's topic has "+
+			"another name or is on another disk or broker, give its folder with --schemas", schemasFolder, in.targets[0].Dir)
+	}
+	found, err := inspect.Resolve(o.fs, []string{folder})
+	if err != nil {
+		return nil, fmt.Errorf("read the schemas: %w", err)
+	}
+	if len(found) != 1 {
+		return nil, fmt.Errorf("--schemas: %s has no %s; give the folder of the registry's topic", folder, schemasFolder)
+	}
+	cfg, _ := in.settings.Topic(found[0])
+	return inspect.LoadSchemas(o.fs, found[0], cfg, func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) })
+}
+
+// findSchemas looks for the registry's folder next to the targets, and then inside the paths.
+func (o *options) findSchemas(paths []string, targets []inspect.Target) string {
+	var dirs []string
+	for _, t := range targets {
+		dirs = append(dirs, filepath.Join(t.Dir, ".."))
+	}
+	for _, dir := range append(dirs, paths...) {
+		folder := filepath.Join(dir, schemasFolder)
+		if _, err := o.fs.Stat(folder); err == nil {
+			return folder
+		}
+	}
+	return ""
+}

@@ -1,0 +1,138 @@
+package logcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
+)
+
+const diffHelp = `Diff compares two replicas or copies and shows the first offset at which each partition differs.
+A and B are partitions' folders or log directories, whose partitions are paired by name.
+
+Diff compares records with their timestamps, headers, leader epochs and producer ids. It does
+not matter how they are divided into segments and batches, or how they are compressed.
+Replicas of a compacted topic can differ because each broker compacts on its own.
+
+Healthy replicas often start and end at different offsets, and brokers hold different
+partitions. --common accepts that. --from and --to work as in "tidemark log cat".
+
+--json: one object of type "diff" per partition.
+
+Exit status: 0 no difference, 1 a difference or damage, 2 the command failed.`
+
+const diffExample = `  tidemark log diff /var/lib/kafka/orders-0 /backup/orders-0
+  tidemark log diff --common --topic 'orders*' /mnt/broker1 /mnt/broker2`
+
+type diffOptions struct {
+	from, to string
+	common   bool
+}
+
+func diffCommand(o *options) *cobra.Command {
+	var a diffOptions
+	c := &cobra.Command{
+		Use: "diff A B", Short: "Find the first difference between two replicas or copies",
+		Long: diffHelp, Example: diffExample,
+		RunE: func(_ *cobra.Command, args []string) error { return o.diff(args, a) },
+	}
+	c.Flags().StringVar(&a.from, "from", "", "first OFFSET or TIME")
+	c.Flags().StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
+	c.Flags().BoolVar(&a.common, "common", false, "compare only the partitions and offsets that both sides have")
+	noFiles(c, "from", "to")
+	return c
+}
+
+func (o *options) diff(args []string, a diffOptions) error {
+	if len(args) != 2 {
+		return errors.New("give two partitions' folders or two log directories: tidemark log diff A B")
+	}
+	in, err := o.openTargets(args)
+	if err != nil {
+		return err
+	}
+	r, err := o.bounds(a.from, a.to, in.zone)
+	if err != nil {
+		return err
+	}
+	targets, pairs, err := o.diffPairs(args[0], args[1], a.common)
+	if err != nil {
+		return err
+	}
+	bar := o.startProgress("diff", targets)
+	defer bar.end()
+	var status error
+	err = o.each(targets, func(t inspect.Target) (err error) {
+		cfg, _ := in.settings.Topic(t)
+		c, err := inspect.Diff(o.fs, pairs[t.Dir].a, pairs[t.Dir].b, cfg, r, bar.add)
+		if err != nil {
+			return err
+		}
+		if accepted := c.Result == inspect.DiffSame || c.Result == inspect.DiffRange && a.common; !accepted {
+			status = &cli.Exit{Code: 1}
+		}
+		if o.json {
+			return o.emit(c)
+		}
+		_, err = fmt.Fprintf(o.env.Stdout, "%s: %s\n", t.Name(), diffText(c, in.zone))
+		return err
+	})
+	return cmp.Or(err, status)
+}
+
+// diffPair holds the two sides of a partition. One of them may be nil.
+type diffPair struct{ a, b *inspect.Target }
+
+// diffPairs returns one target for each partition, and the pairs by the folders of those targets. Two folders are a
+// pair whatever their names. A folder and a log directory are compared only in that partition.
+func (o *options) diffPairs(pathA, pathB string, common bool) ([]inspect.Target, map[string]diffPair, error) {
+	as, wholeA, errA := o.diffTargets(pathA)
+	bs, wholeB, errB := o.diffTargets(pathB)
+	if err := cmp.Or(errA, errB); err != nil {
+		return nil, nil, err
+	}
+	name := func(t inspect.Target) string {
+		if wholeA || wholeB {
+			return t.Name()
+		}
+		return ""
+	}
+	byName := map[string]diffPair{}
+	for _, t := range as {
+		byName[name(t)] = diffPair{a: &t}
+	}
+	for _, t := range bs {
+		byName[name(t)] = diffPair{byName[name(t)].a, &t}
+	}
+	var targets []inspect.Target
+	pairs := map[string]diffPair{}
+	for _, t := range slices.Concat(as, bs) {
+		p, first := byName[name(t)]
+		delete(byName, name(t))
+		if first && (p.a != nil || wholeA && !common) && (p.b != nil || wholeB && !common) {
+			targets, pairs[t.Dir] = append(targets, t), p
+		}
+	}
+	if len(targets) == 0 {
+		return nil, nil, fmt.Errorf("%s and %s have no partition in common", pathA, pathB)
+	}
+	return targets, pairs, nil
+}
+
+// diffTargets reports whether path is a whole directory. If so, it leaves out strays and unfinished copies.
+func (o *options) diffTargets(path string) (targets []inspect.Target, whole bool, err error) {
+	targets, err = o.targets([]string{path})
+	if errors.As(err, new(noPartitionError)) {
+		return nil, true, nil
+	}
+	if len(targets) == 1 && !targets[0].InWholeDir() {
+		return targets, false, nil
+	}
+	return slices.DeleteFunc(targets, func(t inspect.Target) bool { return t.State != layout.Live }), true, err
+}

@@ -1,0 +1,100 @@
+package logcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/inspect"
+)
+
+const topHelp = `Top lists the largest records of all given partitions, largest first. --by ranks them by the size
+of the key, the value or the headers instead. Sizes are in bytes, before compression. The limit
+max.message.bytes applies to compressed batches: "tidemark log ls" shows the largest of those.
+
+--from and --to work as in "tidemark log cat". Top reads every record of the range, including
+aborted ones. Damage is reported on standard error and skipped.
+
+--json: one object of type "large" per record.`
+
+const topExample = `  tidemark log top /var/lib/kafka
+  tidemark log top --by headers --limit 3 --from "2h ago" --topic orders /var/lib/kafka`
+
+const maxTop = 10_000
+
+var topOrders = []string{"record", "key", "value", "headers"}
+
+func topCommand(o *options) *cobra.Command {
+	var a catOptions
+	var top inspect.Top
+	c := &cobra.Command{
+		Use: "top DIR...", Short: "List the largest records, keys, values or headers",
+		Long: topHelp, Example: topExample,
+		RunE: func(_ *cobra.Command, args []string) error { return o.top(args, a, top) },
+	}
+	f := c.Flags()
+	f.StringVar(&a.from, "from", "", "first OFFSET or TIME")
+	f.StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
+	f.StringVar(&top.By, "by", topOrders[0], strings.Join(topOrders, ", "))
+	f.IntVarP(&top.Limit, "limit", "n", 10, "list this many records")
+	noFiles(c, "from", "to", "limit")
+	_ = c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(topOrders, cobra.ShellCompDirectiveNoFileComp))
+	return c
+}
+
+func (o *options) top(args []string, a catOptions, top inspect.Top) error {
+	if !slices.Contains(topOrders, top.By) {
+		return fmt.Errorf("--by %s: must be one of %s", top.By, strings.Join(topOrders, ", "))
+	}
+	if top.Limit < 1 || top.Limit > maxTop {
+		return fmt.Errorf("--limit %d: must be from 1 to %d", top.Limit, maxTop)
+	}
+	in, err := o.openTargets(args)
+	if err != nil {
+		return err
+	}
+	wanted, err := o.catFilter(a, in.zone)
+	if err != nil {
+		return err
+	}
+	bar := o.startProgress("top", in.targets)
+	wanted.Progress = bar.add
+	err = o.each(in.targets, func(t inspect.Target) error {
+		cfg, _ := in.settings.Topic(t)
+		return inspect.Cat(o.fs, t, cfg, wanted, func(r inspect.Record) error {
+			top.Add(t, r)
+			return nil
+		})
+	})
+	bar.end()
+	if len(top.Records) > 0 {
+		return cmp.Or(o.printTop(top.Records, in.zone), err)
+	}
+	if err == nil {
+		fmt.Fprintf(o.env.Stderr, "the range has no %s of more than 0 bytes\n", top.By)
+	}
+	return err
+}
+
+func (o *options) printTop(records []*inspect.LargeRecord, zone *time.Location) error {
+	if o.json {
+		for _, r := range records {
+			if err := o.emit(r); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	w := tabwriter.NewWriter(o.env.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "BYTES\tKEY\tVALUE\tHEADERS\tPARTITION\tOFFSET\tTIME\tSTART OF KEY")
+	for _, r := range records {
+		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s-%d\t%d\t%s\t%s\n", r.Bytes, r.KeyBytes, r.ValueBytes, r.HeaderBytes,
+			r.Topic, r.Partition, r.Offset, inspect.FormatTime(r.Timestamp, zone), plain(r.KeyStart))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,125 @@
+package schemas
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// avroType holds as much of a schema as is needed to read what was written with it.
+type avroType struct {
+	kind, logical string
+	names         []string    // of a record's fields, or an enum's symbols
+	parts         []*avroType // a record's fields, a union's branches, or the element of an array or map
+	size, scale   int64
+}
+
+// avroNames holds the named types by their full names.
+type avroNames map[string]*avroType
+
+func compileAvro(texts []string) (_ decoder, err error) {
+	var t *avroType
+	names := avroNames{}
+	for _, text := range texts {
+		var tree any
+		if err := json.Unmarshal([]byte(text), &tree); err != nil {
+			return nil, fmt.Errorf("it is not JSON: %w", err)
+		}
+		if t, err = names.parse(tree, ""); err != nil {
+			return nil, err
+		}
+	}
+	return t.decode, nil
+}
+
+func (n avroNames) parse(tree any, space string) (*avroType, error) {
+	switch tree := tree.(type) {
+	case string:
+		if isAvroPrimitive(tree) {
+			return &avroType{kind: tree}, nil
+		}
+		if t := cmp.Or(n[avroName(space, tree)], n[tree]); t != nil {
+			return t, nil
+		}
+		return nil, fmt.Errorf("it does not define the type %q", tree)
+	case []any:
+		return n.addParts(&avroType{kind: "union"}, space, tree...)
+	case map[string]any:
+		return n.parseObject(tree, space)
+	}
+	return nil, errors.New("a type is missing, or is not a name, an array or an object")
+}
+
+func (n avroNames) parseObject(o map[string]any, space string) (*avroType, error) {
+	t := &avroType{kind: as[string](o["type"]), logical: as[string](o["logicalType"]),
+		size: int64(as[float64](o["size"])), scale: int64(as[float64](o["scale"]))}
+	switch t.kind {
+	case "array":
+		return n.addParts(t, space, o["items"])
+	case "map":
+		return n.addParts(t, space, o["values"])
+	case "record", "error", "enum", "fixed":
+		return n.parseNamed(t, o, space)
+	}
+	if isAvroPrimitive(t.kind) {
+		return t, nil
+	}
+	return n.parse(o["type"], space)
+}
+
+func (n avroNames) parseNamed(t *avroType, o map[string]any, space string) (*avroType, error) {
+	if own, ok := o["namespace"].(string); ok {
+		space = own
+	}
+	name := avroName(space, as[string](o["name"]))
+	if len(name) > maxNameBytes {
+		return nil, errLongName
+	}
+	n[name] = t // before the fields, which may refer to it
+	if t.kind == "enum" {
+		for _, symbol := range as[[]any](o["symbols"]) {
+			t.names = append(t.names, as[string](symbol))
+		}
+		return t, nil
+	}
+	var types []any
+	for _, f := range as[[]any](o["fields"]) {
+		field := as[map[string]any](f)
+		t.names, types = append(t.names, as[string](field["name"])), append(types, field["type"])
+	}
+	return n.addParts(t, parentScope(name), types...)
+}
+
+func (n avroNames) addParts(t *avroType, space string, trees ...any) (*avroType, error) {
+	for _, tree := range trees {
+		part, err := n.parse(tree, space)
+		if err != nil {
+			return nil, err
+		}
+		t.parts = append(t.parts, part)
+	}
+	return t, nil
+}
+
+func isAvroPrimitive(name string) bool {
+	switch name {
+	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
+		return true
+	}
+	return false
+}
+
+func avroName(space, name string) string {
+	if strings.Contains(name, ".") {
+		return strings.TrimPrefix(name, ".")
+	}
+	return qualify(space, name)
+}
+
+// as returns the zero value if v has another type.
+func as[T any](v any) T {
+	t, _ := v.(T)
+	return t
+}

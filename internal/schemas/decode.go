@@ -1,0 +1,97 @@
+package schemas
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+)
+
+// Serializers can name the schema in these headers instead of in a prefix of the data.
+const (
+	KeyHeader   = "__key_schema_id"
+	ValueHeader = "__value_schema_id"
+)
+
+// The first byte of the wire format says how the schema is named. The sizes include that byte.
+const (
+	magicID, sizeID     = 0, 5
+	magicGUID, sizeGUID = 1, 17
+)
+
+// Decoded is a key or value that names a schema. Either JSON or Error is set.
+type Decoded struct {
+	SchemaID int32           `json:"schemaId,omitempty"`
+	Format   string          `json:"format,omitempty"` // AVRO, PROTOBUF or JSON
+	JSON     json.RawMessage `json:"json,omitempty"`   // on one line
+	Error    string          `json:"error,omitempty"`
+}
+
+// A decoder writes the data that follows the schema's id as JSON.
+type decoder func(out *output, data []byte)
+
+// Decode decodes a key or value of a topic. header is the value of the record's [KeyHeader] or [ValueHeader], or nil.
+// The result is nil if the data is null or is not in the wire format.
+func (r *Registry) Decode(topic string, header, data []byte) *Decoded {
+	if data == nil {
+		return nil
+	}
+	if len(header) > 0 {
+		data = slices.Concat(header, data)
+	}
+	s, payload, err := r.schemaOf(topic, data, len(header) > 0)
+	if s == nil {
+		return nil
+	}
+	d := &Decoded{SchemaID: s.ID, Format: s.SchemaType}
+	if err != nil {
+		d.Error = err.Error()
+		return d
+	}
+	out := newOutput(len(payload))
+	if s.decoder(out, payload); out.err != nil {
+		d.Error = fmt.Sprintf("the data does not fit schema %d: %v", s.ID, out.err)
+		return d
+	}
+	d.JSON = out.json
+	return d
+}
+
+// schemaOf returns the compiled schema that data names, or nil if it names none.
+func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *schema, payload []byte, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case len(data) >= sizeID && data[0] == magicID:
+		id := int32(binary.BigEndian.Uint32(data[1:]))
+		// Small numbers from a LongSerializer look like id 0.
+		if s, payload = r.withID(id, topic), data[sizeID:]; s == nil && id > 0 {
+			return &schema{ID: id}, nil, fmt.Errorf("no schema has the id %d", id)
+		}
+	case len(data) >= sizeGUID && data[0] == magicGUID:
+		guid := hex.EncodeToString(data[1:sizeGUID])
+		if s, payload = r.byGUID[guid], data[sizeGUID:]; s == nil && fromHeader {
+			return &schema{}, nil, fmt.Errorf("no schema has the GUID %s", guid)
+		}
+	}
+	if s == nil {
+		return nil, nil, nil
+	}
+	if err := r.compile(s); err != nil {
+		return s, nil, fmt.Errorf("schema %d cannot be used: %w", s.ID, err)
+	}
+	return s, payload, nil
+}
+
+// decodeJSON needs no schema, and does not validate against it.
+func decodeJSON(out *output, data []byte) {
+	var line bytes.Buffer
+	if json.Compact(&line, data) != nil || !utf8.Valid(data) {
+		out.fail(errors.New("it is not JSON"))
+	}
+	out.json = line.Bytes()
+}

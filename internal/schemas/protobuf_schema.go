@@ -1,0 +1,178 @@
+package schemas
+
+import (
+	"cmp"
+	_ "embed" // for builtinProtos
+	"fmt"
+	"strings"
+
+	"github.com/emicklei/proto"
+)
+
+//go:embed builtin.proto
+var builtinProtos string
+
+// protoType is a message or an enum.
+type protoType struct {
+	name    string                 // with package and enclosing messages
+	fields  map[uint64]*protoField // nil for an enum
+	nested  []*protoType           // the messages declared inside, in order
+	symbols map[int32]string
+	isEntry bool // of a map
+}
+
+// impliedEntry ends the name of the message that a map<…> field implies.
+const impliedEntry = " entry"
+
+// nestedAt returns the message for an index below len(t.nested). The index counts the messages in the schema's text.
+// If there are too few, it comes from a serializer that also counts implied messages, as Python's does.
+func (t *protoType) nestedAt(index int64) *protoType {
+	left := index
+	for _, n := range t.nested {
+		if strings.HasSuffix(n.name, impliedEntry) {
+			continue
+		}
+		if left--; left < 0 {
+			return n
+		}
+	}
+	return t.nested[index]
+}
+
+type protoField struct {
+	name, typeName, oneof string
+	number                uint64
+	repeated              bool
+	scope                 string     // where the search for typeName starts
+	extends               string     // the message that an extension belongs to
+	typ                   *protoType // nil for a scalar, and for a type that no schema declares
+}
+
+func (f *protoField) isMap() bool {
+	return f.typ != nil && f.typ.isEntry && f.typ.fields[1] != nil && f.typ.fields[2] != nil
+}
+
+// protoSchema holds the types of a file and of its imports.
+type protoSchema struct {
+	types  map[string]*protoType
+	fields []*protoField
+	file   *protoType // its nested messages are those at the top of the last file
+}
+
+func compileProtobuf(texts []string) (decoder, error) {
+	s := &protoSchema{types: map[string]*protoType{}}
+	for _, text := range append(strings.Split(builtinProtos, "\n\n"), texts...) {
+		if err := s.addFile(text); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range s.fields {
+		f.typ = s.resolve(f.scope, f.typeName)
+		if extended := s.resolve(f.scope, f.extends); extended != nil && extended.fields != nil {
+			extended.fields[f.number] = f
+		}
+	}
+	return s.decode, nil
+}
+
+func (s *protoSchema) addFile(text string) error {
+	file, err := parseProto(text)
+	if err != nil {
+		return fmt.Errorf("it is not a valid .proto file: %q", err.Error())
+	}
+	s.file = &protoType{fields: map[uint64]*protoField{}}
+	for _, e := range file.Elements {
+		if p, ok := e.(*proto.Package); ok {
+			s.file.name = p.Name
+		}
+	}
+	return s.addElements(s.file, file.Elements, protoField{})
+}
+
+func parseProto(text string) (file *proto.Proto, err error) {
+	defer func() {
+		if p := recover(); p != nil { // any producer can write a schema, and it must not end the process
+			err = fmt.Errorf("%v", p)
+		}
+	}()
+	return proto.NewParser(strings.NewReader(text)).Parse()
+}
+
+// addElements adds declarations to a message or file. block holds what fields inherit from a oneof or extend block.
+func (s *protoSchema) addElements(t *protoType, elements []proto.Visitee, block protoField) (err error) {
+	if len(t.name) > maxNameBytes {
+		return errLongName
+	}
+	for _, e := range elements {
+		switch e := e.(type) {
+		case *proto.NormalField:
+			s.addField(t, block, e.Name, e.Type, e.Sequence).repeated = e.Repeated
+		case *proto.OneOfField:
+			s.addField(t, block, e.Name, e.Type, e.Sequence)
+		case *proto.MapField:
+			entry := s.addMessage(t, e.Name+impliedEntry)
+			entry.isEntry = true
+			s.addField(entry, block, "key", e.KeyType, 1)
+			s.addField(entry, block, "value", e.Type, 2)
+			s.addField(t, block, e.Name, "."+entry.name, e.Sequence)
+		case *proto.Group:
+			s.addField(t, block, strings.ToLower(e.Name), e.Name, e.Sequence).repeated = e.Repeated
+			err = s.addElements(s.addMessage(t, e.Name), e.Elements, protoField{})
+		case *proto.Option: // a registry writes maps this way if it gets the schema from generated code
+			t.isEntry = t.isEntry || e.Name == "map_entry" && e.Constant.Source == "true"
+		case *proto.Oneof:
+			err = s.addElements(t, e.Elements, protoField{oneof: e.Name})
+		case *proto.Enum:
+			s.addEnum(t, e)
+		case *proto.Message:
+			if e.IsExtend {
+				err = s.addElements(t, e.Elements, protoField{extends: e.Name})
+			} else {
+				err = s.addElements(s.addMessage(t, e.Name), e.Elements, protoField{})
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *protoSchema) addMessage(parent *protoType, name string) *protoType {
+	t := &protoType{name: qualify(parent.name, name), fields: map[uint64]*protoField{}}
+	s.types[t.name], parent.nested = t, append(parent.nested, t)
+	return t
+}
+
+func (s *protoSchema) addEnum(parent *protoType, enum *proto.Enum) {
+	t := &protoType{name: qualify(parent.name, enum.Name), symbols: map[int32]string{}}
+	s.types[t.name] = t
+	for _, e := range enum.Elements {
+		if e, ok := e.(*proto.EnumField); ok {
+			t.symbols[int32(e.Integer)] = cmp.Or(t.symbols[int32(e.Integer)], e.Name) // the first of several aliases
+		}
+	}
+}
+
+func (s *protoSchema) addField(t *protoType, f protoField, name, typeName string, number int) *protoField {
+	f.name, f.typeName, f.number, f.scope = name, typeName, uint64(number), t.name
+	if f.extends == "" {
+		t.fields[f.number] = &f
+	} else {
+		f.name = "[" + qualify(t.name, name) + "]"
+	}
+	s.fields = append(s.fields, &f)
+	return &f
+}
+
+// resolve searches a name from the innermost scope outwards.
+func (s *protoSchema) resolve(scope, name string) *protoType {
+	if full, ok := strings.CutPrefix(name, "."); ok {
+		return s.types[full]
+	}
+	for ; ; scope = parentScope(scope) {
+		if t := s.types[qualify(scope, name)]; t != nil || scope == "" {
+			return t
+		}
+	}
+}

@@ -1,0 +1,148 @@
+// Package schemas turns keys and values in Confluent's wire format into JSON. It learns the Avro, Protobuf and JSON
+// schemas from the records of a schema registry's topic, so it needs no running registry.
+package schemas
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+)
+
+// Topic is the default name of the topic in which a schema registry stores its schemas.
+const Topic = "_schemas"
+
+// Registry holds schemas and compiles each on its first use. The zero value is empty. It is safe for concurrent use.
+type Registry struct {
+	mu        sync.Mutex
+	byID      map[int32][]*schema // several subjects can share an id, and each context counts its own ids
+	byGUID    map[string]*schema  // in hex, without dashes
+	byVersion map[version]*schema
+}
+
+type version struct {
+	context, subject string
+	number           int32
+}
+
+const latest = -1
+
+// schema is the value of a record of type SCHEMA.
+type schema struct {
+	ID, Version                       int32
+	GUID, Subject, SchemaType, Schema string
+	References                        []reference
+
+	context string
+	decoder decoder
+	err     error // of compiling
+}
+
+type reference struct {
+	Subject string
+	Version int32
+	target  *schema
+}
+
+// Apply takes the next record of the registry's topic and reports whether it held a schema. Deleted schemas stay
+// known, because old records may still use them.
+func (r *Registry) Apply(key, value []byte) bool {
+	var k struct{ KeyType string }
+	s := new(schema)
+	if json.Unmarshal(key, &k) != nil || k.KeyType != "SCHEMA" || json.Unmarshal(value, s) != nil || s.Schema == "" {
+		return false
+	}
+	s.SchemaType = cmp.Or(s.SchemaType, "AVRO")
+	s.context, s.Subject = splitSubject(s.Subject, "")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID == nil {
+		r.byID, r.byGUID, r.byVersion = map[int32][]*schema{}, map[string]*schema{}, map[version]*schema{}
+	}
+	r.link(s) // now, because a subject that is deleted for good starts again at version 1
+	r.byID[s.ID] = append(r.byID[s.ID], s)
+	r.byGUID[strings.ReplaceAll(s.GUID, "-", "")] = s
+	r.byVersion[version{s.context, s.Subject, s.Version}] = s
+	last := version{s.context, s.Subject, latest}
+	if r.byVersion[last] == nil || r.byVersion[last].Version <= s.Version {
+		r.byVersion[last] = s
+	}
+	return true
+}
+
+// splitSubject splits ":.context:subject". A plain subject belongs to the current context.
+func splitSubject(name, current string) (context, subject string) {
+	if rest, ok := strings.CutPrefix(name, ":."); ok {
+		context, subject, _ = strings.Cut(rest, ":")
+		return context, subject
+	}
+	return current, name
+}
+
+// link resolves the references that are still open. After compaction, a schema can precede those that it refers to.
+func (r *Registry) link(s *schema) {
+	for i, ref := range s.References {
+		context, subject := splitSubject(ref.Subject, s.context)
+		s.References[i].target = cmp.Or(ref.target, r.byVersion[version{context, subject, ref.Version}])
+	}
+}
+
+// withID picks among the schemas with an id: the topic's own subjects, then the default context, then the newest.
+func (r *Registry) withID(id int32, topic string) (best *schema) {
+	bestRank := 0
+	for _, s := range r.byID[id] {
+		rank := 0
+		if rest, ok := strings.CutPrefix(s.Subject, topic); ok && (rest == "-key" || rest == "-value") {
+			rank = 2
+		}
+		if s.context == "" {
+			rank++
+		}
+		if rank >= bestRank {
+			best, bestRank = s, rank
+		}
+	}
+	return best
+}
+
+// sources appends the text of a schema to texts, after the texts of all schemas that it depends on.
+func (r *Registry) sources(texts []string, s *schema, seen map[*schema]bool) (_ []string, err error) {
+	if seen[s] {
+		return texts, nil
+	}
+	seen[s] = true
+	r.link(s)
+	for _, ref := range s.References {
+		if ref.target == nil {
+			return nil, fmt.Errorf("it refers to version %d of the subject %q, which is missing", ref.Version, ref.Subject)
+		}
+		if texts, err = r.sources(texts, ref.target, seen); err != nil {
+			return nil, err
+		}
+	}
+	return append(texts, s.Schema), nil
+}
+
+func (r *Registry) compile(s *schema) error {
+	if s.decoder != nil || s.err != nil {
+		return s.err
+	}
+	if s.SchemaType == "JSON" {
+		s.decoder = decodeJSON
+		return nil
+	}
+	texts, err := r.sources(nil, s, map[*schema]bool{})
+	if err != nil {
+		return err // not kept, because the missing schema may still arrive
+	}
+	switch s.SchemaType {
+	case "AVRO":
+		s.decoder, s.err = compileAvro(texts)
+	case "PROTOBUF":
+		s.decoder, s.err = compileProtobuf(texts)
+	default:
+		s.err = fmt.Errorf("the schema type %q is not supported", s.SchemaType)
+	}
+	return s.err
+}
