@@ -1,7 +1,7 @@
 // Package proc starts, stops and kills the child processes of tests: servers and command lines.
 //
-// A process never outlives its test: the test's cleanup kills what still runs, and a pipe held as its standard input
-// closes when the test process has gone.
+// A process never outlives its test: the test's cleanup kills what still runs. If the test process dies first, Linux
+// kills the child; other systems only close its standard input, which ends a JVM.
 package proc
 
 import (
@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -109,13 +110,11 @@ func Start(t testing.TB, name, path string, args ...string) *Process {
 	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.cmd.Start(); err != nil {
+	started := make(chan error)
+	go p.run(started)
+	if err := <-started; err != nil {
 		t.Fatalf("start %s: %v", name, err)
 	}
-	go func() {
-		_ = p.cmd.Wait() // the state is read from ProcessState
-		close(p.ended)
-	}()
 	t.Cleanup(func() {
 		p.Kill(t)
 		if _, race, found := strings.Cut(p.Log(), "WARNING: DATA RACE"); found {
@@ -123,6 +122,16 @@ func Start(t testing.TB, name, path string, args ...string) *Process {
 		}
 	})
 	return p
+}
+
+// run keeps the thread that starts the child until the child has ended; see endWithParent.
+func (p *Process) run(started chan<- error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	p.cmd.SysProcAttr = endWithParent()
+	started <- p.cmd.Start()
+	_ = p.cmd.Wait() // the state is read from ProcessState
+	close(p.ended)
 }
 
 // Ended is closed when the process has ended.
