@@ -44,6 +44,7 @@ type wanted struct {
 	unread    bool              // not to be read: the metadata has no such partition, or the caller may not read it
 	cached    *sessionPartition // what the session remembers of it; nil: no session
 	sizeBytes int               // of records in the answer
+	sentMark  int64             // the high watermark that the session sent last
 }
 
 // fetching is the state of one fetch request.
@@ -54,6 +55,8 @@ type fetching struct {
 	wanted  []wanted
 	slices  []commitlog.Slice
 	waited  bool
+	// eager ends the wait when a high watermark moves, because the consumers of a follower can read only up to it.
+	eager bool
 	// endpoints holds the addresses of the leaders that the response names.
 	endpoints []protocol.NodeEndpoint
 }
@@ -154,7 +157,7 @@ func (w *wanted) found(p *replica.Partition, err error) {
 }
 
 // readAll reads every partition within the limits of the request. immediate says that the answer must not wait: a
-// partition failed or diverges.
+// partition failed, diverges, or should be read from another replica.
 func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, bytes int, immediate bool) {
 	left := int(f.request.MaxBytes)
 	minOne := f.c.version() >= boundedFetch
@@ -170,7 +173,7 @@ func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, 
 		if err != nil {
 			answer = a.failedAnswer(f, w, err)
 		}
-		immediate = immediate || err != nil || answer.DivergingEpoch != nil
+		immediate = immediate || err != nil || answer.DivergingEpoch != nil || answer.PreferredReadReplica >= 0
 		if w.sizeBytes > 0 {
 			minOne = false
 			bytes += w.sizeBytes
@@ -234,7 +237,7 @@ func (f *fetching) readRequest(w *wanted) replica.ReadRequest {
 		LastFetchedEpoch: w.in.LastFetchedEpoch, MaxBytes: int(w.in.MaxBytes),
 		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
 		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
-		LogStartOffset: w.in.LogStartOffset, Waited: f.waited}
+		LogStartOffset: w.in.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}
 }
 
 func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (protocol.FetchPartitionResponse, error) {
@@ -249,12 +252,18 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 	if err != nil {
 		return protocol.FetchPartitionResponse{}, err
 	}
-	f.slices = append(f.slices, result.Slice)
+	if result.Slice.SizeBytes > 0 { // an empty one holds no segment
+		f.slices = append(f.slices, result.Slice)
+	}
 	if limit < 0 && result.Slice.SizeBytes > 0 {
 		return protocol.FetchPartitionResponse{}, kerr.UnknownServerError // records are available, but the limit is negative
 	}
 	answer := protocol.FetchPartitionResponse{Index: w.in.Index, HighWatermark: result.HighWatermark,
 		LastStableOffset: result.LastStableOffset, LogStartOffset: result.LogStartOffset, PreferredReadReplica: -1}
+	if result.Nearer != nil {
+		answer.PreferredReadReplica = *result.Nearer
+		return answer, nil
+	}
 	if result.Diverging != nil {
 		answer.DivergingEpoch = &protocol.EpochEnd{Epoch: result.Diverging.Epoch,
 			EndOffset: result.Diverging.EndOffset}
@@ -302,7 +311,7 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 			partitions = append(partitions, f.wanted[i].partition)
 		}
 	}
-	f.waited = true
+	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
 	f.c.waits(a.Clock())
 	a.Replicas.Park(f.c.ctx, partitions, wait, f.ready, func(bool) {
 		f.c.woken(a.Clock())
@@ -320,7 +329,7 @@ func (f *fetching) ready() bool {
 			continue
 		}
 		n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
-		if err != nil {
+		if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
 			return true
 		}
 		bytes += n

@@ -251,7 +251,8 @@ func (s *sessionShard) continueSession(f *fetching) int16 {
 	f.wanted = make([]wanted, 0, session.order.Len())
 	for e := session.order.Front(); e != nil; e = e.Next() {
 		p := e.Value.(*sessionPartition)
-		f.wanted = append(f.wanted, wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, cached: p})
+		f.wanted = append(f.wanted, wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, cached: p,
+			sentMark: p.highWatermark})
 	}
 	return none
 }

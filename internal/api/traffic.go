@@ -28,7 +28,7 @@ func (a *API) countFetch(f *fetching, read []protocol.FetchPartitionResponse) {
 	for i := range read {
 		w, failed := &f.wanted[i], read[i].ErrorCode != none
 		if f.c.replicates {
-			a.Replicas.Replication.BytesOut.Add(int64(w.sizeBytes))
+			a.Replicas.SentToFollower(w.partition, w.sizeBytes)
 			continue
 		}
 		a.Replicas.Traffic.Fetched(w.sizeBytes, failed)

@@ -223,7 +223,6 @@ func (b *Broker) followAsMember(d *metadata.Delta, image *metadata.Image) {
 	if err := b.checkChange(d, image); err != nil {
 		b.member.fail(err)
 	}
-	b.warnOfThrottles(d, image)
 	if len(d.Topics()) > 0 {
 		b.member.assign.raise()
 	}

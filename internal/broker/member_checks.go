@@ -202,18 +202,3 @@ func (b *Broker) checkNotTiered(image *metadata.Image, topics []string) error {
 		"with kafka-reassign-partitions, and set %s=%s to get no new ones", tieredKey, list(names), config.MembershipKey,
 		config.Chosen)
 }
-
-// warnOfThrottles logs the limits that kafka-reassign-partitions --throttle has set for this broker.
-func (b *Broker) warnOfThrottles(d *metadata.Delta, image *metadata.Image) {
-	own := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(b.config().NodeID))}
-	for _, r := range d.Configs() {
-		if r != own && r != metadata.ClusterConfigs {
-			continue
-		}
-		for key := range image.Config(r).Map() {
-			if strings.HasSuffix(key, ".replication.throttled.rate") {
-				b.log.Warn("config has no effect: replication throttles are not supported", "key", key)
-			}
-		}
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/peer"
 	"tidemark/internal/quorum"
+	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 )
 
@@ -51,5 +52,6 @@ func (b *Broker) replicaSettings() replica.Settings {
 	c := &b.config().Member
 	return replica.Settings{LagTime: c.ReplicaLagTime, FetchWait: c.FetchWait, FetchBackoff: c.FetchBackoff,
 		SocketTimeout: c.ReplicaSocketTimeout, Fetchers: c.Fetchers, FetchMinBytes: c.FetchMinBytes,
-		FetchMaxBytes: c.FetchMaxBytes, ResponseMaxBytes: c.FetchResponseMaxBytes}
+		FetchMaxBytes: c.FetchMaxBytes, ResponseMaxBytes: c.FetchResponseMaxBytes, RackAware: c.RackAware,
+		ThrottleWindows: quota.Windows{Num: int(c.ThrottleWindows), Size: c.ThrottleWindowSize}}
 }

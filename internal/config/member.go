@@ -34,7 +34,16 @@ type Member struct {
 	FetchMinBytes         int32
 	FetchMaxBytes         int32
 	FetchResponseMaxBytes int32
+	ThrottleWindows       int32
+	ThrottleWindowSize    time.Duration
+	RackAware             bool
 }
+
+// rackAwareSelector is the only supported value of selectorKey, and the only one that Kafka ships.
+const (
+	selectorKey       = "replica.selector.class"
+	rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+)
 
 func (n *Node) member() Member {
 	return Member{
@@ -55,6 +64,9 @@ func (n *Node) member() Member {
 		FetchMinBytes:         n.int("replica.fetch.min.bytes"),
 		FetchMaxBytes:         n.int("replica.fetch.max.bytes"),
 		FetchResponseMaxBytes: n.int("replica.fetch.response.max.bytes"),
+		ThrottleWindows:       n.int("replication.quota.window.num"),
+		ThrottleWindowSize:    time.Duration(n.int("replication.quota.window.size.seconds")) * time.Second,
+		RackAware:             n.text(selectorKey) == rackAwareSelector,
 	}
 }
 

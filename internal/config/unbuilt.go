@@ -10,7 +10,7 @@ import (
 var unbuiltKeys = []string{
 
 	"early.start.listeners", "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
-	"metrics.*", "remote.*", "replica.selector.class",
+	"metrics.*", "remote.*", selectorKey,
 	"ssl.keymanager.algorithm", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",
 }
@@ -27,6 +27,9 @@ func isOneOf(patterns []string, name string) bool {
 func (n *Node) WithoutEffect() []string {
 	var names []string
 	for name, text := range n.static {
+		if name == selectorKey && n.text(name) == rackAwareSelector {
+			continue
+		}
 		def, guard := brokerDefinition(name), guardKeyOf(name)
 		base := name
 		if def != nil { // without the prefixes of a listener and a mechanism

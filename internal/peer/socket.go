@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -22,9 +23,12 @@ type socket struct {
 	address string
 	timeout time.Duration
 
-	tcp    net.Conn
-	stream io.ReadWriter // tcp, or TLS on top of it
-	format *kmsg.RequestFormatter
+	tcp     net.Conn
+	stream  io.Writer     // tcp, or TLS on top of it
+	reader  *bufio.Reader // of stream; a small response takes one system call
+	format  *kmsg.RequestFormatter
+	lent    *[]byte   // see Conn.Borrow
+	scratch [512]byte // holds most requests
 
 	correlationID int32
 	versions      []protocol.Range // of the other node
@@ -38,7 +42,7 @@ func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration
 	if err != nil {
 		return nil, err
 	}
-	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp,
+	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
 	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {
 		if err := step(ctx); err != nil {
@@ -59,6 +63,7 @@ func (s *socket) encrypt(ctx context.Context) error {
 	host, _, _ := net.SplitHostPort(s.address) // the dial has accepted it
 	conn := tls.Client(s.tcp, s.TLS(host))
 	s.stream = conn
+	s.reader.Reset(conn)
 	if err := s.limit(ctx, conn.Handshake); err != nil {
 		return fmt.Errorf("TLS handshake: %w", err)
 	}
@@ -85,12 +90,16 @@ func (s *socket) limit(ctx context.Context, run func() error) error {
 
 // exchange sends a request in the version that it has.
 func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return s.exchangeInto(ctx, req, func(size int) []byte { return make([]byte, size) })
+}
+
+func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate func(int) []byte) (kmsg.Response, error) {
 	dropNewerTags(req)
 	s.correlationID++
 	var frame []byte
 	err := s.limit(ctx, func() (err error) {
-		if _, err = s.stream.Write(s.format.AppendRequest(nil, req, s.correlationID)); err == nil {
-			frame, err = s.readFrame()
+		if _, err = s.stream.Write(s.format.AppendRequest(s.scratch[:0], req, s.correlationID)); err == nil {
+			frame, err = s.readFrame(allocate)
 		}
 		return err
 	})
@@ -114,9 +123,9 @@ func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response,
 }
 
 // readFrame checks the correlation id before it allocates, because the bytes of another protocol read as a huge size.
-func (s *socket) readFrame() ([]byte, error) {
+func (s *socket) readFrame(allocate func(int) []byte) ([]byte, error) {
 	var head [8]byte
-	if _, err := io.ReadFull(s.stream, head[:]); err != nil {
+	if _, err := io.ReadFull(s.reader, head[:]); err != nil {
 		return nil, err
 	}
 	size, id := int32(binary.BigEndian.Uint32(head[:])), int32(binary.BigEndian.Uint32(head[4:]))
@@ -124,7 +133,7 @@ func (s *socket) readFrame() ([]byte, error) {
 		return nil, fmt.Errorf("the answer begins with %q and is not a Kafka response to this request; check the port "+
 			"and the listener's security protocol", head[:])
 	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(s.stream, frame[copy(frame, head[4:]):])
+	frame := allocate(int(size))
+	_, err := io.ReadFull(s.reader, frame[copy(frame, head[4:]):])
 	return frame, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
+	"tidemark/internal/quota"
 )
 
 // Cluster connects a [Manager] to the other nodes. All functions are required.
@@ -30,8 +31,8 @@ type Cluster struct {
 
 // Conn is a connection to another broker.
 type Conn interface {
-	// RequestPinned sends a request in the version that it has.
-	RequestPinned(context.Context, kmsg.Request) (kmsg.Response, error)
+	// Borrow sends a request in the version that it has. The response is valid until the next call.
+	Borrow(context.Context, kmsg.Request) (kmsg.Response, error)
 	Close()
 }
 
@@ -45,6 +46,8 @@ type Settings struct {
 	FetchMinBytes    int32         // replica.fetch.min.bytes
 	FetchMaxBytes    int32         // replica.fetch.max.bytes
 	ResponseMaxBytes int32         // replica.fetch.response.max.bytes
+	ThrottleWindows  quota.Windows // replication.quota.window.*
+	RackAware        bool          // replica.selector.class
 }
 
 // retryPause is the shortest wait before a request to another node is repeated.
@@ -65,6 +68,8 @@ type replication struct {
 
 	proposals proposalQueue
 	filled    signal // a partition has found its disk full
+
+	sending, receiving throttle
 
 	// Manager.changing guards these.
 	fetchers map[fetcherID]*fetcher
@@ -102,6 +107,8 @@ func (r *replication) see(d *metadata.Delta) {
 		return
 	}
 	settings := r.Settings()
+	r.sending.rules.Store(r.throttleRules("leader", settings.ThrottleWindows))
+	r.receiving.rules.Store(r.throttleRules("follower", settings.ThrottleWindows))
 	switch old := r.settings.Swap(&settings); {
 	case old == nil:
 		r.spawn(r.sendProposals)

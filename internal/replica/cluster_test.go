@@ -23,7 +23,7 @@ type slowConn struct {
 
 func (c slowConn) Close() { c.open.Add(-1) }
 
-func (c slowConn) RequestPinned(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
+func (c slowConn) Borrow(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
 	if time.Sleep(100 * time.Millisecond); c.cut.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -30,6 +30,7 @@ type fetcher struct {
 	// Only the loop uses these.
 	order     []*followed // those that got records last come last, so that a full response starves no partition
 	conn      Conn
+	session   fetchSession
 	backoff   backoff // of the connection
 	heldBytes int     // of all followed.held
 	truncated bool    // the checkpoints may name offsets that are gone
@@ -44,6 +45,7 @@ type followed struct {
 	lookUp  int64      // Latest or Earliest: ask for that offset instead of fetching
 	held    *delivery  // waits for disk space
 	served  bool       // the last response had records
+	current bool       // the last answer was stored, with its high watermark and log start offset
 	backoff backoff
 	stopped bool // until the next leader epoch
 }
@@ -152,7 +154,8 @@ func (f *fetcher) plan() (*exchange, time.Duration) {
 		return nil, retryPause
 	}
 	f.reorder()
-	var fetching, lookingUp []*followed
+	var lookingUp []*followed
+	fetching := make([]*followed, 0, len(f.order))
 	for _, one := range f.order {
 		if one.held != nil && !now.Before(one.backoff.until) {
 			f.conclude(one, f.deliver(one, *one.held))
@@ -166,6 +169,8 @@ func (f *fetcher) plan() (*exchange, time.Duration) {
 		case !follows || one.stopped:
 		case one.lookUp != 0:
 			lookingUp = append(lookingUp, one)
+		case f.throttled(one):
+			wait = min(wait, throttlePause)
 		default:
 			fetching = append(fetching, one)
 		}
@@ -212,7 +217,7 @@ func (f *fetcher) send(request kmsg.Request) (kmsg.Response, error) {
 		}
 		f.conn = conn
 	}
-	return f.conn.RequestPinned(ctx, request)
+	return f.conn.Borrow(ctx, request)
 }
 
 func (f *fetcher) disconnect() {

@@ -36,6 +36,7 @@ func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
 		return
 	}
 	f.disconnect()
+	f.session.startOver()
 	for _, one := range x.asked {
 		one.partition.stalled.Store(true)
 	}
@@ -45,32 +46,49 @@ func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
 }
 
 func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
-	if r.ErrorCode != 0 {
-		return kerr.ErrorForCode(r.ErrorCode)
+	incremental := f.session.incremental()
+	switch err := kerr.ErrorForCode(r.ErrorCode); {
+	case incremental && isAny(err, sessionErrors...): // a leader may evict a session at any time
+		f.session.startOver()
+		return nil
+	case err != nil:
+		return err
 	}
-	answers := make(map[idPartition]*kmsg.FetchResponseTopicPartition, len(x.asked))
+	f.session.answered(r.SessionID)
+	answers := map[idPartition]*kmsg.FetchResponseTopicPartition{}
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
 			answers[idPartition{t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	for _, one := range x.asked {
-		switch a := answers[idPartition{one.partition.TopicID, one.partition.ID}]; {
-		case a == nil: // Kafka leaves out throttled partitions
+		switch a := answers[one.key()]; {
+		case a != nil:
+			f.takePartition(one, a)
+		case !incremental:
 			f.conclude(one, errNotAnswered)
-		case a.ErrorCode == kerr.OffsetOutOfRange.Code:
-			one.lookUp = Latest
-		case a.ErrorCode != 0:
-			f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
-		case a.DivergingEpoch.EndOffset >= 0:
-			f.conclude(one, f.truncate(one, EpochEnd{Epoch: a.DivergingEpoch.Epoch, EndOffset: a.DivergingEpoch.EndOffset}))
-		default:
-			one.served = len(a.RecordBatches) > 0
-			f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
-			f.conclude(one, f.deliver(one, delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}))
+		case !one.current: // the leader does not repeat a high watermark, even if it came with a truncation
+			f.session.startOver()
 		}
 	}
 	return nil
+}
+
+func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartition) {
+	one.current = false
+	switch {
+	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
+		one.lookUp = Latest
+	case a.ErrorCode != 0:
+		f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
+	case a.DivergingEpoch.EndOffset >= 0:
+		f.conclude(one, f.truncate(one, EpochEnd{Epoch: a.DivergingEpoch.Epoch, EndOffset: a.DivergingEpoch.EndOffset}))
+	default:
+		one.served = len(a.RecordBatches) > 0
+		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
+		f.cluster.receiving.count(one.partition, len(a.RecordBatches))
+		f.conclude(one, f.deliver(one, delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}))
+	}
 }
 
 // takeOffsets handles a log end that is out of the leader's range: first it may be too high, then too low.
@@ -104,6 +122,7 @@ func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
 func (f *fetcher) deliver(one *followed, d delivery) error {
 	f.release(one)
 	err := one.partition.appendFetched(one.at, d)
+	one.current = err == nil
 	switch {
 	case errors.Is(err, commitlog.ErrDiskFull):
 		if f.heldBytes < int(f.cluster.settings.Load().ResponseMaxBytes) {

@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// fetchRequest lets the leader wait no longer than until another partition's pause ends. It opens no fetch session.
-func (f *fetcher) fetchRequest(all []*followed, brokerEpoch int64, wait time.Duration) kmsg.Request {
+// fetchRequest lets the leader wait no longer than until another partition's pause ends.
+func (f *fetcher) fetchRequest(wanted []*followed, brokerEpoch int64, wait time.Duration) kmsg.Request {
 	settings, node := f.cluster.settings.Load(), f.cluster.manager.opts.NodeID
 	r := kmsg.NewPtrFetchRequest()
 	r.Version = metadata.FetchVersion(f.cluster.image.Load().MetadataVersion())
@@ -20,9 +20,11 @@ func (f *fetcher) fetchRequest(all []*followed, brokerEpoch int64, wait time.Dur
 		r.ReplicaID = node
 	}
 	r.MaxWaitMillis = int32(min(wait+time.Millisecond, settings.FetchWait).Milliseconds())
-	r.MinBytes, r.MaxBytes, r.SessionEpoch = settings.FetchMinBytes, settings.ResponseMaxBytes, -1
-	for i, one := range all {
-		if p := one.partition; i == 0 || p.TopicID != all[i-1].partition.TopicID {
+	r.MinBytes, r.MaxBytes = settings.FetchMinBytes, settings.ResponseMaxBytes
+	moved, forgotten := f.session.update(wanted)
+	r.SessionID, r.SessionEpoch, r.ForgottenTopics = f.session.id, f.session.epoch, forgotten
+	for i, one := range moved {
+		if p := one.partition; i == 0 || p.TopicID != moved[i-1].partition.TopicID {
 			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{TopicID: p.TopicID})
 		}
 		in, topic := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]

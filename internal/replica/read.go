@@ -22,6 +22,8 @@ type ReadRequest struct {
 	Replica int32
 	// AnyReplica lets a follower answer a consumer, up to its own high watermark.
 	AnyReplica bool
+	// Rack and Listener say where a consumer is, and how it reaches the brokers.
+	Rack, Listener string
 
 	// The rest concerns only followers.
 	BrokerEpoch    int64 // -1: not checked
@@ -44,6 +46,8 @@ type ReadResult struct {
 	LogStartOffset   int64
 	// Diverging is set if the caller's log has other records than this one from that point on. Slice is empty then.
 	Diverging *EpochEnd
+	// Nearer is set if the consumer should read from that follower. Slice is empty then.
+	Nearer *int32
 }
 
 // Read reads from the log. A follower's request also reports how far it has copied.
@@ -72,19 +76,21 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err erro
 		return result, false, ErrUnknownLeaderEpoch // it may know of a reassignment that this image lacks
 	}
 	result.LogStartOffset = log.StartOffset() // first, because Kafka's followers fail on a start above the high watermark
-	result.Diverging, err = diverging(log, r)
+	if result.Nearer = p.nearerReplica(r); result.Nearer == nil {
+		result.Diverging, err = diverging(log, r)
+	}
 	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
 		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
 		moved, err = p.noteFetch(r)
 	}
 	result.HighWatermark = p.hw.Load()
 	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
-	if err != nil || result.Diverging != nil {
+	if err != nil || result.Diverging != nil || result.Nearer != nil {
 		return result, moved, err
 	}
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
 		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
-		UpTo: bound(log, r, result.HighWatermark)})
+		UpTo: p.bound(log, r, result.HighWatermark)})
 	return result, moved, err
 }
 
@@ -99,7 +105,7 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	upTo := bound(log, r, p.hw.Load())
+	upTo := p.bound(log, r, p.hw.Load())
 	d, err := diverging(log, r)
 	switch {
 	case err != nil:
@@ -124,11 +130,14 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 }
 
 // bound returns the offset below which the reader may see records.
-func bound(log *commitlog.Log, r ReadRequest, highWatermark int64) int64 {
-	if r.Replica >= 0 {
-		return log.EndOffset()
+func (p *Partition) bound(log *commitlog.Log, r ReadRequest, highWatermark int64) int64 {
+	switch {
+	case r.Replica < 0:
+		return consumerBound(log, highWatermark, r.Isolation)
+	case p.withholds(r.Replica):
+		return r.Offset
 	}
-	return consumerBound(log, highWatermark, r.Isolation)
+	return log.EndOffset()
 }
 
 func consumerBound(log *commitlog.Log, highWatermark int64, isolation commitlog.Isolation) int64 {

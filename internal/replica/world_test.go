@@ -45,14 +45,15 @@ type world struct {
 // node is one run of a broker.
 type node struct {
 	*Manager
-	w       *world
-	id      int32
-	disk    *vfs.Mem
-	fault   atomic.Pointer[faultfs.Func]
-	p       *Partition
-	image   *metadata.Image
-	applied int      // metadata records
-	loops   []func() // not started
+	w        *world
+	id       int32
+	disk     *vfs.Mem
+	fault    atomic.Pointer[faultfs.Func]
+	p        *Partition
+	image    *metadata.Image
+	applied  int      // metadata records
+	loops    []func() // not started
+	sessions leaderSessions
 }
 
 // idle is a scheduler that runs nothing, so that rolled segments stay unflushed.
@@ -242,8 +243,11 @@ func (n *node) serve(request kmsg.Request) kmsg.Response {
 		return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: "a",
 			Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: found.Offset, ErrorCode: n.w.code(err)}}}}}
 	}
-	r := request.(*kmsg.FetchRequest)
-	in, out := r.Topics[0].Partitions[0], kmsg.NewFetchResponseTopicPartition()
+	return n.serveFetch(request.(*kmsg.FetchRequest))
+}
+
+func (n *node) readFor(r *kmsg.FetchRequest, in kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
+	out := kmsg.NewFetchResponseTopicPartition()
 	read, err := n.p.Read(ReadRequest{Offset: in.FetchOffset, LeaderEpoch: in.CurrentLeaderEpoch,
 		LastFetchedEpoch: in.LastFetchedEpoch, MaxBytes: int(in.PartitionMaxBytes), MinOneBatch: true,
 		Replica: r.ReplicaState.ID, BrokerEpoch: r.ReplicaState.Epoch, LogStartOffset: in.LogStartOffset})
@@ -254,8 +258,8 @@ func (n *node) serve(request kmsg.Request) kmsg.Response {
 	}
 	out.RecordBatches, err = read.Slice.Bytes()
 	n.w.must(err)
-	return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{TopicID: n.p.TopicID,
-		Partitions: []kmsg.FetchResponseTopicPartition{out}}}}
+	n.SentToFollower(n.p, len(out.RecordBatches))
+	return out
 }
 
 func (w *world) code(err error) int16 {

@@ -1,0 +1,30 @@
+package peer
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// frames holds the memory of borrowed responses. A connection that waits has none, so an idle node gives it all back.
+var frames = sync.Pool{New: func() any { return new([]byte) }}
+
+// Borrow is like [Conn.RequestPinned], but the byte slices in the response are valid only until the next Borrow on c.
+// A follower thus copies records without leaving them to the garbage collector.
+func (c *Conn) Borrow(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.send(ctx, req, (*socket).borrow)
+}
+
+func (s *socket) borrow(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if s.lent != nil {
+		frames.Put(s.lent)
+		s.lent = nil
+	}
+	return s.exchangeInto(ctx, req, func(size int) []byte {
+		if s.lent = frames.Get().(*[]byte); cap(*s.lent) < size {
+			*s.lent = make([]byte, size+size/4)
+		}
+		return (*s.lent)[:size]
+	})
+}
