@@ -51,7 +51,7 @@ func (b *Broker) connectToBroker(other *metadata.Broker, timeout time.Duration) 
 func (b *Broker) replicaSettings() replica.Settings {
 	c := &b.config().Member
 	return replica.Settings{LagTime: c.ReplicaLagTime, FetchWait: c.FetchWait, FetchBackoff: c.FetchBackoff,
-		SocketTimeout: c.ReplicaSocketTimeout, Fetchers: c.Fetchers, FetchMinBytes: c.FetchMinBytes,
+		Fetchers: c.Fetchers, FetchMinBytes: c.FetchMinBytes,
 		FetchMaxBytes: c.FetchMaxBytes, ResponseMaxBytes: c.FetchResponseMaxBytes, RackAware: c.RackAware,
 		ThrottleWindows: quota.Windows{Num: int(c.ThrottleWindows), Size: c.ThrottleWindowSize}}
 }

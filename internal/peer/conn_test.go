@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -171,11 +172,28 @@ func TestTLS(t *testing.T) {
 }
 
 func TestAnswerOfAnotherProtocol(t *testing.T) {
-	s := socket{correlationID: 1, stream: struct {
-		io.Reader
-		io.Writer
-	}{Reader: strings.NewReader("HTTP/1.1 400 Bad Request")}}
-	if _, err := s.readFrame(); err == nil || !strings.Contains(err.Error(), `"HTTP/1.1"`) {
+	s := socket{correlationID: 1, reader: bufio.NewReader(strings.NewReader("HTTP/1.1 400 Bad Request"))}
+	if _, err := s.readFrame(nil); err == nil || !strings.Contains(err.Error(), `"HTTP/1.1"`) {
 		t.Error(err)
+	}
+}
+
+func TestBorrowedRecordsLastUntilTheNextBorrow(t *testing.T) {
+	records := func(n int32) string { return strings.Repeat(string('a'+n%26), int(n)) }
+	script := func(req kmsg.Request) kmsg.Response {
+		if r, ok := req.(*kmsg.FetchRequest); ok {
+			return &kmsg.FetchResponse{Version: r.Version, Topics: []kmsg.FetchResponseTopic{
+				{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: []byte(records(r.MaxBytes))}}}}}
+		}
+		return req.ResponseKind()
+	}
+	one, other := newLink(t, Dialer{}, script), newLink(t, Dialer{}, script)
+	for _, size := range []int32{10, 100_000, 5000, 1} {
+		resp, err := one.Borrow(t.Context(), &kmsg.FetchRequest{Version: 11, MaxBytes: size})
+		_, otherErr := other.Borrow(t.Context(), &kmsg.FetchRequest{Version: 11, MaxBytes: size + 1})
+		if err = errors.Join(err, otherErr); err != nil ||
+			string(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) != records(size) {
+			t.Errorf("%d bytes have changed (%v)", size, err)
+		}
 	}
 }

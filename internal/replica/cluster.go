@@ -29,7 +29,7 @@ type Cluster struct {
 	Standby bool
 }
 
-// Conn is a connection to another broker.
+// Conn is a connection to another broker. Its requests fail after replica.socket.timeout.ms.
 type Conn interface {
 	// Borrow sends a request in the version that it has. The response is valid until the next call.
 	Borrow(context.Context, kmsg.Request) (kmsg.Response, error)
@@ -41,7 +41,6 @@ type Settings struct {
 	LagTime          time.Duration // replica.lag.time.max.ms
 	FetchWait        time.Duration // replica.fetch.wait.max.ms
 	FetchBackoff     time.Duration // replica.fetch.backoff.ms
-	SocketTimeout    time.Duration // replica.socket.timeout.ms
 	Fetchers         int32         // num.replica.fetchers
 	FetchMinBytes    int32         // replica.fetch.min.bytes
 	FetchMaxBytes    int32         // replica.fetch.max.bytes

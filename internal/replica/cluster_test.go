@@ -25,6 +25,8 @@ func (c slowConn) Close() { c.open.Add(-1) }
 
 func (c slowConn) Borrow(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {
 	if time.Sleep(100 * time.Millisecond); c.cut.Load() {
+		ctx, cancel := context.WithTimeout(ctx, lagTime)
+		defer cancel()
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}

@@ -204,20 +204,18 @@ func (f *fetcher) reorder() {
 }
 
 func (f *fetcher) send(request kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(f.ctx, f.cluster.settings.Load().SocketTimeout)
-	defer cancel()
 	if f.conn == nil {
 		leader := f.cluster.image.Load().Broker(f.leader)
 		if leader == nil {
 			return nil, errors.New("the leader is not registered")
 		}
-		conn, err := f.cluster.Connect(ctx, leader)
+		conn, err := f.cluster.Connect(f.ctx, leader)
 		if err != nil {
 			return nil, err
 		}
 		f.conn = conn
 	}
-	return f.conn.Borrow(ctx, request)
+	return f.conn.Borrow(f.ctx, request)
 }
 
 func (f *fetcher) disconnect() {

@@ -68,7 +68,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, rand: newRand(seed), now: time.UnixMilli(baseTime),
 		config: TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 2},
 		settings: Settings{LagTime: lagTime, FetchWait: time.Second, FetchBackoff: time.Second, Fetchers: 1,
-			SocketTimeout: lagTime, FetchMaxBytes: 500, ResponseMaxBytes: 1 << 20},
+			FetchMaxBytes: 500, ResponseMaxBytes: 1 << 20},
 		partition: metadata.PartitionRecord{TopicID: metadata.UUID{1}, Replicas: []int32{0, 1, 2}}}
 	w.config.Log.SegmentBytes, w.config.Log.SegmentIndexBytes, w.config.Log.IndexIntervalBytes = 1200, 240, 200
 	w.records = []metadata.Body{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: 30},

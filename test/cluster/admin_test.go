@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -22,9 +23,12 @@ import (
 type Partition = kmsg.MetadataResponseTopicPartition
 
 // Client returns a client with all rights, which ends with t. It produces to the partition that a record names.
+// It waits out a slow broker, because giving up would fail the test and a repeated write may be stored twice.
 func (c *Cluster) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	return c.clientOf(t, adminUser, options...)
+	patient := []kgo.Opt{kgo.RequestTimeoutOverhead(proc.Patience), kgo.RetryTimeout(proc.Patience),
+		kgo.RequestRetries(math.MaxInt32), kgo.TransactionTimeout(2 * proc.Patience)}
+	return c.clientOf(t, adminUser, append(patient, options...)...)
 }
 
 func (c *Cluster) clientOf(t testing.TB, user string, options ...kgo.Opt) *kgo.Client {

@@ -35,6 +35,8 @@ type Options struct {
 	Controllers int               // their ids begin at 101; 1 if zero
 	Brokers     []Kind            // their ids begin at 1
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
+	Racks       bool              // broker n is in "rack-n", and consumers may read there
+	Measured    bool              // Kafka's default settings and JVM options, and no proxies
 	Release     string            // metadata.version; the newest if empty
 	Settings    map[string]string // for all nodes
 }
@@ -51,14 +53,14 @@ type Cluster struct {
 	Kafka                *oracle.Kafka
 	*network
 
-	owner     *testing.T
+	owner     testing.TB
 	options   Options
 	security  *security          // nil: PLAINTEXT
 	afterStop []func(testing.TB) // see Finish
 }
 
 // Start starts a cluster and waits until all brokers serve.
-func Start(t *testing.T, o Options) *Cluster {
+func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	proc.Tidemark(t) // builds it before any session runs
 	c := &Cluster{Kafka: oracle.Get(t, oracle.Version), network: newNetwork(t), owner: t, options: o}
@@ -94,6 +96,10 @@ func (c *Cluster) AddBroker(kind Kind) *Node {
 	c.configure(n, map[string]string{"process.roles": "broker", "tidemark.admin.listener": n.AdminAddr,
 		"listeners":            "CLIENT://" + n.Addr + ",BROKER://" + n.innerAddr,
 		"advertised.listeners": "CLIENT://" + n.Addr + ",BROKER://" + n.proxyAddr})
+	if c.options.Racks {
+		n.Settings["broker.rack"] = fmt.Sprint("rack-", n.ID)
+		n.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	}
 	return n
 }
 
@@ -107,7 +113,9 @@ var commonSettings = map[string]string{
 	"controller.listener.names":      "CONTROLLER",
 	"inter.broker.listener.name":     "BROKER",
 	"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,BROKER:PLAINTEXT,CLIENT:PLAINTEXT",
+}
 
+var quickSettings = map[string]string{
 	"broker.session.timeout.ms":              fmt.Sprint(sessionTimeout.Milliseconds()),
 	"broker.heartbeat.interval.ms":           "500",
 	"replica.lag.time.max.ms":                fmt.Sprint(maxLag.Milliseconds()),
@@ -131,6 +139,9 @@ func (c *Cluster) configure(n *Node, role map[string]string) {
 	}
 	n.Settings = map[string]string{"node.id": fmt.Sprint(n.ID), "log.dirs": n.Dir,
 		"controller.quorum.voters": strings.Join(voters, ",")}
+	if !c.options.Measured {
+		maps.Copy(n.Settings, quickSettings)
+	}
 	for _, more := range []map[string]string{commonSettings, role, c.security.nodeSettings(), c.options.Settings} {
 		maps.Copy(n.Settings, more)
 	}

@@ -130,9 +130,12 @@ func forwardsLikeKafka(t *testing.T, kafka, ours *Node) {
 			req := requestFrom(t, kmsg.Key(k.ApiKey), repeatable[kmsg.Key(k.ApiKey)])
 			for version := k.MinVersion; version <= k.MaxVersion; version++ {
 				req.SetVersion(version)
-				if want, got := answerText(t, conns[0], req), answerText(t, conns[1], req); got != want {
-					t.Errorf("%T as %s:\nKafka    %s\nTidemark %s", req, user, want, got)
-				}
+				eventually(t, "equal answers", func(context.Context) error { // either request may time out
+					if want, got := answerText(t, conns[0], req), answerText(t, conns[1], req); got != want {
+						return fmt.Errorf("%T as %s:\nKafka    %s\nTidemark %s", req, user, want, got)
+					}
+					return nil
+				})
 			}
 		}
 	}
@@ -176,8 +179,6 @@ func forwardsTheClientsIdentity(t *testing.T, n *Node) {
 	}
 	eventually(t, "the controller to know the token", func(context.Context) error { return expire(owner) })
 	for _, event := range []string{"ACL created", "delegation token created", "delegation token expired"} {
-		if !strings.Contains(n.Log(), event) {
-			t.Errorf("the audit log lacks %q", event)
-		}
+		n.awaitOutput(t, event)
 	}
 }

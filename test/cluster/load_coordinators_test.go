@@ -35,7 +35,7 @@ func (w *Load) UseCoordinators(t testing.TB) {
 		e := &teller{Load: w, id: id, old: i == 0, options: append(w.cluster.clientOptions(appUser),
 			kgo.TransactionalID(id), kgo.MaxVersions(versions), kgo.TransactionTimeout(15*time.Second),
 			kgo.ProduceRequestTimeout(2*time.Second), kgo.RequestTimeoutOverhead(time.Minute))}
-		w.repeat(id, 300*time.Millisecond, e.step, e.close)
+		w.repeat(id, 300*time.Millisecond, e.step, func() { e.finish(t) })
 	}
 	w.Progress(t)
 }
@@ -183,6 +183,15 @@ func (e *teller) commitNumber(ctx context.Context) error {
 		return err
 	}
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// finish repeats a last transfer that has failed. Its timeout could otherwise write a marker while the brokers stop,
+// which only some replicas would get.
+func (e *teller) finish(t testing.TB) {
+	defer e.close()
+	for began := time.Now(); e.client == nil && !t.Failed() && time.Since(began) < proc.Patience && e.step() != nil; {
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func (e *teller) close() {

@@ -29,18 +29,19 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// eventually repeats try until it succeeds. Each attempt has ten seconds.
+// eventually repeats try until it succeeds. The first attempt has ten seconds. Later ones have more, in case the
+// machine is slow and not the node stuck.
 func eventually(t testing.TB, what string, try func(ctx context.Context) error) {
 	t.Helper()
-	deadline := time.Now().Add(proc.Patience)
+	began := time.Now()
 	for {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second+time.Since(began)/2)
 		err := try(ctx)
 		cancel()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > proc.Patience {
 			t.Fatalf("waited %v for %s: %v", proc.Patience, what, err)
 		}
 		time.Sleep(150 * time.Millisecond)

@@ -82,11 +82,14 @@ func (m membership) vanishedLog(t *testing.T) {
 	m.seed(t, "vanished", 2, 1)
 	m.seed(t, "sole", 2)
 	m.seed(t, "intact", 2)
+	for _, topic := range []string{"vanished", "sole", "intact"} {
+		m.awaitDirectories(t, topic)
+	}
 	m.holds(t, "vanished", seeded, m.java)
 	m.endAsLastLeader(t, "vanished", func() { m.ours.Kill(t) })
 	must(t, errors.Join(os.RemoveAll(m.folder("vanished")), os.RemoveAll(m.folder("sole"))))
 	m.ours.Start(t)
-	m.says(t, m.ours.Log(), "has a new id", "--election-type unclean --topic vanished", "--accept-lost-logs")
+	m.ours.awaitOutput(t, "has a new id", "--election-type unclean --topic vanished", "--accept-lost-logs")
 	m.staysLeaderless(t, "vanished", "sole")
 	m.WaitInSync(t, "intact")
 
@@ -120,7 +123,7 @@ func (m membership) oldDisk(t *testing.T) {
 	m.endAsLastLeader(t, "vanished", func() { m.stop(t) })
 	restore()
 	m.ours.Start(t)
-	m.says(t, m.ours.Log(), "previous_epoch=-1", "is an old copy")
+	m.ours.awaitOutput(t, "previous_epoch=-1", "is an old copy")
 	m.staysLeaderless(t, "vanished")
 	m.recovers(t, "vanished", 2*seeded)
 }
@@ -145,6 +148,7 @@ func (m membership) failedDisk(t *testing.T) {
 	m.CreateTopic(t, "spread", nil, slices.Repeat([][]int32{{2, 1}}, 6)...)
 	m.WaitInSync(t, "spread")
 	m.ElectPreferred(t, "spread")
+	m.awaitDirectories(t, "spread")
 	must(t, os.Rename(m.second, m.second+".away")) // the next checkpoint fails
 	m.awaitProbe(t, m.ours, http.StatusOK, "is offline")
 	m.awaitRecord(t, "the report of the failure", func(i *metadata.Image) bool { return len(i.Broker(2).LogDirs) == 1 })
@@ -157,6 +161,6 @@ func (m membership) failedDisk(t *testing.T) {
 	m.ends(t, m.ours, "mount it", "--ignore-formatted")
 	must(t, os.Rename(m.second+".away", m.second))
 	m.ours.Start(t)
-	m.says(t, m.ours.Log(), "previous_epoch=-1")
+	m.ours.awaitOutput(t, "previous_epoch=-1")
 	m.WaitInSync(t, "spread")
 }

@@ -120,6 +120,19 @@ func (m membership) seed(t *testing.T, topic string, replicas ...int32) {
 	m.fill(t, topic)
 }
 
+// awaitDirectories waits until the controller knows on which disks our broker has put a topic.
+func (m membership) awaitDirectories(t *testing.T, topic string) {
+	t.Helper()
+	m.awaitRecord(t, "the directories of "+topic, func(i *metadata.Image) bool {
+		for _, p := range i.Topic(topic).Partitions() {
+			if dir, hosted := p.Directory(m.ours.ID); hosted && dir.Reserved() {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 func (m membership) fill(t *testing.T, topic string) {
 	t.Helper()
 	var records []*kgo.Record
@@ -163,7 +176,7 @@ func (m membership) refusals(t *testing.T) {
 	m.ends(t, m.ours, "downgrade --feature share.version=0", "downgrade --feature streams.version=0")
 	for line := range strings.Lines(m.ours.Log()) {
 		if command, found := strings.CutPrefix(line, "  kafka-features.sh "); found {
-			m.java.Tool(t, "kafka-features", strings.Fields(command)[2:]...)
+			m.java.waitForTool(t, "", "kafka-features", strings.Fields(command)[2:]...)
 		}
 	}
 	m.awaitRecord(t, "the downgrade, and no registration", func(i *metadata.Image) bool {
@@ -199,8 +212,14 @@ func (m membership) chosen(t *testing.T) {
 	m.ours.Settings["tidemark.membership"] = "chosen"
 	m.ours.Start(t)
 	m.WaitInSync(t, "copied")
-	m.says(t, m.run(t, 1, "kafka-topics", "--bootstrap-server", m.ours.Addr, "--create", "--topic", "placed",
-		"--replication-factor", "2"), "cordoned")
+	m.awaitRecord(t, "the cordon", func(i *metadata.Image) bool { return len(i.Broker(2).CordonedLogDirs) == 2 })
+	eventually(t, "a refusal that names the cordon", func(context.Context) error { // fenced brokers cause other ones
+		if text := m.run(t, 1, "kafka-topics", "--bootstrap-server", m.ours.Addr, "--create", "--topic", "placed",
+			"--replication-factor", "2"); !strings.Contains(text, "cordoned") {
+			return errors.New(text)
+		}
+		return nil
+	})
 	before := m.awaitRecord(t, "the end of the reassignment", func(i *metadata.Image) bool {
 		return len(i.Topic("copied").Partition(0).AddingReplicas) == 0
 	}).Broker(2)
@@ -240,11 +259,9 @@ func (m membership) twin(t *testing.T) {
 		}
 		return nil
 	})
-	if first.Running() { // a busy machine may have ended its session already
-		first.Freeze(t)
-		second.WaitReady(t)
-		first.Thaw(t)
-	}
+	m.Cut(first, m.Controllers...)
+	second.WaitReady(t)
+	m.Heal()
 	m.ends(t, first, "another process has registered as broker 3")
 	second.Stop(t)
 }

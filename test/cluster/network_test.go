@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,14 +20,15 @@ type network struct {
 	mu      sync.Mutex
 	changed *sync.Cond
 	cuts    map[link]bool
-	pids    map[int32]int // by node id
+	pids    map[int32]int   // by node id
+	sent    map[link][]byte // see lastSent
 }
 
 // link stands for all connections that one node opens to another.
 type link struct{ from, to int32 }
 
 func newNetwork(t testing.TB) *network {
-	w := &network{cuts: map[link]bool{}, pids: map[int32]int{}}
+	w := &network{cuts: map[link]bool{}, pids: map[int32]int{}, sent: map[link][]byte{}}
 	w.changed = sync.NewCond(&w.mu)
 	t.Cleanup(w.Heal)
 	return w
@@ -63,6 +65,13 @@ func (w *network) isCut(from, to *Node) bool {
 	return w.cuts[link{from.ID, to.ID}]
 }
 
+// lastSent returns the last bytes that one node has written to another. Usually they are one request.
+func (w *network) lastSent(from, to *Node) []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.sent[link{from.ID, to.ID}])
+}
+
 func (w *network) started(n *Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,18 +100,24 @@ func (w *network) serve(in net.Conn, to *Node) {
 		return
 	}
 	defer out.Close()
-	if from, ok := w.origin(in); ok {
-		go w.carry(link{from, to.ID}, in, out)
-		w.carry(link{from, to.ID}, out, in)
+	for range 3 { // a listing in /proc can miss a socket while others open and close
+		if from, ok := w.origin(in); ok {
+			go w.carry(link{from, to.ID}, in, out, false)
+			w.carry(link{from, to.ID}, out, in, true)
+			return
+		}
 	}
 }
 
-func (w *network) carry(l link, dst, src net.Conn) {
+func (w *network) carry(l link, dst, src net.Conn, requests bool) {
 	defer dst.Close()
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := src.Read(buf)
 		w.mu.Lock()
+		if requests {
+			w.sent[l] = append(w.sent[l][:0], buf[:n]...)
+		}
 		for w.cuts[l] {
 			w.changed.Wait()
 		}

@@ -45,7 +45,11 @@ func (c *Cluster) newNode(id int32, kind Kind) *Node {
 	for _, addr := range []*string{&n.Addr, &n.AdminAddr, &n.proxyAddr, &n.innerAddr} {
 		*addr = fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(c.owner, 1)[0])
 	}
-	c.listen(c.owner, n)
+	if c.options.Measured {
+		n.proxyAddr = n.innerAddr
+	} else {
+		c.listen(c.owner, n)
+	}
 	return n
 }
 
@@ -92,6 +96,9 @@ func (n *Node) Launch(t testing.TB, flags ...string) {
 	program, args := proc.Tidemark(t), append([]string{"serve", "--config", config}, flags...)
 	if n.Kind == Java || pair.Twin() {
 		program, args = "java", slices.Concat(quickStart, c.Kafka.ServerArgs(config, 384))
+		if c.options.Measured {
+			args = c.Kafka.PlainServerArgs(config)
+		}
 	}
 	n.Process, n.frozen, n.signalled = proc.Start(c.owner, n.String(), program, args...), false, false
 	n.runs = append(n.runs, n.Process)
@@ -168,6 +175,19 @@ func (n *Node) setFrozen(t testing.TB, frozen bool, s syscall.Signal) {
 		}
 		return err
 	})
+}
+
+// awaitOutput waits until the last start has printed all of the texts.
+func (n *Node) awaitOutput(t testing.TB, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		eventually(t, fmt.Sprintf("%v to print %q", n, text), func(context.Context) error {
+			if output := n.Log(); !strings.Contains(output, text) {
+				return errors.New(proc.Tail(output, 30))
+			}
+			return nil
+		})
+	}
 }
 
 // History returns the output of all the node's starts.

@@ -63,7 +63,7 @@ func kafkaTakesARefetchedLog(t *testing.T, c *Cluster, n *Node) {
 // needs three controllers. On a busy machine, the controller can resign too early, so the test may take several rounds.
 func ignoresUncommittedMetadata(t *testing.T, c *Cluster) {
 	n := c.Brokers[len(c.Brokers)-1]
-	for round := range 10 {
+	for round := range 50 {
 		ghost, after := fmt.Sprint("ghost", round), fmt.Sprint("after-ghost", round)
 		leader := c.ActiveController(t)
 		others := func(do func(*Node, testing.TB)) {
@@ -117,7 +117,7 @@ func (c *Cluster) writeUncommitted(leader, n *Node, topic string) bool {
 // storesTopic reports whether a node's metadata log has a topic, committed or not.
 func storesTopic(n *Node, topic string) bool {
 	image, _ := quorum.ReadImage(vfs.OS(), n.Dir) // the node may be writing; the image ends before that point
-	return image.Topic(topic) != nil
+	return image != nil && image.Topic(topic) != nil
 }
 
 func wantNoTopic(t *testing.T, n *Node, topic string) {

@@ -12,13 +12,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/proc"
 )
 
-// rollingScenario restarts each broker in turn.
+// rollingScenario restarts each broker in turn. The judge fails it if the producer reports a single error.
 func rollingScenario(t *testing.T, c *Cluster) {
 	w := c.StartLoad(t, "rolling")
 	for _, n := range c.Brokers {
@@ -106,7 +107,7 @@ func reassignScenario(t *testing.T, c *Cluster) {
 	execute := func(replicas string) {
 		must(t, os.WriteFile(plan, fmt.Appendf(nil, `{"version":1,"partitions":[{"topic":%q,"partition":0,"replicas":%s}]}`,
 			topic, replicas), 0o600))
-		tool("Successfully started", "--execute", "--additional")
+		tool("Successfully started", "--execute", "--additional", "--throttle", "1000000")
 	}
 	expect := func(replicas ...int32) {
 		c.WaitFor(t, topic, fmt.Sprint("replicas ", replicas), func(p Partition) bool {
@@ -163,22 +164,36 @@ func upgradeScenario(t *testing.T, c *Cluster) {
 // verificationScenario lets Kafka's own tools judge the replicas and the copies of the metadata log.
 func verificationScenario(t *testing.T, c *Cluster) {
 	w := c.StartLoad(t, "verification")
-	tool := proc.Start(t, "verification", "java", slices.Concat(quickStart, c.Kafka.JavaArgs("kafka-replica-verification",
-		"--broker-list", c.Broker(2).Addr, "--topics-include", w.topic, "--time", "-2", "--report-interval-ms", "100"))...)
-	// The tool reports the offset up to which it has compared the partition with the largest lag.
-	compared := regexp.MustCompile(`max lag is \d+ for partition \S+ at offset \d{2,} among 3 partitions`)
-	eventually(t, "kafka-replica-verification", func(context.Context) error {
-		if output := tool.Log(); strings.Contains(output, "doesn't match") {
-			t.Fatal(output)
-		} else if len(compared.FindAllString(output, 5)) < 5 {
-			return fmt.Errorf("it has printed:\n%s", proc.Tail(output, 20))
-		}
-		return nil
-	})
-	tool.Kill(t)
+	eventually(t, "kafka-replica-verification", func(context.Context) error { return c.verifyReplicas(t, w.topic) })
 	for _, n := range c.Brokers {
 		withoutLag := fmt.Sprintf(`(?m)^%d\s+\S+\s+\d+\s+0\s.*Observer`, n.ID)
 		n.waitForTool(t, withoutLag, "kafka-metadata-quorum", "describe", "--replication")
 	}
 	w.Judge(t)
+}
+
+// verifyReplicas runs Kafka's tool once. It reads the metadata only at its start, so it ends or makes no progress if a
+// broker is fenced just then.
+func (c *Cluster) verifyReplicas(t *testing.T, topic string) error {
+	c.WaitInSync(t, topic)
+	tool := proc.Start(t, "verification", "java", slices.Concat(quickStart, c.Kafka.JavaArgs("kafka-replica-verification",
+		"--broker-list", c.Broker(2).Addr, "--topics-include", topic, "--time", "-2", "--report-interval-ms", "100"))...)
+	defer tool.Kill(t)
+	// The tool reports the offset up to which it has compared the partition with the largest lag.
+	compared := regexp.MustCompile(`max lag is \d+ for partition \S+ at offset \d{2,} among 3 partitions`)
+	for over, timeout := false, time.After(proc.Patience/2); !over; {
+		select {
+		case <-tool.Ended():
+			over = true
+		case <-timeout:
+			over = true
+		case <-time.After(100 * time.Millisecond):
+		}
+		if output := tool.Log(); strings.Contains(output, "doesn't match") {
+			t.Fatal(output)
+		} else if len(compared.FindAllString(output, 5)) == 5 {
+			return nil
+		}
+	}
+	return fmt.Errorf("it has printed:\n%s", proc.Tail(tool.Log(), 20))
 }

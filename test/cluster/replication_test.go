@@ -28,8 +28,9 @@ import (
 // has two log directories. Sessions are long, so that leaders change only when a scenario asks for it.
 func TestReplication(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: []Kind{Java, Go}, Settings: map[string]string{
-		"broker.session.timeout.ms": "300000", "log.cleaner.backoff.ms": "200", "replica.fetch.wait.max.ms": "100"}})
+	c := Start(t, Options{Brokers: []Kind{Java, Go}, Racks: true, Settings: map[string]string{
+		"broker.session.timeout.ms": "300000", "log.cleaner.backoff.ms": "200", "replica.fetch.wait.max.ms": "100",
+		"replication.quota.window.size.seconds": "3600"}})
 	third := c.AddBroker(Go)
 	third.Settings["log.dirs"] += "," + third.Dir + "2"
 	third.Settings["replica.lag.time.max.ms"] = "300000"
@@ -41,12 +42,16 @@ func TestReplication(t *testing.T) {
 	}{
 		{"equal-files", twoLeaders.equalFiles}, {"log-start", twoLeaders.logStart}, {"min-isr", twoLeaders.belowMinISR},
 		{"compaction", twoLeaders.compaction}, {"move", twoLeaders.moveWhileDiverging},
+		{"leader-throttle", twoLeaders.leaderThrottle}, {"follower-throttle", twoLeaders.followerThrottle},
+		{"sessions", twoLeaders.sessions}, {"racks", twoLeaders.racks}, {"prompt-mark", twoLeaders.promptMark},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			defer c.Heal()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*proc.Patience)
 			defer cancel()
-			s.run(twoLeaders{Cluster: c, t: t, ctx: ctx, topic: s.name, admin: kadm.NewClient(c.Client(t))})
+			admin := kadm.NewClient(c.Client(t))
+			admin.SetTimeoutMillis(int32(proc.Patience.Milliseconds()))
+			s.run(twoLeaders{Cluster: c, t: t, ctx: ctx, topic: s.name, admin: admin})
 		})
 	}
 }
@@ -86,9 +91,13 @@ type fetchAnswer = kmsg.FetchResponseTopicPartition
 
 // read fetches from one replica as a read_committed consumer.
 func (s twoLeaders) read(n *Node, partition int32, offset int64) fetchAnswer {
+	return s.readIn("", n, partition, offset)
+}
+
+func (s twoLeaders) readIn(rack string, n *Node, partition int32, offset int64) fetchAnswer {
 	req, in := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	in.Partition, in.FetchOffset, in.PartitionMaxBytes = partition, offset, 2<<20
-	req.Version, req.IsolationLevel = 12, 1
+	req.Version, req.IsolationLevel, req.Rack = 12, 1, rack
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
 	resp, err := n.Conn.RequestPinned(s.ctx, req)
 	must(s.t, err)

@@ -15,7 +15,7 @@ var (
 
 // Run runs a scenario, which must leave all nodes running. A failure ends the test, because it may leave some down.
 func (c *Cluster) Run(name string, scenario func(*testing.T, *Cluster)) {
-	if !c.owner.Run(name, func(t *testing.T) { scenario(t, c) }) {
+	if !c.owner.(*testing.T).Run(name, func(t *testing.T) { scenario(t, c) }) {
 		c.owner.FailNow()
 	}
 }
@@ -54,8 +54,9 @@ func TestGoBrokers(t *testing.T) {
 
 func TestThreeControllers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 3, Brokers: AllGo})
+	c := Start(t, Options{Controllers: 3, Brokers: AllGo, Racks: true})
 	c.Run("uncommitted", ignoresUncommittedMetadata)
+	c.Run("rolling", rollingScenario)
 	c.Run("controllers", controllersScenario)
 	c.Finish(t)
 }

@@ -31,8 +31,12 @@ func (k *Kafka) Plain(t testing.TB, dir string, port int, settings map[string]st
 	if _, err := os.Stat(filepath.Join(dir, "meta.properties")); err != nil {
 		k.MustTool(t, "kafka-storage", "format", "-t", ClusterID, "-c", config)
 	}
-	return proc.Start(t, "kafka-"+net.JoinHostPort("", strconv.Itoa(port)), "java",
-		k.plain(plainJVM, k.serverLog, "kafka.Kafka", config)...)
+	return proc.Start(t, "kafka-"+net.JoinHostPort("", strconv.Itoa(port)), "java", k.PlainServerArgs(config)...)
+}
+
+// PlainServerArgs returns the arguments with which Kafka's own scripts let java run a server.
+func (k *Kafka) PlainServerArgs(config string) []string {
+	return k.plain(plainJVM, k.serverLog, "kafka.Kafka", config)
 }
 
 // PlainTool is a tool in a process of its own with the Java settings of Kafka's own scripts.
