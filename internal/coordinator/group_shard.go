@@ -26,7 +26,8 @@ func (s *groupShard) SetTimer(key string, atMs int64) { s.env.SetTimer(key, time
 func (s *groupShard) StopTimer(key string)            { s.env.StopTimer(key) }
 
 func (s *groupShard) Replay(r Replayed) error {
-	err := s.machine.Replay(group.Replayed{Offset: r.Offset, ProducerID: r.ProducerID, Key: r.Key, Value: r.Value})
+	err := s.machine.Replay(group.Replayed{Offset: r.Offset, TimestampMs: r.Timestamp, ProducerID: r.ProducerID,
+		Key: r.Key, Value: r.Value})
 	if errors.Is(err, group.ErrUnknownRecord) {
 		s.unknown++
 		return nil

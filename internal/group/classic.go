@@ -71,6 +71,7 @@ type member struct {
 	join                 func(JoinResponse) // nil when no join is waiting
 	sync                 func(SyncResponse) // nil when no sync is waiting
 	isNew                bool               // since its first join, until the rebalance is done
+	heardMs              int64              // when its session was last renewed
 }
 
 // Protocol is an assignment strategy that a member offers, with metadata for the group's leader.
@@ -299,6 +300,7 @@ func (c *classic) checkMember(id string, instanceID *string) error {
 
 // expectHeartbeat requires the member's next heartbeat within timeoutMs.
 func (c *classic) expectHeartbeat(one *member, timeoutMs int32) {
+	one.heardMs = c.m.host.NowMs()
 	c.expectSign(one.id, timeoutMs)
 }
 

@@ -34,6 +34,8 @@ type consumer struct {
 	checked *metadata.Image
 	// joinTimers are the members of the classic protocol that must rejoin.
 	joinTimers map[string]bool
+	// heardMs holds when the session of each static member was last renewed.
+	heardMs map[string]int64
 }
 
 // The states of a member.
@@ -84,7 +86,7 @@ func newConsumer(m *Machine, id string) *consumer {
 	return &consumer{m: m, id: id, epoch: 1, assignmentEpoch: 1,
 		members: map[string]*consumerMember{}, static: map[string]string{},
 		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[wire.UUID]map[int32]int32{},
-		joinTimers: map[string]bool{}}
+		joinTimers: map[string]bool{}, heardMs: map[string]int64{}}
 }
 
 func newConsumerMember(id string) *consumerMember {
@@ -302,6 +304,9 @@ func (c *consumer) expectSession(m *consumerMember) {
 	ms := c.m.o.ConsumerConfig(c.id).SessionTimeoutMs
 	if m.classic != nil {
 		ms = m.classic.sessionTimeoutMs
+	}
+	if m.instanceID != nil {
+		c.heardMs[m.id] = c.m.host.NowMs()
 	}
 	c.mind(sessionTimer, m.id, ms)
 }

@@ -351,6 +351,7 @@ func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, e
 		return ConsumerAnswer{}, nil, c.unknownMember(r.MemberID)
 	}
 	m.log.Info("member leaves", "group", c.id, "member", one.id)
+	m.noteDeparture(c.id, one.clientID, "left")
 	return answer, c.fence([]*consumerMember{one}), nil
 }
 
@@ -400,6 +401,7 @@ func (c *consumer) timeout(kind byte, id string) *Write {
 		return nil
 	}
 	c.m.log.Info("member is removed", "group", c.id, "member", id, "why", timeoutReasons[kind])
+	c.m.noteDeparture(c.id, m.clientID, timeoutReasons[kind])
 	w := c.fence([]*consumerMember{m})
 	w.stored = func(err error) {
 		if err != nil {

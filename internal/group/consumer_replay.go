@@ -142,6 +142,7 @@ func (c *consumer) put(m *consumerMember) {
 }
 
 func (c *consumer) remove(id string) {
+	delete(c.heardMs, id)
 	m := c.members[id]
 	if m == nil {
 		return

@@ -1,6 +1,9 @@
 package group
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Leaving names a member that leaves. For a static member, the instance id is enough.
 type Leaving struct {
@@ -59,6 +62,7 @@ func (c *classic) leave(l Leaving) error {
 	}
 	one := c.byID[id]
 	c.m.log.Info("member leaves", "group", c.id, "member", id, "reason", l.Reason)
+	c.m.noteDeparture(c.id, one.clientID, cmp.Or(l.Reason, "left"))
 	c.forgetHeartbeat(id)
 	c.answerJoin(one, JoinResponse{Err: ErrUnknownMember, Generation: NoGeneration})
 	one.answerSync(SyncResponse{Err: ErrUnknownMember})

@@ -70,6 +70,8 @@ type Machine struct {
 	pending pendingOffsets
 	hashes  topicHashes
 	viewers map[string]func(topic string) bool // by group, the Visible function of the last member to request patterns
+
+	histories histories
 }
 
 // group is a group, whatever its protocol.
@@ -137,9 +139,10 @@ func New(o Options, host Host) *Machine {
 
 // Replayed is a record that is passed to a machine. Key and Value are only read during the call.
 type Replayed struct {
-	Offset     int64
-	ProducerID int64 // of a transactional batch; else -1
-	Key, Value []byte
+	Offset      int64
+	TimestampMs int64 // 0: just written
+	ProducerID  int64 // of a transactional batch; else -1
+	Key, Value  []byte
 }
 
 // Replay applies one record of the log; a nil value is a tombstone.
@@ -161,6 +164,9 @@ func (m *Machine) Replay(r Replayed) error {
 	}
 	if err != nil {
 		return fmt.Errorf("group %q: %w", key.Group, err)
+	}
+	if !key.isOffset() {
+		m.noteReplayed(key, r)
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ type Offset struct {
 	ExpireMs    int64     // -1: by the group's retention
 	TopicID     wire.UUID // zero: not known
 
-	record int64 // offset of the record in __consumer_offsets
+	record  int64 // offset of the record in __consumer_offsets
+	movedMs int64 // when this offset was first committed
 }
 
 // Versions of an offset's value.

@@ -21,6 +21,10 @@ func (t offsetTable) put(group, topic string, partition int32, o Offset) {
 		partitions = map[int32]Offset{}
 		topics[topic] = partitions
 	}
+	o.movedMs = o.CommitMs
+	if old, ok := partitions[partition]; ok && old.Offset == o.Offset {
+		o.movedMs = old.movedMs
+	}
 	partitions[partition] = o
 }
 
@@ -115,6 +119,7 @@ func (p *pendingOffsets) take(producer int64) offsetTable {
 
 func (m *Machine) replayOffset(key Key, r Replayed) error {
 	if r.Value == nil {
+		m.noteRemoval(key, m.timeOf(r))
 		m.forget(key.Group, key.Topic, key.Partition)
 		return nil
 	}

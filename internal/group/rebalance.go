@@ -71,6 +71,7 @@ func (c *classic) completeJoin() *Write {
 	for _, one := range slices.Clone(c.members) {
 		if one.join == nil && one.instanceID == nil {
 			c.m.log.Info("member did not join again and is removed", "group", c.id, "member", one.id)
+			c.m.noteDeparture(c.id, one.clientID, timeoutReasons[classicJoinTimer])
 			c.remove(one.id)
 			c.forgetHeartbeat(one.id)
 		}
@@ -86,6 +87,7 @@ func (c *classic) completeJoin() *Write {
 		return c.becomeEmpty()
 	}
 	c.m.o.Counters.ClassicRebalances.Add(1)
+	c.m.noteRebalance(c.id, Rebalance{c.m.host.NowMs(), c.generation, len(c.members)})
 	c.protocol = c.selectProtocol()
 	c.noteSubscriptions()
 	c.become(CompletingRebalance)
@@ -155,6 +157,7 @@ func (c *classic) heartbeatMissed(id string) *Write {
 		return nil
 	}
 	c.m.log.Info("member's session timed out; removing it", "group", c.id, "member", id)
+	c.m.noteDeparture(c.id, one.clientID, timeoutReasons[sessionTimer])
 	return c.dropMember(one, "heartbeat of "+id+" is missing")
 }
 
