@@ -92,7 +92,7 @@ func rootCommand(env *cli.Env) *cobra.Command {
 		log.SuggestFor = append(log.SuggestFor, sub.Name())
 	}
 	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), log)
-	root.AddCommand(container.Command(env, runBroker), standby.Command(env))
+	root.AddCommand(container.Command(env, runBroker), standby.Command(env), logcmd.WhyCommand(env))
 	for _, t := range tools {
 		root.AddCommand(toolCommand(t))
 	}

@@ -42,6 +42,7 @@ type wanted struct {
 	partition *replica.Partition
 	err       error             // why there is no partition
 	unread    bool              // not to be read: the metadata has no such partition, or the caller may not read it
+	truncated bool              // the first batch exceeds the limit of a client before v3
 	cached    *sessionPartition // what the session remembers of it; nil: no session
 	sizeBytes int               // of records in the answer
 	sentMark  int64             // the high watermark that the session sent last
@@ -284,6 +285,7 @@ func (a *API) fillRecords(answer *protocol.FetchPartitionResponse, w *wanted, s 
 	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
 		return nil
 	case version < batchFetch:
+		w.truncated = s.FirstBatchCut
 		old, err := a.downConvert(s, w.in.FetchOffset, version)
 		if err != nil {
 			return err

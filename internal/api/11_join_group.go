@@ -47,6 +47,7 @@ func (a *API) joinGroup(c *call, request *kmsg.JoinGroupRequest, done func(kmsg.
 	c.waits(a.Clock()) // for the other members
 	a.Groups.Join(join, func(r group.JoinResponse) {
 		c.woken(a.Clock())
+		a.noteJoin(c, join, r.Err)
 		answer(r)
 	})
 }

@@ -1,11 +1,14 @@
 package api
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/group"
+	"tidemark/internal/incident"
 )
 
 // ConsumerGroupHeartbeat (68).
@@ -30,6 +33,9 @@ func (a *API) consumerGroupHeartbeat(c *call, request *kmsg.ConsumerGroupHeartbe
 		return
 	}
 	a.Groups.ConsumerHeartbeat(a.heartbeatOf(c, request), func(answer group.ConsumerAnswer, err error) {
+		if errors.Is(err, group.ErrUnsupportedAssignor) {
+			a.noteAssignors(c, incident.UnknownAssignor, request.Group, orEmpty(request.ServerAssignor))
+		}
 		if err != nil {
 			response.ErrorCode, response.ErrorMessage = a.failed(c, err), ownText(err)
 			done(response)

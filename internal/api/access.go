@@ -12,7 +12,11 @@ import (
 // without rights could find out which names are in use.
 
 func (a *API) allowed(c *call, op auth.Operation, r auth.Resource) bool {
-	return a.Authorizer.Allowed(&c.caller, op, r)
+	ok := a.Authorizer.Allowed(&c.caller, op, r)
+	if !ok {
+		a.noteDenied(c, op, r)
+	}
+	return ok
 }
 
 // permits is like allowed, for checks that only filter a list or have an alternative.

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinator"
+	"tidemark/internal/incident"
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
@@ -85,6 +86,7 @@ type API struct {
 	buildingMetadata chan struct{}
 	// creations tracks the automatic topic creations in progress.
 	creations creations
+	incidents incident.Log
 }
 
 // handler serves one API key in a range of versions.
@@ -112,6 +114,7 @@ func (c *call) reply(r protocol.Response) {
 	r.Waited = c.waited
 	if c.meter != nil {
 		c.meter.finish(&r)
+		c.noteThrottled()
 	}
 	c.send(r)
 }

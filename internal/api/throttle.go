@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/incident"
 	"tidemark/internal/protocol"
 	"tidemark/internal/quota"
 )
@@ -27,6 +28,8 @@ type meter struct {
 	// throttle is the longest throttle time so far, and cause is its quota.
 	throttle time.Duration
 	cause    quota.Kind
+
+	incidents *incident.Log
 }
 
 // serveMetered runs a handler on a broker that has quotas.
@@ -37,7 +40,7 @@ func (a *API) serveMetered(h handler, c *call) {
 	}
 	client := quota.Client{User: c.caller.Principal.Name, ID: c.caller.ClientID}
 	m := &meter{quotas: a.Quotas, clock: a.Clock, client: client, requests: a.Quotas.Account(quota.Request, client),
-		bytes: c.request.Header.SizeBytes() + len(c.request.Body), began: a.Clock()}
+		bytes: c.request.Header.SizeBytes() + len(c.request.Body), began: a.Clock(), incidents: &a.incidents}
 	c.meter = m
 	h.serve(a, c)
 	m.handled.Store(int64(a.Clock().Sub(m.began)))

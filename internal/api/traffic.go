@@ -31,6 +31,9 @@ func (a *API) countFetch(f *fetching, read []protocol.FetchPartitionResponse) {
 			a.Replicas.SentToFollower(w.partition, w.sizeBytes)
 			continue
 		}
+		if w.truncated || w.sizeBytes > int(w.in.MaxBytes) {
+			a.noteOversized(f.c, w)
+		}
 		a.Replicas.Traffic.Fetched(w.sizeBytes, failed)
 		if w.partition != nil {
 			w.partition.Traffic.Fetched(w.sizeBytes, failed)

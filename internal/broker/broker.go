@@ -114,6 +114,7 @@ type Broker struct {
 	replays   kerberos.Replays
 
 	decompression *decompression
+	explaining    sync.Mutex // serializes explain
 
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
 	metadataDir *logdir.Set

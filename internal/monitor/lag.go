@@ -109,7 +109,7 @@ func (s *lagScrape) firstUnread(ctx context.Context, log *commitlog.Log, at posi
 	var err error
 	for !r.found && r.offset < hw && err == nil {
 		if err = ctx.Err(); err == nil {
-			r, err = readUnread(log, r.offset, hw, s.Memory)
+			r, err = readUnread(&log.Reader, r.offset, hw, s.Memory)
 		}
 	}
 	kept := r

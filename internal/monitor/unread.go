@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"slices"
 
 	"tidemark/internal/commitlog"
@@ -18,9 +19,25 @@ type unreadRecord struct {
 // headerPrecisionMs is the span of timestamps up to which a batch's header stands for all its records.
 const headerPrecisionMs = 1000
 
+// NextUnread returns the first record in [from, end) that a consumer gets. If there is none, offset is at least end.
+// After an error, offset is where the search stopped.
+func NextUnread(ctx context.Context, log *commitlog.Reader, from, end int64, m record.Memory) (offset, timestamp int64,
+	err error) {
+	r := unreadRecord{offset: from}
+	for !r.found && r.offset < end && err == nil {
+		if err = ctx.Err(); err == nil {
+			r, err = readUnread(log, r.offset, end, m)
+		}
+	}
+	if !r.found {
+		return r.offset, -1, err
+	}
+	return r.offset, r.timestamp, nil
+}
+
 // readUnread looks at the batch that holds offset. It skips markers and aborted records: a consumer that has read
 // everything often commits the offset of a marker, and its lag in seconds would grow for ever.
-func readUnread(log *commitlog.Log, offset, hw int64, m record.Memory) (unreadRecord, error) {
+func readUnread(log *commitlog.Reader, offset, hw int64, m record.Memory) (unreadRecord, error) {
 	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: hw,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {

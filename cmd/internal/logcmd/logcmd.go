@@ -50,14 +50,18 @@ type options struct {
 	zoneChecked bool
 }
 
-// Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
-func Command(env *cli.Env) *cobra.Command {
+func newOptions(env *cli.Env) *options {
 	out, own := &output{Writer: env.Stdout, terminal: onTerminal(env.Stdout)}, *env
 	if out.terminal {
 		out.width = terminalWidth(env.Stdout)
 	}
 	own.Stdout = out
-	o := &options{env: &own, fs: vfs.OS()}
+	return &options{env: &own, fs: vfs.OS()}
+}
+
+// Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
+func Command(env *cli.Env) *cobra.Command {
+	o := newOptions(env)
 	c := &cobra.Command{
 		Use:   "log COMMAND DIR...",
 		Short: "Inspect, verify and repair log directories without a broker",
@@ -84,6 +88,7 @@ func Command(env *cli.Env) *cobra.Command {
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand,
 		topCommand, diffCommand,
+		groupsCommand,
 	} {
 		sub := add(o)
 		if !strings.Contains(sub.Long, exitPrefix) {

@@ -1,0 +1,135 @@
+package logcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+)
+
+const groupsHelp = `Groups shows where the consumer groups stood: each committed offset, when it was committed,
+how many offsets follow it, and the time of the first record that the group had not read.
+Offsets of open or aborted transactions do not count.
+
+It reads __consumer_offsets in the log directory of DIR, so give all log directories of the
+node. In a cluster, a node has only some of the groups and partitions; the lag in a partition
+that is not in DIR is unknown. Memory grows with the number of members and offsets.
+
+--json: objects of type "position".`
+
+const groupsExample = `  tidemark log groups /var/lib/kafka
+  tidemark log groups --group billing --topic orders --zone UTC /var/lib/kafka
+  tidemark log groups --json /var/lib/kafka | jq -c 'select(.lag > 0)'`
+
+func groupsCommand(o *options) *cobra.Command {
+	var ids []string
+	c := &cobra.Command{
+		Use: "groups DIR...", Short: "Show where the consumer groups stood, with times",
+		Long: groupsHelp, Example: groupsExample,
+		RunE: func(c *cobra.Command, args []string) error { return o.groups(c.Context(), args, ids) },
+	}
+	c.Flags().StringArrayVar(&ids, "group", nil, "only the group with this `ID`; may be repeated")
+	_ = c.RegisterFlagCompletionFunc("group", cobra.NoFileCompletions)
+	return c
+}
+
+func (o *options) groups(ctx context.Context, args, ids []string) error {
+	zone, zoneErr := o.location()
+	settings, settingsErr := o.settings()
+	_, patternErr := o.wanted(inspect.Target{})
+	named, err := inspect.Resolve(o.fs, args)
+	if err := cmp.Or(zoneErr, settingsErr, patternErr, err); err != nil {
+		return err
+	}
+	in := input{settings: settings, zone: zone}
+	if in.targets, err = inspect.WithSiblings(o.fs, named); err != nil {
+		return err
+	}
+	all, status := o.readPositions(in)
+	if status != nil && !errors.As(status, new(*cli.Exit)) {
+		return status
+	}
+	wholeNode := slices.ContainsFunc(named, func(t inspect.Target) bool { return t.Topic == inspect.GroupsTopic })
+	all = slices.DeleteFunc(all, func(p *inspect.GroupPosition) bool {
+		return len(ids) > 0 && !slices.Contains(ids, p.Group) || !o.wantedPartition(p.Topic, p.Partition) ||
+			!wholeNode && !slices.ContainsFunc(named, p.In)
+	})
+	if len(all) == 0 && len(ids)+len(o.topics)+len(o.parts) > 0 {
+		return errors.New("no committed offset matches --group, --topic and --partition: omit them to list all")
+	}
+	byTopic := map[string][]*inspect.GroupPosition{}
+	for _, p := range all {
+		byTopic[p.Topic] = append(byTopic[p.Topic], p)
+	}
+	err = o.each(in.targets, func(t inspect.Target) error {
+		return inspect.MeasureLag(ctx, o.fs, t, settings, byTopic[t.Topic])
+	})
+	return cmp.Or(o.printPositions(all, in), status, err)
+}
+
+// readPositions returns the readable positions even if it fails.
+func (o *options) readPositions(in input) (all []*inspect.GroupPosition, err error) {
+	sources := slices.DeleteFunc(slices.Clone(in.targets), func(t inspect.Target) bool {
+		return t.Topic != inspect.GroupsTopic
+	})
+	if len(sources) == 0 {
+		return nil, errors.New("found no partition of __consumer_offsets: give all log directories of the node; " +
+			"if you did, it holds no groups")
+	}
+	bar := o.startProgress("groups", sources)
+	defer bar.end()
+	var damaged error
+	err = o.each(sources, func(t inspect.Target) error {
+		stored, err := inspect.ReadGroups(o.fs, t, in.settings, bar.add)
+		if stored.Damage != "" {
+			o.printFailure(t, errors.New("offsets may be wrong or out of date: "+stored.Damage))
+			damaged = &cli.Exit{Code: 2}
+		}
+		all = append(all, stored.Positions()...)
+		return err
+	})
+	slices.SortStableFunc(all, func(a, b *inspect.GroupPosition) int { return cmp.Compare(a.Group, b.Group) })
+	return all, cmp.Or(err, damaged)
+}
+
+func (o *options) printPositions(all []*inspect.GroupPosition, in input) error {
+	if o.json {
+		for _, p := range all {
+			if err := o.emit(p); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	w := tabwriter.NewWriter(o.env.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "GROUP\tMEMBERS\tPARTITION\tOFFSET\tLAG\tCOMMITTED\tFIRST UNREAD")
+	for _, p := range all {
+		lag, unread := "-", strings.ReplaceAll(p.Status, "-", " ")
+		if p.Lag >= 0 {
+			lag = itoa(p.Lag)
+		}
+		if p.Status == "lagging" {
+			unread = inspect.FormatTime(p.UnreadTimestamp, in.zone)
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s-%d\t%d\t%s\t%s\t%s\n", tableWord(p.Group), p.Members, tableWord(p.Topic), p.Partition,
+			p.Offset, lag, inspect.FormatTime(p.CommitTimestamp, in.zone), unread)
+	}
+	return w.Flush()
+}
+
+// tableWord quotes a name that would break the table or the terminal.
+func tableWord(name string) string {
+	if quoted := strconv.Quote(name); name == "" || strings.Contains(name, " ") || len(quoted) > len(name)+2 {
+		return quoted
+	}
+	return name
+}

@@ -1,0 +1,146 @@
+package logcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+	"tidemark/internal/why"
+)
+
+const whyHelp = `Why names the cause of a consumer that stands still, a disk that fills up, or a slow look-up.
+It prints one sentence for each cause and what to do about it, the most urgent first. If all
+is well, it prints nothing but a summary on standard error.
+
+Without DIR, it asks the admin port of a running Tidemark. With DIR, it reads the log
+directories or partition folders of one Kafka or Tidemark node, running or stopped, and
+changes nothing. A directory does not show refusals by ACLs, quotas, joins without a common
+assignor, missed heartbeats, the fetch limits of clients, or partitions without a leader.
+
+Notes are states that healthy brokers have too, such as a cold page cache or a few wasted
+bytes. They are listed with --about, --group or --all.
+
+--json: objects of type "cause", and one of type "summary".
+
+Exit status: 0 nothing but notes was found, 1 a cause was found, 2 the command failed or could
+not examine everything.`
+
+const whyExample = `  tidemark why
+  tidemark why --group billing --admin broker1:9464 --token-file admin.token
+  tidemark why --about disks --config server.properties /var/lib/kafka
+  tidemark why --about lookups /var/lib/kafka/orders-0`
+
+// WhyCommand returns "tidemark why", which shares its handling of directories with "tidemark log".
+func WhyCommand(env *cli.Env) *cobra.Command {
+	o := newOptions(env)
+	var q why.Question
+	var port adminPort
+	c := &cobra.Command{
+		Use: "why [DIR...]", Short: "Explain why a consumer stands still, a disk is full or a look-up is slow",
+		Long: whyHelp, Example: whyExample,
+		RunE: o.printingErrors(func(c *cobra.Command, args []string) error {
+			report, err := o.askWhy(c, args, port, q)
+			if err != nil {
+				return err
+			}
+			return o.printCauses(report)
+		}),
+	}
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return o.fail(err) })
+	f := c.Flags()
+	f.StringVar((*string)(&q.Area), "about", "", "only this `AREA`: consumers, disks or lookups")
+	f.StringVar(&q.Group, "group", "", "only the group with this `ID`, and its topics")
+	f.StringSliceVar(&q.Topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
+	f.BoolVar(&q.Notes, "all", false, "list notes too")
+	f.DurationVar(&q.Patience, "for", why.DefaultPatience,
+		"`DURATION` after which an open transaction or a silent member counts as a cause")
+	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
+	f.StringVar(&port.address, "admin", "127.0.0.1:9464", "`HOST:PORT` or URL of the broker's tidemark.admin.listener")
+	f.StringVar(&port.tokenFile, "token-file", "", "`FILE` with the token of the admin port")
+	f.StringVar(&o.config, "config", "", "with DIR: `FILE` with the broker's settings (server.properties)")
+	f.StringArrayVar(&o.set, "set", nil, "with DIR: `KEY=VALUE`, a topic config that applies to all topics")
+	_ = c.RegisterFlagCompletionFunc("topic", o.completeTopics)
+	_ = c.RegisterFlagCompletionFunc("about", cobra.FixedCompletions(
+		[]string{string(why.Consumers), string(why.Disks), string(why.Lookups)}, cobra.ShellCompDirectiveNoFileComp))
+	return c
+}
+
+func (o *options) askWhy(c *cobra.Command, dirs []string, port adminPort, q why.Question) (*why.Report, error) {
+	if q.Patience == 0 {
+		q.Patience = 1 // --for 0 does not mean the default
+	}
+	switch err := q.Check(); {
+	case err != nil:
+		return nil, err
+	case len(dirs) > 0 && (c.Flags().Changed("admin") || port.tokenFile != ""):
+		return nil, errors.New("give either DIR, or --admin and --token-file for a running broker")
+	case len(dirs) > 0:
+		return o.askDirectory(c.Context(), dirs, q)
+	case o.config != "" || len(o.set) > 0:
+		return nil, errors.New("--config and --set need a DIR: a running broker knows its settings")
+	}
+	return port.ask(c.Context(), q)
+}
+
+func (o *options) askDirectory(ctx context.Context, paths []string, q why.Question) (*why.Report, error) {
+	settings, err := o.settings()
+	if err != nil {
+		return nil, err
+	}
+	targets, err := inspect.Resolve(o.fs, paths)
+	if err != nil {
+		return nil, err
+	}
+	bar := o.startProgress("why", targets)
+	defer bar.end()
+	return why.Directory(ctx, why.Disk{FS: o.fs, Targets: targets, LogDirs: inspect.LogDirs(o.fs, paths),
+		Settings: settings, Now: o.env.Now(), Progress: bar.add}, q)
+}
+
+// printCauses leaves write errors to printingErrors.
+func (o *options) printCauses(r *why.Report) error {
+	for _, f := range r.Findings {
+		if o.json {
+			_ = o.emit(f)
+			continue
+		}
+		others := ""
+		if f.Others > 0 {
+			others = " The same goes for " + counted(int64(f.Others), "other partition") + "."
+		}
+		fmt.Fprintf(o.env.Stdout, "%s [%s] %s%s\n  %s\n", f.Severity, f.Cause, f.Sentence, others, f.Advice)
+	}
+	if o.json {
+		_ = o.emit(r.Summary)
+	} else {
+		o.printCoverage(r)
+	}
+	for _, gap := range r.Gaps {
+		fmt.Fprintln(o.env.Stderr, "tidemark:", gap)
+	}
+	switch {
+	case len(r.Gaps) > 0:
+		return &cli.Exit{Code: 2}
+	case len(r.Findings) > 0 && r.Findings[0].Severity != why.Note:
+		return &cli.Exit{Code: 1}
+	}
+	return nil
+}
+
+func (o *options) printCoverage(r *why.Report) {
+	w := o.env.Stderr
+	fmt.Fprintf(w, "Found %s in %s and %s; read %s of %s.", counted(int64(len(r.Findings)), "cause"),
+		counted(int64(r.Partitions), "partition"), counted(int64(r.Groups), "group"),
+		inspect.FormatBytes(r.BytesRead), inspect.FormatBytes(r.Bytes))
+	if r.HiddenNotes > 0 {
+		fmt.Fprintf(w, " --all adds %s.", counted(int64(r.HiddenNotes), "note"))
+	}
+	fmt.Fprintln(w)
+	for _, limit := range r.Limits {
+		fmt.Fprintln(w, limit)
+	}
+}

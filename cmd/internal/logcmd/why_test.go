@@ -1,0 +1,73 @@
+package logcmd
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/why"
+	"tidemark/test/golden"
+)
+
+func expectWhy(t *testing.T, line string, status int, stdout, stderr string) {
+	t.Helper()
+	out, errs, got := call(t, strings.Fields("why "+line)...)
+	if got != status || !strings.Contains(out, stdout) || stdout == "" && out != "" || !strings.Contains(errs, stderr) {
+		t.Errorf("why %s: status %d, want %d with %q and %q:\n%s%s", line, got, status, stdout, stderr, out, errs)
+	}
+}
+
+func TestWhyOnDirectories(t *testing.T) {
+	node := golden.Load(t, "13-data").TreePath(t, golden.Data)
+	damaged := golden.Load(t, "10-crash-flip-last-segment").TreePath(t, golden.Before)
+	expectWhy(t, node, 0, "", "A directory does not show refusals by ACLs")
+	expectWhy(t, node+"/t-a-0", 0, "", "0 causes in 1 partition")
+	expectWhy(t, "--json "+node, 0, `{"type":"summary","partitions":7,"groups":4,`, "")
+	expectWhy(t, "--about disks "+node, 0, "note [leftover-folder]", "")
+	expectWhy(t, "--group g-classic "+node, 0, "", "and 1 group;")
+	expectWhy(t, damaged, 1, "error [damaged-batch] Consumers of", "No metadata log")
+	expectWhy(t, "--json "+damaged, 1, `{"type":"cause","area":"consumers","cause":"damaged-batch"`, "")
+	for flags, message := range map[string]string{
+		"--group typo": `no group "typo"`, "--topic typo": "no partition here matches", "--topic [": "syntax error",
+		"--about disc": "choose consumers", "--for -1s": "negative", "--for 5": "missing unit",
+		"--token-file x": "either DIR", node + "/absent": "no such file",
+	} {
+		expectWhy(t, flags+" "+node, 2, "", message)
+	}
+}
+
+func TestWhyAsksTheAdminPort(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		q, _ := why.ParseQuestion(r.URL.Query())
+		report := why.Report{Summary: why.Summary{Type: "summary"}}
+		switch {
+		case r.Header.Get("Authorization") != "Bearer sesame":
+			w.WriteHeader(http.StatusUnauthorized)
+		case q.Group == "moved":
+			http.Redirect(w, r, "/why", http.StatusFound)
+		case q.Group == "foreign":
+			report.Type = ""
+		case q.Group == "slow":
+			report.Gaps = []string{"time ran out"}
+		case q.Group == "a&b" && q.Patience == time.Second:
+			report.Findings = []why.Finding{{Severity: why.Error, Cause: "acl", Sentence: "No.", Advice: "Ask.", Others: 2}}
+		}
+		_ = json.NewEncoder(w).Encode(report)
+	}))
+	defer server.Close()
+	file := filepath.Join(t.TempDir(), "token")
+	mustWrite(t, file, []byte("\uFEFFsesame\r\n"))
+	admin := "--admin " + server.Listener.Addr().String()
+	expectWhy(t, admin, 2, "", "--token-file")
+	admin += " --token-file " + file
+	expectWhy(t, admin, 0, "", "0 causes")
+	expectWhy(t, admin+" --group a&b --for 1s", 1, "error [acl] No. The same goes for 2 other partitions.\n  Ask.\n", "")
+	expectWhy(t, admin+" --group slow", 2, "", "time ran out")
+	expectWhy(t, admin+" --group moved", 2, "", "answers 302")
+	expectWhy(t, admin+" --group foreign", 2, "", "sent no report")
+	expectWhy(t, admin+" --set a=b", 2, "", "need a DIR")
+}

@@ -1,0 +1,87 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+
+	"tidemark/vfs"
+)
+
+// GroupPosition is where a group stood in one partition.
+type GroupPosition struct {
+	Type            string `json:"type"` // "position"
+	Group           string `json:"group"`
+	State           string `json:"state"`
+	Members         int    `json:"members"`
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	Offset          int64  `json:"offset"`
+	CommitTimestamp int64  `json:"commitTimestamp"`
+
+	// Status is "caught-up", "lagging", "deleted", "damaged", "beyond-end", "recreated", or "unknown" without the log.
+	Status          string `json:"status"`
+	EndOffset       int64  `json:"endOffset"`
+	Lag             int64  `json:"lag"` // in offsets, including markers
+	UnreadTimestamp int64  `json:"unreadTimestamp"`
+
+	topicID [16]byte
+}
+
+// In reports whether the position is in the partition of a target.
+func (p *GroupPosition) In(t Target) bool { return p.Topic == t.Topic && p.Partition == t.Partition }
+
+// Positions returns the committed offsets. [MeasureLag] adds what only their partitions can show.
+func (s *StoredGroups) Positions() (all []*GroupPosition) {
+	for _, g := range s.Groups {
+		for _, c := range g.Offsets {
+			all = append(all, &GroupPosition{Type: "position", Group: g.ID, State: g.State, Members: len(g.Members),
+				Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, CommitTimestamp: c.CommitMs,
+				Status: "unknown", EndOffset: -1, Lag: -1, UnreadTimestamp: -1, topicID: c.TopicID})
+		}
+	}
+	return all
+}
+
+// MeasureLag completes the positions that are in the target's partition. Errors come from the disk or from ctx.
+func MeasureLag(ctx context.Context, fsys vfs.FS, t Target, settings *Settings, positions []*GroupPosition) error {
+	if !slices.ContainsFunc(positions, func(p *GroupPosition) bool { return p.In(t) }) {
+		return nil
+	}
+	cfg, _ := settings.Topic(t)
+	log, err := openLog(fsys, t, cfg)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	id, idKnown := settings.topicID(t)
+	for _, p := range positions {
+		if !p.In(t) {
+			continue
+		}
+		b, err := backlogOf(ctx, log, []int64{p.Offset}, nil)
+		if err != nil {
+			return err
+		}
+		next, unread := b.Next[p.Offset]
+		p.EndOffset, p.Lag = b.End, b.End-p.Offset
+		switch {
+		case idKnown && p.topicID != [16]byte{} && p.topicID != id:
+			p.Status, p.Lag = "recreated", -1
+		case p.Offset > b.End:
+			p.Status, p.Lag = "beyond-end", -1
+		case p.Offset < b.Start:
+			p.Status = "deleted"
+		case next.Damaged:
+			p.Status = "damaged"
+		case unread:
+			r, _, err := recordAt(log, next.Offset) // next.Timestamp may be that of the batch
+			if err != nil {
+				return err
+			}
+			p.Status, p.UnreadTimestamp = "lagging", r.Timestamp
+		default:
+			p.Status = "caught-up"
+		}
+	}
+	return nil
+}

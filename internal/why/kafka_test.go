@@ -1,0 +1,37 @@
+//go:build oracle
+
+package why_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/test/oracle"
+)
+
+// TestCausesOnKafka plays scenarios on one Kafka, and reads its directory while it runs.
+func TestCausesOnKafka(t *testing.T) {
+	node := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Properties: pairs(baseSettings)})
+	for i, s := range slices.Concat(obstacles, offsets, members, retention, compaction, lookups) {
+		if s.seen&onKafka == 0 {
+			continue
+		}
+		for _, sick := range []bool{true, false} {
+			suffix := fmt.Sprint(i, "-", sick)
+			t.Run(s.cause+suffix, func(t *testing.T) {
+				w, s := newWorld(t, sick), s
+				w.dir, w.address, w.topic, w.group = node.Dir, node.Addr, "orders"+suffix, "billing"+suffix
+				w.admin, w.question.Topics = kadm.NewClient(w.client()), []string{w.topic}
+				s.says = strings.NewReplacer("orders", w.topic, "billing", w.group).Replace(s.says)
+				s.build(w)
+				time.Sleep(longestPatience)
+				w.until(func() error { return s.check(t, w.askDirectory(), sick) })
+			})
+		}
+	}
+}

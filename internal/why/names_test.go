@@ -1,0 +1,19 @@
+package why_test
+
+import (
+	"strings"
+	"testing"
+	"unicode"
+)
+
+func TestNamesAreSafeToPrintAndPaste(t *testing.T) {
+	w := newWorld(t, true)
+	w.group = "it's $HOME\n\x1b[2J"
+	w.create(1)
+	w.commit(5)
+	all := w.askBroker().Findings
+	if len(all) != 1 || all[0].Group != w.group || !strings.Contains(all[0].Advice, `--group 'it'\''s $HOME`) ||
+		strings.ContainsFunc(all[0].Sentence+all[0].Advice, unicode.IsControl) {
+		t.Errorf("got %#v", all)
+	}
+}

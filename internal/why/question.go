@@ -1,0 +1,72 @@
+package why
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// DefaultPatience is longer than Kafka's default session timeout, and as long as its transaction timeout.
+const DefaultPatience = time.Minute
+
+// Question narrows a diagnosis. The zero value asks for everything that needs attention.
+type Question struct {
+	Area   Area
+	Group  string
+	Topics []string // patterns for path.Match
+	// Notes includes the findings of severity Note. Naming an area or a group does so too.
+	Notes bool
+	// Patience is how long a state that normally passes must have lasted; 0 means DefaultPatience.
+	Patience time.Duration
+}
+
+// ErrNotFound means that the group or topic of a question does not exist. Silence would pass for good health.
+var ErrNotFound = errors.New("check the name; in a cluster, ask the leader or the coordinator")
+
+// Check returns an error if the question is malformed.
+func (q Question) Check() error {
+	if q.Area != "" && !slices.Contains([]Area{Consumers, Disks, Lookups}, q.Area) {
+		return fmt.Errorf("cannot answer about %q: choose consumers, disks or lookups", q.Area)
+	}
+	if q.Patience < 0 {
+		return fmt.Errorf("the duration %v is negative: give one such as 30s or 5m", q.Patience)
+	}
+	for _, pattern := range q.Topics {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return fmt.Errorf("topic %q: %w", pattern, err)
+		}
+	}
+	return nil
+}
+
+// Query encodes the question for the admin port.
+func (q Question) Query() string {
+	return url.Values{"about": {string(q.Area)}, "group": {q.Group}, "topic": q.Topics,
+		"all": {strconv.FormatBool(q.Notes)}, "for": {q.Patience.String()}}.Encode()
+}
+
+// ParseQuestion is the inverse of [Question.Query]. Every parameter is optional.
+func ParseQuestion(v url.Values) (q Question, err error) {
+	q = Question{Area: Area(v.Get("about")), Group: v.Get("group"), Topics: v["topic"], Notes: v.Get("all") == "true"}
+	if text := v.Get("for"); text != "" {
+		if q.Patience, err = time.ParseDuration(text); err != nil {
+			return q, fmt.Errorf("for=%q: give a duration such as 30s or 5m", text)
+		}
+	}
+	return q, q.Check()
+}
+
+func (q Question) matches(topic string) bool {
+	return len(q.Topics) == 0 || slices.ContainsFunc(q.Topics, func(pattern string) bool {
+		ok, _ := path.Match(pattern, topic) // Check has seen the pattern
+		return ok
+	})
+}
+
+func (q Question) covers(a Area) bool {
+	return q.Area == a || q.Area == "" && (q.Group == "" || a == Consumers)
+}
