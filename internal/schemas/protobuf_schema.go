@@ -3,7 +3,6 @@ package schemas
 import (
 	"cmp"
 	_ "embed" // for builtinProtos
-	"fmt"
 	"strings"
 
 	"github.com/emicklei/proto"
@@ -78,7 +77,7 @@ func compileProtobuf(texts []string) (decoder, error) {
 func (s *protoSchema) addFile(text string) error {
 	file, err := parseProto(text)
 	if err != nil {
-		return fmt.Errorf("it is not a valid .proto file: %q", err.Error())
+		return err
 	}
 	s.file = &protoType{fields: map[uint64]*protoField{}}
 	for _, e := range file.Elements {
@@ -87,15 +86,6 @@ func (s *protoSchema) addFile(text string) error {
 		}
 	}
 	return s.addElements(s.file, file.Elements, protoField{})
-}
-
-func parseProto(text string) (file *proto.Proto, err error) {
-	defer func() {
-		if p := recover(); p != nil { // any producer can write a schema, and it must not end the process
-			err = fmt.Errorf("%v", p)
-		}
-	}()
-	return proto.NewParser(strings.NewReader(text)).Parse()
 }
 
 // addElements adds declarations to a message or file. block holds what fields inherit from a oneof or extend block.
