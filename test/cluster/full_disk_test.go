@@ -24,7 +24,8 @@ import (
 // its own. In the end, Kafka takes over both.
 func TestFullDiskBesideAMetadataDirectory(t *testing.T) {
 	t.Parallel()
-	m := membership{Cluster: Start(t, Options{Brokers: []Kind{Go}})}
+	m := membership{Cluster: Start(t, Options{Brokers: []Kind{Go}, // the healthy broker must not be fenced
+		Settings: map[string]string{"broker.session.timeout.ms": "30000"}})}
 	n := m.AddBroker(Java)
 	n.Settings["metadata.log.dir"] = t.TempDir()
 	var full atomic.Bool
