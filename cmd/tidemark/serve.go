@@ -55,6 +55,8 @@ Tidemark's own keys:
   tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
   tidemark.admin.token.file file with the bearer token that /metrics asks for
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
+  tidemark.deleted.topics.keep.ms
+                            how long "tidemark log undelete" can restore a deleted topic
   tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
   tidemark.lookup.slow.ms   log every look-up by time that takes this long (0: all, -1: none);
                             kafka-configs can change it while the broker runs

@@ -56,6 +56,7 @@ func dirSettings(b *Broker) logdir.Settings {
 		ProducerIDExpirationInterval: c.ProducerIDExpirationCheckInterval,
 		VerifyTransactions:           c.Transactions.VerifyPartitions,
 		DeleteDelay:                  c.LogSegmentDeleteDelay,
+		KeepDeleted:                  c.KeepDeletedTopics,
 		ScrubInterval:                c.ScrubInterval,
 		ScrubBytesPerSecond:          c.ScrubBytesPerSecond,
 		ScrubSealedInterval:          c.ScrubSealedInterval,

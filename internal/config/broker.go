@@ -93,6 +93,8 @@ type Broker struct {
 	MemoryBytes    int64
 	OpenFiles      int32 // 0: by the limit of the process
 
+	KeepDeletedTopics *time.Duration // nil: LogSegmentDeleteDelay
+
 	ScrubInterval       time.Duration // 0: none
 	ScrubBytesPerSecond int64
 	// MoveBytesPerSecond limits the copying between log directories.
@@ -282,6 +284,9 @@ func (b *Broker) fillOwn(n *Node) {
 	b.LookupSlow = n.ms(slowLookupKey)
 	b.MemoryBytes = n.long(MemoryKey)
 	b.OpenFiles = n.int("tidemark.open.files")
+	if _, set := n.effective["tidemark.deleted.topics.keep.ms"]; set {
+		b.KeepDeletedTopics = new(n.ms("tidemark.deleted.topics.keep.ms"))
+	}
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")
 	b.MoveBytesPerSecond = n.moveRate()
 	b.ScrubBytesPerSecond = n.long("tidemark.scrub.bytes.per.second")

@@ -1,17 +1,15 @@
 package logdir
 
 import (
-	"fmt"
 	"path/filepath"
-	"time"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/layout"
 )
 
 // Delete removes a partition and its -future copy from the set, and renames their folders. The files are removed after
-// log.segment.delete.delay.ms; as in Kafka, the topic's file.delete.delay.ms does not apply. Reads in progress keep
-// their segments.
+// Settings.KeepDeleted; as in Kafka, the topic's file.delete.delay.ms does not apply. Reads in progress keep their
+// segments.
 //
 // Errors: ErrUnknownPartition; *OfflineError, also for an I/O error, which takes the directory offline.
 func (s *Set) Delete(tp checkpoint.TopicPartition) error {
@@ -88,14 +86,6 @@ func (s *Set) discard(tp checkpoint.TopicPartition, e *entry) error {
 		return &OfflineError{Dir: e.dir.path, Cause: err}
 	}
 	e.log.SetDir(renamed)
-	s.removeLater(e.dir, renamed, s.removalDelay(e.dir, s.settings().DeleteDelay))
+	s.keepDeleted(e.dir, renamed)
 	return nil
-}
-
-func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
-	s.afterOnDisk(delay, func() {
-		if err := removeFolder(s.opts.FS, folder); err != nil {
-			s.fail(d, fmt.Errorf("remove deleted partition: %w", err))
-		}
-	})
 }

@@ -85,6 +85,8 @@ type Settings struct {
 	ScrubSealedInterval          time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
 	MoveBytesPerSecond           int64         // replica.alter.log.dirs.io.max.bytes.per.second; 0: moves wait
 
+	KeepDeleted *time.Duration // tidemark.deleted.topics.keep.ms; nil: DeleteDelay
+
 	Cleaner cleaner.Config // log.cleaner.*; the zero value turns compaction off
 }
 

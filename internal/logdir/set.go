@@ -36,6 +36,7 @@ type Set struct {
 	misplaced map[checkpoint.TopicPartition][16]byte
 
 	moves    moves
+	kept     keptFolders
 	cleaner  *cleaner.Cleaner
 	progress progress
 	warnings retentionWarnings

@@ -51,7 +51,7 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 		switch {
 		case s.failed(f.dir):
 		case f.state == layout.Deleted:
-			s.removeLater(f.dir, f.path(), s.removalDelay(f.dir, s.settings().DeleteDelay))
+			s.keepDeleted(f.dir, f.path())
 		case f.broken != nil:
 			s.noteBroken(f)
 		case f.state == layout.Live:
