@@ -53,6 +53,9 @@ func readState(fsys vfs.FS, dir string) (electionState, bool, error) {
 	if err != nil {
 		return electionState{}, false, err
 	}
+	if string(text) == AdoptingState {
+		return electionState{}, false, fmt.Errorf("%s: tidemark log adopt was interrupted: run it again", dir)
+	}
 	var s stateV0
 	if err := json.Unmarshal(text, &s); err != nil {
 		return electionState{}, false, &checkpoint.MalformedError{File: name, Reason: err.Error()}
