@@ -39,6 +39,12 @@ race: ## run the quick, load and crash tests with the race detector (needs a C c
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/run installs
 	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
+.PHONY: test-rescue
+RESCUE_KAFKA_EVERY ?= 25
+test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, and every interruption; needs Kafka
+	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 RESCUE_KAFKA_EVERY=$(RESCUE_KAFKA_EVERY) \
+	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/rescue
+
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 40m $(TESTFLAGS) ./test/cluster
 

@@ -178,7 +178,7 @@ func (b *Broker) checkNodeID() error {
 	node := b.config().NodeID
 	if m, found := b.dirs.Identity(); found && m.NodeID != node {
 		return b.refuse("configured node.id %d does not match node.id %d in meta.properties: if you moved your data, "+
-			"make sure your configured node.id matches", node, m.NodeID)
+			"make sure your configured node.id matches, or change the stored one with tidemark log adopt", node, m.NodeID)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func readSurroundings(t Target, dir *dirState, s *Settings, inUse bool) surround
 	}
 	dirty, cleaned := dir.cleaner[t.key()]
 	a.compacted = a.compacted || cleaned
-	if dir.cleanerKnown && !inUse && t.State == layout.Live && s.onlyReplica(t) {
+	if dir.cleanerKnown && !inUse && t.State == layout.Live && s.Replicas(t) == 1 {
 		a.dirty = dirty
 	}
 	a.tiered = a.tiered || s.perhapsTiered(t, dir.start)

@@ -50,10 +50,16 @@ func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Setting
 
 // Topic returns the config of a target's topic, and the keys that the metadata log or the overrides set.
 func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
-	set := make(map[string]string)
-	if t.LogDir != "" {
-		maps.Copy(set, s.metadata(t.LogDir).image.Config(metadata.TopicConfigs(t.Topic)).Map())
+	if t.LogDir == "" {
+		return s.With(nil)
 	}
+	return s.With(s.metadata(t.LogDir).image.Config(metadata.TopicConfigs(t.Topic)).Map())
+}
+
+// With is like Topic, for a topic with the given configs in place of those in the metadata log.
+func (s *Settings) With(stored map[string]string) (commitlog.Config, map[string]string) {
+	set := make(map[string]string)
+	maps.Copy(set, stored)
 	maps.Copy(set, s.overrides)
 	cfg, err := s.node.Topic(set)
 	if err != nil { // probably written by a newer Kafka: ignore the stored configs
@@ -77,14 +83,13 @@ func (s *Settings) topicID(t Target) (id [16]byte, ok bool) {
 	return topic.ID, true
 }
 
-// onlyReplica reports whether the metadata log lists exactly one replica of the partition.
-func (s *Settings) onlyReplica(t Target) bool {
+// Replicas returns the number of a partition's replicas in the metadata log, or 0 if it is unknown.
+func (s *Settings) Replicas(t Target) int {
 	topic := s.metadata(t.LogDir).image.Topic(t.Topic)
-	if topic == nil {
-		return false
+	if topic == nil || topic.Partition(t.Partition) == nil {
+		return 0
 	}
-	p := topic.Partition(t.Partition)
-	return p != nil && len(p.Replicas) == 1
+	return len(topic.Partition(t.Partition).Replicas)
 }
 
 // isTiered reports whether a topic's configs enable remote storage.

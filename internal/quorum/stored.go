@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/batchlog"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/record"
@@ -107,11 +108,41 @@ func (s *Stored) replay(bases []int64, visit Visit) error {
 		if !last && bases[i+1] <= s.End {
 			continue
 		}
-		if err := files.batches(filepath.Join(s.dir, layout.FileName(base, layout.Log)), last, each); err != nil {
+		err := files.batches(filepath.Join(s.dir, layout.FileName(base, layout.Log)), false, each)
+		if damage := batchlog.AsDamage(err); last && damage != nil {
+			return s.unlessTail(damage, base)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// unlessTail returns the damage if a good batch follows it. Otherwise it is the torn tail that recovery cuts.
+func (s *Stored) unlessTail(damage *record.CorruptError, base int64) error {
+	f, err := s.fs.Open(filepath.Join(s.dir, layout.FileName(base, layout.Log)))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	search := batchlog.Search{Log: f, End: info.Size(), Base: base,
+		Offsets: batchlog.Offsets{From: base, Limit: batchlog.NoLimit}}
+	if _, found, err := search.After(max(damage.Pos, 0)); !found {
+		return err
+	}
+	return damage
+}
+
+// Snapshot writes a snapshot of the image.
+func (s *Stored) Snapshot(now time.Time) error {
+	id := SnapshotID{s.Image.Offset() + 1, s.Image.Epoch()}
+	name := filepath.Join(s.dir, id.FileName())
+	return writeSnapshot(s.fs, name, id.Epoch, s.Image.TimestampMs(), now, s.voters, s.Image.Records())
 }
 
 // Nodes returns the sorted ids of all voters and registered brokers.

@@ -20,7 +20,7 @@ in use or stopped, a copy, a snapshot, or the remains of a broken disk.
 DIR is a partition's folder (.../orders-0), a log directory (an entry of log.dirs, with
 all its partitions), or single files of a partition (.../00000000000000000000.log).
 
-Only repair --apply changes DIR. All other commands just read it, take no lock, and are
+Only a command with --apply changes DIR. All others just read it, take no lock, and are
 safe while a broker is running.
 
 With --json, each line of output is one JSON object with a field "type". Offsets, sizes
@@ -89,6 +89,7 @@ func Command(env *cli.Env) *cobra.Command {
 		exportCommand, cacheCommand, reportCommand,
 		topCommand, diffCommand,
 		groupsCommand,
+		undeleteCommand, adoptCommand, asOfCommand, cutCommand,
 	} {
 		sub := add(o)
 		if !strings.Contains(sub.Long, exitPrefix) {

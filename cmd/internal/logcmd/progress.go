@@ -28,11 +28,16 @@ type progress struct {
 
 // startProgress shows a bar whose total is the size of the targets' logs.
 func (o *options) startProgress(what string, targets []inspect.Target) *progress {
+	return o.startProgressOf(what, func() int64 { return inspect.SizeBytes(o.fs, targets) })
+}
+
+// startProgressOf calls size for the total only if it shows a bar.
+func (o *options) startProgressOf(what string, size func() int64) *progress {
 	p := noProgress()
 	if !onTerminal(o.env.Stderr) {
 		return p
 	}
-	total := inspect.SizeBytes(o.fs, targets)
+	total := size()
 	p.bars = mpb.New(mpb.WithOutput(o.env.Stderr), mpb.WithWidth(40))
 	p.bar = p.bars.AddBar(total, mpb.BarRemoveOnComplete(),
 		mpb.PrependDecorators(decor.Name(what+" "), decor.CountersKibiByte("% .1f / % .1f")),

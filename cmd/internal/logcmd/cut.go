@@ -1,0 +1,86 @@
+package logcmd
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/rescue"
+)
+
+const cutHelp = `Cut removes single records from the logs of a stopped broker: one that breaks its consumers, or
+all with one person's key. Without --apply it only lists them. With both --offset and --key, a
+record must match both.
+
+All other records keep their offsets, and consumers skip the gaps as in a compacted topic. The
+log end, compression, producers' sequence numbers and transactions stay as they are. In a
+cluster, cut every replica. If the command is interrupted, run it again.
+
+Each old segment is kept in a cut-* file in its folder. To erase the records for good, delete
+the files that the command lists as kept.
+
+--json: objects of type "removed", "action" and "warning", and a "summary".` + rescueExit
+
+const cutExample = `  tidemark log cut --offset 4711 /var/lib/kafka/orders-3
+  tidemark log cut --apply --offset 4711,4800-4810 /var/lib/kafka/orders-3
+  tidemark log cut --apply --key customer-17 --topic 'orders*' /var/lib/kafka`
+
+type cutFlags struct {
+	offsets, keys, encodedKeys []string
+	apply                      bool
+}
+
+func cutCommand(o *options) *cobra.Command {
+	var f cutFlags
+	c := &cobra.Command{
+		Use: "cut DIR...", Short: "Remove records by offset or key (a dry run without --apply)",
+		Long: cutHelp, Example: cutExample,
+		RunE: func(c *cobra.Command, args []string) error { return o.cut(c.Context(), args, f) },
+	}
+	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
+	c.Flags().StringSliceVar(&f.offsets, "offset", nil, "the records at these `OFFSETS` of one partition, such as 7,20-25")
+	c.Flags().StringArrayVar(&f.keys, "key", nil, "the records with exactly this `KEY`; may be repeated")
+	c.Flags().StringArrayVar(&f.encodedKeys, "key-base64", nil, "like --key, for a binary `KEY` as cat --json prints it")
+	return c
+}
+
+func (f cutFlags) selection() (which rescue.CutOptions, err error) {
+	for _, item := range f.offsets {
+		ends := strings.SplitN(item, "-", 2)
+		first, errFirst := strconv.ParseInt(strings.TrimSpace(ends[0]), 10, 64)
+		last, errLast := strconv.ParseInt(strings.TrimSpace(ends[len(ends)-1]), 10, 64)
+		if errFirst != nil || errLast != nil || first > last {
+			return which, fmt.Errorf("--offset %q: give offsets or ranges, such as 7,20-25", item)
+		}
+		which.Offsets = append(which.Offsets, [2]int64{first, last})
+	}
+	for _, key := range f.keys {
+		which.Keys = append(which.Keys, []byte(key))
+	}
+	for _, text := range f.encodedKeys {
+		key, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			return which, fmt.Errorf("--key-base64: %w", err)
+		}
+		which.Keys = append(which.Keys, key)
+	}
+	return which, nil
+}
+
+func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
+	which, err := f.selection()
+	if err != nil {
+		return err
+	}
+	targets, err := o.targets(args)
+	if err != nil {
+		return err
+	}
+	return o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
+		return rescue.Cut(ctx, targets, r, which)
+	})
+}

@@ -1,0 +1,139 @@
+package logcmd
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+	"tidemark/internal/rescue"
+	"tidemark/internal/secretfile"
+)
+
+const rescueExit = `
+
+Exit status: 0 done, or nothing to do; 1 there is something to do (without --apply) or a part
+of the job is left; 2 refused or failed.`
+
+// rescue runs a tool of package rescue on dirs and prints its reports. idle is the summary if it has nothing to do.
+func (o *options) rescue(dirs []string, apply bool, idle string,
+	tool func(rescue.Options) (*rescue.Summary, error)) error {
+	secretfile.RestrictNewFiles()
+	zone, err := o.location()
+	if err != nil {
+		return err
+	}
+	settings, err := o.settings()
+	if err != nil {
+		return err
+	}
+	settings.Near(inspect.LogDirs(o.fs, dirs))
+	summary, err := tool(rescue.Options{
+		FS: o.fs, Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,
+		Report: func(v any) { o.printRescue(v, zone) },
+		Progress: func(what string, total int64) (func(int64), func()) {
+			bar := noProgress()
+			if total > 0 {
+				bar = o.startProgressOf(what, func() int64 { return total })
+			}
+			return bar.add, bar.end
+		},
+	})
+	if summary != nil && summary.Actions > 0 {
+		o.warnOfOwner(dirs[0])
+	}
+	if err != nil {
+		return err
+	}
+	if o.json {
+		o.printRescue(summary, zone)
+	} else {
+		o.printRescueSummary(summary, idle)
+	}
+	if summary.Left > 0 || !apply && summary.Actions > 0 {
+		return &cli.Exit{Code: 1}
+	}
+	return nil
+}
+
+// warnOfOwner warns if the broker's user may be unable to open the files that this process creates.
+func (o *options) warnOfOwner(dir string) {
+	info, err := o.fs.Stat(dir)
+	if err != nil {
+		return
+	}
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && int(s.Uid) != os.Geteuid() {
+		fmt.Fprintf(o.env.Stderr, "warning: %s belongs to user %d, but new files belong to you; run the command as that "+
+			"user, or run chown -R %d:%d on the result before you start the broker\n", dir, s.Uid, s.Uid, s.Gid)
+	}
+}
+
+func (o *options) printRescue(v any, zone *time.Location) {
+	w := o.env.Stdout
+	if o.json {
+		_ = o.emit(v) // the output remembers a failed write
+		return
+	}
+	switch v := v.(type) {
+	case rescue.Action:
+		o.printAction(inspect.Action{File: v.File, What: v.What, Applied: v.Applied})
+	case rescue.Warning:
+		if v.Left {
+			fmt.Fprintln(w, "left:", v.What)
+		} else {
+			fmt.Fprintln(w, "warning:", v.What)
+		}
+	case rescue.Topic:
+		deleted := "at an unknown time"
+		if v.DeletedMs >= 0 {
+			deleted = inspect.FormatTime(v.DeletedMs, zone)
+		}
+		fmt.Fprintf(w, "topic %s, id %s, deleted %s: %s, %s\n", v.Topic, v.TopicID, deleted,
+			counted(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
+		for _, key := range slices.Sorted(maps.Keys(v.Configs)) {
+			fmt.Fprintf(w, "  %s=%q\n", key, v.Configs[key])
+		}
+	case rescue.Removed:
+		key, value := "no key", "no value"
+		if v.Key != nil {
+			key = fmt.Sprintf("key %.200q", []byte(v.Key))
+		}
+		if v.ValueBytes >= 0 {
+			value = "value of " + counted(int64(v.ValueBytes), "byte")
+		}
+		fmt.Fprintf(w, "%s-%d offset %d: %s, %s, %s\n", v.Topic, v.Partition, v.Offset,
+			inspect.FormatTime(v.Timestamp, zone), key, value)
+	}
+}
+
+func (o *options) printRescueSummary(s *rescue.Summary, idle string) {
+	w, changes := o.env.Stdout, counted(int64(s.Actions), "change")
+	for _, name := range s.Kept {
+		fmt.Fprintln(w, "kept:", name)
+	}
+	switch {
+	case s.Actions == 0 && s.Left > 0:
+		fmt.Fprintln(w, "nothing was changed")
+	case s.Actions == 0:
+		fmt.Fprintln(w, idle)
+	case s.Applied:
+		fmt.Fprintln(w, changes, "made")
+	default:
+		fmt.Fprintln(w, changes, "would be made; run with --apply")
+	}
+}
+
+// topicFilter returns the test of --topic for a command that works on whole topics, or nil if the flag is not given.
+func (o *options) topicFilter(command string) (func(topic string) bool, error) {
+	if len(o.parts) > 0 {
+		return nil, fmt.Errorf("log %s works on whole topics: --partition is not supported", command)
+	}
+	if _, err := o.wanted(inspect.Target{}); err != nil || len(o.topics) == 0 {
+		return nil, err
+	}
+	return func(topic string) bool { return o.wantedPartition(topic, 0) }, nil
+}

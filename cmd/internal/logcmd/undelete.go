@@ -1,0 +1,62 @@
+package logcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/rescue"
+)
+
+const undeleteHelp = `Undelete restores deleted topics with their records, ids, configs and committed offsets. Without
+--apply it lists them and prints what it would do.
+
+STOP THE BROKER FIRST. It removes a deleted topic's files after 60 seconds (Kafka:
+log.segment.delete.delay.ms, Tidemark: tidemark.deleted.topics.keep.ms). While it is stopped,
+they stay.
+
+Give all of the node's log directories. Folders named *-stray are restored too. If the topic was
+created again in the meantime, give the old one another name with --as. If the command is
+interrupted, run it again before you start the broker.
+
+The node must be its own cluster. In a larger one, save the records with "tidemark log as-of"
+and a time before the deletion.
+
+--json: objects of type "topic", "action" and "warning", and a "summary".` + rescueExit
+
+const undeleteExample = `  tidemark log undelete /var/lib/kafka
+  tidemark log undelete --apply --topic orders /var/lib/kafka
+  tidemark log undelete --apply --topic orders --as orders-old /disk1/kafka /disk2/kafka`
+
+type undeleteFlags struct {
+	rescue.UndeleteOptions
+	id    string
+	apply bool
+}
+
+func undeleteCommand(o *options) *cobra.Command {
+	var f undeleteFlags
+	c := &cobra.Command{
+		Use: "undelete DIR...", Short: "Restore deleted topics (a dry run without --apply)",
+		Long: undeleteHelp, Example: undeleteExample,
+		RunE: func(c *cobra.Command, args []string) error { return o.undelete(c.Context(), args, f) },
+	}
+	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
+	c.Flags().StringVar(&f.id, "topic-id", "", "only the topic with this `ID`, if several had the same name")
+	c.Flags().StringVar(&f.As, "as", "", "restore one topic under this new `NAME`")
+	c.Flags().BoolVar(&f.Partial, "partial", false, "restore partitions whose folder is gone as empty ones")
+	return c
+}
+
+func (o *options) undelete(ctx context.Context, dirs []string, f undeleteFlags) error {
+	named, err := o.topicFilter("undelete")
+	if err != nil {
+		return err
+	}
+	if named != nil || f.id != "" {
+		f.Wanted = func(name, id string) bool { return (named == nil || named(name)) && (f.id == "" || f.id == id) }
+	}
+	return o.rescue(dirs, f.apply, "no deleted topic has files left", func(r rescue.Options) (*rescue.Summary, error) {
+		return rescue.Undelete(ctx, dirs, r, f.UndeleteOptions)
+	})
+}

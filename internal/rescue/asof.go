@@ -1,0 +1,237 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+
+	"tidemark/internal/commitlog"
+	"tidemark/internal/coordinator"
+	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+)
+
+// AsOfOptions describe the copy that [AsOf] makes.
+type AsOfOptions struct {
+	TimeMs int64 // records of this millisecond are included
+	// To is the new log directory. Several log directories are copied to its folders 1, 2 and so on.
+	To string
+	// Wanted selects topics; nil selects all. Kafka's internal topics are always copied.
+	Wanted func(topic string) bool
+	// CurrentTopics uses the newest metadata instead of that of the time.
+	CurrentTopics bool
+	// KeepLate ends each log after its last batch up to the time, instead of before its first later one.
+	KeepLate bool
+	// KeepDeleted includes the records below the log start offset that are still in the files.
+	KeepDeleted bool
+}
+
+// rewind is one run of AsOf.
+type rewind struct {
+	*plan
+	AsOfOptions
+	node   *node
+	then   *quorum.Stored // nil without a metadata log
+	disk   string         // To, or its nearest parent that exists
+	target map[*directory]*directory
+	copies []*logCopy
+
+	metadata *logCopy          // nil without a metadata log
+	omitted  []metadata.Record // removes the topics that were not selected
+}
+
+// AsOf copies the log directories of a node as they were at a time. It never writes to them.
+func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) (err error) {
+		r := &rewind{plan: p, AsOfOptions: as}
+		if r.node, err = p.readNode(dirs, p.checkUnused); err != nil {
+			return err
+		}
+		for _, prepare := range []func() error{r.node.checkOneNode, r.planTarget, r.readMetadata, r.findLogs, r.findEnds} {
+			if err := prepare(); err != nil {
+				return err
+			}
+		}
+		r.planCopies()
+		r.add(step{file: r.To, what: "write the checkpoints and meta.properties", do: r.finish})
+		return nil
+	})
+}
+
+func (r *rewind) readMetadata() (err error) {
+	n := r.node
+	if r.then = n.stored; r.then == nil {
+		r.warn("no-metadata", "%v; without it, only tidemark serve --read-only can serve the copy", errNoMetadata)
+		return nil
+	}
+	if err := n.checkComplete(); err != nil {
+		r.leave("incomplete", "%v", err)
+	}
+	if n.inCluster() {
+		r.warn("cluster", "the copy has the identity of node %d and must never join the running cluster; serve it with "+
+			"--read-only, or separate it with tidemark log adopt --standalone", n.id())
+	}
+	if r.CurrentTopics {
+		return nil
+	}
+	r.then, err = quorum.ReadHistory(r.FS, n.home.path, func(_ *metadata.Image, b metadata.Batch) bool {
+		return b.TimestampMs <= r.TimeMs
+	})
+	switch {
+	case err != nil:
+		return adviseRepair(err)
+	case r.then.Image.MetadataVersion() == 0:
+		return errors.New("the cluster did not exist yet at that time; if its records have older timestamps, add " +
+			"--current-topics")
+	case r.then.Image.TimestampMs() > r.TimeMs:
+		r.warn("no-history", "the metadata log begins later, so the copy has the topics and configs of %s",
+			inspect.FormatTime(r.then.Image.TimestampMs(), r.Zone))
+	}
+	return nil
+}
+
+func (r *rewind) wants(topic string) bool {
+	return r.Wanted == nil || r.Wanted(topic) || strings.HasPrefix(topic, "__")
+}
+
+// findLogs fills r.copies with the partitions that the node had at the time.
+func (r *rewind) findLogs() error {
+	if r.then == nil {
+		for _, f := range r.node.folders {
+			if f.State == layout.Live && r.wants(f.Topic) {
+				r.copies = append(r.copies, &logCopy{from: f, to: r.target[f.dir].liveFolder(f.Topic, f.Partition, f.id),
+					epoch: math.MaxInt32})
+			}
+		}
+		return r.checkSelection()
+	}
+	for t := range r.node.stored.Image.Topics() {
+		if r.then.Image.TopicByID(t.ID) == nil && r.wants(t.Name) {
+			r.warn("created-later", "topic %s (id %v) is left out, because it did not exist at that time", t.Name, t.ID)
+		}
+	}
+	for t := range r.then.Image.Topics() {
+		if !r.wants(t.Name) {
+			r.omitted = append(r.omitted, metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: t.ID}})
+		} else if err := r.findTopic(t); err != nil {
+			return err
+		}
+	}
+	return r.checkSelection()
+}
+
+func (r *rewind) checkSelection() error {
+	if r.Wanted == nil {
+		return nil
+	}
+	for _, c := range r.copies {
+		if r.Wanted(c.to.Topic) {
+			return nil
+		}
+	}
+	return errors.New("no topic that the node had at that time matches --topic")
+}
+
+func (r *rewind) findTopic(t *metadata.Topic) error {
+	configs, self := topicConfigs(r.then.Image, t.Name), r.node.id()
+	if strings.EqualFold(configs["remote.storage.enable"], "true") {
+		r.leave("tiered", "topic %s has tiered storage: the copy has only its local records, and must not use the "+
+			"same remote storage", t.Name)
+	}
+	for number, state := range t.Partitions() {
+		if _, held := state.Directory(self); !held {
+			continue
+		}
+		f, err := r.bestFolder(r.node, partitionID{t.ID, number})
+		if err != nil {
+			return err
+		}
+		dir := r.node.dataDirectory()
+		if f != nil {
+			dir = f.dir
+		} else {
+			r.leave("gone", "%s-%d existed at that time, but its folder is gone; it is empty in the copy", t.Name, number)
+		}
+		r.copies = append(r.copies, &logCopy{from: f, to: r.target[dir].liveFolder(t.Name, number, t.ID),
+			configs: configs, epoch: state.LeaderEpoch})
+	}
+	return nil
+}
+
+// planCopies copies __transaction_state first, because it decides on the open transactions of the other logs.
+func (r *rewind) planCopies() {
+	var folders []*folder
+	var others []step
+	read := sync.OnceValues(func() (decisions, error) {
+		return r.readDecisions(folders, func(string, int64) bool { return true })
+	})
+	for _, c := range r.copies {
+		folders = append(folders, c.to)
+		s := r.copyStep(c, func(log *commitlog.Log) (err error) {
+			if r.then != nil && !r.node.inCluster() { // otherwise the coordinator may be elsewhere
+				err = r.endTransactions(log, c.to.key(), true, read)
+			}
+			c.to.dir.setCheckpoints(c.to.key(), log, c.start)
+			return err
+		})
+		if c.to.Topic == coordinator.TransactionsTopic {
+			r.add(s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	r.steps = append(r.steps, others...)
+	if r.metadata != nil {
+		r.add(r.copyStep(r.metadata, func(log *commitlog.Log) error {
+			if len(r.omitted) == 0 {
+				return nil
+			}
+			return r.appendMetadata(log, r.then.Epoch, r.omitted)
+		}))
+		r.planSnapshot(r.metadata.to.dir)
+	}
+}
+
+func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
+	if c.from == nil {
+		return step{file: c.to.path, what: "create it empty", do: func() error { return r.createEmpty(c.to) }}
+	}
+	return step{file: c.to.path, disk: r.disk, writeBytes: c.size, readBytes: c.size,
+		what: fmt.Sprintf("copy %s, up to log end %d of %d", inspect.FormatBytes(c.size), c.end.offset, c.sourceEnd),
+		do: func() error {
+			if err := r.readLog(c.from, c.copyFiles); err != nil {
+				return err
+			}
+			return r.changeLog(c.to, c.configs, c.recoveryPoint(), finish)
+		}}
+}
+
+// checkCommits warns of groups whose offsets lie past the end of a copied log.
+func (r *rewind) checkCommits() error {
+	ends := map[string]int64{}
+	for _, c := range r.copies {
+		ends[c.to.key().String()] = c.end.offset
+	}
+	for _, c := range r.copies {
+		if c.to.Topic != coordinator.OffsetsTopic {
+			continue
+		}
+		latest := latestCommits{}
+		if err := r.eachCommit(c.to, latest.put); err != nil {
+			return err
+		}
+		for key, last := range latest {
+			name := fmt.Sprintf("%s-%d", key.Topic, key.Partition)
+			if end, copied := ends[name]; copied && last.offset != nil && last.offset.Offset > end {
+				r.warn("offset-ahead", "group %q had committed offset %d of %s, but the copy ends at %d; a producer's "+
+					"clock may have been ahead", key.Group, last.offset.Offset, name, end)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,199 @@
+package rescue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"tidemark/internal/coordinator"
+	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
+	"tidemark/internal/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// CutOptions select the records that [Cut] removes. If both fields are set, a record must match both.
+type CutOptions struct {
+	Offsets [][2]int64 // ranges, each with its first and last offset
+	Keys    [][]byte
+}
+
+// Removed describes a record that Cut removes. It omits the value, which may be the secret that has to go.
+type Removed struct {
+	Type       string       `json:"type"` // "removed"
+	Topic      string       `json:"topic"`
+	Partition  int32        `json:"partition"`
+	Offset     int64        `json:"offset"`
+	Timestamp  int64        `json:"timestamp"`
+	Key        inspect.Text `json:"key"`
+	ValueBytes int          `json:"valueBytes"` // -1 for a tombstone
+}
+
+type cutter struct {
+	*plan
+	CutOptions
+	it      record.Iterator
+	builder record.Builder
+}
+
+// Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
+// copy of it is durable.
+func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) error {
+		c := &cutter{plan: p, CutOptions: which}
+		targets = slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
+			return t.Topic == layout.MetadataTopic || t.Topic == coordinator.TransactionsTopic
+		})
+		if err := c.claim(targets); err != nil {
+			return err
+		}
+		add, end := p.Progress("search", inspect.SizeBytes(p.FS, targets))
+		defer end()
+		for _, t := range targets {
+			if err := c.planLog(t, add); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cutter) claim(targets []inspect.Target) error {
+	switch {
+	case len(c.Offsets)+len(c.Keys) == 0:
+		return errors.New("select the records with --offset or --key")
+	case len(targets) == 0:
+		return errors.New("a broker needs every record of the metadata log and of " + coordinator.TransactionsTopic +
+			", so cutting them is not supported")
+	}
+	locked := map[string]bool{"": true}
+	for _, t := range targets {
+		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {
+			return errors.New("--offset needs one partition: give its folder, or --topic and --partition")
+		}
+		if !locked[t.LogDir] {
+			if err := c.lock(t.LogDir); err != nil {
+				return err
+			}
+		}
+		locked[t.LogDir] = true
+	}
+	return nil
+}
+
+// overlaps reports whether a selected offset lies in [first, last].
+func (c *cutter) overlaps(first, last int64) bool {
+	return len(c.Offsets) == 0 ||
+		slices.ContainsFunc(c.Offsets, func(r [2]int64) bool { return r[0] <= last && first <= r[1] })
+}
+
+func (c *cutter) matches(r *record.Record) bool {
+	return c.overlaps(r.Offset, r.Offset) && (len(c.Keys) == 0 ||
+		r.Key != nil && slices.ContainsFunc(c.Keys, func(key []byte) bool { return bytes.Equal(key, r.Key) }))
+}
+
+func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
+	if err := c.checkFolder(t); err != nil {
+		return err
+	}
+	segments, err := listSegments(c.FS, t.Dir)
+	if err != nil {
+		return err
+	}
+	config, set := c.Settings.Topic(t)
+	total := 0
+	for _, s := range segments {
+		if !c.overlaps(s.base, s.limit-1) || t.Segments != nil && !slices.Contains(t.Segments, s.base) {
+			continue
+		}
+		n, err := c.search(t, s)
+		if err != nil {
+			return err
+		}
+		progress(s.size)
+		total += n
+		if err := c.planSegment(s, n, cmp.Or(t.LogDir, t.Dir), config); err != nil {
+			return err
+		}
+	}
+	if total > 0 && len(c.Offsets) > 0 && config.CleanupPolicy.Compact() {
+		c.warn("compacted", "%s is compacted: an older value of a removed key counts again, if one is left", t.Name())
+	}
+	if total > 0 && c.Settings.Replicas(t) > 1 {
+		c.warn("cluster", "%s has other replicas, which keep the records until you cut them there too", t.Name())
+	}
+	if strings.EqualFold(set["remote.storage.enable"], "true") {
+		c.leave("tiered", "%s has tiered storage, whose records are not searched or changed", t.Name())
+	}
+	return nil
+}
+
+// checkFolder looks for other files with records.
+func (c *cutter) checkFolder(t inspect.Target) error {
+	entries, err := c.FS.ReadDir(t.Dir)
+	if err != nil {
+		return cmp.Or(t.Lost(), err)
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), segment.SwapSuffix) }) {
+		return fmt.Errorf("%s has the .swap files of an interrupted compaction, which would bring records back: start "+
+			"and stop the broker first", t.Dir)
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "cut-") }) {
+		c.warn("other-copies", "%s has cut-* files, which are not searched and may hold the records", t.Dir)
+	}
+	return nil
+}
+
+// search reports the matching records of a segment and returns their number.
+func (c *cutter) search(t inspect.Target, s segmentFile) (n int, err error) {
+	err = withFile(c.FS, s.path(layout.Log), func(in vfs.File, _ fs.FileInfo) error {
+		return c.eachEntry(s, in, func(h record.Header, entry []byte) error {
+			if h.IsControl() && slices.Contains(c.Offsets, [2]int64{h.BaseOffset, h.BaseOffset}) {
+				c.leave("marker", "%s: offset %d is the marker that ends a transaction, and must stay", t.Name(), h.BaseOffset)
+			}
+			return c.eachMatch(h, entry, func(r *record.Record) {
+				n++
+				c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,
+					Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), ValueBytes: r.ValueSize})
+			})
+		})
+	})
+	return n, err
+}
+
+// eachEntry calls each for the batches of a segment. It fails at damage, which could hide a matching record.
+func (c *cutter) eachEntry(s segmentFile, in vfs.File, each func(record.Header, []byte) error) error {
+	r := s.batches(in, true)
+	for r.Next() {
+		entry, err := r.Batch()
+		if err == nil {
+			err = cmp.Or(each(r.Header(), entry), c.ctx.Err())
+		}
+		if err != nil {
+			return fmt.Errorf("%s, offset %d: %w", s.path(layout.Log), r.Header().BaseOffset, err)
+		}
+	}
+	return adviseRepair(r.Err())
+}
+
+// eachMatch calls each for the selected records of a batch.
+func (c *cutter) eachMatch(h record.Header, entry []byte, each func(*record.Record)) error {
+	if h.IsControl() || h.Magic >= 2 && !c.overlaps(h.BaseOffset, h.LastOffset) {
+		return nil
+	}
+	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
+		return err
+	}
+	for c.it.Next() {
+		if r := c.it.Record(); c.matches(r) {
+			each(r)
+		}
+	}
+	return c.it.Err()
+}
