@@ -110,7 +110,7 @@ func (d *decider) checkFeatures(supported []metadata.FeatureRange) error {
 		ranges[f.Name] = f
 	}
 	for _, f := range supported {
-		if err := checkFinalized(f, d.Image.FeatureLevel(f.Name)); err != nil {
+		if err := checkFinalized(f, d.featureLevel(f.Name)); err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,16 @@ func (d *decider) checkFeatures(supported []metadata.FeatureRange) error {
 			}
 		}
 	}
-	return nil
+	kraft := ranges[kraftVersion]
+	kraft.Name = kraftVersion
+	return checkFinalized(kraft, d.KRaftVersion)
+}
+
+func (d *decider) featureLevel(name string) int16 {
+	if name == kraftVersion {
+		return d.KRaftVersion
+	}
+	return d.Image.FeatureLevel(name)
 }
 
 func checkFinalized(f metadata.FeatureRange, level int16) error {
@@ -145,6 +154,10 @@ type BrokerHeartbeat struct {
 	WantShutdown  bool
 	OfflineDirs   []metadata.UUID
 	CordonedDirs  []metadata.UUID // nil if not reported
+
+	// These come from the sessions of a controller with several brokers.
+	Leaving   bool // an earlier heartbeat began a controlled shutdown
+	OthersLag bool // an active broker does not know the leaders that took over
 }
 
 // HeartbeatReply is the state a broker is in after its heartbeat.
@@ -186,10 +199,12 @@ func (c BrokerHeartbeat) nextState(d *decider, b *metadata.Broker) HeartbeatRepl
 		}
 		d.unfence(b)
 		return HeartbeatReply{}
+	case c.Leaving && (c.OthersLag || d.leads(b.ID)):
+		return HeartbeatReply{InControlledShutdown: true}
 	case c.WantShutdown && !c.WantFence && d.leads(b.ID):
 		d.beginShutdown(b)
 		return HeartbeatReply{InControlledShutdown: true}
-	case c.WantShutdown:
+	case c.WantShutdown, c.Leaving:
 		d.fence(b)
 		return HeartbeatReply{IsFenced: true, InControlledShutdown: b.InControlledShutdown, ShouldShutDown: true}
 	case c.WantFence:

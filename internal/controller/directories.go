@@ -67,6 +67,7 @@ func (d *decider) assignDirectory(b *metadata.Broker, a DirectoryAssignment) (*m
 	dirs[at] = a.Directory
 	d.change(partitionChange{
 		topic: t, id: a.Partition, partition: p, acceptable: d.isActive, isr: p.ISR, directories: dirs,
+		election: electClean,
 	})
 	return p, nil
 }

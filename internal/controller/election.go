@@ -17,13 +17,15 @@ type partitionChange struct {
 	acceptable func(broker int32) bool
 	// isr is the new in-sync set.
 	isr []int32
-	// directories,, if not nil, holds the replicas' new directories.
+	// directories, if not nil, holds the replicas' new directories.
 	directories []metadata.UUID
 	// uncleanlyStopped are brokers that may have lost records.
 	uncleanlyStopped []int32
 	election         electionKind
-	// assignment,, if not nil, holds the new replicas.
+	// assignment, if not nil, holds the new replicas.
 	assignment *assignment
+	// recovered means that the leader has recovered from an unclean election.
+	recovered bool
 
 	elr, lastKnown []int32
 	record         *metadata.PartitionChangeRecord
@@ -39,11 +41,14 @@ const (
 	electUnclean                       // like electClean, else any replica
 )
 
-// change adds the record for c, and reports whether it changes anything.
-func (d *decider) change(c partitionChange) bool {
+// change adds the record for c, and returns it, or nil if nothing changes.
+func (d *decider) change(c partitionChange) *metadata.PartitionChangeRecord {
 	c.d = d
 	c.record = metadata.NewPartitionChange(c.topic.ID, c.id)
 	c.elr, c.lastKnown = c.partition.ELR, c.partition.LastKnownELR
+	if p := c.partition; c.assignment == nil && reassigning(p) { // any change may complete it
+		c.assignment = &assignment{replicas: p.Replicas, removing: p.RemovingReplicas, adding: p.AddingReplicas}
+	}
 	if c.assignment != nil {
 		c.completeAssignment()
 	}
@@ -68,11 +73,14 @@ func (d *decider) change(c partitionChange) bool {
 	if c.assignment != nil {
 		c.setAssignment()
 	}
+	if c.recovered {
+		c.record.LeaderRecoveryState = metadata.LeaderRecovered
+	}
 	if c.record.IsNoOp() {
-		return false
+		return nil
 	}
 	d.add(metadata.PartitionVersion(d.level), c.record)
-	return true
+	return c.record
 }
 
 // targetELR moves brokers that leave the in-sync set below min.insync.replicas to the eligible leader replicas, because
@@ -178,9 +186,9 @@ func (c *partitionChange) bumpEpochOnShrink() {
 func (c *partitionChange) setLastKnownLeader() {
 	had, r := c.partition, c.record
 	switch {
-	case r.ISR != nil && len(r.ISR) == 0 && (len(had.LastKnownELR) != 1 || had.LastKnownELR[0] != had.Leader):
+	case r.Leader == metadata.NoLeader && len(had.LastKnownELR) == 0:
 		r.LastKnownELR = []int32{had.Leader}
-	case (r.Leader >= 0 || had.Leader != metadata.NoLeader && r.Leader != metadata.NoLeader) && len(had.LastKnownELR) > 0:
+	case r.Leader >= 0 && len(had.LastKnownELR) > 0:
 		r.LastKnownELR = []int32{}
 	}
 }

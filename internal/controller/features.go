@@ -216,10 +216,7 @@ func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Err
 		return refuse(ErrInvalidUpdateVersion, "Invalid update version %d for feature %s. %s",
 			u.Level, u.Name, fmt.Sprintf(format, args...))
 	}
-	current := d.Image.FeatureLevel(u.Name)
-	if u.Name == kraftVersion {
-		current = d.KRaftVersion
-	}
+	current := d.featureLevel(u.Name)
 	switch {
 	case u.Type < Upgrade || u.Type > UnsafeDowngrade:
 		return invalid("The controller does not support the given upgrade type.")

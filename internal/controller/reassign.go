@@ -78,6 +78,12 @@ func (d *decider) reassign(topic string, n NewReplicas, keepFactor bool) error {
 		removing: union(without(p.Replicas, n.Replicas), nil), adding: union(without(n.Replicas, p.Replicas), nil),
 	}
 	a.replicas = slices.Concat(n.Replicas, a.removing)
+	if len(a.removing) == 0 { // Kafka keeps each list of a reassignment in progress, unless the new one replaces it
+		a.removing = p.RemovingReplicas
+	}
+	if len(a.adding) == 0 {
+		a.adding = p.AddingReplicas
+	}
 	d.change(partitionChange{
 		topic: t, id: n.Partition, partition: p, acceptable: d.isActive, isr: p.ISR, election: electClean, assignment: a,
 	})
@@ -125,14 +131,16 @@ func (c *partitionChange) replicas() []int32 {
 	return c.partition.Replicas
 }
 
-// completeAssignment ends a reassignment whose new replicas are in sync already.
+// completeAssignment ends a reassignment whose new replicas are in sync. One that lowers the replication factor
+// also waits for the replicas that stay.
 func (c *partitionChange) completeAssignment() {
 	a := c.assignment
 	if len(a.removing)+len(a.adding) == 0 {
 		return
 	}
 	isr, replicas := without(c.isr, a.removing), without(a.replicas, a.removing)
-	if len(isr) == 0 || len(replicas) == 0 || len(without(replicas, isr)) > 0 {
+	if len(isr) == 0 || len(replicas) == 0 || len(without(a.adding, isr)) > 0 ||
+		len(a.adding) < len(a.removing) && len(without(replicas, isr)) > 0 {
 		return
 	}
 	c.isr, c.assignment = isr, &assignment{replicas: replicas}
@@ -153,6 +161,8 @@ func (c *partitionChange) setAssignment() {
 			dir, ok := p.Directory(b)
 			if !ok {
 				dir = c.d.defaultDirectory(b)
+			} else if c.directories != nil {
+				dir = c.directories[slices.Index(p.Replicas, b)]
 			}
 			dirs = append(dirs, dir)
 		}
@@ -228,11 +238,11 @@ func (d *decider) electLeader(topic string, id int32, kind electionKind) *Error 
 	switch {
 	case p == nil:
 		return refuse(ErrUnknownTopic, "No such partition as %s-%d", topic, id)
-	case kind == electPreferred && len(p.Replicas) > 0 && p.Leader == p.Replicas[0],
-		kind == electUnclean && p.Leader != metadata.NoLeader:
+	case !needsElection(p, kind):
 		return refuse(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
-	if d.change(partitionChange{topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind}) {
+	c := partitionChange{topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind}
+	if d.change(c) != nil {
 		return nil
 	}
 	if kind == electPreferred {
