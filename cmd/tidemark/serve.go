@@ -41,8 +41,10 @@ If one of several log directories is unusable (its disk is dead or not mounted),
 offline and the broker serves the others. It comes back online when it works again. If
 it is gone for good, start once with --accept-lost-logs to recreate its partitions empty.
 
-With process.roles=broker, the broker joins the Apache Kafka cluster whose controllers
-are in controller.quorum.bootstrap.servers or controller.quorum.voters.
+With --join, or with process.roles=broker and controller.quorum.bootstrap.servers or
+controller.quorum.voters, the broker joins a cluster of Tidemark or of Apache Kafka. With
+--controller, other brokers can join this node; with process.roles=controller, it serves
+only them. Give each node its own node.id.
 
 With --read-only, the broker serves a copy, a snapshot or a mounted disk without writing
 to it. Each DIR is a log directory, a partition's folder, or a folder that contains such
@@ -55,6 +57,7 @@ Tidemark's own keys:
   tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
   tidemark.admin.token.file file with the bearer token that /metrics asks for
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
+  tidemark.controller.open  true: let other brokers join a node that has both roles
   tidemark.deleted.topics.keep.ms
                             how long "tidemark log undelete" can restore a deleted topic
   tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
@@ -83,6 +86,7 @@ const everyLevel = slog.Level(math.MinInt32)
 
 type serveOptions struct {
 	config, data, listen, level string
+	controller, join            string
 	set                         []string
 	readOnly, acceptStrays      bool
 	acceptLostLogs              bool
@@ -113,6 +117,8 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.config, "config", "", "server.properties `file` to start from")
 	f.StringVar(&o.data, "data", "", "log `directory` (log.dirs), or a comma-separated list (default "+defaultData+")")
 	f.StringVar(&o.listen, "listen", "", "`HOST:PORT` to listen on (default "+defaultListen+")")
+	f.StringVar(&o.controller, "controller", "", "be the controller of a cluster, and listen for brokers on `HOST:PORT`")
+	f.StringVar(&o.join, "join", "", "be a broker of the cluster whose controller is at `HOST:PORT`")
 	f.StringArrayVar(&o.set, "set", nil, "set a config, as in `key=value`; may be repeated")
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -66,6 +67,10 @@ func (o serveOptions) settings() (s settings, err error) {
 	if o.kafkaDefaults || !o.readOnly && (config.BrokerOnly(props) || config.BrokerOnly(set)) {
 		data, listen = "/tmp/kafka-logs", ":9092"
 	}
+	controllerOnly := !o.readOnly && (config.ControllerOnly(props) || config.ControllerOnly(set))
+	if controllerOnly { // it needs no directory for partitions
+		data = cmp.Or(set["metadata.log.dir"], props["metadata.log.dir"], data)
+	}
 	if o.data != "" {
 		delete(props, "log.dir")
 		props["log.dirs"] = o.data
@@ -78,12 +83,12 @@ func (o serveOptions) settings() (s settings, err error) {
 			return s, fmt.Errorf("--listen %s: give HOST:PORT, such as %s", o.listen, defaultListen)
 		}
 		s.lost = config.ListenOn(props, o.listen)
-	} else if props["listeners"] == "" {
+	} else if props["listeners"] == "" && !controllerOnly {
 		props["listeners"] = "PLAINTEXT://" + listen
 	}
 	maps.Copy(props, set)
 	s.properties = props
-	return s, nil
+	return s, o.applyClusterFlags(props)
 }
 
 // resolveEarly fills in the file's placeholders for the options that read its listeners or directories before the

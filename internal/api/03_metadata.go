@@ -219,7 +219,7 @@ func (a *API) describePartition(c *call, version int16, image *metadata.Image, i
 	out.Partition, out.Leader, out.LeaderEpoch = id, p.Leader, p.LeaderEpoch
 	out.Replicas, out.ISR = p.Replicas, p.ISR
 	for _, replica := range p.Replicas {
-		if b := image.Broker(replica); b == nil || b.Fenced || a.Forwarder != nil && !canServe(c, b, p) {
+		if b := image.Broker(replica); b == nil || b.Fenced || a.inCluster() && !canServe(c, b, p) {
 			out.OfflineReplicas = append(out.OfflineReplicas, replica)
 		}
 	}

@@ -41,6 +41,13 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 	self.ReplicaID, self.ReplicaDirectoryID, self.LogEndOffset = a.NodeID, q.DirectoryID, q.EndOffset
 	self.LastFetchTimestamp, self.LastCaughtUpTimestamp = now, now
 	out.CurrentVoters = append(out.CurrentVoters, self)
+	if a.Leader != nil {
+		for _, f := range a.Leader.Followers() {
+			out.Observers = append(out.Observers, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: f.ID,
+				ReplicaDirectoryID: f.DirectoryID, LogEndOffset: f.EndOffset, LastFetchTimestamp: f.FetchMs,
+				LastCaughtUpTimestamp: f.CaughtUpMs})
+		}
+	}
 	topic := kmsg.NewDescribeQuorumResponseTopic()
 	topic.Topic, topic.Partitions = layout.MetadataTopic, append(topic.Partitions, out)
 	response.Topics = append(response.Topics, topic)

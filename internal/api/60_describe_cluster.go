@@ -23,13 +23,8 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 	response := answerTo[*kmsg.DescribeClusterResponse](request)
 	response.ControllerID, response.ClusterAuthorizedOperations = -1, notAsked
 	response.EndpointType = brokerEndpoints
-	if request.Version >= 1 && request.EndpointType != brokerEndpoints {
-		refused, text := kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", request.EndpointType)
-		if request.EndpointType == controllerEndpoints {
-			refused = kerr.MismatchedEndpointType
-			text = "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER"
-		}
-		response.ErrorCode, response.ErrorMessage = a.failed(c, refused), &text
+	if err := checkEndpointType(request, brokerEndpoints); err != nil {
+		response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err)
 		return response
 	}
 	if request.IncludeClusterAuthorizedOperations {
@@ -51,4 +46,40 @@ func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kms
 	}
 	response.ControllerID = a.anyController(live)
 	return response
+}
+
+// describeControllers answers on a controller's listener, where Kafka asks for the right to alter the cluster.
+func (a *API) describeControllers(c *call, request *kmsg.DescribeClusterRequest) kmsg.Response {
+	response := answerTo[*kmsg.DescribeClusterResponse](request)
+	err := error(kerr.ClusterAuthorizationFailed)
+	if a.allowed(c, auth.Alter, auth.Cluster) {
+		err = checkEndpointType(request, controllerEndpoints)
+	}
+	if response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err); err != nil {
+		return response
+	}
+	if request.IncludeClusterAuthorizedOperations {
+		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
+	}
+	e := a.controllerEndpoint(c)
+	response.ClusterID, response.ControllerID, response.EndpointType = a.ClusterID, a.NodeID, controllerEndpoints
+	response.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
+	return response
+}
+
+var endpointNames = map[int8]string{brokerEndpoints: "BROKER", controllerEndpoints: "CONTROLLER"}
+
+func checkEndpointType(request *kmsg.DescribeClusterRequest, served int8) error {
+	asked, mismatch := request.EndpointType, kerr.MismatchedEndpointType
+	if request.Version == 0 {
+		asked, mismatch = brokerEndpoints, kerr.InvalidRequest
+	}
+	switch {
+	case asked == served:
+		return nil
+	case endpointNames[asked] == "":
+		return wireError(kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", asked))
+	}
+	return wireError(mismatch, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint "+
+		"of type %s", endpointNames[served], endpointNames[asked]))
 }

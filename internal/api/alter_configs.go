@@ -106,7 +106,10 @@ func checkKeys(ops []controller.ConfigOp) error {
 func (a *API) checkAlteration(c *call, x *alteration, whole bool) error {
 	switch x.resource.Type {
 	case metadata.ResourceBroker:
-		return a.checkBrokerAlteration(c, x, whole)
+		// The configs of another node depend on its static ones, so that node checks them before it forwards them.
+		if !a.onController() || a.Node().CheckBrokerName(x.resource.Name) == nil {
+			return a.checkBrokerAlteration(c, x, whole)
+		}
 	case metadata.ResourceTopic, metadata.ResourceGroup, metadata.ResourceClientMetrics:
 	default:
 		return wireError(kerr.InvalidRequest, fmt.Sprintf("Unknown resource type %d", x.resource.Type))

@@ -43,6 +43,9 @@ type Options struct {
 	Metrics    Metrics
 	// Forwarder reaches a remote controller; nil: Metadata decides all changes.
 	Forwarder Forwarder
+	// Leader is set if this node is the controller of several brokers. With the profile protocol.Controller, the API
+	// serves its listener, and needs none of the fields for partitions, groups and transactions.
+	Leader *quorum.Leader
 	// Quotas throttle clients; nil: there are none.
 	Quotas *quota.Manager
 	// Features returns the features for ApiVersions.
@@ -141,7 +144,7 @@ func New(o Options) *API {
 		buildingMetadata: make(chan struct{}, metadataBuilders),
 		creations:        creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
-	for _, h := range a.withForwarding(handlers()) {
+	for _, h := range a.listenerHandlers() {
 		a.handlers[h.Key] = h
 		built = append(built, h.Range)
 	}

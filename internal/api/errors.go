@@ -95,6 +95,10 @@ var codes = []errorCode{
 	{controller.ErrInvalidRegistration, kerr.InvalidRegistration.Code},
 	{controller.ErrInvalidUpdateVersion, kerr.InvalidUpdateVersion.Code},
 	{controller.ErrNotLeaderOrFollower, kerr.NotLeaderForPartition.Code},
+	{controller.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch.Code},
+	{controller.ErrIneligibleReplica, kerr.IneligibleReplica.Code},
+	{controller.ErrNewLeaderElected, kerr.NewLeaderElected.Code},
+	{controller.ErrNotController, kerr.NotController.Code},
 	{controller.ErrElectionNotNeeded, kerr.ElectionNotNeeded.Code},
 	{controller.ErrPreferredLeader, kerr.PreferredLeaderNotAvailable.Code},
 	{controller.ErrEligibleLeaders, kerr.EligibleLeadersNotAvailable.Code},
@@ -113,6 +117,7 @@ var codes = []errorCode{
 
 	{context.DeadlineExceeded, kerr.RequestTimedOut.Code},
 
+	{quorum.ErrLostRecords, kerr.NotController.Code},
 	{quorum.ErrFailed, kerr.KafkaStorageError.Code},
 	{quorum.ErrClosed, kerr.NotController.Code},
 	{quorum.ErrNotSoleVoter, kerr.NotController.Code},

@@ -30,6 +30,12 @@ var forwardedKeys = []kmsg.Key{
 	kmsg.RemoveRaftVoter,
 }
 
+// isForwardable also covers the changes of configs, of which a broker forwards only a part.
+func isForwardable(number int16) bool {
+	key := kmsg.Key(number)
+	return slices.Contains(forwardedKeys, key) || key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs
+}
+
 // withForwarding replaces the handlers that would submit a command to the local controller.
 func (a *API) withForwarding(local []handler) []handler {
 	if a.Forwarder == nil {
@@ -49,8 +55,7 @@ func (a *API) limitToController(keys []kmsg.ApiVersionsResponseApiKey) []kmsg.Ap
 	}
 	theirs, kept := a.Forwarder.ControllerVersions(), keys[:0]
 	for _, k := range keys {
-		key := kmsg.Key(k.ApiKey)
-		if slices.Contains(forwardedKeys, key) || key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs {
+		if isForwardable(k.ApiKey) {
 			common, ok := protocol.Range{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}.Intersect(theirs)
 			if !ok {
 				continue
@@ -140,7 +145,7 @@ func (a *API) anyController(live []int32) int32 {
 	switch {
 	case len(live) == 0:
 		return -1
-	case a.Forwarder == nil:
+	case !a.inCluster():
 		return live[len(live)-1]
 	}
 	return live[a.Rand()%uint64(len(live))]

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -17,7 +18,7 @@ type wholeRefusal struct {
 //
 // Kafka: AbstractRequest.getErrorResponse.
 func (a *API) refuseWhole(c *call, request kmsg.Request, err error) kmsg.Response {
-	r := wholeRefusal{a.failed(c, err), usualText(code(err))}
+	r := wholeRefusal{a.failed(c, err), cmp.Or(ownText(err), usualText(code(err)))}
 	response := request.ResponseKind()
 	// Most responses have these fields, but kmsg has no interface for them.
 	for name, value := range map[string]any{"ErrorCode": r.code, "ErrorMessage": r.text, "ExpiryTimestamp": int64(-1)} {

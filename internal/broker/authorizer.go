@@ -52,7 +52,7 @@ func (b *Broker) followACLs(context.Context) error {
 		}
 		b.loadACLs(b.found.stored)
 	} else {
-		b.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+		b.newest().Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 			if d.SecurityChanged() || d.FeaturesChanged() {
 				b.loadACLs(image)
 			}

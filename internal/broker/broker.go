@@ -78,7 +78,8 @@ type Broker struct {
 	logs      commitlog.Metrics
 	dirs      *logdir.Set
 	lost      []*lostDirectory // as found at the start
-	member    *member          // nil unless process.roles is broker
+	member    *member          // nil unless the node is a broker of a cluster
+	control   *control         // nil unless other brokers can join this node
 	quorum    cluster
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
@@ -151,6 +152,12 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		return nil, errors.Join(err, b.abort())
 	}
 	b.startTook.Store(int64(time.Since(b.started)))
+	if b.controllerOnly() {
+		b.fds.serving.Store(true)
+		b.ready.Store(true)
+		b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID())
+		return b, nil
+	}
 	b.metrics.watchNode(b.monitorNode())
 	b.ready.Store(true)
 	b.fds.serving.Store(true)
@@ -183,7 +190,10 @@ func (b *Broker) steps() []func(context.Context) error {
 			b.openReadOnly, b.followACLs, b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze,
 			b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
 	}
-	if config.BrokerOnly(b.opts.Properties) {
+	if config.ControllerOnly(b.opts.Properties) {
+		return []func(context.Context) error{b.startControllerOnly}
+	}
+	if config.BrokerOnly(b.opts.Properties) || config.ServesBrokers(b.opts.Properties) {
 		return []func(context.Context) error{b.join}
 	}
 	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
@@ -212,7 +222,7 @@ func (b *Broker) configure(context.Context) error {
 	if err := b.checkGuards(append(slices.Clone(b.opts.LostGuards), node.Guards()...)); err != nil {
 		return err
 	}
-	if err := checkListeners(node); err != nil {
+	if err := b.checkListeners(node); err != nil {
 		return err
 	}
 	c := node.Broker()
@@ -243,6 +253,8 @@ func (b *Broker) Stop(ctx context.Context) (err error) {
 		start := time.Now()
 		if b.member != nil && b.member.life.Err() != nil {
 			err = fmt.Errorf("the broker had to leave the cluster: %w", context.Cause(b.member.life))
+		} else if b.control != nil && b.control.life.Err() != nil {
+			err = fmt.Errorf("the controller had to stop: %w", context.Cause(b.control.life))
 		}
 		err = errors.Join(err, b.stop(ctx, true))
 		b.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))

@@ -43,6 +43,12 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 
 // applyConfigs overrides the static broker configs with the dynamic ones.
 func (b *Broker) applyConfigs(image *metadata.Image) {
+	b.storeConfigs(image)
+	b.configureCleaner()
+	b.reconfigure()
+}
+
+func (b *Broker) storeConfigs(image *metadata.Image) {
 	cluster := image.Config(metadata.ClusterConfigs).Map()
 	own := image.Config(metadata.ConfigResource{Type: metadata.ResourceBroker,
 		Name: strconv.Itoa(int(b.config().NodeID))}).Map()
@@ -51,8 +57,6 @@ func (b *Broker) applyConfigs(image *metadata.Image) {
 		b.log.Warn("ignoring an invalid dynamic config", "error", err)
 	}
 	b.node.Store(node)
-	b.configureCleaner()
-	b.reconfigure()
 }
 
 // builtFeatures are the features and levels that this broker implements. Higher levels are not advertised, so that

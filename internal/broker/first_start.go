@@ -12,7 +12,8 @@ import (
 // checkSecurity reads the stores, JAAS texts and keytabs of the listeners. A first start does so before it formats its
 // directories, because `kafka-storage format --add-scram` would refuse them after a failed attempt.
 func (b *Broker) checkSecurity(context.Context) error {
-	quiet := &Broker{opts: b.opts, static: b.static, log: slog.New(slog.DiscardHandler)} // secureListeners warns
+	quiet := &Broker{opts: b.opts, static: b.static, control: b.control,
+		log: slog.New(slog.DiscardHandler)} // secureListeners warns
 	quiet.node.Store(b.static)
 	for _, l := range b.config().Listeners {
 		if err := quiet.checkListenerSecurity(l); err != nil {
@@ -24,7 +25,9 @@ func (b *Broker) checkSecurity(context.Context) error {
 
 func (b *Broker) checkListenerSecurity(l config.Listener) error {
 	if slices.Contains(b.config().ControllerListenerNames, l.Name) {
-		return b.checkControllerLogins(b.static, l)
+		if err := b.checkControllerLogins(b.static, l); err != nil || b.control == nil {
+			return err
+		}
 	}
 	if l.UsesTLS() {
 		if _, err := b.loadStores(&tlsListener{Listener: l}); err != nil {

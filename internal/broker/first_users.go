@@ -15,10 +15,10 @@ import (
 	"tidemark/internal/sasl"
 )
 
-// addFirstUsers stores Options.FirstUsers if the broker has never run. Later starts leave the users alone, so that a
+// addFirstUsers stores Options.FirstUsers if no broker has ever run. Later starts leave the users alone, so that a
 // deleted user or an old password does not come back.
 func (b *Broker) addFirstUsers(ctx context.Context) error {
-	if b.quorum.Image().Broker(b.config().NodeID) != nil {
+	if count(b.quorum.Image().Brokers()) > 0 {
 		return nil
 	}
 	for user, password := range b.opts.FirstUsers {

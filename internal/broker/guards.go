@@ -43,7 +43,7 @@ func (b *Broker) warnOfKeys(message string, keys []string, meant func(key string
 // checkGuards refuses to start if the configs ask for a protection that Tidemark lacks. If tidemark.without.guards
 // waives the protection, it only warns.
 func (b *Broker) checkGuards(asked []config.Guard) error {
-	if b.readOnly() || b.member != nil { // in a cluster, the controllers apply the policies for changes
+	if b.readOnly() || b.member != nil && b.control == nil { // the controllers apply the policies for changes
 		asked = slices.DeleteFunc(asked, func(g config.Guard) bool { return g.ChangesOnly })
 	}
 	given, err := b.static.WithoutGuards(asked)
@@ -73,7 +73,7 @@ func (b *Broker) checkStoredGuards(image *metadata.Image) error {
 	if err := b.checkGuards(asked); err != nil {
 		return err
 	}
-	return checkListeners(node)
+	return b.checkListeners(node)
 }
 
 // ignoredACLs returns a guard if stored ACLs have no authorizer and other machines can connect. On loopback it warns.
@@ -83,7 +83,11 @@ func (b *Broker) ignoredACLs(node *config.Node, image *metadata.Image) []config.
 		return nil
 	}
 	const enable = "authorizer.class.name=" + config.StandardAuthorizer
-	for _, l := range node.Broker().ClientListeners() {
+	open := node.Broker().ClientListeners()
+	if b.control != nil {
+		open = node.Broker().Listeners
+	}
+	for _, l := range open {
 		if !l.Local() {
 			return []config.Guard{{Key: config.ACLs, Lost: fmt.Sprintf("the ACLs in the metadata log (%d) have no "+
 				"effect, and other machines can reach listener %s; to enforce the ACLs, set %s", acls, l.Name, enable)}}
@@ -122,8 +126,8 @@ func (b *Broker) worksWithoutSCRAM(l config.Listener) bool {
 }
 
 // checkListeners refuses configs that leave no listener to open.
-func checkListeners(node *config.Node) error {
-	if len(node.Broker().ClientListeners()) > 0 {
+func (b *Broker) checkListeners(node *config.Node) error {
+	if len(node.Broker().ClientListeners()) > 0 || b.controllerOnly() {
 		return nil
 	}
 	return errors.New("listeners has only listeners of the controller: add one for clients, or pass " +

@@ -21,18 +21,17 @@ const firstNodeID = 1
 // meta.properties of the log directories.
 func (b *Broker) fillProperties() (map[string]string, error) {
 	props := maps.Clone(b.opts.Properties)
-	if b.member == nil {
-		config.FillStandalone(props)
-	}
 	if b.readOnly() {
+		config.FillStandalone(props)
 		b.readOnlyProperties(props)
 		config.FillStandalone(props)
 		return props, nil
 	}
+	config.FillDefaults(props)
 	if props["node.id"] != "" || props["broker.id"] != "" {
 		return props, nil
 	}
-	if b.member == nil { // in a cluster, that id may be taken
+	if b.member == nil || b.control != nil { // in an existing cluster, that id may be taken
 		props["node.id"] = strconv.Itoa(firstNodeID)
 	}
 	for _, dir := range LogDirs(props) {

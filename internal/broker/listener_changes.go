@@ -27,7 +27,7 @@ func (b *Broker) checkDynamicChange(next *config.Node, keys []string) error {
 func (b *Broker) checkFutureListener(next *config.Node, l config.Listener) error {
 	current := b.node.Load()
 	same := next.SameListeners(current)
-	if slices.Contains(next.Broker().ControllerListenerNames, l.Name) {
+	if b.control == nil && slices.Contains(next.Broker().ControllerListenerNames, l.Name) {
 		if same {
 			return nil
 		}

@@ -21,6 +21,9 @@ func (b *Broker) secureListeners(context.Context) error {
 		"in lower case", b.opened.MisdirectedKeys(), noSuggestion)
 	b.warnIfExposed(b.jaasFile())
 	b.warnOfUnusedClientAuth()
+	if b.control == nil && !b.readOnly() && len(b.opened.Controller().Listeners) > 0 {
+		b.log.Info("this is a single node, which other brokers cannot join", "to_allow", config.OpenControllerKey+"=true")
+	}
 	for _, l := range c.Listeners {
 		var err error
 		if slices.Contains(c.ControllerListenerNames, l.Name) {
@@ -35,26 +38,26 @@ func (b *Broker) secureListeners(context.Context) error {
 	return nil
 }
 
-func (b *Broker) addListener(l config.Listener) (err error) {
-	secured := server.Listener{Name: l.Name}
-	if l.UsesTLS() {
-		if secured.TLS, err = b.handshake(l); err != nil {
-			return err
-		}
+func (b *Broker) addListener(l config.Listener) error {
+	added := &listener{Listener: server.Listener{Name: l.Name}, config: l}
+	b.listeners = append(b.listeners, added)
+	return b.secure(added)
+}
+
+func (b *Broker) secure(l *listener) (err error) {
+	if l.config.UsesTLS() {
+		l.TLS, err = b.handshake(l.config)
 	}
-	if l.UsesSASL() {
-		if secured.SASL, err = b.logins(l); err != nil {
-			return err
-		}
+	if err == nil && l.config.UsesSASL() {
+		l.SASL, err = b.logins(l.config)
 	}
-	b.listeners = append(b.listeners, &listener{Listener: secured, config: l})
-	return nil
+	return err
 }
 
 // warnOfExposure logs the listeners that other machines can use without a login, or whose credentials they can read.
 func (b *Broker) warnOfExposure() {
 	open := 0
-	for _, l := range b.listeners {
+	for _, l := range b.allListeners() {
 		settings := b.opened.OfListener(l.Name)
 		wantsCertificate := l.TLS != nil && strings.EqualFold(settings.Text("ssl.client.auth"), "required")
 		sendsSecret := func(mechanism string) bool { return mechanism == "PLAIN" || mechanism == "OAUTHBEARER" }

@@ -79,19 +79,12 @@ func (b *Broker) serve(context.Context) error {
 		Features: b.features, ConsumerGroups: b.consumerGroups, Forwarder: b.door.forwarder(),
 		Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
-		Quotas: b.quotas, Groups: b.groups})
+		Leader: b.leader(), Quotas: b.quotas, Groups: b.groups})
 	var handler protocol.Handler = b.api
 	if b.opts.Intercept != nil {
 		handler = b.opts.Intercept(handler, b.quorum.Image)
 	}
-	b.server, err = server.New(server.Options{Handler: handler, Versions: b.api.Versions(), Now: time.Now,
-		Logger:  b.loggers.logger(serverLogger),
-		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
-		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: c.MemoryBytes / tlsShare,
-		MaxQueuedBytes: queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
-		Limits:          connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()),
-		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
-		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
+	b.server, err = b.newServer(handler, b.api.Versions(), b.quorum.Image())
 	if err != nil {
 		return err
 	}
@@ -105,6 +98,20 @@ func (b *Broker) serve(context.Context) error {
 	return nil
 }
 
+// newServer returns a server with the limits of the configs, and with the quotas for addresses of an image.
+func (b *Broker) newServer(handler protocol.Handler, versions *protocol.Table, quotas *metadata.Image,
+) (*server.Server, error) {
+	c := b.config()
+	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
+		Logger:  b.loggers.logger(serverLogger),
+		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
+		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: c.MemoryBytes / tlsShare,
+		MaxQueuedBytes: queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		Limits:          connectionLimits(b.node.Load(), quotas, b.fds.mostConnections()),
+		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
+		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
+}
+
 func lookupHost(ctx context.Context, host string) error {
 	_, err := net.DefaultResolver.LookupHost(ctx, host)
 	return err
@@ -115,10 +122,10 @@ func (b *Broker) quorumState() api.Quorum {
 		DirectoryID: b.quorum.VoterDirectory()}
 }
 
-// Addresses returns the addresses of the listeners, in the order of the config.
+// Addresses returns the addresses of the listeners, in the order of the config. Those of the controller come last.
 func (b *Broker) Addresses() []string {
-	out := make([]string, len(b.listeners))
-	for i, l := range b.listeners {
+	out := make([]string, len(b.allListeners()))
+	for i, l := range b.allListeners() {
 		out[i] = l.Net.Addr().String()
 	}
 	return out

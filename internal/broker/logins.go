@@ -114,7 +114,7 @@ func (b *Broker) credentialImage() *metadata.Image {
 	if b.readOnly() {
 		return b.found.stored
 	}
-	return b.quorum.Image()
+	return b.newest().Image()
 }
 
 // scramCredential implements [sasl.Credentials].

@@ -18,9 +18,18 @@ import (
 	"tidemark/internal/quorum"
 )
 
-// member is the state of a broker whose controllers are other nodes.
+// observer is a member's way to the controller: a *quorum.Observer, or a *quorum.Local in the controller's process.
+type observer interface {
+	cluster
+	Applied() int64
+	Await(ctx context.Context, offset int64) error
+	CaughtUp(ctx context.Context) error
+	KRaftVersion() int16
+}
+
+// member is the state of a broker in a cluster.
 type member struct {
-	observer             *quorum.Observer
+	observer             observer
 	controllers, brokers *peer.Dialer
 
 	// life ends, with the reason as its cause, when the broker cannot stay in the cluster.
@@ -89,9 +98,12 @@ func newMember() *member {
 	return m
 }
 
-// Failed returns a channel that is closed when a member cannot stay in its cluster. The caller must then call
-// [Broker.Stop], which returns the reason. For any other broker the channel is nil.
+// Failed returns a channel that is closed when a member or a controller cannot stay in its cluster. The caller must
+// then call [Broker.Stop], which returns the reason. For a single node the channel is nil.
 func (b *Broker) Failed() <-chan struct{} {
+	if b.control != nil {
+		return b.control.life.Done()
+	}
 	if b.member == nil {
 		return nil
 	}
@@ -102,11 +114,14 @@ func (b *Broker) Failed() <-chan struct{} {
 // than its logs. It takes on no role before it has registered, because until then the roles are those of its last run.
 func (b *Broker) join(ctx context.Context) error {
 	b.member = newMember()
+	if config.ServesBrokers(b.opts.Properties) {
+		b.control = &control{life: b.member.life, fail: b.member.fail}
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(b.member.life, cancel)()
-	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.checkMemberDirectories, b.identifyMember,
-		b.observe, b.startAdmin, b.catchUp, b.checkCluster, b.followACLs, b.warnOfUsers, b.secureListeners,
+	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.reachController,
+		b.startAdmin, b.catchUp, b.checkCluster, b.followACLs, b.warnOfUsers, b.secureListeners, b.serveController,
 		b.makeBrokerDialer, b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
 		b.registerMember, b.reportLostLogs, b.loadReplicas, b.openStandby, b.serve, b.unfence, b.watchTokens)
 	if cause := context.Cause(b.member.life); cause != nil {
@@ -115,12 +130,19 @@ func (b *Broker) join(ctx context.Context) error {
 	return err
 }
 
+func (b *Broker) reachController(ctx context.Context) error {
+	if b.control != nil {
+		return b.lead(ctx)
+	}
+	return runSteps(ctx, b.checkMemberDirectories, b.identifyMember, b.observe)
+}
+
 // remote says where the controllers are.
 func (b *Broker) remote() quorum.Remote {
 	c := b.config()
-	r := quorum.Remote{Dialer: b.member.controllers, Listener: c.ControllerListenerNames[0],
+	r := quorum.Remote{Listener: c.ControllerListenerNames[0],
 		Voters: map[int32]string{}, RequestTimeout: c.Member.QuorumRequestTimeout,
-		RetryBackoff: c.Member.QuorumRetryBackoff, Stopped: b.member.fail}
+		RetryBackoff: c.Member.QuorumRetryBackoff}
 	for _, v := range c.QuorumVoters {
 		r.Voters[v.ID] = net.JoinHostPort(v.Host, strconv.Itoa(v.Port))
 	}
@@ -144,7 +166,7 @@ func (b *Broker) observe(context.Context) error {
 		return err
 	}
 	remote := b.remote()
-	remote.ClusterID = b.clusterID()
+	remote.ClusterID, remote.Dialer, remote.Stopped = b.clusterID(), b.member.controllers, b.member.fail
 	o, err := quorum.Observe(options, remote)
 	if errors.Is(err, quorum.ErrVoter) {
 		return b.refuse("a broker without the controller role cannot use them: %w", err)
@@ -179,7 +201,8 @@ func (b *Broker) noController(ctx context.Context, last error) error {
 		return ctx.Err()
 	}
 	return fmt.Errorf("no active controller answered within %v (initial.broker.registration.timeout.ms): %w\n"+
-		"check that the controllers at %s are running, and that listener %s has their security settings",
+		"check that the controllers at %s are running, and that listener %s has their security settings; a "+
+		"Tidemark node with both roles needs "+config.OpenControllerKey+"=true",
 		b.config().Member.RegistrationTimeout, last, strings.Join(b.controllerAddresses(), ", "), b.remote().Listener)
 }
 

@@ -30,13 +30,16 @@ var memberFeatures = []metadata.FeatureRange{
 
 // clusterFeatures returns a member's features for ApiVersions.
 func (b *Broker) clusterFeatures() protocol.Features {
-	image := b.quorum.Image()
+	return featuresOf(memberFeatures, b.quorum.Image(), b.member.observer.KRaftVersion())
+}
+
+func featuresOf(supported []metadata.FeatureRange, image *metadata.Image, kraftVersion int16) protocol.Features {
 	f := protocol.Features{FinalizedEpoch: image.Offset()}
-	for _, r := range memberFeatures {
+	for _, r := range supported {
 		f.Supported = append(f.Supported, protocol.SupportedFeature{Name: r.Name, Min: r.Min, Max: r.Max})
 		level := image.FeatureLevel(r.Name)
 		if r.Name == "kraft.version" {
-			level = b.member.observer.KRaftVersion()
+			level = kraftVersion
 		}
 		if level > 0 {
 			f.Finalized = append(f.Finalized, protocol.FinalizedFeature{Name: r.Name, Min: level, Max: level})
@@ -57,7 +60,7 @@ func (b *Broker) checkCluster(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot join the cluster: %w", err)
 	}
-	if len(b.opts.FirstUsers) > 0 {
+	if len(b.opts.FirstUsers) > 0 && b.control == nil {
 		b.log.Warn("a broker that joins a cluster creates no SCRAM users; add them with kafka-configs")
 	}
 	return nil

@@ -74,6 +74,9 @@ func (b *Broker) identifyMember(ctx context.Context) (err error) {
 }
 
 func (b *Broker) controllerAddresses() []string {
+	if b.control != nil {
+		return []string{hostPort(b.control.listeners[0].advertised)}
+	}
 	r := b.remote()
 	if len(r.Bootstrap) > 0 {
 		return r.Bootstrap

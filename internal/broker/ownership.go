@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/config"
 	"tidemark/internal/controller"
 	"tidemark/internal/layout"
 	"tidemark/internal/logdir"
@@ -73,11 +74,6 @@ func (b *Broker) refuse(format string, args ...any) error {
 // names it as the only voter, and no partition has a replica elsewhere. It runs before the first write, so it replays
 // the metadata on a file system that keeps changes in memory.
 func (b *Broker) checkOwnership(context.Context) error {
-	if !slices.Contains(b.config().ProcessRoles, "broker") {
-		return b.refuse("process.roles is %v: a controller without the broker role serves other brokers, which is "+
-			"not supported",
-			b.config().ProcessRoles)
-	}
 	if err := b.checkNodeID(); err != nil {
 		return err
 	}
@@ -224,19 +220,26 @@ func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error)
 
 const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config"
 
-// checkSingleNode refuses an image with another controller or with a replica on another node.
-func (b *Broker) checkSingleNode(image *metadata.Image) error {
-	node := b.config().NodeID
+func (b *Broker) checkSoleController(image *metadata.Image) error {
 	for c := range image.Controllers() {
-		if c.ID != node {
+		if c.ID != b.config().NodeID {
 			return b.refuse("the metadata lists another controller, node %d%s", c.ID, joinAdvice)
 		}
 	}
+	return nil
+}
+
+// checkSingleNode refuses an image with another controller or with a replica on another node.
+func (b *Broker) checkSingleNode(image *metadata.Image) error {
+	if err := b.checkSoleController(image); err != nil {
+		return err
+	}
+	node := b.config().NodeID
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			if !slices.Equal(p.Replicas, []int32{node}) {
 				return b.refuse("partition %s-%d has replicas %v, this is node %d%s", topic.Name, id, p.Replicas, node,
-					joinAdvice)
+					joinAdvice+"\nif it is the cluster's only controller, also set "+config.OpenControllerKey+"=true")
 			}
 		}
 	}
@@ -257,8 +260,8 @@ func (b *Broker) quorumOptions(home logdir.Directory) (quorum.Options, error) {
 	}
 	return quorum.Options{
 		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
-		Controller: controller.New(decides),
-		Clock:      time.Now, Random: rand.Reader, Logger: b.loggers.logger(quorumLogger), Endpoints: controllerEndpoints(c),
+		Controller: controller.New(decides), Shared: b.control != nil,
+		Clock: time.Now, Random: rand.Reader, Logger: b.loggers.logger(quorumLogger), Endpoints: b.controllerEndpoints(),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
 		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,

@@ -22,6 +22,9 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if b.member != nil {
 		b.leaveCluster(ctx)
 	}
+	if b.control != nil {
+		b.control.stopServing(ctx)
+	}
 	b.fds.serving.Store(false)
 	var errs []error
 	note := func(what string, err error) {

@@ -116,16 +116,6 @@ func neverIfZero(c *config.Broker) time.Duration {
 	return c.MetadataLogMaxSnapshotInterval
 }
 
-func controllerEndpoints(c *config.Broker) []metadata.Endpoint {
-	var out []metadata.Endpoint
-	for _, l := range c.Listeners {
-		if slices.Contains(c.ControllerListenerNames, l.Name) {
-			out = append(out, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(l.Port)})
-		}
-	}
-	return out
-}
-
 // metadataDirectory returns the log directory that holds, or will hold, the metadata log.
 func (b *Broker) metadataDirectory() (logdir.Directory, error) {
 	if b.metadataDir != nil {

@@ -42,7 +42,7 @@ func (b *Broker) tokenCredential(mechanism int8, id string) (sasl.Credential, bo
 func (b *Broker) watchTokens(context.Context) error {
 	if settings := b.static.Tokens(); settings.Enabled() {
 		b.scheduler.Every(settings.CheckInterval, settings.CheckInterval, func() {
-			if b.member == nil { // in a cluster, the controller removes them
+			if b.member == nil || b.control != nil { // in a cluster, the controller removes them
 				b.removeExpiredTokens()
 			}
 			b.forgetTokenKeys()

@@ -9,7 +9,7 @@ const decodeSlack = 8 << 20
 // would take more is malformed, because it would need some hundred thousand nearly empty elements.
 func DecodeBound(n int) int64 { return 2*int64(n) + decodeSlack }
 
-// DecodeRequest decodes the body of a request that is neither Produce nor Fetch. Strings are copies, byte fields alias
+// DecodeRequest decodes the body of a request outside of the path of records. Strings are copies, byte fields alias
 // the body. It allocates at most [DecodeBound] of the body. Bytes that follow the end of the message are ignored, as
 // Kafka does. Errors: *MalformedError.
 func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {

@@ -16,7 +16,7 @@ const (
 // Range is the versions of one API, both ends included.
 type Range struct{ Key, Min, Max int16 }
 
-// Profile chooses between the two tables of supported versions.
+// Profile chooses among the tables of supported versions.
 type Profile int
 
 const (
@@ -24,6 +24,8 @@ const (
 	Wide Profile = iota
 	// Kafka is the table of a Kafka 4.3.1 broker.
 	Kafka
+	// Controller is the table of a controller's listener.
+	Controller
 )
 
 // ParseProfile reads the value of tidemark.api.versions.
@@ -175,7 +177,7 @@ func NewTable(p Profile, built []Range) *Table {
 	t := &Table{}
 	for _, a := range apis {
 		i := slices.IndexFunc(built, func(r Range) bool { return r.Key == a.key })
-		if i < 0 || !a.broker {
+		if i < 0 || !a.broker && p != Controller {
 			continue
 		}
 		low := a.min

@@ -14,6 +14,8 @@
 // replays, appends and syncs the records, publishes the new image to all subscribers, and only then returns. New
 // records and records read at the start go through the same replay code.
 //
+// A [Leader] adds to a Quorum what other brokers need, and [Local] connects the broker in the same process to it.
+//
 // With an [Observer], remote controllers decide. It copies their log and publishes the committed part. The next two
 // paragraphs describe a Quorum.
 //

@@ -29,6 +29,11 @@ func (q *Quorum) lead(state electionState) error {
 	if err := q.appendLeaderChange(); err != nil {
 		return err
 	}
+	if q.o.Shared && q.voters.kraftVersion > 0 { // Java brokers take the controller's address from the log
+		if err := q.recordVoter(); err != nil {
+			return err
+		}
+	}
 	transaction := q.loader.TransactionStart() >= 0
 	if err := q.decideAndAppend(controller.Activate{Bootstrap: bootstrap, TransactionOpen: transaction}); err != nil {
 		return err

@@ -46,6 +46,9 @@ type Options struct {
 
 	// Clean means that the log directory had a clean marker.
 	Clean bool
+	// Shared means that other brokers copy the log. A full disk then refuses every change, because they would act on
+	// records that a crash can undo.
+	Shared bool
 
 	SegmentBytes      int32         // metadata.log.segment.bytes; here and below, 0 means Kafka's default
 	SegmentMs         int64         // metadata.log.segment.ms
@@ -99,7 +102,7 @@ type Quorum struct {
 func Open(o Options) (*Quorum, error) {
 	q := &Quorum{journal: newJournal(o)}
 	err := q.open()
-	if vfs.IsFull(err) && hasLog(o.FS, q.dir) {
+	if vfs.IsFull(err) && !o.Shared && hasLog(o.FS, q.dir) {
 		if q.log != nil {
 			_ = q.log.Abandon()
 		}

@@ -65,7 +65,7 @@ func (q *Quorum) submit(ctx context.Context, cmd controller.Command) (result any
 		return nil, false, q.failure
 	}
 	result, err = q.execute(cmd)
-	if vfs.IsFull(err) && q.failure == nil && allowedWhenFull(cmd) {
+	if vfs.IsFull(err) && q.failure == nil && !q.o.Shared && allowedWhenFull(cmd) {
 		if err := q.switchToMemory(err); err != nil {
 			q.failure = fmt.Errorf("%w: %w", ErrFailed, err)
 			return nil, false, q.failure
@@ -135,7 +135,7 @@ func (q *Quorum) decide(cmd controller.Command) (controller.Decision, error) {
 
 func (q *Quorum) commit(d controller.Decision) error {
 	if d.UpgradeKRaft {
-		if err := q.upgradeKRaft(); err != nil {
+		if err := q.recordVoter(); err != nil {
 			return err
 		}
 	}
@@ -209,7 +209,9 @@ func (q *Quorum) appendBatch(batch record.Batch) error {
 		q.unwritten.batches = append(q.unwritten.batches, bytes.Clone(batch))
 	}
 	q.snapshots.bytesSince += int64(len(batch))
-	if err := q.log.Flush(); err != nil {
+	if err := q.log.Flush(); err != nil && q.o.Shared { // final even on a full disk, or reload would publish the batch
+		return errors.New("sync: " + err.Error())
+	} else if err != nil {
 		return err
 	}
 	q.log.UpdateHighWatermark(q.log.EndOffset())

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"tidemark/internal/metadata"
@@ -46,8 +47,9 @@ func (v *voters) messages() []record.ControlMessage {
 	return list
 }
 
-// upgradeKRaft turns a static quorum into a dynamic one (KIP-853) by writing its voter into the log.
-func (q *Quorum) upgradeKRaft() error {
+// recordVoter writes this voter into the log, unless it is there already. That turns a static quorum into a dynamic one
+// (KIP-853).
+func (q *Quorum) recordVoter() error {
 	self := record.VoterInfo{Voter: record.Voter{ID: q.o.NodeID, DirectoryID: q.o.DirectoryID},
 		MaxKRaftVersion: maxKRaftVersion}
 	for _, e := range q.o.Endpoints {
@@ -55,6 +57,9 @@ func (q *Quorum) upgradeKRaft() error {
 			e.Host = "localhost"
 		}
 		self.Endpoints = append(self.Endpoints, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+	}
+	if q.voters.kraftVersion > 0 && reflect.DeepEqual(q.voters.list.Voters, []record.VoterInfo{self}) {
+		return nil
 	}
 	before, after := q.voters, voters{kraftVersion: 1, list: &record.Voters{Voters: []record.VoterInfo{self}}}
 	batch, err := record.ControlBatch(q.batchOptions(), q.o.Clock().UnixMilli(), after.messages()...)
@@ -87,8 +92,9 @@ func (q *Quorum) checkVoters(state electionState, known bool) error {
 	if q.voters.kraftVersion > maxKRaftVersion {
 		return fmt.Errorf("kraft.version %d is not known: a newer Kafka has led this cluster", q.voters.kraftVersion)
 	}
+	// A controller of several brokers gets a new directory id with a new disk, or when its own broker has lost a log.
 	for _, v := range q.voters.list.Voters {
-		if v.ID != q.o.NodeID || v.DirectoryID != q.o.DirectoryID {
+		if v.ID != q.o.NodeID || v.DirectoryID != q.o.DirectoryID && !q.o.Shared {
 			return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
 		}
 	}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
+)
+
+// applyClusterFlags turns --join or --controller into Kafka's settings.
+func (o serveOptions) applyClusterFlags(props map[string]string) error {
+	const namesKey = "controller.listener.names"
+	address := cmp.Or(o.join, o.controller)
+	if address == "" {
+		return nil
+	}
+	if err := o.checkClusterFlags(props); err != nil {
+		return err
+	}
+	props[namesKey] = cmp.Or(props[namesKey], "CONTROLLER")
+	name, _, _ := strings.Cut(props[namesKey], ",")
+	prefix := strings.ToUpper(config.Trim(name)) + "://"
+	listeners := slices.DeleteFunc(strings.Split(props["listeners"], ","), func(entry string) bool {
+		return entry == "" || strings.HasPrefix(strings.ToUpper(config.Trim(entry)), prefix)
+	})
+	if o.join != "" {
+		props["process.roles"] = "broker"
+	} else {
+		props[config.OpenControllerKey], listeners = "true", append(listeners, prefix+address)
+	}
+	props["listeners"], props["controller.quorum.bootstrap.servers"] = strings.Join(listeners, ","), address
+	delete(props, "controller.quorum.voters")
+	return nil
+}
+
+func (o serveOptions) checkClusterFlags(props map[string]string) error {
+	switch {
+	case o.readOnly || o.join != "" && o.controller != "":
+		return errors.New("--join, --controller and --read-only exclude each other")
+	case o.controller != "" && config.BrokerOnly(props), o.join != "" && config.ControllerOnly(props):
+		return fmt.Errorf("process.roles is %s: use --join for a broker and --controller for the controller",
+			props["process.roles"])
+	case o.controller != "" && strings.Contains(o.controller+props["controller.quorum.voters"]+
+		props["controller.quorum.bootstrap.servers"], ","):
+		return errors.New("--controller: a quorum of several controllers is not supported")
+	}
+	for address := range strings.SplitSeq(cmp.Or(o.join, o.controller), ",") {
+		if _, port, ok := cli.HostPort("host" + address); !ok || port > math.MaxUint16 || strings.Contains(address, "://") {
+			return fmt.Errorf("%q is not the address of a controller: give HOST:PORT, such as 127.0.0.1:9093", address)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/internal/server"
+)
+
+// control is the state of a controller that other brokers can join. If the node has the broker role too, that broker is
+// a member like the others, except that it reaches the controller without a socket.
+type control struct {
+	leader    *quorum.Leader
+	listeners []*listener
+	server    *server.Server
+	serving   sync.WaitGroup
+
+	// life ends, with the reason as its cause, when the controller cannot go on. A member shares it.
+	life context.Context
+	fail context.CancelCauseFunc
+}
+
+func (b *Broker) controllerOnly() bool { return b.control != nil && b.member == nil }
+
+// newest returns the source of ACLs and users. On a controller they must not wait for a broker that loads its logs.
+func (b *Broker) newest() cluster {
+	if b.control != nil {
+		return b.control.leader
+	}
+	return b.quorum
+}
+
+// startControllerOnly starts a node without the broker role. It leaves any partitions in its directories alone.
+func (b *Broker) startControllerOnly(ctx context.Context) error {
+	b.control = &control{}
+	b.control.life, b.control.fail = context.WithCancelCause(context.Background())
+	return runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.lead, b.followAsController, b.followACLs,
+		b.secureListeners, b.startAdmin, b.serveController, b.watchTokens)
+}
+
+// lead makes this node the controller. Nothing is written before the checks have passed and the ports are bound.
+func (b *Broker) lead(ctx context.Context) error {
+	return runSteps(ctx, b.checkQuorumSettings, b.checkControllerDirectories, b.listenAsController, b.identify,
+		b.writeClusterBootstrap, b.openMetadata, b.takeOffice, b.adaptFeatures, b.addFirstUsers)
+}
+
+func isMemberFeature(name string) bool {
+	return slices.ContainsFunc(memberFeatures, func(f metadata.FeatureRange) bool { return f.Name == name })
+}
+
+// writeClusterBootstrap gives a new cluster only the features with which Tidemark's brokers can join it.
+func (b *Broker) writeClusterBootstrap(context.Context) error {
+	home, err := b.metadataDirectory()
+	if err != nil {
+		return err
+	}
+	if _, err := b.opts.FS.Stat(filepath.Join(home.Path, quorum.BootstrapFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	records := slices.DeleteFunc(controller.BootstrapFeatures(), func(r metadata.Record) bool {
+		return !isMemberFeature(r.Body.(*metadata.FeatureLevelRecord).Name)
+	})
+	return quorum.WriteBootstrapRecords(b.opts.FS, home.Path, time.Now(), records)
+}
+
+func (b *Broker) takeOffice(context.Context) error {
+	leader := quorum.Lead(b.quorum.(*quorum.Quorum), b.config().Member.SessionTimeout, b.control.fail)
+	b.control.leader, b.quorum = leader, leader
+	if b.member != nil {
+		b.member.observer = leader.Follow()
+		b.quorum = b.member.observer
+	}
+	return checkControllerLevel(leader.Image())
+}
+
+// adaptFeatures prepares a single node's metadata for other brokers. It turns off the features that this node's broker
+// has never served. Without controller.quorum.voters it also makes the quorum dynamic, because Java brokers then find
+// the controller's address only in the log.
+func (b *Broker) adaptFeatures(ctx context.Context) error {
+	leader := b.control.leader
+	for other := range leader.Image().Brokers() {
+		if other.ID != b.config().NodeID {
+			return b.checkOwnBrokerFits(leader.Image())
+		}
+	}
+	var update controller.UpdateFeatures
+	for name := range leader.Image().Features() {
+		if b.member != nil && !isMemberFeature(name) {
+			update.Updates = append(update.Updates, controller.FeatureUpdate{Name: name, Type: controller.SafeDowngrade})
+		}
+	}
+	if len(b.config().QuorumVoters) == 0 && leader.KRaftVersion() == 0 {
+		update.Updates = append(update.Updates,
+			controller.FeatureUpdate{Name: "kraft.version", Level: 1, Type: controller.Upgrade})
+	}
+	if _, err := leader.Submit(ctx, update, auth.Anonymous); err != nil {
+		return fmt.Errorf("prepare the features for a cluster: %w", err)
+	}
+	for _, u := range update.Updates {
+		b.log.Info("changed a feature, so that other brokers can join", "feature", u.Name, "level", u.Level)
+	}
+	return nil
+}
+
+// followAsController applies the configs and quotas on a node without the broker role.
+func (b *Broker) followAsController(context.Context) error {
+	b.door = newDoor(b.quorum)
+	b.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+		if len(d.Configs()) > 0 {
+			b.storeConfigs(image)
+		}
+		if d.QuotasChanged() {
+			b.quotas.Apply(image)
+		}
+	})
+	if n := count(b.ownReplicas(b.quorum.Image())); n > 0 {
+		b.log.Warn("this node still has replicas, which are offline without the broker role", "replicas", n)
+	}
+	return nil
+}
+
+// sessionChecks is how often per session timeout the controller looks for silent brokers.
+const sessionChecks = 16
+
+func (b *Broker) scheduleControllerTasks() {
+	every := max(b.config().Member.SessionTimeout/sessionChecks, time.Millisecond)
+	failing := false
+	b.scheduler.Every(every, every, func() {
+		err := b.control.leader.ExpireSessions(b.scheduler.ctx)
+		if err != nil && !failing && !quorum.IsFailure(err) {
+			b.log.Error("a silent broker keeps its leaderships", "error", err)
+		}
+		failing = err != nil
+	})
+	c := b.static.Controller()
+	b.scheduleElections(c.UncleanElectionInterval, controller.ReviewLeaders{Unclean: true})
+	if c.BalanceLeaders {
+		b.scheduleElections(c.BalanceInterval, controller.ReviewLeaders{})
+	}
+}
+
+func (b *Broker) scheduleElections(every time.Duration, review controller.ReviewLeaders) {
+	b.scheduler.Every(every, every, func() {
+		var err error
+		for more := true; more; {
+			more, err = quorum.Ask[bool](b.scheduler.ctx, b.control.leader, review, auth.Anonymous)
+		}
+		if err != nil && !quorum.IsFailure(err) && b.scheduler.ctx.Err() == nil {
+			b.log.Warn("periodic leader elections have failed", "error", err)
+		}
+	})
+}
+
+// watchController registers the metrics that only a controller can give.
+func (b *Broker) watchController() {
+	image := b.control.leader.Image
+	brokers := func(fenced bool) func() int64 {
+		return func() (n int64) {
+			for registered := range image().Brokers() {
+				if registered.Fenced == fenced {
+					n++
+				}
+			}
+			return n
+		}
+	}
+	b.metrics.watch(map[string]func() int64{
+		`tidemark_controller_brokers{state="active"}`: brokers(false),
+		`tidemark_controller_brokers{state="fenced"}`: brokers(true),
+		"tidemark_controller_offline_partitions":      func() int64 { return countLeaderless(image()) },
+	})
+}
+
+func countLeaderless(image *metadata.Image) (n int64) {
+	for topic := range image.Topics() {
+		for _, p := range topic.Partitions() {
+			if p.Leader == metadata.NoLeader {
+				n++
+			}
+		}
+	}
+	return n
+}

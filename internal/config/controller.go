@@ -1,0 +1,59 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// OpenControllerKey lets other brokers join a node that has both roles. Single nodes have controller listeners in
+// their settings too, often without a login, so those settings alone must not open a port.
+const OpenControllerKey = "tidemark.controller.open"
+
+// Controller holds the settings of a controller that serves other brokers.
+type Controller struct {
+	Listeners  []Listener
+	Advertised []Listener // the entries of advertised.listeners, if it is set
+
+	BalanceLeaders          bool
+	BalanceInterval         time.Duration
+	UncleanElectionInterval time.Duration
+}
+
+// Controller returns the settings of the controller role.
+func (n *Node) Controller() Controller {
+	protocols, _ := n.listenerProtocols() // resolve has checked both
+	advertised, _ := parseListeners(n.list("advertised.listeners"), protocols, false)
+	return Controller{Listeners: n.controllerListeners(), Advertised: advertised,
+		BalanceLeaders:          n.bool("auto.leader.rebalance.enable"),
+		BalanceInterval:         n.duration("leader.imbalance.check.interval.seconds", time.Second),
+		UncleanElectionInterval: n.ms("unclean.leader.election.interval.ms")}
+}
+
+// ControllerOnly reports whether props describe a node that has the controller role but not the broker role.
+func ControllerOnly(props map[string]string) bool {
+	roles := splitList(Trim(props["process.roles"]))
+	return slices.Contains(roles, "controller") && !slices.Contains(roles, "broker")
+}
+
+// ServesBrokers reports whether props describe a controller that other brokers can join.
+func ServesBrokers(props map[string]string) bool {
+	return ControllerOnly(props) || !BrokerOnly(props) && strings.EqualFold(Trim(props[OpenControllerKey]), "true")
+}
+
+// FillDefaults adds the defaults that depend on the roles. A node of a cluster keeps Kafka's replication factors.
+func FillDefaults(props map[string]string) {
+	switch {
+	case ServesBrokers(props):
+		setDefault(props, "process.roles", "broker,controller")
+		setDefault(props, "controller.listener.names", "CONTROLLER")
+	case !BrokerOnly(props):
+		FillStandalone(props)
+	}
+}
+
+func setDefault(props map[string]string, key, value string) {
+	if _, set := props[key]; !set {
+		props[key] = value
+	}
+}
