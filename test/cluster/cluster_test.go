@@ -33,6 +33,7 @@ const (
 // Options describes a cluster.
 type Options struct {
 	Controllers int               // their ids begin at 101; 1 if zero
+	Controller  Kind              // Java if empty
 	Brokers     []Kind            // their ids begin at 1
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
@@ -68,11 +69,11 @@ func Start(t testing.TB, o Options) *Cluster {
 		c.security = newSecurity(t)
 	}
 	for i := range cmp.Or(o.Controllers, 1) {
-		c.Controllers = append(c.Controllers, c.newNode(int32(101+i), Java))
+		c.Controllers = append(c.Controllers, c.newNode(int32(101+i), cmp.Or(o.Controller, Java)))
 	}
 	t.Cleanup(c.keepLogs)
 	for _, n := range c.Controllers {
-		c.configure(n, map[string]string{"process.roles": "controller",
+		c.configure(n, map[string]string{"process.roles": "controller", "tidemark.admin.listener": n.AdminAddr,
 			"listeners": "CONTROLLER://" + n.innerAddr, "advertised.listeners": "CONTROLLER://" + n.proxyAddr})
 		n.Addr = n.innerAddr
 		n.Format(t)

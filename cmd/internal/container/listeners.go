@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"tidemark/internal/config"
 )
 
 const (
@@ -25,10 +27,12 @@ func (p *plan) fillListeners() {
 		}
 	}
 	p.convertHostAndPort()
-	if p.properties[listenersKey] == "" {
+	if p.properties[listenersKey] == "" && !config.ControllerOnly(p.properties) {
 		p.deriveListeners()
 	}
-	p.setDefault(advertisedKey, strings.ReplaceAll(p.properties[listenersKey], "://0.0.0.0:", "://:"))
+	if listeners := p.properties[listenersKey]; listeners != "" {
+		p.setDefault(advertisedKey, strings.ReplaceAll(listeners, "://0.0.0.0:", "://:"))
+	}
 	p.setDefault(protocolsKey, defaultProtocols)
 	p.setDefault("controller.listener.names", "CONTROLLER")
 	controllers := p.list("controller.listener.names")
@@ -85,8 +89,9 @@ func (p *plan) deriveListeners() {
 // fillController adds the controller's listener if the quorum needs one, and the listener's protocol.
 func (p *plan) fillController(name string) {
 	quorum := append(p.list(votersKey), p.list(controllersKey)...)
-	if len(quorum) > 0 && !slices.Contains(p.listenerNames(listenersKey), strings.ToUpper(name)) {
-		p.properties[listenersKey] += "," + name + "://:" + portOf(quorum[0])
+	if len(quorum) > 0 && !config.BrokerOnly(p.properties) &&
+		!slices.Contains(p.listenerNames(listenersKey), strings.ToUpper(name)) {
+		p.properties[listenersKey] = strings.Join(append(p.list(listenersKey), name+"://:"+portOf(quorum[0])), ",")
 	}
 	if !slices.Contains(p.listenerNames(protocolsKey), strings.ToUpper(name)) {
 		p.properties[protocolsKey] += "," + name + ":PLAINTEXT"

@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+
+	"tidemark/internal/config"
 )
 
 // input describes the container.
@@ -134,7 +136,7 @@ func (p *plan) fillNodeID() {
 	case nodeID != brokerID:
 		p.ignore("broker.id", p.name("node.id")+" overrides it")
 	}
-	if id, _, found := strings.Cut(p.properties[votersKey], "@"); found {
+	if id, _, found := strings.Cut(p.properties[votersKey], "@"); found && !config.BrokerOnly(p.properties) {
 		p.setDefault("node.id", id)
 	}
 }

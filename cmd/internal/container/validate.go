@@ -13,17 +13,17 @@ import (
 	"tidemark/internal/provider"
 )
 
-// refuseCluster refuses settings for a cluster of several nodes. Each container would otherwise start a cluster of its
-// own, and clients would see different data depending on the one they reach.
+// refuseCluster refuses settings for a quorum of several controllers or for a cluster under ZooKeeper. Each container
+// would otherwise start a cluster of its own, and clients would see different data depending on the one they reach.
 func (p *plan) refuseCluster() error {
+	if config.BrokerOnly(p.properties) {
+		return nil
+	}
 	var signs []string
 	for _, key := range []string{votersKey, controllersKey, "initial.controllers"} {
 		if n := len(p.list(key)); n > 1 {
 			signs = append(signs, fmt.Sprintf("%s lists %d controllers", p.name(key), n))
 		}
-	}
-	if role := p.properties["process.roles"]; role == "broker" || role == "controller" {
-		signs = append(signs, p.name("process.roles")+" has only the role "+role)
 	}
 	// In ZooKeeper mode, the number of replicas is the only sign of other brokers.
 	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor"} {
@@ -37,8 +37,8 @@ func (p *plan) refuseCluster() error {
 	if signs == nil {
 		return nil
 	}
-	return fmt.Errorf("the image's variables do not support clusters of several nodes:\n  %s\n"+
-		"to join a Kafka cluster as a broker, run tidemark serve --config FILE; otherwise\n"+
+	return fmt.Errorf("clusters with several controllers or with ZooKeeper are not supported:\n  %s\n"+
+		"run one container with the role controller and the others with the role broker; or\n"+
 		"run one container with the roles broker,controller, itself as the only voter, and replication factor 1",
 		strings.Join(signs, "\n  "))
 }
@@ -46,8 +46,11 @@ func (p *plan) refuseCluster() error {
 // validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the
 // keys that have no effect, or the broker would warn about them a second time.
 func (p *plan) validate() error {
-	config.FillStandalone(p.properties)
+	config.FillDefaults(p.properties)
 	properties := map[string]string{"node.id": "1"}
+	if config.BrokerOnly(p.properties) {
+		clear(properties) // a broker that joins a cluster must name its id
+	}
 	maps.Copy(properties, p.properties)
 	properties, err := provider.Resolve(properties, provider.Local())
 	if err != nil {
@@ -75,7 +78,7 @@ func (p *plan) validate() error {
 		p.topics, p.ignored[p.name(createTopicsKey)] = nil, "it needs a PLAINTEXT listener; use kafka-topics instead"
 	}
 	for _, l := range b.Listeners {
-		if slices.Contains(b.ControllerListenerNames, l.Name) {
+		if slices.Contains(b.ControllerListenerNames, l.Name) && !config.ServesBrokers(properties) {
 			p.controllerAddresses = append(p.controllerAddresses, net.JoinHostPort(l.Host, strconv.Itoa(l.Port)))
 		}
 	}
