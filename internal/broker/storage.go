@@ -93,7 +93,7 @@ func (b *Broker) openMetadata(context.Context) error {
 		return err
 	}
 	b.quorum = q
-	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
+	b.settleAfter(roomCheck, q)
 	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
 			b.log.Error("cannot write a snapshot of the metadata", "error", err)
@@ -101,6 +101,20 @@ func (b *Broker) openMetadata(context.Context) error {
 	})
 	return nil
 }
+
+// settleAfter retries the metadata writes that wait for disk space. While there are none, it looks less often.
+func (b *Broker) settleAfter(delay time.Duration, q *quorum.Quorum) {
+	b.scheduler.After(delay, func() {
+		if q.Settle() {
+			b.settleAfter(idleRoomCheck, q)
+		} else {
+			b.settleAfter(roomCheck, q)
+		}
+	})
+}
+
+// idleRoomCheck is as long as a topic's deletion retries its own write, so no time passes without retries.
+const idleRoomCheck = 5 * time.Second
 
 // roomCheck is the interval for retrying metadata writes that wait in memory because the disk was full.
 const roomCheck = time.Second

@@ -82,8 +82,9 @@ func (s *Set) saveRecoveryPoints(d *directory) {
 // checkpointed returns the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
 // copies, unless the same directory also serves the partition.
 func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
-	logs := map[checkpoint.TopicPartition]*commitlog.Log{}
-	for _, l := range s.Locate() {
+	all := s.Locate()
+	logs := make(map[checkpoint.TopicPartition]*commitlog.Log, len(all)/len(s.opts.Dirs))
+	for _, l := range all {
 		if l.Dir == d.path && logs[l.Partition] == nil {
 			logs[l.Partition] = l.Log
 		}
@@ -140,21 +141,58 @@ func (s *Set) Checkpoint() {
 	s.eachOnline(s.checkpointStartOffsets)
 }
 
-// WriteHighWatermarks writes the high watermark checkpoint of every online directory. It calls of for each partition,
-// and omits the partition if ok is false.
+// WriteHighWatermarks writes the high watermark checkpoint of every online directory, unless it is up to date. It calls
+// of for each partition, and omits the partition if ok is false. Calls must not overlap.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
+		if s.highWatermarksSaved(d, of) {
+			return nil
+		}
 		highWatermarks := s.keptForLinks(d, d.highWatermarks)
 		for tp := range s.online(d) {
 			if hw, ok := of(tp); ok {
 				highWatermarks[tp] = hw
 			}
 		}
+		d.savedHighWatermarks = nil // a failed write may leave either content
 		if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.HighWatermarkFile), highWatermarks); err != nil {
 			return fmt.Errorf("write high watermarks: %w", err)
 		}
+		d.savedHighWatermarks = highWatermarks
 		return nil
 	})
+}
+
+// highWatermarksSaved reports whether the checkpoint is up to date. It also looks for the file, so that an idle broker
+// notices a directory that has disappeared.
+func (s *Set) highWatermarksSaved(d *directory, of func(checkpoint.TopicPartition) (int64, bool)) bool {
+	for tp, saved := range d.savedHighWatermarks {
+		if hw, ok := of(tp); !ok || hw != saved {
+			return false
+		}
+	}
+	if d.savedHighWatermarks == nil || !s.holdsExactly(d, d.savedHighWatermarks) {
+		return false
+	}
+	_, err := s.opts.FS.Stat(d.file(checkpoint.HighWatermarkFile))
+	return err == nil
+}
+
+// holdsExactly reports whether a directory has the partitions of a checkpoint and no others.
+func (s *Set) holdsExactly(d *directory, offsets checkpoint.Offsets) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	n := 0
+	for tp, e := range s.logs {
+		if e.dir != d {
+			continue
+		}
+		if _, listed := offsets[tp]; !listed {
+			return false
+		}
+		n++
+	}
+	return n == len(offsets)
 }
 
 // HighWatermark returns a partition's high watermark from the checkpoint that Load read, or 0 if it has no entry.

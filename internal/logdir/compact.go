@@ -20,14 +20,12 @@ func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
 
 // cleanable returns the logs that are online and on disk.
 func (s *Set) cleanable() []cleaner.Partition {
-	var out []cleaner.Partition
-	for _, d := range s.all() {
-		waiting := s.inMemory()
-		for tp, log := range s.online(d) {
-			if waiting[tp] != nil {
-				continue
-			}
-			out = append(out, cleaner.Partition{Name: tp, Log: log, Dir: d.path})
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	out := make([]cleaner.Partition, 0, len(s.logs))
+	for tp, e := range s.logs {
+		if e.dir.failure == nil && e.memory == nil {
+			out = append(out, cleaner.Partition{Name: tp, Log: e.log, Dir: e.dir.path})
 		}
 	}
 	return out

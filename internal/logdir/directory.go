@@ -36,6 +36,8 @@ type directory struct {
 	writing sync.Mutex
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
+	// savedHighWatermarks is the content of the checkpoint, if this process has written it.
+	savedHighWatermarks checkpoint.Offsets
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown

@@ -85,7 +85,20 @@ func (s *Set) openWithFallback(f found, a Assignment) (*entry, error) {
 	}
 	s.opts.Logger.Error("the disk is full: the partition can be read, but refuses writes until space is freed",
 		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
+	s.watchingSpace.Do(s.watchSpace)
 	return s.openInMemory(f, a, 0)
+}
+
+// watchSpace schedules persistInMemory. A broker that never found its disk full need not wake up for it.
+func (s *Set) watchSpace() {
+	s.opts.Scheduler.Every(spaceCheckInterval, spaceCheckInterval, func() {
+		s.mu.RLock()
+		loaded := s.loaded
+		s.mu.RUnlock()
+		if loaded { // an earlier checkpoint would drop the entries of the logs that are not open yet
+			s.persistInMemory()
+		}
+	})
 }
 
 // inMemory returns the online logs that were opened by openInMemory.

@@ -37,7 +37,6 @@ func (s *Set) schedule() {
 	every(first, c.StartOffsetInterval, func() { s.eachOnline(s.checkpointStartOffsets) })
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
-	every(spaceCheckInterval, spaceCheckInterval, s.persistInMemory)
 	// A replica must not return within a broker epoch, because it may have lost records that it has acknowledged.
 	if !s.opts.Replicated && (len(s.opts.Dirs) > 1 || len(s.BrokenLinks()) > 0) {
 		every(retryInterval, retryInterval, s.RetryOffline)

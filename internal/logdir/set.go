@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,8 @@ type Set struct {
 	// misplaced holds the directory that the metadata on disk named when a log was found or put elsewhere. On a full
 	// disk the correction stays in memory, so assign does not show this.
 	misplaced map[checkpoint.TopicPartition][16]byte
+
+	watchingSpace sync.Once
 
 	moves    moves
 	kept     keptFolders
@@ -145,20 +148,27 @@ func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
 	return Directory{Path: e.dir.path, ID: e.dir.meta.DirectoryID, Err: e.dir.failure}, true
 }
 
-// online returns the logs of a directory, or none if it is offline.
-func (s *Set) online(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
+// online iterates over the logs that a directory has at the time of the call, or over none if it is offline.
+func (s *Set) online(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
+	type named struct {
+		tp  checkpoint.TopicPartition
+		log *commitlog.Log
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	logs := map[checkpoint.TopicPartition]*commitlog.Log{}
-	if d.failure != nil {
-		return logs
-	}
+	logs := make([]named, 0, len(s.logs)/len(s.dirs))
 	for tp, e := range s.logs {
-		if e.dir == d {
-			logs[tp] = e.log
+		if e.dir == d && d.failure == nil {
+			logs = append(logs, named{tp, e.log})
 		}
 	}
-	return logs
+	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+		for _, l := range logs {
+			if !yield(l.tp, l.log) {
+				return
+			}
+		}
+	}
 }
 
 func (s *Set) unlock() error {
