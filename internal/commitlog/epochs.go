@@ -29,6 +29,12 @@ func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
 func (l *Log) flushEpochsUnlocked(what string) error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
+	return l.flushEpochs(what)
+}
+
+// flushEpochs writes the leader epochs if they have changed. If the disk is full, the next append tries again. The
+// caller does not hold mu, but flushMu or renameMu, either of which keeps the log from being closed.
+func (l *Log) flushEpochs(what string) error {
 	if l.closed.Load() {
 		return nil
 	}
@@ -101,16 +107,4 @@ func (l *Log) noteEpochs(w *write) error {
 		}
 	}
 	return nil
-}
-
-// flushEpochs writes the leader epochs if they have changed. If the disk is full, the next append tries again. The
-// delay is safe because recovery finds missing epochs in the batches. The caller holds mu.
-func (l *Log) flushEpochs() error {
-	err := l.epochs.Flush()
-	l.writer.epochsPending = err != nil
-	if IsFull(err) {
-		l.o.Logger.Warn("cannot write leader epochs; the next append tries again", "error", err)
-		return nil
-	}
-	return err
 }

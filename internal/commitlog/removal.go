@@ -19,8 +19,8 @@ type deletionQueues struct {
 	toRemove []removedSegment // file.delete.delay.ms has passed
 }
 
-// removedSegment is a segment that retention took out of the view. If the process crashes before the files are renamed,
-// the next start loads the segment and retention removes it again.
+// removedSegment is a segment that retention or compaction takes out of the view. If the process crashes before the
+// files are renamed, the segment is removed again after the next start.
 type removedSegment struct {
 	segment  *segment.Segment
 	snapshot string // path of its producer snapshot, or ""
@@ -31,20 +31,23 @@ type removedSegment struct {
 func (l *Log) renameRemoved() (done []removedSegment, err error) {
 	for len(l.deleting.toRename) > 0 {
 		one := l.deleting.toRename[0]
-		if err := one.segment.Delete(); err != nil {
+		if err := l.markDeleted(&one); err != nil {
 			return done, err
-		}
-		if one.snapshot != "" {
-			var err error
-			if one.snapshot, err = producerstate.MarkDeleted(l.o.FS, one.snapshot); err != nil {
-				return done, err
-			}
 		}
 		l.deleting.toRename = l.deleting.toRename[1:]
 		done = append(done, one)
 	}
 	l.deleting.toRename = nil
 	return done, nil
+}
+
+// markDeleted renames the files of a segment and its snapshot to *.deleted.
+func (l *Log) markDeleted(one *removedSegment) error {
+	err := one.segment.Delete()
+	if err == nil && one.snapshot != "" {
+		one.snapshot, err = producerstate.MarkDeleted(l.o.FS, one.snapshot)
+	}
+	return err
 }
 
 // Files are removed in small groups with pauses, because a file system may stall appends while it commits many

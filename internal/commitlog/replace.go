@@ -55,11 +55,12 @@ func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 		}
 		return err
 	}
+	var replaced []removedSegment
 	err := l.renameToSwap(fresh)
 	if err != nil {
 		err = l.fail("compact "+l.name, err)
 	} else {
-		err = l.putInPlace(old, fresh)
+		replaced, err = l.putInPlace(old, fresh)
 	}
 	if err != nil {
 		for _, s := range fresh {
@@ -71,6 +72,7 @@ func (l *Log) ReplaceSegments(old, fresh []*segment.Segment) error {
 		}
 		return err
 	}
+	l.removeLater(replaced)
 	if err := l.renameToPlain(fresh); err != nil {
 		return l.fail("compact "+l.name, err)
 	}
@@ -165,16 +167,44 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 }
 
 // putInPlace renames the old files to *.deleted and publishes the replacements. On error, the view is unchanged.
-func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
-	l.mu.Lock()
-	defer l.unlock()
-	if err := l.replaceable(old); err != nil {
-		return errors.Join(err, l.renameToCleaned(fresh))
+// Appends continue during the renames. renameMu blocks everything that could take old out of the view meanwhile.
+func (l *Log) putInPlace(old, fresh []*segment.Segment) ([]removedSegment, error) {
+	l.deleting.renameMu.Lock()
+	defer l.deleting.renameMu.Unlock()
+	replaced, err := l.detachReplaced(old, fresh)
+	if err != nil {
+		return nil, errors.Join(err, l.renameToCleaned(fresh))
 	}
-	for _, s := range old {
-		if err := l.dropReplaced(s, fresh); err != nil {
-			return l.fail("compact "+l.name, err)
+	for i := range replaced {
+		if err := l.markDeleted(&replaced[i]); err != nil {
+			return nil, l.fail("compact "+l.name, err)
 		}
+	}
+	l.publishReplacement(old, fresh)
+	return replaced, nil
+}
+
+// detachReplaced returns the files to delete. A producer snapshot stays if a replacement has the same base offset.
+func (l *Log) detachReplaced(old, fresh []*segment.Segment) ([]removedSegment, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.replaceable(old); err != nil {
+		return nil, err
+	}
+	replaced := make([]removedSegment, len(old))
+	for i, s := range old {
+		replaced[i].segment = s
+		if !startsAt(fresh, s.BaseOffset()) {
+			replaced[i].snapshot = l.writer.producers.DetachSnapshot(s.BaseOffset())
+		}
+	}
+	return replaced, nil
+}
+
+func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range old {
 		l.scrub.unreadable.Delete(s.BaseOffset())
 	}
 	v := *l.view.Load()
@@ -187,15 +217,6 @@ func (l *Log) putInPlace(old, fresh []*segment.Segment) error {
 	v.generation++
 	l.view.Store(&v)
 	l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
-	return nil
-}
-
-// dropReplaced deletes a segment. Its producer snapshot stays if a replacement has the same base offset.
-func (l *Log) dropReplaced(s *segment.Segment, fresh []*segment.Segment) error {
-	if startsAt(fresh, s.BaseOffset()) {
-		return l.deleteFiles(s)
-	}
-	return l.dropSegment(s)
 }
 
 // renameToCleaned undoes renameToSwap. The old segments must still be untouched.

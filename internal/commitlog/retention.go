@@ -224,23 +224,25 @@ func (l *Log) takeFirst(n int) (int, error) {
 // returns an *[OffsetOutOfRangeError] for an offset above the log end. The next [Log.DeleteOldSegments] deletes the
 // segments below it.
 func (l *Log) SetStartOffset(offset int64) error {
+	l.deleting.renameMu.Lock() // not flushMu, which would make a follower wait for the sync of a whole segment
+	defer l.deleting.renameMu.Unlock()
+	if err := l.moveStart(offset); err != nil {
+		return err
+	}
+	return l.flushEpochs("move start of ")
+}
+
+func (l *Log) moveStart(offset int64) error {
 	l.mu.Lock()
-	defer l.unlock()
+	defer l.mu.Unlock()
 	if err := l.writable(); err != nil {
 		return err
 	}
 	if end := l.EndOffset(); offset > end {
 		return &OffsetOutOfRangeError{Requested: offset, Start: l.StartOffset(), End: end}
 	}
-	if err := l.moveStart(offset); err != nil {
-		return l.fail("move start of "+l.name, err)
-	}
-	return nil
-}
-
-func (l *Log) moveStart(offset int64) error {
 	l.moveStartInMemory(offset)
-	return l.flushEpochs()
+	return nil
 }
 
 func (l *Log) moveStartInMemory(offset int64) {
