@@ -12,6 +12,28 @@ func (l *Log) AssignEpoch(epoch int32) error {
 	return l.flushEpochsUnlocked("assign leader epoch in ")
 }
 
+// NoteEpoch is like [Log.AssignEpoch], but leaves the write to [Log.FlushEpochs] or to the next append, flush or Close.
+// A crash before then loses only an epoch without records, which Open would drop anyway.
+func (l *Log) NoteEpoch(epoch int32) error {
+	_, err := l.noteEpoch(epoch)
+	return err
+}
+
+// FlushEpochs makes the leader epochs durable. If the disk is full, it leaves that to the next append.
+func (l *Log) FlushEpochs() error { return l.flushEpochsUnlocked("write leader epochs of ") }
+
+// trimEpochsAtOpen drops the epochs that lie outside the log. After a clean stop that is usually the last one, because
+// it got no records. A single node is about to assign the next epoch, so one write can cover both changes.
+func (l *Log) trimEpochsAtOpen(end int64) error {
+	canWait := l.o.Clean && !l.o.Replicated && !l.epochs.Dirty()
+	trimmed := l.epochs.TruncateFromEnd(end)
+	if !l.epochs.TruncateFromStart(l.o.StartOffset) && canWait {
+		l.writer.epochsPending = trimmed
+		return nil
+	}
+	return l.epochs.Flush()
+}
+
 func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
 	l.mu.Lock()
 	defer l.unlock()
@@ -22,6 +44,7 @@ func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
 	if err != nil {
 		return changed, l.fail("assign leader epoch in "+l.name, err)
 	}
+	l.writer.epochsPending = l.writer.epochsPending || changed
 	return changed, nil
 }
 

@@ -41,7 +41,7 @@ type Log struct {
 		afterUnlock   []func()       // tasks for the background, which must not be called with a lock held
 		pending       []pendingFlush // rolled segments that wait for the background flush
 		flushing      bool           // a background task for pending is scheduled or running
-		epochsPending bool           // the leader epochs could not be written; the next append tries again
+		epochsPending bool           // the leader epochs may not be on disk; the next append first flushes them
 		cutForCopy    int64          // see [Log.stateToCopy]
 	}
 

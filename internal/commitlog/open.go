@@ -144,9 +144,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err := segments[len(segments)-1].Activate(end); err != nil {
 		return err
 	}
-	l.epochs.TruncateFromEnd(end)
-	l.epochs.TruncateFromStart(l.o.StartOffset)
-	if err := l.epochs.Flush(); err != nil {
+	if err := l.trimEpochsAtOpen(end); err != nil {
 		return err
 	}
 	if err := l.sealRecovered(segments[:len(segments)-1]); err != nil {

@@ -76,6 +76,27 @@ func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 	_ = group.Wait()
 }
 
+// manyLeaders is the number of new leader epochs from which a single node does not wait for their files.
+const manyLeaders = 100
+
+// noteEpochs begins the leader epochs in memory when a single node with many partitions starts to lead them, and
+// returns their logs. An append still waits until the epoch of its own log is durable.
+func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted []*commitlog.Log) {
+	if m.cluster != nil || len(leaders) < manyLeaders {
+		return nil
+	}
+	for _, tp := range leaders {
+		p, err := m.Partition(tp.Topic.Name, tp.ID)
+		if err != nil || p.State().Leader == m.opts.NodeID { // a leader may be appending in its old epoch
+			continue
+		}
+		if log, err := p.Log(); err == nil && log.NoteEpoch(tp.Partition.LeaderEpoch) == nil {
+			noted = append(noted, log)
+		}
+	}
+	return noted
+}
+
 func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, error) {
 	name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
 	m.mu.RLock()

@@ -130,6 +130,8 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	errs = append(errs, m.remove(changes.Deleted))
 	a := applying{image: d.Image(), configs: map[string]TopicConfig{}}
 	m.createAll(&a, changes)
+	noted := m.noteEpochs(changes.Leaders)
+	defer m.opts.Dirs.FlushEpochsSoon(noted)
 	errs = append(errs, m.changeAll(&a, slices.Concat(changes.Leaders, changes.Followers)))
 	m.reconfigure(d)
 	return errors.Join(errs...)

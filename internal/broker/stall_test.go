@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// stalledDisk blocks the calls that match, from stall until the function that it returns is called.
+type stalledDisk struct {
+	mem     *vfs.Mem
+	match   func(op faultfs.Op, name string) bool
+	until   atomic.Pointer[context.Context]
+	blocked sync.Map // by file name
+}
+
+func (d *stalledDisk) Inject(op faultfs.Op, name string) error {
+	if until := d.until.Load(); until != nil && d.match(op, name) {
+		d.blocked.Store(name, true)
+		<-(*until).Done()
+	}
+	return nil
+}
+
+func (d *stalledDisk) stall(t *testing.T) (resume func()) {
+	until, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	d.until.Store(&until)
+	return func() {
+		if until.Err() != nil {
+			t.Error("the broker waited for the disk")
+		}
+		cancel()
+	}
+}
+
+func (d *stalledDisk) awaitBlocked(t *testing.T, name string) {
+	t.Helper()
+	for until := *d.until.Load(); until.Err() == nil; time.Sleep(time.Millisecond) {
+		if _, ok := d.blocked.Load(name); ok {
+			return
+		}
+	}
+	t.Fatalf("no call for %s arrived", name)
+}
+
+func (d *stalledDisk) start(t *testing.T) *Broker {
+	t.Helper()
+	b, err := Start(t.Context(), Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
+		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
+		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stopBroker(t, b) })
+	return b
+}
+
+// Records flow while the flush after a roll, a checkpoint and a change of the metadata all wait for the disk.
+func TestProduceNeedsNoSync(t *testing.T) {
+	disk := &stalledDisk{mem: vfs.NewMem(), match: func(op faultfs.Op, _ string) bool {
+		return op == faultfs.Sync || op == faultfs.SyncAll
+	}}
+	b := disk.start(t)
+	c, admin := client(t, b, kgo.ProducerLinger(0)), kadm.NewClient(client(t, b))
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "a"); err != nil {
+		t.Fatal(err)
+	}
+	produceValues(t, c, "a", 0, 1)
+	var creating sync.WaitGroup
+	defer creating.Wait()
+	defer disk.stall(t)()
+	creating.Go(func() { _, _ = admin.CreateTopic(t.Context(), 1, 1, nil, "b") })
+	disk.awaitBlocked(t, "/data/__cluster_metadata-0/00000000000000000000.log")
+	for i := 1; i < 5; i++ {
+		time.Sleep(3 * time.Millisecond) // longer than log.roll.ms
+		produceValues(t, c, "a", i, 1)
+		disk.awaitBlocked(t, "/data/a-0/00000000000000000000.log")
+		disk.awaitBlocked(t, "/data/"+checkpoint.HighWatermarkFile+".tmp")
+	}
+	if got := consumeValues(t, b, "a", 5); len(got) != 5 {
+		t.Errorf("consumed %q", got)
+	}
+}
+
+func TestCleanStartSyncsNoPartition(t *testing.T) {
+	const partitions = 100
+	disk := &stalledDisk{mem: vfs.NewMem(), match: func(op faultfs.Op, name string) bool {
+		return (op == faultfs.Sync || op == faultfs.SyncDir) && strings.HasPrefix(name, "/data/a-")
+	}}
+	b := disk.start(t)
+	if _, err := kadm.NewClient(client(t, b)).CreateTopic(t.Context(), partitions, 1, nil, "a"); err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b)
+	resume := disk.stall(t)
+	b = disk.start(t)
+	resume()
+	deadline := time.Now().Add(2 * time.Minute)
+	for i := range int32(partitions) {
+		want := fmt.Sprintf("0\n1\n%d 0\n", b.quorum.Image().Topic("a").Partition(i).LeaderEpoch)
+		for ; ; time.Sleep(time.Millisecond) {
+			got, err := vfs.ReadFile(disk.mem, fmt.Sprintf("/data/a-%d/%s", i, checkpoint.LeaderEpochFile))
+			if string(got) == want {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("leader epochs of a-%d: got %q, want %q (%v)", i, got, want, err)
+			}
+		}
+	}
+}
