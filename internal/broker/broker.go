@@ -115,6 +115,7 @@ type Broker struct {
 	replays   kerberos.Replays
 
 	decompression *decompression
+	topicConfigs  topicConfigs
 	explaining    sync.Mutex // serializes explain
 
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
@@ -162,6 +163,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b.ready.Store(true)
 	b.fds.serving.Store(true)
 	b.watchDescriptors()
+	b.freeStartGarbage()
 	b.reconfigure() // configs may have changed since the listeners were opened
 	if len(b.dirs.Directories()) > 1 && !b.readOnly() {
 		b.scheduler.Soon(b.announceOnline) // a log directory may have come back during registration

@@ -42,6 +42,17 @@ func (b *Broker) fitMemory(props map[string]string) {
 		"cgroup_limit", limit)
 }
 
+// largeStart is the number of partitions from which the garbage of a start is worth an extra collection.
+const largeStart = 2000
+
+// freeStartGarbage returns the garbage of a large start to the system. It is about as large as the live heap, and the
+// runtime would keep that much in reserve even while the broker is idle.
+func (b *Broker) freeStartGarbage() {
+	if len(b.dirs.Partitions()) >= largeStart {
+		b.scheduler.Soon(debug.FreeOSMemory)
+	}
+}
+
 // queuedBytes returns the limit on the bytes of requests in memory.
 func queuedBytes(c *config.Broker) int64 {
 	if c.QueuedMaxRequestBytes > 0 {

@@ -228,7 +228,7 @@ func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition,
 func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicConfig {
 	node := b.node.Load()
 	overrides := image.Config(metadata.TopicConfigs(topic)).Map()
-	log, err := node.Topic(overrides)
+	log, err := b.topicConfigs.resolve(node, overrides)
 	if err != nil {
 		b.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
 		log, _ = node.Topic(validOverrides(node, overrides))

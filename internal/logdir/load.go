@@ -1,10 +1,12 @@
 package logdir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -66,23 +68,29 @@ func (s *Set) eachFolder(folders []found, load func(found) error) error {
 	}
 	done := make(chan error, len(byDir))
 	for _, some := range byDir {
-		go func() {
-			var group errgroup.Group
-			group.SetLimit(max(1, s.settings().RecoveryThreadsPerDataDir))
-			for _, f := range some {
-				group.Go(func() error {
-					defer s.progress.done.Add(1)
-					return load(f)
-				})
-			}
-			done <- group.Wait()
-		}()
+		go func() { done <- s.loadInParallel(some, load) }()
 	}
 	var errs []error
 	for range byDir {
 		errs = append(errs, <-done)
 	}
 	return errors.Join(errs...)
+}
+
+// loadInParallel reuses its goroutines, because a new one would grow its stack again for each folder.
+func (s *Set) loadInParallel(folders []found, load func(found) error) error {
+	var group errgroup.Group
+	var next atomic.Int64
+	for range min(max(1, s.settings().RecoveryThreadsPerDataDir), len(folders)) {
+		group.Go(func() (err error) {
+			for i := next.Add(1) - 1; i < int64(len(folders)); i = next.Add(1) - 1 {
+				err = cmp.Or(err, load(folders[i]))
+				s.progress.done.Add(1)
+			}
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 func (s *Set) finishLoading(start time.Time, folders int) error {
@@ -176,7 +184,7 @@ func (s *Set) notLoaded(f found, err error) {
 }
 
 func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Options {
-	settings := s.settings()
+	settings, d := s.settings(), f.dir // the callbacks live as long as the log, so they must not hold f
 	o := commitlog.Options{
 		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
@@ -184,9 +192,9 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.dir.clean.Found && !f.unclean,
 		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated,
 		Background:             s.opts.Scheduler.Background,
-		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(f.dir, delay), task) },
-		Failed:                 func(err error) { s.fail(f.dir, err) },
-		Save:                   func() { s.saveRecoveryPoints(f.dir) },
+		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },
+		Failed:                 func(err error) { s.fail(d, err) },
+		Save:                   func() { s.saveRecoveryPoints(d) },
 		Metrics:                s.opts.Metrics,
 		Memory:                 s.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
