@@ -315,7 +315,7 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 	}
 	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
 	f.c.waits(a.Clock())
-	a.Replicas.Park(f.c.ctx, partitions, wait, f.ready, func(bool) {
+	a.Replicas.ParkWith(f.c.ctx, f.c.request.Resume, partitions, wait, f.ready, func(bool) {
 		f.c.woken(a.Clock())
 		response, _, _ := a.readAll(f)
 		a.answerFetch(f, response)

@@ -31,13 +31,25 @@ type Request struct {
 	Conn     *Conn
 	Received time.Time
 
-	// Owner, when set, takes the memory of Body back. It belongs to the server;
-	// handlers call ReleaseBody.
-	Owner BodyOwner
+	// Owner may be nil. Handlers use it through ReleaseBody and Resume.
+	Owner Owner
 }
 
-// BodyOwner owns the memory of a request body.
-type BodyOwner interface{ FreeBody() }
+// Owner is the server's side of a request.
+type Owner interface {
+	FreeBody()
+	Resume(work func())
+}
+
+// Resume runs the rest of a parked request on another goroutine, and never blocks. work must not wait for a response
+// of the same connection to be written.
+func (r *Request) Resume(work func()) {
+	if r.Owner == nil {
+		go work()
+		return
+	}
+	r.Owner.Resume(work)
+}
 
 // ReleaseBody gives the memory of Body back before the response is sent, as a
 // handler should when it makes the client wait and needs the body no longer.

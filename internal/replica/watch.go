@@ -52,6 +52,7 @@ type parked struct {
 	watcher    Watcher
 	ready      func() bool
 	done       func(expired bool)
+	resume     func(work func())
 	onWake     func()
 	ending     *atomic.Bool // set by Manager.EndWaits
 
@@ -66,7 +67,13 @@ type parked struct {
 // ends first, done is never called. After EndWaits the timeout is over at once.
 func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout time.Duration, ready func() bool,
 	done func(expired bool)) {
-	op := &parked{partitions: partitions, ready: ready, done: done, onWake: m.woken, ending: &m.ending}
+	m.ParkWith(ctx, func(work func()) { go work() }, partitions, timeout, ready, done)
+}
+
+// ParkWith is like Park, but lets resume choose the goroutine for done. resume must not block.
+func (m *Manager) ParkWith(ctx context.Context, resume func(work func()), partitions []*Partition,
+	timeout time.Duration, ready func() bool, done func(expired bool)) {
+	op := &parked{partitions: partitions, ready: ready, done: done, resume: resume, onWake: m.woken, ending: &m.ending}
 	op.watcher.Moved = op.moved
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -100,7 +107,7 @@ func (op *parked) tryFinish() bool {
 		return false
 	}
 	op.finish()
-	go op.done(!ready)
+	op.resume(func() { op.done(!ready) })
 	return true
 }
 
@@ -120,7 +127,7 @@ func (op *parked) expired() {
 		return
 	}
 	op.finish()
-	go op.done(true)
+	op.resume(func() { op.done(true) })
 }
 
 func (op *parked) cancelled() {

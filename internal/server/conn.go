@@ -47,6 +47,8 @@ type conn struct {
 	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
 	wakeReader chan struct{} // there is room for another request, or the connection is ending
 
+	resumed chan func() // work for the writer; unbuffered, so that only an idle writer gets any
+
 	draining atomic.Bool  // read no more
 	used     atomic.Int64 // time of the last request or response, in Unix nanoseconds
 	surplus  bool         // closed because there are too many; under Server.mu
@@ -67,7 +69,7 @@ type conn struct {
 func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	c := &conn{
 		srv: s, listener: l, net: nc,
-		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1),
+		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1), resumed: make(chan func()),
 	}
 	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
 	c.info.Local, c.info.SecurityProtocol = addrPort(nc.LocalAddr()), l.securityProtocol()

@@ -37,6 +37,16 @@ func (x *exchange) FreeBody() {
 	}
 }
 
+// Resume runs the rest of a parked request, on the connection's writer if that is idle. The writer must wake up for the
+// response anyway, whereas a new goroutine would grow its stack and wake another thread.
+func (x *exchange) Resume(work func()) {
+	select {
+	case x.conn.resumed <- work:
+	default:
+		go work()
+	}
+}
+
 // abandon returns the budget of a request that will not be answered. The garbage collector frees the memory, because
 // the handler may still read it.
 func (x *exchange) abandon() {
@@ -117,7 +127,11 @@ func (c *conn) take(into []*exchange) []*exchange {
 		if len(into) > 0 || end {
 			return into
 		}
-		<-c.wakeWriter
+		select {
+		case <-c.wakeWriter:
+		case work := <-c.resumed:
+			work()
+		}
 		c.wakeups.Add(1)
 	}
 }
