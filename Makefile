@@ -1,6 +1,6 @@
 # The verbs of this project; .ci/run calls the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-cluster bench-kafka build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
+.PHONY: bench bench-cluster bench-hour bench-kafka build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
 
 GO        ?= go
 FUZZTIME  ?= 30s
@@ -76,14 +76,18 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (80 min; BENCHFLAGS=-targets: 15, -security: 3, -h: all flags)
+bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (85 min; BENCHFLAGS=-targets: 15, -latency: 4, -security: 3, -h: all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
-	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth|Security' -test.benchtime 1x \
+	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth|Security|Latency' -test.benchtime 1x \
 	  -out $(CURDIR) $(BENCHFLAGS)
 
 bench-cluster: ## three Kafka brokers and three of Tidemark side by side, into doc/cluster.md (4 min)
 	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster \
 	  -speed-page $(CURDIR)/doc/cluster.md $(BENCHFLAGS)
+
+bench-hour: ## latencies for an hour at 100 000 records/s, into doc/performance.md (BENCHFLAGS="-length 2m")
+	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
+	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench Hour -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
 
 include packaging/packaging.mk
 

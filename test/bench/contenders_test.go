@@ -12,7 +12,7 @@ import (
 	"tidemark/test/proc"
 )
 
-// contender is one of the two that are measured.
+// contender is a broker that is measured.
 type contender struct {
 	name string
 	// start starts a server over dir on a port of the loopback interface and returns at once.
@@ -24,24 +24,28 @@ type contender struct {
 // contenders are Kafka and Tidemark, in the order of their turns, with the same settings beside their defaults.
 func contenders(b *testing.B, settings map[string]string) []contender {
 	k := oracle.Get(b, oracle.Version)
-	tidemark := proc.Tidemark(b)
 	return []contender{
 		{"Kafka", func(b *testing.B, dir string, port int) *proc.Process {
 			return k.Plain(b, dir, port, settings)
 		}, func(addr, topic string) *exec.Cmd {
 			return k.PlainTool("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", addr, "--topic", topic)
 		}},
-		{"Tidemark", func(b *testing.B, dir string, port int) *proc.Process {
-			args := []string{"serve", "--data", dir, "--listen", loopback(port), "--log-level", "warn",
-				"--set", "tidemark.admin.listener="}
-			for key, value := range settings {
-				args = append(args, "--set", key+"="+value)
-			}
-			return proc.Start(b, "tidemark", tidemark, args...)
-		}, func(addr, topic string) *exec.Cmd {
-			return exec.Command(tidemark, "kafka-get-offsets", "--bootstrap-server", addr, "--topic", topic)
-		}},
+		tidemarkAt("Tidemark", proc.Tidemark(b), settings),
 	}
+}
+
+// tidemarkAt is the contender with the given binary.
+func tidemarkAt(name, tidemark string, settings map[string]string) contender {
+	return contender{name, func(b *testing.B, dir string, port int) *proc.Process {
+		args := []string{"serve", "--data", dir, "--listen", loopback(port), "--log-level", "warn",
+			"--set", "tidemark.admin.listener="}
+		for key, value := range settings {
+			args = append(args, "--set", key+"="+value)
+		}
+		return proc.Start(b, "tidemark", tidemark, args...)
+	}, func(addr, topic string) *exec.Cmd {
+		return exec.Command(tidemark, "kafka-get-offsets", "--bootstrap-server", addr, "--topic", topic)
+	}}
 }
 
 // quickRetention are settings with which files of topics that are written at full speed stay few.

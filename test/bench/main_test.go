@@ -21,6 +21,10 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, serveBare(*bareFlag))
 		os.Exit(1)
 	}
+	if *kfakeFlag != 0 {
+		fmt.Fprintln(os.Stderr, serveKfake(*kfakeFlag))
+		os.Exit(1)
+	}
 	code := m.Run()
 	proc.RemoveTidemark()
 	os.Exit(code)

@@ -83,30 +83,31 @@ func rarely(name string, d data) load {
 }
 
 // endToEnd is the time from handing a record to a producer until a consumer has it, at a rate of records per second.
-func endToEnd(name string, d data, rate int) load {
+func endToEnd(name string, d data, rate, valueBytes int) load {
 	run := func(ctx context.Context, r *rig, m *meter) error {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(d.topic), kgo.ProducerLinger(0),
 			kgo.DisableIdempotentWrite(), kgo.ConsumeTopics(d.topic), kgo.ProducerBatchCompression(kgo.NoCompression()),
-			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
+			kgo.MaxBufferedRecords(5*rate)) // a full buffer would stop the producer and so hide a stall
 		if err != nil {
 			return err
 		}
 		defer client.Close()
 		all, ctx := errgroup.WithContext(ctx)
-		all.Go(func() error { return produceAt(ctx, client, rate) })
-		all.Go(func() error { return receive(ctx, client, m) })
+		all.Go(func() error { return produceAt(ctx, client, rate, valueBytes) })
+		all.Go(func() error { return receive(ctx, client, m, rate) })
 		return all.Wait()
 	}
 	return load{name: name, unit: "record", data: d, run: run}
 }
 
 // produceAt hands over records at a rate, a few each ms; a record's value is when that was.
-func produceAt(ctx context.Context, client *kgo.Client, rate int) error {
+func produceAt(ctx context.Context, client *kgo.Client, rate, valueBytes int) error {
 	var failed atomic.Pointer[error]
 	start := time.Now()
 	for sent := 0; ctx.Err() == nil && failed.Load() == nil; {
 		for due := int(time.Since(start).Seconds() * float64(rate)); sent < due; sent++ {
-			value := strconv.AppendInt(make([]byte, 0, 100), time.Now().UnixNano(), 10)
+			value := strconv.AppendInt(make([]byte, 0, valueBytes), time.Now().UnixNano(), 10)
 			client.Produce(context.Background(), &kgo.Record{Value: value[:cap(value)]}, func(_ *kgo.Record, err error) {
 				if err != nil {
 					failed.Store(&err)
@@ -128,8 +129,8 @@ func produceAt(ctx context.Context, client *kgo.Client, rate int) error {
 const digits = 19
 
 // receive notes how long records took; the count begins with the second batch of records, when all connections stand.
-func receive(ctx context.Context, client *kgo.Client, m *meter) error {
-	var latencies []time.Duration
+func receive(ctx context.Context, client *kgo.Client, m *meter, rate int) error {
+	latencies := make([]time.Duration, 0, rate*int(m.length.Seconds()+2)) // growing it would delay the consumer
 	defer func() { m.took(latencies) }()
 	for polls := 0; ctx.Err() == nil; {
 		fetches := client.PollFetches(ctx)

@@ -61,8 +61,8 @@ func groups() []group {
 			{load: consume("consume from a cold cache", stored, 1, true), full: true},
 		}},
 		group{name: "end to end", trials: []trial{
-			{load: endToEnd(endToEnd2000, e2e("slow"), 2000), full: true},
-			{load: endToEnd("end to end, 20 000 records/s", e2e("fast"), 20_000)},
+			{load: endToEnd(endToEnd2000, e2e("slow"), 2000, 100), full: true},
+			{load: endToEnd("end to end, 20 000 records/s", e2e("fast"), 20_000, 100)},
 		}},
 		lookUpGroup(),
 		group{name: "consumers that wait", trials: []trial{

@@ -96,7 +96,7 @@ func (s *session) end() {
 	if s.ctx.Err() != nil {
 		s.b.Error("interrupted; what was measured before is written")
 	}
-	if !*securityFlag {
+	if !*securityFlag && !*latencyFlag {
 		s.doc.print()
 	}
 }
@@ -107,7 +107,7 @@ func (s *session) wants(name string) bool {
 	if err != nil {
 		s.b.Fatal(err)
 	}
-	return !*securityFlag && expression.MatchString(name) && (!*targetsFlag || isTarget(name))
+	return !*securityFlag && !*latencyFlag && expression.MatchString(name) && (!*targetsFlag || isTarget(name))
 }
 
 // selected are the groups with the trials that are wanted; the first of each has the full time to warm up.
