@@ -46,7 +46,7 @@ test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, a
 	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/rescue
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
-	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 40m $(TESTFLAGS) ./test/cluster
+	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
 
 test-cluster-long: ## run 200 faults and 20 relays per cluster, and print seeds and figures; SEED=n repeats a run
 	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster \

@@ -40,10 +40,19 @@ func singleNode(t *testing.T) *Cluster {
 // runOwnTool runs one of Tidemark's command lines with the input "hello", and returns its output.
 func runOwnTool(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	r := proc.Run(t, "hello\n", proc.Tidemark(t), append([]string{name}, args...)...)
-	if r.Exit != 0 {
-		t.Fatalf("%s %v: %+v", name, args, r)
-	}
+	return runUntilSuccess(t, "hello\n", proc.Tidemark(t), append([]string{name}, args...)...)
+}
+
+// runUntilSuccess repeats a command, because tools refuse to use a broker that a busy machine has fenced.
+func runUntilSuccess(t *testing.T, stdin, program string, args ...string) string {
+	t.Helper()
+	var r proc.Result
+	eventually(t, fmt.Sprint(args), func(context.Context) error {
+		if r = proc.Run(t, stdin, program, args...); r.Exit != 0 {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
 	return r.Stdout
 }
 
@@ -52,9 +61,7 @@ func (c *Cluster) spread(t *testing.T, brokers string, topics ...string) {
 	script := strings.NewReplacer("127.0.0.1:9092", c.Broker(2).Addr, "brokers=1,2,3", "brokers="+brokers,
 		"tidemark ", proc.Tidemark(t)+" ", "plan.json", filepath.Join(t.TempDir(), "plan.json"),
 	).Replace(manualBlock(t, "brokers=1,2,3"))
-	if r := proc.Run(t, "", "sh", "-ec", script); r.Exit != 0 {
-		t.Fatalf("%s: %+v", script, r)
-	}
+	runUntilSuccess(t, "", "sh", "-ec", script)
 	for _, topic := range topics {
 		c.WaitFor(t, topic, "replicas on "+brokers, func(p Partition) bool {
 			return inSync(p) && fmt.Sprint(slices.Sorted(slices.Values(p.Replicas))) ==

@@ -74,7 +74,7 @@ func BenchmarkSpeed(b *testing.B) {
 
 func newContender(b *testing.B, kind Kind) *contender {
 	c := &contender{rounds: map[pace][]round{}, Cluster: Start(b, Options{Brokers: []Kind{kind, kind, kind},
-		Measured: true, Settings: map[string]string{"log.segment.delete.delay.ms": "100",
+		Controller: kind, Measured: true, Settings: map[string]string{"log.segment.delete.delay.ms": "100",
 			"log.initial.task.delay.ms": "0"}})}
 	c.client = c.Client(b, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MetadataMaxAge(time.Hour))
