@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"tidemark/internal/why"
@@ -30,8 +31,12 @@ func (b *Broker) explain(ctx context.Context, q why.Question) (*why.Report, erro
 		Memory: b.decompression, CleanerOff: cleanerConfig(b.config()).Threads == 0, ReadOnly: b.readOnly()}, q)
 }
 
-// answerWhy sends a why.Report as JSON.
+// answerWhy sends a why.Report as JSON. It names users and their addresses, so other machines need the token.
 func (b *Broker) answerWhy(w http.ResponseWriter, r *http.Request) {
+	if peer, _ := netip.ParseAddrPort(r.RemoteAddr); !peer.Addr().IsLoopback() && b.config().AdminTokenFile == "" {
+		http.Error(w, "ask from the broker's own machine, or set "+adminTokenKey, http.StatusForbidden)
+		return
+	}
 	q, err := why.ParseQuestion(r.URL.Query())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
