@@ -11,7 +11,8 @@ import (
 type Status struct {
 	Listed
 	History
-	AssignedMs int64 // when the members got their partitions; not positive if unknown
+	AssignedMs int64    // when the members got their partitions; not positive if unknown
+	Subscribed []string // topics
 	Members    []MemberStatus
 	Offsets    []Committed // by topic and partition
 }
@@ -45,8 +46,10 @@ func (m *Machine) Statuses() []Status {
 		switch g := m.groups[l.ID].(type) {
 		case *classic:
 			s.AssignedMs, s.Members = g.stateMs, g.memberStatuses()
+			s.Subscribed = sortedKeys(g.subscribed)
 		case *consumer:
 			s.AssignedMs, s.Members = g.assignmentMs, g.memberStatuses()
+			s.Subscribed = g.without(nil).topics(g.regexes)
 		}
 		byID[l.ID] = s
 	}

@@ -99,7 +99,7 @@ var offsets = []scenario{
 		w.write(ago(0), 2, 10)
 		w.commit(either[int64](w, 5, 2)) // from a consumer that did not notice
 	}},
-	{"offset-deleted", "wants offset 3 of orders-0, but everything before offset 7", all, func(w *world) {
+	{"offset-deleted", "wants offset 3 of orders-0, but everything before offset 7", both, func(w *world) {
 		w.create(1)
 		w.write(ago(0), 10, 10)
 		w.commit(either[int64](w, 3, 7))
@@ -166,7 +166,7 @@ var members = []scenario{
 		w.create(1)
 		w.write(ago(0), 3, 10)
 		w.commit(either[int64](w, 1, 3))
-		w.must(w.beat("a", 0, nil, "uniform"))
+		w.joinFirst(nil)
 	}},
 	{"stale-static-member", `Static member "pod-1" of group "billing"`, online, func(w *world) {
 		w.create(1)
@@ -176,7 +176,7 @@ var members = []scenario{
 	{"stale-static-member", "keeps 2 partitions", all, func(w *world) {
 		w.create(2)
 		w.write(ago(0), 3, 10)
-		w.must(w.beat("a", 0, new("pod-1"), "uniform"))
+		w.joinFirst(new("pod-1"))
 		w.must(w.beat("a", either[int32](w, -2, -1), new("pod-1"), "uniform"))
 	}},
 }

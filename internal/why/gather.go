@@ -48,6 +48,7 @@ type candidate struct {
 	inspect.Target
 	known partition      // the facts that need no reading
 	log   *commitlog.Log // of a running broker
+	bytes int64
 }
 
 func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
@@ -66,6 +67,9 @@ func (g *gatherer) limit(text string) { g.summary.Limits = append(g.summary.Limi
 
 func topicsOf(s *group.Status) map[string]bool {
 	topics := map[string]bool{}
+	for _, topic := range s.Subscribed {
+		topics[topic] = true
+	}
 	for _, c := range s.Offsets {
 		topics[c.Topic] = true
 	}
@@ -146,12 +150,22 @@ func (g *gatherer) positions() map[checkpoint.TopicPartition][]int64 {
 	return all
 }
 
-// readPartitions divides a budget of bytes among the partitions. done is called with the size of each.
+func (g *gatherer) sizeOf(c *candidate) int64 {
+	if c.log == nil {
+		return inspect.SizeBytes(g.fs, []inspect.Target{c.Target})
+	}
+	bytes, _ := c.log.SizeBytes() // reading the partition reports the error
+	return bytes
+}
+
+// readPartitions divides a budget of bytes among the partitions. The small ones come first, so that the large ones get
+// what they leave. done is called with the size of each.
 func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget int64, done func(int64)) {
 	all = slices.DeleteFunc(all, func(c candidate) bool { return !g.wants(c.Topic) })
-	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	for i := range all {
+		all[i].bytes = g.sizeOf(&all[i])
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.bytes, b.bytes) })
 	positions := g.positions()
 	for i, c := range all {
 		tp := checkpoint.TopicPartition{Topic: c.Topic, Partition: c.Partition}
@@ -236,6 +250,9 @@ func (g *gatherer) openProducers() (ids []int64) {
 
 // report applies the rules to what was gathered.
 func (g *gatherer) report() (*Report, error) {
+	slices.SortFunc(g.partitions, func(a, b *partition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 	r := &Report{Summary: g.summary}
 	r.Type, r.Partitions, r.Bytes = "summary", len(g.partitions), g.bytes
 	for _, s := range g.groups {

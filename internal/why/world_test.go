@@ -3,6 +3,7 @@ package why_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -257,6 +258,21 @@ func (w *world) beat(id string, epoch int32, instance *string, assignor string) 
 		InstanceID: instance, ServerAssignor: &assignor, RebalanceTimeoutMillis: 600_000,
 		SubscribedTopicNames: []string{w.topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}})
 	return kerr.ErrorForCode(r.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode)
+}
+
+// joinFirst adds member "a" to an empty consumer group. Kafka's coordinator may learn of the topic only later.
+func (w *world) joinFirst(instance *string) {
+	w.until(func() error {
+		w.must(w.beat("a", 0, instance, "uniform"))
+		r := w.send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{w.group}}).(*kmsg.ConsumerGroupDescribeResponse)
+		if m := r.Groups[0].Members; len(m) == 1 && len(m[0].Assignment.TopicPartitions) > 0 {
+			return nil
+		}
+		if instance != nil {
+			w.must(w.beat("a", -2, instance, "uniform"))
+		}
+		return errors.New("the member got no partitions")
+	})
 }
 
 func (w *world) beginTransaction(stamp time.Time) *kgo.Client {
