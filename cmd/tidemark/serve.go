@@ -55,7 +55,7 @@ authorized. If a log needs repair before it can be read, the repair happens in m
 
 Tidemark's own keys:
   tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
-  tidemark.admin.token.file file with the bearer token that /metrics asks for
+  tidemark.admin.token.file file with the bearer token for /metrics and the page "Time"
   tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
   tidemark.controller.open  true: let other brokers join a node that has both roles
   tidemark.deleted.topics.keep.ms

@@ -12,13 +12,15 @@ import (
 	"time"
 
 	"tidemark/internal/logdir"
+	"tidemark/internal/web"
 	"tidemark/vfs"
 )
 
-// admin is the HTTP port for operators: /live, /ready and /metrics.
+// admin is the HTTP port for operators: the page "Time", /live, /ready and /metrics.
 type admin struct {
 	listener net.Listener
 	server   *http.Server
+	site     *web.Site
 }
 
 const adminKey = "tidemark.admin.listener"
@@ -50,7 +52,7 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	if err != nil {
 		return adminPortError(err)
 	}
-	b.log.Info("admin port is open", "address", listener.Addr().String(), "paths", "/metrics /ready /live")
+	b.log.Info("admin port is open", "address", listener.Addr().String(), "paths", "/ /metrics /ready /live")
 	b.warnOfOpenAdmin(listener.Addr())
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
@@ -63,6 +65,7 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadTimeout: adminTimeout,
 		WriteTimeout: adminIdle, MaxHeaderBytes: adminHeaderBytes,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
+	b.admin.site = b.addPage(mux, listener.Addr())
 	limited := &limitedListener{Listener: listener, spare: b.fds.spare}
 	go func() {
 		if err := b.admin.server.Serve(limited); !errors.Is(err, http.ErrServerClosed) {

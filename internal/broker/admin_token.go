@@ -81,9 +81,13 @@ func (b *Broker) mayReadNames(r *http.Request) bool {
 	return err == nil && hasToken(r, token)
 }
 
-// hasToken compares hashes, so that the time reveals neither the token nor its length.
 func hasToken(r *http.Request, token string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.EqualFold(scheme, "Bearer") && sameToken(given, token)
+}
+
+// sameToken compares hashes, so that the time reveals neither the token nor its length.
+func sameToken(given, token string) bool {
 	got, want := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(token))
-	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }

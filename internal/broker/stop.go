@@ -19,6 +19,9 @@ const answerGrace = 2 * time.Second
 // stop shuts down the parts that were started. clean is false after a failed start.
 func (b *Broker) stop(ctx context.Context, clean bool) error {
 	b.ready.Store(false)
+	if b.admin != nil {
+		b.admin.site.Close()
+	}
 	if b.member != nil {
 		b.leaveCluster(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/web"
 )
 
 func itoa(n int64) string                { return strconv.FormatInt(n, 10) }
@@ -39,9 +40,9 @@ func newDrawing(width, height int64, title string) *drawing {
 	return d
 }
 
-func (d *drawing) end() markup {
+func (d *drawing) end() web.Markup {
 	d.WriteString("</svg>")
-	return markup(d.String())
+	return web.Markup(d.String())
 }
 
 func (d *drawing) text(x, y float64, class, anchor, text string) {
@@ -68,7 +69,7 @@ const (
 
 // offsetTime draws a dot for each sampled batch and a band for each segment. Outliers are drawn at the edge, because
 // they would otherwise flatten the rest.
-func (p *partitionReport) offsetTime() markup {
+func (p *partitionReport) offsetTime() web.Markup {
 	samples := p.Stats.Samples
 	if len(samples) == 0 {
 		return `<p class="soft">No record has a timestamp.</p>`
@@ -154,7 +155,7 @@ func usualRange(samples []inspect.Sample) (low, high int64) {
 }
 
 // scans draws a histogram. If the index interval is known, bars far above it are highlighted.
-func (p *partitionReport) scans(what string, h inspect.Distribution) markup {
+func (p *partitionReport) scans(what string, h inspect.Distribution) web.Markup {
 	d := newDrawing(halfWidth, 160, "Bytes that look-ups "+what+" scan in "+p.Target.Name())
 	p.histogram(d, what, h, 0, halfWidth)
 	return d.end()
@@ -180,7 +181,7 @@ func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribut
 			class = "bar long"
 		}
 		d.rect(left+float64(i)*step, bottom-max(tall, 1), step*0.85, max(tall, 1), class,
-			fmt.Sprintf("%s look-ups scan up to %s", thousands(b.Count), inspect.FormatBytes(b.UpTo)))
+			fmt.Sprintf("%s look-ups scan up to %s", web.Thousands(b.Count), inspect.FormatBytes(b.UpTo)))
 	}
 	d.line(left, bottom, left+width, bottom, "axis")
 	d.text(left, bottom+14, "label", "start", inspect.FormatBytes(h.Buckets[0].UpTo))
@@ -189,7 +190,7 @@ func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribut
 }
 
 // heat draws the page cache residency, with a row for each kind of file and a cell for each file or part of a file.
-func (p *partitionReport) heat() markup {
+func (p *partitionReport) heat() web.Markup {
 	const row, left, right = 22, 60, 92
 	d := newDrawing(halfWidth, int64(row*len(p.Residency.Kinds)+4), "Page cache residency of "+p.Target.Name())
 	for i, sum := range p.Residency.Kinds {
@@ -280,7 +281,7 @@ func heatCells(files []inspect.FileResidency) (out []heatCell) {
 }
 
 // timeline draws a bar for each segment, from its newest record until retention may delete it.
-func (p *partitionReport) timeline() markup {
+func (p *partitionReport) timeline() web.Markup {
 	segments := p.Stats.Segments
 	const most, row = 24, 9
 	shown := segments[:min(len(segments), most)]

@@ -61,3 +61,24 @@ func mincore(data, vec []byte) error {
 	}
 	return nil
 }
+
+const sampledPages = 32
+
+// sampleResident returns the share of some evenly spread pages that are resident, or -1.
+func sampleResident(fd uintptr, size int64) float64 {
+	data, err := unix.Mmap(int(fd), 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return -1
+	}
+	defer func() { _ = unix.Munmap(data) }()
+	pages := (size + pageSize - 1) / pageSize
+	n, found, vec := min(pages, sampledPages), 0, make([]byte, 1)
+	for i := range n {
+		page := (2*i + 1) * pages / (2 * n)
+		if mincore(data[page*pageSize:][:1], vec) != nil {
+			return -1
+		}
+		found += int(vec[0] & 1)
+	}
+	return float64(found) / float64(n)
+}

@@ -13,3 +13,5 @@ var pageSize = int64(os.Getpagesize())
 func hidden(string, fs.FileInfo) string { return "only supported on Linux" }
 
 func resident(uintptr, int64, func([]byte)) error { return errors.ErrUnsupported }
+
+func sampleResident(uintptr, int64) float64 { return -1 }

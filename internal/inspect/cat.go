@@ -41,7 +41,7 @@ const readChunk = 1 << 20
 // Cat calls each for the records of a range, in order. It reports damage to Warn and skips it. Errors come from the
 // disk or from each.
 func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Record) error) error {
-	log, err := openLog(fsys, t, cfg)
+	log, err := OpenLog(fsys, t, cfg)
 	if err != nil {
 		return err
 	}

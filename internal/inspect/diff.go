@@ -83,7 +83,7 @@ func diffSide(fsys vfs.FS, t *Target, cfg commitlog.Config, r Range) (*DiffSide,
 	if t == nil {
 		return nil, nil
 	}
-	log, err := openLog(fsys, *t, cfg)
+	log, err := OpenLog(fsys, *t, cfg)
 	if err != nil {
 		return nil, err
 	}

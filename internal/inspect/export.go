@@ -33,7 +33,7 @@ type ExportSummary struct {
 // exists and is not empty, the error wraps os.ErrExist.
 func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, now time.Time,
 	progress func(bytes int64)) (*ExportSummary, error) {
-	log, err := openLog(fsys, t, cfg)
+	log, err := OpenLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,7 @@ type ConsideredSegment struct {
 
 // Find looks up a record in one partition as a broker would. It skips damage and returns only I/O errors.
 func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
-	log, err := openLog(fsys, t, cfg)
+	log, err := OpenLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}

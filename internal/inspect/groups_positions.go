@@ -48,7 +48,7 @@ func MeasureLag(ctx context.Context, fsys vfs.FS, t Target, settings *Settings, 
 		return nil
 	}
 	cfg, _ := settings.Topic(t)
-	log, err := openLog(fsys, t, cfg)
+	log, err := OpenLog(fsys, t, cfg)
 	if err != nil {
 		return err
 	}

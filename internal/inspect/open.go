@@ -12,8 +12,8 @@ import (
 	"tidemark/vfs"
 )
 
-// openLog opens the log of a target for reading.
-func openLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, error) {
+// OpenLog opens the log of a target for reading.
+func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, error) {
 	log, err := commitlog.OpenReader(options(fsys, t, cfg))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Dir, err)

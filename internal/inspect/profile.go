@@ -68,7 +68,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t Target, o ProfileOptions) (
 	if o.Log != nil {
 		p.log = &o.Log.Reader
 	} else {
-		if p.log, err = openLog(fsys, t, o.Config); err != nil {
+		if p.log, err = OpenLog(fsys, t, o.Config); err != nil {
 			return nil, err
 		}
 		defer p.log.Close()

@@ -18,6 +18,7 @@ func TestLogCommandsGolden(t *testing.T) {
 		{"find", "--offset", "3", "--explain"}, {"cat", "--control"},
 		{"cat", "--isolation", "read_committed", "--limit", "2"},
 		{"cat", "--format", "hex", "--limit", "2"}, {"stats", "--segments"}, {"txns"}, {"cache", "--files"},
+		{"histogram"},
 	}
 	for i, c := range golden.Cases(t) {
 		for _, tree := range []golden.Tree{golden.Dir0, golden.Before, golden.Data} {

@@ -86,7 +86,7 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.config, "config", "", "`FILE` with the broker's settings (server.properties), as defaults for topics")
 	for _, add := range []func(*options) *cobra.Command{
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
-		exportCommand, cacheCommand, reportCommand,
+		exportCommand, cacheCommand, reportCommand, histogramCommand,
 		topCommand, diffCommand,
 		groupsCommand,
 		undeleteCommand, adoptCommand, asOfCommand, cutCommand,

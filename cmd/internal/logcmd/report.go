@@ -15,11 +15,12 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/htmlreport"
+	"tidemark/internal/inspect"
 )
 
-const reportHelp = `Report writes an HTML page about partitions. It shows findings, timestamps by offset with disorder
-and outliers, the bytes that look-ups scan, page cache residency, and when retention deletes each
-segment. It reads the logs in full.
+const reportHelp = `Report writes the page "Time" of a directory: what needs attention, and for each partition its
+traffic, segments, groups, retention and a verdict on look-ups. It reads the logs in full, to add what
+verify, stats and cache find. The page names topics, groups and transactions, but holds no record.
 
 The page is a single file and loads nothing from the network. It follows the browser's light or dark
 setting and fits a phone. Report has no --json: use verify, stats and cache instead.`
@@ -57,6 +58,9 @@ func (o *options) report(ctx context.Context, args []string, out string, most in
 	ro := htmlreport.Options{
 		Settings: in.settings, Now: o.env.Now(), Zone: in.zone, Title: strings.Join(args, ", "), MaxPartitions: most,
 		Progress: bar.add,
+	}
+	if len(o.topics)+len(o.parts) == 0 {
+		ro.LogDirs = inspect.LogDirs(o.fs, args)
 	}
 	write := func(w io.Writer) error { return htmlreport.Write(ctx, o.fs, in.targets, ro, w) }
 	switch {

@@ -83,7 +83,7 @@ func TestLogSchema(t *testing.T) {
 		dir := c.TreePath(t, tree)
 		for _, command := range []string{
 			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
-			"find --time latest", "find --time 0 --nearest",
+			"find --time latest", "find --time 0 --nearest", "histogram",
 			"verify", "repair", "stats", "txns", "groups", "cache", "export -o " + t.TempDir(),
 			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir,
 		} {

@@ -1,0 +1,160 @@
+package logcmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
+	"tidemark/internal/timeline"
+)
+
+const histogramHelp = `Histogram prints how much was written to each topic per minute, hour or day. These are the bars
+of the page "Time". They come from the indexes, so the size of the log hardly matters.
+
+The bars count offsets, which include transaction markers and the records that compaction removed.
+Each is known to within about one index interval at either edge, and shows that range. A record
+that is older than an earlier one may count in a later bar. With --exact, histogram reads the logs
+in full and counts each record at its own timestamp.
+
+The partitions of a topic are added up; select one with --partition. A second copy of a partition,
+and a folder that is not in use, get their own bars.
+
+--json: one object of type "histogram" per topic.`
+
+const histogramExample = `  tidemark log histogram --topic orders /var/lib/kafka
+  tidemark log histogram --by minute --from 'today 14:00' --to 'today 15:00' /var/lib/kafka/orders-0
+  tidemark log histogram --by hour --exact --json /var/lib/kafka/orders-0 | jq '.bars[].offsets.about'`
+
+const (
+	usualBars = 30
+	mostBars  = 100_000
+	barWidth  = 30 // characters
+)
+
+// histogramQuery holds the flags. Times are in ms, and -1 if they are not given.
+type histogramQuery struct {
+	from, to, step int64
+	exact          bool
+}
+
+// histogram is the result for one topic.
+type histogram struct {
+	Type       string         `json:"type"` // "histogram"
+	Topic      string         `json:"topic"`
+	Partitions []int32        `json:"partitions"`
+	Dirs       []string       `json:"dirs"`
+	Exact      bool           `json:"exact"`
+	StepMs     int64          `json:"stepMs"`
+	Outside    int64          `json:"offsetsOutside"` // not in any bar
+	Bars       []timeline.Bar `json:"bars"`
+}
+
+func histogramCommand(o *options) *cobra.Command {
+	var from, to, by string
+	var q histogramQuery
+	c := &cobra.Command{
+		Use: "histogram DIR...", Short: "Show records and bytes per minute, hour or day",
+		Long: histogramHelp, Example: histogramExample,
+		RunE: func(c *cobra.Command, args []string) error {
+			in, err := o.openTargets(args)
+			if err != nil {
+				return err
+			}
+			if q.step, err = parseStep(by); err != nil {
+				return err
+			}
+			if q.from, q.to, err = o.timeSpan(from, to, in.zone); err != nil {
+				return err
+			}
+			return o.histograms(c.Context(), in, q)
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&by, "by", "", "`LENGTH` of a bar: second, minute, hour, day, or such as 15m or 7d (default: to fit)")
+	f.StringVar(&from, "from", "", "`TIME` in the first bar (default: the oldest record)")
+	f.StringVar(&to, "to", "", "`TIME` up to which bars begin (default: the newest record that is not in the future)")
+	f.BoolVar(&q.exact, "exact", false, "read the records instead of the indexes")
+	_ = c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"second", "minute", "hour", "day"},
+		cobra.ShellCompDirectiveNoFileComp))
+	return c
+}
+
+func parseStep(text string) (int64, error) {
+	named := map[string]int64{"": -1, "second": timeline.Second, "minute": timeline.Minute, "hour": timeline.Hour,
+		"day": timeline.Day}
+	if step, ok := named[strings.ToLower(text)]; ok {
+		return step, nil
+	}
+	number, inDays := strings.CutSuffix(text, "d")
+	if days, err := strconv.ParseInt(number, 10, 16); inDays && err == nil && days > 0 {
+		return days * timeline.Day, nil
+	}
+	if d, err := time.ParseDuration(text); err == nil && d >= time.Millisecond {
+		return d.Milliseconds(), nil
+	}
+	return 0, fmt.Errorf("--by %s: give second, minute, hour, day, or a length such as 15m or 7d", text)
+}
+
+func (o *options) timeSpan(fromText, toText string, zone *time.Location) (from, to int64, err error) {
+	ends := [2]int64{-1, -1}
+	for i, text := range []string{fromText, toText} {
+		if text == "" {
+			continue
+		}
+		ms, err := o.instant(strings.TrimPrefix(text, "time:"), zone)
+		if err != nil {
+			return 0, 0, err
+		}
+		ends[i] = timeline.Clamp(ms)
+	}
+	if ends[1] >= 0 && ends[0] >= ends[1] {
+		return 0, 0, fmt.Errorf("--from %s is not before --to %s: the range is empty", fromText, toText)
+	}
+	return ends[0], ends[1], nil
+}
+
+// byTopic groups the targets that add up to one topic.
+func byTopic(targets []inspect.Target) (groups [][]inspect.Target) {
+	at, seen := map[string]int{}, map[string]bool{}
+	for _, t := range targets {
+		if t.State != layout.Live || seen[t.Name()] {
+			groups = append(groups, []inspect.Target{t})
+			continue
+		}
+		if _, known := at[t.Topic]; !known {
+			at[t.Topic], groups = len(groups), append(groups, nil)
+		}
+		seen[t.Name()], groups[at[t.Topic]] = true, append(groups[at[t.Topic]], t)
+	}
+	return groups
+}
+
+func (o *options) histograms(ctx context.Context, in input, q histogramQuery) (status error) {
+	bar := noProgress()
+	if q.exact {
+		bar = o.startProgress("histogram", in.targets)
+	}
+	defer bar.end()
+	for _, targets := range byTopic(in.targets) {
+		run := histogramRun{options: o, in: in, q: q, bar: bar, first: -1, last: -1,
+			out: histogram{Type: "histogram", Topic: targets[0].Topic, Exact: q.exact, Bars: []timeline.Bar{}}}
+		readable := run.eachLog(ctx, targets, run.measure)
+		if err := run.makeBars(); err != nil {
+			return err
+		}
+		if readable = run.eachLog(ctx, readable, run.count); len(readable) < len(targets) {
+			status = &cli.Exit{Code: 2}
+		}
+		if err := run.print(readable); err != nil {
+			return err
+		}
+	}
+	return status
+}

@@ -1,0 +1,204 @@
+package timeline
+
+import (
+	"context"
+	"sort"
+)
+
+// Bar counts what was written in [From, To). The JSON names are output of "tidemark log histogram".
+type Bar struct {
+	From    int64  `json:"from"`
+	To      int64  `json:"to"`
+	Offsets Amount `json:"offsets"`
+	Bytes   Amount `json:"bytes"` // of whole batches, each at its largest timestamp
+	// Late counts offsets that were found to be no newer than an earlier record. They may belong to earlier bars.
+	Late int64 `json:"late"`
+	// Hidden counts such offsets after a record that jumps past this bar. They may belong here.
+	Hidden int64 `json:"hidden"`
+	// Unverified means that the bounds rest on indexes that were not compared with their log.
+	Unverified bool `json:"unverified"`
+}
+
+// Amount is an estimate with its bounds.
+type Amount struct {
+	About int64 `json:"about"`
+	Least int64 `json:"least"`
+	Most  int64 `json:"most"`
+}
+
+func exactly(n int64) Amount { return Amount{n, n, n} }
+
+// addBetween adds the distance between two uncertain places.
+func (a *Amount) addBetween(from, to Amount) {
+	a.About += to.About - from.About
+	a.Least += max(to.Least-from.Most, 0)
+	a.Most += to.Most - from.Least
+}
+
+// within keeps a place between an earlier one and the end of the segment, even if the index is wrong.
+func (a Amount) within(earlier Amount, end int64) Amount {
+	a.Least = min(max(a.Least, earlier.Least), end)
+	a.About = min(max(a.About, earlier.About, a.Least), end)
+	a.Most = min(max(a.Most, earlier.Most, a.About), end)
+	return a
+}
+
+// place is where a segment first reaches some time.
+type place struct{ offset, pos Amount }
+
+// searchedPerBar limits the segments that are searched. Only a log whose segments overlap in time reaches the limit,
+// and its bars then get wider bounds.
+const searchedPerBar = 16
+
+// AddTo adds the log to bars, from its indexes alone.
+func (l *Log) AddTo(ctx context.Context, bars []Bar) error {
+	x, budget := new(indexes), searchedPerBar*len(bars)
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		first := sort.Search(len(bars), func(i int) bool { return bars[i].To > s.floor })
+		end := sort.Search(len(bars), func(i int) bool { return bars[i].From > s.To })
+		if s.SizeBytes == 0 || s.NextOffset <= l.Start || first >= end {
+			continue
+		}
+		some := bars[first:end]
+		if whole := some[0].From <= s.floor && s.To < some[0].To; whole || s.Timeless || budget == 0 {
+			l.addSegment(some, s, nil)
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		budget--
+		x.open(l, s)
+		l.addSegment(some, s, x)
+		if err := x.close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addSegment adds a segment to the bars that it touches. If x is nil, only the ends of the segment are used.
+func (l *Log) addSegment(bars []Bar, s *Segment, x *indexes) {
+	step := bars[0].To - bars[0].From
+	after := func(earlier place, ms int64) place {
+		var p place
+		switch {
+		case ms > s.To:
+			p = place{exactly(s.NextOffset), exactly(s.SizeBytes)}
+		case ms <= s.floor:
+		case x == nil:
+			p.offset.Most, p.pos.Most = s.NextOffset, s.SizeBytes
+		default:
+			p = x.find(ms, step)
+		}
+		return place{p.offset.within(earlier.offset, s.NextOffset), p.pos.within(earlier.pos, s.SizeBytes)}
+	}
+	from := after(place{offset: exactly(max(s.BaseOffset, l.Start))}, bars[0].From)
+	for i := range bars {
+		b := &bars[i]
+		to := after(from, b.To)
+		b.Offsets.addBetween(from.offset, to.offset)
+		b.Bytes.addBetween(from.pos, to.pos)
+		b.Unverified = b.Unverified || !s.Verified
+		if x != nil {
+			late := x.late(from.offset.Most, to.offset.Least)
+			b.Late += late
+			b.Offsets.Least -= late
+		}
+		if x != nil && b.From < s.ceiling {
+			hidden := x.hidden(b.To)
+			b.Hidden += hidden
+			b.Offsets.Most += hidden
+		}
+		from = to
+	}
+}
+
+// find encloses the first record at or after ms. The next time index entry is an upper bound. The offset index entry
+// before that one is a lower bound: had the time risen by then, the time index would have got an entry with it.
+func (x *indexes) find(ms, step int64) place {
+	before, after := x.around(x.timesBelow(ms))
+	p := place{Amount{Least: before.Offset + 1, Most: after.Offset}, Amount{Most: x.SizeBytes}}
+	n := x.offsetsBelow(after.Offset)
+	if n > 0 && x.TimeEntries > 0 {
+		e := x.offsetEntry(n - 1)
+		p.offset.Least, p.pos.Least = max(p.offset.Least, e.Offset+1), e.Pos
+	}
+	nextPos := x.SizeBytes
+	if n < x.OffsetEntries {
+		nextPos = x.offsetEntry(n).Pos
+	}
+	if n+1 < x.OffsetEntries { // older followers wrote one entry for several batches, with the position of the first
+		p.pos.Most = x.offsetEntry(n + 1).Pos
+	}
+	// Interpolation across a pause would invent traffic in empty bars.
+	share := 0.0
+	if gap := after.Timestamp - before.Timestamp; 0 < gap && gap <= step {
+		share = min(float64(ms-before.Timestamp)/float64(gap), 1)
+	}
+	p.offset.About = p.offset.Least + int64(share*float64(p.offset.Most-p.offset.Least))
+	p.pos.About = p.pos.Least + int64(share*float64(nextPos-p.pos.Least))
+	return p
+}
+
+// Near returns an offset shortly before the records of a time. Unlike a look-up, it gets past a record in the future.
+func (l *Log) Near(ms, nowMs int64) (int64, error) {
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		if _, to := s.Extent(nowMs); to >= ms && s.SizeBytes > 0 && !s.Timeless {
+			var x indexes
+			x.open(l, s)
+			offset := x.find(ms, 0).offset.Least
+			return offset, x.close()
+		}
+	}
+	return l.End, nil
+}
+
+// stallEntries is the number of index intervals for which time must stand still to count as disorder.
+const stallEntries = 8
+
+// late looks for long runs of offsets in [from, to) that do not raise the largest timestamp. It finds every run that
+// covers a third of the range.
+func (x *indexes) late(from, to int64) (n int64) {
+	if x.OffsetEntries-x.TimeEntries < stallEntries-1 || to <= from {
+		return 0
+	}
+	seen := 0
+	for _, probe := range []int64{from + (to-from)/3, to - 1 - (to-from)/3} {
+		i := sort.Search(x.TimeEntries, func(i int) bool { return x.timeEntry(i).Offset >= probe })
+		if i <= seen {
+			continue
+		}
+		seen = i
+		first, end := x.stall(i)
+		n += max(min(end, to)-max(first, from), 0)
+	}
+	return min(n, to-from)
+}
+
+// hidden counts the offsets in which time stands still after the first time index entry at or past ms.
+func (x *indexes) hidden(ms int64) int64 {
+	i := x.timesBelow(ms)
+	if i == x.TimeEntries {
+		return 0
+	}
+	from, to := x.stall(i + 1)
+	return max(min(to, x.NextOffset)-from, 0)
+}
+
+// stall returns the offsets before time index entry i in which time stands still for long, if there are any.
+func (x *indexes) stall(i int) (from, to int64) {
+	earlier, _ := x.around(i - 1)
+	before, after := x.around(i)
+	first, end := x.offsetsBelow(before.Offset+1), x.offsetsBelow(after.Offset)
+	if end-first < stallEntries {
+		return 0, 0
+	}
+	last := x.offsetEntry(end - 1)
+	if after.Timestamp-earlier.Timestamp < Second && last.Pos-x.offsetEntry(first).Pos < longTimeScan {
+		return 0, 0 // a fast producer gives many batches the same millisecond
+	}
+	return before.Offset + 1, last.Offset + 1
+}

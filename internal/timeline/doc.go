@@ -1,0 +1,11 @@
+// Package timeline describes a log along time: how much was written when, what retention deletes next, and what the
+// indexes mean for look-ups. The page "Time" and "tidemark log histogram" show its results.
+//
+// [Log.AddTo] takes the indexes as they are. It reads no .log file and starts no check, so its cost depends on the
+// number of bars and not on the size of the log. For each edge of a bar it finds the two index entries that enclose the
+// first record at or after that time. Their distance, about one index interval, is the uncertainty of the bar.
+//
+// A time index holds only the running maximum of its segment. A record that is older than an earlier one may therefore
+// count in a later bar than its own. Each segment is placed on its own, so one wrong clock cannot move the rest of the
+// log. [Log.CountInto] reads the records instead, and is exact.
+package timeline

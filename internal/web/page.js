@@ -1,0 +1,149 @@
+"use strict";
+// The server draws the page. This script adds dragging, arrow keys and the live tail.
+
+const one = (selector, root = document) => root.querySelector(selector);
+const hint = "Click a bar to look up its moment, or drag to select a span. Keys: ← →, Shift, Enter.";
+
+function enhanceChart() {
+  const group = one(".bars");
+  if (!group) return;
+  const bars = [...group.children];
+  const readout = Object.assign(document.createElement("p"), { className: "readout", textContent: hint });
+  one(".plot").after(readout);
+  group.setAttribute("role", "toolbar");
+  group.setAttribute("aria-description", hint);
+
+  let current = Math.max(bars.indexOf(one(".chosen")), 0);
+  let anchor = null; // the bar at which the selection began
+  const limit = (i) => Math.min(Math.max(i, 0), bars.length - 1);
+  const selection = () => [Math.min(anchor ?? current, current), Math.max(anchor ?? current, current)];
+
+  function moveTo(i) {
+    current = limit(i);
+    const [first, last] = selection();
+    bars.forEach((bar, n) => {
+      bar.tabIndex = n === current ? 0 : -1;
+      bar.classList.toggle("selected", anchor !== null && first <= n && n <= last);
+    });
+  }
+
+  function cancel() {
+    anchor = null;
+    moveTo(current);
+  }
+
+  function open() {
+    const [first, last] = selection();
+    const query = new URLSearchParams(group.dataset.address);
+    if (first === last) {
+      query.set("at", bars[first].dataset.from);
+    } else {
+      query.set("from", bars[first].dataset.from);
+      query.set("to", bars[last + 1]?.dataset.from ?? group.dataset.to);
+      query.set("show", "records");
+    }
+    cancel();
+    location.assign(`?${query}${first === last ? "#walk" : ""}`);
+  }
+
+  function barAt(event) {
+    const box = group.getBoundingClientRect();
+    return limit(Math.floor(((event.clientX - box.left) / box.width) * bars.length));
+  }
+
+  group.onpointerdown = (event) => {
+    if (event.button !== 0) return;
+    group.setPointerCapture(event.pointerId);
+    moveTo((anchor = barAt(event)));
+  };
+  group.onpointermove = (event) => {
+    readout.textContent = bars[barAt(event)].title;
+    if (group.hasPointerCapture(event.pointerId)) moveTo(barAt(event));
+  };
+  group.onpointercancel = cancel;
+  group.onpointerup = (event) => {
+    if (event.button === 0 && anchor !== null) open();
+  };
+  group.onclick = (event) => {
+    if (event.detail !== 0 || !bars.includes(event.target)) return; // a screen reader clicks without a pointer
+    moveTo(bars.indexOf(event.target));
+    open();
+  };
+  group.onkeydown = (event) => {
+    if (event.altKey || event.ctrlKey || event.metaKey) return;
+    const target = { ArrowLeft: current - 1, ArrowRight: current + 1, Home: 0, End: bars.length - 1 }[event.key];
+    if (target !== undefined) {
+      anchor = event.shiftKey ? (anchor ?? current) : null;
+      moveTo(target);
+      bars[current].focus();
+    } else if (event.key === "Enter" || event.key === " ") open();
+    else if (event.key === "Escape") cancel();
+    else return;
+    event.preventDefault();
+  };
+
+  const describe = (event) => (readout.textContent = event.target.title || hint);
+  for (const type of ["pointerover", "pointerleave", "focusin"]) one(".plot").addEventListener(type, describe);
+  for (const bar of bars) bar.setAttribute("role", "button");
+  moveTo(current);
+}
+
+// refreshChart leaves the chart alone while it is in use.
+async function refreshChart(address) {
+  const response = await fetch(address);
+  const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (!response.ok || one(".plot:hover, .chart:focus-within")) return;
+  for (const part of [".lead", ".chart", ".numbers tbody"]) one(part)?.replaceWith(one(part, fresh) ?? "");
+  enhanceChart();
+}
+
+function followTail(status) {
+  const keptRows = 100, refreshMs = 5000;
+  const body = one("#records tbody"), button = one("#records button");
+  let source = null, paused = false;
+
+  // A hidden tab gives up its stream, because the broker allows only a few.
+  function connect() {
+    source?.close();
+    button.textContent = paused ? "Resume" : "Pause";
+    status.textContent = paused ? "Paused" : "Connecting";
+    if (paused || document.hidden) return;
+    source = new EventSource(status.dataset.tail);
+    source.onopen = () => {
+      status.textContent = "Live";
+      body.replaceChildren(); // every stream begins with the newest records
+    };
+    source.onmessage = (event) => {
+      body.insertAdjacentHTML("afterbegin", JSON.parse(event.data)); // escaped by the server
+      while (body.rows.length > keptRows) body.deleteRow(-1);
+    };
+    source.onerror = () => {
+      const refused = source.readyState === EventSource.CLOSED;
+      status.textContent = refused ? "The broker refused the tail. Close other tails and reload." : "Reconnecting";
+    };
+  }
+
+  async function refresh() {
+    if (source?.readyState === EventSource.OPEN) {
+      await refreshChart(new URL(source.url).search).catch(() => {}); // the status shows a lost connection
+    }
+    setTimeout(refresh, refreshMs);
+  }
+
+  button.hidden = false;
+  button.onclick = () => {
+    paused = !paused;
+    connect();
+  };
+  document.addEventListener("visibilitychange", connect);
+  connect();
+  setTimeout(refresh, refreshMs);
+}
+
+for (const details of document.querySelectorAll(".fold")) details.open = false;
+enhanceChart();
+if (one("[data-tail]")) followTail(one("[data-tail]"));
+for (const radio of document.querySelectorAll("[name=unit]")) {
+  if (radio.value === sessionStorage.getItem("unit")) radio.checked = true;
+  radio.onchange = () => sessionStorage.setItem("unit", radio.value);
+}

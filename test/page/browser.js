@@ -1,0 +1,208 @@
+// The cases of page_test.go: node browser.js running SITE PRODUCER, or node browser.js stopped SITE TOKEN REPORT.
+"use strict";
+const assert = require("node:assert/strict");
+const { chromium } = require("playwright-core");
+
+const [mode, site, ...rest] = process.argv.slice(2);
+const patience = 180_000;
+const narrow = { viewport: { width: 500, height: 900 } };
+let browser;
+
+// check runs a case in a new profile. A script error or a violation of the content security policy fails it too.
+async function check(name, options, run) {
+  const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, baseURL: site, ...options });
+  context.setDefaultTimeout(patience);
+  const page = await context.newPage();
+  const errors = [];
+  page.on("pageerror", (error) => errors.push(error.message));
+  page.on("console", (message) => {
+    if (/Content Security/.test(message.text()) && !/favicon/.test(message.text())) errors.push(message.text());
+  });
+  try {
+    await run(page);
+    assert.deepEqual(errors, []);
+    console.log("ok", name);
+  } catch (error) {
+    console.log("failed:", name, error);
+    process.exitCode = 1;
+  }
+  await context.close();
+}
+
+async function picture(page, name, fullPage = true) {
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}.png`, fullPage });
+}
+
+const parameter = (page, key) => new URL(page.url()).searchParams.get(key);
+const bar = (page, i) => page.locator(".bars i").nth(i);
+const startOf = (page, i) => bar(page, i).getAttribute("data-from");
+const overflow = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+
+async function showsOrders(chart) {
+  const text = await chart.innerText();
+  for (const want of [/billing lags by \d+ h/, /search up to date/, /held by transaction orders-7, open since/,
+    /KiB will be deleted/]) {
+    assert.match(text, want);
+  }
+}
+
+async function switchesToBytes(card) {
+  assert.doesNotMatch(await card.locator(".area").innerText(), /iB/);
+  await card.locator("label", { hasText: "Bytes" }).click();
+  assert.match(await card.locator(".area").innerText(), /iB/);
+}
+
+async function mouse(page) {
+  await page.goto("/");
+  // A busy broker may run out of time for its diagnosis.
+  for (const end = Date.now() + patience; !(await page.locator(".attention", { hasText: "sensors" }).count()); ) {
+    assert.ok(Date.now() < end, "the front page does not mention the record in the future");
+    await page.waitForTimeout(1000);
+    await page.reload();
+  }
+  await picture(page, "front");
+  await page.locator(".map a", { hasText: "orders" }).click();
+  await page.waitForURL(/topic=orders/);
+  await showsOrders(page.locator(".chart"));
+  await picture(page, "topic");
+  await switchesToBytes(page.locator(".time"));
+
+  const span = [await startOf(page, 10), await startOf(page, 21)];
+  await bar(page, 20).hover();
+  await page.locator(".readout", { hasText: await bar(page, 20).getAttribute("title") }).waitFor();
+  const box = await bar(page, 10).boundingBox();
+  await page.mouse.down();
+  await page.mouse.move(box.x + box.width / 2, box.y + 50, { steps: 3 });
+  await page.mouse.up();
+  await page.waitForURL(/show=records/);
+  assert.deepEqual([parameter(page, "from"), parameter(page, "to")], span);
+  assert.equal(await page.locator("#records tbody tr").count(), 25);
+  assert.ok(await page.getByLabel("Bytes", { exact: true }).isChecked());
+
+  const moment = await startOf(page, 15);
+  await bar(page, 15).click();
+  await page.waitForURL(/at=/);
+  assert.equal(parameter(page, "at"), moment);
+  assert.equal(await page.locator(".walk [aria-current]").count(), 4);
+  await picture(page, "walk");
+}
+
+async function keyboard(page) {
+  const press = async (...keys) => {
+    for (const key of keys) await page.keyboard.press(key);
+  };
+  const tabToBars = async () => {
+    for (let tabs = 0; (await page.locator(".bars i:focus").count()) === 0; tabs++) {
+      assert.ok(tabs < 15, "Tab does not reach the bars");
+      await press("Tab");
+    }
+  };
+  await page.goto("/?topic=orders&partition=0");
+  const named = page.getByRole("toolbar").getByRole("button", { name: /offsets/ });
+  assert.equal(await named.count(), await page.locator(".bars i").count());
+  const span = [await startOf(page, 1), await startOf(page, 4)];
+  await tabToBars();
+  await press("Shift+End", "Escape");
+  assert.equal(await page.locator(".selected").count(), 0);
+  await press("Home", "ArrowRight", "Shift+ArrowRight", "Shift+ArrowRight", "Enter");
+  await page.waitForURL(/show=records/);
+  assert.deepEqual([parameter(page, "from"), parameter(page, "to")], span);
+  await tabToBars();
+  await press("Enter");
+  await page.waitForURL(/at=/);
+  assert.equal(parameter(page, "at"), span[0]);
+}
+
+async function narrowAndDark(page) {
+  const views = { front: "", walk: "topic=orders&at=3h+ago", disorder: "topic=sensors" };
+  for (const [name, query] of Object.entries(views)) {
+    await page.goto(`/?${query}`);
+    await picture(page, `narrow-${name}`);
+    assert.ok((await overflow(page)) <= 0, `${name} scrolls sideways`);
+  }
+  assert.equal(await page.getByRole("img", { name: /in the future/ }).count(), 1);
+  assert.ok((await page.getByRole("img", { name: /goes back/ }).count()) > 0);
+  const red = (key) => page.evaluate((key) => Number(getComputedStyle(document.body)[key].match(/\d+/)[0]), key);
+  assert.ok((await red("backgroundColor")) < 50 && (await red("color")) > 200);
+}
+
+async function withoutScript(page) {
+  await page.goto("/?topic=mails");
+  await picture(page, "no-script");
+  await page.goto("/?topic=orders");
+  await page.getByLabel("From", { exact: true }).fill("5h ago");
+  await page.getByLabel("From", { exact: true }).press("Enter");
+  await page.waitForURL(/from=5h/);
+  assert.equal(await page.locator(".numbers tbody tr:visible").count(), await page.locator(".bars i").count());
+  await page.locator(".numbers button").nth(3).press("Enter");
+  await page.waitForURL(/at=\d/);
+  assert.match(await page.locator("#records").innerText(), /customer-/);
+}
+
+async function tail(page) {
+  const produce = (value) => fetch(`${rest[0]}?${new URLSearchParams({ value })}`);
+  const status = (text) => page.getByRole("status").filter({ hasText: text }).waitFor();
+  const newest = (text) => page.locator("#records tbody tr:first-child", { hasText: text }).waitFor();
+  await page.goto("/");
+  await page.getByRole("link", { name: "mails", exact: true }).click();
+  await page.getByRole("link", { name: "Live" }).click();
+  await status("Live");
+  const summary = await page.locator(".lead").textContent();
+  await produce("<u>first</u>");
+  await newest("<u>first</u>");
+  await page.getByRole("button", { name: "Pause" }).press("Enter");
+  await status("Paused");
+  await produce("second");
+  await page.getByRole("button", { name: "Resume" }).press("Enter");
+  await newest("second");
+  assert.equal(await page.getByText("<u>first</u>").count(), 1);
+  await page.mouse.move(0, 0);
+  await page.locator(".lead", { hasNotText: summary }).waitFor();
+  await picture(page, "tail");
+}
+
+async function readOnly(page) {
+  await page.goto("/?topic=orders&partition=0");
+  await picture(page, "read-only");
+  await showsOrders(page.locator(".chart"));
+  assert.match(await page.locator("header").innerText(), /read-only/);
+  await page.goto("/?topic=orders&show=tail");
+  await page.getByRole("status").filter({ hasText: "Live" }).waitFor();
+}
+
+async function report(page) {
+  const requests = [];
+  page.on("request", (request) => requests.push(request.url()));
+  await page.goto(rest[1]);
+  assert.match(await page.locator(".attention").textContent(), /sensors/);
+  await picture(page, "report-front", false);
+  await page.locator(".map a", { hasText: "orders" }).click();
+  await page.waitForURL(/#topic-orders/);
+  const card = page.locator("#sum-orders ~ .time").first();
+  await showsOrders(card);
+  await switchesToBytes(card);
+  await page.locator(".scan > summary").first().click();
+  await picture(page, "report");
+  await page.setViewportSize(narrow.viewport);
+  assert.ok((await overflow(page)) <= 0, "the report scrolls sideways");
+  assert.ok(!(await page.content()).includes("customer-"), "the report holds a record");
+  assert.deepEqual(requests, [rest[1]]);
+}
+
+(async () => {
+  browser = await chromium.launch({ executablePath: process.env.CHROMIUM, timeout: patience,
+    args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update",
+      "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });
+  if (mode === "running") {
+    await check("mouse", {}, mouse);
+    await check("keyboard", {}, keyboard);
+    await check("500 px in dark mode", { ...narrow, colorScheme: "dark" }, narrowAndDark);
+    await check("without JavaScript", { javaScriptEnabled: false }, withoutScript);
+    await check("live tail", {}, tail);
+  } else {
+    const httpCredentials = { username: "ann", password: rest[0] };
+    await check("read-only, with the token", { httpCredentials, colorScheme: "dark" }, readOnly);
+    await check("report", {}, report);
+  }
+  await browser.close();
+})();
