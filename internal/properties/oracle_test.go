@@ -81,7 +81,7 @@ func TestOracleReads(t *testing.T) {
 			t.Errorf("%q: the table has %s, Java says %s", asked[i], answered[i], answer)
 		}
 	}
-	asked = longTexts(rand.New(rand.NewPCG(rand.Uint64(), 0)), 5000)
+	asked = longTexts(rand.New(rand.NewPCG(4, 3)), 5000)
 	for i, answer := range askJava(t, asked) {
 		if got := inJavaForm(asked[i]); got != answer {
 			t.Errorf("%q:\n\there %s\n\tJava %s", asked[i], got, answer)
