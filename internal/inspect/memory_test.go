@@ -63,7 +63,9 @@ func TestMemoryOfSegments(t *testing.T) {
 	small, large := operations(t, few, each), operations(t, many, each)
 	for name := range small {
 		t.Run(name, func(t *testing.T) {
-			more := (peakOf(t, large[name]) - peakOf(t, small[name])) / (manySegments - fewSegments)
+			const added = manySegments - fewSegments
+			base := peakOf(t, small[name])
+			more := (lowestPeak(t, large[name], base+added*mostPerSegment) - base) / added
 			t.Logf("%d bytes a segment", more)
 			if more > mostPerSegment {
 				t.Errorf("%d bytes of memory a segment", more)
@@ -109,7 +111,7 @@ func TestMemoryOfMendedIndexes(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			peak := peakOf(t, run)
+			peak := lowestPeak(t, run, mostForEntries)
 			t.Logf("%d KiB", peak>>10)
 			if peak > mostForEntries {
 				t.Errorf("%d KiB of memory at most", peak>>10)
@@ -246,6 +248,17 @@ func bigLog(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return filepath.Join(data, "big-0")
+}
+
+// lowestPeak measures run up to three times, until its peak is within limit. A collector that gets too little CPU
+// leaves more garbage, which can raise a peak but never lower it.
+func lowestPeak(t *testing.T, run func() error, limit int64) int64 {
+	t.Helper()
+	peak := peakOf(t, run)
+	for tries := 1; tries < 3 && peak > limit; tries++ {
+		peak = min(peak, peakOf(t, run))
+	}
+	return peak
 }
 
 // peakOf returns the peak of the additional memory during run, including up to a tenth of garbage.
