@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -76,7 +77,7 @@ func (m *Machine) committedBy(id string) (all []Committed) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Committed) int { return a.compare(b.Topic, b.Partition) })
+	sorting.By(all, func(a, b Committed) int { return a.compare(b.Topic, b.Partition) })
 	return all
 }
 
