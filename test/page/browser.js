@@ -1,4 +1,4 @@
-// The cases of page_test.go: node browser.js running SITE PRODUCER, or node browser.js stopped SITE TOKEN REPORT.
+// The cases of the Go tests. Arguments: running SITE PRODUCER, stopped SITE TOKEN REPORT, or damaged REPORT DIR.
 "use strict";
 const assert = require("node:assert/strict");
 const { chromium } = require("playwright-core");
@@ -189,6 +189,19 @@ async function report(page) {
   assert.deepEqual(requests, [rest[1]]);
 }
 
+async function damagedReport(page) {
+  await page.goto(site);
+  assert.equal(await page.locator(".lane .damaged").count(), 1);
+  for (const width of [1280, 390]) {
+    await page.setViewportSize({ width, height: 2000 });
+    assert.ok((await overflow(page)) <= 0, `the report scrolls sideways at ${width} px`);
+    for (const colorScheme of ["light", "dark"]) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${rest[0]}/damaged-${width}-${colorScheme}.png` });
+    }
+  }
+}
+
 (async () => {
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM, timeout: patience,
     args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update",
@@ -199,6 +212,8 @@ async function report(page) {
     await check("500 px in dark mode", { ...narrow, colorScheme: "dark" }, narrowAndDark);
     await check("without JavaScript", { javaScriptEnabled: false }, withoutScript);
     await check("live tail", {}, tail);
+  } else if (mode === "damaged") {
+    await check("report of damage", {}, damagedReport);
   } else {
     const httpCredentials = { username: "ann", password: rest[0] };
     await check("read-only, with the token", { httpCredentials, colorScheme: "dark" }, readOnly);

@@ -67,7 +67,7 @@ func TestInChromium(t *testing.T) {
 	dead := start(t, broker.Options{ReadOnly: []string{dir},
 		Properties: map[string]string{"tidemark.admin.token.file": tokenFile}})
 	waitForGroups(t, "http://:"+token+"@"+dead.admin+"/?topic=orders")
-	browse(t, modules, "stopped", "http://"+dead.admin, token, "file://"+report(t, dir, scratch))
+	browse(t, modules, "stopped", "http://"+dead.admin, token, report(t, dir))
 }
 
 func installDriver(t *testing.T) string {
@@ -113,14 +113,14 @@ func waitForGroups(t *testing.T, address string) {
 	}
 }
 
-func report(t *testing.T, dir, scratch string) string {
-	targets, err := inspect.Resolve(vfs.OS(), []string{dir})
+func report(t *testing.T, dirs ...string) string {
+	targets, err := inspect.Resolve(vfs.OS(), dirs)
 	must(t, err)
 	settings, err := inspect.NewSettings(vfs.OS(), nil, nil)
 	must(t, err)
-	file, err := os.Create(filepath.Join(scratch, "report.html"))
+	file, err := os.Create(filepath.Join(t.TempDir(), "report.html"))
 	must(t, err)
-	o := htmlreport.Options{Settings: settings, Now: time.Now(), Zone: time.UTC, Title: dir, MaxPartitions: 50}
+	o := htmlreport.Options{Settings: settings, Now: time.Now(), Zone: time.UTC, Title: dirs[0], MaxPartitions: 50}
 	must(t, errors.Join(htmlreport.Write(t.Context(), vfs.OS(), targets, o, file), file.Close()))
-	return file.Name()
+	return "file://" + file.Name()
 }
