@@ -57,7 +57,11 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") })
 	mux.HandleFunc("GET /ready", b.answerReady)
-	mux.HandleFunc("GET /why", b.withToken(b.answerWhy))
+	mux.HandleFunc("GET /why", func(w http.ResponseWriter, r *http.Request) {
+		if b.admit(w, r, "") {
+			b.answerWhy(w, r)
+		}
+	})
 	mux.HandleFunc("GET /metrics", b.withToken(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		b.metrics.write(w)

@@ -28,19 +28,24 @@ func (b *Broker) addPage(mux *http.ServeMux, address net.Addr) *web.Site {
 	return site
 }
 
+// admit checks Host, Origin and the token, and answers a request that fails. needed is as in [web.Guard].
+func (b *Broker) admit(w http.ResponseWriter, r *http.Request, needed string) bool {
+	guard := web.Guard{Needed: needed,
+		Refused: func(r *http.Request) { b.audit.LoginRefused(pageLogin(r), "wrong admin token") }}
+	if path := b.config().AdminTokenFile; path != "" {
+		guard.Check = func(given string) (bool, error) {
+			token, err := readToken(path)
+			return err == nil && sameToken(given, token), err
+		}
+	}
+	return guard.Admit(w, r)
+}
+
 // guardPage admits the clients that may see records, once the broker is ready.
 func (b *Broker) guardPage(address net.Addr, page http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		guard := web.Guard{Needed: b.whyToken(address),
-			Refused: func(r *http.Request) { b.audit.LoginRefused(pageLogin(r), "wrong admin token") }}
-		if path := b.config().AdminTokenFile; path != "" {
-			guard.Check = func(given string) (bool, error) {
-				token, err := readToken(path)
-				return err == nil && sameToken(given, token), err
-			}
-		}
 		switch {
-		case !guard.Admit(w, r):
+		case !b.admit(w, r, b.whyToken(address)):
 		case !b.ready.Load():
 			http.Error(w, "the broker is starting or stopping; /ready shows the progress", http.StatusServiceUnavailable)
 		case b.replicas == nil:

@@ -50,6 +50,7 @@ func TestPageWithoutToken(t *testing.T) {
 		"Sec-Fetch-Site: cross-site": 403, "Sec-Fetch-Site: same-origin": 200,
 	} {
 		wantPage(t, b, "/", header, status)
+		wantPage(t, b, "/why", header, status)
 	}
 	w := httptest.NewRecorder()
 	b.guardPage(&net.TCPAddr{IP: net.IPv4zero}, http.NotFound)(w, httptest.NewRequest("GET", "http://localhost/", nil))
@@ -82,7 +83,7 @@ func TestPageAsksForTokenAndAudits(t *testing.T) {
 	basic := func(login string) string {
 		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(login))
 	}
-	for _, path := range []string{"/", "/?topic=a", "/?topic=a&at=0", "/tail?topic=a"} {
+	for _, path := range []string{"/", "/why", "/?topic=a", "/?topic=a&at=0", "/tail?topic=a"} {
 		wantPage(t, b, path, "", 401)
 		wantPage(t, b, path, basic("topsecret:"), 401)
 		wantPage(t, b, path, basic("ann:topsecret"), 200)
