@@ -154,8 +154,8 @@ func (v *view) accuracy() {
 		worst = max(worst, b.Offsets.About-b.Offsets.Least, b.Offsets.Most-b.Offsets.About)
 		late, unverified, hidden = late+b.Late, unverified || b.Unverified, hidden || b.Hidden > 0
 	}
-	v.Put(`<p class="soft">The bars count offsets from the indexes, each to within %v%v. `, Thousands(worst),
-		when(unverified, " if the unverified indexes are right"))
+	v.Put(`<p class="soft">The bars count offsets from the indexes, each to within %v if timestamps rise%v. `,
+		Thousands(worst), when(unverified, " and the unverified indexes are right"))
 	if v.parts[0].log.Config().CleanupPolicy.Compact() {
 		v.Put("This topic is compacted, so it may hold far fewer records. ")
 	}

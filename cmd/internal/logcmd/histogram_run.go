@@ -119,7 +119,7 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 	if r.json {
 		return r.emit(h)
 	}
-	name, what := h.Dirs[0], "offsets per "+inspect.FormatSpan(h.StepMs)+", from the indexes as they are"
+	name, what := h.Dirs[0], "offsets per "+inspect.FormatSpan(h.StepMs)+", from the indexes"
 	if len(targets) > 1 {
 		name = fmt.Sprintf("%s, %d partitions", h.Topic, len(targets))
 	}
@@ -131,6 +131,9 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 	fmt.Fprintf(r.env.Stdout, "%s: %s\n", name, what)
 	for _, b := range h.Bars {
 		fmt.Fprintln(r.env.Stdout, r.line(b, highest))
+	}
+	if !h.Exact && len(h.Bars) > 0 {
+		fmt.Fprintln(r.env.Stdout, "the ranges hold if timestamps rise and the indexes are right; --exact reads the records")
 	}
 	if h.Outside > 0 {
 		fmt.Fprintf(r.env.Stdout, "not in these bars: %s\n", counted(h.Outside, "offset"))
