@@ -3,13 +3,8 @@
 package cluster
 
 import (
-	"fmt"
-	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 )
@@ -17,6 +12,8 @@ import (
 // network has a proxy in front of each node, through which the other nodes connect. A cut holds bytes back and delivers
 // them when it heals, as TCP does after lost packets. Nodes therefore also meet requests and answers that are stale.
 type network struct {
+	census census
+
 	mu      sync.Mutex
 	changed *sync.Cond
 	cuts    map[link]bool
@@ -28,7 +25,7 @@ type network struct {
 type link struct{ from, to int32 }
 
 func newNetwork(t testing.TB) *network {
-	w := &network{cuts: map[link]bool{}, pids: map[int32]int{}, sent: map[link][]byte{}}
+	w := &network{cuts: map[link]bool{}, pids: map[int32]int{}}
 	w.changed = sync.NewCond(&w.mu)
 	t.Cleanup(w.Heal)
 	return w
@@ -65,11 +62,15 @@ func (w *network) isCut(from, to *Node) bool {
 	return w.cuts[link{from.ID, to.ID}]
 }
 
-// lastSent returns the last bytes that one node has written to another. Usually they are one request.
+// lastSent returns the last bytes that one node has written to another. Usually they are one request. The first
+// call starts the recording.
 func (w *network) lastSent(from, to *Node) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.sent[link{from.ID, to.ID}])
+	if w.sent == nil {
+		w.sent = map[link][]byte{}
+	}
+	return w.sent[link{from.ID, to.ID}]
 }
 
 func (w *network) started(n *Node) {
@@ -82,83 +83,70 @@ func (w *network) listen(t testing.TB, n *Node) {
 	l, err := net.Listen("tcp", n.proxyAddr)
 	must(t, err)
 	t.Cleanup(func() { l.Close() })
+	id := n.ID
 	go func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go w.serve(conn, n)
+			go w.serve(conn, id, n.innerAddr)
 		}
 	}()
 }
 
-func (w *network) serve(in net.Conn, to *Node) {
+func (w *network) serve(in net.Conn, id int32, addr string) {
 	defer in.Close()
-	out, err := net.Dial("tcp", to.innerAddr)
+	out, err := net.Dial("tcp", addr)
 	if err != nil {
 		return
 	}
 	defer out.Close()
-	for range 3 { // a listing in /proc can miss a socket while others open and close
-		if from, ok := w.origin(in); ok {
-			go w.carry(link{from, to.ID}, in, out, false)
-			w.carry(link{from, to.ID}, out, in, true)
-			return
-		}
-	}
+	origin := sync.OnceValues(func() (int32, bool) { return w.origin(in) })
+	go carry(in, out, func([]byte) bool { return w.pass(origin, id, nil) })
+	carry(out, in, func(request []byte) bool { return w.pass(origin, id, request) })
 }
 
-func (w *network) carry(l link, dst, src net.Conn, requests bool) {
+func carry(dst, src net.Conn, pass func([]byte) bool) {
 	defer dst.Close()
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := src.Read(buf)
-		w.mu.Lock()
-		if requests {
-			w.sent[l] = append(w.sent[l][:0], buf[:n]...)
+		if !pass(buf[:n]) {
+			return
 		}
-		for w.cuts[l] {
-			w.changed.Wait()
-		}
-		w.mu.Unlock()
 		if _, failed := dst.Write(buf[:n]); failed != nil || err != nil {
 			return
 		}
 	}
 }
 
-// origin finds the node that opened a connection, by looking for the socket among the descriptors of each node.
-func (w *network) origin(conn net.Conn) (id int32, ok bool) {
-	socket := remoteSocket(conn)
-	w.mu.Lock()
-	pids := maps.Clone(w.pids)
-	w.mu.Unlock()
-	for id, pid := range pids {
-		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
-		for _, path := range descriptors {
-			if target, err := os.Readlink(path); err == nil && target == socket {
-				return id, true
-			}
-		}
+// pass waits while a connection is cut, and reports whether it still exists. It asks for the origin only if that
+// matters.
+func (w *network) pass(origin func() (int32, bool), to int32, request []byte) bool {
+	if !w.watches(to) {
+		return true
 	}
-	return 0, false
+	from, open := origin()
+	l := link{from, to}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.sent != nil && request != nil {
+		w.sent[l] = slices.Clone(request)
+	}
+	for w.cuts[l] {
+		w.changed.Wait()
+	}
+	return open
 }
 
-// remoteSocket returns the name that /proc gives to the other end of a loopback connection, or "" if it is closed.
-func remoteSocket(conn net.Conn) string {
-	port := func(a net.Addr) string { return fmt.Sprintf(":%04X", a.(*net.TCPAddr).Port) }
-	theirs, ours := port(conn.RemoteAddr())+" ", port(conn.LocalAddr())
-	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		table, _ := os.ReadFile(path) // a system without IPv6 has only the first
-		for line := range strings.Lines(string(table)) {
-			if !strings.Contains(line, theirs) {
-				continue
-			}
-			if f := strings.Fields(line); strings.HasSuffix(f[2], ours) && f[9] != "0" {
-				return "socket:[" + f[9] + "]"
-			}
+func (w *network) watches(to int32) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for l := range w.cuts {
+		if l.to == to {
+			return true
 		}
 	}
-	return ""
+	return w.sent != nil
 }
