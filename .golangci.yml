@@ -30,7 +30,8 @@ linters:
             - {pkg: github.com/pkg/errors, desc: use errors and fmt.Errorf}
         wire-errors:
           list-mode: lax
-          files: ["**/vfs/**", "**/record/**", "**/internal/index/**", "**/internal/segment/**", "**/internal/commitlog/**", "**/internal/cleaner/**", "**/internal/logdir/**", "**/internal/replica/**", "!$test"]
+          # A fetcher is a client of the protocol.
+          files: ["**/vfs/**", "**/record/**", "**/internal/index/**", "**/internal/segment/**", "**/internal/commitlog/**", "**/internal/cleaner/**", "**/internal/logdir/**", "**/internal/replica/**", "!**/internal/replica/fetcher*.go", "!$test"]
           deny:
             - {pkg: github.com/twmb/franz-go/pkg/kerr, desc: the storage knows no error codes of the wire}
             - {pkg: github.com/twmb/franz-go/pkg/kmsg, desc: the storage knows no messages of the wire}

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quota"
@@ -27,13 +25,6 @@ type Cluster struct {
 	Clock    func() time.Time
 	// Standby lets followers answer every read of a consumer as if they led.
 	Standby bool
-}
-
-// Conn is a connection to another broker. Its requests fail after replica.socket.timeout.ms.
-type Conn interface {
-	// Borrow sends a request in the version that it has. The response is valid until the next call.
-	Borrow(context.Context, kmsg.Request) (kmsg.Response, error)
-	Close()
 }
 
 // Settings are the broker's configs for replication.

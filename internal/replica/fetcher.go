@@ -12,6 +12,13 @@ import (
 	"tidemark/internal/wire"
 )
 
+// Conn is a connection to another broker. Its requests fail after replica.socket.timeout.ms.
+type Conn interface {
+	// Borrow sends a request in the version that it has. The response is valid until the next call.
+	Borrow(context.Context, kmsg.Request) (kmsg.Response, error)
+	Close()
+}
+
 // fetcherID names one of the num.replica.fetchers loops for a leader.
 type fetcherID struct{ leader, number int32 }
 

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 )
@@ -187,11 +185,6 @@ func (s *syncState) propose(m moment, isr []int32, joining int32) *proposal {
 	return s.open
 }
 
-// overtaken lists the refusals after which only the next image can show what the ISR is. An earlier attempt whose
-// answer was lost may have succeeded.
-var overtaken = []error{kerr.FencedLeaderEpoch, kerr.InvalidUpdateVersion, kerr.UnknownTopicOrPartition,
-	kerr.UnknownTopicID, kerr.InvalidRequest, kerr.NewLeaderElected}
-
 // answered takes the controller's answer to the open proposal, and writes an accepted ISR to m.state. It reports
 // whether the proposal must be sent again.
 func (s *syncState) answered(m moment, a controller.AlteredPartition) (again bool) {
@@ -201,11 +194,11 @@ func (s *syncState) answered(m moment, a controller.AlteredPartition) (again boo
 			s.open, m.state.ISR, m.state.PartitionEpoch = nil, a.ISR, a.PartitionEpoch
 		}
 		return false
-	case isAny(a.Err, kerr.IneligibleReplica, kerr.OperationNotAttempted):
+	case a.Declined():
 		s.open, s.quietUntil = nil, m.now.Add(refusalPause)
 		return false
 	}
-	return !isAny(a.Err, overtaken...)
+	return !a.Overtaken()
 }
 
 func isAny(err error, targets ...error) bool {
