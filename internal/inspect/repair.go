@@ -147,25 +147,20 @@ type step struct {
 // lock keeps brokers out of the log directories during the repair, and fails if one is running. A dry run takes no
 // locks.
 func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
-	seen := make(map[string]bool)
-	for _, t := range targets {
-		if t.LogDir == "" || seen[t.LogDir] {
-			continue
-		}
-		seen[t.LogDir] = true
-		held, pid, err := lockHolder(r.fs, t)
+	for _, dir := range DirsToLock(r.fs, targets) {
+		held, pid, err := lockHolder(r.fs, Target{LogDir: dir})
 		if err == nil && held && r.o.Apply {
 			err = fmt.Errorf("%s: %w (%s is held by process %d); stop the broker first",
-				t.LogDir, ErrInUse, layout.LockFile, pid)
+				dir, ErrInUse, layout.LockFile, pid)
 		}
 		if err == nil && r.o.Apply {
-			l := heldLock{name: filepath.Join(t.LogDir, layout.LockFile)}
+			l := heldLock{name: filepath.Join(dir, layout.LockFile)}
 			_, statErr := r.fs.Stat(l.name)
 			l.made = isAbsent(statErr)
 			if l.Closer, err = r.fs.Lock(l.name); err == nil {
 				locks = append(locks, l)
 			} else if errors.Is(err, vfs.ErrLocked) {
-				err = fmt.Errorf("%s: %w: %w", t.LogDir, ErrInUse, err)
+				err = fmt.Errorf("%s: %w: %w", dir, ErrInUse, err)
 			}
 		}
 		if err != nil {

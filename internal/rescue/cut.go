@@ -72,17 +72,15 @@ func (c *cutter) claim(targets []inspect.Target) error {
 		return errors.New("a broker needs every record of the metadata log and of " + coordinator.TransactionsTopic +
 			", so cutting them is not supported")
 	}
-	locked := map[string]bool{"": true}
 	for _, t := range targets {
 		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {
 			return errors.New("--offset needs one partition: give its folder, or --topic and --partition")
 		}
-		if !locked[t.LogDir] {
-			if err := c.lock(t.LogDir); err != nil {
-				return err
-			}
+	}
+	for _, dir := range inspect.DirsToLock(c.FS, targets) {
+		if err := c.lock(dir); err != nil {
+			return err
 		}
-		locked[t.LogDir] = true
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func adoptCommand(o *options) *cobra.Command {
 	var to rescue.AdoptOptions
 	c := &cobra.Command{
 		Use: "adopt DIR...", Short: "Change the cluster id or node id (a dry run without --apply)",
-		Long: adoptHelp, Example: adoptExample,
+		Long: adoptHelp, Example: adoptExample, PreRunE: o.refuseEmpty("cluster-id"),
 	}
 	apply := c.Flags().Bool("apply", false, "make the changes")
 	node := c.Flags().Int32("node-id", 0, "the new node.id, a `NUMBER`")

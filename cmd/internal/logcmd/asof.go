@@ -33,7 +33,7 @@ func asOfCommand(o *options) *cobra.Command {
 	var apply bool
 	c := &cobra.Command{
 		Use: "as-of TIME SRC... DST", Short: "Copy a node as it was at a time (a dry run without --apply)",
-		Long: asOfHelp, Example: asOfExample,
+		Long: asOfHelp, Example: asOfExample, PreRunE: o.refuseEmpty("topic"),
 		RunE: func(c *cobra.Command, args []string) error { return o.asOf(c.Context(), args, as, apply) },
 	}
 	f := c.Flags()

@@ -38,13 +38,13 @@ func cutCommand(o *options) *cobra.Command {
 	var f cutFlags
 	c := &cobra.Command{
 		Use: "cut DIR...", Short: "Remove records by offset or key (a dry run without --apply)",
-		Long: cutHelp, Example: cutExample,
+		Long: cutHelp, Example: cutExample, PreRunE: o.refuseEmpty("topic", "offset", "key"),
 		RunE: func(c *cobra.Command, args []string) error { return o.cut(c.Context(), args, f) },
 	}
 	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
 	c.Flags().StringSliceVar(&f.offsets, "offset", nil, "the records at these `OFFSETS` of one partition, such as 7,20-25")
 	c.Flags().StringArrayVar(&f.keys, "key", nil, "the records with exactly this `KEY`; may be repeated")
-	c.Flags().StringArrayVar(&f.encodedKeys, "key-base64", nil, "like --key, for a binary `KEY` as cat --json prints it")
+	c.Flags().StringArrayVar(&f.encodedKeys, "key-base64", nil, "like --key, for a binary or empty `KEY` in Base64")
 	return c
 }
 

@@ -8,6 +8,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
 	"tidemark/internal/rescue"
@@ -136,4 +139,22 @@ func (o *options) topicFilter(command string) (func(topic string) bool, error) {
 		return nil, err
 	}
 	return func(topic string) bool { return o.wantedPartition(topic, 0) }, nil
+}
+
+// refuseEmpty returns a check that the flags have a value if they are given. Otherwise an unset shell variable would
+// make a command change more than was meant.
+func (o *options) refuseEmpty(names ...string) func(*cobra.Command, []string) error {
+	return o.printingErrors(func(c *cobra.Command, _ []string) error {
+		for _, name := range names {
+			f := c.Flag(name)
+			values := []string{f.Value.String()}
+			if list, ok := f.Value.(pflag.SliceValue); ok {
+				values = list.GetSlice()
+			}
+			if f.Changed && (len(values) == 0 || slices.Contains(values, "")) {
+				return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
+			}
+		}
+		return nil
+	})
 }

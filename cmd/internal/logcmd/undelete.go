@@ -38,7 +38,7 @@ func undeleteCommand(o *options) *cobra.Command {
 	var f undeleteFlags
 	c := &cobra.Command{
 		Use: "undelete DIR...", Short: "Restore deleted topics (a dry run without --apply)",
-		Long: undeleteHelp, Example: undeleteExample,
+		Long: undeleteHelp, Example: undeleteExample, PreRunE: o.refuseEmpty("topic", "topic-id", "as"),
 		RunE: func(c *cobra.Command, args []string) error { return o.undelete(c.Context(), args, f) },
 	}
 	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
