@@ -97,12 +97,23 @@ func (r *histogramRun) count(ctx context.Context, log *timeline.Log) (err error)
 	if r.q.exact {
 		err = log.CountInto(ctx, bars, r.reading())
 	} else {
+		r.warnOfTimeless(log)
 		err = log.AddTo(ctx, bars)
 	}
 	if err == nil {
 		r.out.Bars, r.out.Outside = bars, r.out.Outside+log.End-log.Start
 	}
 	return err
+}
+
+func (r *histogramRun) warnOfTimeless(log *timeline.Log) {
+	for i := range log.Placed {
+		if s := &log.Placed[i]; s.Timeless && s.SizeBytes > 0 {
+			fmt.Fprintf(r.env.Stderr, "warning: %s: segments with no usable time index count at the time of their "+
+				"files; --exact reads the records\n", log.Dir())
+			return
+		}
+	}
 }
 
 func (r *histogramRun) print(targets []inspect.Target) error {

@@ -59,3 +59,12 @@ func TestHistogramMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestHistogramWarnsOfAMissingTimeIndex(t *testing.T) {
+	dir := golden.Load(t, "10-crash-missing-all-indexes").TreePath(t, golden.Before)
+	for flags, warns := range map[string]bool{"": true, "--exact": false} {
+		if _, errs, _ := callLog(t, "histogram "+flags, dir); strings.Contains(errs, "no usable time index") != warns {
+			t.Errorf("%q: %q", flags, errs)
+		}
+	}
+}
