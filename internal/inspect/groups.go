@@ -109,3 +109,27 @@ func WithSiblings(fsys vfs.FS, targets []Target) ([]Target, error) {
 	all, err := Resolve(fsys, paths)
 	return slices.DeleteFunc(all, func(t Target) bool { return t.State != layout.Live || t.IsMetadata() }), err
 }
+
+// LongestReplicas keeps one folder of each partition: the one whose log reaches furthest. Topics of the same name with
+// different ids stay apart.
+func LongestReplicas(fsys vfs.FS, targets []Target, settings *Settings) (out []Target) {
+	end := func(t Target) int64 {
+		log, err := OpenLog(fsys, t, commitlog.DefaultConfig())
+		if err != nil {
+			return -1
+		}
+		defer log.Close()
+		return log.EndOffset()
+	}
+	at := map[string]int{}
+	for _, t := range targets {
+		id, _ := settings.topicID(t)
+		key := string(id[:]) + t.Name()
+		if i, again := at[key]; !again {
+			at[key], out = len(out), append(out, t)
+		} else if end(t) > end(out[i]) {
+			out[i] = t
+		}
+	}
+	return out
+}

@@ -22,6 +22,7 @@ type cause struct {
 // causes is the order of findings of equal severity. The names are documented output.
 var causes = []cause{
 	{"offline-partition", Consumers, []rule{offlinePartitions}},
+	{"too-few-replicas", Consumers, []rule{eachPartition(tooFewReplicas)}},
 	{"damaged-batch", Consumers, []rule{eachOffset(standsAtDamage), eachPartition(damagedBatch)}},
 	{"acl", Consumers, []rule{eachIncident(denied)}},
 	{"open-transaction", Consumers, []rule{eachPartition(openTransaction)}},

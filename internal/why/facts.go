@@ -52,6 +52,8 @@ type partition struct {
 	// cleanedTo is the first offset that compaction has not seen, or -1 if that is unknown.
 	cleanedTo   int64
 	uncleanable error
+	// state is the leader and the in-sync set. It is nil if unknown, as on a stopped node, whose metadata is out of date.
+	state *metadata.Partition
 }
 
 func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }

@@ -184,6 +184,9 @@ func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget i
 		default:
 			p := &c.known
 			p.TopicPartition, p.Profile, p.folder = tp, profile, c.Dir
+			if topic := g.image.Topic(c.Topic); topic != nil && g.inUse[c.LogDir] {
+				p.state = topic.Partition(c.Partition)
+			}
 			g.addPartition(p, g.cleaned[c.LogDir])
 			done(p.SizeBytes)
 		}
@@ -267,7 +270,7 @@ func (g *gatherer) report() (*Report, error) {
 	switch {
 	case len(r.Findings)+len(r.Gaps) > 0:
 	case g.q.Group != "" && len(g.groups) == 0:
-		return nil, fmt.Errorf("there is no group %q here: %w", g.q.Group, ErrNotFound)
+		return nil, fmt.Errorf("there is no group %q here%s: %w", g.q.Group, g.coordinatorHint(), ErrNotFound)
 	case len(g.q.Topics) > 0 && len(g.partitions) == 0:
 		return nil, fmt.Errorf("no partition here matches %q: %w", g.q.Topics, ErrNotFound)
 	}
@@ -276,11 +279,4 @@ func (g *gatherer) report() (*Report, error) {
 		r.HiddenNotes = all - len(r.Findings)
 	}
 	return r, nil
-}
-
-// limitToNode points out that other brokers hold the rest of a cluster's facts.
-func (g *gatherer) limitToNode() {
-	if len(slices.Collect(g.image.Brokers())) > 1 {
-		g.limit("This covers the groups, replicas and clients of one broker; ask the other brokers too.")
-	}
 }

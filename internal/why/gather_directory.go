@@ -49,6 +49,7 @@ func Directory(ctx context.Context, d Disk, q Question) (*Report, error) {
 	g.cleanerOff = d.Settings.CleanerOff()
 	dirs := g.logDirs()
 	d.Settings.Near(dirs)
+	g.siblings = inspect.LongestReplicas(d.FS, siblings, d.Settings)
 	g.readGroups()
 	g.selectGroups()
 	for _, dir := range dirs {

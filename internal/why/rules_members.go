@@ -107,7 +107,7 @@ func (f *facts) waitingFor(g *group.Status, m group.MemberStatus, beforeMs int64
 	for _, t := range m.Assigned {
 		for _, index := range t.Partitions {
 			p := f.partition(t.Topic, index)
-			if p == nil {
+			if p == nil || p.lacksReplicas() {
 				continue
 			}
 			c, committed := g.Offset(t.Topic, index)

@@ -21,6 +21,25 @@ func offlinePartitions(f *facts, add func(*Finding)) {
 	}
 }
 
+// lacksReplicas reports whether the in-sync set is so small that the high watermark stands still.
+func (p *partition) lacksReplicas() bool {
+	s := p.state
+	return s != nil && s.Leader != metadata.NoLeader && len(s.ISR) < min(int(p.config.MinInsyncReplicas), len(s.Replicas))
+}
+
+func tooFewReplicas(_ *facts, p *partition) *Finding {
+	if !p.lacksReplicas() {
+		return nil
+	}
+	effect := "Consumers of %s see no new records"
+	if p.Topic == inspect.GroupsTopic {
+		effect = "The groups in %s cannot commit or rebalance"
+	}
+	return found(Error, effect+" because only the brokers %v of %v are in sync, and min.insync.replicas is %d.",
+		p, p.state.ISR, p.state.Replicas, p.config.MinInsyncReplicas).
+		advise("Start the other brokers or find out why they lag; until then, writes with acks=all fail too.")
+}
+
 const repairAdvice = "Run tidemark log verify %s, then restore the partition from a replica, or stop the broker and " +
 	"run tidemark log repair."
 

@@ -131,11 +131,12 @@ func leftoverFolders(f *facts, add func(*Finding)) {
 				advise("Check with tidemark log ls that you do not need its records, then remove it.")
 			one.Severity = Warning
 		case !l.inUse:
-			one.advise("The broker removes it after its next start; to free the space now, remove it yourself.")
+			one.advise("The broker removes it after its next start; to free the space now, remove it yourself. " +
+				"If the topic was deleted by mistake, run tidemark log undelete instead.")
 		case f.nowMs-l.renamedMs < 2*f.patienceMs: // a broker keeps it for a minute
 			continue
 		default:
-			one.advise("Check file.delete.delay.ms, tidemark.deleted.topics.keep.ms and the folder's permissions.")
+			one.advise("Check log.segment.delete.delay.ms, tidemark.deleted.topics.keep.ms and the folder's permissions.")
 		}
 		add(one.at(l.Topic, l.Partition))
 	}

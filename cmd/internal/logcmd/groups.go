@@ -22,7 +22,8 @@ Offsets of open or aborted transactions do not count.
 
 It reads __consumer_offsets in the log directory of DIR, so give all log directories of the
 node. In a cluster, a node has only some of the groups and partitions; the lag in a partition
-that is not in DIR is unknown. Memory grows with the number of members and offsets.
+that is not in DIR is unknown. With the directories of several nodes, the longest replica of
+each partition counts. Memory grows with the number of members and offsets.
 
 --json: objects of type "position".`
 
@@ -54,6 +55,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	if in.targets, err = inspect.WithSiblings(o.fs, named); err != nil {
 		return err
 	}
+	in.targets = inspect.LongestReplicas(o.fs, in.targets, settings)
 	all, status := o.readPositions(in)
 	if status != nil && !errors.As(status, new(*cli.Exit)) {
 		return status

@@ -71,3 +71,18 @@ func TestGroupsWithMissingAndDamagedParts(t *testing.T) {
 	remove("__consumer_offsets-0")
 	expect("groups", "", 2, 0, "give all log directories")
 }
+
+func TestGroupsOfSeveralReplicas(t *testing.T) {
+	c := golden.Load(t, "13-data")
+	whole, lagging := c.TreePath(t, golden.Data), c.CopyDir(t, golden.Data)
+	if err := os.Truncate(filepath.Join(lagging, "__consumer_offsets-0", "00000000000000000000.log"), 2000); err != nil {
+		t.Fatal(err)
+	}
+	want, _, _ := callLog(t, "groups", whole)
+	for _, dirs := range [][]string{{whole, lagging}, {lagging, whole}} {
+		if got, errs, _ := callLog(t, "groups", dirs...); got != want {
+			t.Errorf("got\n%s%s, want\n%s", got, errs, want)
+		}
+	}
+	expectWhy(t, whole+" "+c.CopyDir(t, golden.Data), 0, "", "and 4 groups")
+}
