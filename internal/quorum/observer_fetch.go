@@ -31,6 +31,7 @@ type fetcher struct {
 	*Observer
 	address string
 	conn    *peer.Conn
+	joined  bool // a controller of this cluster has answered
 
 	epoch         int32 // the newest leader epoch that a controller has named
 	storedEpoch   int32 // the one in quorum-state
@@ -126,9 +127,7 @@ func (f *fetcher) refusal(code int16) error {
 	case 0:
 		return nil
 	case kerr.InconsistentClusterID.Code:
-		return fmt.Errorf("the controller at %s is not in cluster %s, which meta.properties names: %w\ncorrect the "+
-			"controllers' addresses, or format an empty log directory with the id that `kafka-cluster cluster-id` prints",
-			f.address, f.remote.ClusterID, err)
+		return f.otherCluster()
 	case kerr.ClusterAuthorizationFailed.Code:
 		return fmt.Errorf("the controller at %s does not let this broker read the metadata: %w\nadd the broker's user to "+
 			"the controllers' super.users, or allow it ClusterAction on the cluster", f.address, err)
@@ -139,12 +138,30 @@ func (f *fetcher) refusal(code int16) error {
 	}
 }
 
+// otherCluster is final only at the start. Later it usually means that the controller runs on an empty disk, and the
+// brokers must keep serving until it is restored.
+func (f *fetcher) otherCluster() error {
+	err := fmt.Errorf("the controller at %s is not in cluster %s, which meta.properties names: %w\n"+
+		"if the controller has lost its disk, restore it from a broker's %s",
+		f.address, f.remote.ClusterID, kerr.InconsistentClusterID, folder)
+	if !f.joined {
+		return fmt.Errorf("%w\notherwise correct the controllers' addresses, or format an empty log directory with the "+
+			"id that `kafka-cluster cluster-id` prints", err)
+	}
+	if old := f.active.get(); old != nil && old.address == f.address { // forwarded requests carry no cluster id
+		f.active.set(nil)
+		old.close()
+	}
+	return retriable{err}
+}
+
 func (f *fetcher) failed(cause error) error {
 	return retriable{fmt.Errorf("fetch the metadata from %s: %w", f.address, cause)}
 }
 
 // follow records that the node at the current address is the active controller.
 func (f *fetcher) follow(leader int32) error {
+	f.joined = true
 	if f.storedEpoch != f.epoch {
 		state := electionState{LeaderID: leader, LeaderEpoch: f.epoch, Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
 		if len(state.Voters) == 0 {

@@ -300,6 +300,23 @@ func TestObserverStopsAtAFinalRefusal(t *testing.T) {
 	}
 }
 
+// A controller that starts on an empty disk founds another cluster at the old address.
+func TestObserverOutlastsAControllerOfAnotherCluster(t *testing.T) {
+	s := newStage(t, "a")
+	a := s.observe(vfs.NewMem())
+	a.expect("+a")
+	amend(s, func(_ int32, _ kmsg.Request, r *kmsg.FetchResponse) { r.ErrorCode = kerr.InconsistentClusterID.Code })
+	eventually(t, "the end of requests to that controller", func() bool {
+		must(t, context.Cause(a.life))
+		return a.active.get() == nil
+	})
+	s.do(func() { s.amend = nil; s.create("b").commit() })
+	a.expect("+a +b")
+	if a.active.get() == nil {
+		t.Error("requests do not reach the restored controller")
+	}
+}
+
 func TestObserverLooksPastADeadLeader(t *testing.T) {
 	s := newStage(t, "a")
 	s.do(func() {
