@@ -73,8 +73,11 @@ func (l *Leader) fetchNow(f Fetch) (Fetched, error) {
 	}
 	l.compared.set(true)
 	got := Fetched{StartOffset: l.log.StartOffset(), HighWatermark: l.log.EndOffset()}
-	if got.Snapshot = l.snapshotFor(f); got.Snapshot == nil {
+	if got.Snapshot = l.snapshotFor(f); got.Snapshot == nil || f.Offset > got.StartOffset {
 		got.Diverging = l.divergence(f)
+	}
+	if got.Diverging != nil { // a snapshot would replace the records that only the broker has
+		got.Snapshot = nil
 	}
 	if err := cmp.Or(l.checkHistory(f, got), l.checkEpoch(f.LeaderEpoch)); err != nil {
 		return Fetched{StartOffset: got.StartOffset, HighWatermark: -1}, err

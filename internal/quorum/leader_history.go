@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"tidemark/internal/metadata"
+	"tidemark/vfs"
 )
 
 // ErrLostRecords means that a broker has metadata that the controller lacks.
@@ -29,16 +32,42 @@ func (l *Leader) checkHistory(f Fetch, got Fetched) error {
 			who = fmt.Sprintf("broker %d", b.ID)
 		}
 	}
-	err := fmt.Errorf("%w: %s has records up to offset %d, of epoch %d, that are not in %s", ErrLostRecords, who,
-		f.Offset-1, f.LastEpoch, l.dir)
+	finding := fmt.Sprintf("%s has records up to offset %d, of epoch %d, that are not in %s", who, f.Offset-1,
+		f.LastEpoch, l.dir)
+	err := fmt.Errorf("%w: %s", ErrLostRecords, finding)
 	switch now := l.o.Clock(); {
 	case l.firstSent.IsZero() || now.Sub(l.firstSent) < l.sessionTimeout:
-		l.halt(fmt.Errorf("%w\nreplace that folder with a copy of the broker's %s, and start again", err, folder))
+		l.halt(errors.Join(l.outdated(finding), vfs.WriteFileAtomic(l.o.FS, l.outdatedFile(), []byte(finding))))
 	case now.Sub(l.warned) >= warningInterval:
 		l.warned = now
 		l.o.Logger.Error("a broker cannot follow this controller: stop it, and move its "+folder+" away", "error", err)
 	}
 	return err
+}
+
+// outdatedFile keeps the finding that stopped the controller. A service manager restarts it at once, and the next run
+// could not see that this one has reused the offsets and the epoch of the broker's records.
+func (q *Quorum) outdatedFile() string { return filepath.Join(q.dir, "outdated") }
+
+func (q *Quorum) outdated(finding string) error {
+	return fmt.Errorf("%w: %s\nreplace that whole folder with a copy of the broker's %s, and start again\n"+
+		"if the broker's copy is the wrong one, stop the broker, move its copy away, and delete %s",
+		ErrLostRecords, finding, folder, q.outdatedFile())
+}
+
+// refuseOutdated repeats the finding of an earlier run.
+func (q *Quorum) refuseOutdated() error {
+	if !q.o.Shared {
+		return nil
+	}
+	finding, err := vfs.ReadFile(q.o.FS, q.outdatedFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return q.outdated(string(finding))
 }
 
 // awaitComparison gives a running broker the time to fetch, and so checkHistory its chance, before the first answer on

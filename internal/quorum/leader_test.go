@@ -138,6 +138,29 @@ func TestBrokerWithLaterMetadata(t *testing.T) {
 	}
 }
 
+// In the next epoch, the broker's log would look like a prefix of the controller's.
+func TestRestartDoesNotHideLostRecords(t *testing.T) {
+	o := newOffice(t, vfs.NewMem())
+	_, err := o.fetch(3, 1)
+	wantError(t, err, ErrLostRecords)
+	must(t, o.Close())
+	_, err = Open(o.o)
+	wantError(t, err, ErrLostRecords)
+}
+
+func TestSnapshotDoesNotHideLostRecords(t *testing.T) {
+	disk := vfs.NewMem()
+	must(t, newOffice(t, disk).Close())
+	o := newOffice(t, disk)
+	_, _, err := o.Snapshot()
+	must(t, err)
+	if got, err := o.fetch(3, 1); err != nil || got.Snapshot == nil {
+		t.Errorf("a broker that lags gets %+v, %v", got, err)
+	}
+	_, err = o.fetch(1000, 1)
+	wantError(t, err, ErrLostRecords)
+}
+
 func TestSnapshotIsSentInPieces(t *testing.T) {
 	o := newOffice(t, vfs.NewMem())
 	id, _, err := o.Snapshot()

@@ -124,6 +124,9 @@ func (q *Quorum) open() error {
 	if err := q.makeFolder(); err != nil {
 		return err
 	}
+	if err := q.refuseOutdated(); err != nil {
+		return err
+	}
 	state, known, err := q.readState()
 	if err != nil {
 		return err
