@@ -80,6 +80,7 @@ func (b *Broker) takeOffice(context.Context) error {
 		b.member.observer = leader.Follow()
 		b.quorum = b.member.observer
 	}
+	b.warnOfStoredMinISR(leader.Image())
 	return checkControllerLevel(leader.Image())
 }
 

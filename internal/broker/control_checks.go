@@ -99,3 +99,16 @@ func (b *Broker) checkOwnBrokerFits(image *metadata.Image) error {
 	}
 	return nil
 }
+
+// warnOfStoredMinISR is for a node that began alone. Its first start stored min.insync.replicas=1 as the default of all
+// brokers, which overrides their files.
+func (b *Broker) warnOfStoredMinISR(image *metadata.Image) {
+	const key = "min.insync.replicas"
+	text, _ := image.Config(metadata.ClusterConfigs).Get(key)
+	static, _ := b.static.Topic(nil) // only overrides can be invalid
+	if stored, err := strconv.Atoi(text); err == nil && stored < int(static.MinInsyncReplicas) {
+		b.log.Warn("config has no effect, because the cluster has stored a lower default", "key", key, "stored", stored,
+			"next", fmt.Sprintf("tidemark kafka-configs --bootstrap-server HOST:PORT --alter --broker-defaults "+
+				"--add-config %s=%d", key, static.MinInsyncReplicas))
+	}
+}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"os"
@@ -85,5 +86,38 @@ func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 			t.Errorf("a lost log leads: %+v", p)
 		}
 		stopBroker(t, b)
+	}
+}
+
+// The other broker has no replica yet.
+func TestControllerOfActiveBrokersIsNoSingleNode(t *testing.T) {
+	t.Parallel()
+	dir, props := t.TempDir(), bothRoles("127.0.0.1:0")
+	first := startBroker(t, dir, props)
+	second := startBroker(t, t.TempDir(), map[string]string{"process.roles": "broker", "node.id": "2",
+		"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": first.Addresses()[1],
+		"controlled.shutdown.enable": "false"})
+	stopBroker(t, first)
+	stopBroker(t, second)
+	props["log.dirs"], props[config.OpenControllerKey] = dir, "false"
+	if _, err := Start(t.Context(), Options{Properties: props}); !strings.Contains(fmt.Sprint(err), "broker 2") {
+		t.Errorf("a start as a single node: %v", err)
+	}
+}
+
+func TestGrownNodeWarnsOfItsStoredMinISR(t *testing.T) {
+	t.Parallel()
+	for _, grown := range []bool{false, true} {
+		props := bothRoles("127.0.0.1:0")
+		props["log.dirs"], props["min.insync.replicas"] = t.TempDir(), "2"
+		if grown {
+			stopBroker(t, startBroker(t, props["log.dirs"], nil))
+		}
+		var logged strings.Builder
+		stopBroker(t, must(Start(t.Context(), Options{Properties: props,
+			Logger: slog.New(slog.NewTextHandler(&logged, nil))})))
+		if strings.Contains(logged.String(), "--add-config min.insync.replicas=2") != grown {
+			t.Errorf("grown: %v; the log:\n%s", grown, &logged)
+		}
 	}
 }

@@ -218,7 +218,10 @@ func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error)
 	return q.Image(), q.Close()
 }
 
-const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config"
+const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"
+
+const controllerAdvice = "\nif it is the cluster's only controller, pass --controller or set " +
+	config.OpenControllerKey + "=true"
 
 func (b *Broker) checkSoleController(image *metadata.Image) error {
 	for c := range image.Controllers() {
@@ -229,7 +232,7 @@ func (b *Broker) checkSoleController(image *metadata.Image) error {
 	return nil
 }
 
-// checkSingleNode refuses an image with another controller or with a replica on another node.
+// checkSingleNode refuses an image with another controller, a replica on another node, or another active Tidemark.
 func (b *Broker) checkSingleNode(image *metadata.Image) error {
 	if err := b.checkSoleController(image); err != nil {
 		return err
@@ -239,8 +242,14 @@ func (b *Broker) checkSingleNode(image *metadata.Image) error {
 		for id, p := range topic.Partitions() {
 			if !slices.Equal(p.Replicas, []int32{node}) {
 				return b.refuse("partition %s-%d has replicas %v, this is node %d%s", topic.Name, id, p.Replicas, node,
-					joinAdvice+"\nif it is the cluster's only controller, also set "+config.OpenControllerKey+"=true")
+					joinAdvice+controllerAdvice)
 			}
+		}
+	}
+	for other := range image.Brokers() { // a single node would never fence it, and would give it partitions
+		if other.ID != node && !other.Fenced && isOwnIncarnation(other.IncarnationID) {
+			return b.refuse("broker %d has joined this node and has not left%s\nto return to a single node, stop the "+
+				"other brokers while the controller runs", other.ID, controllerAdvice)
 		}
 	}
 	return nil

@@ -41,7 +41,8 @@ func (a *protocolAdvice) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int,
 	case first && !a.usesTLS() && (hungUp(err) || strings.Contains(err.Error(), "tls")): // kgo recognizes an alert
 		a.note(meta, "uses TLS", "SSL or SASL_SSL")
 	case !first && hungUp(err) && !strings.HasPrefix(a.protocol, "SASL_"):
-		a.note(meta, "needs a login", "SASL_"+a.protocol+", with sasl.mechanism and sasl.jaas.config")
+		a.note(meta, "needs a login", "SASL_"+a.protocol+", with sasl.mechanism and sasl.jaas.config. "+
+			"If it belongs to a controller, use the address of a broker")
 	}
 }
 

@@ -41,7 +41,7 @@ func TestWrongSecurityProtocolIsNamed(t *testing.T) {
 		want     string
 	}{
 		{"PLAINTEXT", nothing, "to SSL or"}, {"PLAINTEXT", alert, "to SSL or"}, {"SSL", nothing, "to PLAINTEXT or"},
-		{"PLAINTEXT", versionsAnswer, "to SASL_PLAINTEXT,"},
+		{"PLAINTEXT", versionsAnswer, "to SASL_PLAINTEXT,"}, {"PLAINTEXT", versionsAnswer, "a controller"},
 	} {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
