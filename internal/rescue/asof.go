@@ -144,12 +144,13 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 			"same remote storage", t.Name)
 	}
 	for number, state := range t.Partitions() {
-		if _, held := state.Directory(self); !held {
-			continue
-		}
 		f, err := r.bestFolder(r.node, partitionID{t.ID, number})
 		if err != nil {
 			return err
+		}
+		// A replica that came to this node later holds the records of that time too.
+		if _, held := state.Directory(self); !held && (f == nil || f.State != layout.Live) {
+			continue
 		}
 		dir := r.node.dataDirectory()
 		if f != nil {

@@ -45,6 +45,21 @@ func TestDryRunsAndRefusalsChangeNothing(t *testing.T) {
 	n.refuses(t, renumber, "--standalone")
 }
 
+func TestEditedNodeID(t *testing.T) {
+	n, name := newSmallNode(t, "/a"), "/a/"+layout.MetaPropertiesFile
+	m, err := checkpoint.ReadMetaProperties(n.fs, name)
+	check(t, err)
+	m.NodeID, n.node = 2, "2"
+	check(t, checkpoint.WriteMetaProperties(n.fs, name, m, time.Now()))
+	observer := n.clone()
+	n.apply(t, adopt(AdoptOptions{NodeID: &m.NodeID}))
+	same(t, "adopted", n.seen.of("orders"), n.view(t))
+
+	m.DirectoryID[0]++
+	check(t, checkpoint.WriteMetaProperties(observer.fs, name, m, time.Now()))
+	observer.refuses(t, undelete(UndeleteOptions{}), "belongs to a cluster")
+}
+
 func TestTopicOfAClusterComesBackInACopy(t *testing.T) {
 	n := newSmallNode(t, "/a")
 	n.addBroker(t)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"tidemark/test/proc"
@@ -49,18 +50,18 @@ func (d disk) clone() disk { return d.afterPowerLoss(0, 1) }
 // interrupt ends a tool at each of its changes in turn, by a kill and by a power loss. It passes the disk to between,
 // runs the tool again, and passes the disk to after. RESCUE_FAULTS limits how many changes it tries.
 func interrupt(t *testing.T, start disk, run tool, between, after func(disk)) {
-	samples, changes := int64(proc.Number(t, "RESCUE_FAULTS", 25)), int64(0)
+	samples, changes := int64(proc.Number(t, "RESCUE_FAULTS", 25)), new(atomic.Int64)
 	if testing.Short() {
 		samples = 3
 	}
 	start.on(faultfs.Wrap(start.clone().fs, faultfs.Func(func(op faultfs.Op, _ string) error {
 		if op.Mutates() {
-			changes++
+			changes.Add(1)
 		}
 		return nil
 	}))).apply(t, run)
-	t.Logf("%d changes", changes)
-	stride := max(changes/samples, 1)
+	t.Logf("%d changes", changes.Load())
+	stride := max(changes.Load()/samples, 1)
 	for n := 1 + stride/2; ; n += stride {
 		d := start.clone()
 		fault := &faultfs.Nth{N: n, Sticky: true, Match: func(op faultfs.Op, _ string) bool { return op.Mutates() }}

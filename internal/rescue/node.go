@@ -207,12 +207,18 @@ func differentOwners(a, b *directory) error {
 }
 
 // inCluster reports whether the metadata log knows other nodes than this one.
-func (n *node) inCluster() bool { return n.stored != nil && len(n.stored.Nodes()) > 1 }
+func (n *node) inCluster() bool {
+	return n.stored != nil && slices.ContainsFunc(n.stored.Nodes(), func(id int32) bool { return id != n.id() })
+}
 
-// id returns the node's id in the metadata log, even if meta.properties is missing or was edited.
+// id returns the node's id in the metadata log, even if meta.properties is missing or was edited. The only node
+// in that log is another one if its directories are not these, as for a broker that never registered.
 func (n *node) id() int32 {
 	if ids := n.stored.Nodes(); len(ids) == 1 {
-		return ids[0]
+		b := n.stored.Image.Broker(ids[0])
+		if b != nil && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, n.hasDirectory)) {
+			return b.ID
+		}
 	}
 	return n.home.meta.NodeID
 }

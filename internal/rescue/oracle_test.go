@@ -4,6 +4,7 @@ package rescue
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"tidemark/test/oracle"
@@ -35,7 +36,12 @@ func askKafka(t *testing.T, d disk, want view) view {
 	c := connect(t, n.Addr)
 	defer c.Close()
 	same(t, "Kafka's view", want, c.view())
-	same(t, "Kafka's errors", nil, n.Errors())
+	for _, line := range n.Errors() {
+		// As after a crash, the metadata names the broker as leader until it registers, which can interrupt a load.
+		if !strings.Contains(line, "is no longer the leader") {
+			t.Error(line)
+		}
+	}
 	for _, topic := range []string{"orders", "lost-1"} {
 		if end := want[topic+" 0 end"]; end != "" {
 			same(t, "next offset of "+topic, end, fmt.Sprint(c.produce(topic, 0, "next")))
