@@ -180,6 +180,16 @@ func (c *client) configure(topic, key, value string) {
 	c.await(topic, func(v view) bool { return v[topic+" "+key] == value })
 }
 
+// endMetadataBatch makes a change that no view shows. Kafka stamps metadata records with the time at which their batch
+// was begun, so the next change could otherwise seem older than it is.
+func (c *client) endMetadataBatch() {
+	altered, err := c.admin.AlterClientQuotas(c.t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("unused")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: float64(time.Now().UnixMilli())}}}})
+	check(c.t, err)
+	check(c.t, altered[0].Err)
+}
+
 // trimmedStart is the log start offset after trim.
 const trimmedStart = 2
 

@@ -54,6 +54,7 @@ func recordHistory(t *testing.T, d disk, start starter, seed uint64, moments, de
 				h.act(c, open)
 			}
 			h.moments = append(h.moments, moment{seen: c.view(), timeMs: mark()})
+			c.endMetadataBatch()
 		}
 		for i := range deletions {
 			h.deleteUnderLoad(c, i)
