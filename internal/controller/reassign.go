@@ -77,6 +77,12 @@ func (d *decider) reassign(topic string, n NewReplicas, keepFactor bool) error {
 	a := &assignment{
 		removing: union(without(p.Replicas, n.Replicas), nil), adding: union(without(n.Replicas, p.Replicas), nil),
 	}
+	for _, b := range a.adding {
+		// A former replica can still be listed as eligible, and would be elected with an empty log. Kafka fails here too.
+		if len(p.ISR) == 0 && slices.Contains(p.ELR, b) && d.isActive(b) {
+			return refuse(ErrUnknownServerError, "Broker %d cannot return to the partition until it has a leader.", b)
+		}
+	}
 	a.replicas = slices.Concat(n.Replicas, a.removing)
 	if len(a.removing) == 0 { // Kafka keeps each list of a reassignment in progress, unless the new one replaces it
 		a.removing = p.RemovingReplicas

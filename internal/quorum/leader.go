@@ -71,19 +71,30 @@ func (l *Leader) halt(cause error) {
 // change: a leader that missed the departure of this node's broker would wait for its replicas. It then answers the
 // waiting fetches.
 func (l *Leader) Drain(ctx context.Context) {
-	for ctx.Err() == nil && l.isNeeded() {
+	if l.anyActive(func(*metadata.Broker) bool { return true }) {
+		pause(ctx, stopTogether)
+	}
+	for ctx.Err() == nil && l.anyActive(l.needsController) {
 		pause(ctx, 10*time.Millisecond)
 	}
 	l.endWaits()
 }
 
-func (l *Leader) isNeeded() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// stopTogether is the time in which brokers that were signalled together with the controller begin their shutdown.
+const stopTogether = 300 * time.Millisecond
+
+// anyActive reports whether a condition holds for an unfenced broker of another node.
+func (l *Leader) anyActive(holds func(*metadata.Broker) bool) bool {
 	for b := range l.Image().Brokers() {
-		if !b.Fenced && b.ID != l.o.NodeID && (b.InControlledShutdown || l.followers[b.ID].EndOffset < l.end.get()) {
+		if !b.Fenced && b.ID != l.o.NodeID && holds(b) {
 			return true
 		}
 	}
 	return false
+}
+
+func (l *Leader) needsController(b *metadata.Broker) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return b.InControlledShutdown || l.followers[b.ID].EndOffset < l.end.get()
 }

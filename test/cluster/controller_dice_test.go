@@ -51,8 +51,10 @@ func playedDirectory(broker int32, number int) [16]byte {
 	return [16]byte{1, byte(broker), byte(number)}
 }
 
-func (d dice) request() kmsg.Request {
-	broker, name, id := d.someBrokers(1)[0], fmt.Sprint("t", d.IntN(4)), d.Int32N(2)
+// request is about one of four topics, from firstTopic on. It deletes none, because Kafka 4.3.1 can keep a deleted
+// topic in its indexes, and then fails on later requests.
+func (d dice) request(firstTopic int) kmsg.Request {
+	broker, name, id := d.someBrokers(1)[0], fmt.Sprint("t", firstTopic+d.IntN(4)), d.Int32N(2)
 	topic := d.image.Topic(name)
 	switch roll := d.IntN(100); {
 	case d.image.Broker(broker) == nil || roll < 6:
@@ -65,8 +67,6 @@ func (d dice) request() kmsg.Request {
 		return &kmsg.AllocateProducerIDsRequest{BrokerID: broker, BrokerEpoch: d.epochOf(broker)}
 	case topic == nil:
 		return d.creation(name)
-	case roll < 47:
-		return &kmsg.DeleteTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
 	case roll < 51:
 		return d.configChange(name, broker)
 	case roll < 58:
@@ -118,7 +118,7 @@ func (d dice) heartbeat(broker int32) kmsg.Request {
 func (d dice) creation(name string) kmsg.Request {
 	req, factor := &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, ValidateOnly: d.oneIn(2)}, 1+d.IntN(playedBrokers)
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 2, ReplicationFactor: int16(factor),
-		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}}}
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(fmt.Sprint(1 + d.IntN(3)))}}}
 	if !req.ValidateOnly {
 		topic.NumPartitions, topic.ReplicationFactor = -1, -1
 		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{
@@ -134,11 +134,21 @@ func (d dice) configChange(topic string, broker int32) kmsg.Request {
 		r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, []string{"", fmt.Sprint(broker)}[d.IntN(2)]
 	}
 	key, value := "min.insync.replicas", fmt.Sprint(1+d.IntN(3))
-	if d.oneIn(2) {
+	// Kafka clears the eligible replicas but not its index of them, and later writes some changes twice.
+	if d.oneIn(2) || d.anyEligible() {
 		key, value = "unclean.leader.election.enable", fmt.Sprint(d.oneIn(2))
 	}
 	r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+}
+
+func (d dice) anyEligible() bool {
+	for topic := range d.image.Topics() {
+		if len(topic.Partition(0).ELR)+len(topic.Partition(1).ELR) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (d dice) directoryChange(broker int32, topic *metadata.Topic, id int32) kmsg.Request {

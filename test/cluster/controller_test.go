@@ -41,6 +41,9 @@ func controllerKillsScenario(t *testing.T, c *Cluster) {
 	created := w.keepCreatingTopics(c.Broker(2))
 	rng := rand.New(rand.NewPCG(cmp.Or(*seedFlag, rand.Uint64()), 0))
 	for kill := range kills {
+		if kill%3 == 1 {
+			c.ElectPreferred(t, w.topic)
+		}
 		time.Sleep(time.Duration(rng.IntN(300)) * time.Millisecond)
 		controller.Kill(t)
 		if kill%3 == 1 {

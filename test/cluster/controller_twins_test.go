@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +22,16 @@ import (
 // twin is one of two controllers that get the same requests. The test plays their brokers.
 type twin struct {
 	*Node
-	epoch int32
-	image *metadata.Image
+	epoch    int32
+	image    *metadata.Image
+	replaced metadata.UUID // the incarnation before the last start
+}
+
+func (w *twin) incarnation() (id metadata.UUID) {
+	for c := range w.image.Controllers() {
+		id = c.IncarnationID
+	}
+	return id
 }
 
 // timeless keeps the controllers from acting by themselves.
@@ -49,6 +56,7 @@ func TestSameDecisions(t *testing.T) {
 		if step > 0 && step%steps == 0 {
 			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
 			for _, w := range twins {
+				w.replaced = w.incarnation()
 				w.Kill(t)
 				w.Start(t)
 				w.follow(t)
@@ -58,7 +66,7 @@ func TestSameDecisions(t *testing.T) {
 		var outcomes [2]string
 		before := twins[0].state()
 		for i, w := range twins {
-			req = dice{rand.New(rand.NewPCG(seed, uint64(step))), w.image}.request()
+			req = dice{rand.New(rand.NewPCG(seed, uint64(step))), w.image}.request(step / 100)
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
 			w.follow(t)
@@ -72,9 +80,10 @@ func TestSameDecisions(t *testing.T) {
 	t.Logf("seed %d: %d requests, %d records", seed, steps*(*roundCount+1), twins[0].image.Offset())
 }
 
-// ownValues matches the random ids, offsets and ports in answers, and the configs, which come in the order of a hash.
+// ownValues matches the random ids, offsets and ports in answers, the configs, which come in the order of a hash, and
+// the explanation of UNKNOWN_SERVER_ERROR, which only Tidemark gives.
 var ownValues = regexp.MustCompile(`"(Topi[cd]ID|Configs)":\[[^\]]*\]|"(BrokerEpoch|Port|HighWatermark)":\d+|` +
-	`Expected broker epoch[^"]*`)
+	`Expected broker epoch[^"]*|-1,"ErrorMessage":(null|"[^"]*")`)
 
 func (w *twin) fetchRequest() *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -84,7 +93,7 @@ func (w *twin) fetchRequest() *kmsg.FetchRequest {
 	return req
 }
 
-// follow fetches the new records. After a start, it waits until the controller has registered itself.
+// follow fetches the new records. After a start, it waits until the controller has registered, and so takes requests.
 func (w *twin) follow(t *testing.T) {
 	eventually(t, "the metadata of "+w.String(), func(ctx context.Context) error {
 		resp, err := w.fetchRequest().RequestWith(ctx, w.Conn)
@@ -93,16 +102,20 @@ func (w *twin) follow(t *testing.T) {
 		}
 		p := &resp.Topics[0].Partitions[0]
 		w.epoch = max(w.epoch, p.CurrentLeader.LeaderEpoch)
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, p, kgo.DefaultDecompressor(), nil)
+		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true}, p,
+			kgo.DefaultDecompressor(), nil)
 		loader := metadata.NewLoader(w.image)
 		for _, r := range fetched.Records {
-			decoded, err := metadata.DecodeRecord(r.Value)
-			must(t, err)
-			must(t, loader.Replay(metadata.Batch{BaseOffset: r.Offset, LastOffset: r.Offset, Epoch: r.LeaderEpoch,
-				Records: []metadata.Record{decoded}}))
+			batch := metadata.Batch{BaseOffset: r.Offset, LastOffset: r.Offset, Epoch: r.LeaderEpoch}
+			if !r.Attrs.IsControl() {
+				decoded, err := metadata.DecodeRecord(r.Value)
+				must(t, err)
+				batch.Records = append(batch.Records, decoded)
+			}
+			must(t, loader.Replay(batch))
 		}
 		w.image = loader.Publish().Image()
-		if p.ErrorCode != 0 || w.image.Offset()+1 != p.HighWatermark || slices.Collect(w.image.Controllers()) == nil {
+		if p.ErrorCode != 0 || w.image.Offset()+1 != p.HighWatermark || w.incarnation() == w.replaced {
 			return fmt.Errorf("at offset %d of %d, error %d", w.image.Offset(), p.HighWatermark, p.ErrorCode)
 		}
 		return nil
