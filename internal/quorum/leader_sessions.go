@@ -50,7 +50,7 @@ func (l *Leader) register(ctx context.Context, cmd controller.RegisterBroker, wh
 	l.mu.Unlock()
 	result, err := Ask[controller.BrokerRegistered](ctx, l.Quorum, cmd, who)
 	if err == nil && s != nil {
-		s.applied = -1
+		s.applied, s.handover = -1, 0
 	}
 	if err == nil {
 		l.o.Logger.Info("a broker has registered", "broker", cmd.BrokerID, "epoch", result.Epoch)

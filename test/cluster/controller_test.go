@@ -114,7 +114,10 @@ func (c *Cluster) compareMetadataLogs(t testing.TB) {
 func restoreScenario(t *testing.T, c *Cluster) {
 	w, controller, backup := c.StartLoad(t, "restore"), c.Controllers[0], t.TempDir()
 	copyMetadata := func(to, from string) {
-		must(t, os.CopyFS(filepath.Join(to, layout.MetadataFolder), os.DirFS(filepath.Join(from, layout.MetadataFolder))))
+		to, from = filepath.Join(to, layout.MetadataFolder), filepath.Join(from, layout.MetadataFolder)
+		eventually(t, "a copy during which no file is renamed", func(context.Context) error {
+			return errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
+		})
 	}
 	restoreFrom := func(dir string) {
 		must(t, os.RemoveAll(controller.Dir))
