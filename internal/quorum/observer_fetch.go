@@ -31,7 +31,6 @@ type fetcher struct {
 	*Observer
 	address string
 	conn    *peer.Conn
-	joined  bool // a controller of this cluster has answered
 
 	epoch         int32 // the newest leader epoch that a controller has named
 	storedEpoch   int32 // the one in quorum-state
@@ -144,12 +143,13 @@ func (f *fetcher) otherCluster() error {
 	err := fmt.Errorf("the controller at %s is not in cluster %s, which meta.properties names: %w\n"+
 		"if the controller has lost its disk, restore it from a broker's %s",
 		f.address, f.remote.ClusterID, kerr.InconsistentClusterID, folder)
-	if !f.joined {
+	old := f.active.get()
+	if old == nil {
 		return fmt.Errorf("%w\notherwise correct the controllers' addresses, or format an empty log directory with the "+
 			"id that `kafka-cluster cluster-id` prints", err)
 	}
-	if old := f.active.get(); old != nil && old.address == f.address { // forwarded requests carry no cluster id
-		f.active.set(nil)
+	if old.address == f.address { // forwarded requests carry no cluster id
+		f.active.set(&activeController{versions: old.versions})
 		old.close()
 	}
 	return retriable{err}
@@ -161,7 +161,6 @@ func (f *fetcher) failed(cause error) error {
 
 // follow records that the node at the current address is the active controller.
 func (f *fetcher) follow(leader int32) error {
-	f.joined = true
 	if f.storedEpoch != f.epoch {
 		state := electionState{LeaderID: leader, LeaderEpoch: f.epoch, Voters: slices.Sorted(maps.Keys(f.remote.Voters))}
 		if len(state.Voters) == 0 {

@@ -35,7 +35,7 @@ var laneTimeouts = [numLanes]time.Duration{heartbeatLane: 4500 * time.Millisecon
 // activeController is the leader of one epoch. Its successor closes it, which moves waiting requests over at once.
 type activeController struct {
 	epoch    int32
-	address  string
+	address  string // empty while another cluster has taken the address; only versions is set then
 	versions []protocol.Range
 	lanes    [numLanes]*peer.Conn
 }
@@ -48,8 +48,10 @@ func (f *fetcher) newActiveController() *activeController {
 	return a
 }
 
+func (a *activeController) usable() bool { return a != nil && a.address != "" }
+
 func (a *activeController) close() {
-	if a == nil {
+	if !a.usable() {
 		return
 	}
 	for _, conn := range a.lanes {
@@ -67,7 +69,7 @@ func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.R
 	var none R
 	var last error
 	for ; ctx.Err() == nil; pause(ctx, sendBackoff) {
-		active, err := ob.active.await(ctx, func(a *activeController) bool { return a != nil })
+		active, err := ob.active.await(ctx, (*activeController).usable)
 		if err != nil {
 			return none, explain(err, ob.trouble.get())
 		}

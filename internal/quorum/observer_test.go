@@ -308,11 +308,14 @@ func TestObserverOutlastsAControllerOfAnotherCluster(t *testing.T) {
 	amend(s, func(_ int32, _ kmsg.Request, r *kmsg.FetchResponse) { r.ErrorCode = kerr.InconsistentClusterID.Code })
 	eventually(t, "the end of requests to that controller", func() bool {
 		must(t, context.Cause(a.life))
-		return a.active.get() == nil
+		return !a.active.get().usable()
 	})
+	if len(a.ControllerVersions()) == 0 {
+		t.Error("clients would find the forwarded APIs unsupported")
+	}
 	s.do(func() { s.amend = nil; s.create("b").commit() })
 	a.expect("+a +b")
-	if a.active.get() == nil {
+	if !a.active.get().usable() {
 		t.Error("requests do not reach the restored controller")
 	}
 }
