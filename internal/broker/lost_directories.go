@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
+	"tidemark/internal/shell"
 )
 
 // lostDirectory is a log directory that the metadata lists for this node but that is not online.
@@ -167,7 +168,7 @@ func (b *Broker) refuseWithoutMetadata(home logdir.Directory, why string) error 
 		_, err := b.opts.FS.Stat(filepath.Join(d.Path, layout.MetadataFolder))
 		if d.Path != home.Path && err == nil {
 			return b.refuse("%s; %s has a metadata log: if it is this node's, start with --set metadata.log.dir=%s", why,
-				d.Path, shellWord(d.Path))
+				d.Path, shell.Quote(d.Path))
 		}
 	}
 	return b.refuse("%s; mount its disk, or put the log directory that holds the metadata log into log.dirs or "+

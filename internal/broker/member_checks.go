@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
+	"tidemark/internal/shell"
 )
 
 // oldestMemberLevel is the lowest metadata.version of a cluster that a broker joins, that of Kafka 4.2.
@@ -121,11 +122,11 @@ func (b *Broker) checkFeatures(image *metadata.Image) error {
 }
 
 func (b *Broker) featureCommand(image *metadata.Image, verb, name string, level int16) string {
-	target := "--bootstrap-controller " + shellWord(b.controllerAddresses()[0])
+	target := "--bootstrap-controller " + shell.Quote(b.controllerAddresses()[0])
 	if others := b.otherBrokers(image); len(others) > 0 {
-		target = "--bootstrap-server " + shellWord(b.addressOf(others[0]))
+		target = "--bootstrap-server " + shell.Quote(b.addressOf(others[0]))
 	}
-	return fmt.Sprintf("kafka-features.sh %s %s --feature %s=%d", target, verb, shellWord(name), level)
+	return fmt.Sprintf("kafka-features.sh %s %s --feature %s=%d", target, verb, shell.Quote(name), level)
 }
 
 func (b *Broker) otherBrokers(image *metadata.Image) (active []*metadata.Broker) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/layout"
+	"tidemark/internal/shell"
 )
 
 // checkMemberDirectories accepts log directories that are all new or all formatted for this node. An empty directory
@@ -54,7 +55,7 @@ func (b *Broker) refuseUnformatted(path, clusterID string) error {
 }
 
 func formatCommand(clusterID string) string {
-	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shellWord(clusterID) + " --config FILE"
+	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
 }
 
 // identifyMember formats new log directories for the cluster of the controllers.

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/internal/checkpoint"
@@ -18,6 +17,7 @@ import (
 	"tidemark/internal/logdir"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
+	"tidemark/internal/shell"
 	"tidemark/vfs"
 )
 
@@ -42,20 +42,9 @@ func (e *RefusedError) Error() string {
 func ReadOnlyCommand(dirs []string) string {
 	command := "tidemark serve --read-only"
 	for _, dir := range dirs {
-		command += " " + shellWord(dir)
+		command += " " + shell.Quote(dir)
 	}
 	return command
-}
-
-// shellWord quotes s if a shell would otherwise interpret it.
-func shellWord(s string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-+,:@%=", r)
-	}
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 && s[0] != '-' {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 func (b *Broker) refuse(format string, args ...any) error {

@@ -88,17 +88,6 @@ func printable(format string, args ...any) string {
 	}, fmt.Sprintf(format, args...))
 }
 
-// shellWord quotes a name for a command that the operator may paste.
-func shellWord(name string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-:/", r)
-	}
-	if name != "" && !strings.ContainsFunc(name, special) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-}
-
 func warnIf(serious bool) string {
 	if serious {
 		return Warning

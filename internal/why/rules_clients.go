@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/group"
 	"tidemark/internal/incident"
+	"tidemark/internal/shell"
 )
 
 // These rules judge the requests that a running broker has refused or held up.
@@ -49,7 +50,7 @@ func denied(f *facts, in *incident.Incident) *Finding {
 	one := found(Error, "%s was refused %s ago because the ACLs do not let %s %s %s %q.", client(in),
 		span(f.nowMs-in.Last.UnixMilli()), in.Principal, strings.ToLower(in.Operation.String()), kind, in.Resource.Name).
 		advise("If it may consume, remove any ACL that denies it, and run kafka-acls --add --allow-principal %s "+
-			"--operation Read --%s %s.", shellWord(in.Principal.String()), kind, shellWord(in.Resource.Name))
+			"--operation Read --%s %s.", shell.Quote(in.Principal.String()), kind, shell.Quote(in.Resource.Name))
 	one.Group = f.groupOf(in)
 	return one.on(in.Resource)
 }

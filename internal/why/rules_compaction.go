@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/shell"
 )
 
 // These rules find bytes that compaction does not remove.
@@ -70,7 +71,7 @@ func (f *facts) cleanerObstacle(p *partition, d dirt) (reason, advice string) {
 	case p.OpenTxn != nil && inactive(p.OpenTxn.FirstOffset):
 		return f.overdueTxn(p)
 	case p.DamagedAt >= p.cleanedTo && inactive(p.DamagedAt):
-		return fmt.Sprintf("the batch at offset %d is damaged", p.DamagedAt), fmt.Sprintf(repairAdvice, shellWord(p.folder))
+		return fmt.Sprintf("the batch at offset %d is damaged", p.DamagedAt), fmt.Sprintf(repairAdvice, shell.Quote(p.folder))
 	case p.Future != nil && inactive(p.Future.Offset) && d.ripe < d.dirty:
 		return fmt.Sprintf("min.compaction.lag.ms waits for the future timestamp at offset %d", p.Future.Offset),
 			clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted."

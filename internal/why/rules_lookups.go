@@ -2,6 +2,7 @@ package why
 
 import (
 	"tidemark/internal/inspect"
+	"tidemark/internal/shell"
 )
 
 // These rules find what makes a look-up read much more than one index interval, or give an unexpected answer.
@@ -45,7 +46,7 @@ func missingIndex(_ *facts, p *partition) *Finding {
 	return found(Warning, "A look-up in %s may have to read a whole segment because it lacks %s, starting with %s.",
 		p, counted(len(p.MissingIndexes), "index file"), p.MissingIndexes[0]).
 		advise("Tidemark rebuilds an index when it next opens the segment; without a broker, run tidemark log repair "+
-			"--apply %s.", shellWord(p.folder))
+			"--apply %s.", shell.Quote(p.folder))
 }
 
 func lateRun(p *partition) inspect.LateRun {
@@ -75,7 +76,7 @@ func wideIndexInterval(_ *facts, p *partition) *Finding {
 	return found(Warning, "A look-up in segment %d of %s can scan %s or more because its index is that sparse.",
 		s.BaseOffset, p, size(s.IndexInterval)).
 		advise("Check index.interval.bytes; to rebuild the index, stop the broker, remove the segment's .index and run "+
-			"tidemark log repair --apply %s.", shellWord(p.folder))
+			"tidemark log repair --apply %s.", shell.Quote(p.folder))
 }
 
 // hugeBatches only warns above the default limit, because several clients fill batches of 1 MB by default.

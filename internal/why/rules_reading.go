@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/group"
 	"tidemark/internal/inspect"
 	"tidemark/internal/metadata"
+	"tidemark/internal/shell"
 	"tidemark/internal/txn"
 )
 
@@ -46,7 +47,7 @@ const repairAdvice = "Run tidemark log verify %s, then restore the partition fro
 func standsAtDamage(_ *facts, g *group.Status, c group.Committed, p *partition) *Finding {
 	if next := p.Next[c.Offset]; next.Damaged {
 		return found(Error, "Group %q cannot read on in %s because the batch at offset %d is damaged.",
-			g.ID, p, next.Offset).advise(repairAdvice, shellWord(p.folder))
+			g.ID, p, next.Offset).advise(repairAdvice, shell.Quote(p.folder))
 	}
 	return nil
 }
@@ -56,7 +57,7 @@ func damagedBatch(_ *facts, p *partition) *Finding {
 		return nil
 	}
 	return found(Error, "Consumers of %s stop at offset %d because the batch there is damaged.", p, p.DamagedAt).
-		advise(repairAdvice, shellWord(p.folder))
+		advise(repairAdvice, shell.Quote(p.folder))
 }
 
 // overdueTxn describes the oldest transaction of a partition and how to end it. what is "" if there is none, or if it
@@ -67,7 +68,7 @@ func (f *facts) overdueTxn(p *partition) (what, advice string) {
 		return "", ""
 	}
 	abort := fmt.Sprintf("kafka-transactions abort --topic %s --partition %d --start-offset %d",
-		shellWord(p.Topic), p.Partition, open.FirstOffset)
+		shell.Quote(p.Topic), p.Partition, open.FirstOffset)
 	name, sinceMs := fmt.Sprintf("a transaction of producer %d", open.ProducerID), open.FirstMs
 	advice = "Let the producer end it; if kafka-transactions find-hanging lists it, run " + abort + "."
 	if t, known := f.txns[open.ProducerID]; known {
@@ -75,7 +76,7 @@ func (f *facts) overdueTxn(p *partition) (what, advice string) {
 		if t.state == txn.Ongoing {
 			sinceMs = t.startMs
 			advice = "Let the producer end it, or run kafka-transactions forceTerminateTransaction --transactionalId " +
-				shellWord(t.id) + "."
+				shell.Quote(t.id) + "."
 		}
 	}
 	if f.nowMs-sinceMs < f.patienceMs {
@@ -129,7 +130,7 @@ func (f *facts) ofOldTopic(c group.Committed) bool {
 
 func resetAdvice(g *group.Status, topic string) string {
 	return fmt.Sprintf("Stop the consumers and choose their position with kafka-consumer-groups --reset-offsets "+
-		"--group %s --topic %s", shellWord(g.ID), shellWord(topic))
+		"--group %s --topic %s", shell.Quote(g.ID), shell.Quote(topic))
 }
 
 func offsetOfOldTopic(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {

@@ -3,6 +3,7 @@ package why
 import (
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
+	"tidemark/internal/shell"
 )
 
 // These rules find bytes that retention does not delete.
@@ -148,5 +149,5 @@ func cutFiles(f *facts, p *partition) *Finding {
 	}
 	return f.wasted(p.CutBytes, "%s keeps %s that were cut from its log in %s, which retention never deletes.",
 		p, size(p.CutBytes), counted(p.CutFiles, "file")).
-		advise("Remove %s/cut-* once you are sure that you need none of those records.", shellWord(p.folder))
+		advise("Remove %s/cut-* once you are sure that you need none of those records.", shell.Quote(p.folder))
 }
