@@ -62,7 +62,12 @@ func (r *release) compile(p platform) (b binary, err error) {
 	fmt.Printf("compiling tidemark %s for %s\n", r.version, p)
 	b = binary{platform: p, path: filepath.Join(r.scratch, p.String(), "tidemark")}
 	ldflags := fmt.Sprintf("-ldflags=-s -w -X main.stampedVersion=v%s -X main.stampedCommit=%s", r.version, r.commit)
-	if _, err := r.runGoOnMain(p, "build", ldflags, "-o", b.path); err != nil {
+	args := []string{"build", "-o", b.path}
+	if p.os == "darwin" && p.arch == "amd64" { // 0.5 MB larger than for Linux, so it gives up a little speed to fit
+		ldflags += " -funcalign=16"
+		args = append(args, "-gcflags=github.com/twmb/franz-go/pkg/kgo/...=-l")
+	}
+	if _, err := r.runGoOnMain(p, append(args, ldflags)...); err != nil {
 		return b, err
 	}
 	b.data, err = os.ReadFile(b.path)
