@@ -4,7 +4,7 @@ package rescue
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
 
 	"tidemark/test/oracle"
@@ -27,8 +27,12 @@ func kafkaWriter(t *testing.T, d disk) (string, func()) {
 	return n.Addr, func() { n.Stop(t) }
 }
 
-// askKafka checks that Kafka starts on a disk without an error, serves the view and accepts records. It returns the
-// view with those records.
+// aboutFiles matches the loggers that complain of logs and metadata. Others also log the steps that a start repeats,
+// such as a coordinator's load that the broker's registration interrupts.
+var aboutFiles = regexp.MustCompile(`\((kafka\.log|org\.apache\.kafka\.(storage|image|snapshot|server\.fault))\.`)
+
+// askKafka checks that Kafka accepts the files of a disk, serves the view and takes records. It returns the view
+// with those records.
 func askKafka(t *testing.T, d disk, want view) view {
 	t.Helper()
 	n := startKafka(t, d)
@@ -37,9 +41,10 @@ func askKafka(t *testing.T, d disk, want view) view {
 	defer c.Close()
 	same(t, "Kafka's view", want, c.view())
 	for _, line := range n.Errors() {
-		// As after a crash, the metadata names the broker as leader until it registers, which can interrupt a load.
-		if !strings.Contains(line, "is no longer the leader") {
+		if aboutFiles.MatchString(line) {
 			t.Error(line)
+		} else {
+			t.Log(line)
 		}
 	}
 	for _, topic := range []string{"orders", "lost-1"} {
