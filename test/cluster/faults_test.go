@@ -85,6 +85,7 @@ func ledgerScenario(part int) func(*testing.T, *Cluster) {
 				w.Flow(t)
 			}
 			c.restore(t)
+			c.awaitAgreement(t, w.topic)
 			if rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
 				c.WaitInSync(t, w.topic)
 				c.ElectPreferred(t, w.topic)
@@ -94,6 +95,19 @@ func ledgerScenario(part int) func(*testing.T, *Cluster) {
 		}
 		t.Logf("%d rounds: %v", *faultCount, counts)
 		w.Judge(t)
+	}
+}
+
+// awaitAgreement waits until all brokers know the same leader epochs. If the next fault left only a broker with old
+// metadata, the client library would return to a deposed leader, and reset its producer there.
+func (c *Cluster) awaitAgreement(t testing.TB, topic string) {
+	t.Helper()
+	newest := map[int32]int32{}
+	for range 2 { // the first pass finds the newest epochs
+		c.WaitFor(t, topic, "the same leader epochs", func(p Partition) bool {
+			newest[p.Partition] = max(newest[p.Partition], p.LeaderEpoch)
+			return p.LeaderEpoch == newest[p.Partition]
+		})
 	}
 }
 

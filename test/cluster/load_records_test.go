@@ -66,7 +66,10 @@ func (w *Load) send(conn *peer.Conn, partition int32, acks int16, b ledger.Batch
 		return sighting{}, err
 	}
 	p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-	if err = kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) {
+	// A leader that does not know yet that it was deposed lacks its successor's records, and sees a gap. If the real
+	// leader saw one, the writer would be stuck, which fails the test.
+	gap := p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code
+	if err = kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) && !gap {
 		w.complain("%s was refused: %v", key, err)
 	}
 	return sighting{partition, p.BaseOffset, key}, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 )
 
 // network has a proxy in front of each node, through which the other nodes connect. A cut holds bytes back and delivers
@@ -102,7 +103,8 @@ func (w *network) serve(in net.Conn, id int32, addr string) {
 		return
 	}
 	defer out.Close()
-	origin := sync.OnceValues(func() (int32, bool) { return w.origin(in) })
+	accepted := time.Now()
+	origin := sync.OnceValues(func() (int32, bool) { return w.origin(in, accepted) })
 	go carry(in, out, func([]byte) bool { return w.pass(origin, id, nil) })
 	carry(out, in, func(request []byte) bool { return w.pass(origin, id, request) })
 }

@@ -21,17 +21,18 @@ type census struct {
 	owners map[[2]string]int32 // by local and remote port, in hex
 }
 
-// origin returns the node that opened a connection, or false if it has closed its end.
-func (w *network) origin(conn net.Conn) (id int32, ok bool) {
+// origin returns the node that opened a connection, or false if it has closed its end. It accepts any reading
+// that began after since.
+func (w *network) origin(conn net.Conn, since time.Time) (id int32, ok bool) {
 	port := func(a net.Addr) string { return fmt.Sprintf("%04X", a.(*net.TCPAddr).Port) }
 	for try := 0; try < 3 && !ok; try++ { // a listing can miss a socket while others open and close
-		asked := time.Now()
 		w.census.mu.Lock()
-		if w.census.begun.Before(asked) {
+		if w.census.begun.Before(since) {
 			w.census.begun = time.Now()
 			w.census.owners = w.readOwners()
 		}
 		id, ok = w.census.owners[[2]string{port(conn.RemoteAddr()), port(conn.LocalAddr())}]
+		since = w.census.begun.Add(1)
 		w.census.mu.Unlock()
 	}
 	return id, ok
