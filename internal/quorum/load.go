@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
@@ -166,9 +165,7 @@ func (j *journal) replayBatch(h record.Header, entry []byte) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(b.Records, removesCredential) {
-		j.snapshots.uncoveredRemoval = true
-	}
+	j.snapshots.noteRemovals(b.Records)
 	return j.loader.Replay(b)
 }
 

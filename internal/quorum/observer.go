@@ -104,7 +104,7 @@ func (ob *Observer) Close() (err error) {
 		ob.ending.Do(func() { ob.end(ErrClosed) })
 		ob.running.Wait()
 		ob.active.get().close()
-		if _, _, err := ob.MaybeSnapshot(); err != nil && !IsFailure(err) { // for Kafka's sake; see scram.go
+		if _, _, err := ob.MaybeSnapshot(); err != nil && !IsFailure(err) { // for Kafka's sake; see removals.go
 			ob.o.Logger.Warn("cannot write a snapshot of the metadata", "error", err)
 		}
 		<-ob.turn

@@ -13,8 +13,9 @@ type snapshotState struct {
 	bytesSince int64        // log bytes after the newest snapshot
 	takenAt    time.Time    // time of the last snapshot, or of Open
 
-	uncoveredRemoval bool        // a SCRAM credential was removed after the newest snapshot
-	afterRemoval     *SnapshotID // the last snapshot that coverRemovals took
+	uncoveredRemoval bool            // a removal needs a snapshot; see removals.go
+	configured       map[string]bool // the topics whose configs have changed after the newest snapshot
+	afterRemoval     *SnapshotID     // the last snapshot that coverRemovals took
 }
 
 // MaybeSnapshot takes a snapshot if enough bytes or time have accumulated, and then applies retention to the snapshots
@@ -56,7 +57,7 @@ func (j *journal) snapshot(now time.Time) (SnapshotID, bool, error) {
 		return id, false, err
 	}
 	s.list = append(s.list, id)
-	s.bytesSince, s.takenAt, s.uncoveredRemoval = 0, now, false
+	s.bytesSince, s.takenAt, s.uncoveredRemoval, s.configured = 0, now, false, nil
 	j.o.Logger.Info("metadata snapshot taken", "file", name, "partitions", image.NumPartitions())
 	return id, true, nil
 }
