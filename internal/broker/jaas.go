@@ -30,7 +30,8 @@ func (b *Broker) jaasModules(node *config.Node, listener, mechanism string) ([]j
 	if settings.Own(config.JAASKey) {
 		module, err := jaas.Parse(settings.Secret(config.JAASKey).Reveal())
 		if err != nil {
-			return nil, fmt.Errorf("%w\nwrite %s in the form `CLASS required key=\"value\" …;`", err, key)
+			return nil, fmt.Errorf("%w\nwrite %s in the form `CLASS required key=\"value\" …;`. "+
+				"If it spans several lines, end each but the last with a backslash", err, key)
 		}
 		return []jaas.Module{module}, nil
 	}
