@@ -128,7 +128,8 @@ func TestMovesChangeHands(t *testing.T) {
 	node := k.Start(t, oracle.NodeOptions{Dir: r.a, Properties: map[string]string{"log.dirs": all,
 		"replica.fetch.backoff.ms": "50", "replica.fetch.max.bytes": "20000",
 		"alter.log.dirs.replication.quota.window.num": "2", "log.initial.task.delay.ms": "0",
-		"log.flush.start.offset.checkpoint.interval.ms": "100"}})
+		// Without a delay, Kafka's first run of retention can race with the creation of its cleaner and log an error.
+		"log.cleaner.enable": "false", "log.flush.start.offset.checkpoint.interval.ms": "100"}})
 	r.finish(node.Addr)
 	if errs := node.Errors(); len(errs) > 0 {
 		t.Errorf("Kafka complains: %q", errs)
