@@ -61,7 +61,6 @@ func TestSameDecisions(t *testing.T) {
 	sameAnswers(t, twins)
 	const steps = 500
 	seed := cmp.Or(*seedFlag, rand.Uint64())
-	var forgotten bool // a controlled shutdown has outlasted a restart of the controllers
 	for step := range steps * (*roundCount + 1) {
 		if step > 0 && step%steps == 0 {
 			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
@@ -71,16 +70,14 @@ func TestSameDecisions(t *testing.T) {
 				w.Start(t)
 				w.follow(t)
 			}
-			forgotten = true
 		}
-		forgotten = forgotten && twins[0].hasLeavingBroker()
 		var req kmsg.Request
 		var outcomes [2]string
 		before := twins[0].state()
 		for i, w := range twins {
 			req = dice{rand.New(rand.NewPCG(seed, uint64(step))), w.image}.request(step / 100)
-			if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly && forgotten {
-				continue // only Kafka would place replicas on that broker; doc/run-cluster.md lists this difference
+			if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly && w.hasLeavingBroker() {
+				continue // Kafka may pick that broker, by chance; doc/run-cluster.md lists this difference
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
