@@ -29,13 +29,7 @@ type Position struct {
 func (m *Machine) Census() []Census {
 	all := make([]Census, 0, len(m.groups))
 	for _, l := range m.List(Filter{}) {
-		c := Census{Listed: l}
-		switch g := m.groups[l.ID].(type) {
-		case *classic:
-			c.Members = len(g.members)
-		case *consumer:
-			c.Members = len(g.members)
-		}
+		c := Census{Listed: l, Members: m.groups[l.ID].size()}
 		for topic, partitions := range m.offsets[l.ID] {
 			for partition, o := range partitions {
 				c.Positions = append(c.Positions, Position{topic, partition, o.Offset})

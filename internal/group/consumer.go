@@ -4,34 +4,24 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/metadata"
 	"tidemark/internal/wire"
 )
 
 // consumer is a group of the consumer protocol (KIP-848): the coordinator assigns the partitions, and each member moves
 // from its current to its target assignment at its own pace.
 //
-// Its epoch rises with each change that requires a new target assignment. A member has the epoch of the target that it
-// has reached. A partition moves to its new member once the old one confirms the revocation. All state is in the log:
-// commands produce records, which are replayed.
+// A member has the epoch of the target that it has reached. A partition moves to its new member once the old one
+// confirms the revocation.
 type consumer struct {
-	m  *Machine
-	id string
-
-	epoch           int32
-	metadataHash    int64
-	assignmentEpoch int32
-	assignmentMs    int64 // when the target was computed; 0: not known
-	members         map[string]*consumerMember
-	static          map[string]string // instance id → member id
-	targets         map[string]target
-	regexes         map[string]resolved
-	oldMetadata     bool // there is a record of partition metadata, to be removed
+	epochs
+	members     map[string]*consumerMember
+	static      map[string]string // instance id → member id
+	targets     map[string]target
+	regexes     map[string]resolved
+	oldMetadata bool // there is a record of partition metadata, to be removed
 
 	// owners holds the epoch in which each partition is owned.
 	owners map[wire.UUID]map[int32]int32
-	// checked is the metadata to which the hash belongs.
-	checked *metadata.Image
 	// joinTimers are the members of the classic protocol that must rejoin.
 	joinTimers map[string]bool
 	// heardMs holds when the session of each static member was last renewed.
@@ -82,8 +72,7 @@ type classicMetadata struct {
 }
 
 func newConsumer(m *Machine, id string) *consumer {
-	// The first epoch needs no target: the assignment interval begins with the first that has topics.
-	return &consumer{m: m, id: id, epoch: 1, assignmentEpoch: 1,
+	return &consumer{epochs: newEpochs(m, id),
 		members: map[string]*consumerMember{}, static: map[string]string{},
 		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[wire.UUID]map[int32]int32{},
 		joinTimers: map[string]bool{}, heardMs: map[string]int64{}}
@@ -139,9 +128,12 @@ func (m *consumerMember) isReconciled(epoch int32) bool {
 	return m.state == memberStable && m.epoch == epoch
 }
 
-func (c *consumer) kind() string             { return "consumer" }
+func (c *consumer) kind() string             { return ConsumerType }
+func (c *consumer) size() int                { return len(c.members) }
 func (c *consumer) protocolTypeName() string { return ConsumerProtocolType }
 func (c *consumer) isEmpty() bool            { return len(c.members) == 0 }
+
+func (c *consumer) yieldsToClassic() bool { return c.isEmpty() }
 
 func (c *consumer) stateName() string {
 	switch {
@@ -243,16 +235,8 @@ func (c *consumer) checkFetch(memberID *string, epoch int32) error {
 	return ErrStaleMemberEpoch
 }
 
-func (c *consumer) unknownMember(id string) error {
-	return refuse(ErrUnknownMember, "Member %s is not a member of group %s.", id, c.id)
-}
-
 // memberIDs returns the sorted member ids.
 func (c *consumer) memberIDs() []string { return slices.Sorted(maps.Keys(c.members)) }
-
-func (c *consumer) key(kind int16, member string) []byte {
-	return Key{Kind: kind, Group: c.id, Member: member}.AppendTo(nil)
-}
 
 // tombstones returns the records that delete the group.
 func (c *consumer) tombstones() []Record { return c.tombstonesOf(c.memberIDs()) }
@@ -292,11 +276,6 @@ func (c *consumer) forgetMember(id string) {
 	for _, kind := range []byte{sessionTimer, revocationTimer, classicJoinTimer, classicSyncTimer} {
 		c.m.host.StopTimer(timerKey(kind, c.id, id))
 	}
-}
-
-// mind sets a member's timer to fire after ms.
-func (c *consumer) mind(kind byte, member string, ms int32) {
-	c.m.host.SetTimer(timerKey(kind, c.id, member), c.m.host.NowMs()+int64(ms))
 }
 
 // expectSession restarts a member's session timer.

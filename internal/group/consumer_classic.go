@@ -5,7 +5,7 @@ import "slices"
 // joinClassic adds a member of the classic protocol to a consumer group. The member is answered at once and as a
 // follower, because the coordinator computes the assignment.
 func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write {
-	s := &step{c: c, image: c.m.o.Image()}
+	s := &step{c: c, draft: c.begin(nil)}
 	next, downgrade, err := s.joinClassic(r)
 	if err != nil {
 		id := ""

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/metadata"
 	"tidemark/internal/wire"
 )
 
@@ -87,7 +86,7 @@ func (m *Machine) ConsumerHeartbeat(r *ConsumerHeartbeat) (answer ConsumerAnswer
 	if err != nil {
 		return answer, nil, err
 	}
-	s := &step{c: c, records: records, image: m.o.Image()}
+	s := &step{c: c, draft: c.begin(records)}
 	answer, err = s.heartbeat(r)
 	if err != nil {
 		return ConsumerAnswer{}, nil, err
@@ -104,11 +103,13 @@ func (m *Machine) consumerFor(id string, create bool) (*consumer, []Record, erro
 	case *classic:
 		switch {
 		case !create:
-			return nil, nil, refuse(ErrNotFound, "Group %s is not a consumer group.", id)
+			return nil, nil, notOfType(id, ConsumerType)
 		case g.isEmpty():
 			return newConsumer(m, id), g.tombstones(), nil
 		}
 		return m.upgrade(g)
+	case replayer:
+		return nil, nil, notOfType(id, ConsumerType)
 	}
 	if !create {
 		return nil, nil, refuse(ErrNotFound, "Consumer group %s not found.", id)
@@ -116,42 +117,12 @@ func (m *Machine) consumerFor(id string, create bool) (*consumer, []Record, erro
 	return newConsumer(m, id), nil, nil
 }
 
-// step is one command on a consumer group. Its records hold all its changes to the group.
+// step is one command on a consumer group.
 type step struct {
+	draft
 	c       *consumer
-	records []Record
-	image   *metadata.Image
-	epoch   int32    // the group's epoch after the step
-	regexes bool     // the patterns must be resolved
-	after   []func() // done once the records are appended
-}
-
-// write returns the records of the step, or nil if it changes nothing.
-func (s *step) write() *Write {
-	w := s.c.m.replayed(s.records)
-	if w == nil {
-		s.appended()
-		return nil
-	}
-	replay := w.apply
-	w.apply = func(base int64) {
-		replay(base)
-		s.appended()
-	}
-	return w
-}
-
-func (s *step) appended() {
-	for _, do := range s.after {
-		do()
-	}
-}
-
-// later schedules do to run once the records are appended.
-func (s *step) later(do func()) { s.after = append(s.after, do) }
-
-func (s *step) put(kind int16, member string, value []byte) {
-	s.records = append(s.records, Record{Key: s.c.key(kind, member), Value: value})
+	epoch   int32 // the group's epoch after the step
+	regexes bool  // the patterns must be resolved
 }
 
 func (s *step) heartbeat(r *ConsumerHeartbeat) (ConsumerAnswer, error) {
@@ -329,13 +300,11 @@ func (o owned) contains(has []OwnedPartitions) bool {
 
 // consumerLeave removes a member. A static one that will be back keeps its place until its session ends.
 func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, error) {
-	c, ok := m.groups[r.Group].(*consumer)
-	switch {
-	case m.groups[r.Group] == nil:
-		return ConsumerAnswer{}, nil, notFound(r.Group)
-	case !ok:
-		return ConsumerAnswer{}, nil, refuse(ErrNotFound, "Group %s is not a consumer group.", r.Group)
+	g, err := m.find(r.Group, ConsumerType)
+	if err != nil {
+		return ConsumerAnswer{}, nil, err
 	}
+	c := g.(*consumer)
 	answer := ConsumerAnswer{MemberID: r.MemberID, Epoch: r.Epoch}
 	one := c.members[r.MemberID]
 	if r.InstanceID != nil {
@@ -350,8 +319,7 @@ func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, e
 	if one == nil {
 		return ConsumerAnswer{}, nil, c.unknownMember(r.MemberID)
 	}
-	m.log.Info("member leaves", "group", c.id, "member", one.id)
-	m.noteDeparture(c.id, one.clientID, "left")
+	c.left(one.id, one.clientID)
 	return answer, c.fence([]*consumerMember{one}), nil
 }
 
@@ -376,7 +344,7 @@ func (c *consumer) fence(gone []*consumerMember) *Write {
 	if c.canDowngrade(gone, nil) {
 		return c.downgrade(gone, nil, true)
 	}
-	s := &step{c: c, image: c.m.o.Image()}
+	s := &step{c: c, draft: c.begin(nil)}
 	left := c.without(gone)
 	for _, m := range gone {
 		s.erase(m.id)
@@ -400,23 +368,5 @@ func (c *consumer) timeout(kind byte, id string) *Write {
 	if m == nil || kind == revocationTimer && m.state != memberUnrevoked {
 		return nil
 	}
-	c.m.log.Info("member is removed", "group", c.id, "member", id, "why", timeoutReasons[kind])
-	c.m.noteDeparture(c.id, m.clientID, timeoutReasons[kind])
-	w := c.fence([]*consumerMember{m})
-	w.stored = func(err error) {
-		if err != nil {
-			c.mind(kind, id, retryMs)
-		}
-	}
-	return w
-}
-
-// retryMs is the delay before a member's removal is retried after a failed write.
-const retryMs = 500
-
-var timeoutReasons = map[byte]string{
-	sessionTimer:     "session timed out",
-	revocationTimer:  "did not revoke partitions in time",
-	classicJoinTimer: "did not join again in time",
-	classicSyncTimer: "did not ask for its assignment in time",
+	return c.timedOut(kind, id, m.clientID, c.fence([]*consumerMember{m}))
 }

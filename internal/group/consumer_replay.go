@@ -6,30 +6,6 @@ import (
 	"tidemark/internal/wire"
 )
 
-// replayConsumer applies a record of a consumer group.
-//
-// Kafka: GroupMetadataManager.replay. If the existing group is of another kind, the record replaces it. That
-// happens when a group changes its protocol.
-func (m *Machine) replayConsumer(key Key, value []byte) error {
-	c, ok := m.groups[key.Group].(*consumer)
-	if !ok {
-		if value == nil {
-			return nil
-		}
-		c = newConsumer(m, key.Group)
-	}
-	if err := c.replay(key, value); err != nil {
-		return err
-	}
-	if !ok {
-		if g := m.groups[key.Group]; g != nil {
-			g.stopTimers()
-		}
-		m.groups[key.Group] = c
-	}
-	return nil
-}
-
 func (c *consumer) replay(key Key, value []byte) (err error) {
 	switch key.Kind {
 	case kindEpoch:
@@ -44,10 +20,7 @@ func (c *consumer) replay(key Key, value []byte) (err error) {
 	case kindMember:
 		return c.replayWishes(key.Member, value)
 	case kindTargetEpoch:
-		c.assignmentEpoch, c.assignmentMs = -1, 0
-		if value != nil {
-			c.assignmentEpoch, c.assignmentMs, err = decodeTargetEpoch(value)
-		}
+		return c.replayTargetEpoch(value)
 	case kindTarget:
 		return c.replayTarget(key.Member, value)
 	case kindCurrent:
@@ -178,13 +151,14 @@ func (c *consumer) isHeld(id wire.UUID, partition int32) bool {
 }
 
 // loaded starts the timers of all members after a load.
-func (c *consumer) loaded() {
+func (c *consumer) loaded() *Write {
 	for _, m := range c.members {
 		c.expectSession(m)
 		if m.classic == nil {
 			c.mindRevocation(m)
 		}
 	}
+	return nil
 }
 
 // replayed returns a write whose records are replayed into the machine once they are appended.

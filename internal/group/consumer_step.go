@@ -157,7 +157,7 @@ func patternError(err error) string {
 // resolvePatterns looks for the topics that the members' patterns match. If the matches changed, the group gets a new
 // target.
 func (c *consumer) resolvePatterns() *Write {
-	s := &step{c: c, image: c.m.o.Image()}
+	s := &step{c: c, draft: c.begin(nil)}
 	all := c.without(nil)
 	now, bump := c.m.host.NowMs(), false
 	next := map[string]resolved{}
@@ -213,14 +213,10 @@ func (s *step) advance(next *consumerMember, bump bool) {
 	}
 }
 
-// aim returns a member's target and the epoch of that target. A new target is computed when the group's epoch has
-// risen, but not more often than the assignment interval allows.
+// aim returns a member's target and the epoch of that target.
 func (s *step) aim(next *consumerMember) (target, int32) {
 	c := s.c
-	now, interval := c.m.host.NowMs(), int64(c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs)
-	// If the clock was set back, the last assignment lies in the future and must not hold up the next one.
-	recent := c.assignmentMs != 0 && c.assignmentMs <= now && now < c.assignmentMs+interval
-	if c.assignmentEpoch >= s.epoch || recent {
+	if !c.targetIsDue(s.epoch, c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs) {
 		return c.lastTarget(next), c.assignmentEpoch
 	}
 	return s.retarget(next), s.epoch

@@ -12,7 +12,7 @@ type Listed struct {
 	ID           string
 	ProtocolType string
 	State        string
-	Kind         string // classic, consumer
+	Kind         string // the type, such as ClassicType
 }
 
 // Filter selects the groups to list. An empty list matches all groups. States and kinds are case-insensitive.
@@ -65,14 +65,11 @@ type DescribedMember struct {
 //
 // Errors: ErrNotFound, with a message.
 func (m *Machine) Describe(id string) (Description, error) {
-	g := m.groups[id]
-	c, ok := g.(*classic)
-	switch {
-	case g == nil:
-		return Description{State: Dead}, notFound(id)
-	case !ok:
-		return Description{State: Dead}, refuse(ErrNotFound, "Group %s is not a classic group.", id)
+	g, err := m.find(id, ClassicType)
+	if err != nil {
+		return Description{State: Dead}, err
 	}
+	c := g.(*classic)
 	d := Description{State: c.state, ProtocolType: c.protocolType}
 	if c.state == Stable && c.protocol != nil {
 		d.Protocol = *c.protocol
@@ -120,13 +117,11 @@ type DescribedPartitions struct {
 //
 // Errors: ErrNotFound, with a message.
 func (m *Machine) DescribeConsumers(id string) (ConsumerDescription, error) {
-	c, ok := m.groups[id].(*consumer)
-	switch {
-	case m.groups[id] == nil:
-		return ConsumerDescription{}, notFound(id)
-	case !ok:
-		return ConsumerDescription{}, refuse(ErrNotFound, "Group %s is not a consumer group.", id)
+	g, err := m.find(id, ConsumerType)
+	if err != nil {
+		return ConsumerDescription{}, err
 	}
+	c := g.(*consumer)
 	d := ConsumerDescription{State: c.stateName(), Epoch: c.epoch, AssignmentEpoch: c.assignmentEpoch,
 		Assignor: c.assignorFor(c.without(nil))}
 	image := m.o.Image()

@@ -183,7 +183,7 @@ func writtenAgain(t *testing.T, key Key, value []byte) []byte {
 		}
 		return o.AppendTo(nil)
 	}
-	if key.isConsumer() {
+	if typeOf(key.Kind) == ConsumerType {
 		return consumerAgain(t, key, value)
 	}
 	v, err := decodeClassic(value)

@@ -74,18 +74,16 @@ func (m *Machine) timeOf(r Replayed) int64 {
 	return m.host.NowMs()
 }
 
-// noteReplayed adds a record of a group to its history, after the record was applied.
-func (m *Machine) noteReplayed(key Key, r Replayed) {
-	switch g := m.groups[key.Group].(type) {
-	case *classic:
-		m.noteRebalance(g.id, Rebalance{m.timeOf(r), g.generation, len(g.members)})
-	case *consumer:
-		if key.Kind == kindEpoch {
-			m.noteRebalance(g.id, Rebalance{m.timeOf(r), g.epoch, len(g.members)})
-		}
-		if one := g.members[key.Member]; one != nil && one.epoch == staticLeaveEpoch && key.Kind == kindCurrent {
-			g.heardMs[one.id] = m.timeOf(r)
-		}
+func (c *classic) noteReplayed(_ Key, atMs int64) {
+	c.m.noteRebalance(c.id, Rebalance{atMs, c.generation, len(c.members)})
+}
+
+func (c *consumer) noteReplayed(key Key, atMs int64) {
+	if key.Kind == kindEpoch {
+		c.m.noteRebalance(c.id, Rebalance{atMs, c.epoch, len(c.members)})
+	}
+	if one := c.members[key.Member]; one != nil && one.epoch == staticLeaveEpoch && key.Kind == kindCurrent {
+		c.heardMs[one.id] = atMs
 	}
 }
 

@@ -56,11 +56,14 @@ type JoinedMember struct {
 func (m *Machine) Join(r *JoinRequest, answer func(JoinResponse)) *Write {
 	reply := onceJoin(answer)
 	refuse := func(id string, err error) { reply(JoinResponse{Err: err, MemberID: id, Generation: NoGeneration}) }
-	var ends []Record // the tombstones of an empty consumer group
-	switch g := m.groups[r.Group].(type) {
-	case *consumer:
-		if !g.isEmpty() {
-			return g.joinClassic(r, reply)
+	var ends []Record // the tombstones of an empty group of another type
+	if g, ok := m.groups[r.Group].(replayer); ok {
+		if c, ok := g.(*consumer); ok && !c.isEmpty() {
+			return c.joinClassic(r, reply)
+		}
+		if !g.yieldsToClassic() {
+			refuse("", ErrInconsistentProtocol)
+			return nil
 		}
 		ends = g.tombstones()
 		g.stopTimers()

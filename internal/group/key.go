@@ -54,12 +54,7 @@ func (k Key) isOffset() bool { return k.Kind == kindLegacyOffset || k.Kind == ki
 func (k Key) isMember() bool {
 	return k.Kind == kindMember || k.Kind == kindTarget || k.Kind == kindCurrent
 }
-func (k Key) isConsumer() bool {
-	return k.Kind >= kindEpoch && k.Kind <= kindCurrent || k.Kind == kindRegex
-}
-func (k Key) isKnown() bool {
-	return k.isOffset() || k.Kind == kindClassic || k.isConsumer()
-}
+func (k Key) isKnown() bool { return k.isOffset() || typeOf(k.Kind) != "" }
 
 // DecodeKey reads a record's key.
 //

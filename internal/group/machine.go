@@ -95,6 +95,16 @@ type group interface {
 	// tombstones returns the records that delete the group.
 	tombstones() []Record
 	stopTimers()
+	// loaded starts the timers after a load. It may return a write.
+	loaded() *Write
+	// timeout handles one of the group's timers. It may return a write.
+	timeout(kind byte, member string) *Write
+	// size returns the number of members.
+	size() int
+	// fillStatus sets AssignedMs, Subscribed and Members.
+	fillStatus(s *Status)
+	// noteReplayed adds a record to the group's history, after the record was applied.
+	noteReplayed(key Key, atMs int64)
 }
 
 // Record is a key and value for the log; a nil Value is a tombstone.
@@ -160,13 +170,13 @@ func (m *Machine) Replay(r Replayed) error {
 	case key.Kind == kindClassic:
 		err = m.replayClassic(key.Group, r.Value)
 	default:
-		err = m.replayConsumer(key, r.Value)
+		err = m.replayPart(key, r.Value)
 	}
 	if err != nil {
 		return fmt.Errorf("group %q: %w", key.Group, err)
 	}
-	if !key.isOffset() {
-		m.noteReplayed(key, r)
+	if g := m.groups[key.Group]; g != nil && !key.isOffset() {
+		g.noteReplayed(key, m.timeOf(r))
 	}
 	return nil
 }
@@ -176,13 +186,8 @@ func (m *Machine) Replay(r Replayed) error {
 func (m *Machine) Loaded() []*Write {
 	var writes []*Write
 	for _, id := range sortedKeys(m.groups) {
-		switch g := m.groups[id].(type) {
-		case *classic:
-			if w := g.loaded(); w != nil {
-				writes = append(writes, w)
-			}
-		case *consumer:
-			g.loaded()
+		if w := m.groups[id].loaded(); w != nil {
+			writes = append(writes, w)
 		}
 	}
 	return writes
@@ -225,7 +230,7 @@ const (
 	joinTimer      = 'j'
 	syncTimer      = 's'
 
-	sessionTimer     = 'S' // of a member of a consumer group
+	sessionTimer     = 'S' // of a member of a group that is not classic
 	revocationTimer  = 'R'
 	regexTimer       = 'P' // of a consumer group
 	classicJoinTimer = 'J' // of a member of the classic protocol in a consumer group
@@ -239,13 +244,13 @@ func timerKey(kind byte, group, member string) string {
 // Timeout is called when a timer goes off.
 func (m *Machine) Timeout(key string) *Write {
 	kind, id, member := splitTimerKey(key)
-	if c, ok := m.groups[id].(*consumer); ok {
-		return c.timeout(kind, member)
+	if g := m.groups[id]; g != nil {
+		return g.timeout(kind, member)
 	}
-	c := m.classicGroup(id)
-	if c == nil {
-		return nil
-	}
+	return nil
+}
+
+func (c *classic) timeout(kind byte, member string) *Write {
 	switch kind {
 	case heartbeatTimer:
 		return c.heartbeatMissed(member)

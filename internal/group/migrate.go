@@ -97,7 +97,7 @@ func filled(s *string) *string {
 
 // records returns the records that recreate the group.
 func (c *consumer) records() []Record {
-	s := &step{c: c}
+	s := &step{c: c, draft: c.begin(nil)}
 	for _, id := range c.memberIDs() {
 		s.put(kindMember, id, c.members[id].appendTo(nil))
 	}

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/wire"
 )
 
-// Status describes a group of either protocol, for diagnosis. A deleted group is Dead and has only a history.
+// Status describes a group of any type, for diagnosis. A deleted group is Dead and has only a history.
 type Status struct {
 	Listed
 	History
@@ -44,14 +44,7 @@ func (m *Machine) Statuses() []Status {
 	byID := make(map[string]*Status, len(m.groups))
 	for _, l := range m.List(Filter{}) {
 		s := &Status{Listed: l, Offsets: m.committedBy(l.ID)}
-		switch g := m.groups[l.ID].(type) {
-		case *classic:
-			s.AssignedMs, s.Members = g.stateMs, g.memberStatuses()
-			s.Subscribed = sortedKeys(g.subscribed)
-		case *consumer:
-			s.AssignedMs, s.Members = g.assignmentMs, g.memberStatuses()
-			s.Subscribed = g.without(nil).topics(g.regexes)
-		}
+		m.groups[l.ID].fillStatus(s)
 		byID[l.ID] = s
 	}
 	for _, generation := range []map[string]*History{m.histories.old, m.histories.young} {
@@ -92,6 +85,14 @@ func (s *Status) Offset(topic string, partition int32) (Committed, bool) {
 		return Committed{}, false
 	}
 	return s.Offsets[i], true
+}
+
+func (c *classic) fillStatus(s *Status) {
+	s.AssignedMs, s.Members, s.Subscribed = c.stateMs, c.memberStatuses(), sortedKeys(c.subscribed)
+}
+
+func (c *consumer) fillStatus(s *Status) {
+	s.AssignedMs, s.Members, s.Subscribed = c.assignmentMs, c.memberStatuses(), c.without(nil).topics(c.regexes)
 }
 
 func (c *classic) memberStatuses() (all []MemberStatus) {

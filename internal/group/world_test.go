@@ -193,7 +193,7 @@ func showRecord(r Record) string {
 	if key.isOffset() {
 		name += fmt.Sprintf(" %s-%d", key.Topic, key.Partition)
 	}
-	if key.isConsumer() {
+	if typeOf(key.Kind) == ConsumerType {
 		return name + showConsumerRecord(key, r.Value)
 	}
 	if r.Value == nil {

@@ -1,0 +1,78 @@
+package group
+
+// The types of groups, as ListGroups names them.
+const (
+	ClassicType  = "classic"
+	ConsumerType = "consumer"
+)
+
+// replayer is a group whose state is spread over records of several kinds.
+type replayer interface {
+	group
+	// replay applies one of the group's records. A nil value is a tombstone.
+	replay(key Key, value []byte) error
+	// yieldsToClassic reports whether a member of the classic protocol may replace the group with a classic one.
+	yieldsToClassic() bool
+}
+
+// typeOf returns the type of the groups that have records of a kind, or "" for offsets and unknown kinds.
+func typeOf(kind int16) string {
+	switch {
+	case kind == kindClassic:
+		return ClassicType
+	case kind >= kindEpoch && kind <= kindCurrent, kind == kindRegex:
+		return ConsumerType
+	}
+	return ""
+}
+
+// newReplayer returns an empty group of any type but the classic one.
+func (m *Machine) newReplayer(groupType, id string) replayer {
+	switch groupType {
+	case ConsumerType:
+		return newConsumer(m, id)
+	default:
+		panic("group: no replay for the type " + groupType)
+	}
+}
+
+// replayPart applies a record of a group that is not classic.
+//
+// Kafka: GroupMetadataManager.replay. If the existing group is of another type, the record replaces it. That happens
+// when a group changes its protocol.
+func (m *Machine) replayPart(key Key, value []byte) error {
+	old, groupType := m.groups[key.Group], typeOf(key.Kind)
+	if g, ok := old.(replayer); ok && g.kind() == groupType {
+		return g.replay(key, value)
+	}
+	if value == nil {
+		return nil
+	}
+	g := m.newReplayer(groupType, key.Group)
+	if err := g.replay(key, value); err != nil {
+		return err
+	}
+	if old != nil {
+		old.stopTimers()
+	}
+	m.groups[key.Group] = g
+	return nil
+}
+
+// find returns a group that must be of the given type.
+//
+// Errors: ErrNotFound, with a message.
+func (m *Machine) find(id, groupType string) (group, error) {
+	switch g := m.groups[id]; {
+	case g == nil:
+		return nil, notFound(id)
+	case g.kind() != groupType:
+		return nil, notOfType(id, groupType)
+	default:
+		return g, nil
+	}
+}
+
+func notOfType(id, groupType string) error {
+	return refuse(ErrNotFound, "Group %s is not a %s group.", id, groupType)
+}
