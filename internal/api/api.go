@@ -57,6 +57,9 @@ type Options struct {
 	Transactions  *coordinator.Transactions
 	Markers       coordinator.Markers
 	Groups        *coordinator.Groups
+	// Shares is the share coordinator of this broker. ShareStore reaches those of all brokers.
+	Shares     *coordinator.Shares
+	ShareStore *coordinator.ShareStore
 	// Quorum returns the current state of the metadata quorum.
 	Quorum func() Quorum
 	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.
@@ -149,6 +152,9 @@ func New(o Options) *API {
 		built = append(built, h.Range)
 	}
 	a.table = protocol.NewTable(o.Profile, built)
+	if o.ShareStore != nil {
+		o.ShareStore.CreateTopicWith(a.createShareTopic)
+	}
 	return a
 }
 

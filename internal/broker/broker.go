@@ -91,6 +91,8 @@ type Broker struct {
 	markers      *coordinator.LocalMarkers
 	transactions *coordinator.Transactions
 	groups       *coordinator.Groups
+	shares       *coordinator.Shares
+	shareStore   *coordinator.ShareStore
 	// groupSettings caches the result of groupConfig.
 	groupSettings atomic.Pointer[groupSettings]
 	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.

@@ -25,6 +25,7 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
 	}
 	b.notifyGroups(d, image)
+	b.notifyShareState(d)
 	if d.QuotasChanged() {
 		b.quotas.Apply(image)
 	}
@@ -66,6 +67,8 @@ var builtFeatures = map[string]metadata.FeatureRange{
 	transactionVersionFeature:       {Name: transactionVersionFeature, Min: 0, Max: 2},
 	"group.version":                 {Name: "group.version", Min: 0, Max: 1},
 	"kraft.version":                 {Name: "kraft.version", Min: 0, Max: 1},
+	"share.version":                 {Name: "share.version", Min: 0, Max: 1},
+	"streams.version":               {Name: "streams.version", Min: 0, Max: 1},
 }
 
 // features returns the features for ApiVersions: the implemented ranges, and the finalized levels capped to them.

@@ -35,6 +35,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 		o.Markers, o.Routes, b.producerIDs.Timer = routes, routes, replica.RealTimer
 	}
 	b.transactions = coordinator.NewTransactions(o)
+	b.makeShareState(o.Routes)
 	b.makeGroups(c)
 	return nil
 }
@@ -56,5 +57,6 @@ func (b *Broker) leadership(p *replica.Partition, leaderEpoch int32, leads bool)
 	if !b.readOnly() { // the coordinator would abort transactions that were left open
 		b.transactions.Leadership(p, leaderEpoch, leads)
 	}
+	b.shares.Leadership(p, leaderEpoch, leads)
 	b.groups.Leadership(p, leaderEpoch, leads)
 }

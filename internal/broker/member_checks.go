@@ -26,6 +26,8 @@ var memberFeatures = []metadata.FeatureRange{
 	builtFeatures["group.version"],
 	builtFeatures["kraft.version"],
 	{Name: metadata.MetadataVersionFeature, Min: oldestMemberLevel, Max: metadata.MaxMetadataVersion},
+	builtFeatures["share.version"],
+	builtFeatures["streams.version"],
 	builtFeatures[transactionVersionFeature],
 }
 
@@ -156,7 +158,8 @@ func (b *Broker) checkMembership(image *metadata.Image) error {
 			config.MembershipKey, membership,
 			b.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.MaxMetadataVersion))
 	}
-	internal := slices.Concat(b.hosted(image, coordinator.OffsetsTopic), b.hosted(image, coordinator.TransactionsTopic))
+	internal := slices.Concat(b.hosted(image, coordinator.OffsetsTopic), b.hosted(image, coordinator.TransactionsTopic),
+		b.hosted(image, coordinator.ShareStateTopic))
 	if membership == config.Chosen && len(internal) > 0 {
 		return fmt.Errorf("with %[1]s=%[2]s the broker coordinates no groups or transactions, but it has replicas of "+
 			"%[3]s; move them away with kafka-reassign-partitions, or set %[1]s=%[4]s", config.MembershipKey, membership,

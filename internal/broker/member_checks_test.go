@@ -32,7 +32,8 @@ func TestMemberRefusesAClusterByName(t *testing.T) {
 		records    records
 		want       string
 	}{
-		{"full", level("share.version", 1), "--bootstrap-controller c:1 downgrade --feature share.version=0"},
+		{"full", level("share.version", 2), "--bootstrap-controller c:1 downgrade --feature share.version=1"},
+		{"full", append(level("share.version", 1), level("streams.version", 1)...), "<nil>"},
 		{"full", level("metadata.version", 31), "downgrade --feature metadata.version=30"},
 		{"full", level("metadata.version", 28), "upgrade --feature metadata.version=30"},
 		{"full", level("metadata.version", 29), "<nil>"},

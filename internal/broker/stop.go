@@ -55,6 +55,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 		b.metrics.watchNode(nil)
 	}
 	if b.transactions != nil {
+		b.shares.Close()
 		b.transactions.Close()
 	}
 	if b.replicas != nil {
@@ -92,6 +93,7 @@ func (b *Broker) endServing(ctx context.Context) {
 	}
 	if b.groups != nil {
 		b.groups.Close()
+		b.shareStore.Close()
 	}
 	if b.replicas != nil {
 		b.replicas.EndWaits()

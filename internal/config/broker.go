@@ -84,6 +84,7 @@ type Broker struct {
 	OffsetsTopic     InternalTopic
 	TransactionTopic InternalTopic
 	ShareStateTopic  InternalTopic
+	ShareCoordinator ShareCoordinator
 
 	AdminListener  string        // "" for none
 	AdminTokenFile string        // "" for none
@@ -268,6 +269,7 @@ func (b *Broker) fillTopics(n *Node) {
 		SegmentBytes:      n.int("transaction.state.log.segment.bytes"),
 		MinInsyncReplicas: n.int("transaction.state.log.min.isr"),
 	}
+	b.ShareCoordinator = n.shareCoordinator()
 	b.ShareStateTopic = InternalTopic{
 		NumPartitions:     n.int("share.coordinator.state.topic.num.partitions"),
 		ReplicationFactor: int16(n.int("share.coordinator.state.topic.replication.factor")),

@@ -28,7 +28,7 @@ var features = []feature{
 	{name: metadata.MetadataVersionFeature,
 		min: metadata.MinMetadataVersion, max: metadata.MaxMetadataVersion, initial: metadata.MaxMetadataVersion,
 		follows: metadata.MaxFollowedMetadataVersion},
-	{name: "share.version", max: 1, initial: 1, follows: 2}, // of Kafka 4.4; share groups are not served
+	{name: "share.version", max: 1, initial: 1, follows: 2}, // level 2 is of Kafka 4.4
 	{name: "streams.version", max: 1, initial: 1},
 	{name: "transaction.version", max: 2, initial: 2},
 }

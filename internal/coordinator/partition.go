@@ -56,7 +56,7 @@ type waiting struct {
 
 func newPartition[S Shard](o *Options[S], id, leaderEpoch int32, log Log) *partition[S] {
 	p := &partition[S]{o: o, log: log, timers: newTimers(), open: openWrites{keys: map[string]bool{}}}
-	p.env = &Env{partition: id, epoch: leaderEpoch, host: p}
+	p.env = &Env{partition: id, epoch: leaderEpoch, host: p, log: log}
 	p.shard = o.NewShard(p.env)
 	p.firstWaiting.Store(math.MaxInt64)
 	return p

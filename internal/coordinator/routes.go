@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/metadata"
+	"tidemark/internal/sharestate"
 )
 
 // Conn is a connection to another broker. It reconnects after an error, and Close interrupts a request.
@@ -20,7 +21,8 @@ type Conn interface {
 	Close()
 }
 
-// Routes carries markers and admissions to the other brokers of a cluster. All exported fields are required.
+// Routes carries markers, admissions and requests for share state to the other brokers of a cluster. All exported
+// fields are required.
 type Routes struct {
 	NodeID  int32
 	Image   func() *metadata.Image
@@ -34,12 +36,13 @@ type Routes struct {
 	sending sync.WaitGroup
 }
 
-// laneID names a connection to one incarnation of a broker. Markers and admissions each have their own, because an
+// laneID names a connection to one incarnation of a broker. Each kind of request has its own, because an
 // admission can depend on the markers of the previous transaction.
 type laneID struct {
 	broker int32
 	epoch  int64
 	key    kmsg.Key
+	slot   int32
 }
 
 // lane has one request in flight. The calls that arrive meanwhile share the next one.
@@ -51,18 +54,21 @@ type lane struct {
 	failing bool // only the first of a series of failures is logged
 }
 
-// remoteCall is one transaction's part of a request.
+// remoteCall is the part of a request for one transaction or one share partition.
 type remoteCall struct {
 	owner      owner
 	partitions []checkpoint.TopicPartition
 	addTo      func(kmsg.Request)
 	done       func(each []error)
+	shared     func(sharestate.State, error) // replaces partitions and done for a share partition
+	slot       int32                         // selects one of several lanes
 }
 
 // owner identifies a call in a response: a marker by its producer id, an admission by its transactional id.
 type owner struct {
 	producerID      int64
 	transactionalID string
+	share           sharestate.Key
 }
 
 // remoteResults holds the error codes of a response.
@@ -100,7 +106,7 @@ func (r *Routes) enqueue(to *metadata.Broker, key kmsg.Key, c remoteCall) error 
 	if r.closed {
 		return ErrNotAvailable
 	}
-	id := laneID{to.ID, to.Epoch, key}
+	id := laneID{to.ID, to.Epoch, key, c.slot}
 	l := r.lanes[id]
 	if l == nil {
 		conn, err := r.Connect(to)
@@ -125,13 +131,14 @@ func (r *Routes) enqueue(to *metadata.Broker, key kmsg.Key, c remoteCall) error 
 	return nil
 }
 
-// take returns the calls for the next request, at most one of each owner. If there are none, the lane becomes idle.
+// take returns the calls for the next request, at most one of each owner and all of one share group. If there are
+// none, the lane becomes idle.
 func (r *Routes) take(l *lane) (calls []remoteCall) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	taken := map[owner]bool{}
 	l.queue = slices.DeleteFunc(l.queue, func(c remoteCall) bool {
-		if taken[c.owner] {
+		if taken[c.owner] || len(calls) > 0 && c.owner.share.Group != calls[0].owner.share.Group {
 			return false
 		}
 		taken[c.owner], calls = true, append(calls, c)
@@ -142,13 +149,17 @@ func (r *Routes) take(l *lane) (calls []remoteCall) {
 }
 
 func (r *Routes) exchange(l *lane, calls []remoteCall) {
-	results, err := l.request(calls)
+	answer, err := l.request(calls)
 	if err != nil && !l.failing {
-		r.Logger.Warn("transactions are waiting for another broker", "broker", l.broker, "error", err)
+		who := "transactions"
+		if calls[0].shared != nil {
+			who = "share groups"
+		}
+		r.Logger.Warn(who+" are waiting for another broker", "broker", l.broker, "error", err)
 	}
 	if l.failing = err != nil; !l.failing {
 		for _, c := range calls {
-			c.answer(results)
+			answer(c)
 		}
 		return
 	}
@@ -161,7 +172,8 @@ func (r *Routes) exchange(l *lane, calls []remoteCall) {
 	}
 }
 
-func (l *lane) request(calls []remoteCall) (remoteResults, error) {
+// request sends the calls, and returns the function that gives each its part of the response.
+func (l *lane) request(calls []remoteCall) (answer func(remoteCall), err error) {
 	request := l.key.Request()
 	for _, c := range calls {
 		c.addTo(request)
@@ -170,18 +182,26 @@ func (l *lane) request(calls []remoteCall) (remoteResults, error) {
 	if err != nil {
 		return nil, err
 	}
-	if markers, ok := response.(*kmsg.WriteTxnMarkersResponse); ok {
-		return markerResults(markers), nil
+	switch response := response.(type) {
+	case *kmsg.WriteTxnMarkersResponse:
+		return markerResults(response).answer, nil
+	case *kmsg.AddPartitionsToTxnResponse:
+		results, err := admissionResults(response)
+		return results.answer, err
 	}
-	return admissionResults(response.(*kmsg.AddPartitionsToTxnResponse))
+	return shareResultsOf(response).answer, nil
 }
 
 // fail passes on only the text of the cause, because its error code would mislead a client.
 func (c remoteCall) fail(cause error) {
+	if c.shared != nil {
+		c.shared(sharestate.State{}, fmt.Errorf("%w: %s", ErrNotAvailable, cause.Error()))
+		return
+	}
 	c.done(repeated(fmt.Errorf("%s: %w", cause.Error(), kerr.NetworkException), len(c.partitions)))
 }
 
-func (c remoteCall) answer(results remoteResults) {
+func (results remoteResults) answer(c remoteCall) {
 	each := repeated(kerr.NetworkException, len(c.partitions))
 	for i, tp := range c.partitions {
 		if code, ok := results[ownedPartition{c.owner, tp.Topic, tp.Partition}]; ok {

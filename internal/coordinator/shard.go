@@ -75,6 +75,7 @@ type Env struct {
 	partition int32
 	epoch     int32
 	host      host
+	log       Log
 }
 
 // host is the part of a partition that an Env needs, whatever the type of the shard.

@@ -1,0 +1,114 @@
+package sharestate
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"tidemark/internal/sorting"
+)
+
+// combine returns sorted batches without overlaps that cover the offsets of both lists from start on. Where batches
+// overlap, the one that has progressed further wins, whichever is newer. The inputs stay unchanged.
+//
+// Equal neighbours are joined only if they are the two lowest batches at some step. A sweep over all offsets would
+// join more of them, and the records would then differ from Kafka's.
+func combine(old, added []Batch, start int64) []Batch {
+	rest := newPile(old, added, start)
+	var settled []Batch
+	for len(rest) > 0 {
+		low := rest.pop()
+		if len(rest) == 0 || !low.touches(rest[len(rest)-1]) {
+			settled = append(settled, low)
+			continue
+		}
+		switch next := rest.pop(); {
+		case progress(low, next) == 0:
+			low.Last = max(low.Last, next.Last)
+			rest.push(low)
+		case progress(low, next) > 0:
+			rest.overlay(low, next)
+		default:
+			rest.overlay(next, low)
+		}
+	}
+	return settled
+}
+
+// progress orders batches by delivery count, and then by state.
+func progress(a, b Batch) int {
+	return cmp.Or(int(a.Count)-int(b.Count), int(a.Delivery)-int(b.Delivery))
+}
+
+// touches reports whether next, which does not begin before b, overlaps b or continues it in the same state.
+func (b Batch) touches(next Batch) bool {
+	return next.First <= b.Last || next.First-1 == b.Last && progress(b, next) == 0
+}
+
+// pile is a sorted set of batches. The lowest is at the end, where all the work happens.
+type pile []Batch
+
+func descending(a, b Batch) int {
+	return cmp.Or(cmp.Compare(b.First, a.First), cmp.Compare(b.Last, a.Last), progress(b, a))
+}
+
+// newPile drops the offsets below start, and the batches that hold no offset.
+func newPile(old, added []Batch, start int64) pile {
+	p := make(pile, 0, len(old)+len(added))
+	for _, list := range [][]Batch{added, old} {
+		for _, b := range slices.Backward(list) {
+			if start != Unset {
+				b.First = max(b.First, start)
+			}
+			if b.First <= b.Last {
+				p = append(p, b)
+			}
+		}
+	}
+	sorting.By(p, descending)
+	return slices.Compact(p)
+}
+
+func (p *pile) pop() Batch {
+	b := (*p)[len(*p)-1]
+	*p = (*p)[:len(*p)-1]
+	return b
+}
+
+func (p *pile) push(b Batch) {
+	i, found := sort.Find(len(*p), func(i int) int { return descending(b, (*p)[i]) })
+	if !found {
+		*p = append(*p, b)
+		copy((*p)[i+1:], (*p)[i:])
+		(*p)[i] = b
+	}
+}
+
+// overlay pushes the winner, and the parts of the loser that stick out.
+func (p *pile) overlay(winner, loser Batch) {
+	if loser.Last > winner.Last {
+		p.push(Batch{winner.Last + 1, loser.Last, loser.Delivery, loser.Count})
+	}
+	p.push(winner)
+	if loser.First < winner.First {
+		p.push(Batch{loser.First, winner.First - 1, loser.Delivery, loser.Count})
+	}
+}
+
+// MaxOverlaps limits the batches of one write that overlap others of that write, because the time to combine them
+// grows with the square of their number. A partition leader sends none.
+const MaxOverlaps = 1000
+
+func tooManyOverlaps(batches []Batch) bool {
+	if len(batches) <= MaxOverlaps {
+		return false
+	}
+	overlaps, covered := 0, int64(Unset)
+	for _, b := range slices.Backward(newPile(nil, batches, Unset)) {
+		if b.First <= covered {
+			overlaps++
+		}
+		covered = max(covered, b.Last)
+	}
+	return overlaps > MaxOverlaps
+}

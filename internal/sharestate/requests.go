@@ -1,0 +1,119 @@
+package sharestate
+
+import "math"
+
+// Op is a kind of request. Its number is the API key.
+type Op int16
+
+// The requests, and the fields of their State that count.
+const (
+	Initialize Op = 83 // StateEpoch, StartOffset
+	Read       Op = 84 // LeaderEpoch
+	Write      Op = 85 // all
+	Delete     Op = 86 // none
+	Summary    Op = 87 // none
+)
+
+// Request is an operation on one share partition.
+type Request struct {
+	Op  Op
+	Key Key
+	State
+}
+
+const (
+	errNegativePartition InvalidError = "The partition id cannot be a negative number."
+	errEarlyRead         InvalidError = "Read operation on uninitialized share partition not allowed."
+	errEarlyWrite        InvalidError = "Write operation on uninitialized share partition not allowed."
+	errLongGroup         InvalidError = "The group id cannot be longer than 32767 bytes."
+	errOverlaps          InvalidError = "More than 1000 state batches overlap. Send each offset once."
+)
+
+// Do decides a request. It returns the answer, and the record to append or nil.
+//
+// The answer to a Read has the StateEpoch, the StartOffset and the Batches, which the caller must not change. The
+// answer to a Summary has all but the Batches.
+//
+// Errors: InvalidError, ErrFencedLeaderEpoch, ErrFencedStateEpoch, ErrUnknownPartition.
+func (m *Machine) Do(r Request) (State, *Record, error) {
+	e := m.entries[r.Key]
+	if err := m.check(r, e); err != nil {
+		return State{}, nil, err
+	}
+	switch {
+	case r.Op == Initialize:
+		return State{}, m.initialize(r, e), nil
+	case r.Op == Read:
+		return State{StateEpoch: e.StateEpoch, LeaderEpoch: Unset, StartOffset: e.StartOffset,
+			DeliveryCompleteCount: Unset, Batches: e.Batches}, m.fence(e, r.LeaderEpoch), nil
+	case r.Op == Write:
+		r.LeaderEpoch = e.LeaderEpoch // only a read raises it
+		return State{}, m.change(e, r.State), nil
+	case r.Op == Delete:
+		return State{}, m.Drop(r.Key), nil
+	case e == nil:
+		return State{StartOffset: Unset, DeliveryCompleteCount: Unset}, nil, nil
+	}
+	summary := e.State
+	summary.Batches = nil
+	return summary, nil, nil
+}
+
+// check makes Kafka's checks in Kafka's order.
+func (m *Machine) check(r Request, e *entry) error {
+	switch {
+	case r.Key.Partition < 0:
+		return errNegativePartition
+	case len(r.Key.Group) > math.MaxInt16:
+		return errLongGroup
+	case e == nil && r.Op == Read:
+		return errEarlyRead
+	case e == nil && r.Op == Write:
+		return errEarlyWrite
+	case (r.Op == Read || r.Op == Write) && r.LeaderEpoch != Unset && r.LeaderEpoch < e.leaderFence:
+		return ErrFencedLeaderEpoch
+	case (r.Op == Initialize || r.Op == Write) && e != nil && r.StateEpoch != Unset && r.StateEpoch < e.stateFence:
+		return ErrFencedStateEpoch
+	case !r.Key.Exists(m.o.Image()):
+		return ErrUnknownPartition
+	case tooManyOverlaps(r.Batches):
+		return errOverlaps
+	}
+	return nil
+}
+
+func (m *Machine) initialize(r Request, e *entry) *Record {
+	fresh := State{StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
+	if r.StartOffset == Unset {
+		fresh.DeliveryCompleteCount = Unset // the lag is not known yet
+	}
+	return m.snapshot(r.Key, e, fresh)
+}
+
+// fence returns the record that stores the epoch of a new leader, or nil.
+func (m *Machine) fence(e *entry, leaderEpoch int32) *Record {
+	if leaderEpoch == Unset || leaderEpoch == e.leaderFence {
+		return nil
+	}
+	return m.change(e, State{LeaderEpoch: leaderEpoch, StartOffset: e.StartOffset,
+		DeliveryCompleteCount: e.DeliveryCompleteCount})
+}
+
+// change returns an update, or a snapshot if one is due.
+func (m *Machine) change(e *entry, change State) *Record {
+	if e.updates >= m.o.UpdatesPerSnapshot {
+		return m.snapshot(e.Key, e, e.with(change))
+	}
+	change.StateEpoch, change.Batches = 0, combine(nil, change.Batches, change.StartOffset)
+	return &Record{Key: e.Key, Update: true, SnapshotEpoch: e.SnapshotEpoch, State: change}
+}
+
+// snapshot returns the snapshot that follows those of e, which may be nil.
+func (m *Machine) snapshot(k Key, e *entry, s State) *Record {
+	now := m.o.NowMs()
+	r := &Record{Key: k, State: s, CreatedMs: now, WrittenMs: now}
+	if e != nil {
+		r.SnapshotEpoch = e.SnapshotEpoch + 1
+	}
+	return r
+}
