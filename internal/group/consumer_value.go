@@ -25,7 +25,7 @@ const (
 func valueReader(b []byte) (*wire.Reader, framing, error) {
 	r := wire.NewReader(b)
 	if version := r.Int16(); r.Err() == nil && version != consumerValueVersion {
-		return nil, framing{}, fmt.Errorf("version %d of a consumer group's record is not known", version)
+		return nil, framing{}, fmt.Errorf("version %d of a group's record is not known", version)
 	}
 	return r, newFraming(r, true), nil
 }
@@ -78,10 +78,7 @@ func (m *consumerMember) appendTo(b []byte) []byte {
 	b = wire.AppendCompactNullableString(b, m.rackID)
 	b = wire.AppendCompactString(b, m.clientID)
 	b = wire.AppendCompactString(b, m.clientHost)
-	b = wire.AppendCompactArrayLen(b, len(m.topics))
-	for _, t := range m.topics {
-		b = wire.AppendCompactString(b, t)
-	}
+	b = appendTopics(b, m.topics)
 	b = wire.AppendCompactNullableString(b, m.regex)
 	b = wire.AppendInt32(b, m.rebalanceTimeoutMs)
 	b = wire.AppendCompactNullableString(b, m.assignor)
@@ -106,11 +103,7 @@ func (m *consumerMember) decodeWishes(b []byte) error {
 	}
 	m.instanceID, m.rackID = f.textOrNil(), f.textOrNil()
 	m.clientID, m.clientHost = f.text(), f.text()
-	m.topics = nil
-	for range max(0, f.length(1)) {
-		m.topics = append(m.topics, f.text())
-	}
-	m.topics = sortedTopics(m.topics)
+	m.topics = readTopics(f)
 	m.regex = f.textOrNil()
 	m.rebalanceTimeoutMs = r.Int32()
 	m.assignor = f.textOrNil()
@@ -143,13 +136,18 @@ func decodeClassicMember(b []byte) (*classicMetadata, error) {
 // encodeTarget makes the value of a member's target assignment:
 //
 //	int16 0 | [] { UUID topic id, [] int32 partition }
-func encodeTarget(t target) []byte {
-	b := wire.AppendCompactArrayLen(newValue(), len(t))
+func encodeTarget(t target) []byte { return wire.AppendTags(appendTarget(newValue(), t, nil)) }
+
+// appendTarget appends partitions by topic. If names is not nil, each topic's name follows its id.
+func appendTarget(b []byte, t target, names map[wire.UUID]string) []byte {
+	b = wire.AppendCompactArrayLen(b, len(t))
 	for _, id := range sortedIDs(t) {
-		b = appendPartitions(wire.AppendUUID(b, id), t[id])
-		b = wire.AppendTags(b)
+		if b = wire.AppendUUID(b, id); names != nil {
+			b = wire.AppendCompactString(b, names[id])
+		}
+		b = wire.AppendTags(appendPartitions(b, t[id]))
 	}
-	return wire.AppendTags(b)
+	return b
 }
 
 func appendPartitions(b []byte, partitions []int32) []byte {
@@ -165,16 +163,25 @@ func decodeTarget(b []byte) (target, error) {
 	if err != nil {
 		return nil, err
 	}
+	t := readTarget(r, f, nil)
+	f.tags()
+	return t, r.Err()
+}
+
+// readTarget reads what appendTarget wrote, and adds the topics' names to names.
+func readTarget(r *wire.Reader, f framing, names map[wire.UUID]string) target {
 	t := target{}
 	for range max(0, f.length(smallestTopicEntry)) {
 		id := r.UUID()
+		if names != nil {
+			names[id] = f.text()
+		}
 		partitions := readPartitions(r, f)
 		slices.Sort(partitions)
 		t[id] = slices.Compact(partitions)
 		f.tags()
 	}
-	f.tags()
-	return t, r.Err()
+	return t
 }
 
 func readPartitions(r *wire.Reader, f framing) (partitions []int32) {
@@ -262,11 +269,7 @@ type resolved struct {
 //
 //	int16 0 | [] STRING topic | int64 version of the metadata | int64 time ms
 func (p resolved) encode() []byte {
-	b := wire.AppendCompactArrayLen(newValue(), len(p.topics))
-	for _, t := range p.topics {
-		b = wire.AppendCompactString(b, t)
-	}
-	b = wire.AppendInt64(b, p.version)
+	b := wire.AppendInt64(appendTopics(newValue(), p.topics), p.version)
 	return wire.AppendTags(wire.AppendInt64(b, p.timestampMs))
 }
 
@@ -275,13 +278,26 @@ func decodeResolved(b []byte) (p resolved, err error) {
 	if err != nil {
 		return p, err
 	}
-	for range max(0, f.length(1)) {
-		p.topics = append(p.topics, f.text())
-	}
-	p.topics = sortedTopics(p.topics)
+	p.topics = readTopics(f)
 	p.version, p.timestampMs = r.Int64(), r.Int64()
 	f.tags()
 	return p, r.Err()
+}
+
+func appendTopics(b []byte, topics []string) []byte {
+	b = wire.AppendCompactArrayLen(b, len(topics))
+	for _, t := range topics {
+		b = wire.AppendCompactString(b, t)
+	}
+	return b
+}
+
+// readTopics reads names and sorts them.
+func readTopics(f framing) (topics []string) {
+	for range max(0, f.length(1)) {
+		topics = append(topics, f.text())
+	}
+	return sortedTopics(topics)
 }
 
 // sortedTopics returns the names sorted and without duplicates.

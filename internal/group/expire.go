@@ -9,12 +9,12 @@ import (
 //
 // Kafka: in an empty group, retention counts from when the last member left. It counts from the commit if the group
 // never had members, or if it has members but none subscribes to the topic. All other offsets stay as long as there are
-// members, and so do all offsets of groups that are not consumers.
+// members, and so do all offsets of groups that are not consumers. Share groups never expire.
 func (m *Machine) Expire(batchBytes int) []*Write {
 	var b batches
 	for _, id := range slices.Sorted(maps.Keys(m.groups)) {
 		g := m.groups[id]
-		if m.expireOffsets(id, g, &b, batchBytes) && g.isEmpty() {
+		if g.kind() != ShareType && m.expireOffsets(id, g, &b, batchBytes) && g.isEmpty() {
 			for _, r := range g.tombstones() {
 				b.add(r, batchBytes)
 			}

@@ -19,6 +19,13 @@ const (
 	kindTarget            = 7
 	kindCurrent           = 8
 	kindRegex             = 16
+
+	kindShareMember      = 10
+	kindShareEpoch       = 11
+	kindShareTargetEpoch = 12
+	kindShareTarget      = 13
+	kindShareCurrent     = 14
+	kindShareStates      = 15
 )
 
 // Key is the decoded key of a record.
@@ -27,7 +34,7 @@ type Key struct {
 	Group     string
 	Topic     string // of an offset
 	Partition int32  // of an offset
-	Member    string // of a consumer group's per-member records
+	Member    string // of a member's records
 	Regex     string // of a pattern of topics
 }
 
@@ -52,7 +59,8 @@ func (k Key) AppendTo(b []byte) []byte {
 
 func (k Key) isOffset() bool { return k.Kind == kindLegacyOffset || k.Kind == kindOffset }
 func (k Key) isMember() bool {
-	return k.Kind == kindMember || k.Kind == kindTarget || k.Kind == kindCurrent
+	return k.Kind == kindMember || k.Kind == kindTarget || k.Kind == kindCurrent ||
+		k.Kind == kindShareMember || k.Kind == kindShareTarget || k.Kind == kindShareCurrent
 }
 func (k Key) isKnown() bool { return k.isOffset() || typeOf(k.Kind) != "" }
 

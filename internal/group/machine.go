@@ -22,6 +22,9 @@ type Config struct {
 	ConsumerAssignors []string // group.consumer.assignors, the default first
 	ConsumerMigration string   // group.consumer.migration.policy, in lower case
 	PatternRefreshMs  int64    // group.consumer.regex.refresh.interval.ms
+
+	ShareMaxSize int32 // group.share.max.size
+	ShareRetryMs int64 // group.share.initialize.retry.interval.ms
 }
 
 // ConsumerConfig holds the settings that a single consumer group can override. Times are in ms.
@@ -51,7 +54,9 @@ type Options struct {
 	Config func() Config // returns the current settings
 	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
 	ConsumerConfig func(group string) ConsumerConfig
-	Image          func() *metadata.Image // the newest metadata
+	// ShareConfig does the same for a share group, whose keys begin with "share." instead.
+	ShareConfig func(group string) ConsumerConfig
+	Image       func() *metadata.Image // the newest metadata
 	// TopicsCreatedAt returns the metadata offset of the latest topic creation.
 	TopicsCreatedAt func() int64
 	NewID           func() string // a random UUID in its usual form of 36 characters

@@ -4,6 +4,7 @@ package group
 const (
 	ClassicType  = "classic"
 	ConsumerType = "consumer"
+	ShareType    = "share"
 )
 
 // replayer is a group whose state is spread over records of several kinds.
@@ -22,6 +23,8 @@ func typeOf(kind int16) string {
 		return ClassicType
 	case kind >= kindEpoch && kind <= kindCurrent, kind == kindRegex:
 		return ConsumerType
+	case kind >= kindShareMember && kind <= kindShareStates:
+		return ShareType
 	}
 	return ""
 }
@@ -31,6 +34,8 @@ func (m *Machine) newReplayer(groupType, id string) replayer {
 	switch groupType {
 	case ConsumerType:
 		return newConsumer(m, id)
+	case ShareType:
+		return newShareGroup(m, id)
 	default:
 		panic("group: no replay for the type " + groupType)
 	}
