@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
+	"tidemark/internal/sharestate"
 )
 
 // FindCoordinator (10).
@@ -79,6 +80,12 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 		topic = offsetsTopic
 	case kind == transactionCoordinator:
 		topic = txnTopic
+	case kind == shareCoordinator && c.version() >= sharesInFind:
+		share, ok := sharestate.ParseKey(key)
+		if !ok {
+			return nowhere(kerr.InvalidRequest)
+		}
+		topic, key = shareTopic, share.String()
 	default:
 		return nowhere(kerr.InvalidRequest)
 	}

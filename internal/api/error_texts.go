@@ -77,7 +77,9 @@ var kafkaTexts = map[int16]string{
 	kerr.TransactionalIDAuthorizationFailed.Code: "Transactional Id authorization failed.",
 	kerr.FencedLeaderEpoch.Code:                  "The leader epoch in the request is older than the epoch on the broker.",
 	kerr.UnknownLeaderEpoch.Code:                 "The leader epoch in the request is newer than the epoch on the broker.",
-	kerr.StaleBrokerEpoch.Code:                   "Broker epoch has changed.",
+	kerr.FencedStateEpoch.Code: "The share coordinator rejected the request because the share-group state epoch did " +
+		"not match.",
+	kerr.StaleBrokerEpoch.Code: "Broker epoch has changed.",
 	kerr.OffsetNotAvailable.Code: "The leader high watermark has not caught up from a recent leader election so the " +
 		"offsets cannot be guaranteed to be monotonically increasing.",
 	kerr.MemberIDRequired.Code: "The group member needs to have a valid member id before actually entering a " +

@@ -64,5 +64,10 @@ func handlers() []handler {
 		later(69, 0, 1, (*API).consumerGroupDescribe),
 		message(74, 0, 1, (*API).listConfigResources),
 		message(75, 0, 0, (*API).describeTopicPartitions),
+		later(83, 0, 0, (*API).initializeShareGroupState),
+		later(84, 0, 0, (*API).readShareGroupState),
+		later(85, 0, 1, (*API).writeShareGroupState),
+		later(86, 0, 0, (*API).deleteShareGroupState),
+		later(87, 0, 1, (*API).readShareGroupStateSummary),
 	}
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"slices"
 
+	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
 	"tidemark/internal/replica"
@@ -12,7 +13,7 @@ import (
 const (
 	offsetsTopic = "__consumer_offsets"
 	txnTopic     = "__transaction_state"
-	shareTopic   = "__share_group_state"
+	shareTopic   = coordinator.ShareStateTopic
 )
 
 // adminClientID is the client id with which Kafka lets tools write to internal topics.
