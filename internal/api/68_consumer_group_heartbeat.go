@@ -65,8 +65,13 @@ func (a *API) mayBeat(c *call, request *kmsg.ConsumerGroupHeartbeatRequest) erro
 	case !a.allowed(c, auth.Read, auth.Group(request.Group)):
 		return kerr.GroupAuthorizationFailed
 	}
+	return a.maySubscribe(c, request.SubscribedTopicNames)
+}
+
+// maySubscribe returns an error unless the caller may see all topics.
+func (a *API) maySubscribe(c *call, topics []string) error {
 	var err error // the loop goes on, so that the audit log names every missing right
-	for _, topic := range request.SubscribedTopicNames {
+	for _, topic := range topics {
 		if !a.allowed(c, auth.Describe, auth.Topic(topic)) {
 			err = kerr.TopicAuthorizationFailed
 		}

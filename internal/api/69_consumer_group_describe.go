@@ -46,8 +46,7 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group = id
 	if err == nil && !a.mayDescribe(c, d) {
-		err = wireError(kerr.TopicAuthorizationFailed,
-			"The group has described topic(s) that the client is not authorized to describe.")
+		err = errHiddenTopics
 	}
 	if err != nil {
 		out.ErrorCode, out.ErrorMessage = a.failed(c, err), ownText(err)
@@ -71,6 +70,9 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	}
 	return out
 }
+
+var errHiddenTopics = wireError(kerr.TopicAuthorizationFailed,
+	"The group has described topic(s) that the client is not authorized to describe.")
 
 // mayDescribe reports whether the caller may see every topic in the current and target assignments.
 func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {

@@ -25,6 +25,7 @@ var groupCodes = []errorCode{
 	{group.ErrSubscribed, kerr.GroupSubscribedToTopic.Code},
 	{group.ErrMetadataTooLarge, kerr.OffsetMetadataTooLarge.Code},
 	{group.ErrUnstableOffset, kerr.UnstableOffsetCommit.Code},
+	{group.ErrUnknownTopic, kerr.UnknownTopicOrPartition.Code},
 	{group.ErrUnexpected, kerr.UnknownServerError.Code},
 	{group.ErrInvalidRequest, kerr.InvalidRequest.Code},
 	{group.ErrUnsupportedVersion, kerr.UnsupportedVersion.Code},

@@ -64,10 +64,15 @@ func handlers() []handler {
 		later(69, 0, 1, (*API).consumerGroupDescribe),
 		message(74, 0, 1, (*API).listConfigResources),
 		message(75, 0, 0, (*API).describeTopicPartitions),
+		later(76, 1, 1, (*API).shareGroupHeartbeat),
+		later(77, 1, 1, (*API).shareGroupDescribe),
 		later(83, 0, 0, (*API).initializeShareGroupState),
 		later(84, 0, 0, (*API).readShareGroupState),
 		later(85, 0, 1, (*API).writeShareGroupState),
 		later(86, 0, 0, (*API).deleteShareGroupState),
 		later(87, 0, 1, (*API).readShareGroupStateSummary),
+		later(90, 0, 1, (*API).describeShareGroupOffsets),
+		later(91, 0, 0, (*API).alterShareGroupOffsets),
+		later(92, 0, 0, (*API).deleteShareGroupOffsets),
 	}
 }

@@ -123,7 +123,7 @@ func (a *Authorizer) check(kind *checkKind, c *Context, op Operation, r Resource
 func onlyReads(c *Context, op Operation, t ResourceType) bool {
 	switch op {
 	case Read:
-		return t != GroupType || c.APIKey != int16(kmsg.OffsetCommit)
+		return t != GroupType || c.APIKey != int16(kmsg.OffsetCommit) && c.APIKey != int16(kmsg.AlterShareGroupOffsets)
 	case Describe, DescribeConfigs, DescribeTokens:
 		return t != TransactionalIDType
 	default:

@@ -19,9 +19,10 @@ import (
 func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
-			NewShortID: func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
-		Loaded: b.metrics.watchLoads("group"),
-		Image:  b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
+			ShareConfig: b.shareConfig,
+			NewShortID:  func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
+		Loaded: b.metrics.watchLoads("group"), Shares: b.shareStore,
+		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
 		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
@@ -71,6 +72,8 @@ func groupConfigOf(c *config.GroupCoordinator) group.Config {
 		ConsumerAssignors:       assignorNames(c.ConsumerAssignors),
 		ConsumerMigration:       c.ConsumerMigrationPolicy,
 		PatternRefreshMs:        c.ConsumerRegexRefresh.Milliseconds(),
+		ShareMaxSize:            c.ShareMaxSize,
+		ShareRetryMs:            max(c.ShareInitializeRetry, c.OffsetsCommitTimeout).Milliseconds(),
 	}
 }
 
@@ -99,18 +102,30 @@ const (
 
 // consumerConfig returns the settings of one consumer group, with the broker's as defaults.
 func (b *Broker) consumerConfig(id string) group.ConsumerConfig {
-	c := b.config().Groups
+	c := &b.config().Groups
+	return b.groupTimes(id, "consumer.", c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval,
+		c.ConsumerAssignmentInterval)
+}
+
+// shareConfig does the same for a share group.
+func (b *Broker) shareConfig(id string) group.ConsumerConfig {
+	c := &b.config().Groups
+	return b.groupTimes(id, "share.", c.ShareSessionTimeout, c.ShareHeartbeatInterval, c.ShareAssignmentInterval)
+}
+
+// groupTimes reads the keys of a group that begin with prefix. The durations are their defaults.
+func (b *Broker) groupTimes(id, prefix string, session, heartbeat, assignment time.Duration) group.ConsumerConfig {
 	own := b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
 	ms := func(name string, otherwise time.Duration) int32 {
-		if n, err := strconv.ParseInt(config.Trim(own[name]), 10, 32); err == nil {
+		if n, err := strconv.ParseInt(config.Trim(own[prefix+name]), 10, 32); err == nil {
 			return int32(n)
 		}
 		return int32(otherwise.Milliseconds())
 	}
 	return group.ConsumerConfig{
-		SessionTimeoutMs:     ms("consumer.session.timeout.ms", c.ConsumerSessionTimeout),
-		HeartbeatIntervalMs:  ms("consumer.heartbeat.interval.ms", c.ConsumerHeartbeatInterval),
-		AssignmentIntervalMs: ms("consumer.assignment.interval.ms", c.ConsumerAssignmentInterval),
+		SessionTimeoutMs:     ms("session.timeout.ms", session),
+		HeartbeatIntervalMs:  ms("heartbeat.interval.ms", heartbeat),
+		AssignmentIntervalMs: ms("assignment.interval.ms", assignment),
 	}
 }
 

@@ -26,6 +26,12 @@ type GroupCoordinator struct {
 	ConsumerAssignors          []string      // group.consumer.assignors
 	ConsumerMigrationPolicy    string        // group.consumer.migration.policy, in lower case
 	ConsumerRegexRefresh       time.Duration // group.consumer.regex.refresh.interval.ms
+
+	ShareSessionTimeout     time.Duration // group.share.session.timeout.ms
+	ShareHeartbeatInterval  time.Duration // group.share.heartbeat.interval.ms
+	ShareAssignmentInterval time.Duration // group.share.assignment.interval.ms
+	ShareMaxSize            int32         // group.share.max.size
+	ShareInitializeRetry    time.Duration // group.share.initialize.retry.interval.ms
 }
 
 func (n *Node) groups() GroupCoordinator {
@@ -48,5 +54,10 @@ func (n *Node) groups() GroupCoordinator {
 		ConsumerAssignors:          n.list("group.consumer.assignors"),
 		ConsumerMigrationPolicy:    strings.ToLower(n.text("group.consumer.migration.policy")),
 		ConsumerRegexRefresh:       n.ms("group.consumer.regex.refresh.interval.ms"),
+		ShareSessionTimeout:        n.ms("group.share.session.timeout.ms"),
+		ShareHeartbeatInterval:     n.ms("group.share.heartbeat.interval.ms"),
+		ShareAssignmentInterval:    n.ms("group.share.assignment.interval.ms"),
+		ShareMaxSize:               n.int("group.share.max.size"),
+		ShareInitializeRetry:       n.ms("group.share.initialize.retry.interval.ms"),
 	}
 }

@@ -9,7 +9,8 @@ import (
 // guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
 
-	"early.start.listeners", "group.share.*", "group.streams.*", "kafka.metrics.*", "metric.reporters",
+	"early.start.listeners", "group.share.assignors", "group.share.persister.class.name",
+	"group.streams.*", "kafka.metrics.*", "metric.reporters",
 	"metrics.*", "remote.*", selectorKey,
 	"ssl.keymanager.algorithm", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",

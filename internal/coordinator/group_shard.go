@@ -81,9 +81,14 @@ func (s *groupShard) writeAll(all []*group.Write) {
 	for _, w := range all {
 		s.env.Do("", func() *Write { return s.write(w) }, func(err error) {
 			w.Stored(err)
-			if err != nil {
-				s.g.o.Logger.Warn("records of groups cannot be written", "partition", s.env.Partition(), "error", err)
-			}
+			s.noteWrite(err)
 		})
+	}
+}
+
+// noteWrite logs the failure of a write for which no client waits.
+func (s *groupShard) noteWrite(err error) {
+	if err != nil {
+		s.g.o.Logger.Warn("records of groups cannot be written", "partition", s.env.Partition(), "error", err)
 	}
 }

@@ -20,8 +20,10 @@ type GroupsOptions struct {
 	Machine group.Options
 	// Image returns the newest metadata.
 	Image func() *metadata.Image
-	Clock func() time.Time
-	Timer replica.Timer
+	// Shares reaches the state of share groups.
+	Shares *ShareStore
+	Clock  func() time.Time
+	Timer  replica.Timer
 	// ExpireEvery is the interval of the check for expired offsets and groups (offsets.retention.check.interval.ms).
 	ExpireEvery  time.Duration
 	WriteTimeout time.Duration // for the replication of a record (offsets.commit.timeout.ms)
@@ -268,6 +270,11 @@ func (g *Groups) ConsumerHeartbeat(r *group.ConsumerHeartbeat, done func(group.C
 // DescribeConsumers describes a consumer group; see group.Machine.DescribeConsumers. It may also fail with
 // group.ErrInvalidGroupID.
 func (g *Groups) DescribeConsumers(id string, done func(group.ConsumerDescription, error)) {
+	g.describeWith((*group.Machine).DescribeConsumers, id, done)
+}
+
+func (g *Groups) describeWith(describe func(*group.Machine, string) (group.ConsumerDescription, error), id string,
+	done func(group.ConsumerDescription, error)) {
 	if id == "" {
 		done(group.ConsumerDescription{}, group.ErrInvalidGroupID)
 		return
@@ -275,7 +282,7 @@ func (g *Groups) DescribeConsumers(id string, done func(group.ConsumerDescriptio
 	var d group.ConsumerDescription
 	var refused error
 	g.command(id, func(m *group.Machine) *group.Write {
-		d, refused = m.DescribeConsumers(id)
+		d, refused = describe(m, id)
 		return nil
 	}, func(err error) { done(d, first(err, refused)) })
 }
@@ -292,16 +299,6 @@ func (g *Groups) DeleteOffsets(id string, topics []group.TopicPartitions, done f
 		each, w, refused = m.DeleteOffsets(id, topics)
 		return w
 	}, func(err error) { done(each, first(err, refused)) })
-}
-
-// Delete removes a group; see group.Machine.Delete.
-func (g *Groups) Delete(id string, done func(error)) {
-	var refused error
-	g.command(id, func(m *group.Machine) *group.Write {
-		each, w := m.Delete([]string{id})
-		refused = each[0]
-		return w
-	}, func(err error) { done(first(err, refused)) })
 }
 
 // Describe describes a classic group; see group.Machine.Describe.
@@ -347,6 +344,7 @@ func (g *Groups) TopicsDeleted(topics []group.DeletedTopic) {
 	for _, partition := range g.runtime.Partitions() {
 		g.runtime.Do(partition, Command[*groupShard]{Run: func(s *groupShard) *Write {
 			s.writeAll(s.machine.TopicsDeleted(topics, tombstoneBatchBytes))
+			s.forgetSharedTopics(topics)
 			return nil
 		}})
 	}

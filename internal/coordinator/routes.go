@@ -60,8 +60,9 @@ type remoteCall struct {
 	partitions []checkpoint.TopicPartition
 	addTo      func(kmsg.Request)
 	done       func(each []error)
-	shared     func(sharestate.State, error) // replaces partitions and done for a share partition
-	slot       int32                         // selects one of several lanes
+	shared     func(sharestate.State, error)       // replaces partitions and done for a share partition
+	ends       map[checkpoint.TopicPartition]int64 // receives the offsets of ListOffsets
+	slot       int32                               // selects one of several lanes
 }
 
 // owner identifies a call in a response: a marker by its producer id, an admission by its transactional id.
@@ -152,7 +153,7 @@ func (r *Routes) exchange(l *lane, calls []remoteCall) {
 	answer, err := l.request(calls)
 	if err != nil && !l.failing {
 		who := "transactions"
-		if calls[0].shared != nil {
+		if calls[0].shared != nil || calls[0].ends != nil {
 			who = "share groups"
 		}
 		r.Logger.Warn(who+" are waiting for another broker", "broker", l.broker, "error", err)
@@ -185,6 +186,8 @@ func (l *lane) request(calls []remoteCall) (answer func(remoteCall), err error) 
 	switch response := response.(type) {
 	case *kmsg.WriteTxnMarkersResponse:
 		return markerResults(response).answer, nil
+	case *kmsg.ListOffsetsResponse:
+		return func(c remoteCall) { c.answerWithEnds(response) }, nil
 	case *kmsg.AddPartitionsToTxnResponse:
 		results, err := admissionResults(response)
 		return results.answer, err

@@ -13,6 +13,7 @@ type groupState struct{ protocol, state string }
 var groupStates = []groupState{
 	{"classic", "Empty"}, {"classic", "PreparingRebalance"}, {"classic", "CompletingRebalance"}, {"classic", "Stable"},
 	{"consumer", "Empty"}, {"consumer", "Assigning"}, {"consumer", "Reconciling"}, {"consumer", "Stable"},
+	{"share", "Empty"}, {"share", "Stable"},
 }
 
 func (n *Node) collectGroups(ctx context.Context, totals, groups, groupTopics *Page) {

@@ -47,6 +47,9 @@ func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page
 	s := lagScrape{Node: n, found: map[position]unreadRecord{}}
 	var total lag
 	for _, g := range all {
+		if g.Kind == group.ShareType { // it commits no offsets, so it would pass for a group that has caught up
+			continue
+		}
 		var ofGroup lag
 		for topic, l := range s.byTopic(ctx, g.Positions) {
 			l.addTo(groupTopics, "tidemark_group_topic_lag_records", "tidemark_group_topic_lag_seconds", g.ID, topic)

@@ -77,7 +77,7 @@ func staleStaticMember(f *facts, g *group.Status, m group.MemberStatus) *Finding
 const slowCommits = 5
 
 func neverCommits(f *facts, g *group.Status, m group.MemberStatus) *Finding {
-	if !isStable(g) || g.AssignedMs <= 0 {
+	if !isStable(g) || g.AssignedMs <= 0 || g.Kind == group.ShareType { // share groups acknowledge instead
 		return nil
 	}
 	quietMs, patienceMs := g.AssignedMs, f.patienceMs
@@ -141,6 +141,8 @@ func idleMembers(f *facts, g *group.Status) *Finding {
 	}
 	switch {
 	case !isStable(g) || idle == 0 || partitions == 0:
+		return nil
+	case g.Kind == group.ShareType: // its members share partitions, and are idle only until their next heartbeat
 		return nil
 	case partitions < existing: // between the two rounds of a cooperative rebalance
 		return nil

@@ -133,7 +133,7 @@ groups:
           summary: "Group {{ $labels.group }} lags by {{ $value | humanizeDuration }}"
           description: "kafka-consumer-groups --describe shows the partition and its consumer."
       - alert: TidemarkGroupsRebalanceOften
-        expr: increase(tidemark_group_rebalances_total[10m]) > 30
+        expr: increase(tidemark_group_rebalances_total{protocol!="share"}[10m]) > 30
         for: 30m
         labels: {severity: warning}
         annotations:

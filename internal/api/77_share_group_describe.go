@@ -1,0 +1,58 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/group"
+)
+
+// ShareGroupDescribe (77).
+//
+// v1 is the first stable version (KIP-932).
+
+func (a *API) shareGroupDescribe(c *call, request *kmsg.ShareGroupDescribeRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.ShareGroupDescribeResponse](request)
+	put := gather(len(request.GroupIDs), func(all []kmsg.ShareGroupDescribeResponseGroup) {
+		response.Groups = all
+		done(response)
+	})
+	for i, id := range request.GroupIDs {
+		set := func(d group.ConsumerDescription, err error) {
+			put(i, a.describedShares(c, id, d, err, request.IncludeAuthorizedOperations))
+		}
+		if err := a.mayShare(c, auth.Describe, id); err != nil {
+			set(group.ConsumerDescription{}, err)
+			continue
+		}
+		a.Groups.DescribeShares(id, set)
+	}
+}
+
+func (a *API) describedShares(c *call, id string, d group.ConsumerDescription, err error, operations bool,
+) kmsg.ShareGroupDescribeResponseGroup {
+	out := kmsg.NewShareGroupDescribeResponseGroup()
+	out.GroupID = id
+	if err == nil && !a.mayDescribe(c, d) {
+		err = errHiddenTopics
+	}
+	if err != nil {
+		out.ErrorCode, out.ErrorMessage = a.failed(c, err), ownText(err)
+		return out
+	}
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = d.State, d.Epoch, d.AssignmentEpoch, d.Assignor
+	if operations {
+		out.AuthorizedOperations = a.operations(c, auth.Group(id))
+	}
+	for _, m := range d.Members {
+		one := kmsg.ShareGroupDescribeResponseGroupMember{MemberID: m.ID, RackID: m.RackID, MemberEpoch: m.Epoch,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, SubscribedTopicNames: m.Topics}
+		for _, t := range m.Assigned {
+			one.Assignment.TopicPartitions = append(one.Assignment.TopicPartitions,
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.TopicID, Topic: t.Topic,
+					Partitions: t.Partitions})
+		}
+		out.Members = append(out.Members, one)
+	}
+	return out
+}
