@@ -94,7 +94,7 @@ func (a *API) startFetch(f *fetching) {
 		a.refuseFetch(f, kerr.UnknownServerError.Code)
 		return
 	}
-	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.burst())
+	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.c.burst())
 	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
 	response, bytes, immediate := a.readAll(f)
 	wait := time.Duration(f.request.MaxWaitMs) * time.Millisecond

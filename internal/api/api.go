@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/quorum"
 	"tidemark/internal/quota"
 	"tidemark/internal/replica"
+	"tidemark/internal/sharefetch"
 	"tidemark/record"
 )
 
@@ -60,6 +61,8 @@ type Options struct {
 	// Shares is the share coordinator of this broker. ShareStore reaches those of all brokers.
 	Shares     *coordinator.Shares
 	ShareStore *coordinator.ShareStore
+	// ShareFetches holds the sessions of the members of share groups, and the records that they have locked.
+	ShareFetches *sharefetch.Manager
 	// Quorum returns the current state of the metadata quorum.
 	Quorum func() Quorum
 	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
 	"tidemark/internal/group"
+	"tidemark/internal/share"
 )
 
 // errorText returns the error message that Kafka would send, or nil for none. An error without a message of its own
@@ -45,6 +46,10 @@ func ownText(err error) *string {
 	var refusal *group.Refusal
 	if errors.As(err, &refusal) {
 		return &refusal.Message
+	}
+	var undelivered *share.Refusal
+	if errors.As(err, &undelivered) {
+		return &undelivered.Message
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func findCode(err error) (n int16, known bool) {
 	if err == nil {
 		return none, true
 	}
-	for _, table := range [][]errorCode{codes, shareStateCodes, groupCodes} {
+	for _, table := range [][]errorCode{codes, shareStateCodes, shareDeliveryCodes, groupCodes} {
 		for _, c := range table {
 			if errors.Is(err, c.err) {
 				return c.code, true

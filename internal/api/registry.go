@@ -66,6 +66,8 @@ func handlers() []handler {
 		message(75, 0, 0, (*API).describeTopicPartitions),
 		later(76, 1, 1, (*API).shareGroupHeartbeat),
 		later(77, 1, 1, (*API).shareGroupDescribe),
+		{protocol.Range{Key: 78, Min: 1, Max: 2}, (*API).shareFetch},
+		later(79, 1, 2, (*API).shareAcknowledge),
 		later(83, 0, 0, (*API).initializeShareGroupState),
 		later(84, 0, 0, (*API).readShareGroupState),
 		later(85, 0, 1, (*API).writeShareGroupState),

@@ -11,11 +11,11 @@ import (
 
 // burst returns the most bytes that the client's quota admits at once. Reading more would only lead to an empty
 // response.
-func (f *fetching) burst() int32 {
-	if f.c.meter == nil {
+func (c *call) burst() int32 {
+	if c.meter == nil {
 		return math.MaxInt32
 	}
-	return f.c.meter.account(quota.Fetch).Burst()
+	return c.meter.account(quota.Fetch).Burst()
 }
 
 // throttled charges a fetch with what was read. If a quota is exceeded, it returns the empty response to send instead.

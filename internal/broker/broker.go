@@ -25,6 +25,7 @@ import (
 	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 	"tidemark/internal/server"
+	"tidemark/internal/sharefetch"
 	"tidemark/vfs"
 )
 
@@ -93,6 +94,7 @@ type Broker struct {
 	groups       *coordinator.Groups
 	shares       *coordinator.Shares
 	shareStore   *coordinator.ShareStore
+	shareFetches *sharefetch.Manager
 	// groupSettings caches the result of groupConfig.
 	groupSettings atomic.Pointer[groupSettings]
 	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.

@@ -36,6 +36,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 	}
 	b.transactions = coordinator.NewTransactions(o)
 	b.makeShareState(o.Routes)
+	b.makeShareFetches()
 	b.makeGroups(c)
 	return nil
 }
@@ -59,4 +60,7 @@ func (b *Broker) leadership(p *replica.Partition, leaderEpoch int32, leads bool)
 	}
 	b.shares.Leadership(p, leaderEpoch, leads)
 	b.groups.Leadership(p, leaderEpoch, leads)
+	if !leads {
+		b.shareFetches.Resign(p)
+	}
 }

@@ -79,7 +79,7 @@ func (b *Broker) serve(context.Context) error {
 		Features: b.features, ConsumerGroups: b.consumerGroups, Forwarder: b.door.forwarder(),
 		Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
-		Shares: b.shares, ShareStore: b.shareStore,
+		Shares: b.shares, ShareStore: b.shareStore, ShareFetches: b.shareFetches,
 		Leader: b.leader(), Quotas: b.quotas, Groups: b.groups})
 	var handler protocol.Handler = b.api
 	if b.opts.Intercept != nil {

@@ -94,6 +94,7 @@ func (b *Broker) endServing(ctx context.Context) {
 	if b.groups != nil {
 		b.groups.Close()
 		b.shareStore.Close()
+		b.shareFetches.Close()
 	}
 	if b.replicas != nil {
 		b.replicas.EndWaits()

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 // check validates a parsed value; the error is an [*Error] with Kafka's text.
@@ -138,7 +139,7 @@ func offsetReset(name string, v value) error {
 	if v.s == "earliest" || v.s == "latest" {
 		return nil
 	}
-	if text, ok := strings.CutPrefix(v.s, "by_duration:"); ok && validDuration(text) {
+	if resetDuration(v.s) != nil {
 		return nil
 	}
 	return badValue(name, v.s, fmt.Sprintf("Invalid value `%s` for configuration %s. The value must be either "+
@@ -154,10 +155,10 @@ func pattern(expression string) func() *regexp.Regexp {
 var isoDuration = pattern(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?` +
 	`(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
 
-func validDuration(text string) bool {
+func parseDuration(text string) (d time.Duration, ok bool) {
 	m := isoDuration().FindStringSubmatch(text)
 	if m == nil || strings.EqualFold(m[3], "T") || m[2] == "" && m[3] == "" {
-		return false
+		return 0, false
 	}
 	var seconds int64
 	for group, unit := range map[int]int64{2: 86400, 4: 3600, 5: 60, 6: 1} {
@@ -166,16 +167,18 @@ func validDuration(text string) bool {
 		}
 		n, err := strconv.ParseInt(m[group], 10, 64)
 		if err != nil {
-			return false
+			return 0, false
 		}
 		seconds += n * unit
 	}
-	fraction := strings.Trim(m[7], "0") != ""
-	if fraction && strings.HasPrefix(m[6], "-") {
-		seconds-- // the sum lies between this second and the next
+	nanos, _ := strconv.Atoi((m[7] + "000000000")[:9])
+	if strings.HasPrefix(m[6], "-") {
+		nanos = -nanos
 	}
+	const twoCenturies = 200 * 365 * 86400 // reaches back before every timestamp, and fits a Duration
+	d = time.Duration(min(max(seconds, -twoCenturies), twoCenturies))*time.Second + time.Duration(nanos)
 	if m[1] == "-" {
-		return seconds < 0 || seconds == 0 && !fraction
+		d = -d
 	}
-	return seconds >= 0
+	return d, d >= 0
 }

@@ -65,7 +65,10 @@ func appendEndpoints(dst []byte, nodes []NodeEndpoint) []byte {
 		size += nodes[i].sizeBytes()
 	}
 	dst = append(dst, 1, 0)
-	dst = wire.AppendUvarint(dst, uint32(size))
+	return appendEndpointArray(wire.AppendUvarint(dst, uint32(size)), nodes)
+}
+
+func appendEndpointArray(dst []byte, nodes []NodeEndpoint) []byte {
 	dst = wire.AppendCompactArrayLen(dst, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]

@@ -19,6 +19,9 @@ func (a Account) Limited() bool { return a.ledger != nil }
 // ChargeProduce counts the bytes of a request.
 func (a Account) ChargeProduce(bytes int) time.Duration { return a.charge(float64(bytes)) }
 
+// ChargeSent counts the bytes of a response that is sent whatever the throttle time is.
+func (a Account) ChargeSent(bytes int64) time.Duration { return a.charge(float64(bytes)) }
+
 // ChargeRequest counts the time spent on a request. The throttle time is at most one window, so that a pause of the
 // broker does not lock a client out.
 func (a Account) ChargeRequest(busy time.Duration) time.Duration {

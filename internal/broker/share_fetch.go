@@ -1,0 +1,23 @@
+package broker
+
+import (
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/metadata"
+	"tidemark/internal/replica"
+	"tidemark/internal/sharefetch"
+)
+
+// makeShareFetches creates the manager of share sessions and share partitions.
+func (b *Broker) makeShareFetches() {
+	b.shareFetches = sharefetch.NewManager(sharefetch.Options{Store: b.shareStore, Config: b.shareDelivery,
+		MaxSessions: b.node.Load().MaxShareSessions(), MaxBytes: b.config().MemoryBytes / sessionShare,
+		Clock: time.Now, Timer: replica.RealTimer, Logger: b.loggers.logger(apiLogger)})
+}
+
+// shareDelivery returns the settings by which one share group gets its records, with the broker's as defaults.
+func (b *Broker) shareDelivery(id string) config.ShareDelivery {
+	own := b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
+	return b.node.Load().ShareDelivery(own.Get)
+}

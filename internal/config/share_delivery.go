@@ -1,0 +1,63 @@
+package config
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ShareDelivery holds the settings by which a share group gets its records.
+type ShareDelivery struct {
+	LockMs        int32
+	DeliveryLimit int32
+	MaxInFlight   int32 // records of one partition
+	Renew         bool
+	ReadCommitted bool
+	// A group without a stored offset begins at the log start, at the records of that age, or else at the end.
+	FromEarliest bool
+	FromAgo      *time.Duration
+}
+
+// ShareDelivery returns the settings of a group whose own configs are found by get. A number that was stored under
+// other bounds of the broker is moved into the present ones.
+func (n *Node) ShareDelivery(get func(key string) (string, bool)) ShareDelivery {
+	text := func(key string) string {
+		value, _ := get(key)
+		return Trim(value)
+	}
+	number := func(key, usual, low, high string) int32 {
+		if value := text(key); value != "" {
+			if own, err := strconv.ParseInt(value, 10, 32); err == nil {
+				return min(max(int32(own), n.int(low)), n.int(high))
+			}
+		}
+		return n.int(usual)
+	}
+	const (
+		own, usual, low, high   = "share.", "group.share.", "group.share.min.", "group.share.max."
+		lock, attempts, records = "record.lock.duration.ms", "delivery.count.limit", "partition.max.record.locks"
+	)
+	reset := text("share.auto.offset.reset")
+	return ShareDelivery{
+		LockMs:        number(own+lock, usual+lock, low+lock, high+lock),
+		DeliveryLimit: number(own+attempts, usual+attempts, low+attempts, high+attempts),
+		MaxInFlight:   number(own+records, usual+records, low+records, high+records),
+		Renew:         !strings.EqualFold(text("share.renew.acknowledge.enable"), "false"),
+		ReadCommitted: text("share.isolation.level") == "read_committed",
+		FromEarliest:  reset == "earliest",
+		FromAgo:       resetDuration(reset),
+	}
+}
+
+// MaxShareSessions returns group.share.max.share.sessions.
+func (n *Node) MaxShareSessions() int { return int(n.int("group.share.max.share.sessions")) }
+
+// resetDuration returns the duration in a value such as by_duration:PT1H, or nil.
+func resetDuration(value string) *time.Duration {
+	if text, found := strings.CutPrefix(value, "by_duration:"); found {
+		if d, ok := parseDuration(text); ok {
+			return &d
+		}
+	}
+	return nil
+}

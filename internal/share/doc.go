@@ -1,0 +1,21 @@
+// Package share is the state machine of one share partition: the records of one partition as one share group sees them
+// (KIP-932). It decides which records a member gets, and what must be stored when the member is done with them.
+//
+//	            Acquire               accept
+//	Available ──────────▶ Acquired ──────────▶ Acknowledged
+//	    ▲                  │    │
+//	    └──────────────────┘    └────────────▶ Archived
+//	     release, time-out       reject, gap, last attempt
+//
+// The records from the start offset to the last one that was handed out are in flight. A [Partition] holds them as
+// lots: a lot is a range that was first acquired together, and it consists of runs of records in the same state. Memory
+// therefore grows with the number of decisions, never with the number of offsets.
+//
+// A Partition is pure: no clock, no goroutine, no file. A command that changes what is stored returns a [Write]. The
+// caller stores it and then calls Settle. Until then its records can be neither acquired nor acknowledged, and the
+// start offset stays below them. Acquisitions are not stored, so a new leader hands those records out again.
+//
+// Concurrency: a Partition belongs to one goroutine at a time.
+//
+// Source: Kafka 4.3.1 SharePartition.
+package share
