@@ -82,11 +82,7 @@ func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {
 			topics[t.Topic] = true
 		}
 	}
-	all := true
-	for topic := range topics {
-		all = a.allowed(c, auth.Describe, auth.Topic(topic)) && all
-	}
-	return all
+	return a.maySeeAll(c, sortedKeys(topics))
 }
 
 func describedPartitions(all []group.DescribedPartitions) []kmsg.AssignmentTopicPartition {

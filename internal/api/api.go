@@ -95,6 +95,7 @@ type API struct {
 	buildingMetadata chan struct{}
 	// creations tracks the automatic topic creations in progress.
 	creations creations
+	attempts  attempts // to create the internal topics of streams groups
 	incidents incident.Log
 }
 

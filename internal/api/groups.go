@@ -34,6 +34,7 @@ var groupCodes = []errorCode{
 	{group.ErrUnsupportedAssignor, kerr.UnsupportedAssignor.Code},
 	{group.ErrStaleMemberEpoch, kerr.StaleMemberEpoch.Code},
 	{group.ErrInvalidRegex, kerr.InvalidRegularExpression.Code},
+	{group.ErrInvalidTopology, kerr.StreamsInvalidTopology.Code},
 }
 
 // clientHost returns the client's address as Kafka stores it, in Java's format for an address without a host name.

@@ -73,6 +73,8 @@ func handlers() []handler {
 		later(85, 0, 1, (*API).writeShareGroupState),
 		later(86, 0, 0, (*API).deleteShareGroupState),
 		later(87, 0, 1, (*API).readShareGroupStateSummary),
+		later(88, 0, 0, (*API).streamsGroupHeartbeat),
+		later(89, 0, 0, (*API).streamsGroupDescribe),
 		later(90, 0, 1, (*API).describeShareGroupOffsets),
 		later(91, 0, 0, (*API).alterShareGroupOffsets),
 		later(92, 0, 0, (*API).deleteShareGroupOffsets),

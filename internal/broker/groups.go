@@ -2,9 +2,7 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"tidemark/internal/config"
@@ -19,8 +17,8 @@ import (
 func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
-			ShareConfig: b.shareConfig,
-			NewShortID:  func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
+			ShareConfig: b.shareConfig, StreamsConfig: b.streamsConfig,
+			NewShortID: func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
 		Loaded: b.metrics.watchLoads("group"), Shares: b.shareStore,
 		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),
@@ -100,6 +98,24 @@ const (
 	rangeClass   = "org.apache.kafka.coordinator.group.assignor.RangeAssignor"
 )
 
+// groupOverrides holds the configs that were set for one group.
+type groupOverrides map[string]string
+
+func (b *Broker) overridesOf(id string) groupOverrides {
+	return b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
+}
+
+func (o groupOverrides) int(name string, otherwise int32) int32 {
+	if n, err := strconv.ParseInt(config.Trim(o[name]), 10, 32); err == nil {
+		return int32(n)
+	}
+	return otherwise
+}
+
+func (o groupOverrides) ms(name string, otherwise time.Duration) int32 {
+	return o.int(name, int32(otherwise.Milliseconds()))
+}
+
 // consumerConfig returns the settings of one consumer group, with the broker's as defaults.
 func (b *Broker) consumerConfig(id string) group.ConsumerConfig {
 	c := &b.config().Groups
@@ -115,26 +131,29 @@ func (b *Broker) shareConfig(id string) group.ConsumerConfig {
 
 // groupTimes reads the keys of a group that begin with prefix. The durations are their defaults.
 func (b *Broker) groupTimes(id, prefix string, session, heartbeat, assignment time.Duration) group.ConsumerConfig {
-	own := b.quorum.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
-	ms := func(name string, otherwise time.Duration) int32 {
-		if n, err := strconv.ParseInt(config.Trim(own[prefix+name]), 10, 32); err == nil {
-			return int32(n)
-		}
-		return int32(otherwise.Milliseconds())
-	}
+	own := b.overridesOf(id)
 	return group.ConsumerConfig{
-		SessionTimeoutMs:     ms("session.timeout.ms", session),
-		HeartbeatIntervalMs:  ms("heartbeat.interval.ms", heartbeat),
-		AssignmentIntervalMs: ms("assignment.interval.ms", assignment),
+		SessionTimeoutMs:     own.ms(prefix+"session.timeout.ms", session),
+		HeartbeatIntervalMs:  own.ms(prefix+"heartbeat.interval.ms", heartbeat),
+		AssignmentIntervalMs: own.ms(prefix+"assignment.interval.ms", assignment),
+	}
+}
+
+// streamsConfig returns the settings of one streams group, with the broker's as defaults.
+func (b *Broker) streamsConfig(id string) group.StreamsConfig {
+	c, own := b.config().Groups.Streams, b.overridesOf(id)
+	return group.StreamsConfig{
+		SessionTimeoutMs:        own.ms("streams.session.timeout.ms", c.SessionTimeout),
+		HeartbeatIntervalMs:     own.ms("streams.heartbeat.interval.ms", c.HeartbeatInterval),
+		AssignmentIntervalMs:    own.ms("streams.assignment.interval.ms", c.AssignmentInterval),
+		InitialRebalanceDelayMs: own.ms("streams.initial.rebalance.delay.ms", c.InitialRebalanceDelay),
+		StandbyReplicas:         own.int("streams.num.standby.replicas", c.StandbyReplicas),
+		MaxSize:                 c.MaxSize,
 	}
 }
 
 // consumerGroups reports whether the consumer group protocol (KIP-848) is enabled.
-func (b *Broker) consumerGroups() bool {
-	return slices.ContainsFunc(b.config().Groups.Protocols, func(name string) bool {
-		return strings.EqualFold(name, "consumer")
-	})
-}
+func (b *Broker) consumerGroups() bool { return b.config().Groups.Offers(group.ConsumerType) }
 
 // randomUUID returns a random UUID (version 4) in the usual text form.
 func randomUUID() string {

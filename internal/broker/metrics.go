@@ -51,6 +51,7 @@ func newMetrics(b *Broker) *brokerMetrics {
 		`tidemark_group_rebalances_total{protocol="classic"}`:  m.groups.ClassicRebalances.Load,
 		`tidemark_group_rebalances_total{protocol="consumer"}`: m.groups.ConsumerRebalances.Load,
 		`tidemark_group_rebalances_total{protocol="share"}`:    m.groups.ShareRebalances.Load,
+		`tidemark_group_rebalances_total{protocol="streams"}`:  m.groups.StreamsRebalances.Load,
 		"tidemark_group_offset_commits_total":                  m.groups.OffsetCommits.Load,
 		"tidemark_group_offset_expirations_total":              m.groups.OffsetExpirations.Load,
 		"tidemark_group_offset_deletions_total":                m.groups.OffsetDeletions.Load,

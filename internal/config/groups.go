@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -32,6 +33,13 @@ type GroupCoordinator struct {
 	ShareAssignmentInterval time.Duration // group.share.assignment.interval.ms
 	ShareMaxSize            int32         // group.share.max.size
 	ShareInitializeRetry    time.Duration // group.share.initialize.retry.interval.ms
+
+	Streams StreamsGroups
+}
+
+// Offers reports whether Protocols has a type of groups.
+func (c *GroupCoordinator) Offers(groupType string) bool {
+	return slices.ContainsFunc(c.Protocols, func(name string) bool { return strings.EqualFold(name, groupType) })
 }
 
 func (n *Node) groups() GroupCoordinator {
@@ -59,5 +67,6 @@ func (n *Node) groups() GroupCoordinator {
 		ShareAssignmentInterval:    n.ms("group.share.assignment.interval.ms"),
 		ShareMaxSize:               n.int("group.share.max.size"),
 		ShareInitializeRetry:       n.ms("group.share.initialize.retry.interval.ms"),
+		Streams:                    n.streamsGroups(),
 	}
 }

@@ -10,7 +10,7 @@ import (
 var unbuiltKeys = []string{
 
 	"early.start.listeners", "group.share.assignors", "group.share.persister.class.name",
-	"group.streams.*", "kafka.metrics.*", "metric.reporters",
+	"kafka.metrics.*", "metric.reporters",
 	"metrics.*", "remote.*", selectorKey,
 	"ssl.keymanager.algorithm", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",

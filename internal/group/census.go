@@ -7,6 +7,7 @@ type Counters struct {
 	ClassicRebalances  atomic.Int64 // new generations that have members
 	ConsumerRebalances atomic.Int64 // new group epochs
 	ShareRebalances    atomic.Int64 // new epochs of share groups
+	StreamsRebalances  atomic.Int64 // new epochs of streams groups
 	OffsetCommits      atomic.Int64
 	OffsetExpirations  atomic.Int64
 	OffsetDeletions    atomic.Int64 // by DeleteOffsets

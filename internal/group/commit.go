@@ -43,6 +43,12 @@ type committer struct {
 	version       int16
 }
 
+// needsNoMember reports whether a group for which the coordinator assigns takes the commit from anybody.
+func (c *committer) needsNoMember(g group) bool {
+	return c.generation < 0 && g.isEmpty() ||
+		c.transactional && c.generation == -1 && c.memberID == "" && c.instanceID == nil
+}
+
 // commitCheck returns an error if the offset of a partition must not be committed.
 type commitCheck func(topicID wire.UUID, topic string, partition int32) error
 

@@ -180,10 +180,7 @@ func (c *consumer) retention() (from func(o Offset) int64, ok bool) { return com
 //
 // Kafka: ConsumerGroup.validateOffsetCommit.
 func (c *consumer) checkCommit(by *committer) (each commitCheck, err error) {
-	switch {
-	case by.generation < 0 && len(c.members) == 0:
-		return nil, nil
-	case by.transactional && by.generation == -1 && by.memberID == "" && by.instanceID == nil:
+	if by.needsNoMember(c) {
 		return nil, nil
 	}
 	m := c.members[by.memberID]

@@ -273,18 +273,7 @@ func (s *step) erase(id string) {
 
 // checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
 func (m *consumerMember) checkEpoch(epoch int32, has []OwnedPartitions) error {
-	const text = "The consumer group member has a %s member epoch (%d) than the one known by the group " +
-		"coordinator (%d). " +
-		"The member must abandon all its partitions and rejoin."
-	switch {
-	case epoch == joiningEpoch || epoch == m.epoch:
-		return nil
-	case epoch > m.epoch:
-		return refuse(ErrFencedMemberEpoch, text, "greater", epoch, m.epoch)
-	case epoch != m.previousEpoch || !m.assigned.contains(has):
-		return refuse(ErrFencedMemberEpoch, text, "smaller", epoch, m.epoch)
-	}
-	return nil
+	return checkMemberEpoch(ConsumerType, epoch, m.epoch, epoch == m.previousEpoch && m.assigned.contains(has))
 }
 
 func (o owned) contains(has []OwnedPartitions) bool {

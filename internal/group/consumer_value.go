@@ -239,13 +239,7 @@ func readOwned(r *wire.Reader, f framing, epoch int32) owned {
 	for range max(0, f.length(smallestTopicEntry)) {
 		id := r.UUID()
 		partitions := readPartitions(r, f)
-		var epochs []int32
-		r.Tags(func(tag uint32, data []byte) {
-			if tag == tagAssignmentEpochs {
-				d := wire.NewReader(data)
-				epochs = readPartitions(d, newFraming(d, true))
-			}
-		})
+		epochs := readEpochs(r)
 		since := map[int32]int32{}
 		for i, p := range partitions {
 			since[p] = max(epoch, 0)
@@ -256,6 +250,17 @@ func readOwned(r *wire.Reader, f framing, epoch int32) owned {
 		o[id] = since
 	}
 	return o
+}
+
+// readEpochs reads the tags that follow a member's partitions, and returns the epoch since which it has each, or nil.
+func readEpochs(r *wire.Reader) (epochs []int32) {
+	r.Tags(func(tag uint32, data []byte) {
+		if tag == tagAssignmentEpochs {
+			d := wire.NewReader(data)
+			epochs = readPartitions(d, newFraming(d, true))
+		}
+	})
+	return epochs
 }
 
 // resolved holds the topics that match a pattern.
@@ -293,11 +298,13 @@ func appendTopics(b []byte, topics []string) []byte {
 }
 
 // readTopics reads names and sorts them.
-func readTopics(f framing) (topics []string) {
+func readTopics(f framing) []string { return sortedTopics(f.texts()) }
+
+func (f framing) texts() (all []string) {
 	for range max(0, f.length(1)) {
-		topics = append(topics, f.text())
+		all = append(all, f.text())
 	}
-	return sortedTopics(topics)
+	return all
 }
 
 // sortedTopics returns the names sorted and without duplicates.

@@ -29,6 +29,19 @@ func (e *epochs) unknownMember(id string) error {
 	return refuse(ErrUnknownMember, "Member %s is not a member of group %s.", id, e.id)
 }
 
+// checkMemberEpoch accepts the epoch of a member that joins, the current one, and an older one if missedAnswer is set.
+func checkMemberEpoch(groupType string, sent, current int32, missedAnswer bool) error {
+	relation := "smaller"
+	switch {
+	case sent == joiningEpoch, sent == current, sent < current && missedAnswer:
+		return nil
+	case sent > current:
+		relation = "greater"
+	}
+	return refuse(ErrFencedMemberEpoch, "The %s group member has a %s member epoch (%d) than the one known by the group "+
+		"coordinator (%d). The member must abandon all its partitions and rejoin.", groupType, relation, sent, current)
+}
+
 // targetIsDue reports whether the group computes a target for an epoch now. It does so when the epoch has risen, but
 // not more often than the assignment interval allows.
 func (e *epochs) targetIsDue(epoch, intervalMs int32) bool {

@@ -53,6 +53,8 @@ var (
 	ErrStaleMemberEpoch = errors.New("member epoch is out of date")
 	// ErrInvalidRegex: the topic pattern is invalid. INVALID_REGULAR_EXPRESSION (128).
 	ErrInvalidRegex = errors.New("pattern of topics is not a regular expression")
+	// ErrInvalidTopology: no set of topics can satisfy the topology. STREAMS_INVALID_TOPOLOGY (130).
+	ErrInvalidTopology = errors.New("topology is invalid")
 	// ErrUnknownTopic: the topic does not exist, or the share group has no state for it. UNKNOWN_TOPIC_OR_PARTITION (3).
 	ErrUnknownTopic = errors.New("topic is not known")
 

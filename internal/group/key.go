@@ -26,6 +26,13 @@ const (
 	kindShareTarget      = 13
 	kindShareCurrent     = 14
 	kindShareStates      = 15
+
+	kindStreamsEpoch       = 17
+	kindStreamsMember      = 19
+	kindStreamsTargetEpoch = 20
+	kindStreamsTarget      = 21
+	kindStreamsCurrent     = 22
+	kindTopology           = 23
 )
 
 // Key is the decoded key of a record.
@@ -60,7 +67,8 @@ func (k Key) AppendTo(b []byte) []byte {
 func (k Key) isOffset() bool { return k.Kind == kindLegacyOffset || k.Kind == kindOffset }
 func (k Key) isMember() bool {
 	return k.Kind == kindMember || k.Kind == kindTarget || k.Kind == kindCurrent ||
-		k.Kind == kindShareMember || k.Kind == kindShareTarget || k.Kind == kindShareCurrent
+		k.Kind == kindShareMember || k.Kind == kindShareTarget || k.Kind == kindShareCurrent ||
+		k.Kind == kindStreamsMember || k.Kind == kindStreamsTarget || k.Kind == kindStreamsCurrent
 }
 func (k Key) isKnown() bool { return k.isOffset() || typeOf(k.Kind) != "" }
 

@@ -55,8 +55,9 @@ type Options struct {
 	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
 	ConsumerConfig func(group string) ConsumerConfig
 	// ShareConfig does the same for a share group, whose keys begin with "share." instead.
-	ShareConfig func(group string) ConsumerConfig
-	Image       func() *metadata.Image // the newest metadata
+	ShareConfig   func(group string) ConsumerConfig
+	StreamsConfig func(group string) StreamsConfig
+	Image         func() *metadata.Image // the newest metadata
 	// TopicsCreatedAt returns the metadata offset of the latest topic creation.
 	TopicsCreatedAt func() int64
 	NewID           func() string // a random UUID in its usual form of 36 characters
@@ -240,6 +241,7 @@ const (
 	regexTimer       = 'P' // of a consumer group
 	classicJoinTimer = 'J' // of a member of the classic protocol in a consumer group
 	classicSyncTimer = 'Y'
+	delayTimer       = 'D' // the initial rebalance delay of a streams group
 )
 
 func timerKey(kind byte, group, member string) string {

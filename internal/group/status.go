@@ -14,6 +14,7 @@ type Status struct {
 	History
 	AssignedMs int64    // when the members got their partitions; not positive if unknown
 	Subscribed []string // topics
+	Obstacle   string   // why a streams group is not ready, if a heartbeat has found out
 	Members    []MemberStatus
 	Offsets    []Committed // by topic and partition
 }

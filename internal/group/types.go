@@ -5,6 +5,7 @@ const (
 	ClassicType  = "classic"
 	ConsumerType = "consumer"
 	ShareType    = "share"
+	StreamsType  = "streams"
 )
 
 // replayer is a group whose state is spread over records of several kinds.
@@ -25,6 +26,8 @@ func typeOf(kind int16) string {
 		return ConsumerType
 	case kind >= kindShareMember && kind <= kindShareStates:
 		return ShareType
+	case kind == kindStreamsEpoch, kind >= kindStreamsMember && kind <= kindTopology:
+		return StreamsType
 	}
 	return ""
 }
@@ -36,6 +39,8 @@ func (m *Machine) newReplayer(groupType, id string) replayer {
 		return newConsumer(m, id)
 	case ShareType:
 		return newShareGroup(m, id)
+	case StreamsType:
+		return newStreamsGroup(m, id)
 	default:
 		panic("group: no replay for the type " + groupType)
 	}

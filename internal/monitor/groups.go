@@ -14,6 +14,8 @@ var groupStates = []groupState{
 	{"classic", "Empty"}, {"classic", "PreparingRebalance"}, {"classic", "CompletingRebalance"}, {"classic", "Stable"},
 	{"consumer", "Empty"}, {"consumer", "Assigning"}, {"consumer", "Reconciling"}, {"consumer", "Stable"},
 	{"share", "Empty"}, {"share", "Stable"},
+	{"streams", "Empty"}, {"streams", "NotReady"}, {"streams", "Assigning"}, {"streams", "Reconciling"},
+	{"streams", "Stable"},
 }
 
 func (n *Node) collectGroups(ctx context.Context, totals, groups, groupTopics *Page) {

@@ -44,15 +44,7 @@ func inHashOrder[T any](elements []T, hash func(T) int32) []T {
 	if len(elements) < 2 {
 		return elements
 	}
-	buckets := uint32(16)
-	for len(elements) > int(buckets)*3/4 {
-		buckets *= 2
-	}
-	bucket := func(e T) uint32 {
-		h := uint32(hash(e))
-		return (h ^ h>>16) & (buckets - 1)
-	}
 	out := slices.Clone(elements)
-	sorting.StableBy(out, func(a, b T) int { return int(bucket(a)) - int(bucket(b)) })
+	sorting.HashOrder(out, 0, func(e T) uint32 { return uint32(hash(e)) })
 	return out
 }

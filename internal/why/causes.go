@@ -28,6 +28,7 @@ var causes = []cause{
 	{"open-transaction", Consumers, []rule{eachPartition(openTransaction)}},
 	{"record-too-large", Consumers, []rule{eachOffset(standsAtLargeBatch), eachIncident(refetchesLargeBatch)}},
 	{"no-common-assignor", Consumers, []rule{eachIncident(noCommonAssignor)}},
+	{"streams-not-ready", Consumers, []rule{eachGroup(streamsNotReady)}},
 	{"rebalance-loop", Consumers, []rule{eachGroup(rebalanceLoop)}},
 	{"stale-static-member", Consumers, []rule{eachMember(staleStaticMember)}},
 	{"recreated-topic", Consumers, []rule{eachOffset(offsetOfOldTopic), eachRemoval(removedWithTopic)}},

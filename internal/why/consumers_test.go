@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/layout"
 )
@@ -132,6 +134,17 @@ var members = []scenario{
 				w.must(w.beat(strconv.Itoa(i), -1, nil, "uniform"))
 			}
 		}
+	}},
+	{"streams-not-ready", `Streams group "billing" has had no tasks`, both, func(w *world) {
+		w.create(1)
+		w.awaitCoordinator()
+		r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+		r.Group, r.MemberID, r.RebalanceTimeoutMillis = w.group, "a", 600_000
+		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+				{SubtopologyID: "0", SourceTopics: []string{either(w, "absent", w.topic)}}}}
+		w.must(kerr.ErrorForCode(w.send(r).(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode))
 	}},
 	{"idle-members", "has 3 members but only 2 partitions", all, func(w *world) {
 		w.create(either[int32](w, 2, 3))

@@ -63,6 +63,20 @@ func hostOf(m group.MemberStatus) string { return strings.TrimPrefix(m.ClientHos
 
 func isStable(g *group.Status) bool { return g.State == group.Stable.String() }
 
+func streamsNotReady(f *facts, g *group.Status) *Finding {
+	if g.State != group.NotReady || !f.lasted(g.AssignedMs) {
+		return nil
+	}
+	cause := "its topics are missing or do not fit its topology"
+	if g.Obstacle != "" {
+		cause = fmt.Sprintf("it is told %q", g.Obstacle)
+	}
+	return found(Error, "Streams group %q has had no tasks for %s, because %s.",
+		g.ID, span(f.runningMs-g.AssignedMs), cause).
+		advise("Create the missing topics or correct their partition counts. The application's log says why an " +
+			"internal topic was not created.")
+}
+
 func staleStaticMember(f *facts, g *group.Status, m group.MemberStatus) *Finding {
 	if m.InstanceID == nil || partitionsOf(m) == 0 || !f.lasted(m.HeardMs) {
 		return nil
@@ -143,6 +157,8 @@ func idleMembers(f *facts, g *group.Status) *Finding {
 	case !isStable(g) || idle == 0 || partitions == 0:
 		return nil
 	case g.Kind == group.ShareType: // its members share partitions, and are idle only until their next heartbeat
+		return nil
+	case g.Kind == group.StreamsType: // a thread without active tasks keeps standbys, or is a spare
 		return nil
 	case partitions < existing: // between the two rounds of a cooperative rebalance
 		return nil

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"math"
 	"strconv"
 	"strings"
@@ -20,21 +19,7 @@ func HashOrder[T any](items []T, capacity int, key func(T) string) {
 
 // HashOrderBy is HashOrder for keys that are not strings; hash is their hashCode.
 func HashOrderBy[T any](items []T, capacity int, hash func(T) uint32) {
-	if capacity == 0 {
-		capacity = 16
-	}
-	size := 1
-	for size < capacity {
-		size *= 2
-	}
-	for 4*len(items) > 3*size {
-		size *= 2
-	}
-	bucket := func(item T) uint32 {
-		h := hash(item)
-		return (h ^ h>>16) & uint32(size-1)
-	}
-	sorting.StableBy(items, func(a, b T) int { return cmp.Compare(bucket(a), bucket(b)) })
+	sorting.HashOrder(items, capacity, hash)
 }
 
 // JavaHash computes Java's String.hashCode.

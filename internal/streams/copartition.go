@@ -1,0 +1,89 @@
+package streams
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// repartitions holds what the whole topology says about its repartition topics.
+type repartitions struct {
+	isFixed map[string]bool // has an entry for each of them
+	fixed   int32           // the size of those with a fixed size; 0: there are none; -1: their sizes differ
+}
+
+// copartition gives the repartition topics of each copartition group the size of the group.
+func (p *Plan) copartition(all []*Subtopology) error {
+	r := repartitions{isFixed: map[string]bool{}}
+	for _, s := range all {
+		for _, topic := range s.Repartitions {
+			r.isFixed[topic.Name] = r.isFixed[topic.Name] || topic.Partitions != 0
+			switch n := p.partitions(topic.Name); {
+			case topic.Partitions == 0:
+			case r.fixed == 0:
+				r.fixed = n
+			case r.fixed != n:
+				r.fixed = -1
+			}
+		}
+	}
+	for _, s := range all {
+		for _, c := range s.Copartitions {
+			var topics []string
+			for _, i := range c.Sources {
+				topics = append(topics, s.Sources[i])
+			}
+			for _, i := range c.Repartitions {
+				topics = append(topics, s.Repartitions[i].Name)
+			}
+			if len(topics) > 0 && p.Obstacle == nil {
+				p.align(hashOrder(topics), r)
+			}
+		}
+	}
+	return nil
+}
+
+// align sizes one copartition group. Its source topics decide, or else the fixed sizes, or else its widest topic.
+//
+// Kafka: a fixed size counts even if its topic is in no copartition group. The sizes end up in topics that both brokers
+// must accept, so the rule is the same here.
+func (p *Plan) align(topics []string, r repartitions) {
+	var sources, internal []string
+	for _, topic := range topics {
+		if _, ok := r.isFixed[topic]; ok {
+			internal = append(internal, topic)
+		} else {
+			sources = append(sources, topic)
+		}
+	}
+	n := p.most(sources)
+	switch {
+	case slices.ContainsFunc(sources, func(topic string) bool { return p.partitions(topic) != n }):
+		p.unequal(sources)
+	case len(sources) > 0:
+	case r.fixed < 0:
+		p.unequal(internal)
+	case r.fixed > 0:
+		n = r.fixed
+	default:
+		n = p.most(internal)
+	}
+	for _, topic := range internal {
+		if has := p.partitions(topic); r.isFixed[topic] && has != n {
+			p.obstruct(IncorrectlyPartitioned, "Number of partitions [%d] of repartition topic [%s] doesn't match number "+
+				"of partitions [%d] of the source topic.", has, topic, n)
+		}
+		p.decided[topic] = n
+	}
+}
+
+func (p *Plan) unequal(topics []string) {
+	topics = slices.Clone(topics)
+	slices.Sort(topics)
+	for i, topic := range topics {
+		topics[i] = fmt.Sprintf("%s=%d", topic, p.partitions(topic))
+	}
+	p.obstruct(IncorrectlyPartitioned, "Following topics do not have the same number of partitions: [{%s}]",
+		strings.Join(topics, ", "))
+}

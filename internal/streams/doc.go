@@ -1,0 +1,13 @@
+// Package streams holds the rules by which a broker spreads a Kafka Streams application over its members (KIP-1071).
+//
+// An application sends a [Topology]. [Topology.Plan] compares it with the topics that exist, and derives the number of
+// tasks and the internal topics. [Plan.Assign] gives each member a target. [Progress.Toward] moves one member to its
+// target, so that a task is never active twice and never runs twice in one process.
+//
+// The package is pure. Members, epochs, timers and records belong to package group.
+//
+// Where Kafka's result depends on the order of a Java hash table, this package uses the same order. An application then
+// gets the same partition counts, tasks and texts from both brokers.
+//
+// Source: Kafka 4.3.1 InternalTopicManager, StickyTaskAssignor, CurrentAssignmentBuilder; KIP-1071.
+package streams

@@ -1,0 +1,60 @@
+package streams
+
+import "container/heap"
+
+// worker is a member, or a process with its members, while tasks are assigned.
+type worker struct {
+	id    string
+	tasks int
+
+	process *worker    // of a member
+	target  Assignment // of a member
+
+	members []*worker     // of a process
+	idlest  queue         // of a process: its members; nil if the order is out of date
+	runs    map[Task]bool // of a process
+}
+
+// load returns the tasks per member.
+func (w *worker) load() float64 { return float64(w.tasks) / float64(max(1, len(w.members))) }
+
+// queue is a heap of workers by load. Package heap breaks ties as Java's PriorityQueue does.
+type queue []*worker
+
+func newQueue(workers []*worker) (q queue) {
+	for _, w := range workers {
+		q.put(w)
+	}
+	return q
+}
+
+func (q *queue) put(w *worker) { heap.Push(q, w) }
+func (q *queue) take() *worker { return heap.Pop(q).(*worker) }
+
+func (q *queue) Len() int           { return len(*q) }
+func (q *queue) Less(i, j int) bool { return (*q)[i].load() < (*q)[j].load() }
+func (q *queue) Swap(i, j int)      { (*q)[i], (*q)[j] = (*q)[j], (*q)[i] }
+func (q *queue) Push(w any)         { *q = append(*q, w.(*worker)) }
+
+func (q *queue) Pop() any {
+	last := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return last
+}
+
+// quota is the share of the remaining tasks for each member that is not full yet.
+type quota struct{ tasks, members int }
+
+func (q *quota) each() int {
+	if q.members <= 0 {
+		return 0
+	}
+	return (q.tasks + q.members - 1) / q.members
+}
+
+// note takes a member out of the calculation when it reaches its share.
+func (q *quota) note(member *worker) {
+	if member.tasks == q.each() {
+		q.tasks, q.members = q.tasks-member.tasks, q.members-1
+	}
+}

@@ -1,0 +1,239 @@
+package streams
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/sorting"
+)
+
+// PartitionCounter returns the number of partitions of a topic, or 0 if the topic does not exist.
+type PartitionCounter func(topic string) int32
+
+// Status is a condition of the group that a heartbeat reports.
+type Status struct {
+	Code   int8
+	Detail string
+}
+
+// The codes of statuses, with Kafka's numbers.
+const (
+	StaleTopology int8 = iota
+	MissingSourceTopics
+	IncorrectlyPartitioned
+	MissingInternalTopics
+	ShutdownApplication
+	AssignmentDelayed
+)
+
+// Plan is a topology as it applies to the topics of one moment.
+type Plan struct {
+	// Obstacle says why the application cannot run; nil: it can.
+	Obstacle *Status
+	// Missing holds the internal topics to create, with their partition counts.
+	Missing []InternalTopic
+
+	topology *Topology
+	tasks    map[string]int32 // by subtopology
+	decided  map[string]int32 // partitions of internal topics
+	existing PartitionCounter // only while the plan is made
+}
+
+// Plan derives the tasks and the internal topics of a topology that has passed Check.
+//
+// Errors: [InvalidError].
+func (t *Topology) Plan(existing PartitionCounter) (*Plan, error) {
+	p := &Plan{topology: t, tasks: map[string]int32{}, decided: map[string]int32{}, existing: existing}
+	all := t.visited()
+	for _, step := range []func([]*Subtopology) error{p.findSources, p.sizeRepartitions, p.copartition, p.countTasks,
+		p.findInternal} {
+		if err := step(all); err != nil {
+			return nil, err
+		}
+		if p.Obstacle != nil {
+			break
+		}
+	}
+	p.existing = nil // it would keep an image of the metadata alive
+	return p, nil
+}
+
+func (p *Plan) obstruct(code int8, format string, args ...any) {
+	if p.Obstacle == nil {
+		p.Obstacle = &Status{code, fmt.Sprintf(format, args...)}
+	}
+}
+
+// partitions returns the partitions that a topic has, or will have.
+func (p *Plan) partitions(topic string) int32 {
+	if n := p.existing(topic); n > 0 {
+		return n
+	}
+	return p.decided[topic]
+}
+
+func (p *Plan) most(topics []string) (n int32) {
+	for _, topic := range topics {
+		n = max(n, p.partitions(topic))
+	}
+	return n
+}
+
+func (p *Plan) findSources(all []*Subtopology) error {
+	var missing []string
+	for _, s := range all {
+		for _, topic := range s.Sources {
+			if p.existing(topic) == 0 {
+				missing = append(missing, topic)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		slices.Sort(missing)
+		p.obstruct(MissingSourceTopics, "Source topics %s are missing.", summary(slices.Compact(missing)))
+	}
+	return nil
+}
+
+func summary(topics []string) string {
+	const shown = 3
+	if len(topics) <= shown {
+		return strings.Join(topics, ", ")
+	}
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(topics[:shown], ", "), len(topics)-shown)
+}
+
+// sizeRepartitions gives each repartition topic without a fixed size as many partitions as the widest input of its
+// writer has. The sizes flow downstream, one pass at a time.
+func (p *Plan) sizeRepartitions(all []*Subtopology) error {
+	const failure = "Failed to compute number of partitions for all repartition topics"
+	for _, s := range all {
+		for _, topic := range s.Repartitions {
+			if topic.Partitions != 0 {
+				p.decided[topic.Name] = topic.Partitions
+			}
+		}
+	}
+	for waiting := all; len(waiting) > 0; {
+		var still []*Subtopology
+		known := len(p.decided)
+		for _, s := range waiting {
+			if !p.sizeSinks(s) {
+				still = append(still, s)
+			}
+		}
+		if waiting = still; len(still) > 0 && len(p.decided) == known {
+			return invalid(failure + ". There may be loops in the topology that cannot be resolved.")
+		}
+	}
+	for _, s := range all {
+		for _, topic := range s.Repartitions {
+			if p.decided[topic.Name] == 0 {
+				return invalid(failure + ", because a repartition source topic is never used as a sink topic.")
+			}
+		}
+	}
+	return nil
+}
+
+// sizeSinks reports whether all sinks of a subtopology have a size now.
+func (p *Plan) sizeSinks(s *Subtopology) bool {
+	n := p.most(s.Sources)
+	for _, topic := range s.Repartitions {
+		n = max(n, p.decided[topic.Name])
+	}
+	for _, topic := range s.Sinks {
+		if p.decided[topic] == 0 {
+			if n == 0 {
+				return false
+			}
+			p.decided[topic] = n
+		}
+	}
+	return true
+}
+
+// countTasks also sizes the changelogs, which have one partition for each task.
+func (p *Plan) countTasks(all []*Subtopology) error {
+	for _, s := range all {
+		n := p.most(s.inputs())
+		if n == 0 {
+			return invalid("No source topics found for subtopology %s", s.ID)
+		}
+		p.tasks[s.ID] = n
+		for _, topic := range s.Changelogs {
+			p.decided[topic.Name] = n
+		}
+	}
+	var total int64
+	for _, n := range p.tasks {
+		total += int64(n)
+	}
+	if total > maxTasks {
+		return invalid("The topology has %d tasks, but the limit is %d. Split the application.", total, maxTasks)
+	}
+	return nil
+}
+
+func (p *Plan) findInternal([]*Subtopology) error {
+	var names []string
+	wanted := map[string]InternalTopic{}
+	for _, s := range p.topology.Sorted().Subtopologies {
+		for _, topic := range p.sized(slices.Concat(s.Repartitions, s.Changelogs)) {
+			names, wanted[topic.Name] = append(names, topic.Name), topic
+		}
+	}
+	for _, name := range p.topology.Required() {
+		if topic, ok := wanted[name]; ok && p.existing(name) > 0 && p.existing(name) != topic.Partitions {
+			p.obstruct(IncorrectlyPartitioned, "Existing topic %s has different number of partitions: expected %d, found %d",
+				name, topic.Partitions, p.existing(name))
+			return nil
+		}
+	}
+	for _, name := range hashOrder(names) {
+		if p.existing(name) == 0 {
+			p.Missing = append(p.Missing, wanted[name])
+		}
+	}
+	if len(p.Missing) > 0 {
+		p.obstruct(MissingInternalTopics, "Internal topics are missing: %s", summary(namesOf(p.Missing)))
+	}
+	return nil
+}
+
+// sized returns copies of internal topics with their partition counts.
+func (p *Plan) sized(topics []InternalTopic) (all []InternalTopic) {
+	for _, topic := range topics {
+		if topic.Partitions == 0 {
+			topic.Partitions = p.decided[topic.Name]
+		}
+		topic.Configs = HashOrder(topic.Configs)
+		all = append(all, topic)
+	}
+	return all
+}
+
+// Tasks returns the number of tasks of a subtopology, or 0 if there is no such subtopology. The plan must have no
+// obstacle.
+func (p *Plan) Tasks(subtopology string) int32 { return p.tasks[subtopology] }
+
+// Described returns a copy of a topology with all lists sorted. If p is a plan without an obstacle, the internal topics
+// have their partition counts.
+func (t *Topology) Described(p *Plan) *Topology {
+	d := t.Sorted()
+	for i := range d.Subtopologies {
+		s := &d.Subtopologies[i]
+		for _, names := range []*[]string{&s.Sources, &s.Sinks} {
+			*names = distinct(*names)
+			slices.Sort(*names)
+		}
+		for _, topics := range []*[]InternalTopic{&s.Changelogs, &s.Repartitions} {
+			if *topics = slices.Clone(*topics); p != nil && p.Obstacle == nil {
+				*topics = p.sized(*topics)
+			}
+			sorting.By(*topics, func(a, b InternalTopic) int { return strings.Compare(a.Name, b.Name) })
+		}
+	}
+	return d
+}
