@@ -158,6 +158,7 @@ var shapes = map[kmsg.Key][]shape{
 	kmsg.DescribeClientQuotas: atTop, kmsg.DescribeCluster: atTop, kmsg.ListTransactions: atTop,
 	kmsg.ConsumerGroupHeartbeat: atTop, kmsg.ListConfigResources: atTop,
 	kmsg.UpdateFeatures: atTop, kmsg.UnregisterBroker: atTop,
+	kmsg.StreamsGroupHeartbeat: atTop, kmsg.StreamsGroupDescribe: byGroup,
 
 	kmsg.Metadata: {{0, "Topics.ErrorCode", "Topics.Topic Topics.TopicID"}},
 	kmsg.OffsetFetch: {{0, perPartition, partitions}, {2, "ErrorCode", partitions},

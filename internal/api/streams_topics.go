@@ -103,7 +103,9 @@ func (a *API) attempt(create controller.CreateTopics, who creator, pause time.Du
 	a.logNotCreated(create, result, err)
 	errs := map[string]error{}
 	for _, t := range result.Topics {
-		errs[t.Name] = t.Err
+		if t.Err != nil {
+			errs[t.Name] = t.Err
+		}
 	}
 	a.attempts.mu.Lock()
 	defer a.attempts.mu.Unlock()

@@ -21,7 +21,9 @@ type Filter struct {
 }
 
 func (f Filter) chooses(l Listed) bool {
-	return anyFold(f.States, l.State) && anyFold(f.Kinds, l.Kind)
+	// Kafka: the filter for the state NotReady is "not_ready". Its own admin client sends "NotReady", and finds nothing.
+	return (anyFold(f.States, l.State) || l.State == NotReady && anyFold(f.States, "not_ready")) &&
+		anyFold(f.Kinds, l.Kind)
 }
 
 func anyFold(all []string, one string) bool {

@@ -219,17 +219,19 @@ func (p *Plan) sized(topics []InternalTopic) (all []InternalTopic) {
 func (p *Plan) Tasks(subtopology string) int32 { return p.tasks[subtopology] }
 
 // Described returns a copy of a topology with all lists sorted. If p is a plan without an obstacle, the internal topics
-// have their partition counts.
+// have their partition counts, and no list has a name twice.
 func (t *Topology) Described(p *Plan) *Topology {
-	d := t.Sorted()
+	d, ready := t.Sorted(), p != nil && p.Obstacle == nil
 	for i := range d.Subtopologies {
 		s := &d.Subtopologies[i]
 		for _, names := range []*[]string{&s.Sources, &s.Sinks} {
-			*names = distinct(*names)
-			slices.Sort(*names)
+			*names = slices.Clone(*names)
+			if slices.Sort(*names); ready {
+				*names = slices.Compact(*names)
+			}
 		}
 		for _, topics := range []*[]InternalTopic{&s.Changelogs, &s.Repartitions} {
-			if *topics = slices.Clone(*topics); p != nil && p.Obstacle == nil {
+			if *topics = slices.Clone(*topics); ready {
 				*topics = p.sized(*topics)
 			}
 			sorting.By(*topics, func(a, b InternalTopic) int { return strings.Compare(a.Name, b.Name) })
