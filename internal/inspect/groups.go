@@ -19,6 +19,7 @@ import (
 const (
 	GroupsTopic       = "__consumer_offsets"
 	TransactionsTopic = "__transaction_state"
+	ShareStateTopic   = "__share_group_state"
 )
 
 // StoredGroups is the content of one partition of __consumer_offsets.

@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/batchlog"
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/coordinator"
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/record"
@@ -133,6 +134,7 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 	first, name := l.FirstBaseOffset(), c.to.key()
 	switch {
 	case r.KeepDeleted:
+	case c.to.Topic == coordinator.ShareStateTopic: // its start follows the snapshots of today
 	case c.from.State == layout.Live:
 		c.start = c.from.checkpointed(checkpoint.LogStartOffsetFile)
 	default:

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
@@ -126,7 +127,7 @@ func (r *rewind) mark(dir string) error {
 
 // finish makes the copy usable. It gets no clean marker, which would claim that the node has lost no record.
 func (r *rewind) finish() error {
-	if err := r.checkCommits(); err != nil {
+	if err := errors.Join(r.checkCommits(), r.checkShareState()); err != nil {
 		return err
 	}
 	for _, d := range r.node.dirs {

@@ -48,7 +48,8 @@ func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOpti
 	return run(ctx, o, func(p *plan) error {
 		c := &cutter{plan: p, CutOptions: which}
 		targets = slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
-			return t.Topic == layout.MetadataTopic || t.Topic == coordinator.TransactionsTopic
+			return t.Topic == layout.MetadataTopic || t.Topic == coordinator.TransactionsTopic ||
+				t.Topic == coordinator.ShareStateTopic
 		})
 		if err := c.claim(targets); err != nil {
 			return err
@@ -69,8 +70,8 @@ func (c *cutter) claim(targets []inspect.Target) error {
 	case len(c.Offsets)+len(c.Keys) == 0:
 		return errors.New("select the records with --offset or --key")
 	case len(targets) == 0:
-		return errors.New("a broker needs every record of the metadata log and of " + coordinator.TransactionsTopic +
-			", so cutting them is not supported")
+		return errors.New("a broker needs every record of the metadata log, of " + coordinator.TransactionsTopic +
+			" and of " + coordinator.ShareStateTopic + ", so cutting them is not supported")
 	}
 	for _, t := range targets {
 		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {

@@ -69,7 +69,7 @@ func Undelete(ctx context.Context, dirs []string, o Options, which UndeleteOptio
 			return err
 		}
 		u.planFolders()
-		if err := u.planOffsets(); err != nil {
+		if err := errors.Join(u.planOffsets(), u.warnOfShareGroups()); err != nil {
 			return err
 		}
 		u.planMetadata()

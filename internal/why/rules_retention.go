@@ -48,6 +48,8 @@ func noRetention(f *facts, all []*partition) *Finding {
 	switch policy := p.config.CleanupPolicy; {
 	case policy.Compact() || p.tiered || p.Topic == inspect.GroupsTopic:
 		return nil
+	case p.Topic == inspect.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
+		return nil
 	case !policy.Delete():
 		setting = "its cleanup.policy is empty"
 	case p.expiresByTime() || p.config.RetentionBytes >= 0:
