@@ -14,8 +14,8 @@ import (
 	"tidemark/test/proc"
 )
 
-// featureNoise matches the offset of the metadata, and the features that Tidemark does not advertise.
-var featureNoise = regexp.MustCompile(`Epoch: \d+|Feature: (eligible|share|streams).*\n`)
+// featureNoise matches the offset of the metadata, and the feature that Tidemark does not advertise.
+var featureNoise = regexp.MustCompile(`Epoch: \d+|Feature: eligible.*\n`)
 
 // playNodeScripts runs reassign.tsv and features.tsv against a broker whose log directories are dir/a and dir/b.
 func playNodeScripts(t *testing.T, addr, dir string, tool func(args []string) proc.Result) (

@@ -2,11 +2,7 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -51,26 +47,7 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 // lead makes this node the controller. Nothing is written before the checks have passed and the ports are bound.
 func (b *Broker) lead(ctx context.Context) error {
 	return runSteps(ctx, b.checkQuorumSettings, b.checkControllerDirectories, b.listenAsController, b.identify,
-		b.writeClusterBootstrap, b.openMetadata, b.takeOffice, b.adaptFeatures, b.addFirstUsers)
-}
-
-func isMemberFeature(name string) bool {
-	return slices.ContainsFunc(memberFeatures, func(f metadata.FeatureRange) bool { return f.Name == name })
-}
-
-// writeClusterBootstrap gives a new cluster only the features with which Tidemark's brokers can join it.
-func (b *Broker) writeClusterBootstrap(context.Context) error {
-	home, err := b.metadataDirectory()
-	if err != nil {
-		return err
-	}
-	if _, err := b.opts.FS.Stat(filepath.Join(home.Path, quorum.BootstrapFile)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	records := slices.DeleteFunc(controller.BootstrapFeatures(), func(r metadata.Record) bool {
-		return !isMemberFeature(r.Body.(*metadata.FeatureLevelRecord).Name)
-	})
-	return quorum.WriteBootstrapRecords(b.opts.FS, home.Path, time.Now(), records)
+		b.openMetadata, b.takeOffice, b.adaptFeatures, b.addFirstUsers)
 }
 
 func (b *Broker) takeOffice(context.Context) error {
@@ -84,32 +61,28 @@ func (b *Broker) takeOffice(context.Context) error {
 	return checkControllerLevel(leader.Image())
 }
 
-// adaptFeatures prepares a single node's metadata for other brokers. It turns off the features that this node's broker
-// has never served. Without controller.quorum.voters it also makes the quorum dynamic, because Java brokers then find
-// the controller's address only in the log.
+// adaptFeatures prepares a single node's metadata for other brokers. Without controller.quorum.voters it makes the
+// quorum dynamic, because Java brokers then find the controller's address only in the log.
 func (b *Broker) adaptFeatures(ctx context.Context) error {
+	const name = "kraft.version"
 	leader := b.control.leader
+	if err := b.checkOwnBrokerFits(leader.Image()); err != nil {
+		return err
+	}
 	for other := range leader.Image().Brokers() {
 		if other.ID != b.config().NodeID {
-			return b.checkOwnBrokerFits(leader.Image())
+			return nil
 		}
 	}
-	var update controller.UpdateFeatures
-	for name := range leader.Image().Features() {
-		if b.member != nil && !isMemberFeature(name) {
-			update.Updates = append(update.Updates, controller.FeatureUpdate{Name: name, Type: controller.SafeDowngrade})
-		}
+	if len(b.config().QuorumVoters) > 0 || leader.KRaftVersion() > 0 {
+		return nil
 	}
-	if len(b.config().QuorumVoters) == 0 && leader.KRaftVersion() == 0 {
-		update.Updates = append(update.Updates,
-			controller.FeatureUpdate{Name: "kraft.version", Level: 1, Type: controller.Upgrade})
-	}
+	update := controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
+		{Name: name, Level: 1, Type: controller.Upgrade}}}
 	if _, err := leader.Submit(ctx, update, auth.Anonymous); err != nil {
 		return fmt.Errorf("prepare the features for a cluster: %w", err)
 	}
-	for _, u := range update.Updates {
-		b.log.Info("changed a feature, so that other brokers can join", "feature", u.Name, "level", u.Level)
-	}
+	b.log.Info("changed a feature, so that other brokers can join", "feature", name, "level", 1)
 	return nil
 }
 

@@ -131,6 +131,10 @@ var quickSettings = map[string]string{
 	"transaction.state.log.num.partitions":     "3",
 	"log.cleaner.dedupe.buffer.size":           "4194304",
 	"num.network.threads":                      "1",
+
+	"share.coordinator.state.topic.num.partitions": "3",
+	"group.share.heartbeat.interval.ms":            "500",
+	"group.share.min.heartbeat.interval.ms":        "500",
 }
 
 func (c *Cluster) configure(n *Node, role map[string]string) {

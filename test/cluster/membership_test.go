@@ -170,17 +170,8 @@ func (m membership) stop(t *testing.T) {
 func (m membership) refusals(t *testing.T) {
 	m.ours.Launch(t, "--set", "controller.quorum.bootstrap.servers="+m.java.Addr)
 	m.ends(t, m.ours, "is a broker")
-	m.run(t, 0, "kafka-features", "--bootstrap-server", m.java.Addr, "upgrade", "--feature", "share.version=1",
-		"--feature", "streams.version=1")
-	m.ours.Launch(t)
-	m.ends(t, m.ours, "downgrade --feature share.version=0", "downgrade --feature streams.version=0")
-	for line := range strings.Lines(m.ours.Log()) {
-		if command, found := strings.CutPrefix(line, "  kafka-features.sh "); found {
-			m.java.waitForTool(t, "", "kafka-features", strings.Fields(command)[2:]...)
-		}
-	}
-	m.awaitRecord(t, "the downgrade, and no registration", func(i *metadata.Image) bool {
-		return i.FeatureLevel("share.version")+i.FeatureLevel("streams.version") == 0 && i.Broker(2) == nil
+	m.awaitRecord(t, "the default features, and no registration", func(i *metadata.Image) bool {
+		return i.FeatureLevel("share.version")+i.FeatureLevel("streams.version") == 2 && i.Broker(2) == nil
 	})
 }
 

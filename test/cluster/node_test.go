@@ -59,8 +59,7 @@ func (n *Node) String() string { return fmt.Sprintf("%s-%d", n.Kind, n.ID) }
 func (n *Node) Format(t testing.TB) {
 	t.Helper()
 	c := n.cluster
-	args := []string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings),
-		"--feature", "share.version=0", "--feature", "streams.version=0"}
+	args := []string{"format", "-t", oracle.ClusterID, "-c", propertiesFile(t, n.Settings)}
 	if c.options.Release != "" {
 		args = append(args, "--release-version", c.options.Release)
 	}

@@ -27,6 +27,7 @@ func TestMixedBrokers(t *testing.T) {
 	c.Run("verification", verificationScenario)
 	c.Run("isolated", isolatedScenario)
 	c.Run("reassign", reassignScenario)
+	c.Run("shares", sharesScenario)
 	c.Run("relay", relayScenario)
 	c.Run("ledger", ledgerScenario(0))
 	c.Finish(t)
