@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/auth"
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/config"
 	"tidemark/internal/controller"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
@@ -95,7 +96,11 @@ func (b *Broker) readOnlyTopics() []readOnlyTopic {
 		}
 		byName[tp.Topic].found = append(byName[tp.Topic].found, tp.Partition)
 	}
-	b.completeGroups(byName)
+	if byName[coordinator.OffsetsTopic] == nil {
+		byName[coordinator.OffsetsTopic] = &readOnlyTopic{name: coordinator.OffsetsTopic, fill: 1}
+	}
+	b.completeGroups(byName[coordinator.OffsetsTopic], b.config().OffsetsTopic)
+	b.completeGroups(byName[coordinator.ShareStateTopic], b.config().ShareStateTopic)
 	var topics []readOnlyTopic
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		slices.Sort(byName[name].found)
@@ -104,13 +109,11 @@ func (b *Broker) readOnlyTopics() []readOnlyTopic {
 	return topics
 }
 
-// completeGroups creates missing partitions of the offsets topic in memory, so that consumers can join groups. A
+// completeGroups creates missing partitions of a coordinator's topic in memory, so that consumers can join groups. A
 // group's partition depends on the partition count. If the partitions that were found have no gap, they are assumed to
 // be the whole topic.
-func (b *Broker) completeGroups(topics map[string]*readOnlyTopic) {
-	topic := topics[coordinator.OffsetsTopic]
-	if topic == nil {
-		topics[coordinator.OffsetsTopic] = &readOnlyTopic{name: coordinator.OffsetsTopic, fill: 1}
+func (b *Broker) completeGroups(topic *readOnlyTopic, defaults config.InternalTopic) {
+	if topic == nil || len(topic.found) == 0 {
 		return
 	}
 	slices.Sort(topic.found)
@@ -120,10 +123,10 @@ func (b *Broker) completeGroups(topics map[string]*readOnlyTopic) {
 	}
 	topic.fill = max(topic.count, last+1)
 	if topic.count == 0 {
-		topic.fill = max(b.config().OffsetsTopic.NumPartitions, last+1)
+		topic.fill = max(defaults.NumPartitions, last+1)
 	}
 	if missing := int(topic.fill) - len(topic.found); missing > 0 {
-		b.log.Warn("some partitions of the offsets topic are missing and start empty in memory; their groups have no "+
+		b.log.Warn("some partitions of an internal topic are missing and start empty in memory; their groups have no "+
 			"committed offsets", "topic", topic.name, "found", len(topic.found), "empty", missing)
 	}
 }

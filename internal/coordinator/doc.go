@@ -1,5 +1,6 @@
-// Package coordinator runs the coordinators of groups and transactions: for each partition of their internal topics
-// that this broker leads, a state machine (a [Shard]) that is replayed from the partition's log and writes to it.
+// Package coordinator runs the coordinators of groups, transactions and share state: for each partition of their
+// internal topics that this broker leads, a state machine (a [Shard]) that is replayed from the partition's log and
+// writes to it.
 //
 // The [Runtime] is the part that all coordinators share. When this broker becomes leader of a partition (Elect), it
 // reads the log from start to end into a new shard; until then commands answer [ErrLoading]. A command runs in the
@@ -10,6 +11,9 @@
 //
 // [Transactions] is the transaction coordinator: package txn decides, this package writes the markers to the partitions
 // and runs the timers. In a cluster, [Routes] carries markers and admissions to the other brokers.
+//
+// [Shares] is the share coordinator: package sharestate decides, this package prunes the log. Its callers use a
+// [ShareStore], which finds the right broker.
 //
 // Concurrency: a partition's loop runs on a goroutine only while there is something to do; an idle partition costs
 // none. Shards are called by their loop alone and need no lock. Done functions are called on the loop (or by Do

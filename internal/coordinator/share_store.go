@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/checkpoint"
@@ -34,6 +35,9 @@ const (
 type ShareStore struct {
 	local  *Shares
 	routes *Routes // nil on a single node
+
+	// Retries counts the attempts that failed and were made again.
+	Retries atomic.Int64
 
 	mu          sync.Mutex
 	queues      map[sharestate.Key][]*shareCall // the first call of each is under way
@@ -193,6 +197,7 @@ func (s *ShareStore) retry(c *shareCall, cause error) {
 		s.local.runtime.o.Go(func() { s.finish(c, sharestate.State{}, err) }) // the caller may still be on the stack
 		return
 	}
+	s.Retries.Add(1)
 	again := sync.OnceFunc(func() { s.attempt(c) })
 	stop := s.local.o.Timer(c.pause, again)
 	c.pause, c.wake = min(2*c.pause, longestSharePause), func() {

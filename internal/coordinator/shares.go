@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -26,13 +27,16 @@ type SharesOptions struct {
 	// removal of redundant records. 0 means never.
 	SnapshotEvery, PruneEvery time.Duration
 	// InMemory keeps the state in memory only and ignores the topic. It is for brokers that must not write.
-	InMemory     bool
-	WriteTimeout time.Duration
-	LoadBytes    int
-	Codec        record.Codec
-	Go           func(task func())
-	Logger       *slog.Logger
-	Loaded       func(partition int32, records int, took time.Duration)
+	InMemory bool
+	// InitializeOnRead gives a share partition without state a fresh one. Such a broker may have the records of a group
+	// without those of its state.
+	InitializeOnRead bool
+	WriteTimeout     time.Duration
+	LoadBytes        int
+	Codec            record.Codec
+	Go               func(task func())
+	Logger           *slog.Logger
+	Loaded           func(partition int32, records int, took time.Duration)
 }
 
 // Shares is the share coordinator of this broker. Brokers use it through a [ShareStore].
@@ -102,6 +106,11 @@ func (c *Shares) doOn(partition int32, key string, r sharestate.Request, done fu
 		Run: func(s *shareShard) *Write {
 			var change *sharestate.Record
 			answer, change, refused = s.machine.Do(r)
+			if c.o.InitializeOnRead && errors.Is(refused, sharestate.ErrEarlyRead) {
+				answer = sharestate.State{LeaderEpoch: sharestate.Unset, StartOffset: sharestate.Unset,
+					DeliveryCompleteCount: sharestate.Unset}
+				_, change, refused = s.machine.Do(sharestate.Request{Op: sharestate.Initialize, Key: r.Key, State: answer})
+			}
 			return shareWrite(change)
 		},
 		Done: func(err error) {

@@ -90,6 +90,7 @@ func (k Key) Exists(image *metadata.Image) bool {
 	return topic != nil && topic.Partition(k.Partition) != nil
 }
 
-func compareKeys(a, b Key) int {
-	return cmp.Or(cmp.Compare(a.Group, b.Group), a.TopicID.Compare(b.TopicID), cmp.Compare(a.Partition, b.Partition))
+// Compare orders keys by group, topic id and partition.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.Group, o.Group), k.TopicID.Compare(o.TopicID), cmp.Compare(k.Partition, o.Partition))
 }

@@ -21,9 +21,11 @@ type Request struct {
 	State
 }
 
+// ErrEarlyRead refuses a read before the initialization.
+const ErrEarlyRead InvalidError = "Read operation on uninitialized share partition not allowed."
+
 const (
 	errNegativePartition InvalidError = "The partition id cannot be a negative number."
-	errEarlyRead         InvalidError = "Read operation on uninitialized share partition not allowed."
 	errEarlyWrite        InvalidError = "Write operation on uninitialized share partition not allowed."
 	errLongGroup         InvalidError = "The group id cannot be longer than 32767 bytes."
 	errOverlaps          InvalidError = "More than 1000 state batches overlap. Send each offset once."
@@ -67,7 +69,7 @@ func (m *Machine) check(r Request, e *entry) error {
 	case len(r.Key.Group) > math.MaxInt16:
 		return errLongGroup
 	case e == nil && r.Op == Read:
-		return errEarlyRead
+		return ErrEarlyRead
 	case e == nil && r.Op == Write:
 		return errEarlyWrite
 	case (r.Op == Read || r.Op == Write) && r.LeaderEpoch != Unset && r.LeaderEpoch < e.leaderFence:

@@ -71,6 +71,6 @@ func (m *Machine) keys(match func(*entry) bool) (keys []Key) {
 			keys = append(keys, k)
 		}
 	}
-	sorting.By(keys, compareKeys)
+	sorting.By(keys, Key.Compare)
 	return keys
 }
