@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 
+	"tidemark/internal/wire"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -70,6 +72,10 @@ func FuzzReplay(f *testing.F) {
 	}
 	pattern := Key{Kind: kindRegex, Group: "g", Regex: "a.*"}
 	f.Add(pattern.AppendTo(nil), resolved{topics: []string{"a"}, version: 1, timestampMs: 2}.encode())
+	one, shared := target{topicID("t"): {0}}, newShareGroup(nil, "g")
+	f.Add(shared.key(kindShareCurrent, "a"), (&shareMember{assigned: one}).encodeCurrent())
+	f.Add(shared.key(kindShareMember, "a"), (&shareMember{topics: []string{"t"}}).encodeWishes())
+	f.Add(shared.key(kindShareStates, ""), (&shareStates{one, one, one, map[wire.UUID]string{}}).encode())
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		w := newWorld()
 		w.quiet = true
@@ -85,8 +91,8 @@ func FuzzReplay(f *testing.F) {
 				checkConsumerAgain(t, c)
 				continue
 			}
-			c := g.(*classic)
-			if len(c.members) == 0 {
+			c, ok := g.(*classic)
+			if g.fillStatus(new(Status)); !ok || len(c.members) == 0 {
 				continue
 			}
 			assignments := map[string][]byte{}

@@ -30,14 +30,15 @@ type world struct {
 
 	image           *metadata.Image
 	topicsCreatedAt int64
-	consumers       ConsumerConfig
+	consumers       ConsumerConfig   // also of share groups
+	initializations []Initialization // that the share coordinator has not finished
 }
 
 func newWorld() *world {
 	w := &world{nowMs: 1_000_000, config: Config{MinSessionTimeoutMs: 6000, MaxSessionTimeoutMs: 1_800_000,
 		InitialRebalanceDelayMs: 3000, MaxSize: 100, MetadataMaxBytes: 4096, RetentionMs: 604_800_000,
 		ConsumerMaxSize: 100, ConsumerAssignors: []string{UniformAssignor, RangeAssignor},
-		ConsumerMigration: MigrateEither, PatternRefreshMs: 600_000},
+		ConsumerMigration: MigrateEither, PatternRefreshMs: 600_000, ShareMaxSize: 5, ShareRetryMs: 30_000},
 		image: metadata.NewImage(), topicsCreatedAt: -1,
 		consumers: ConsumerConfig{SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5000}}
 	w.restart()
@@ -53,6 +54,7 @@ func (w *world) restart() {
 	w.m = New(Options{
 		Config:          func() Config { return w.config },
 		ConsumerConfig:  func(string) ConsumerConfig { return w.consumers },
+		ShareConfig:     func(string) ConsumerConfig { return w.consumers },
 		Image:           func() *metadata.Image { return w.image },
 		TopicsCreatedAt: func() int64 { return w.topicsCreatedAt },
 		NewID:           w.newID, NewShortID: w.newID}, w)
@@ -195,6 +197,9 @@ func showRecord(r Record) string {
 	}
 	if typeOf(key.Kind) == ConsumerType {
 		return name + showConsumerRecord(key, r.Value)
+	}
+	if typeOf(key.Kind) == ShareType {
+		return name + showShareRecord(key, r.Value)
 	}
 	if r.Value == nil {
 		return name + " tombstone"

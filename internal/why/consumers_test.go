@@ -181,6 +181,26 @@ var members = []scenario{
 		w.commit(either[int64](w, 1, 3))
 		w.joinFirst(nil)
 	}},
+	{"never-commits", "has committed nothing", both, func(w *world) { // a share group does not commit
+		w.create(1)
+		w.write(ago(0), 3, 10)
+		if w.sick {
+			w.joinFirst(nil)
+			return
+		}
+		w.awaitCoordinator()
+		share := func(member string) *kmsg.ShareGroupHeartbeatResponse {
+			return w.send(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: w.group, MemberID: member,
+				SubscribedTopicNames: []string{w.topic}}).(*kmsg.ShareGroupHeartbeatResponse)
+		}
+		share("idle")
+		w.until(func() error {
+			if r := share("busy"); r.Assignment == nil || len(r.Assignment.TopicPartitions) == 0 {
+				return fmt.Errorf("the member got no partitions: %+v", r)
+			}
+			return nil
+		})
+	}},
 	{"stale-static-member", `Static member "pod-1" of group "billing"`, online, func(w *world) {
 		w.create(1)
 		w.join(new("pod-1"))

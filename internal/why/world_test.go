@@ -102,6 +102,7 @@ var baseSettings = []string{"group.initial.rebalance.delay.ms=0", "offsets.topic
 	"transaction.state.log.num.partitions=1", "log.initial.task.delay.ms=3600000", "log.cleaner.backoff.ms=10",
 	"group.consumer.assignment.interval.ms=0", "group.consumer.session.timeout.ms=600000",
 	"group.consumer.max.session.timeout.ms=600000", "auto.create.topics.enable=false",
+	"share.coordinator.state.topic.num.partitions=1", "group.share.assignment.interval.ms=0",
 	"group.streams.initial.rebalance.delay.ms=0"}
 
 func (w *world) start(settings ...string) {

@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// alterShareStart moves the group "queue" in partitions of the topic "a".
+func alterShareStart(t *testing.T, c *kgo.Client, offset int64, partitions ...int32,
+) *kmsg.AlterShareGroupOffsetsResponse {
+	topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "a"}
+	for _, p := range partitions {
+		topic.Partitions = append(topic.Partitions,
+			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: offset})
+	}
+	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: "queue", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
+	return must(request.RequestWith(t.Context(), c))
+}
+
+// checkShareStart asks for partition 0 twice, and for two that do not exist.
+func checkShareStart(t *testing.T, c *kgo.Client, start, lag int64) {
+	t.Helper()
+	request := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+		GroupID: "queue", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "a",
+			Partitions: []int32{0, -1, 0, 1}}}}}}
+	got := must(request.RequestWith(t.Context(), c)).Groups[0].Topics[0].Partitions
+	if len(got) != 3 || got[0].StartOffset != start || got[0].Lag != lag || got[1].StartOffset != -1 ||
+		got[2].StartOffset != -1 || got[2].ErrorCode != 0 {
+		t.Errorf("got %+v, want the start %d and the lag %d in partition 0 only", got, start, lag)
+	}
+}
+
+func TestShareGroupOffsetsAndMetrics(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	b := startBroker(t, dir, map[string]string{"offsets.topic.num.partitions": "1",
+		"share.coordinator.state.topic.num.partitions": "1"})
+	c := client(t, b, kgo.AllowAutoTopicCreation())
+	produceValues(t, c, "a", 0, 5)
+	for _, p := range alterShareStart(t, c, 2, 0, -1, 0, 1).Topics[0].Partitions {
+		if (p.Partition != 0) != (p.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
+			t.Errorf("unexpected result %+v", p)
+		}
+	}
+	checkShareStart(t, c, 2, 3)
+	join := kmsg.ShareGroupHeartbeatRequest{GroupID: "queue", MemberID: "m", SubscribedTopicNames: []string{"a"}}
+	if answer := must(join.RequestWith(t.Context(), c)); len(answer.Assignment.TopicPartitions) != 1 {
+		t.Errorf("the member did not get the initialized partition: %+v", answer)
+	}
+	checkSamples(t, b, samples{`groups{protocol="share",state="Stable"}`: 1, `group_members{group="queue"}`: 1,
+		`group_rebalances_total{protocol="share"}`: 1})
+	if lag, shown := scrape(t, b)[`group_lag_records{group="queue"}`]; shown {
+		t.Errorf("a lag of %v was derived from committed offsets, which a share group lacks", lag)
+	}
+	stopBroker(t, b)
+
+	c = client(t, startReadOnly(t, dir))
+	checkShareStart(t, c, 2, 3)
+	if code := alterShareStart(t, c, 0, 0).ErrorCode; code != kerr.GroupAuthorizationFailed.Code {
+		t.Errorf("a read-only broker answers a change of offsets with %d", code)
+	}
+}
