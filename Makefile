@@ -1,6 +1,6 @@
 # The verbs of this project; .ci/run calls the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-cluster bench-hour bench-kafka build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
+.PHONY: bench bench-cluster bench-hour bench-kafka bench-share build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
 
 GO        ?= go
 FUZZTIME  ?= 30s
@@ -84,6 +84,10 @@ bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (85 min; BENC
 bench-cluster: ## three Kafka brokers and three of Tidemark side by side, into doc/cluster.md (4 min)
 	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster \
 	  -speed-page $(CURDIR)/doc/cluster.md $(BENCHFLAGS)
+
+bench-share: ## a share group on Kafka and on Tidemark, into doc/share-groups.md (3 min)
+	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
+	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench ShareGroup -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
 
 bench-hour: ## latencies for an hour at 100 000 records/s, into doc/performance.md (BENCHFLAGS="-length 2m")
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench

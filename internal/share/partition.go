@@ -142,8 +142,8 @@ func (p *Partition) archive(first, last int64, from sharestate.Delivery) {
 		l := &p.lots[i]
 		runs := l.between(first, last)
 		for j := range runs {
-			if runs[j].delivery == from {
-				runs[j].delivery, runs[j].pending = sharestate.Archived, nil
+			if runs[j].delivery == from && runs[j].pending == nil {
+				runs[j].delivery = sharestate.Archived
 				l.split = l.split || !l.within(first, last)
 			}
 		}

@@ -32,7 +32,8 @@ func storeError(err error) (outdated bool, forMember error) {
 	case err == nil, errors.Is(err, coordinator.ErrNotAvailable):
 		return false, err
 	case is(sharestate.ErrFencedStateEpoch, kerr.FencedStateEpoch):
-		return true, &share.Refusal{Reason: replica.ErrNotLeader, Message: kerr.FencedStateEpoch.Description}
+		return true, &share.Refusal{Reason: replica.ErrNotLeader, Message: "Error in write state RPC. The share " +
+			"coordinator rejected the request because the share-group state epoch did not match."}
 	case is(sharestate.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch):
 		return true, replica.ErrNotLeader
 	case is(sharestate.ErrUnknownPartition, kerr.UnknownTopicOrPartition):

@@ -79,9 +79,6 @@ func (m *Manager) Fetch(ctx context.Context, f *Fetch) {
 	m.waiting[f] = struct{}{}
 	s := f.Session
 	if s != nil {
-		if s.fetch != nil { // the answer to this one has to follow it
-			s.fetch.Resume(s.fetch.expire)
-		}
 		s.fetch = f
 	}
 	m.mu.Unlock()
@@ -96,6 +93,9 @@ func (f *Fetch) findParts() (readable bool) {
 	s := f.Session
 	f.Demand.Member = s.member
 	f.m.mu.Lock()
+	if s.fetch != nil { // the answer to this one has to follow it
+		s.fetch.Resume(s.fetch.expire)
+	}
 	f.parts = make([]Part, len(s.order))
 	for i := range f.parts {
 		e := s.order[(i+int(f.Epoch))%len(s.order)]

@@ -80,14 +80,18 @@ func rules(c *config.ShareDelivery) share.Config {
 		MaxInFlight: int64(c.MaxInFlight), Renew: c.Renew}
 }
 
-// Size returns the numbers of sessions, of loaded share partitions and of waiting fetches.
-func (m *Manager) Size() (sessions, partitions, waiting int) {
+// Census holds the numbers of sessions, of loaded share partitions and of waiting fetches.
+type Census struct{ Sessions, Partitions, Waiting int }
+
+// Census counts what the manager holds.
+func (m *Manager) Census() Census {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	c := Census{Sessions: m.sessions, Waiting: len(m.waiting)}
 	for _, g := range m.groups {
-		partitions += len(g.partitions)
+		c.Partitions += len(g.partitions)
 	}
-	return m.sessions, partitions, len(m.waiting)
+	return c
 }
 
 // Resign drops the share partitions of a partition that this broker no longer leads, and answers their fetches.

@@ -145,13 +145,13 @@ func (p *partition) change(command func(share.Config) (*share.Write, error), don
 	}
 	w, err := command(rules(&c))
 	p.arm()
-	stateEpoch := p.stateEpoch
-	p.mu.Unlock()
 	if w == nil {
+		p.mu.Unlock()
 		done(err)
 		return
 	}
-	w.StateEpoch, w.LeaderEpoch = stateEpoch, p.leaderEpoch
+	defer p.mu.Unlock() // each write replaces the start offset and the count, so their order matters
+	w.StateEpoch, w.LeaderEpoch = p.stateEpoch, p.leaderEpoch
 	p.m.Store.Write(p.key, w.State, func(err error) {
 		go func() { done(p.settle(w, err)) }() // mu may be held during a read of the log
 	})

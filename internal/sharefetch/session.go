@@ -176,6 +176,9 @@ func (m *Manager) leave(s *Session) {
 }
 
 func (s *Session) disconnected() {
+	if s.m.ending.Load() { // the member has not failed, so its delivery does not count
+		return
+	}
 	s.Close(func() {
 		s.m.mu.Lock()
 		defer s.m.mu.Unlock()

@@ -41,6 +41,10 @@ func medianAndRange(rounds []figures, name string) string {
 
 // publish prints a result and, with -out, writes it into its block of the page.
 func (s *session) publish(block, command, text string) {
+	s.publishIn(latencyPage, block, command, text)
+}
+
+func (s *session) publishIn(file, block, command, text string) {
 	m, err := thisMachine()
 	s.check(err)
 	text += fmt.Sprintf("Measured %s on %s, %s, data on %s, at %s, by\n\n    %s\n", time.Now().UTC().Format(time.DateOnly),
@@ -52,7 +56,7 @@ func (s *session) publish(block, command, text string) {
 	if *outFlag == "" {
 		return
 	}
-	name := filepath.Join(*outFlag, latencyPage)
+	name := filepath.Join(*outFlag, file)
 	old, err := os.ReadFile(name)
 	s.check(err)
 	page, err := replaceBlock(string(old), block, text)
@@ -65,7 +69,7 @@ func replaceBlock(page, block, text string) (string, error) {
 	before, rest, _ := strings.Cut(page, begin)
 	_, after, found := strings.Cut(rest, end)
 	if !found {
-		return "", fmt.Errorf("%s needs the lines %q and %q", latencyPage, begin, end)
+		return "", fmt.Errorf("the page needs the lines %q and %q", begin, end)
 	}
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }

@@ -183,7 +183,8 @@ type world struct {
 // settings make groups settle without the pauses that are meant for large ones.
 var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "offsets.topic.num.partitions": "5",
 	"transaction.state.log.num.partitions": "5", "group.consumer.min.heartbeat.interval.ms": "100",
-	"group.consumer.heartbeat.interval.ms": "300"}
+	"group.consumer.heartbeat.interval.ms": "300", "group.share.min.heartbeat.interval.ms": "100",
+	"group.share.heartbeat.interval.ms": "300", "share.coordinator.state.topic.num.partitions": "3"}
 
 // newWorld starts a broker: Tidemark, or Kafka when Kafka plays its part (see package pair).
 func newWorld(t *testing.T) *world {

@@ -15,6 +15,7 @@ package clients
 
 import (
 	"flag"
+	"log"
 	"os"
 	"os/exec"
 	"testing"
@@ -24,6 +25,9 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if flag.Arg(0) == shareWorkerArgument {
+		log.Fatal(franzWorker(flag.Arg(1), flag.Arg(2)))
+	}
 	_ = flag.Set("test.parallel", "32") // the clients wait for each other more than they work
 	code := m.Run()
 	proc.RemoveTidemark()

@@ -17,8 +17,8 @@ import (
 	"tidemark/test/proc"
 )
 
-// Kafka and Tidemark take turns on one directory while consumers of both protocols are at work: each finds the groups
-// of the other as they were, with their members, and nothing is read twice or not at all.
+// Kafka and Tidemark take turns on one directory while consumers of both protocols and a share group are at work: each
+// finds the groups of the other as they were, with their members, and nothing is read twice or not at all.
 func TestKafkaAndTidemarkTakeTurns(t *testing.T) {
 	k := oracle.Get(t, oracle.Version)
 	w := &world{t: t, dir: t.TempDir(), port: proc.FreePorts(t, 1)[0], read: map[string]map[string]int{}}
@@ -45,9 +45,12 @@ func TestKafkaAndTidemarkTakeTurns(t *testing.T) {
 	w.join("next", next...)
 	w.join("next", append(next, kgo.InstanceID("next"))...)
 	w.consumers("next", 2, 0)
+	w.joinShare("queue")
+	w.joinShare("queue")
 	w.send(300)
 	w.wait("old")
 	w.wait("next")
+	w.waitShare("queue")
 	before := w.membership()
 	for i, take := range []func(){tidemark, kafka, tidemark} {
 		w.process.Stop(t)
@@ -55,10 +58,11 @@ func TestKafkaAndTidemarkTakeTurns(t *testing.T) {
 		w.send(300)
 		w.wait("old")
 		w.wait("next")
+		w.waitShare("queue")
 		if now := w.membership(); now != before {
 			t.Errorf("turn %d: groups were\n%sand are\n%s", i, before, now)
 		}
-		if n := w.duplicates("old") + w.duplicates("next"); n > 0 {
+		if n := w.duplicates("old") + w.duplicates("next") + w.duplicates("queue"); n > 0 {
 			t.Errorf("turn %d: %d records were read twice", i, n)
 		}
 	}
