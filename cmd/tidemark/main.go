@@ -43,6 +43,7 @@ var tools = []cli.Tool{
 	producer.PerfTool, consumer.PerfTool, admin.APIVersionsTool, admin.ClusterTool, storage.Tool,
 	groups.AllTypesTool, groups.StreamsResetTool, admin.ClientMetricsTool, producer.VerifiableTool,
 	consumer.VerifiableTool, producer.LatencyTool, replicas.Tool, metashell.Tool,
+	groups.ShareTool, groups.StreamsTool, consumer.ShareConsoleTool, consumer.SharePerfTool, consumer.ShareVerifiableTool,
 }
 
 func main() {

@@ -7,26 +7,18 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-const (
-	useKafkas = "It needs a JVM. Run it from a Kafka distribution"
-	noShares  = "Tidemark has no share groups. For consumer groups, use "
-)
+const useKafkas = "It needs a JVM. Run it from a Kafka distribution"
 
 // missingTools has the other scripts of Kafka's bin/, and what to use instead. install-tools does not link them,
 // because such a link could hide Kafka's own script on the PATH.
 var missingTools = map[string]string{
-	"connect-distributed":             useKafkas + "; it works against Tidemark.",
-	"connect-mirror-maker":            useKafkas + ".",
-	"connect-plugin-path":             useKafkas + ".",
-	"connect-standalone":              useKafkas + "; it works against Tidemark.",
-	"kafka-console-share-consumer":    noShares + "kafka-console-consumer.",
-	"kafka-jmx":                       "Tidemark has no JMX. Read /metrics on its admin port.",
-	"kafka-run-class":                 "Call the tool by its own name, such as kafka-get-offsets or kafka-dump-log.",
-	"kafka-share-consumer-perf-test":  noShares + "kafka-consumer-perf-test.",
-	"kafka-share-groups":              noShares + "kafka-consumer-groups.",
-	"kafka-streams-groups":            "Kafka Streams runs in classic groups on Tidemark. Use kafka-consumer-groups.",
-	"kafka-verifiable-share-consumer": noShares + "kafka-verifiable-consumer.",
-	"trogdor":                         useKafkas + ", or create load with kafka-producer-perf-test.",
+	"connect-distributed":  useKafkas + "; it works against Tidemark.",
+	"connect-mirror-maker": useKafkas + ".",
+	"connect-plugin-path":  useKafkas + ".",
+	"connect-standalone":   useKafkas + "; it works against Tidemark.",
+	"kafka-jmx":            "Tidemark has no JMX. Read /metrics on its admin port.",
+	"kafka-run-class":      "Call the tool by its own name, such as kafka-get-offsets or kafka-dump-log.",
+	"trogdor":              useKafkas + ", or create load with kafka-producer-perf-test.",
 }
 
 // missingTool returns a tool that only gives advice, or nil if Kafka has no such script either.

@@ -47,6 +47,11 @@ var classes = map[string][]string{
 	"kafka-e2e-latency":               {"org.apache.kafka.tools.EndToEndLatency"},
 	"kafka-metadata-shell":            {"org.apache.kafka.shell.MetadataShell"}, // see [Kafka.Shell]
 	"loaded-metadata-shell":           {"Runner$LoadedShell"},
+	"kafka-console-share-consumer":    {"org.apache.kafka.tools.consumer.ConsoleShareConsumer"},
+	"kafka-share-consumer-perf-test":  {"org.apache.kafka.tools.ShareConsumerPerformance"},
+	"kafka-share-groups":              {"org.apache.kafka.tools.consumer.group.ShareGroupCommand"},
+	"kafka-streams-groups":            {"org.apache.kafka.tools.streams.StreamsGroupCommand"},
+	"kafka-verifiable-share-consumer": {"org.apache.kafka.tools.VerifiableShareConsumer"},
 	"kafka-streams-application-reset": {"org.apache.kafka.tools.StreamsResetter"},
 }
 

@@ -27,9 +27,10 @@ type Kind struct{ name, failed string }
 
 // The kinds of client.
 var (
-	AdminClient = Kind{"AdminClient", "Failed to create new KafkaAdminClient"}
-	Producer    = Kind{"Producer", "Failed to construct kafka producer"}
-	Consumer    = Kind{"Consumer", "Failed to construct kafka consumer"}
+	AdminClient   = Kind{"AdminClient", "Failed to create new KafkaAdminClient"}
+	Producer      = Kind{"Producer", "Failed to construct kafka producer"}
+	Consumer      = Kind{"Consumer", "Failed to construct kafka consumer"}
+	ShareConsumer = Kind{"ShareConsumer", "Failed to construct Kafka share consumer"}
 	// LegacyAdminClient is the client of kafka-broker-api-versions, which does not wrap errors in its settings.
 	LegacyAdminClient = Kind{name: "LegacyAdminClient"}
 )
@@ -94,8 +95,11 @@ func logPrefix(kind Kind, settings Properties) string {
 	return fmt.Sprintf("[%s clientId=%s%s]", kind.name, id, groupOf(kind, settings))
 }
 
+// LogPrefix names a client of this kind in log lines.
+func (k Kind) LogPrefix(settings Properties) string { return logPrefix(k, settings) }
+
 func groupOf(kind Kind, settings Properties) string {
-	if kind != Consumer || settings["group.id"] == "" {
+	if kind != Consumer && kind != ShareConsumer || settings["group.id"] == "" {
 		return ""
 	}
 	return ", groupId=" + settings["group.id"]
@@ -303,7 +307,7 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 		if f := LoginRefused(ctx, a.env, AdminClient, a.settings, err); f != nil {
 			return none, f
 		}
-		if unsupported(err) {
+		if Unsupported(err) {
 			return none, Fail(classErrors+"UnsupportedVersionException", "The node does not support %s", call)
 		}
 		select {
@@ -314,9 +318,9 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 	}
 }
 
-// unsupported reports whether the broker does not know the request at all, or not in
+// Unsupported reports whether the broker does not know the request at all, or not in
 // any version that the client knows.
-func unsupported(err error) bool {
+func Unsupported(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, "unsupported") || strings.Contains(text, "too old") ||
 		strings.Contains(text, "request key is unknown")

@@ -90,10 +90,11 @@ func screaming(name string) string {
 // Topic is one of the topics in which coordinators keep their records.
 type Topic string
 
-// The topics that are known: __consumer_offsets and __transaction_state.
+// The topics that are known: __consumer_offsets, __transaction_state and __share_group_state.
 const (
 	GroupTopic       Topic = "group"
 	TransactionTopic Topic = "transaction"
+	ShareTopic       Topic = "share"
 )
 
 // Record is a coordinator's record. Key and Value are JSON objects, of the fields alone;

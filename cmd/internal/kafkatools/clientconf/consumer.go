@@ -15,6 +15,7 @@ import (
 type Consumer struct {
 	Settings
 	Classic   bool // group.protocol
+	Share     bool // of a member of a share group
 	reset     kgo.Offset
 	balancers []kgo.GroupBalancer
 }

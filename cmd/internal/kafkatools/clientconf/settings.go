@@ -59,6 +59,9 @@ func invalid(format string, args ...any) *cli.Failure {
 	return cli.Fail(cli.ClassConfigException, format, args...)
 }
 
+// Kind returns the type of client that the settings are for.
+func (s *Settings) Kind() cli.Kind { return s.kind }
+
 // Has reports whether a key was given.
 func (s *Settings) Has(key string) bool {
 	_, ok := s.Given[key]

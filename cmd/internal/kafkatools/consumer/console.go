@@ -1,4 +1,5 @@
-// Package consumer holds kafka-console-consumer, kafka-consumer-perf-test and kafka-verifiable-consumer.
+// Package consumer holds kafka-console-consumer, kafka-consumer-perf-test and kafka-verifiable-consumer, and the same
+// three for share groups.
 package consumer
 
 import (
@@ -11,20 +12,23 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"tidemark/cmd/internal/cli"
 )
 
 // ConsoleTool is Kafka's ConsoleConsumer: records of topics as text.
 var ConsoleTool = cli.Tool{
-	Name:    "kafka-console-consumer",
-	Short:   "Show records of topics",
-	Run:     runConsoleConsumer,
+	Name:  "kafka-console-consumer",
+	Short: "Show records of topics",
+	Run: func(ctx context.Context, env *cli.Env, args []string) int {
+		return newConsumerOptions().run(ctx, env, args)
+	},
 	Options: func() *cli.Parser { return &newConsumerOptions().parser },
 }
 
 const (
 	consumerIntro    = "This tool helps to read data from Kafka topics and outputs it to standard output."
-	consumerLogger   = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	formatterPackage = "org.apache.kafka.tools.consumer."
 	fromEarliest     = -2
 	fromLatest       = -1
@@ -40,10 +44,14 @@ type consumerOptions struct {
 	timeout, skipOnError, bootstrap             *cli.Option
 	keyDeserializer, valueDeserializer, systest *cli.Option
 	isolation, group                            *cli.Option
+	oldConfigName                               string
+	share                                       bool // of kafka-console-share-consumer, which alone has the options below
+	reject, release                             *cli.Option
 }
 
 const formatterPropertyHelp = "Setting of the formatter, as key=value:\n" +
 	" print.timestamp=true|false\n print.key=true|false\n print.offset=true|false\n print.epoch=true|false\n" +
+	" print.delivery=true|false\n" +
 	" print.partition=true|false\n print.headers=true|false\n print.value=true|false\n key.separator=<key.separator>\n" +
 	" line.separator=<line.separator>\n headers.separator=<headers.separator>\n null.literal=<null.literal>\n" +
 	" key.deserializer=<key.deserializer>\n value.deserializer=<value.deserializer>\n" +
@@ -53,30 +61,42 @@ const formatterPropertyHelp = "Setting of the formatter, as key=value:\n" +
 func newConsumerOptions() *consumerOptions {
 	o := &consumerOptions{}
 	p := &o.parser
+	o.addCommon("consumer.config", "Long")
+	o.addPosition(p)
+	o.skipOnError = p.Flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting.")
+	o.group = p.Text("group", "consumer group id", "The consumer group to join.")
+	return o
+}
+
+// addCommon declares the options of both console consumers.
+func (o *consumerOptions) addCommon(oldConfigName, timeoutType string) {
+	p := &o.parser
 	p.AddHelp()
+	o.oldConfigName = oldConfigName
 	o.topic = p.Text("topic", "topic", "The topic to read.")
+	o.consumerProperty = p.Text("consumer-property", "consumer_prop", "(DEPRECATED) The same as --command-property.")
+	o.commandProperty = p.Text("command-property", "consumer_prop", "Setting of the consumer, as key=value.")
+	o.consumerConfig = p.Text(oldConfigName, "config file", "(DEPRECATED) The same as --command-config.")
+	o.commandConfig = p.Text("command-config", "config file",
+		"File with settings of the consumer; [command-property] overrides it.")
+	o.addFormatting(p)
+	o.maxMessages = p.Number("Integer", "max-messages", "num_messages", "How many records to show; all by default.", "")
+	o.timeout = p.Number(timeoutType, "timeout-ms", "timeout_ms", "Exit if no record arrives within this time.", "")
+	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
+	o.systest = p.Flag("enable-systest-events", "Print a line when the tool exits.")
+}
+
+// addPosition declares the options that choose the records.
+func (o *consumerOptions) addPosition(p *cli.Parser) {
 	o.include = p.Text("include", "Java regex (String)", "Regular expression for the topics to read.")
 	o.partition = p.Number("Integer", "partition", "partition",
 		"The partition to read, from its end unless --offset says otherwise.", "")
 	o.offset = p.Text("offset", "consume offset", "The offset to start at, or 'earliest' or 'latest'.")
 	o.offset.Default = "latest"
-	o.consumerProperty = p.Text("consumer-property", "consumer_prop", "(DEPRECATED) The same as --command-property.")
-	o.commandProperty = p.Text("command-property", "consumer_prop", "Setting of the consumer, as key=value.")
-	o.consumerConfig = p.Text("consumer.config", "config file", "(DEPRECATED) The same as --command-config.")
-	o.commandConfig = p.Text("command-config", "config file",
-		"File with settings of the consumer; [command-property] overrides it.")
-	o.addFormatting(p)
 	o.fromBeginning = p.Flag("from-beginning", "Start at the first record if the group has no offset yet.")
-	o.maxMessages = p.Number("Integer", "max-messages", "num_messages", "How many records to show; all by default.", "")
-	o.timeout = p.Number("Long", "timeout-ms", "timeout_ms", "Exit if no record arrives within this time.", "")
-	o.skipOnError = p.Flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting.")
-	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
-	o.systest = p.Flag("enable-systest-events", "Print a line when the tool exits.")
 	o.isolation = p.Text("isolation-level", "",
 		"read_committed hides aborted and open transactions; read_uncommitted shows them.")
 	o.isolation.Default = "read_uncommitted"
-	o.group = p.Text("group", "consumer group id", "The consumer group to join.")
-	return o
 }
 
 func (o *consumerOptions) addFormatting(p *cli.Parser) {
@@ -102,12 +122,12 @@ type consumption struct {
 	format         formatter
 	skipOnError    bool
 	systest        bool
+	acknowledge    kgo.AckStatus // what a console consumer in a share group does with a record; 0 for others
 }
 
-func runConsoleConsumer(ctx context.Context, env *cli.Env, args []string) int {
+func (o *consumerOptions) run(ctx context.Context, env *cli.Env, args []string) int {
 	ctx, interrupted := cli.Interruptible(ctx)
 	signal.Ignore(syscall.SIGPIPE) // report a closed output as Kafka's tool does
-	o := newConsumerOptions()
 	c, err := o.read(env, args)
 	if err != nil {
 		return o.parser.Finish(env, err, func(f *cli.Failure) {
@@ -123,10 +143,14 @@ func (o *consumerOptions) read(env *cli.Env, args []string) (c consumption, err 
 	if err := o.parser.Parse(args); err != nil {
 		return c, cli.Usagef("%s", err)
 	}
-	if err := o.parser.HelpOrVersion(env, consumerIntro); err != nil {
+	intro, check := consumerIntro, o.checkRequired
+	if c.acknowledge = o.acknowledgement(); o.share {
+		intro, check = shareConsumerIntro, o.checkShare
+	}
+	if err := o.parser.HelpOrVersion(env, intro); err != nil {
 		return c, err
 	}
-	if err := o.checkRequired(); err != nil {
+	if err := check(); err != nil {
 		return c, err
 	}
 	if err := o.renamed(env); err != nil {
@@ -235,10 +259,17 @@ func (o *consumerOptions) readSettings(env *cli.Env, c *consumption) (err error)
 		return err
 	}
 	p.Merge(extra)
-	if err := o.setReset(env, p); err != nil {
+	if p["bootstrap.servers"], err = o.bootstrap.Value(); err != nil {
 		return err
 	}
-	if p["bootstrap.servers"], err = o.bootstrap.Value(); err != nil {
+	if c.settings = p; o.share {
+		if _, given := p["group.id"]; !given && !o.group.Has() {
+			c.group = shareConsumerName
+		}
+		p["group.id"], p["client.id"] = c.group, p.Get("client.id", shareConsumerName)
+		return nil
+	}
+	if err := o.setReset(env, p); err != nil {
 		return err
 	}
 	p["client.id"] = p.Get("client.id", "console-consumer")
@@ -250,7 +281,6 @@ func (o *consumerOptions) readSettings(env *cli.Env, c *consumption) (err error)
 		p["group.id"] = "console-consumer-" + strconv.Itoa(rand.IntN(100000))
 		p["enable.auto.commit"] = p.Get("enable.auto.commit", "false")
 	}
-	c.settings = p
 	return nil
 }
 
@@ -273,8 +303,8 @@ func (o *consumerOptions) groupID(file, extra cli.Properties) (string, error) {
 	if len(groups) > 1 {
 		cli.HashOrder(groups, 0, func(s string) string { return s })
 		return "", cli.Usagef("The group ids provided in different places (directly using '--group', via "+
-			"'--consumer-property', or via '--consumer.config') do not match. Detected group ids: '%s'",
-			strings.Join(groups, "', '"))
+			"'--consumer-property', or via '--%s') do not match. Detected group ids: '%s'",
+			o.oldConfigName, strings.Join(groups, "', '"))
 	}
 	if len(groups) == 1 && o.partition.Has() {
 		return "", cli.Usagef("Options group and partition cannot be specified together.")

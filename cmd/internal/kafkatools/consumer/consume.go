@@ -29,8 +29,9 @@ type consumer struct {
 	conf   *clientconf.Consumer
 	client *kgo.Client
 	out    *bufio.Writer
-	count  int64 // of records taken
-	seen   int   // metadata troubles logged so far
+	shown  []*kgo.Record // of a share group, and still in out
+	count  int64         // of records taken
+	seen   int           // metadata troubles logged so far
 }
 
 // consume runs the tool and returns the exit status.
@@ -38,7 +39,7 @@ func consume(ctx context.Context, env *cli.Env, what consumption) int {
 	c := &consumer{consumption: what, env: env, out: bufio.NewWriterSize(env.Stdout, 64<<10)}
 	options, err := c.clientOptions()
 	if err == nil {
-		c.client, err = cli.NewClient(env, cli.Consumer, c.settings, options...)
+		c.client, err = cli.NewClient(env, c.conf.Kind(), c.settings, options...)
 	}
 	if err != nil {
 		return c.unknownError(err)
@@ -48,7 +49,11 @@ func consume(ctx context.Context, env *cli.Env, what consumption) int {
 			"group.protocol=consumer to try it out. See "+
 			"https://kafka.apache.org/documentation/#consumer_rebalance_protocol")
 	}
-	if f := c.checkAccess(ctx); f != nil {
+	begin := c.checkAccess
+	if c.conf.Share {
+		begin = c.subscribe
+	}
+	if f := begin(ctx); f != nil {
 		c.client.Close()
 		c.endedBy(f.Trace())
 		fmt.Fprintln(env.Stderr, "Processed a total of 0 messages")
@@ -67,15 +72,25 @@ func consume(ctx context.Context, env *cli.Env, what consumption) int {
 	return status
 }
 
+// logger returns the Java class in whose name the console consumer logs.
+func (c *consumer) logger() string {
+	if c.acknowledge != 0 {
+		return formatterPackage + "ConsoleShareConsumer"
+	}
+	return formatterPackage + "ConsoleConsumer"
+}
+
 func (c *consumer) unknownError(err error) int {
-	c.env.Log("ERROR", consumerLogger, "Unknown error when running consumer: ")
+	c.env.Log("ERROR", c.logger(), "Unknown error when running consumer: ")
 	fmt.Fprint(c.env.Stderr, cli.AsFailure(err).Trace())
 	return 1
 }
 
 // stop commits what was taken, when there is a group, and leaves.
 func (c *consumer) stop() {
-	if c.group != "" && c.conf.Bool("enable.auto.commit") {
+	if c.conf.Share {
+		c.leaveShareGroup()
+	} else if c.group != "" && c.conf.Bool("enable.auto.commit") {
 		ctx, cancel := context.WithTimeout(context.Background(), c.conf.Millis("request.timeout.ms"))
 		defer cancel()
 		if err := c.client.CommitMarkedOffsets(ctx); err != nil {
@@ -114,13 +129,18 @@ func (c *consumer) process(ctx context.Context) error {
 }
 
 func (c *consumer) endedBy(trace string) {
-	c.env.Log("ERROR", consumerLogger, "Error processing message, terminating consumer process: ")
+	c.env.Log("ERROR", c.logger(), "Error processing message, terminating consumer process: ")
 	fmt.Fprint(c.env.Stderr, trace)
 }
 
-// flush reports whether the output still takes what is written.
+// flush reports whether the output still takes what is written. A record of a share group is acknowledged only then,
+// so that a closed pipe loses none.
 func (c *consumer) flush() bool {
 	if c.out.Flush() == nil {
+		if len(c.shown) > 0 { // without records, the call would acknowledge all of the poll
+			c.client.MarkAcks(c.acknowledge, c.shown...)
+			c.shown = nil
+		}
 		return true
 	}
 	fmt.Fprintln(c.env.Stderr, "Unable to write to standard out, closing consumer.")
@@ -160,7 +180,7 @@ func (c *consumer) withTimeout(ctx context.Context) (context.Context, context.Ca
 func (c *consumer) checkAccess(ctx context.Context) *cli.Failure {
 	ctx, stop := c.withTimeout(ctx)
 	defer stop()
-	if f := cli.CheckLogin(ctx, c.env, cli.Consumer, c.settings); f != nil || c.topic == "" {
+	if f := cli.CheckLogin(ctx, c.env, c.conf.Kind(), c.settings); f != nil || c.topic == "" {
 		return f
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -175,7 +195,7 @@ func (c *consumer) checkAccess(ctx context.Context) *cli.Failure {
 	}
 	c.metadataTrouble(c.topic, cli.CodeName(response.Topics[0].ErrorCode))
 	if response.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return cli.TopicDenied(c.env, cli.Consumer, c.settings, c.topic)
+		return cli.TopicDenied(c.env, c.conf.Kind(), c.settings, c.topic)
 	}
 	cli.SuggestTopic(ctx, c.env, c.client, c.topic)
 	return nil
@@ -185,9 +205,9 @@ const checkTimeout = 5 * time.Second
 
 func (c *consumer) metadataTrouble(topic, code string) {
 	c.seen++
-	c.env.Log("WARN", "org.apache.kafka.clients.NetworkClient", fmt.Sprintf("[Consumer clientId=%s, groupId=%s] The "+
+	c.env.Log("WARN", "org.apache.kafka.clients.NetworkClient", fmt.Sprintf("%s The "+
 		"metadata response from the cluster reported a recoverable issue with correlation id %d : {%s=%s}",
-		c.settings["client.id"], c.settings["group.id"], c.seen, topic, code))
+		c.conf.Kind().LogPrefix(c.settings), c.seen, topic, code))
 }
 
 // trouble logs recoverable fetch errors and returns a fatal one.
@@ -216,7 +236,8 @@ func (c *consumer) trouble(fetches kgo.Fetches) (fatal error) {
 	return fatal
 }
 
-// show prints records. With --skip-message-on-error, it logs and skips a record that cannot be formatted.
+// show prints records. With --skip-message-on-error, it logs and skips a record that cannot be formatted, and in a
+// share group rejects it.
 func (c *consumer) show(fetches kgo.Fetches) error {
 	for iterator := fetches.RecordIter(); !iterator.Done(); {
 		r := iterator.Next()
@@ -227,11 +248,20 @@ func (c *consumer) show(fetches kgo.Fetches) error {
 		case err == nil || !errors.As(err, &failure): // a broken output shows when it is flushed
 		case !c.skipOnError:
 			return err
+		case c.conf.Share:
+			c.env.Log("ERROR", c.logger(), "Error processing message, rejecting this message: ")
+			fmt.Fprint(c.env.Stderr, failure.Trace())
+			r.Ack(kgo.AckReject)
+			continue
 		default:
-			c.env.Log("ERROR", consumerLogger, "Error processing message, skipping this message: ")
+			c.env.Log("ERROR", c.logger(), "Error processing message, skipping this message: ")
 			fmt.Fprint(c.env.Stderr, failure.Trace())
 		}
-		c.client.MarkCommitRecords(r)
+		if c.conf.Share {
+			c.shown = append(c.shown, r)
+		} else {
+			c.client.MarkCommitRecords(r)
+		}
 	}
 	return nil
 }

@@ -36,6 +36,9 @@ var internalFormatters = map[string]func(io.Writer, *kgo.Record) error{
 	"OffsetsMessageFormatter":        coordinatorFormatter(recordjson.GroupTopic, 0, 1),
 	"GroupMetadataMessageFormatter":  coordinatorFormatter(recordjson.GroupTopic, 2),
 	"TransactionLogMessageFormatter": coordinatorFormatter(recordjson.TransactionTopic),
+	"ShareGroupMessageFormatter":     coordinatorFormatter(recordjson.GroupTopic, 10, 11, 12, 13, 14, 15),
+
+	"group.share.ShareGroupStateMessageFormatter": coordinatorFormatter(recordjson.ShareTopic),
 }
 
 // coordinatorFormatter shows records of a coordinator's topic as JSON, without a line
@@ -181,7 +184,7 @@ func (f formatter) write(out io.Writer, r *kgo.Record) error {
 		{f.timestamp, func() error { return text(out, timestampText(r)) }},
 		{f.partition, func() error { return text(out, "Partition:"+strconv.Itoa(int(r.Partition))) }},
 		{f.offset, func() error { return text(out, "Offset:"+strconv.FormatInt(r.Offset, 10)) }},
-		{f.delivery, func() error { return text(out, "Delivery:NOT_PRESENT") }},
+		{f.delivery, func() error { return text(out, deliveryText(r)) }},
 		{f.epoch, func() error { return text(out, "Epoch:NOT_PRESENT") }},
 		{f.headers, func() error { return f.writeHeaders(out, r) }},
 		{f.key, func() error { return f.writeField(out, f.keyReader, r.Key) }},
@@ -214,6 +217,13 @@ func (f formatter) write(out io.Writer, r *kgo.Record) error {
 func text(out io.Writer, s string) error {
 	_, err := io.WriteString(out, s)
 	return err
+}
+
+func deliveryText(r *kgo.Record) string {
+	if count := r.DeliveryCount(); count > 0 {
+		return "Delivery:" + strconv.Itoa(int(count))
+	}
+	return "Delivery:NOT_PRESENT"
 }
 
 func timestampText(r *kgo.Record) string {

@@ -14,13 +14,13 @@ import (
 
 // PerfTool is Kafka's ConsumerPerformance: how fast topics are read.
 var PerfTool = cli.Tool{
-	Name:    "kafka-consumer-perf-test",
-	Short:   "Consume records and measure the throughput",
-	Run:     runConsumerPerf,
-	Options: func() *cli.Parser { return &newConsumerPerfOptions().parser },
+	Name:  "kafka-consumer-perf-test",
+	Short: "Consume records and measure the throughput",
+	Run: func(ctx context.Context, env *cli.Env, args []string) int {
+		return newConsumerPerfOptions(false).run(ctx, env, args)
+	},
+	Options: func() *cli.Parser { return &newConsumerPerfOptions(false).parser },
 }
-
-const consumerPerfIntro = "This tool is used to verify the consumer performance."
 
 type consumerPerfOptions struct {
 	parser                                                 cli.Parser
@@ -28,20 +28,26 @@ type consumerPerfOptions struct {
 	commandProperty, fromLatest, socketBuffer              *cli.Option
 	consumerConfig, commandConfig, printMetrics, detailed  *cli.Option
 	timeout, messages, records, interval, date, hideHeader *cli.Option
+	threads, perMember                                     *cli.Option
+	share                                                  bool // of kafka-share-consumer-perf-test
 }
 
-func newConsumerPerfOptions() *consumerPerfOptions {
-	o := &consumerPerfOptions{}
+func newConsumerPerfOptions(share bool) *consumerPerfOptions {
+	o := &consumerPerfOptions{share: share}
 	p := &o.parser
+	plain, shared := p, new(cli.Parser) // the options of the other tool are never given
+	if share {
+		plain, shared = shared, plain
+	}
 	p.AddHelp()
 	o.bootstrap = p.Text("bootstrap-server", "server to connect to", "REQUIRED: Brokers to connect to.")
 	o.topic = p.Text("topic", "topic", "The topic to read.")
-	o.include = p.Text("include", "Java regex (String)", "Regular expression for the topics to read.")
+	o.include = plain.Text("include", "Java regex (String)", "Regular expression for the topics to read.")
 	o.group = p.Text("group", "gid", "The consumer group to join; a random name by default.")
 	o.fetchSize = p.Number("Integer", "fetch-size", "size", "Maximum bytes per partition in one fetch.", "1048576")
 	o.commandProperty = p.Text("command-property", "prop1=val1",
 		"Setting of the consumer, as key=value; overrides the settings file.")
-	o.fromLatest = p.Flag("from-latest", "Start at the end if the group has no offset yet.")
+	o.fromLatest = plain.Flag("from-latest", "Start at the end if the group has no offset yet.")
 	o.socketBuffer = p.Number("Integer", "socket-buffer-size", "size", "Accepted but ignored.", "2097152")
 	o.consumerConfig = p.Text("consumer.config", "config file", "(DEPRECATED) The same as --command-config.")
 	o.commandConfig = p.Text("command-config", "config file", "File with settings of the consumer.")
@@ -58,6 +64,12 @@ func newConsumerPerfOptions() *consumerPerfOptions {
 	o.date = p.Text("date-format", "date format", "Format of times, as a pattern of Java's SimpleDateFormat.")
 	o.date.Default = "yyyy-MM-dd HH:mm:ss:SSS"
 	o.hideHeader = p.Flag("hide-header", "Omit the header line.")
+	o.threads = shared.Number("Integer", "threads", "count", "How many members of the group read at once.", "1")
+	o.perMember = shared.Flag("show-consumer-stats", "At the end, print a line for each member too.")
+	if share {
+		o.group.Help, o.group.Default = "The share group to join.", "perf-share-consumer"
+		o.fetchSize.Help, o.detailed.Help = "Maximum bytes in one fetch.", "Print periodic progress reports too."
+	}
 	return o
 }
 
@@ -70,18 +82,21 @@ type consumerPerf struct {
 	reportingMs       int64
 	detailed, metrics bool
 	format            perf.Date
+	threads           int64 // members of a share group
+	perMember         bool
 }
 
-func runConsumerPerf(ctx context.Context, env *cli.Env, args []string) int {
+func (o *consumerPerfOptions) run(ctx context.Context, env *cli.Env, args []string) int {
 	ctx, interrupted := cli.Interruptible(ctx)
-	o := newConsumerPerfOptions()
 	err := o.check(env, args)
 	if err == nil {
 		if !o.hideHeader.Has() {
-			printPerfHeader(env, o.detailed.Has())
+			fmt.Fprintln(env.Stdout, o.header())
 		}
 		var c *consumerPerf
-		if c, err = o.read(); err == nil {
+		if c, err = o.read(); err == nil && o.share {
+			err = c.runShare(ctx, env)
+		} else if err == nil {
 			err = c.run(ctx, env)
 		}
 	}
@@ -96,10 +111,14 @@ func (o *consumerPerfOptions) check(env *cli.Env, args []string) error {
 	if err := o.parser.Parse(args); err != nil {
 		return cli.Usagef("%s", err)
 	}
-	if err := o.parser.HelpOrVersion(env, consumerPerfIntro); err != nil {
+	subject, required := "consumer", []*cli.Option{o.bootstrap}
+	if o.share {
+		subject, required = "share consumer", []*cli.Option{o.topic, o.bootstrap}
+	}
+	if err := o.parser.HelpOrVersion(env, "This tool is used to verify the "+subject+" performance."); err != nil {
 		return err
 	}
-	if err := cli.Require(o.bootstrap); err != nil {
+	if err := cli.Require(required...); err != nil {
 		return err
 	}
 	for _, pair := range [][2]*cli.Option{{o.topic, o.include}, {o.messages, o.records}} {
@@ -121,7 +140,7 @@ func (o *consumerPerfOptions) check(env *cli.Env, args []string) error {
 
 // read turns the command line into what to do, in the order in which Kafka's tool looks at the options.
 func (o *consumerPerfOptions) read() (c *consumerPerf, err error) {
-	c = &consumerPerf{detailed: o.detailed.Has(), metrics: o.printMetrics.Has()}
+	c = &consumerPerf{detailed: o.detailed.Has(), metrics: o.printMetrics.Has(), perMember: o.perMember.Has()}
 	if c.settings, err = o.readSettings(); err != nil {
 		return nil, err
 	}
@@ -132,7 +151,7 @@ func (o *consumerPerfOptions) read() (c *consumerPerf, err error) {
 	for _, n := range []struct {
 		into *int64
 		from *cli.Option
-	}{{&c.wanted, records}, {&c.timeoutMs, o.timeout}, {&c.reportingMs, o.interval}} {
+	}{{&c.wanted, records}, {&c.timeoutMs, o.timeout}, {&c.reportingMs, o.interval}, {&c.threads, o.threads}} {
 		if *n.into, err = n.from.Int(); err != nil {
 			return nil, err
 		}
@@ -170,12 +189,17 @@ func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
 		}
 	}
 	p.Merge(cli.KeyValues(o.commandProperty.Values()))
-	o.group.Default = "perf-consumer-" + strconv.Itoa(rand.IntN(100_000))
+	fetchKey, client := "fetch.max.bytes", "perf-share-consumer-client"
+	if !o.share {
+		fetchKey, client = "max.partition.fetch.bytes", "perf-consumer-client"
+		o.group.Default = "perf-consumer-" + strconv.Itoa(rand.IntN(100_000))
+		p["auto.offset.reset"] = "earliest"
+	}
 	for _, s := range []struct {
 		key  string
 		from *cli.Option
 	}{{"bootstrap.servers", o.bootstrap}, {"group.id", o.group}, {"receive.buffer.bytes", o.socketBuffer},
-		{"max.partition.fetch.bytes", o.fetchSize}} {
+		{fetchKey, o.fetchSize}} {
 		text, err := s.from.Value()
 		if err == nil && s.from.Type != "" {
 			_, err = s.from.Int()
@@ -186,11 +210,10 @@ func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
 		p[s.key] = text
 	}
 	p["check.crcs"] = "false" // Kafka's tool always sets this
-	p["auto.offset.reset"] = "earliest"
 	if o.fromLatest.Has() {
 		p["auto.offset.reset"] = "latest"
 	}
-	p["client.id"] = p.Get("client.id", "perf-consumer-client")
+	p["client.id"] = p.Get("client.id", client)
 	return p, nil
 }
 
@@ -202,11 +225,14 @@ func noSuchFile(name string, err error) error {
 	return err
 }
 
-func printPerfHeader(env *cli.Env, detailed bool) {
+func (o *consumerPerfOptions) header() string {
 	first := "start.time, end.time"
-	if detailed {
+	if o.share {
+		return first + ", data.consumed.in.MB, MB.sec, nMsg.sec, data.consumed.in.nMsg, fetch.time.ms"
+	}
+	if o.detailed.Has() {
 		first = "time, threadId"
 	}
-	fmt.Fprintln(env.Stdout, first+", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, "+
-		"fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
+	return first + ", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, " +
+		"fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"
 }

@@ -131,11 +131,15 @@ func (r *perfReading) consume(ctx context.Context) error {
 		}
 		r.take(fetches, now)
 	}
-	if r.records < r.wanted {
-		fmt.Fprintf(r.env.Stdout, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
-			"exceeded. You can use the --timeout option to increase the timeout.\n", r.timeoutMs)
-	}
+	r.warnIfShort(r.env, r.records)
 	return nil
+}
+
+func (c *consumerPerf) warnIfShort(env *cli.Env, records int64) {
+	if records < c.wanted {
+		fmt.Fprintf(env.Stdout, "WARNING: Exiting before consuming the expected number of records: timeout (%d ms) "+
+			"exceeded. You can use the --timeout option to increase the timeout.\n", c.timeoutMs)
+	}
 }
 
 // take counts records and prints the progress.

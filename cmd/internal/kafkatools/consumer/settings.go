@@ -11,6 +11,12 @@ import (
 
 // clientOptions checks the settings and turns them into options of the client.
 func (c *consumer) clientOptions() (options []kgo.Opt, err error) {
+	if c.acknowledge != 0 {
+		if c.conf, err = clientconf.NewShareConsumer(c.env, c.settings); err != nil {
+			return nil, err
+		}
+		return c.shareOptions(), nil
+	}
 	if c.conf, err = clientconf.NewConsumer(c.env, c.settings); err != nil {
 		return nil, err
 	}

@@ -20,15 +20,19 @@ var VerifiableTool = cli.Tool{
 	Options: verifiableParser.Options,
 }
 
+var verifiableBootstrap = argparse.Option{
+	Name: "--bootstrap-server", Metavar: "HOST1:PORT1[,HOST2:PORT2[...]]", Required: true, Last: true,
+	Group: "Connection Group", GroupAbout: "Group of arguments for connection to brokers",
+	Help: "The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,...",
+}
+
 var verifiableParser = argparse.Parser{
 	Program: "verifiable-consumer",
 	About: "This tool consumes messages from a specific topic and emits consumer events (e.g. group rebalances, " +
 		"received messages, and offsets committed) as JSON objects to STDOUT.",
 	HelpIfEmpty: true, ShowDefaults: true, HelpStatus: 1,
 	Args: []argparse.Option{
-		{Name: "--bootstrap-server", Metavar: "HOST1:PORT1[,HOST2:PORT2[...]]", Required: true, Last: true,
-			Group: "Connection Group", GroupAbout: "Group of arguments for connection to brokers",
-			Help: "The server(s) to connect to. Comma-separated list of Kafka brokers in the form HOST1:PORT1,HOST2:PORT2,..."},
+		verifiableBootstrap,
 		{Name: "--topic", Required: true, Help: "Consumes messages from this topic."},
 		{Name: "--group-protocol", Metavar: "GROUP-PROTOCOL", Default: "classic",
 			Help: "Group protocol (must be one of CLASSIC, CONSUMER)"},

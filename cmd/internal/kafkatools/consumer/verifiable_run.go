@@ -106,30 +106,39 @@ func rejoins(err error) bool {
 
 // printRecords reports the records of a poll up to --max-messages, and returns the last one of each partition.
 func (v *verifiable) printRecords(records []*kgo.Record) (last []*kgo.Record) {
-	byPartition := map[int32][]*kgo.Record{}
-	for _, r := range records {
-		byPartition[r.Partition] = append(byPartition[r.Partition], r)
-	}
-	ids := slices.Sorted(maps.Keys(byPartition))
-	cli.HashOrderBy(ids, 0, func(id int32) uint32 { return cli.PartitionHash(v.topic, id) })
+	ids, byPartition := v.byPartition(records)
 	var ranges []eventRange
 	for i := 0; i < len(ids) && !v.finished(); i++ {
 		taken := byPartition[ids[i]]
 		if v.maxMessages >= 0 {
 			taken = taken[:min(int64(len(taken)), v.maxMessages-v.count)]
 		}
-		if v.verbose {
-			for _, r := range taken {
-				v.events.Print("record_data", "key", cli.NullableText(r.Key), "value", cli.NullableText(r.Value),
-					"topic", r.Topic, "partition", r.Partition, "offset", r.Offset)
-			}
-		}
+		v.printData(taken)
 		v.count += int64(len(taken))
 		last = append(last, taken[len(taken)-1])
 		ranges = append(ranges, eventRange{eventPartition{v.topic, ids[i]}, len(taken), taken[0].Offset, last[i].Offset})
 	}
 	v.events.Print("records_consumed", "count", len(records), "partitions", ranges)
 	return last
+}
+
+// byPartition groups the records of a poll. The ids are in the order in which Kafka's tool goes through them.
+func (v *verifiable) byPartition(records []*kgo.Record) ([]int32, map[int32][]*kgo.Record) {
+	byPartition := map[int32][]*kgo.Record{}
+	for _, r := range records {
+		byPartition[r.Partition] = append(byPartition[r.Partition], r)
+	}
+	ids := slices.Sorted(maps.Keys(byPartition))
+	cli.HashOrderBy(ids, 0, func(id int32) uint32 { return cli.PartitionHash(v.topic, id) })
+	return ids, byPartition
+}
+
+func (v *verifiable) printData(records []*kgo.Record) {
+	for i := 0; i < len(records) && v.verbose; i++ {
+		r := records[i]
+		v.events.Print("record_data", "key", cli.NullableText(r.Key), "value", cli.NullableText(r.Value),
+			"topic", r.Topic, "partition", r.Partition, "offset", r.Offset)
+	}
 }
 
 // commit reports the outcome as an event. It fails only if another member has taken over the instance id.

@@ -49,11 +49,10 @@ func (o *dumpOptions) decoder() (recordDecoder, error) {
 		return coordinatorDecoder(recordjson.TransactionTopic), nil
 	case o.cluster.Has():
 		return decodeMetadata, nil
-	}
-	for _, missing := range []*cli.Option{o.remote, o.share} {
-		if missing.Has() {
-			return nil, cli.Fail("java.lang.UnsupportedOperationException", "--%s is not available in this tool", missing.Name)
-		}
+	case o.remote.Has():
+		return nil, cli.Fail("java.lang.UnsupportedOperationException", "--%s is not available in this tool", o.remote.Name)
+	case o.share.Has():
+		return coordinatorDecoder(recordjson.ShareTopic), nil
 	}
 	value, err := fieldDecoder(o.valueDecoder)
 	if err != nil {

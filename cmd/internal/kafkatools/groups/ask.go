@@ -26,7 +26,10 @@ type describedGroup struct {
 	coordinator            coordinatorNode
 	epoch, assignmentEpoch *int32 // nil: a classic group
 	members                []describedMember
+	streams                *kmsg.StreamsGroupDescribeResponseGroup // has the topology and the members of that type
 }
+
+func (g describedGroup) inactive() bool { return g.state == "Empty" || g.state == "Dead" }
 
 // coordinatorNode is the broker that coordinates a group.
 type coordinatorNode struct {
@@ -49,6 +52,7 @@ type describedMember struct {
 const (
 	codeGroupNotFound      = 69
 	codeUnsupportedVersion = 35
+	codeNoAnswer           = -1 // for a group that a response leaves out
 )
 
 // coordinator finds the broker that coordinates a group.
@@ -113,15 +117,27 @@ func coordinatorMoved(code int16) bool {
 
 // describeAll describes groups, in the order in which Kafka's tool goes through them. The second result has an error
 // for each that cannot be described.
-func (c *client) describeAll(ctx context.Context, ids []string) ([]describedGroup, []error) {
-	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
-	cli.HashOrder(ids, 0, func(id string) string { return id })
+func (c *groupsCommand) describeAll(ctx context.Context, ids []string) ([]describedGroup, []error) {
+	describe := c.describeOne
+	switch c.of {
+	case shareGroups:
+		describe = c.describeShare
+	case streamsGroups:
+		describe = c.describeStreams
+	}
+	ids = hashOrder(slices.Compact(slices.Sorted(slices.Values(ids))))
 	groups, errs := make([]describedGroup, len(ids)), make([]error, len(ids))
 	for i, id := range ids {
-		groups[i], errs[i] = c.describeOne(ctx, id)
+		groups[i], errs[i] = describe(ctx, id)
 		groups[i].id = id
 	}
 	return groups, errs
+}
+
+// hashOrder sorts names as a hash table of Kafka's tool lists them, and returns them.
+func hashOrder(names []string) []string {
+	cli.HashOrder(names, 0, func(name string) string { return name })
+	return names
 }
 
 const describeCall = "describeConsumerGroups"
@@ -150,7 +166,7 @@ func (c *client) describeOne(ctx context.Context, id string) (describedGroup, er
 
 func firstCode(groups []kmsg.ConsumerGroupDescribeResponseGroup) int16 {
 	if len(groups) == 0 {
-		return -1
+		return codeNoAnswer
 	}
 	return groups[0].ErrorCode
 }
@@ -175,11 +191,26 @@ func newerGroup(g kmsg.ConsumerGroupDescribeResponseGroup, node coordinatorNode)
 
 func newerPartitions(a kmsg.Assignment) (all []cli.Partition) {
 	for _, t := range a.TopicPartitions {
-		for _, p := range t.Partitions {
-			all = append(all, cli.Partition{Topic: t.Topic, ID: p})
-		}
+		all = appendPartitions(all, t.Topic, t.Partitions)
 	}
 	return all
+}
+
+func appendPartitions(all []cli.Partition, topic string, ids []int32) []cli.Partition {
+	for _, id := range ids {
+		all = append(all, cli.Partition{Topic: topic, ID: id})
+	}
+	return all
+}
+
+// distinct removes the repetitions from a list.
+func distinct(partitions []cli.Partition) []cli.Partition {
+	seen := map[cli.Partition]bool{}
+	return slices.DeleteFunc(partitions, func(p cli.Partition) bool {
+		repeated := seen[p]
+		seen[p] = true
+		return repeated
+	})
 }
 
 func (c *client) describeClassic(ctx context.Context, id string) (describedGroup, error) {
@@ -234,6 +265,14 @@ type committedOffset struct {
 	cli.Partition
 	offset      int64
 	leaderEpoch int32 // -1: not known
+}
+
+func partitionsOf(committed []committedOffset) []cli.Partition {
+	partitions := make([]cli.Partition, len(committed))
+	for i, o := range committed {
+		partitions[i] = o.Partition
+	}
+	return partitions
 }
 
 // committed asks for all offsets of a group, in the order of a hash table of Kafka's tool.

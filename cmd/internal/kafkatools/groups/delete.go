@@ -8,45 +8,93 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/sorting"
 )
 
-func (c *consumerGroupsCommand) deleteGroups(ctx context.Context) error {
-	ids := c.group.Values()
-	if c.allGroups.Has() {
-		var err error
-		if ids, err = c.allGroupIDs(ctx); err != nil {
-			return err
-		}
+func (c *groupsCommand) deleteGroups(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
+	if err != nil {
+		return err
 	}
-	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
-	cli.HashOrder(ids, 0, func(id string) string { return id })
-	var deleted []string
-	var failed []string
+	ids = hashOrder(slices.Compact(slices.Sorted(slices.Values(ids))))
+	errs, err := c.undeletable(ctx, ids)
+	if err != nil {
+		return err
+	}
+	capacity := 0
+	if c.of == shareGroups && len(errs) > 0 { // Kafka's tool copies them into a hash table that just fits
+		capacity = len(errs)*4/3 + 1
+	}
+	var deleted, failed []string
+	topics := map[string][]string{}
 	for _, id := range ids {
-		if err := c.deleteGroup(ctx, id); err != nil {
-			failed = append(failed, "* Group '"+id+"' could not be deleted due to: "+cli.AsFailure(err).String())
+		if errs[id] == nil && c.allInternalTopics.Has() {
+			topics[id] = c.internalTopics(ctx, id)
+		}
+		if errs[id] == nil {
+			errs[id] = c.deleteGroup(ctx, id)
+		}
+		if errs[id] == nil {
+			deleted = append(deleted, id)
 		} else {
-			deleted = append(deleted, "'"+id+"'")
+			failed = append(failed, id)
 		}
 	}
+	report := c.deleteWithGroups(ctx, deleted, topics)
 	if failed == nil {
-		fmt.Fprintf(c.env.Stdout, "Deletion of requested consumer groups (%s) was successful.\n",
-			strings.Join(deleted, ", "))
+		fmt.Fprintf(c.env.Stdout, "Deletion of requested %s groups (%s) was successful.\n%s", c.of,
+			cmp.Or(quoted(deleted), c.of.pick("", "", "''")), report)
 		return nil
 	}
-	c.failed("Deletion of some consumer groups failed:", nil)
-	fmt.Fprintln(c.env.Stdout, strings.Join(failed, "\n"))
+	c.failed("Deletion of some "+string(c.of)+" groups failed:", nil)
+	cli.HashOrder(failed, capacity, func(id string) string { return id })
+	for _, id := range failed {
+		fmt.Fprintln(c.env.Stdout, "* Group '"+id+"' could not be deleted due to: "+cli.AsFailure(errs[id]).String())
+	}
 	if deleted != nil {
-		fmt.Fprintln(c.env.Stdout, "\nThese consumer groups were deleted successfully: "+strings.Join(deleted, ", "))
+		fmt.Fprintf(c.env.Stdout, "\nThese %s groups were deleted successfully: %s%s\n%s", c.of, quoted(deleted),
+			c.of.pick("", "", "."), report)
 	}
 	return nil
 }
 
-func (c *consumerGroupsCommand) deleteGroup(ctx context.Context, id string) error {
+func quoted(ids []string) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	return "'" + strings.Join(ids, "', '") + "'"
+}
+
+// undeletable returns the reasons for which the tools for share and streams groups do not even ask. A broker would
+// delete a group of any type.
+func (c *groupsCommand) undeletable(ctx context.Context, ids []string) (map[string]error, error) {
+	errs := map[string]error{}
+	if c.of == consumerGroups {
+		return errs, nil
+	}
+	listed, err := c.askGroups(ctx, nil, nil)
+	if err != nil {
+		return nil, runtimeFailure(cli.Execution(err))
+	}
+	for _, id := range ids {
+		i := slices.IndexFunc(listed, func(g listedGroup) bool { return g.id == id })
+		switch name := kindName(string(c.of)) + " group '" + id + "'"; {
+		case i < 0:
+			errs[id] = cli.BadArgument("Group '%s' %sis not a %s group.", id, c.of.pick("", "", "does not exist or "), c.of)
+		case listed[i].state == "Dead":
+			errs[id] = cli.Fail("java.lang.IllegalStateException", "%s group state is DEAD.", name)
+		case listed[i].state != "Empty":
+			errs[id] = cli.APIFailure(kerr.NonEmptyGroup.Code, new(name+" is not EMPTY."))
+		}
+	}
+	return errs, nil
+}
+
+func (c *groupsCommand) deleteGroup(ctx context.Context, id string) error {
 	request := kmsg.NewPtrDeleteGroupsRequest()
 	request.Groups = []string{id}
 	code := func(r *kmsg.DeleteGroupsResponse) int16 {
@@ -68,12 +116,18 @@ type deletedOffset struct {
 	err error
 }
 
-func (c *consumerGroupsCommand) deleteGroupOffsets(ctx context.Context) error {
+func (c *groupsCommand) deleteGroupOffsets(ctx context.Context) error {
 	id, err := c.group.Value()
 	if err != nil {
 		return err
 	}
-	partitions, missing, err := c.topicArguments(ctx)
+	var partitions []cli.Partition
+	var missing []string
+	if c.of == streamsGroups && c.allTopics.Has() {
+		partitions, err = c.allPartitions(ctx, id)
+	} else {
+		partitions, missing, err = c.topicArguments(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -92,7 +146,7 @@ func (c *consumerGroupsCommand) deleteGroupOffsets(ctx context.Context) error {
 }
 
 // deleteOffsetsOf deletes offsets. top is the error of the whole, or else the first of the partitions.
-func (c *consumerGroupsCommand) deleteOffsetsOf(ctx context.Context, id string, partitions []cli.Partition,
+func (c *groupsCommand) deleteOffsetsOf(ctx context.Context, id string, partitions []cli.Partition,
 ) (outcomes []deletedOffset, top *cli.Failure, err error) {
 	request := kmsg.NewPtrOffsetDeleteRequest()
 	request.Group = id
@@ -140,25 +194,30 @@ func deletedCode(r *kmsg.OffsetDeleteResponse, p cli.Partition) int16 {
 	return -1
 }
 
-// printDeletion prints how the deletion went as a whole.
-func (c *consumerGroupsCommand) printDeletion(id string, top *cli.Failure) {
+// ofWholeGroup reports whether an error code refuses a deletion of offsets because of the group.
+func ofWholeGroup(code int16) bool {
 	const invalidGroup, groupForbidden, notEmpty = 24, 30, 68
+	return code == invalidGroup || code == codeGroupNotFound || code == groupForbidden || code == notEmpty
+}
+
+// printDeletion prints how the deletion went as a whole.
+func (c *groupsCommand) printDeletion(id string, top *cli.Failure) {
 	const subscribed, topicForbidden = 86, 29
 	if top == nil {
 		fmt.Fprintln(c.env.Stdout, "Request succeeded for deleting offsets from group "+id+".")
 		return
 	}
-	switch top.Code {
-	case invalidGroup, codeGroupNotFound, groupForbidden, notEmpty:
+	switch {
+	case ofWholeGroup(top.Code):
 		c.failed(top.Message, nil)
-	case subscribed, topicForbidden, cli.CodeUnknownTopic:
+	case top.Code == subscribed || top.Code == topicForbidden || top.Code == cli.CodeUnknownTopic:
 		c.failed("Encountered some partition-level error, see the follow-up details.", nil)
 	default:
 		c.failed("Encountered some unknown error: "+cli.CodeName(top.Code), nil)
 	}
 }
 
-func (c *consumerGroupsCommand) printDeleted(outcomes []deletedOffset) {
+func (c *groupsCommand) printDeleted(outcomes []deletedOffset) {
 	sorting.By(outcomes, func(a, b deletedOffset) int {
 		name := func(o deletedOffset) string { return o.Topic + strconv.Itoa(int(o.ID)) }
 		return cmp.Compare(name(a), name(b))

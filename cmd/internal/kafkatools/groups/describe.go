@@ -12,43 +12,42 @@ import (
 	"tidemark/internal/sorting"
 )
 
-func (c *consumerGroupsCommand) describeGroups(ctx context.Context) error {
-	ids := c.group.Values()
-	if c.allGroups.Has() {
-		var err error
-		if ids, err = c.allGroupIDs(ctx); err != nil {
-			return err
+func (c *groupsCommand) describeGroups(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
+	if err != nil {
+		return err
+	}
+	if c.of == streamsGroups {
+		for i := 0; i < len(ids) && err == nil; i++ {
+			err = c.showStreams(ctx, ids[i])
 		}
+		return err
 	}
 	groups, errs := c.describeAll(ctx, ids)
-	for _, err := range errs {
-		if err != nil {
-			return cli.Execution(err)
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return cli.Execution(err)
 	}
-	show := c.showOffsets
-	switch {
-	case c.members.Has():
-		show = c.showMembers
-	case c.state.Has():
-		show = c.showState
-	}
-	rows := make([][]offsetRow, len(groups))
-	if !c.members.Has() && !c.state.Has() {
-		for i, g := range groups {
-			var err error
-			if rows[i], err = c.offsetRows(ctx, g); err != nil {
+	rows := map[string][]offsetRow{}
+	if c.of == consumerGroups && !c.members.Has() && !c.state.Has() {
+		for _, g := range groups {
+			if rows[g.id], err = c.offsetRows(ctx, g); err != nil {
 				return err
 			}
 		}
 	}
-	order := make([]int, len(groups))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(groups[a].id, groups[b].id) })
-	for _, i := range order {
-		if err := show(groups[i], rows[i]); err != nil {
+	sorting.By(groups, func(a, b describedGroup) int { return strings.Compare(a.id, b.id) })
+	for _, g := range groups {
+		switch {
+		case c.of == shareGroups:
+			err = c.showShare(ctx, g)
+		case c.members.Has():
+			err = c.showMembers(g)
+		case c.state.Has():
+			err = c.showState(g)
+		default:
+			err = c.showOffsets(g, rows[g.id])
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -56,7 +55,7 @@ func (c *consumerGroupsCommand) describeGroups(ctx context.Context) error {
 }
 
 // worthShowing prints a note about the group's state, and reports whether a table should follow.
-func (c *consumerGroupsCommand) worthShowing(g describedGroup, rows int) (bool, error) {
+func (c *groupsCommand) worthShowing(g describedGroup, rows int) (bool, error) {
 	switch g.state {
 	case "Dead":
 		c.failed("Consumer group '"+g.id+"' does not exist.", nil)
@@ -84,7 +83,7 @@ type offsetRow struct {
 
 // offsetRows lists the partitions of each member, starting with the member that has the most, and then the unassigned
 // partitions.
-func (c *consumerGroupsCommand) offsetRows(ctx context.Context, g describedGroup) ([]offsetRow, error) {
+func (c *groupsCommand) offsetRows(ctx context.Context, g describedGroup) ([]offsetRow, error) {
 	committed, err := c.committed(ctx, g.id)
 	if err != nil {
 		return nil, err
@@ -113,7 +112,7 @@ func (c *consumerGroupsCommand) offsetRows(ctx context.Context, g describedGroup
 	return append(rows, more...), err
 }
 
-func (c *consumerGroupsCommand) partitionRows(ctx context.Context, partitions []cli.Partition,
+func (c *groupsCommand) partitionRows(ctx context.Context, partitions []cli.Partition,
 	committed []committedOffset, who offsetRow) ([]offsetRow, error) {
 	if len(partitions) == 0 {
 		return nil, nil
@@ -127,9 +126,7 @@ func (c *consumerGroupsCommand) partitionRows(ctx context.Context, partitions []
 		return nil, err
 	}
 	sorted := slices.Clone(partitions)
-	sorting.By(sorted, func(a, b cli.Partition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
-	})
+	sorting.By(sorted, comparePartitions)
 	rows := make([]offsetRow, len(sorted))
 	for i, p := range sorted {
 		row := who
@@ -153,34 +150,25 @@ func (c *consumerGroupsCommand) partitionRows(ctx context.Context, partitions []
 	return rows, nil
 }
 
+func comparePartitions(a, b cli.Partition) int {
+	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+}
+
 // bare is a partition without its leader, as a key.
 func bare(p cli.Partition) cli.Partition { return cli.Partition{Topic: p.Topic, ID: p.ID} }
 
-func (c *consumerGroupsCommand) showOffsets(g describedGroup, rows []offsetRow) error {
+func (c *groupsCommand) showOffsets(g describedGroup, rows []offsetRow) error {
 	if show, err := c.worthShowing(g, len(rows)); !show || err != nil {
 		return err
 	}
-	var group, topic, consumer, host widest
-	group.add(g.id)
+	var cells [][]string
 	for _, r := range rows {
-		topic.add(r.topic)
-		consumer.add(r.consumer)
-		host.add(r.host)
+		cells = append(cells, []string{g.id, r.topic, r.partition, r.epoch, r.current, r.end, r.lag, r.consumer, r.host,
+			r.client})
 	}
-	line := func(id string, r offsetRow) {
-		epoch := ""
-		if c.verbose.Has() {
-			epoch = fmt.Sprintf(" %-*s", narrowColumn, r.epoch)
-		}
-		fmt.Fprintf(c.env.Stdout, "\n%-*s %-*s %-10s%s %-15s %-15s %-15s %-*s %-*s %s", group.width(), id, topic.width(),
-			r.topic, r.partition, epoch, r.current, r.end, r.lag, consumer.width(), r.consumer, host.width(), r.host, r.client)
-	}
-	line("GROUP", offsetRow{"TOPIC", "PARTITION", "LEADER-EPOCH", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG",
-		"CONSUMER-ID", "HOST", "CLIENT-ID"})
-	for _, r := range rows {
-		line(g.id, r)
-	}
-	fmt.Fprintln(c.env.Stdout)
+	c.printTable(cells, growing("GROUP"), growing("TOPIC"), fixed("PARTITION", 10), verbose("LEADER-EPOCH", 15),
+		fixed("CURRENT-OFFSET", 15), fixed("LOG-END-OFFSET", 15), fixed("LAG", 15), growing("CONSUMER-ID"), growing("HOST"),
+		fixed("CLIENT-ID", 0))
 	return nil
 }
 
@@ -191,29 +179,23 @@ func (w *widest) add(text string) { *w = max(*w, widest(len([]rune(text)))) }
 
 func (w widest) width() int { return max(narrowColumn, int(w)) }
 
-func (c *consumerGroupsCommand) showState(g describedGroup, _ []offsetRow) error {
+func (c *groupsCommand) showState(g describedGroup) error {
 	if show, err := c.worthShowing(g, 1); !show || err != nil {
 		return err
 	}
-	assignor := g.assignor
-	if assignor == "" {
-		assignor = absent
-	}
-	coordinator := g.coordinator.String()
-	groupWidth, coordinatorWidth := max(narrowColumn, len(g.id)), max(25, len(coordinator))
-	line := func(group, coordinator, assignor, state, epoch, assignmentEpoch, members string) {
-		epochs := ""
-		if c.verbose.Has() {
-			epochs = fmt.Sprintf(" %-15s %-25s", epoch, assignmentEpoch)
-		}
-		fmt.Fprintf(c.env.Stdout, "\n%-*s %-*s %-20s %-20s%s %s", groupWidth, group, coordinatorWidth, coordinator,
-			assignor, state, epochs, members)
-	}
-	line("GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH", "#MEMBERS")
-	line(g.id, coordinator, assignor, g.state, numberOrAbsent(g.epoch), numberOrAbsent(g.assignmentEpoch),
-		strconv.Itoa(len(g.members)))
-	fmt.Fprintln(c.env.Stdout)
+	rows := stateRow(g, g.coordinator.String())
+	rows[0] = slices.Insert(rows[0], 2, cmp.Or(g.assignor, absent))
+	c.printTable(rows, growing("GROUP"), coordinatorColumn, fixed("ASSIGNMENT-STRATEGY", 20), fixed("STATE", 20),
+		verbose("GROUP-EPOCH", 15), verbose("TARGET-ASSIGNMENT-EPOCH", 25), fixed("#MEMBERS", 0))
 	return nil
+}
+
+var coordinatorColumn = column{heading: "COORDINATOR (ID)", width: 25, grows: true}
+
+// stateRow returns the one row of the table of --state.
+func stateRow(g describedGroup, coordinator string) [][]string {
+	return [][]string{{g.id, coordinator, g.state, numberOrAbsent(g.epoch), numberOrAbsent(g.assignmentEpoch),
+		strconv.Itoa(len(g.members))}}
 }
 
 func numberOrAbsent(n *int32) string {
@@ -271,7 +253,7 @@ func assignmentText(all []cli.Partition) string {
 	return strings.Join(texts, ";")
 }
 
-func (c *consumerGroupsCommand) showMembers(g describedGroup, _ []offsetRow) error {
+func (c *groupsCommand) showMembers(g describedGroup) error {
 	show, err := c.worthShowing(g, len(g.members))
 	if err != nil {
 		return err

@@ -20,14 +20,16 @@ func (g listedGroup) ofConsumers() bool {
 	return g.protocol == "" || g.protocol == consumerProtocolType
 }
 
-// consumerGroupStates are the states that groups of consumers can have, as --state takes them, in Kafka's order.
-var consumerGroupStates = []string{"Stable", "Reconciling", "Assigning", "PreparingRebalance", "Dead", "Empty",
-	"CompletingRebalance"}
+// states returns the states that groups of a type can have, as --state takes them, in Kafka's order.
+func (of groupType) states() []string {
+	return strings.Fields(of.pick("Stable Reconciling Assigning PreparingRebalance Dead Empty CompletingRebalance",
+		"Stable Dead Empty", "Stable Dead Empty Assigning Reconciling NotReady"))
+}
 
 // consumerGroupKinds are the protocols of groups of consumers, as --type takes them, in Kafka's order.
 var consumerGroupKinds = []string{"Consumer", "Classic"}
 
-func (c *consumerGroupsCommand) listGroups(ctx context.Context) error {
+func (c *groupsCommand) listGroups(ctx context.Context) error {
 	if !c.state.Has() && !c.kind.Has() {
 		ids, err := c.allGroupIDs(ctx)
 		if err != nil {
@@ -42,7 +44,7 @@ func (c *consumerGroupsCommand) listGroups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	states, err := listFilter(c.state, consumerGroupStates, "Invalid state list '%s'. Valid states are: %s")
+	states, err := listFilter(c.state, c.of.states(), "Invalid state list '%s'. Valid states are: %s")
 	if err != nil {
 		return err
 	}
@@ -71,8 +73,16 @@ func listFilter(o *cli.Option, known []string, invalid string) ([]string, error)
 	return names, nil
 }
 
-// allGroupIDs lists the ids of all groups of consumers.
-func (c *consumerGroupsCommand) allGroupIDs(ctx context.Context) ([]string, error) {
+// groupIDs returns the groups that --group or --all-groups name.
+func (c *groupsCommand) groupIDs(ctx context.Context) ([]string, error) {
+	if c.allGroups.Has() {
+		return c.allGroupIDs(ctx)
+	}
+	return c.group.Values(), nil
+}
+
+// allGroupIDs lists the ids of all groups of the tool's type.
+func (c *groupsCommand) allGroupIDs(ctx context.Context) ([]string, error) {
 	groups, err := c.askGroups(ctx, nil, consumerGroupKinds)
 	if err != nil {
 		return nil, runtimeFailure(cli.Execution(err))
@@ -84,11 +94,19 @@ func (c *consumerGroupsCommand) allGroupIDs(ctx context.Context) ([]string, erro
 	return ids, nil
 }
 
-// askGroups asks every broker for the groups of consumers that it coordinates. Groups without members, that only
-// have offsets, are among them.
-func (c *consumerGroupsCommand) askGroups(ctx context.Context, states, kinds []string) ([]listedGroup, error) {
+// askGroups asks every broker for the groups of the tool's type that it coordinates. Groups that only have offsets
+// count as groups of consumers.
+func (c *groupsCommand) askGroups(ctx context.Context, states, kinds []string) ([]listedGroup, error) {
+	if c.of != consumerGroups {
+		kinds = []string{kindName(string(c.of))}
+	}
 	groups, err := c.askAllGroups(ctx, states, kinds)
-	groups = slices.DeleteFunc(groups, func(g listedGroup) bool { return !g.ofConsumers() })
+	groups = slices.DeleteFunc(groups, func(g listedGroup) bool {
+		if c.of == consumerGroups {
+			return !g.ofConsumers()
+		}
+		return kindName(g.kind) != kinds[0] // brokers before Kafka 3.8 ignore the filter
+	})
 	cli.HashOrder(groups, 0, func(g listedGroup) string { return g.id })
 	return groups, err
 }
@@ -125,12 +143,16 @@ const (
 	wideColumn   = 20
 )
 
-func (c *consumerGroupsCommand) printListed(groups []listedGroup) {
+func (c *groupsCommand) printListed(groups []listedGroup) {
 	width := narrowColumn
 	for _, g := range groups {
 		width = max(width, len([]rune(g.id)))
 	}
 	line := func(g listedGroup) {
+		if c.of != consumerGroups {
+			fmt.Fprintf(c.env.Stdout, "%-*s %s\n", width, g.id, g.state)
+			return
+		}
 		text := fmt.Sprintf("%-*s", width+10, g.id)
 		if c.kind.Has() {
 			text += fmt.Sprintf(" %-*s", wideColumn, g.kind)

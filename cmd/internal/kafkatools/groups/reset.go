@@ -31,13 +31,10 @@ type resetPlan struct {
 	offsets []newOffset
 }
 
-func (c *consumerGroupsCommand) resetOffsets(ctx context.Context) error {
-	ids := c.group.Values()
-	if c.allGroups.Has() {
-		var err error
-		if ids, err = c.allGroupIDs(ctx); err != nil {
-			return err
-		}
+func (c *groupsCommand) resetOffsets(ctx context.Context) error {
+	ids, err := c.groupIDs(ctx)
+	if err != nil {
+		return err
 	}
 	groups, errs := c.describeAll(ctx, ids)
 	plans := make([]resetPlan, len(groups))
@@ -45,14 +42,18 @@ func (c *consumerGroupsCommand) resetOffsets(ctx context.Context) error {
 		plans[i].group = g.id
 		if f := cli.AsFailure(errs[i]); f != nil && f.Code != codeGroupNotFound {
 			return runtimeFailure(cli.Execution(f))
-		} else if f == nil && g.state != "Empty" && g.state != "Dead" {
+		} else if f == nil && !g.inactive() {
 			c.failed("Assignments can only be reset if the group '"+g.id+"' is inactive, but the current state is "+
 				g.state+".", nil)
 			continue
 		}
-		var err error
+		complaints := c.complaints
 		if plans[i].offsets, err = c.resetGroup(ctx, g.id); err != nil {
 			return err
+		}
+		// Unlike Kafka's tool, this one keeps the state of an application whose offsets it refused to reset.
+		if errs[i] == nil && c.complaints == complaints && c.execute.Has() {
+			c.deleteAfterReset(ctx, g.id)
 		}
 	}
 	if c.export.Has() {
@@ -64,12 +65,15 @@ func (c *consumerGroupsCommand) resetOffsets(ctx context.Context) error {
 }
 
 // resetGroup works out the new offsets of a group without members, and sets them when asked to.
-func (c *consumerGroupsCommand) resetGroup(ctx context.Context, id string) ([]newOffset, error) {
+func (c *groupsCommand) resetGroup(ctx context.Context, id string) ([]newOffset, error) {
 	partitions, err := c.partitionsToReset(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	led, err := c.checkPartitions(ctx, partitions)
+	if err == nil && c.of == streamsGroups && c.topic.Has() && !c.allTopics.Has() {
+		led, err = c.requireOffsets(ctx, id, led)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,22 +81,17 @@ func (c *consumerGroupsCommand) resetGroup(ctx context.Context, id string) ([]ne
 	if err != nil || !c.execute.Has() || c.dryRun.Has() {
 		return offsets, err
 	}
+	if c.of == shareGroups {
+		return offsets, c.setShareOffsets(ctx, id, offsets)
+	}
 	return offsets, c.setOffsets(ctx, id, offsets)
 }
 
 // partitionsToReset is the scope: what --all-topics or --topic say.
-func (c *consumerGroupsCommand) partitionsToReset(ctx context.Context, id string) ([]cli.Partition, error) {
+func (c *groupsCommand) partitionsToReset(ctx context.Context, id string) ([]cli.Partition, error) {
 	switch {
-	case c.allTopics.Has():
-		committed, err := c.committed(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		partitions := make([]cli.Partition, len(committed))
-		for i, o := range committed {
-			partitions[i] = o.Partition
-		}
-		return partitions, nil
+	case c.allTopics.Has() && (c.of != shareGroups || !c.topic.Has()):
+		return c.allPartitions(ctx, id)
 	case c.topic.Has():
 		partitions, missing, err := c.topicArguments(ctx)
 		if err == nil && len(missing) > 0 {
@@ -106,9 +105,26 @@ func (c *consumerGroupsCommand) partitionsToReset(ctx context.Context, id string
 	return nil, nil
 }
 
+// allPartitions returns the partitions in which a group has offsets. Of a streams group, only the input counts.
+func (c *groupsCommand) allPartitions(ctx context.Context, id string) (all []cli.Partition, err error) {
+	switch c.of {
+	case shareGroups:
+		offsets, err := c.shareOffsets(ctx, id)
+		for _, o := range offsets {
+			all = append(all, o.Partition)
+		}
+		return all, err
+	case streamsGroups:
+		committed, err := c.streamsCommitted(ctx, id, false)
+		return partitionsOf(committed), err
+	}
+	committed, err := c.committed(ctx, id)
+	return partitionsOf(committed), err
+}
+
 // topicArguments are the partitions that --topic names: those with numbers first, then all of the topics without.
 // Topics without numbers that do not exist are returned apart.
-func (c *consumerGroupsCommand) topicArguments(ctx context.Context) (all []cli.Partition, missing []string, err error) {
+func (c *groupsCommand) topicArguments(ctx context.Context) (all []cli.Partition, missing []string, err error) {
 	var whole []string
 	for _, argument := range c.topic.Values() {
 		if !strings.Contains(argument, ":") {
@@ -122,7 +138,7 @@ func (c *consumerGroupsCommand) topicArguments(ctx context.Context) (all []cli.P
 		all = append(all, some...)
 	}
 	if whole == nil {
-		return all, nil, nil
+		return distinct(all), nil, nil
 	}
 	topics, err := c.admin.Topics(ctx)
 	if err != nil {
@@ -138,7 +154,7 @@ func (c *consumerGroupsCommand) topicArguments(ctx context.Context) (all []cli.P
 			all = append(all, bare(p))
 		}
 	}
-	return all, missing, nil
+	return distinct(all), missing, nil
 }
 
 // parseTopicArgument reads NAME:0,1,2.
@@ -234,8 +250,15 @@ func (c *client) logOffsets(ctx context.Context, led []cli.Partition, timestamp 
 	return offsets, nil
 }
 
+func (c *client) logRanges(ctx context.Context, led []cli.Partition) (starts, ends offsetMap, err error) {
+	if starts, err = c.logOffsets(ctx, led, earliestOffset); err == nil {
+		ends, err = c.logOffsets(ctx, led, latestOffset)
+	}
+	return starts, ends, err
+}
+
 // planned works out the new offsets by the scenario that is given.
-func (c *consumerGroupsCommand) planned(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
+func (c *groupsCommand) planned(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
 	switch {
 	case c.toOffset.Has():
 		offset, err := c.toOffset.Int()
@@ -273,7 +296,7 @@ func hashOrdered(offsets []newOffset) []newOffset {
 	return offsets
 }
 
-func (c *consumerGroupsCommand) at(ctx context.Context, led []cli.Partition, special int64) ([]newOffset, error) {
+func (c *groupsCommand) at(ctx context.Context, led []cli.Partition, special int64) ([]newOffset, error) {
 	found, err := c.logOffsets(ctx, led, special)
 	if err != nil {
 		return nil, err
@@ -286,13 +309,9 @@ func (c *consumerGroupsCommand) at(ctx context.Context, led []cli.Partition, spe
 }
 
 // inRange are offsets that are asked for, moved into the log where they are outside.
-func (c *consumerGroupsCommand) inRange(ctx context.Context, led []cli.Partition, asked func(cli.Partition) int64,
+func (c *groupsCommand) inRange(ctx context.Context, led []cli.Partition, asked func(cli.Partition) int64,
 ) ([]newOffset, error) {
-	starts, err := c.logOffsets(ctx, led, earliestOffset)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := c.logOffsets(ctx, led, latestOffset)
+	starts, ends, err := c.logRanges(ctx, led)
 	if err != nil {
 		return nil, err
 	}
@@ -317,7 +336,7 @@ func (c *consumerGroupsCommand) inRange(ctx context.Context, led []cli.Partition
 	return offsets, nil
 }
 
-func (c *consumerGroupsCommand) shifted(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
+func (c *groupsCommand) shifted(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
 	by, err := c.shiftBy.Int()
 	if err != nil {
 		return nil, err
@@ -335,20 +354,24 @@ func (c *consumerGroupsCommand) shifted(ctx context.Context, id string, led []cl
 	return c.inRange(ctx, led, func(p cli.Partition) int64 { return present[p] + by })
 }
 
-func (c *client) presentOffsets(ctx context.Context, id string) (map[cli.Partition]int64, error) {
-	committed, err := c.committed(ctx, id)
-	if err != nil {
-		return nil, err
+// presentOffsets returns the committed offsets. Of a streams group, only the topics of its topology count.
+func (c *groupsCommand) presentOffsets(ctx context.Context, id string) (offsetMap, error) {
+	if c.of == streamsGroups {
+		return offsetsOf(c.streamsCommitted(ctx, id, true))
 	}
+	return offsetsOf(c.committed(ctx, id))
+}
+
+func offsetsOf(committed []committedOffset, err error) (offsetMap, error) {
 	present := map[cli.Partition]int64{}
 	for _, o := range committed {
 		present[o.Partition] = o.offset
 	}
-	return present, nil
+	return present, err
 }
 
 // atTime finds the first record that is not older; where there is none, the end.
-func (c *consumerGroupsCommand) atTime(ctx context.Context, led []cli.Partition, timestamp int64) ([]newOffset, error) {
+func (c *groupsCommand) atTime(ctx context.Context, led []cli.Partition, timestamp int64) ([]newOffset, error) {
 	found, err := c.logOffsets(ctx, led, timestamp)
 	if err != nil {
 		return nil, err
@@ -379,7 +402,7 @@ func (c *consumerGroupsCommand) atTime(ctx context.Context, led []cli.Partition,
 }
 
 // current keeps the offsets; a partition without one gets its end.
-func (c *consumerGroupsCommand) current(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
+func (c *groupsCommand) current(ctx context.Context, id string, led []cli.Partition) ([]newOffset, error) {
 	present, err := c.presentOffsets(ctx, id)
 	if err != nil {
 		return nil, err
@@ -398,7 +421,7 @@ func (c *consumerGroupsCommand) current(ctx context.Context, id string, led []cl
 }
 
 // fromPlan reads the offsets of a group from the file of --from-file.
-func (c *consumerGroupsCommand) fromPlan(ctx context.Context, id string) ([]newOffset, error) {
+func (c *groupsCommand) fromPlan(ctx context.Context, id string) ([]newOffset, error) {
 	plans, err := c.readPlans()
 	if err != nil {
 		return nil, err
@@ -451,13 +474,18 @@ func (c *client) setOffsets(ctx context.Context, id string, offsets []newOffset)
 	if err != nil {
 		return err
 	}
-	return groupFailure(commitCode(response),
-		new("Failed altering group offsets for the following partitions: "+failedCommits(response, request)))
+	return alterFailure(commitCode(response), failedCommits(response, request))
 }
 
-// failedCommits lists the partitions with an error, as Java prints them.
-func failedCommits(r *kmsg.OffsetCommitResponse, request *kmsg.OffsetCommitRequest) string {
-	var failed []cli.Partition
+// alterFailure is the error of a change of offsets, or nil for the code 0.
+func alterFailure(code int16, failed []cli.Partition) error {
+	cli.HashOrderBy(failed, 0, cli.Partition.Hash)
+	return groupFailure(code,
+		new("Failed altering group offsets for the following partitions: ["+joinPartitions(failed, ", ")+"]"))
+}
+
+// failedCommits lists the partitions with an error.
+func failedCommits(r *kmsg.OffsetCommitResponse, request *kmsg.OffsetCommitRequest) (failed []cli.Partition) {
 	for _, t := range r.Topics {
 		for _, asked := range request.Topics {
 			if t.Topic == "" && t.TopicID == asked.TopicID { // since v10, the response has only ids
@@ -470,12 +498,7 @@ func failedCommits(r *kmsg.OffsetCommitResponse, request *kmsg.OffsetCommitReque
 			}
 		}
 	}
-	cli.HashOrderBy(failed, 0, cli.Partition.Hash)
-	names := make([]string, len(failed))
-	for i, p := range failed {
-		names[i] = cli.PartitionName(p)
-	}
-	return "[" + strings.Join(names, ", ") + "]"
+	return failed
 }
 
 // commitCode is the first error among the partitions.
@@ -490,7 +513,7 @@ func commitCode(r *kmsg.OffsetCommitResponse) int16 {
 	return 0
 }
 
-func (c *consumerGroupsCommand) printPlans(plans []resetPlan) {
+func (c *groupsCommand) printPlans(plans []resetPlan) {
 	var group, topic widest
 	for _, p := range plans {
 		group.add(p.group)
@@ -498,8 +521,12 @@ func (c *consumerGroupsCommand) printPlans(plans []resetPlan) {
 			topic.add(o.Topic)
 		}
 	}
+	last := 0
+	if c.of == streamsGroups {
+		group, topic, last = 30, 30, narrowColumn
+	}
 	line := func(id, name, partition, offset string) {
-		fmt.Fprintf(c.env.Stdout, "\n%-*s %-*s %-10s %s", group.width(), id, topic.width(), name, partition, offset)
+		fmt.Fprintf(c.env.Stdout, "\n%-*s %-*s %-10s %-*s", group.width(), id, topic.width(), name, partition, last, offset)
 	}
 	if len(plans) > 0 {
 		line("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
@@ -513,7 +540,7 @@ func (c *consumerGroupsCommand) printPlans(plans []resetPlan) {
 }
 
 // exportPlans prints plans as --from-file reads them.
-func (c *consumerGroupsCommand) exportPlans(plans []resetPlan) {
+func (c *groupsCommand) exportPlans(plans []resetPlan) {
 	for _, p := range plans {
 		for _, o := range p.offsets {
 			if len(c.group.Values()) != 1 {

@@ -11,7 +11,7 @@ import (
 
 // readPlans reads a CSV file: lines of topic, partition and offset for the one group that is given, or lines that
 // begin with the group.
-func (c *consumerGroupsCommand) readPlans() (map[string][]newOffset, error) {
+func (c *groupsCommand) readPlans() (map[string][]newOffset, error) {
 	name, err := c.fromFile.Value()
 	if err != nil {
 		return nil, err

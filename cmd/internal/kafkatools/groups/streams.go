@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/cmd/internal/cli"
 )
 
@@ -83,16 +81,12 @@ func (s *streamsReset) run(ctx context.Context) error {
 	return s.deleteInternalTopics(ctx)
 }
 
-// streamsTopic matches the ends of the names that Kafka Streams gives to its internal topics.
-var streamsTopic = cli.Pattern(`(-changelog|-repartition|-subscription-(registration|response)-topic|` +
-	`.-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
-
 func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
 	var names []string
 	own := slices.Concat(s.input.Values(), s.intermediate.Values())
 	for _, t := range s.topics {
 		name := *t.Topic
-		if strings.HasPrefix(name, s.group+"-") && streamsTopic().MatchString(name) && !slices.Contains(own, name) {
+		if namedAsInternal(name, s.group) && !slices.Contains(own, name) {
 			names = append(names, name)
 		}
 	}
@@ -116,16 +110,11 @@ func (s *streamsReset) deleteInternalTopics(ctx context.Context) error {
 }
 
 func (s *streamsReset) deleteTopics(ctx context.Context, names []string) error {
-	request := kmsg.NewPtrDeleteTopicsRequest()
-	request.TopicNames = slices.Compact(slices.Sorted(slices.Values(names)))
-	for _, name := range request.TopicNames {
-		request.Topics = append(request.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
-	}
-	response, err := cli.Ask[*kmsg.DeleteTopicsResponse](ctx, s.admin, "deleteTopics", request)
+	outcomes, err := s.askToDelete(ctx, names)
 	if err != nil {
 		return cli.Execution(err)
 	}
-	for _, t := range response.Topics {
+	for _, t := range outcomes {
 		if refused := cli.Execution(groupFailure(t.ErrorCode, t.ErrorMessage)); refused != nil {
 			fmt.Fprintf(s.env.Stderr, "ERROR: deleting topic %s\n%s", cli.OrNull(t.Topic), cli.AsFailure(refused).Trace())
 			err = cli.Fail("java.lang.RuntimeException", "Encountered an error deleting one or more topics")

@@ -166,7 +166,7 @@ func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, t
 
 // positions returns where a consumer of the group would start: at its committed offsets, or by auto.offset.reset.
 func (s *streamsReset) positions(ctx context.Context, partitions []cli.Partition) (offsetMap, error) {
-	positions, err := s.presentOffsets(ctx, s.group)
+	positions, err := offsetsOf(s.committed(ctx, s.group))
 	open := slices.DeleteFunc(slices.Clone(partitions), func(p cli.Partition) bool {
 		_, committed := positions[bare(p)]
 		return committed

@@ -10,7 +10,7 @@ import (
 )
 
 // timestamp is the time that --to-datetime or --by-duration say, in ms.
-func (c *consumerGroupsCommand) timestamp() (int64, error) {
+func (c *groupsCommand) timestamp() (int64, error) {
 	if c.toDatetime.Has() {
 		ms, err := c.datetime(c.toDatetime.Values()[0])
 		return ms, runtimeFailure(err)

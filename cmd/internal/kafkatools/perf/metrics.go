@@ -20,7 +20,7 @@ import (
 // Metrics counts what a client does, under the names that Kafka's clients have for it. It implements hooks of the
 // client.
 type Metrics struct {
-	kind, clientID string // kind: "producer" or "consumer"
+	kind, clientID string // kind: "producer", "consumer" or "consumer-share"
 	start          time.Time
 
 	mu                                    sync.Mutex
@@ -51,7 +51,8 @@ func (a *averaged) max() float64 {
 	return a.largest
 }
 
-// NewMetrics returns the metrics of a client, which must get them as a hook. kind is "producer" or "consumer".
+// NewMetrics returns the metrics of a client, which must get them as a hook. kind begins the names of their
+// groups: "producer", "consumer" or "consumer-share".
 func NewMetrics(kind, clientID string, now time.Time) *Metrics {
 	return &Metrics{kind: kind, clientID: clientID, start: now}
 }
@@ -129,9 +130,9 @@ func (m *Metrics) values() map[string]string {
 	set(group, "incoming-byte-total", float64(m.receivedBytes))
 	set(group, "request-size-avg", float64(m.sentBytes)/float64(m.requests))
 	set(group, "request-size-max", float64(m.largestRequest))
-	if m.kind == "consumer" {
-		set("consumer-fetch-manager-metrics", "records-consumed-total", float64(m.records))
-		set("consumer-fetch-manager-metrics", "bytes-consumed-total", float64(m.batchSize))
+	if m.kind != "producer" {
+		set(m.kind+"-fetch-manager-metrics", "records-consumed-total", float64(m.records))
+		set(m.kind+"-fetch-manager-metrics", "bytes-consumed-total", float64(m.batchSize))
 		return all
 	}
 	set(group, "request-latency-avg", m.latency.average())

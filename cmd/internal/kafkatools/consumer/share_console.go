@@ -1,0 +1,64 @@
+package consumer
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// ShareConsoleTool is Kafka's ConsoleShareConsumer.
+var ShareConsoleTool = cli.Tool{
+	Name:  "kafka-console-share-consumer",
+	Short: "Show and acknowledge records as a member of a share group",
+	Run: func(ctx context.Context, env *cli.Env, args []string) int {
+		return newShareConsumerOptions().run(ctx, env, args)
+	},
+	Options: func() *cli.Parser { return &newShareConsumerOptions().parser },
+}
+
+const (
+	shareConsumerIntro = "This tool helps to read data from Kafka topics using share groups and outputs it to standard " +
+		"output."
+	shareConsumerName = "console-share-consumer" // of the group and the client, unless they are given
+)
+
+func newShareConsumerOptions() *consumerOptions {
+	o := &consumerOptions{share: true}
+	p := &o.parser
+	o.addCommon("consumer-config", "Integer")
+	o.addPosition(new(cli.Parser)) // these options are never given: the group has the position
+	o.group = p.Text("group", "share group id", "The share group to join; "+shareConsumerName+" by default. A new "+
+		"group starts at the end of the topic, unless its config share.auto.offset.reset says otherwise.")
+	o.skipOnError = p.Flag("reject-message-on-error", "Reject records that cannot be formatted instead of exiting.")
+	o.reject = p.Flag("reject", "Reject the records instead of accepting them. They are not delivered again.")
+	o.release = p.Flag("release", "Release the records instead of accepting them. They are delivered again, up to "+
+		"the limit of deliveries.")
+	return o
+}
+
+func (o *consumerOptions) checkShare() error {
+	if !o.topic.Has() {
+		return cli.Usagef("--topic is a required argument")
+	}
+	if err := cli.Require(o.bootstrap); err != nil {
+		return err
+	}
+	if o.reject.Has() && o.release.Has() {
+		return cli.Usagef("At most one of --reject and --release may be specified.")
+	}
+	return nil
+}
+
+func (o *consumerOptions) acknowledgement() kgo.AckStatus {
+	switch {
+	case !o.share:
+		return 0
+	case o.reject.Has():
+		return kgo.AckReject
+	case o.release.Has():
+		return kgo.AckRelease
+	}
+	return kgo.AckAccept
+}

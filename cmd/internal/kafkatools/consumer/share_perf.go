@@ -1,0 +1,158 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/kafkatools/clientconf"
+	"tidemark/cmd/internal/kafkatools/perf"
+)
+
+// SharePerfTool is Kafka's ShareConsumerPerformance.
+var SharePerfTool = cli.Tool{
+	Name:  "kafka-share-consumer-perf-test",
+	Short: "Consume records in a share group and measure the throughput",
+	Run: func(ctx context.Context, env *cli.Env, args []string) int {
+		return newConsumerPerfOptions(true).run(ctx, env, args)
+	},
+	Options: func() *cli.Parser { return &newConsumerPerfOptions(true).parser },
+}
+
+// mostThreads is the largest size that a broker allows for a share group.
+const mostThreads = 1000
+
+// sharePerf is one run of the tool.
+type sharePerf struct {
+	*consumerPerf
+	env     *cli.Env
+	members []*perfMember
+	records atomic.Int64 // of all members
+	printMu sync.Mutex
+}
+
+// perfMember is one of the consumers of --threads.
+type perfMember struct {
+	consumer
+	metrics *perf.Metrics
+	read    amount
+	err     error
+}
+
+type amount struct{ records, bytes int64 }
+
+func (c *consumerPerf) runShare(ctx context.Context, env *cli.Env) error {
+	r := &sharePerf{consumerPerf: c, env: env}
+	defer r.each(func(_ int, m *perfMember) { m.stop() })
+	if err := r.connect(); err != nil {
+		return err
+	}
+	start := env.Now().UnixMilli()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r.each(func(i int, m *perfMember) {
+		if m.err = r.consume(ctx, i, m); m.err != nil || r.records.Load() >= r.wanted {
+			cancel()
+		}
+	})
+	end := env.Now().UnixMilli()
+	var total amount
+	for _, m := range r.members {
+		if m.err != nil {
+			return cli.Execution(m.err)
+		}
+		total = amount{total.records + m.read.records, total.bytes + m.read.bytes}
+	}
+	for i := 0; i < len(r.members) && c.perMember; i++ {
+		m := r.members[i]
+		fmt.Fprintf(env.Stdout, "Share consumer %d having client id %s consumption metrics- %s\n", i+1,
+			m.settings["client.id"], r.figures(start, end, amount{}, m.read))
+	}
+	c.warnIfShort(env, total.records)
+	fmt.Fprintln(env.Stdout, r.figures(start, end, amount{}, total))
+	for i := 0; i < len(r.members) && c.metrics; i++ {
+		r.members[i].metrics.Print(env.Stdout)
+	}
+	return nil
+}
+
+// each calls f for all members at once, and waits.
+func (r *sharePerf) each(f func(int, *perfMember)) {
+	var running sync.WaitGroup
+	for i, m := range r.members {
+		running.Go(func() { f(i, m) })
+	}
+	running.Wait()
+}
+
+func (r *sharePerf) connect() error {
+	if r.threads < 1 || r.threads > mostThreads {
+		return cli.BadArgument("--threads must be between 1 and %d.", mostThreads)
+	}
+	conf, err := clientconf.NewShareConsumer(r.env, r.settings)
+	if err != nil {
+		return err
+	}
+	model := consumer{env: r.env, conf: conf, consumption: consumption{topic: r.topic, group: r.settings["group.id"],
+		maxMessages: -1, timeoutMs: r.timeoutMs}}
+	options := slices.Clip(model.shareOptions())
+	for i := range int(r.threads) {
+		m := &perfMember{consumer: model}
+		if m.settings = maps.Clone(r.settings); r.threads > 1 {
+			m.settings["client.id"] += "-" + strconv.Itoa(i+1)
+		}
+		m.metrics = perf.NewMetrics("consumer-share", m.settings["client.id"], r.env.Now())
+		m.client, err = cli.NewClient(r.env, cli.ShareConsumer, m.settings, append(options, kgo.WithHooks(m.metrics))...)
+		if err != nil {
+			return err
+		}
+		r.members = append(r.members, m)
+	}
+	return nil
+}
+
+// consume reads until all members together have enough records, or this one got none for too long.
+func (r *sharePerf) consume(ctx context.Context, index int, m *perfMember) error {
+	if f := m.subscribe(ctx); f != nil {
+		return f
+	}
+	reportedAt, reported := r.env.Now().UnixMilli(), amount{}
+	for r.records.Load() < r.wanted {
+		fetches, err := m.poll(ctx)
+		if errors.Is(err, errTimeout) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		records, bytes := fetches.NumRecords(), 0
+		fetches.EachRecord(func(one *kgo.Record) { bytes += len(one.Key) + len(one.Value) })
+		m.client.MarkAcks(kgo.AckAccept)
+		m.metrics.OnFetchBatchRead(kgo.BrokerMetadata{}, "", 0, // the client calls this hook for other consumers only
+			kgo.FetchBatchMetrics{NumRecords: records, CompressedBytes: bytes})
+		m.read = amount{m.read.records + int64(records), m.read.bytes + int64(bytes)}
+		r.records.Add(int64(records))
+		if now := r.env.Now().UnixMilli(); r.detailed && now-reportedAt >= r.reportingMs {
+			r.printMu.Lock()
+			fmt.Fprintf(r.env.Stdout, "%s for share consumer %d\n", r.figures(reportedAt, now, reported, m.read), index+1)
+			r.printMu.Unlock()
+			reportedAt, reported = now, m.read
+		}
+	}
+	return nil
+}
+
+// figures returns a line with the totals at the end of a period, and the rates within it.
+func (r *sharePerf) figures(start, end int64, before, after amount) string {
+	return fmt.Sprintf("%s, %s, %s, %s, %s, %d, %d", r.format.Text(start), r.format.Text(end),
+		perf.Decimals(float64(after.bytes)/perf.BytesPerMB, 4),
+		perf.Decimals(perf.PerSecond(after.bytes-before.bytes, end-start)/perf.BytesPerMB, 4),
+		perf.Decimals(perf.PerSecond(after.records-before.records, end-start), 4), after.records, end-start)
+}

@@ -1,0 +1,184 @@
+package groups
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+)
+
+const noExecuteWarning = "WARN: No action will be performed as the --execute option is missing. In version 5.0, " +
+	"this command will require either --dry-run or --execute to be specified. You should add the --dry-run option " +
+	"explicitly if you are scripting this command and want to keep the current default behavior without prompting."
+
+// given counts the options that are on the command line.
+func given(options ...*cli.Option) (n int) {
+	for _, o := range options {
+		if o.Has() {
+			n++
+		}
+	}
+	return n
+}
+
+// check refuses options that do not fit together. The three tools differ in the rules and in their words.
+func (c *groupsCommand) check() error {
+	if err := c.parser.HelpOrVersion(c.env, c.of.intro()); err != nil {
+		return err
+	}
+	if !c.validateRegex.Has() {
+		if err := cli.Require(c.bootstrap); err != nil {
+			return err
+		}
+	}
+	for _, check := range []func() error{c.checkDescribe, c.checkDelete, c.checkDeleteOffsets, c.checkReset,
+		c.checkStreams, c.checkScope} {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	if given(c.list, c.describe, c.delete, c.reset, c.deleteOffsets, c.validateRegex) == 1 {
+		return nil
+	}
+	return cli.Usagef("Command must include exactly one action: --list, --describe, --delete, --reset-offsets, %s",
+		c.of.pick("--delete-offsets, --validate-regex", "--delete-offsets.", "or --delete-offsets."))
+}
+
+// checkAvailable refuses options that go with another action.
+func (c *groupsCommand) checkAvailable() error {
+	options := []*cli.Option{c.members, c.offsets, c.state, c.verbose}
+	switch c.of {
+	case consumerGroups:
+		options = []*cli.Option{c.members, c.verbose, c.offsets, c.state, c.kind}
+	case streamsGroups:
+		options = []*cli.Option{c.state, c.members, c.offsets, c.verbose}
+	}
+	var names []string
+	for _, o := range options {
+		available := c.describe.Has()
+		switch o {
+		case c.state:
+			available = available || c.list.Has()
+		case c.kind:
+			available = c.list.Has()
+		}
+		if o.Has() && !available {
+			names = append(names, o.Name)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return cli.Fail("joptsimple.UnavailableOptionException",
+		"Option(s) [%s] are unavailable given other options on the command line", strings.Join(names, ", "))
+}
+
+func (c *groupsCommand) checkGroups(action *cli.Option) error {
+	switch {
+	case c.group.Has() || c.allGroups.Has():
+		return nil
+	case c.of == consumerGroups:
+		return cli.Usagef("Option %s takes one of these options: [group], [all-groups]", action)
+	case c.of == shareGroups && action == c.delete:
+		return cli.Usagef("Option [delete] takes the options [group] or [all-groups]")
+	}
+	return cli.Usagef("Option %s takes one of these options: [all-groups], [group]", action)
+}
+
+func (c *groupsCommand) checkDescribe() error {
+	if !c.describe.Has() {
+		return nil
+	}
+	if err := c.checkGroups(c.describe); err != nil {
+		return err
+	}
+	if given(c.members, c.offsets, c.state) > 1 {
+		return cli.Usagef("Option [describe] takes at most one of these options: [members], [offsets], [state]")
+	}
+	if len(c.state.Values()) > 0 {
+		return cli.Usagef("Option [describe] does not take a value for [state]")
+	}
+	return nil
+}
+
+func (c *groupsCommand) checkDelete() error {
+	if !c.delete.Has() {
+		return nil
+	}
+	switch err := c.checkGroups(c.delete); {
+	case err != nil:
+		return err
+	case c.of == shareGroups && c.group.Has() && c.allGroups.Has():
+		return cli.Usagef("Option [delete] takes either [group] or [all-groups], not both.")
+	case c.topic.Has() || c.of == streamsGroups && c.allTopics.Has():
+		return cli.Usagef("%s", c.of.pick(
+			"The consumer does not support topic-specific offset deletion from a consumer group.",
+			"Option [delete] does not take the option: [topic]",
+			"Kafka Streams does not support topic-specific offset deletion from a streams group."))
+	}
+	return nil
+}
+
+func (c *groupsCommand) checkDeleteOffsets() error {
+	switch streams := c.of == streamsGroups; {
+	case !c.deleteOffsets.Has():
+	case !c.group.Has() || !c.topic.Has() && (!streams || !c.allTopics.Has()):
+		return cli.Usagef("Option [delete-offsets] takes the %s", c.of.pick("following options: [topic], [group]",
+			"following options: [group], [topic]", "[group] and one of these options: [all-input-topics], [input-topic]"))
+	case streams && len(c.group.Values()) > 1:
+		return cli.Usagef("Option [delete-offsets] supports only one [group] at a time, but found: [%s]",
+			strings.Join(c.group.Values(), ", "))
+	}
+	return nil
+}
+
+func (c *groupsCommand) checkReset() error {
+	const takes = "Option [reset-offsets] takes "
+	switch modes := given(c.dryRun, c.execute); {
+	case !c.reset.Has():
+		return nil
+	case modes == 2:
+		return cli.Usagef("Option [reset-offsets] only accepts one of [execute] and [dry-run]")
+	case modes == 0 && c.of == consumerGroups:
+		fmt.Fprintln(c.env.Stderr, noExecuteWarning)
+	case modes == 0:
+		return cli.Usagef(takes + "the option: [execute] or [dry-run]")
+	}
+	switch {
+	case c.of != shareGroups:
+	case !c.group.Has():
+		return cli.Usagef(takes + "the option: [group]")
+	case given(c.topic, c.allTopics) == 0:
+		return cli.Usagef(takes + "one of these options: [all-topics], [topic]")
+	case given(c.scenarios()...) == 0:
+		return cli.Usagef(takes + "one of these options: [to-datetime], [to-earliest], [to-latest]")
+	}
+	err := c.checkGroups(c.reset)
+	for _, used := range c.scenarios() {
+		others := slices.DeleteFunc(c.scenarios(), func(o *cli.Option) bool { return o == used })
+		err = cmp.Or(err, cli.Forbid(used, others...))
+	}
+	return err
+}
+
+func (c *groupsCommand) checkStreams() error {
+	switch all := c.allInternalTopics.Has(); {
+	case c.of != streamsGroups:
+		return nil
+	case all && given(c.reset, c.delete) == 0:
+		return cli.Usagef("Option [delete-all-internal-topics] takes one of these options: [delete], [reset-offsets]")
+	case all && c.reset.Has() && !c.execute.Has():
+		return cli.Usagef("Option [delete-all-internal-topics] takes [execute] when [reset-offsets] is used.")
+	case !all && c.internalTopic.Has() && given(c.reset, c.execute) < 2:
+		return cli.Usagef("Option [delete-internal-topic] takes [reset-offsets] when [execute] is used.")
+	case given(c.dryRun, c.execute) > 0 && !c.reset.Has():
+		return cli.Usagef("Only Option [reset-offsets] accepts [execute] or [dry-run]")
+	}
+	return cli.Forbid(c.list, c.members, c.offsets)
+}
+
+func (c *groupsCommand) checkScope() error {
+	return cmp.Or(cli.Forbid(c.group, c.allGroups), cli.Forbid(c.group, c.list), cli.Forbid(c.topic, c.list, c.describe))
+}

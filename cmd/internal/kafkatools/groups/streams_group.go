@@ -1,0 +1,202 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+)
+
+type subtopology = kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology
+
+func (c *client) describeStreams(ctx context.Context, id string) (describedGroup, error) {
+	request := kmsg.NewPtrStreamsGroupDescribeRequest()
+	request.Groups = []string{id}
+	g := &kmsg.StreamsGroupDescribeResponseGroup{ErrorCode: codeNoAnswer}
+	_, node, err := askCoordinator(ctx, c, "describeStreamsGroups", id, request,
+		func(r *kmsg.StreamsGroupDescribeResponse) int16 {
+			if len(r.Groups) > 0 {
+				g = &r.Groups[0]
+			}
+			return g.ErrorCode
+		})
+	if err = cmp.Or(err, groupFailure(g.ErrorCode, g.ErrorMessage)); err == nil && g.Topology == nil {
+		err = cli.Fail("java.lang.IllegalStateException", "Topology information is missing")
+	}
+	return describedGroup{id: id, state: g.State, coordinator: node, epoch: &g.Epoch, assignmentEpoch: &g.AssignmentEpoch,
+		members: make([]describedMember, len(g.Members)), streams: g}, err
+}
+
+// appendTopics adds the names of internal topics, in the order of a hash table of Kafka's tool.
+func appendTopics(names []string, topics []kmsg.TopicInfo) []string {
+	from := len(names)
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	hashOrder(names[from:])
+	return names
+}
+
+// readTopics returns the input topics of a subtopology, and on request its repartition topics too.
+func readTopics(s *subtopology, repartitions bool) []string {
+	if repartitions {
+		return appendTopics(slices.Clone(s.SourceTopics), s.RepartitionSourceTopics)
+	}
+	return s.SourceTopics
+}
+
+// readTopics is the function of that name for the whole topology of a streams group.
+func (g describedGroup) readTopics(repartitions bool) (names []string) {
+	for i := range g.streams.Topology.Subtopologies {
+		names = append(names, readTopics(&g.streams.Topology.Subtopologies[i], repartitions)...)
+	}
+	return names
+}
+
+// streamsCommitted returns the group's offsets in the topics that its topology reads.
+func (c *client) streamsCommitted(ctx context.Context, id string, repartitions bool) ([]committedOffset, error) {
+	g, err := c.describeStreams(ctx, id)
+	if err != nil {
+		return nil, runtimeFailure(cli.Execution(err))
+	}
+	topics := g.readTopics(repartitions)
+	committed, err := c.committed(ctx, id)
+	return slices.DeleteFunc(committed, func(o committedOffset) bool { return !slices.Contains(topics, o.Topic) }), err
+}
+
+func (c *groupsCommand) showStreams(ctx context.Context, id string) error {
+	g, err := c.describeStreams(ctx, id)
+	switch {
+	case err != nil:
+		return cli.Execution(err)
+	case c.state.Has():
+		switch g.state {
+		case "Dead":
+			c.failed("Streams group '"+id+"' does not exist.", nil)
+		case "Empty":
+			c.failed("Streams group '"+id+"' has no active members.", nil)
+		}
+		c.printTable(stateRow(g, strings.Replace(g.coordinator.String(), "  ", " ", 1)), growing("GROUP"),
+			coordinatorColumn, fixed("STATE", 25), verbose("GROUP-EPOCH", 15), verbose("TARGET-ASSIGNMENT-EPOCH", 25),
+			fixed("#MEMBERS", 0))
+	case len(g.members) == 0:
+		c.env.Advise("streams group '%s' has no members, so there is nothing to show; try --state", id)
+	case c.members.Has():
+		c.showStreamsMembers(g)
+	default:
+		return c.showStreamsOffsets(ctx, g)
+	}
+	return nil
+}
+
+func (c *groupsCommand) showStreamsMembers(g describedGroup) {
+	var rows [][]string
+	for i := range g.streams.Members {
+		m := &g.streams.Members[i]
+		protocol, tasks := "streams", tasksText("", &m.Assignment)
+		if m.IsClassic {
+			protocol = "classic"
+		}
+		if c.verbose.Has() {
+			tasks += tasksText("TARGET-", &m.TargetAssignment)
+		}
+		rows = append(rows, []string{g.id, numberOrAbsent(g.assignmentEpoch), numberOrAbsent(&g.streams.Topology.Epoch),
+			m.MemberID, protocol, numberOrAbsent(&m.MemberEpoch), m.ProcessID, m.ClientID, tasks})
+	}
+	c.printTable(rows, growing("GROUP"), verbose("TARGET-ASSIGNMENT-EPOCH", 25), verbose("TOPOLOGY-EPOCH", 14),
+		growing("MEMBER"), verbose("MEMBER-PROTOCOL", 15), verbose("MEMBER-EPOCH", 15), growing("PROCESS"),
+		growing("CLIENT-ID"), fixed("ASSIGNMENTS", 0))
+}
+
+// tasksText lists tasks as "ACTIVE: 0:[0,1]; 1:[2]; STANDBY: 0:[2]; ".
+func tasksText(prefix string, a *kmsg.StreamsAssignment) (text string) {
+	roles := [...]string{"ACTIVE", "STANDBY", "WARMUP"}
+	for i, tasks := range [...][]kmsg.TaskIDs{a.ActiveTasks, a.StandbyTasks, a.WarmupTasks} {
+		if len(tasks) > 0 {
+			text += prefix + roles[i] + ": "
+		}
+		for _, t := range tasks {
+			text += t.SubtopologyID + ":" + strings.ReplaceAll(fmt.Sprint(t.Partitions), " ", ",") + "; "
+		}
+	}
+	return text
+}
+
+// activePartitions returns the partitions that the active tasks of a streams group read.
+func (g describedGroup) activePartitions() (all []cli.Partition) {
+	topics := map[string][]string{}
+	for i := range g.streams.Topology.Subtopologies {
+		s := &g.streams.Topology.Subtopologies[i]
+		topics[s.SubtopologyID] = readTopics(s, true)
+	}
+	for i := range g.streams.Members {
+		for _, tasks := range g.streams.Members[i].Assignment.ActiveTasks {
+			for _, topic := range topics[tasks.SubtopologyID] {
+				all = appendPartitions(all, topic, tasks.Partitions)
+			}
+		}
+	}
+	all = distinct(all)
+	cli.HashOrderBy(all, 0, cli.Partition.Hash)
+	return all
+}
+
+// showStreamsOffsets shows the lag of the active tasks. Without an offset, the whole log counts as lag.
+func (c *groupsCommand) showStreamsOffsets(ctx context.Context, g describedGroup) error {
+	led, err := c.leaders(ctx, g.activePartitions())
+	if err != nil {
+		return err
+	}
+	starts, ends, err := c.logRanges(ctx, led)
+	if err != nil {
+		return err
+	}
+	committed, err := c.committed(ctx, g.id)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, p := range led {
+		from, current, epoch := starts[bare(p)], absent, absent
+		if i := slices.IndexFunc(committed, func(o committedOffset) bool { return o.Partition == bare(p) }); i >= 0 {
+			from, current, epoch = committed[i].offset, known(committed[i].offset), known(int64(committed[i].leaderEpoch))
+		}
+		// A task reads only those of its topics that have its partition.
+		if end, ok := ends[bare(p)]; ok {
+			rows = append(rows, []string{g.id, p.Topic, known(int64(p.ID)), current, epoch, known(end),
+				strconv.FormatInt(end-from, 10)})
+		} else if p.Leader != noPartition {
+			rows = append(rows, []string{g.id, p.Topic, known(int64(p.ID)), current, epoch, absent, absent})
+		}
+	}
+	lag := fixed("OFFSET-LAG", 0)
+	if c.verbose.Has() {
+		lag.width = narrowColumn
+	}
+	c.printTable(rows, growing("GROUP"), growing("TOPIC"), fixed("PARTITION", 10), verbose("CURRENT-OFFSET", 15),
+		verbose("LEADER-EPOCH", 15), verbose("LOG-END-OFFSET", 15), lag)
+	return nil
+}
+
+// requireOffsets returns the partitions if the group has an offset in each, and otherwise complains and returns none.
+func (c *groupsCommand) requireOffsets(ctx context.Context, id string, led []cli.Partition) ([]cli.Partition, error) {
+	committed, err := c.committed(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	have := partitionsOf(committed)
+	for _, p := range led {
+		if !slices.Contains(have, bare(p)) {
+			c.failed("One or more topics are not part of the group '"+id+"'.", nil)
+			c.env.Advise("the group has no offset in %s", cli.PartitionName(p))
+			return nil, nil
+		}
+	}
+	return led, nil
+}
