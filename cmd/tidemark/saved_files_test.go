@@ -46,6 +46,8 @@ func savedFiles() []savedFile {
 			"Offset: 1", document},
 		{"kafka-consumer-groups --reset-offsets --dry-run --export --group g --from-file FILE", "a,0,1\n", "a,0,1",
 			slices.Concat(document, csvSpellings)},
+		{"kafka-streams-groups --reset-offsets --dry-run --export --group g --from-file FILE", "a,0,1\n", "a,0,1",
+			slices.Concat(document, csvSpellings)},
 		{"kafka-producer-perf-test --topic out --num-records 4 --throughput -1 --payload-file FILE", "café\ntea\n",
 			`"café"`, append(textSpellings("carriage returns stay"), latin1)},
 		{produce, "café\n😀\n", `"café" "" "😀"`, append(textSpellings(""), latin1)},

@@ -20,24 +20,28 @@ import (
 	"tidemark/test/proc"
 )
 
-// toolbox runs the lines of toolbox.tsv and metadata_shell.tsv. The first file explains their form.
+// toolbox runs the lines of toolbox.tsv, queues.tsv and metadata_shell.tsv. The first file explains their form.
 type toolbox struct {
 	t       *testing.T
 	kafka   *oracle.Kafka
 	servers []*pair.Server
 	dir     string
 	runs    int
+	file    string // that is being played
 }
 
 // The values of MINE. They have the same hash in Java, so both tools print names in the same order.
 const kafkasName, ourName = "mineAa", "mineBB"
 
 func TestToolbox(t *testing.T) {
-	kafka, tidemark := pair.Start(t, map[string]string{"metadata.log.max.record.bytes.between.snapshots": "3000",
+	kafka, tidemark := pair.Start(t, queueSettings(map[string]string{
+		"metadata.log.max.record.bytes.between.snapshots": "3000",
+
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200"})
+		"group.consumer.heartbeat.interval.ms": "200", "group.consumer.min.heartbeat.interval.ms": "200"}))
 	b := &toolbox{t: t, kafka: oracle.Get(t, oracle.Version), servers: []*pair.Server{kafka, tidemark}, dir: t.TempDir()}
 	t.Run("clients", func(t *testing.T) { b.play(t, "toolbox.tsv") })
+	t.Run("queues", func(t *testing.T) { b.play(t, "queues.tsv") })
 	for _, s := range b.servers {
 		s.Process.Stop(t) // Kafka's shell needs the lock of the log directory
 	}
@@ -46,7 +50,7 @@ func TestToolbox(t *testing.T) {
 }
 
 func (b *toolbox) play(t *testing.T, file string) {
-	b.t = t
+	b.t, b.file = t, file
 	for _, line := range script(t, file, "HOST") {
 		command, stdin := line[0], line[1]
 		args, err := splitWords(command)
@@ -54,8 +58,12 @@ func (b *toolbox) play(t *testing.T, file string) {
 			t.Fatal(err)
 		}
 		switch {
-		case args[0] == "once" || args[0] == "members":
+		case slices.Contains([]string{"once", "await", "members", "sharer", "streamers"}, args[0]):
 			b.prepare(args, stdin)
+		case args[0] == "each":
+			for _, s := range b.servers {
+				b.compare(args[1:], stdin, s)
+			}
 		case strings.Contains(command, "HOST"):
 			b.compare(args, stdin, b.servers...)
 		case readsMetadata(args):
@@ -81,13 +89,19 @@ func (b *toolbox) prepare(args []string, stdin string) {
 	}
 	for _, s := range b.servers {
 		for _, name := range names {
-			filled := b.fill(args[1:], s, name)
-			if args[0] == "once" {
+			switch filled := b.fill(args[1:], s, name); args[0] {
+			case "once":
 				b.must(stdin, filled...)
-				continue
-			}
-			for _, group := range filled {
-				b.join(s, group)
+			case "await":
+				b.await(filled[0], filled[1:]...)
+			case "sharer":
+				b.joinShare(s, filled[0], filled[1], filled[2:])
+			case "streamers":
+				b.joinStreams(s, filled[0], filled[1:])
+			default:
+				for _, group := range filled {
+					b.join(s, group)
+				}
 			}
 		}
 	}
@@ -157,10 +171,12 @@ func (b *toolbox) compare(args []string, stdin string, servers ...*pair.Server) 
 
 // fill replaces the placeholders of a line.
 func (b *toolbox) fill(args []string, s *pair.Server, name string) (filled []string) {
+	const firstSegment = "00000000000000000000.log"
 	b.runs++
 	folder := filepath.Join(s.Dir, "__cluster_metadata-0")
 	names := strings.NewReplacer("HOST", s.Addr, "MINE", name, "FRESH", fmt.Sprint("fresh", b.runs),
-		"SEGMENT", filepath.Join(folder, "00000000000000000000.log"))
+		"SEGMENT", filepath.Join(folder, firstSegment),
+		"STATE", filepath.Join(s.Dir, "__share_group_state-0", firstSegment))
 	for _, arg := range args {
 		value := names.Replace(arg)
 		if text, ok := strings.CutPrefix(arg, "FILE:"); ok {
@@ -210,7 +226,11 @@ func (b *toolbox) run(args []string, stdin string, s *pair.Server, name string) 
 	default:
 		r = b.kafka.ToolInput(b.t, stdin, args[0], args[1:]...)
 	}
-	return shown{toolboxLines(r.Stdout), toolboxLines(r.Stderr), r.Exit}
+	out, errs := toolboxLines(r.Stdout), toolboxLines(r.Stderr)
+	if b.file == "queues.tsv" {
+		out, errs = queueLines(out), queueLines(errs)
+	}
+	return shown{out, errs, r.Exit}
 }
 
 var (

@@ -24,11 +24,11 @@ func readText(t *testing.T, name string) string {
 
 // scriptsAtBoth lists the files of testdata/oracle that run against Kafka and against Tidemark.
 var scriptsAtBoth = []string{"acls.tsv", "admin.tsv", "cluster.tsv", "controllers.tsv", "features.tsv",
-	"metadata_shell.tsv", "perf.tsv", "reassign.tsv", "tokens.tsv", "toolbox.tsv", "transactions.tsv"}
+	"metadata_shell.tsv", "perf.tsv", "queues.tsv", "reassign.tsv", "tokens.tsv", "toolbox.tsv", "transactions.tsv"}
 
 var (
-	comparedLine = regexp.MustCompile(`(?m)^(?:own |until '[^']*' )?((kafka-[\w-]+).*)`)
-	namesBroker  = regexp.MustCompile(`\b(ADDR|HOST|LOGIN|CONTROLLER|SEGMENT|SNAPSHOT)\b`)
+	comparedLine = regexp.MustCompile(`(?m)^(?:own |each |until '[^']*' )?((kafka-[\w-]+).*)`)
+	namesBroker  = regexp.MustCompile(`\b(ADDR|HOST|LOGIN|CONTROLLER|SEGMENT|STATE|SNAPSHOT)\b`)
 )
 
 // comparedLines returns the distinct command lines of each tool, and for each line whether it runs at both brokers.

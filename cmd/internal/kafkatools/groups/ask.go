@@ -126,6 +126,9 @@ func (c *groupsCommand) describeAll(ctx context.Context, ids []string) ([]descri
 		describe = c.describeStreams
 	}
 	ids = hashOrder(slices.Compact(slices.Sorted(slices.Values(ids))))
+	if c.of != consumerGroups {
+		copyOrder(ids, len(ids))
+	}
 	groups, errs := make([]describedGroup, len(ids)), make([]error, len(ids))
 	for i, id := range ids {
 		groups[i], errs[i] = describe(ctx, id)
@@ -138,6 +141,11 @@ func (c *groupsCommand) describeAll(ctx context.Context, ids []string) ([]descri
 func hashOrder(names []string) []string {
 	cli.HashOrder(names, 0, func(name string) string { return name })
 	return names
+}
+
+// copyOrder is hashOrder for a table that began as a copy of one with n entries. Java makes such a copy just fit.
+func copyOrder(names []string, n int) {
+	cli.HashOrder(names, n*4/3+1, func(name string) string { return name })
 }
 
 const describeCall = "describeConsumerGroups"
@@ -159,7 +167,11 @@ func (c *client) describeOne(ctx context.Context, id string) (describedGroup, er
 	case 0:
 		return newerGroup(g, node), nil
 	case codeGroupNotFound, codeUnsupportedVersion:
-		return c.describeClassic(ctx, id)
+		d, err := c.describeClassic(ctx, id)
+		if err == nil || cli.AsFailure(err).Code != g.ErrorCode {
+			return d, err
+		}
+		// The first answer has the better words for a share group or a streams group.
 	}
 	return describedGroup{}, groupFailure(g.ErrorCode, g.ErrorMessage)
 }

@@ -48,14 +48,11 @@ func (c *groupsCommand) check() error {
 
 // checkAvailable refuses options that go with another action.
 func (c *groupsCommand) checkAvailable() error {
-	options := []*cli.Option{c.members, c.offsets, c.state, c.verbose}
-	switch c.of {
-	case consumerGroups:
-		options = []*cli.Option{c.members, c.verbose, c.offsets, c.state, c.kind}
-	case streamsGroups:
-		options = []*cli.Option{c.state, c.members, c.offsets, c.verbose}
-	}
 	var names []string
+	options := []*cli.Option{c.members, c.offsets, c.state, c.verbose, c.kind} // in the order of Kafka's message
+	if c.of == streamsGroups {
+		options[1], options[2] = c.state, c.offsets
+	}
 	for _, o := range options {
 		available := c.describe.Has()
 		switch o {

@@ -25,10 +25,7 @@ func (c *groupsCommand) deleteGroups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	capacity := 0
-	if c.of == shareGroups && len(errs) > 0 { // Kafka's tool copies them into a hash table that just fits
-		capacity = len(errs)*4/3 + 1
-	}
+	refused := len(errs)
 	var deleted, failed []string
 	topics := map[string][]string{}
 	for _, id := range ids {
@@ -51,7 +48,9 @@ func (c *groupsCommand) deleteGroups(ctx context.Context) error {
 		return nil
 	}
 	c.failed("Deletion of some "+string(c.of)+" groups failed:", nil)
-	cli.HashOrder(failed, capacity, func(id string) string { return id })
+	if c.of == shareGroups && refused > 0 {
+		copyOrder(failed, refused)
+	}
 	for _, id := range failed {
 		fmt.Fprintln(c.env.Stdout, "* Group '"+id+"' could not be deleted due to: "+cli.AsFailure(errs[id]).String())
 	}

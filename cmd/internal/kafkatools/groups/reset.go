@@ -56,6 +56,7 @@ func (c *groupsCommand) resetOffsets(ctx context.Context) error {
 			c.deleteAfterReset(ctx, g.id)
 		}
 	}
+	cli.HashOrder(plans, 0, func(p resetPlan) string { return p.group })
 	if c.export.Has() {
 		c.exportPlans(plans)
 	} else {
