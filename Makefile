@@ -45,6 +45,11 @@ test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, a
 	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 RESCUE_KAFKA_EVERY=$(RESCUE_KAFKA_EVERY) \
 	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/rescue
 
+.PHONY: test-queues
+test-queues: ## compare share and streams groups with Kafka in long random histories; needs Kafka
+	TIDEMARK_MEMBERS_SEEDS=40 TIDEMARK_MEMBERS_STEPS=200 \
+	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run 'TestShareGroups$$' ./test/differential
+
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
 

@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,7 +19,8 @@ func alterShareStart(t *testing.T, c *kgo.Client, offset int64, partitions ...in
 		topic.Partitions = append(topic.Partitions,
 			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: offset})
 	}
-	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: "queue", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
+	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: "queue",
+		Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
 	return must(request.RequestWith(t.Context(), c))
 }
 
@@ -61,5 +65,35 @@ func TestShareGroupOffsetsAndMetrics(t *testing.T) {
 	checkShareStart(t, c, 2, 3)
 	if code := alterShareStart(t, c, 0, 0).ErrorCode; code != kerr.GroupAuthorizationFailed.Code {
 		t.Errorf("a read-only broker answers a change of offsets with %d", code)
+	}
+}
+
+// TestShareGroupReadsAgain checks that the partition's leader notices each way of resetting a group.
+func TestShareGroupReadsAgain(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1",
+		"share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0"})
+	c := client(t, b, kgo.AllowAutoTopicCreation())
+	produceValues(t, c, "a", 0, 5)
+	for _, start := range []int64{3, 1, 2} {
+		if start == 2 {
+			must(0, must(kadm.NewClient(c).DeleteGroups(t.Context(), "queue")).Error())
+			checkShareStart(t, c, -1, -1)
+		}
+		must(0, kerr.ErrorForCode(alterShareStart(t, c, start, 0).ErrorCode))
+		consumer := client(t, b, kgo.ShareGroup("queue"), kgo.ConsumeTopics("a"), kgo.FetchMaxWait(10*time.Millisecond))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var records []*kgo.Record
+		for len(records) == 0 && ctx.Err() == nil {
+			records = consumer.PollFetches(ctx).Records()
+		}
+		cancel()
+		if len(records) == 0 || records[0].Offset != start {
+			t.Fatalf("after a reset to %d, the group got %+v", start, records)
+		}
+		for _, r := range records {
+			r.Ack(kgo.AckAccept)
+		}
+		consumer.Close()
 	}
 }

@@ -18,6 +18,10 @@
 // The progress of a rebalance is kept only in memory. After another broker takes over, the members of the last stored
 // generation continue. All others find that they are unknown and join again.
 //
+// In the other types of groups the coordinator assigns, and all state is in the log. types.go lists them, and epochs.go
+// holds what they have in common. A share group also asks its caller to create and delete state at the share
+// coordinator; see [Initialization] and [ShareDeletion].
+//
 // Offsets of a transaction are pending until the marker of its producer; see [Machine.ReplayMarker].
 //
 // Concurrency: a Machine belongs to one goroutine at a time; answers are given on it and must not block.

@@ -97,6 +97,9 @@ func (g *gatherer) selectGroups() {
 	sorting.By(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
 	if g.q.Group != "" && len(g.groups) > 0 {
 		g.groupTopics = topicsOf(&g.groups[0])
+		if g.groups[0].Kind == group.ShareType {
+			g.limit("Not checked: the progress of a share group. kafka-share-groups --describe shows it.")
+		}
 	}
 	if g.q.Group != "" || len(g.q.Topics) > 0 {
 		g.incidents = slices.DeleteFunc(g.incidents, func(in incident.Incident) bool { return !g.concerns(&in) })

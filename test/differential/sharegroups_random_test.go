@@ -180,7 +180,7 @@ func (h *shareHistory) changeTopic(t *testing.T) {
 	for _, s := range h.sides {
 		s.waitLed(t, topic, h.partitions[topic])
 	}
-	// The first request queues behind the news of a deletion, and the second behind the write that the news causes.
+	// The coordinator runs this request after the news of a deletion, and the next after the write that follows.
 	h.same(t, "describe", always(describeStarts(1, h.group)), sorted("Topics", "Partitions"))
 	h.look(t)
 }

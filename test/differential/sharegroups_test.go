@@ -47,6 +47,9 @@ func TestShareGroups(t *testing.T) {
 	}
 	w.run(t, "turned off", w.testSharesOff)
 	w.stop(t)
+	if t.Logf("compared %d records", w.compared); w.compared == 0 {
+		t.Error("no records of share groups were found")
+	}
 }
 
 func shareBeat(group, member string, epoch int32, topics ...string) *kmsg.ShareGroupHeartbeatRequest {

@@ -20,6 +20,7 @@ type membersWorld struct {
 	*groupWorld
 	tails    [2]*groupTail
 	barriers int
+	compared int // records
 }
 
 // groupTail holds the records of share groups in one directory, as text.
@@ -75,7 +76,7 @@ func (w *membersWorld) configure(t *testing.T, kind kmsg.ConfigResourceType, nam
 }
 
 // barrier waits until the coordinators know all earlier changes of metadata. Kafka shows a change to clients before it
-// tells its coordinators, but it finishes one batch of changes before it shows the next. So this takes two changes.
+// notifies its coordinators, but finishes one batch of changes before it shows the next. So this takes two changes.
 func (w *membersWorld) barrier(t *testing.T) {
 	t.Helper()
 	for range 2 {
@@ -145,6 +146,7 @@ func (w *membersWorld) sameRecords(t *testing.T, name, group string) {
 	if kafka != tidemark {
 		w.report.add(name, "records", 0, "Kafka:\n"+kafka+"\nTidemark:\n"+tidemark)
 	}
+	w.compared += len(w.tails[0].records[group])
 	for _, tail := range w.tails {
 		delete(tail.records, group)
 	}
