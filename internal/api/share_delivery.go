@@ -91,7 +91,7 @@ func (x *sharing) acknowledge(next func()) {
 		switch {
 		case left.Add(-1) > 0:
 		case x.epoch == sharefetch.CloseEpoch:
-			x.session.Close(func() { x.stored(next) })
+			x.session.Close(x.c.request.Resume, func() { x.stored(next) })
 		default:
 			x.stored(next)
 		}
@@ -102,7 +102,7 @@ func (x *sharing) acknowledge(next func()) {
 	for i := range x.acks {
 		if p := &x.acks[i]; p.applied {
 			left.Add(1)
-			x.session.Acknowledge(p.ID, p.acks, func(err error) {
+			x.session.Acknowledge(p.ID, p.acks, x.c.request.Resume, func(err error) {
 				p.err = err
 				one()
 			})

@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/sharestate"
 )
 
-// Demand is what a member asks for.
+// Demand describes the records that a member asks for.
 type Demand struct {
 	Member     string
 	MaxRecords int64

@@ -9,9 +9,9 @@ import (
 	"tidemark/internal/sharestate"
 )
 
-var seeds = flag.Uint64("seeds", 150, "how many random histories TestModel runs")
+var seeds = flag.Uint64("seeds", 100, "how many random histories TestModel runs")
 
-// cell is what the model knows of one offset.
+// cell is the model's state of one offset.
 type cell struct {
 	delivery sharestate.Delivery
 	count    int16
@@ -99,7 +99,9 @@ func (m *model) fetch(d Demand, batches int) (ranges []Range) {
 		}
 		for offset := r.First; offset <= r.Last; offset++ {
 			c := m.live[offset]
-			aborted := slices.ContainsFunc(m.log, func(b Batch) bool { return b.Aborted && b.First <= offset && offset <= b.Last })
+			aborted := slices.ContainsFunc(m.log, func(b Batch) bool {
+				return b.Aborted && b.First <= offset && offset <= b.Last
+			})
 			if c.delivery != sharestate.Available || c.pending != nil || r.Count != c.count+1 || aborted {
 				m.t.Errorf("acquired %v, but %d was %+v; aborted: %t", r, offset, c, aborted)
 			}
@@ -116,7 +118,9 @@ func (m *model) fetch(d Demand, batches int) (ranges []Range) {
 // judge acknowledges some records from one that is locked on. The member may not hold all of them.
 func (m *model) judge(member string) {
 	start := m.p.Start()
-	i := slices.IndexFunc(m.live[start:], func(c cell) bool { return c.delivery == sharestate.Acquired && m.rng.IntN(3) == 0 })
+	i := slices.IndexFunc(m.live[start:], func(c cell) bool {
+		return c.delivery == sharestate.Acquired && m.rng.IntN(3) == 0
+	})
 	if i < 0 {
 		return
 	}

@@ -7,7 +7,7 @@ type Batch struct {
 	Aborted bool
 }
 
-// Read is what the log holds from an offset on. An acquisition takes only as many batches from it as it needs.
+// Read yields the batches of the log from an offset on. An acquisition takes only as many as it needs.
 type Read struct {
 	Offset int64                // as returned by Partition.Next
 	Next   func() (Batch, bool) // returns false after the last batch

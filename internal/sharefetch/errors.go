@@ -24,8 +24,8 @@ var (
 )
 
 // storeError turns an error of the store, whether local or remote, into the one for a member. outdated says that the
-// loaded state is no longer the stored one. The member is then told to find the leader again, and its next fetch loads
-// the state anew.
+// loaded state is no longer the stored one. The member then looks for the leader, and its next fetch loads the state
+// again.
 func storeError(err error) (outdated bool, forMember error) {
 	is := func(local error, remote *kerr.Error) bool { return errors.Is(err, local) || errors.Is(err, remote) }
 	switch {

@@ -24,9 +24,8 @@ type Fetch struct {
 	MinBytes, MaxBytes int
 	MaxWait            time.Duration
 	// Find returns a partition that the member may read.
-	Find func(ID) (*replica.Partition, error)
-	// Resume runs work on another goroutine, and must not block.
-	Resume func(work func())
+	Find   func(ID) (*replica.Partition, error)
+	Resume Resume
 	// Done is called once with the partitions of the answer, unless the connection ends first. It must not block, and
 	// must release their records.
 	Done func([]Part)

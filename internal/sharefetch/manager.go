@@ -31,6 +31,12 @@ type Options struct {
 	Logger      *slog.Logger
 }
 
+// Resume runs work on another goroutine, and must not block. A goroutine of the connection is cheaper than a new one,
+// whose stack has to grow.
+type Resume func(work func())
+
+func spawn(work func()) { go work() }
+
 // ID names a partition.
 type ID struct {
 	Topic     metadata.UUID

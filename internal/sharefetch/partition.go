@@ -73,11 +73,11 @@ func offsetAt(log *replica.Partition, timestamp int64) (int64, error) {
 }
 
 // Acknowledge applies a member's well-formed acks for one partition. done is called once, when they are stored or have
-// failed, on this goroutine or on one of its own.
+// failed: before Acknowledge returns, or through resume.
 //
 // Errors: replica.ErrUnknownPartition if no member has fetched the partition from this leader, *share.Refusal, and
 // those of storeError.
-func (s *Session) Acknowledge(id ID, acks []share.Ack, done func(error)) {
+func (s *Session) Acknowledge(id ID, acks []share.Ack, resume Resume, done func(error)) {
 	p := s.m.loaded(s, id)
 	if p == nil {
 		done(replica.ErrUnknownPartition)
@@ -87,7 +87,7 @@ func (s *Session) Acknowledge(id ID, acks []share.Ack, done func(error)) {
 	p.change(func(c share.Config) (*share.Write, error) {
 		start = p.machine.Start()
 		return p.machine.Acknowledge(s.member, acks, c, s.m.nowMs())
-	}, func(err error) {
+	}, resume, func(err error) {
 		if err == nil {
 			s.m.Counts.count(acks, start)
 		}
@@ -112,8 +112,8 @@ func (c *Counts) count(acks []share.Ack, start int64) {
 	}
 }
 
-func (p *partition) release(member string, done func(error)) {
-	p.change(func(c share.Config) (*share.Write, error) { return p.machine.ReleaseAll(member, c), nil }, done)
+func (p *partition) release(member string, resume Resume, done func(error)) {
+	p.change(func(c share.Config) (*share.Write, error) { return p.machine.ReleaseAll(member, c), nil }, resume, done)
 }
 
 // expire releases the records whose locks have run out.
@@ -125,7 +125,7 @@ func (p *partition) expire() {
 			p.m.Counts.Expired.Add(w.Batches[i].Last - w.Batches[i].First + 1)
 		}
 		return w, nil
-	}, func(err error) {
+	}, spawn, func(err error) {
 		if err != nil {
 			p.m.Logger.Debug("expired record locks were not stored", "group", p.key.Group,
 				"partition", p.log.Name().String(), "error", err)
@@ -135,7 +135,7 @@ func (p *partition) expire() {
 }
 
 // change runs a command of the machine under mu, and stores its write.
-func (p *partition) change(command func(share.Config) (*share.Write, error), done func(error)) {
+func (p *partition) change(command func(share.Config) (*share.Write, error), resume Resume, done func(error)) {
 	c := p.m.Config(p.key.Group)
 	p.mu.Lock()
 	if p.machine == nil || p.dropped != nil {
@@ -153,7 +153,7 @@ func (p *partition) change(command func(share.Config) (*share.Write, error), don
 	defer p.mu.Unlock() // each write replaces the start offset and the count, so their order matters
 	w.StateEpoch, w.LeaderEpoch = p.stateEpoch, p.leaderEpoch
 	p.m.Store.Write(p.key, w.State, func(err error) {
-		go func() { done(p.settle(w, err)) }() // mu may be held during a read of the log
+		resume(func() { done(p.settle(w, err)) }) // mu may be held during a read of the log
 	})
 }
 

@@ -21,7 +21,7 @@ const (
 	entryBytes   = 128
 )
 
-// Session is what a broker remembers of a member: the partitions that it fetches, and the epoch of its next request.
+// Session holds the partitions that a member fetches from this broker, and the epoch of its next request.
 // It ends with the connection that opened it.
 type Session struct {
 	m       *Manager
@@ -128,7 +128,7 @@ func (s *Session) add(ids []ID, owed bool) {
 
 // Close ends the session and releases the records that its member holds in its partitions. done is called once, when
 // that is stored or has failed, as in Acknowledge.
-func (s *Session) Close(done func()) {
+func (s *Session) Close(resume Resume, done func()) {
 	m := s.m
 	var held []*partition
 	m.mu.Lock()
@@ -149,7 +149,7 @@ func (s *Session) Close(done func()) {
 		}
 	}
 	for _, p := range held {
-		p.release(s.member, one)
+		p.release(s.member, resume, one)
 	}
 	one(nil)
 }
@@ -179,7 +179,7 @@ func (s *Session) disconnected() {
 	if s.m.ending.Load() { // the member has not failed, so its delivery does not count
 		return
 	}
-	s.Close(func() {
+	s.Close(spawn, func() {
 		s.m.mu.Lock()
 		defer s.m.mu.Unlock()
 		s.m.sweep(s.group)

@@ -15,8 +15,8 @@ import (
 	"tidemark/internal/share"
 )
 
-// queueHistory is a random history of one share partition with three members and two transactional producers.
-type queueHistory struct {
+// deliveryHistory is a random history of one share partition with three members and two transactional producers.
+type deliveryHistory struct {
 	*queue
 	seed      uint64
 	rng       *rand.Rand
@@ -29,32 +29,21 @@ type queueHistory struct {
 
 var queueMembers = []string{"a", "b", "c"}
 
-// runQueueHistory runs a history. Kafka keeps a share partition locked for a moment after an answer, and a request that
-// meets that lock can change the course. So a history fails only if it differs three times.
-func runQueueHistory(t *testing.T, w *world, seed uint64) (h *queueHistory) {
-	for try := range 3 {
-		group := append(fromEarliest, "share.partition.max.record.locks", "100",
-			"share.delivery.count.limit", []string{"5", "2", "3", "8", "4"}[seed%5],
-			"share.isolation.level", []string{"read_uncommitted", "read_committed"}[seed%2])
-		h = &queueHistory{queue: w.newQueue(t, fmt.Sprintf("history-%d-%d", seed, try), 1, group), seed: seed,
-			rng: rand.New(rand.NewPCG(seed, 78)), held: map[int64]string{}, ends: []int64{0}}
-		h.lenient = true
-		h.initialize(0, 1, -1)
-		if h.run(150); h.differs == "" {
-			return h
-		}
-		t.Logf("seed %d differs in try %d", seed, try)
-	}
-	t.Error(h.differs)
+func runDeliveryHistory(t *testing.T, w *world, seed uint64) *deliveryHistory {
+	group := append(fromEarliest, "share.partition.max.record.locks", "100",
+		"share.delivery.count.limit", []string{"5", "2", "3", "8", "4"}[seed%5],
+		"share.isolation.level", []string{"read_uncommitted", "read_committed"}[seed%2])
+	h := &deliveryHistory{queue: w.newQueue(t, fmt.Sprint("history-", seed), 1, group), seed: seed,
+		rng: rand.New(rand.NewPCG(seed, 78)), held: map[int64]string{}, ends: []int64{0}}
+	h.initialize(0, 1, -1)
+	h.run(150)
 	return h
 }
 
-// continueQueueHistories goes on after a restart. That cannot be repeated, so one history in twenty may meet Kafka's
-// lock.
-func continueQueueHistories(t *testing.T, all []*queueHistory) {
-	var differences []string
+// continueDeliveryHistories goes on after a restart.
+func continueDeliveryHistories(t *testing.T, all []*deliveryHistory) {
 	for _, h := range all {
-		if h.differs != "" {
+		if h.differs {
 			continue
 		}
 		for _, s := range h.sides {
@@ -70,18 +59,12 @@ func continueQueueHistories(t *testing.T, all []*queueHistory) {
 		clear(h.held)
 		clear(h.epochs)
 		h.past, h.lines = nil, append(h.lines, "the servers have swapped their directories")
-		if h.run(60); h.differs != "" {
-			differences = append(differences, h.differs)
-			t.Log(h.differs)
-		}
-	}
-	if len(differences) > (len(all)+19)/20 {
-		t.Errorf("%d of %d histories differ after the restart", len(differences), len(all))
+		h.run(60)
 	}
 }
 
 // checkQueueVariety checks that the histories have reached the rules that they are about.
-func checkQueueVariety(t *testing.T, all []*queueHistory) {
+func checkQueueVariety(t *testing.T, all []*deliveryHistory) {
 	var text strings.Builder
 	steps := 0
 	for _, h := range all {
@@ -98,9 +81,9 @@ func checkQueueVariety(t *testing.T, all []*queueHistory) {
 	}
 }
 
-func (h *queueHistory) run(steps int) {
+func (h *deliveryHistory) run(steps int) {
 	h.fetchSome("a")
-	for i := 0; i < steps && h.differs == ""; i++ {
+	for i := 0; i < steps && !h.differs; i++ {
 		member := queueMembers[h.rng.IntN(len(queueMembers))]
 		switch n := h.rng.IntN(100); {
 		case n < 20:
@@ -117,13 +100,22 @@ func (h *queueHistory) run(steps int) {
 		default:
 			h.do("closes", shareAsk{member: member, epoch: ptr[int32](-1), onlyAcks: h.rng.IntN(2) == 0})
 			maps.DeleteFunc(h.held, func(_ int64, holder string) bool { return holder == member })
-			h.sameOnDisk()
+			h.awaitRelease()
 		}
 	}
 	h.sameOnDisk()
 }
 
-func (h *queueHistory) write() {
+// awaitRelease waits until Kafka has finished the release that follows its answer to a close. The record appears on
+// disk first. Kafka handles the results of its writes and of its reads of summaries in one order.
+func (h *deliveryHistory) awaitRelease() {
+	h.sameOnDisk()
+	h.sides[0].ask(h.t, &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+		GroupID: h.name,
+		Topics:  []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: h.name, Partitions: firstPartition}}}}})
+}
+
+func (h *deliveryHistory) write() {
 	i, n := h.rng.IntN(len(h.open)), 1+h.rng.IntN([]int{3, 12, 30}[h.rng.IntN(3)])
 	switch b, id := (batch{records: some(n)}), int64(1000+i); {
 	case h.open[i] && h.rng.IntN(3) > 0:
@@ -142,7 +134,7 @@ func (h *queueHistory) write() {
 
 // deleteSome moves the log start to the end of a batch, but not past a locked record: Tidemark forgets such a record at
 // once, whereas Kafka keeps its start offset until the lock has run out.
-func (h *queueHistory) deleteSome() {
+func (h *deliveryHistory) deleteSome() {
 	offset := h.ends[len(h.ends)-1-h.rng.IntN(min(10, len(h.ends)))]
 	for held := range h.held {
 		if held < offset {
@@ -154,11 +146,13 @@ func (h *queueHistory) deleteSome() {
 	h.fetchSome("a")
 }
 
-func (h *queueHistory) fetchSome(member string) {
+// fetchSome opens the member's session again, which keeps its locks. The answer then shows whether the log was read,
+// which can change the state even if no record comes of it.
+func (h *deliveryHistory) fetchSome(member string) {
 	pick := func(values ...int32) int32 { return values[h.rng.IntN(len(values))] }
 	records, size, bytes, mode := pick(1, 3, 10, 25, 500), pick(1, 5, 500), pick(1, 400, 1<<20, 1<<20), pick(0, 0, 1)
 	a := h.do(fmt.Sprintf("fetches %d in lots of %d, %d bytes, mode %d", records, size, bytes, mode),
-		shareAsk{member: member, partitions: firstPartition, edit: func(r *kmsg.ShareFetchRequest) {
+		shareAsk{member: member, partitions: firstPartition, epoch: ptr[int32](0), edit: func(r *kmsg.ShareFetchRequest) {
 			r.MaxRecords, r.BatchSize, r.MaxBytes, r.ShareAcquireMode = records, size, bytes, int8(mode)
 		}})
 	h.past = append(h.past, a.acquired...)
@@ -170,7 +164,7 @@ func (h *queueHistory) fetchSome(member string) {
 }
 
 // acknowledgeSome gives verdicts on whole stretches of the member's records, on parts of them, or on each record.
-func (h *queueHistory) acknowledgeSome(member string) {
+func (h *deliveryHistory) acknowledgeSome(member string) {
 	verdict := func() int8 { return []int8{0, 1, 1, 1, 2, 2, 2, 2, 3, 4}[h.rng.IntN(10)] }
 	var acks []share.Ack
 	for _, offset := range slices.Sorted(maps.Keys(h.held)) {
@@ -193,7 +187,7 @@ func (h *queueHistory) acknowledgeSome(member string) {
 	}
 }
 
-func (h *queueHistory) send(member string, acks []share.Ack) {
+func (h *deliveryHistory) send(member string, acks []share.Ack) {
 	renews := slices.ContainsFunc(acks, func(a share.Ack) bool { return slices.Contains(a.Verdicts, share.Renew) })
 	if h.do("acknowledges", shareAsk{member: member, partitions: firstPartition, acks: acks, renews: renews,
 		onlyAcks: h.rng.IntN(2) == 0}).failed {

@@ -35,9 +35,9 @@ func TestShareDelivery(t *testing.T) {
 	w.run(t, "locks", w.testRecordLocks)
 	w.run(t, "compaction", w.testCompactedQueue)
 	w.run(t, "fenced state", w.testFencedQueue)
-	var histories []*queueHistory
+	var histories []*deliveryHistory
 	for seed := range proc.Number(t, deliverySeedsEnv, 6) {
-		histories = append(histories, runQueueHistory(t, w, seed))
+		histories = append(histories, runDeliveryHistory(t, w, seed))
 	}
 	for _, s := range w.sides {
 		s.Process.Kill(t)
@@ -45,20 +45,18 @@ func TestShareDelivery(t *testing.T) {
 	kafka, tidemark := w.sides[0], w.sides[1]
 	kafka.Server, tidemark.Server = kafka.Restart(t, tidemark.Dir), tidemark.Restart(t, kafka.Dir)
 	kafka.ids, tidemark.ids, kafka.conn, tidemark.conn = tidemark.ids, kafka.ids, nil, nil
-	continueQueueHistories(t, histories)
+	continueDeliveryHistories(t, histories)
 	checkQueueVariety(t, histories)
 }
 
 // queue is a topic and a share group of the same name on both sides.
 type queue struct {
 	*world
-	t      *testing.T
-	name   string
-	epochs map[string]int32 // of the next request of each member
-	lines  []string         // what has happened
-	// differs describes the first difference. With lenient it does not fail the test.
-	differs string
-	lenient bool
+	t       *testing.T
+	name    string
+	epochs  map[string]int32 // of the next request of each member
+	lines   []string         // what has happened
+	differs bool
 }
 
 // newQueue sets the group's configs, given as keys and values, and creates the topic. Kafka applies the metadata in
@@ -226,7 +224,7 @@ func batchesIn(t *testing.T, data []byte) (list []string) {
 	}
 }
 
-// do sends a request to both sides and compares the answers. Tidemark goes first: if it hands out records, Kafka gets
+// do sends a request to both sides and compares the answers. Tidemark goes first: if it has read the log, Kafka gets
 // all the time that it needs for that.
 func (q *queue) do(what string, a shareAsk) shareAnswer {
 	q.t.Helper()
@@ -252,14 +250,10 @@ func (q *queue) do(what string, a shareAsk) shareAnswer {
 
 func (q *queue) compare(what, kafka, tidemark string) {
 	q.t.Helper()
-	if kafka == tidemark {
-		return
-	}
-	text := fmt.Sprintf("%s, %s:\nKafka    %s\nTidemark %s", q.name, what, kafka, tidemark)
-	if !q.lenient {
-		q.t.Error(text)
-	} else if q.differs == "" {
-		q.differs = text + "\nafter\n" + strings.Join(q.lines[max(0, len(q.lines)-25):], "\n")
+	if kafka != tidemark {
+		q.differs = true
+		q.t.Errorf("%s, %s:\nKafka    %s\nTidemark %s\nafter\n%s", q.name, what, kafka, tidemark,
+			strings.Join(q.lines[max(0, len(q.lines)-20):], "\n"))
 	}
 }
 
@@ -292,7 +286,7 @@ func (q *queue) stored(s *side) (list []string) {
 func (q *queue) sameOnDisk() {
 	q.t.Helper()
 	var kafka, tidemark []string
-	for try := 0; try < 300 && (try == 0 || len(kafka) != len(tidemark)); try++ {
+	for try := 0; try < 3000 && (try == 0 || len(kafka) < len(tidemark) && !q.differs); try++ {
 		if try > 0 {
 			time.Sleep(20 * time.Millisecond)
 		}
