@@ -49,6 +49,9 @@ test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, a
 test-queues: ## compare share and streams groups with Kafka in long random histories; needs Kafka
 	TIDEMARK_MEMBERS_SEEDS=40 TIDEMARK_MEMBERS_STEPS=200 \
 	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run 'TestShareGroups$$' ./test/differential
+	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/share -seeds 20000
+	TIDEMARK_DELIVERY_SEEDS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareDelivery ./test/differential
+	TIDEMARK_SHARE_KILLS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
