@@ -37,10 +37,10 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 
 // notifyShareState lets the share coordinator remove the state of deleted topics.
 func (b *Broker) notifyShareState(d *metadata.Delta) {
-	var deleted []metadata.UUID
+	deleted := map[metadata.UUID]bool{}
 	for _, change := range d.Topics() {
 		if change.After == nil {
-			deleted = append(deleted, change.Before.ID)
+			deleted[change.Before.ID] = true
 		}
 	}
 	if len(deleted) > 0 {

@@ -41,7 +41,7 @@ var shareKeys = []Definition{
 		"Update records of a share partition before its state is written whole again."),
 	key("share.coordinator.load.buffer.size", Int, "5242880", atLeast(1), High,
 		"Bytes read at once while share state is loaded."),
-	key("share.coordinator.state.topic.compression.codec", Int, "0", nil, High,
+	key("share.coordinator.state.topic.compression.codec", Int, "0", between(0, 4), High,
 		"Codec number of batches in __share_group_state: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	key("share.coordinator.append.linger.ms", Int, "-1", atLeast(-1), Medium,
 		"How long in ms the share coordinator collects writes into one batch; -1 adapts to the load."),

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"errors"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -123,13 +122,11 @@ func (c *Shares) doOn(partition int32, key string, r sharestate.Request, done fu
 }
 
 // TopicsDeleted removes the state of topics that are gone.
-func (c *Shares) TopicsDeleted(ids []metadata.UUID) {
+func (c *Shares) TopicsDeleted(deleted map[metadata.UUID]bool) {
 	for _, partition := range c.runtime.Partitions() {
 		c.runtime.Do(partition, Command[*shareShard]{Run: func(s *shareShard) *Write {
-			for _, k := range s.machine.Orphans() {
-				if slices.Contains(ids, k.TopicID) {
-					s.writeLater(k, s.machine.Drop)
-				}
+			for _, k := range s.machine.OfTopics(deleted) {
+				s.writeLater(k, s.machine.Drop)
 			}
 			return nil
 		}})

@@ -135,7 +135,7 @@ func TestShareStateOfDeletedTopicsIsDropped(t *testing.T) {
 			w.elect() // a shard that is loading misses the news
 			wait = upkeepEvery
 		}
-		w.local.TopicsDeleted([]metadata.UUID{k.TopicID})
+		w.local.TopicsDeleted(map[metadata.UUID]bool{k.TopicID: true})
 		w.Summary(k, func(_ sharestate.State, err error) { w.note(err) })
 		if w.expect(wait+time.Second, sharestate.ErrUnknownPartition); w.local.Held.Load() != 0 {
 			t.Errorf("told: %v: the state is still there", told)

@@ -3,6 +3,7 @@ package sharestate
 import (
 	"math"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/sorting"
 )
 
@@ -54,6 +55,11 @@ func (m *Machine) Refresh(k Key) *Record {
 func (m *Machine) Orphans() []Key {
 	image := m.o.Image()
 	return m.keys(func(e *entry) bool { return image.TopicByID(e.Key.TopicID) == nil })
+}
+
+// OfTopics returns the share partitions of some topics.
+func (m *Machine) OfTopics(ids map[metadata.UUID]bool) []Key {
+	return m.keys(func(e *entry) bool { return ids[e.Key.TopicID] })
 }
 
 // Drop returns the tombstone of a share partition, or nil if it has no state.
