@@ -50,6 +50,8 @@ test-queues: ## compare share and streams groups with Kafka in long random histo
 	TIDEMARK_MEMBERS_SEEDS=40 TIDEMARK_MEMBERS_STEPS=200 \
 	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run 'TestShareGroups$$' ./test/differential
 	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/share -seeds 20000
+	TIDEMARK_STATE_SEEDS=30 TIDEMARK_STATE_STEPS=500 \
+	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareState ./test/differential
 	TIDEMARK_DELIVERY_SEEDS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareDelivery ./test/differential
 	TIDEMARK_SHARE_KILLS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
 
