@@ -4,7 +4,7 @@ import "tidemark/internal/protocol"
 
 // handlers lists the implemented APIs, by key. The versions are the widest; the profile narrows them.
 func handlers() []handler {
-	return []handler{
+	return append([]handler{
 		{protocol.Range{Key: 0, Min: 0, Max: 13}, (*API).produce},
 		{protocol.Range{Key: 1, Min: 0, Max: 18}, (*API).fetch},
 		message(2, 0, 11, (*API).listOffsets),
@@ -64,6 +64,12 @@ func handlers() []handler {
 		later(69, 0, 1, (*API).consumerGroupDescribe),
 		message(74, 0, 1, (*API).listConfigResources),
 		message(75, 0, 0, (*API).describeTopicPartitions),
+	}, shareAndStreamsHandlers()...)
+}
+
+// shareAndStreamsHandlers continues the list with the APIs of share groups and streams groups.
+func shareAndStreamsHandlers() []handler {
+	return []handler{
 		later(76, 1, 1, (*API).shareGroupHeartbeat),
 		later(77, 1, 1, (*API).shareGroupDescribe),
 		{protocol.Range{Key: 78, Min: 1, Max: 2}, (*API).shareFetch},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -88,14 +89,17 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
 		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
-		"../broker/limits.go", "tokens.go"} {
+		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {
-		isBound := strings.HasPrefix(name, "group.consumer.min.") || strings.HasPrefix(name, "group.consumer.max.")
+		isBound := isOneOf([]string{"group.consumer.min.*", "group.consumer.max.*", "group.share.min.*",
+			"group.share.max.*"}, name)
+		inParts := strings.TrimPrefix(name, "group.share.") // share_delivery.go adds this prefix itself
 		ending := strings.TrimPrefix(name, "sasl.oauthbearer.jwks.endpoint.") // oauth_keys.go adds this prefix itself
 		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`) ||
-			strings.Contains(obeying.String(), `("`+ending+`")`)
+			strings.Contains(obeying.String(), `("`+ending+`")`) ||
+			inParts != name && bytes.Contains(readFile(t, "share_delivery.go"), []byte(`"`+inParts+`"`))
 		if !obeyed && !isOneOf(documented, name) {
 			t.Errorf("%s has no effect, and doc/compat.md does not say so", name)
 		}
