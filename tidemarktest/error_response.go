@@ -80,7 +80,7 @@ func fail(out, in reflect.Value, err *kerr.Error) (placed bool) {
 		switch name, field := out.Type().Field(i).Name, out.Field(i); {
 		case slices.Contains(unknownFields, name):
 			field.SetInt(-1)
-		case name == "RecordBatches":
+		case name == "RecordBatches", name == "Records":
 			field.SetBytes([]byte{}) // some clients cannot read null here
 		case field.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct && name != "Configs":
 			for _, source := range append([]string{name}, listSources[name]...) {

@@ -149,6 +149,7 @@ var shapes = map[kmsg.Key][]shape{
 	kmsg.WriteShareGroupState: byPartition, kmsg.DeleteShareGroupState: byPartition,
 	kmsg.ReadShareGroupStateSummary: byPartition,
 	kmsg.AlterPartitionAssignments:  atBoth, kmsg.OffsetDelete: atBoth, kmsg.DescribeQuorum: atBoth,
+	kmsg.ShareFetch: atBoth, kmsg.ShareAcknowledge: atBoth,
 	kmsg.CreateTopics: byTopic, kmsg.CreatePartitions: byTopic, kmsg.DescribeTopicPartitions: byTopic,
 	kmsg.DescribeGroups: byGroup, kmsg.DeleteGroups: byGroup, kmsg.ConsumerGroupDescribe: byGroup,
 	kmsg.DescribeConfigs: byResource, kmsg.AlterConfigs: byResource, kmsg.IncrementalAlterConfigs: byResource,
