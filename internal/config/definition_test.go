@@ -95,7 +95,7 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, name := range Brokers().Names() {
 		isBound := isOneOf([]string{"group.consumer.min.*", "group.consumer.max.*", "group.share.min.*",
 			"group.share.max.*"}, name)
-		inParts := strings.TrimPrefix(name, "group.share.") // share_delivery.go adds this prefix itself
+		inParts := strings.TrimPrefix(name, "group.share.")                   // share_delivery.go adds this prefix itself
 		ending := strings.TrimPrefix(name, "sasl.oauthbearer.jwks.endpoint.") // oauth_keys.go adds this prefix itself
 		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`) ||
 			strings.Contains(obeying.String(), `("`+ending+`")`) ||
