@@ -15,7 +15,7 @@ package clients
 
 import (
 	"flag"
-	"log"
+	"fmt"
 	"os"
 	"os/exec"
 	"testing"
@@ -26,7 +26,8 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if flag.Arg(0) == shareWorkerArgument {
-		log.Fatal(franzWorker(flag.Arg(1), flag.Arg(2)))
+		fmt.Println(franzWorker(flag.Arg(1), flag.Arg(2)))
+		os.Exit(1)
 	}
 	_ = flag.Set("test.parallel", "32") // the clients wait for each other more than they work
 	code := m.Run()

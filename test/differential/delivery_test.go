@@ -36,7 +36,7 @@ func TestShareDelivery(t *testing.T) {
 	w.run(t, "compaction", w.testCompactedQueue)
 	w.run(t, "fenced state", w.testFencedQueue)
 	var histories []*deliveryHistory
-	for seed := range proc.Number(t, deliverySeedsEnv, 6) {
+	for seed := range proc.Number(t, deliverySeedsEnv, 9) {
 		histories = append(histories, runDeliveryHistory(t, w, seed))
 	}
 	for _, s := range w.sides {
