@@ -54,6 +54,8 @@ test-queues: ## compare share and streams groups with Kafka in long random histo
 	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareState ./test/differential
 	TIDEMARK_DELIVERY_SEEDS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareDelivery ./test/differential
 	TIDEMARK_SHARE_KILLS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
+	TIDEMARK_STREAMS_SEEDS=40 TIDEMARK_STREAMS_HANDOVERS=2 \
+	  $(GO) test -tags oracle -count=1 -p 1 -timeout 1h $(TESTFLAGS) -run TestStreamsGroup ./test/differential ./test/apps
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster

@@ -191,6 +191,13 @@ func TestRebalanceMetrics(t *testing.T) {
 	join := &kmsg.ConsumerGroupHeartbeatRequest{Group: "new", MemberID: "m", RebalanceTimeoutMillis: 600000,
 		SubscribedTopicNames: []string{"a"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}
 	must(join.RequestWith(t.Context(), c))
+	none := []kmsg.TaskIDs{}
+	app := &kmsg.StreamsGroupHeartbeatRequest{Group: "app", MemberID: "m", ActiveTasks: none, StandbyTasks: none,
+		WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{"absent"}}}}}
+	must(app.RequestWith(t.Context(), c))
+	checkSamples(t, b, samples{`group_members{group="app"}`: 1, `group_rebalances_total{protocol="streams"}`: 1,
+		`groups{protocol="streams",state="NotReady"}`: 1})
 	checkSamples(t, b, samples{`group_members{group="old"}`: 1, `group_members{group="new"}`: 1,
 		`group_rebalances_total{protocol="classic"}`: positive, `group_rebalances_total{protocol="consumer"}`: 1,
 		`groups{protocol="consumer",state="Stable"}`: 1})

@@ -51,10 +51,14 @@ func (e *epochs) targetIsDue(epoch, intervalMs int32) bool {
 	return e.assignmentEpoch < epoch && !recent
 }
 
-func (e *epochs) replayTargetEpoch(value []byte) (err error) {
-	e.assignmentEpoch, e.assignmentMs = -1, 0
-	if value != nil {
-		e.assignmentEpoch, e.assignmentMs, err = decodeTargetEpoch(value)
+func (e *epochs) replayTargetEpoch(value []byte) error {
+	if value == nil {
+		e.assignmentEpoch, e.assignmentMs = -1, 0
+		return nil
+	}
+	epoch, atMs, err := decodeTargetEpoch(value)
+	if err == nil {
+		e.assignmentEpoch, e.assignmentMs = epoch, atMs
 	}
 	return err
 }

@@ -250,14 +250,15 @@ func (s *streamsStep) reconcile(target streams.Assignment, epoch int32) error {
 	return nil
 }
 
-func (s *streamsStep) finishAnswer(withTasks bool) {
+func (s *streamsStep) finishAnswer(newTasks bool) {
 	g, a := s.g, &s.answer
 	a.Epoch, a.HeartbeatIntervalMs, a.Missing = s.next.Epoch, s.config.HeartbeatIntervalMs, g.plan.Missing
-	if withTasks {
+	// Kafka sends an assignment only once. A member that misses that answer would never run its tasks.
+	if newTasks || s.r.owned().Contradicts(s.next.Assigned) {
 		a.Assigned = s.next.Assigned.List()
-		if s.next.Endpoint != nil {
-			g.endpointEpoch++
-		}
+	}
+	if newTasks && s.next.Endpoint != nil {
+		g.endpointEpoch++
 	}
 	if g.endpointEpoch != s.r.EndpointEpoch {
 		a.Endpoints = s.endpoints()

@@ -31,7 +31,7 @@ type StreamsAnswer struct {
 	Epoch               int32
 	HeartbeatIntervalMs int32
 	Statuses            []streams.Status
-	Assigned            streams.Listing // its lists are nil if the assignment has not changed
+	Assigned            streams.Listing // its lists are nil if the member knows them
 	EndpointEpoch       int32
 	Endpoints           []EndpointPartitions // nil if the member knows them
 	// Missing holds the internal topics that the caller should create. It must not be changed.

@@ -32,6 +32,7 @@ type world struct {
 	topicsCreatedAt int64
 	consumers       ConsumerConfig   // also of share groups
 	initializations []Initialization // that the share coordinator has not finished
+	streams         StreamsConfig
 }
 
 func newWorld() *world {
@@ -41,6 +42,7 @@ func newWorld() *world {
 		ConsumerMigration: MigrateEither, PatternRefreshMs: 600_000, ShareMaxSize: 5, ShareRetryMs: 30_000},
 		image: metadata.NewImage(), topicsCreatedAt: -1,
 		consumers: ConsumerConfig{SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5000}}
+	w.streams = StreamsConfig{SessionTimeoutMs: 45_000, HeartbeatIntervalMs: 5000, MaxSize: 100}
 	w.restart()
 	return w
 }
@@ -55,6 +57,7 @@ func (w *world) restart() {
 		Config:          func() Config { return w.config },
 		ConsumerConfig:  func(string) ConsumerConfig { return w.consumers },
 		ShareConfig:     func(string) ConsumerConfig { return w.consumers },
+		StreamsConfig:   func(string) StreamsConfig { return w.streams },
 		Image:           func() *metadata.Image { return w.image },
 		TopicsCreatedAt: func() int64 { return w.topicsCreatedAt },
 		NewID:           w.newID, NewShortID: w.newID}, w)
@@ -194,6 +197,9 @@ func showRecord(r Record) string {
 	name := key.Group
 	if key.isOffset() {
 		name += fmt.Sprintf(" %s-%d", key.Topic, key.Partition)
+	}
+	if typeOf(key.Kind) == StreamsType {
+		return name + showStreamsRecord(key, r.Value)
 	}
 	if typeOf(key.Kind) == ConsumerType {
 		return name + showConsumerRecord(key, r.Value)

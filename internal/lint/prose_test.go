@@ -22,7 +22,8 @@ var vague = []struct {
 }
 
 // idioms are the proper uses of words that are vague elsewhere.
-var idioms = word(`(lag\w*|falls?|fell|fallen|falling|left|leaves?)\s+(\w+\s+)?behind|(tells?|told)\b[^.]*\bapart`)
+var idioms = word(`(lag\w*|falls?|fell|fallen|falling|left|leaves?|epoch %d)\s+(\w+\s+)?behind|` +
+	`(tells?|told)\b[^.]*\bapart`)
 
 func word(pattern string) *regexp.Regexp { return regexp.MustCompile(`(?i)\b(` + pattern + `)\b`) }
 

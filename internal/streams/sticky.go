@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/sorting"
 )
 
-// Member is what the assignor knows about a member.
+// Member describes a member for the assignor.
 type Member struct {
 	ID, Process string
 	Had         Assignment // its last target

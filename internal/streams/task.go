@@ -97,6 +97,15 @@ func (l *Listing) Within(a Assignment) bool {
 	return found == listed
 }
 
+// Contradicts reports whether a member has sent its duties, and they are not those of a.
+func (l *Listing) Contradicts(a Assignment) bool {
+	if l == nil {
+		return false
+	}
+	found, listed := l.count(a)
+	return found != listed || found != len(a)
+}
+
 // mayHold reports whether a member may still have a duty of a. l is nil if it has not sent its duties.
 func (l *Listing) mayHold(a Assignment) bool {
 	if l == nil {

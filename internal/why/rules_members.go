@@ -69,7 +69,7 @@ func streamsNotReady(f *facts, g *group.Status) *Finding {
 	}
 	cause := "its topics are missing or do not fit its topology"
 	if g.Obstacle != "" {
-		cause = fmt.Sprintf("it is told %q", g.Obstacle)
+		cause = fmt.Sprintf("its status is %q", g.Obstacle)
 	}
 	return found(Error, "Streams group %q has had no tasks for %s, because %s.",
 		g.ID, span(f.runningMs-g.AssignedMs), cause).

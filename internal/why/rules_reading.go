@@ -129,8 +129,12 @@ func (f *facts) ofOldTopic(c group.Committed) bool {
 }
 
 func resetAdvice(g *group.Status, topic string) string {
-	return fmt.Sprintf("Stop the consumers and choose their position with kafka-consumer-groups --reset-offsets "+
-		"--group %s --topic %s", shell.Quote(g.ID), shell.Quote(topic))
+	tool, option := "kafka-consumer-groups", "--topic"
+	if g.Kind == group.StreamsType {
+		tool, option = "kafka-streams-groups", "--input-topic"
+	}
+	return fmt.Sprintf("Stop the consumers and choose their position with %s --reset-offsets --group %s %s %s", tool,
+		shell.Quote(g.ID), option, shell.Quote(topic))
 }
 
 func offsetOfOldTopic(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {

@@ -11,7 +11,7 @@ import org.apache.kafka.streams.kstream.Produced;
 
 /**
  * Counts words with Kafka Streams, exactly once. Arguments: the broker, the directory of its state, the topics of input
- * and output. Every count of a word is put out, none is left out by a cache.
+ * and output, and any further settings as key=value. Every count of a word is put out, none is left out by a cache.
  */
 public final class WordCount {
     public static void main(String[] args) throws Exception {
@@ -27,6 +27,9 @@ public final class WordCount {
         p.put(StreamsConfig.consumerPrefix(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG), 6000);
         p.put(StreamsConfig.consumerPrefix(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG), "earliest");
         p.put(StreamsConfig.producerPrefix(ProducerConfig.TRANSACTION_TIMEOUT_CONFIG), 6000);
+        for (String setting : Arrays.copyOfRange(args, 4, args.length)) {
+            p.put(setting.split("=")[0], setting.split("=")[1]);
+        }
         StreamsBuilder builder = new StreamsBuilder();
         KStream<String, String> lines = builder.stream(args[2]);
         lines.flatMapValues(line -> Arrays.asList(line.split(" "))).groupBy((key, word) -> word).count()

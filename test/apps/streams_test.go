@@ -4,13 +4,16 @@ package apps
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
@@ -27,68 +30,141 @@ func lines(from, n int) (all []string) {
 	return all
 }
 
-// TestStreams counts words with exactly_once_v2 while the application and the broker are killed in turns: every word is
-// counted one by one, without a gap and without a repetition.
-func TestStreams(t *testing.T) {
-	t.Parallel()
+// wordCount feeds the application WordCount.java and knows what it must put out.
+type wordCount struct {
+	*world
+	producer *kgo.Client
+	want     map[string]int
+	sent     int
+}
+
+func newWordCount(t *testing.T) *wordCount {
 	w := newWorld(t)
 	w.create(2, "lines", "counts")
-	k := oracle.Get(t, oracle.Version)
+	return &wordCount{world: w, producer: w.client(kgo.DefaultProduceTopic("lines")), want: map[string]int{}}
+}
+
+func (w *wordCount) start(state string, settings ...string) *proc.Process {
 	source, err := filepath.Abs("WordCount.java")
 	if err != nil {
-		t.Fatal(err)
+		w.t.Fatal(err)
 	}
-	state := filepath.Join(t.TempDir(), "state")
-	start := func() *proc.Process { return k.App(t, "word-count", source, w.addr, state, "lines", "counts") }
-	producer := w.client(kgo.DefaultProduceTopic("lines"))
-	want, sent := map[string]int{}, 0
-	send := func(n int) {
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		for _, line := range lines(sent, n) {
-			if err := producer.ProduceSync(ctx, kgo.StringRecord(line)).FirstErr(); err != nil {
-				t.Fatal(err)
-			}
-			for _, word := range strings.Fields(line) {
-				want[word]++
-			}
+	args := append([]string{w.addr, state, "lines", "counts"}, settings...)
+	return oracle.Get(w.t, oracle.Version).App(w.t, "word-count", source, args...)
+}
+
+func (w *wordCount) send(n int) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	for _, line := range lines(w.sent, n) {
+		if err := w.producer.ProduceSync(ctx, kgo.StringRecord(line)).FirstErr(); err != nil {
+			w.t.Fatal(err)
 		}
-		sent += n
-	}
-	app := start()
-	for round := range 3 {
-		send(300)
-		w.waitForCounts(app, 100+600*round) // it is at work
-		if round%2 == 0 {
-			app.Kill(t)
-			app = start()
-		} else {
-			w.kill()
-		}
-		send(100)
-		if round == 2 {
-			w.kill()
+		for _, word := range strings.Fields(line) {
+			w.want[word]++
 		}
 	}
-	counts := map[string]int{}
-	left := 0
-	for _, n := range want {
-		left += n
-	}
+	w.sent += n
+}
+
+// check expects every word to be counted one by one, without a gap and without a repetition.
+func (w *wordCount) check(app *proc.Process) {
+	counts, left := map[string]int{}, 2*w.sent
 	w.readUntil(app, "counts", func(r *kgo.Record) bool {
 		word := string(r.Key)
 		counts[word]++
 		if n, err := strconv.Atoi(string(r.Value)); err != nil || n != counts[word] {
-			t.Errorf("count %q of %q, want %d", r.Value, word, counts[word])
+			w.t.Errorf("count %q of %q, want %d", r.Value, word, counts[word])
 		}
 		left--
 		return left <= 0
 	})
-	if !maps.Equal(counts, want) {
-		t.Errorf("counted %v, want %v", counts, want)
+	if !maps.Equal(counts, w.want) {
+		w.t.Errorf("counted %v, want %v", counts, w.want)
 	}
+}
+
+// TestStreams counts words with exactly_once_v2 while the application and the broker are killed in turns.
+func TestStreams(t *testing.T) {
+	t.Parallel()
+	w := newWordCount(t)
+	state := filepath.Join(t.TempDir(), "state")
+	app := w.start(state)
+	for round := range 3 {
+		w.send(300)
+		w.waitForCounts(app, 100+600*round) // it is at work
+		if round%2 == 0 {
+			app.Kill(t)
+			app = w.start(state)
+		} else {
+			w.kill()
+		}
+		w.send(100)
+		if round == 2 {
+			w.kill()
+		}
+	}
+	w.check(app)
 	seen(t, "Kafka Streams")
+}
+
+// handoversEnv sets how often Kafka takes over the directory during TestStreamsGroup, and gives it back.
+const handoversEnv = "TIDEMARK_STREAMS_HANDOVERS"
+
+// TestStreamsGroup counts words in a streams group. The broker creates the repartition topic and the changelog, and
+// spreads tasks and standbys over two instances. Then the broker is killed, and then the first instance.
+func TestStreamsGroup(t *testing.T) {
+	t.Parallel()
+	w := newWordCount(t)
+	first := w.start(t.TempDir(), "group.protocol=streams", "application.server=first.invalid:80")
+	w.send(100)
+	w.waitForCounts(first, 100)
+	second := w.start(t.TempDir(), "group.protocol=streams", "application.server=second.invalid:80")
+	w.send(100)
+	w.awaitSharing(second)
+	for range proc.Number(t, handoversEnv, 0) {
+		w.lendToKafka(func() {
+			w.send(100)
+			w.waitForCounts(second, 2*w.sent)
+			w.awaitSharing(second)
+			w.send(100)
+		})
+	}
+	w.send(100)
+	w.kill()
+	w.send(100)
+	first.Kill(t)
+	w.send(100)
+	w.check(second)
+}
+
+// awaitSharing waits until two instances have two of the four tasks each, and the store has a standby.
+func (w *wordCount) awaitSharing(app *proc.Process) {
+	w.t.Helper()
+	count := func(list []kmsg.TaskIDs) (n int) {
+		for _, tasks := range list {
+			n += len(tasks.Partitions)
+		}
+		return n
+	}
+	request, last := kmsg.StreamsGroupDescribeRequest{Groups: []string{"word-count"}}, ""
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		answer, err := request.RequestWith(w.t.Context(), w.producer)
+		if last = fmt.Sprintf("%+v, %v", answer, err); err != nil || answer.Groups[0].State != "Stable" {
+			continue
+		}
+		sharing, standbys := 0, 0
+		for _, m := range answer.Groups[0].Members {
+			if standbys += count(m.Assignment.StandbyTasks); count(m.Assignment.ActiveTasks) == 2 && m.UserEndpoint != nil {
+				sharing++
+			}
+		}
+		if sharing == 2 && standbys == 2 {
+			return
+		}
+	}
+	w.t.Fatalf("the group is %s; the application's log:\n%s", last, proc.Tail(app.Log(), 60))
 }
 
 // waitForCounts waits until so many counts are there.

@@ -37,10 +37,15 @@ type world struct {
 	t    *testing.T
 	addr string
 	kill func() // and starts it again
+	// lendToKafka lets Kafka serve the directory, at the same address, while during runs.
+	lendToKafka func(during func())
 }
 
 var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "offsets.topic.num.partitions": "5",
-	"transaction.state.log.num.partitions": "5"}
+	"transaction.state.log.num.partitions": "5", "group.streams.initial.rebalance.delay.ms": "100",
+	"group.streams.num.standby.replicas": "1", "group.streams.heartbeat.interval.ms": "500",
+	"group.streams.min.heartbeat.interval.ms": "500", "group.streams.session.timeout.ms": "10000",
+	"group.streams.min.session.timeout.ms": "10000"}
 
 func newWorld(t *testing.T) *world {
 	dir := filepath.Join(t.TempDir(), "data")
@@ -49,7 +54,7 @@ func newWorld(t *testing.T) *world {
 		return &world{t: t, addr: n.Addr, kill: func() {
 			n.Kill(t)
 			n = n.Restart(t, settings)
-		}}
+		}, lendToKafka: func(during func()) { during() }}
 	}
 	var flags []string
 	for key, value := range settings {
@@ -58,10 +63,19 @@ func newWorld(t *testing.T) *world {
 	port := proc.FreePorts(t, 1)[0]
 	p, addr := proc.Serve(t, dir, port, flags...)
 	oracle.WaitReady(t, p, addr)
-	return &world{t: t, addr: addr, kill: func() {
-		p.Kill(t)
+	restart := func() {
 		p, _ = proc.Serve(t, dir, port, flags...)
 		oracle.WaitReady(t, p, addr)
+	}
+	return &world{t: t, addr: addr, kill: func() {
+		p.Kill(t)
+		restart()
+	}, lendToKafka: func(during func()) {
+		p.Stop(t)
+		n := oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: dir, Port: port, Properties: settings})
+		during()
+		n.Stop(t)
+		restart()
 	}}
 }
 

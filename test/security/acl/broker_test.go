@@ -48,6 +48,23 @@ func (s *server) checkEffects(t *testing.T) {
 	}
 
 	s.expect(t, "none", strings.Replace(produceSeen, "Acks:1", "Acks:0", 1), "closed")
+	s.checkInternalTopics(t)
+}
+
+// checkInternalTopics shows that a streams group creates topics with the rights of its member.
+func (s *server) checkInternalTopics(t *testing.T) {
+	const rights = `{ResourceType:"TOPIC", ResourceName:"*", ResourcePatternType:"LITERAL", Host:"*",
+		Principal:"User:only-group-read", Operation:"DESCRIBE", PermissionType:"ALLOW"}`
+	join := streamsJoin("creator", `SourceTopics:["seen"], StateChangelogTopics:[{Topic:"store"}]`)
+	s.insist(t, `CreateACLs 3 {Creations:[`+rights+`]}`)
+	await(t, "the refusal", func() bool {
+		return strings.Contains(toJSON(t, s.ask(t, "only-group-read", join)),
+			`"Internal topics are missing: store; Unauthorized to CREATE on topics store."`)
+	})
+	s.expect(t, admin, `Metadata 9 {Topics:[{Topic:"store"}]}`, "3")
+	s.insist(t, `DeleteACLs 3 {Filters:[`+rights+`]}`)
+	s.expect(t, "without-cluster-create", join, ok)
+	s.insist(t, `ListOffsets 3 {Topics:[{Topic:"store", Partitions:[{}]}]}`)
 }
 
 // Kafka 4 has dropped these versions, or never answers.

@@ -80,6 +80,8 @@ func (s *server) populate(t *testing.T) {
 	s.insist(t, `OffsetCommit 8 {Group:"g", `+both+`}`)
 	s.insist(t, `OffsetCommit 8 {Group:"g-other", `+both+`}`)
 	s.join(t, admin, "members", `SubscribedTopicNames:["seen", "other"]`)
+	s.insist(t, streamsJoin("app", `SourceTopics:["seen", "other"]`))
+	s.insist(t, `StreamsGroupHeartbeat 0 {Group:"app", MemberID:"m", MemberEpoch:-1}`)
 	s.initProducer(t)
 	s.insist(t, `AddPartitionsToTxn 3 {TransactionalID:"tx", ProducerID:$producer, ProducerEpoch:$epoch,
 		Topics:[{Topic:"seen", Partitions:[0]}, {Topic:"other", Partitions:[0]}]}`)
@@ -111,6 +113,12 @@ func (s *server) join(t *testing.T, user, group, subscription string) *kmsg.Cons
 		return r.Assignment != nil && len(r.Assignment.Topics) > 0
 	})
 	return r.Assignment
+}
+
+// streamsJoin returns the first heartbeat of an application with one subtopology.
+func streamsJoin(group, subtopology string) string {
+	return `StreamsGroupHeartbeat 0 {Group:"` + group + `", MemberID:"m", RebalanceTimeoutMillis:900000, ActiveTasks:[],
+		StandbyTasks:[], WarmupTasks:[], Topology:{Subtopologies:[{` + subtopology + `}]}}`
 }
 
 // batch returns a batch of one record, which is transactional unless producer is -1.
