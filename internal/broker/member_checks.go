@@ -158,8 +158,10 @@ func (b *Broker) checkMembership(image *metadata.Image) error {
 			config.MembershipKey, membership,
 			b.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.MaxMetadataVersion))
 	}
-	internal := slices.Concat(b.hosted(image, coordinator.OffsetsTopic), b.hosted(image, coordinator.TransactionsTopic),
-		b.hosted(image, coordinator.ShareStateTopic))
+	internal := slices.Concat(b.hosted(image, coordinator.OffsetsTopic), b.hosted(image, coordinator.TransactionsTopic))
+	if image.FeatureLevel("share.version") > 0 { // without it, the topic is unused
+		internal = append(internal, b.hosted(image, coordinator.ShareStateTopic)...)
+	}
 	if membership == config.Chosen && len(internal) > 0 {
 		return fmt.Errorf("with %[1]s=%[2]s the broker coordinates no groups or transactions, but it has replicas of "+
 			"%[3]s; move them away with kafka-reassign-partitions, or set %[1]s=%[4]s", config.MembershipKey, membership,

@@ -129,7 +129,7 @@ type prunable interface {
 	Prune(offset int64) error
 }
 
-// Prune flushes first. Otherwise a power loss could keep the new start and lose the snapshots behind it.
+// Prune flushes first. Otherwise a power loss could keep the new start and lose the snapshots after it.
 func (l partitionLog) Prune(offset int64) error {
 	log, err := l.Log()
 	if err != nil || offset <= log.StartOffset() {

@@ -8,7 +8,7 @@ import (
 	"tidemark/record"
 )
 
-// shareHistory is what a partition of __share_group_state tells about one share partition up to some record.
+// shareHistory sums up the records of one share partition in __share_group_state, up to some point.
 type shareHistory struct {
 	key         sharestate.Key
 	startOffset int64

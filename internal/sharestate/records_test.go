@@ -13,7 +13,8 @@ var sampleKey = Key{"g:h", metadata.UUID{1, 2}, 3}
 
 var sampleRecords = []Record{
 	{Key: sampleKey, SnapshotEpoch: 4, State: State{5, 6, 7, 8, []Batch{{7, 9, Archived, 2}}}, CreatedMs: 1, WrittenMs: 2},
-	{Key: sampleKey, Update: true, State: State{0, 6, Unset, Unset, []Batch{{1, 2, Available, 1}, {3, 3, Acknowledged, 1}}}},
+	{Key: sampleKey, Update: true,
+		State: State{0, 6, Unset, Unset, []Batch{{1, 2, Available, 1}, {3, 3, Acknowledged, 1}}}},
 	{Key: sampleKey, Tombstone: true},
 }
 
