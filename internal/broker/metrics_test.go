@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -195,7 +196,12 @@ func TestRebalanceMetrics(t *testing.T) {
 	app := &kmsg.StreamsGroupHeartbeatRequest{Group: "app", MemberID: "m", ActiveTasks: none, StandbyTasks: none,
 		WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: []string{"absent"}}}}}
-	must(app.RequestWith(t.Context(), c))
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(app.Key(), 0)
+	node := client(t, b, kgo.MaxVersions(versions)).SeedBrokers()[0]
+	for must(app.RequestWith(t.Context(), node)).ErrorCode == kerr.CoordinatorLoadInProgress.Code {
+		time.Sleep(time.Millisecond)
+	}
 	checkSamples(t, b, samples{`group_members{group="app"}`: 1, `group_rebalances_total{protocol="streams"}`: 1,
 		`groups{protocol="streams",state="NotReady"}`: 1})
 	checkSamples(t, b, samples{`group_members{group="old"}`: 1, `group_members{group="new"}`: 1,

@@ -89,12 +89,12 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
 		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
-		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go"} {
+		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {
 		isBound := isOneOf([]string{"group.consumer.min.*", "group.consumer.max.*", "group.share.min.*",
-			"group.share.max.*"}, name)
+			"group.share.max.*", "group.streams.min.*", "group.streams.max.*"}, name)
 		inParts := strings.TrimPrefix(name, "group.share.")                   // share_delivery.go adds this prefix itself
 		ending := strings.TrimPrefix(name, "sasl.oauthbearer.jwks.endpoint.") // oauth_keys.go adds this prefix itself
 		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`) ||
