@@ -42,8 +42,13 @@ func BenchmarkShareGroup(b *testing.B) {
 	}
 	table := "| consumers | broker | records/s | CPU per record, µs | CPU, Kafka = 1 |\n|---:|---|---:|---:|---:|\n"
 	const cpu = "cpuMicrosPerOperation"
-	for _, consumers := range []int{1, 10, 100} {
+	sizes := []int{1, 10, 100}
+	perSize := *rewarmFlag + *turnFlag*time.Duration(len(rigs)*(*roundsFlag))
+	s.steps, s.planned = len(sizes), perSize*time.Duration(len(sizes))
+	for _, consumers := range sizes {
+		s.step++
 		all := s.interleave(rigs, workOff(backlog, consumers), *turnFlag)
+		s.done += perSize
 		for i, rounds := range all {
 			for j, f := range rounds {
 				f["ratio"] = f[cpu] / all[0][j][cpu]
