@@ -58,9 +58,10 @@ func newSticky(members []Member) (*sticky, map[string]Assignment) {
 		w := &worker{id: m.ID, process: process, target: Assignment{}}
 		targets[m.ID], process.members = w.target, append(process.members, w)
 		for d := range m.Had {
-			if d.Role == Active {
+			switch d.Role {
+			case Active:
 				s.wasActive[d.Task] = w
-			} else if d.Role == Standby {
+			case Standby:
 				s.wasStandby[d.Task] = append(s.wasStandby[d.Task], w)
 			}
 		}
