@@ -32,8 +32,8 @@ func queueSettings(settings map[string]string) map[string]string {
 }
 
 var (
-	// queueMasks matches the address of a coordinator, and the times and rates of the perf test.
-	queueMasks = regexp.MustCompile(`127\.0\.0\.1:\d+( +)\(\d+\) *|` +
+	// queueMasks matches the address of a broker, and the times and rates of the perf test.
+	queueMasks = regexp.MustCompile(`127\.0\.0\.1:\d+(?:( +)\(\d+\) *)?|` +
 		`[\d-]{10} [\d:]{12}, [\d-]{10} [\d:]{12}(, [\d.]+), [\d.]+, [\d.]+(, \d+), \d+`)
 	offsetList = regexp.MustCompile(`\{\d+(, \d+)*\}`)
 	// clientLog matches what Kafka's consumer logs about its inner workings.

@@ -185,6 +185,10 @@ func (b *toolbox) fill(args []string, s *pair.Server, name string) (filled []str
 		} else if count, ok := strings.CutPrefix(arg, "FRESH-"); ok {
 			b.must("", "kafka-topics", "--bootstrap-server", s.Addr, "--create", "--topic", value, "--partitions", count)
 			b.await(value+":0:0", "kafka-get-offsets", "--bootstrap-server", s.Addr, "--topic", value)
+		} else if topic, ok := strings.CutPrefix(arg, "QUEUE:"); ok {
+			value = names.Replace("FRESH")
+			b.await("NEW-OFFSET", "kafka-share-groups", "--bootstrap-server", s.Addr, "--reset-offsets", "--group", value,
+				"--topic", topic, "--to-earliest", "--execute")
 		} else if arg == "SNAPSHOT" {
 			snapshots, err := filepath.Glob(filepath.Join(folder, "*.checkpoint"))
 			if len(snapshots) == 0 {
