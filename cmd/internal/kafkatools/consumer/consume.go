@@ -134,7 +134,7 @@ func (c *consumer) endedBy(trace string) {
 }
 
 // flush reports whether the output still takes what is written. A record of a share group is acknowledged only then,
-// so that a closed pipe loses none.
+// so that another member gets those that could not be written.
 func (c *consumer) flush() bool {
 	if c.out.Flush() == nil {
 		if len(c.shown) > 0 { // without records, the call would acknowledge all of the poll
