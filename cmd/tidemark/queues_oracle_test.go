@@ -28,6 +28,7 @@ func queueSettings(settings map[string]string) map[string]string {
 	}
 	settings["group.streams.initial.rebalance.delay.ms"] = "0"
 	settings["share.coordinator.state.topic.num.partitions"] = "1"
+	settings["offsets.retention.check.interval.ms"] = "86400000" // a check deletes empty groups without offsets
 	return settings
 }
 
