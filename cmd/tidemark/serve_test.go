@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,8 +14,12 @@ import (
 
 // Each of the signals stops the broker in good order: the directory has the marker of a clean stop.
 func TestServeStopsBySignal(t *testing.T) {
-	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
-		t.Run(signal.String(), func(t *testing.T) {
+	// Under nohup the broker ignores SIGHUP. Listening for the signal undoes that for this process.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	for _, sent := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
+		t.Run(sent.String(), func(t *testing.T) {
 			dir := t.TempDir()
 			var out, errs lockedBuffer
 			env := &cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Now: time.Now}
@@ -30,7 +35,7 @@ func TestServeStopsBySignal(t *testing.T) {
 				case <-time.After(10 * time.Millisecond):
 				}
 			}
-			if err := syscall.Kill(os.Getpid(), signal); err != nil {
+			if err := syscall.Kill(os.Getpid(), sent); err != nil {
 				t.Fatal(err)
 			}
 			if s := <-status; s != 0 {
