@@ -14,7 +14,7 @@ export CGO_ENABLED := 0
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-STRIPPED  := $(shell grep '^-' packaging/build-flags.txt) -ldflags '-s -w'
+STRIPPED  := $(shell grep '^-' packaging/build-flags.txt) -ldflags '-s -w -funcalign=16'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 

@@ -1,3 +1,6 @@
+//go:build !darwin
+
 package main
 
-import _ "time/tzdata" // time zones must also work in a container or chroot without /usr/share/zoneinfo
+// Time zones must also work in a container or chroot without /usr/share/zoneinfo. macOS always has that directory.
+import _ "time/tzdata"

@@ -61,10 +61,10 @@ func (r *release) compile(p platform) (b binary, err error) {
 	}
 	fmt.Printf("compiling tidemark %s for %s\n", r.version, p)
 	b = binary{platform: p, path: filepath.Join(r.scratch, p.String(), "tidemark")}
-	ldflags := fmt.Sprintf("-ldflags=-s -w -X main.stampedVersion=v%s -X main.stampedCommit=%s", r.version, r.commit)
+	ldflags := fmt.Sprintf("-ldflags=-s -w -funcalign=16 -X main.stampedVersion=v%s -X main.stampedCommit=%s",
+		r.version, r.commit)
 	args := []string{"build", "-o", b.path}
-	if p.os == "darwin" && p.arch == "amd64" { // 0.5 MB larger than for Linux, so it gives up a little speed to fit
-		ldflags += " -funcalign=16"
+	if p.os == "darwin" && p.arch == "amd64" { // the largest binary gives up a little speed to fit
 		args = append(args, "-gcflags=github.com/twmb/franz-go/pkg/kgo/...=-l")
 	}
 	if _, err := r.runGoOnMain(p, append(args, ldflags)...); err != nil {

@@ -79,8 +79,8 @@ func (t tree) tar(modified time.Time) ([]byte, error) {
 
 func compress(data []byte) []byte {
 	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
-	_, _ = w.Write(data) // writing to memory cannot fail
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid, and writing to memory cannot fail
+	_, _ = w.Write(data)
 	_ = w.Close()
 	return out.Bytes()
 }
