@@ -63,6 +63,31 @@ func TestElections(t *testing.T) {
 	k.expect("unclean stop", "a", "2@5 isr=[2] elr=[] last=[] recovering")
 }
 
+// Kafka 4.3.1 refuses the last registration, because it looks for the directory of a replica that no longer exists.
+func TestLastKnownLeaderIsNoReplica(t *testing.T) {
+	k := threeBrokers(t)
+	fence := func(id int32, want bool) {
+		epoch := k.image.Broker(id).Epoch
+		k.do(BrokerHeartbeat{BrokerID: id, BrokerEpoch: epoch, CurrentOffset: epoch, WantFence: want})
+	}
+	unclean := func(value string) {
+		k.do(IncrementalAlterConfigs{Resources: []AlterResource{{metadata.TopicConfigs("a"),
+			[]ConfigOp{{uncleanKey, OpSet, text(value)}}}}})
+	}
+	k.create(assignedTo("a", 3))
+	unclean("true")
+	k.moved("a", false, 1, 2)
+	fence(2, true)
+	fence(3, true)
+	fence(1, true)
+	k.moved("a", false)
+	k.expect("the move is cancelled", "a", "-1@3 isr=[3] elr=[] last=[1] recovering")
+	unclean("false")
+	fence(1, false)
+	k.addBroker(3)
+	k.expect("the only replica may have lost records", "a", "-1@3 isr=[] elr=[] last=[1] recovering")
+}
+
 func TestControlledShutdown(t *testing.T) {
 	k := newCluster(t)
 	one, two := k.addBroker(1), k.addBroker(2)

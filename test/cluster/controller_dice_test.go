@@ -56,6 +56,9 @@ func playedDirectory(broker int32, number int) [16]byte {
 func (d dice) request(firstTopic int) kmsg.Request {
 	broker, name, id := d.someBrokers(1)[0], fmt.Sprint("t", firstTopic+d.IntN(4)), d.Int32N(2)
 	topic := d.image.Topic(name)
+	if req := d.returnOfFormerLeader(); req != nil && !d.oneIn(4) { // the others may remove the reason for a refusal
+		return req
+	}
 	switch roll := d.IntN(100); {
 	case d.image.Broker(broker) == nil || roll < 6:
 		return d.registration(broker)
@@ -73,14 +76,32 @@ func (d dice) request(firstTopic int) kmsg.Request {
 		return &kmsg.ElectLeadersRequest{ElectionType: int8(d.IntN(2)), TimeoutMillis: 60_000,
 			Topics: []kmsg.ElectLeadersRequestTopic{{Topic: name, Partitions: []int32{id}}}}
 	case roll < 68:
-		target := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: id, Replicas: d.someBrokers(d.IntN(5))}
-		return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, AllowReplicationFactorChange: !d.oneIn(5),
-			Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-				{Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{target}}}}
+		return reassignment(name, id, d.someBrokers(d.IntN(5)), !d.oneIn(5))
 	case roll < 75:
 		return d.directoryChange(broker, topic, id)
 	}
 	return d.proposal(topic, id)
+}
+
+func reassignment(topic string, id int32, replicas []int32, mayChangeFactor bool) kmsg.Request {
+	target := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: id, Replicas: replicas}
+	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 60_000, AllowReplicationFactorChange: mayChangeFactor,
+		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{target}}}}
+}
+
+// returnOfFormerLeader moves a partition back to its last known leader if that is no longer a replica, or returns nil.
+// Kafka 4.3.1 throws an exception when it considers such a broker in an election, and its controller resigns.
+func (d dice) returnOfFormerLeader() kmsg.Request {
+	for topic := range d.image.Topics() {
+		for id, p := range topic.Partitions() {
+			last := p.LastKnownELR
+			if len(last) == 1 && !slices.Contains(p.Replicas, last[0]) && d.image.Broker(last[0]) != nil {
+				return reassignment(topic.Name, id, last, true)
+			}
+		}
+	}
+	return nil
 }
 
 func (d dice) registration(broker int32) kmsg.Request {
