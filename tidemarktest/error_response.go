@@ -14,13 +14,14 @@ import (
 // any API. These tables guide the walk, and errorResponse has the exceptions.
 var (
 	// identityFields are copied from each item of the request, so that the client can match the results.
-	identityFields = []string{"Topic", "TopicID", "Partition", "Group", "Key", "MemberID", "InstanceID",
+	identityFields = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "Key", "MemberID", "InstanceID",
 		"TransactionalID", "ProducerID", "ResourceType", "ResourceName", "Type", "Name"}
 	// unknownFields are -1 after an error, although their default is 0.
 	unknownFields = []string{"BaseOffset", "HighWatermark", "LowWatermark", "Offset", "NodeID", "Port", "ProducerEpoch"}
 	// listSources maps a list of a response to the differently named lists of requests that it answers.
 	listSources = map[string][]string{
 		"Topics":            {"TopicNames"},
+		"Groups":            {"GroupIDs"},
 		"Coordinators":      {"CoordinatorKeys"},
 		"Results":           {"Creations", "Filters", "Users", "Deletions", "Upsertions"},
 		"TransactionStates": {"TransactionalIDs"},

@@ -163,6 +163,12 @@ var shapes = map[kmsg.Key][]shape{
 	kmsg.ConsumerGroupHeartbeat: atTop, kmsg.ListConfigResources: atTop,
 	kmsg.UpdateFeatures: atTop, kmsg.UnregisterBroker: atTop,
 	kmsg.StreamsGroupHeartbeat: atTop, kmsg.StreamsGroupDescribe: byGroup,
+	kmsg.ShareGroupHeartbeat: atTop,
+
+	kmsg.ShareGroupDescribe:        {{0, "Groups.ErrorCode", "Groups.GroupID=GroupIDs"}},
+	kmsg.DescribeShareGroupOffsets: {{0, "Groups.ErrorCode", "Groups.GroupID Groups.Topics.Topic"}},
+	kmsg.DeleteShareGroupOffsets:   {{0, "ErrorCode+Topics.ErrorCode", "Topics.Topic"}},
+	kmsg.AlterShareGroupOffsets:    {{0, "ErrorCode+" + perPartition, "Topics.Topic Topics.Partitions.Partition"}},
 
 	kmsg.Metadata: {{0, "Topics.ErrorCode", "Topics.Topic Topics.TopicID"}},
 	kmsg.OffsetFetch: {{0, perPartition, partitions}, {2, "ErrorCode", partitions},
