@@ -175,7 +175,8 @@ func verificationScenario(t *testing.T, c *Cluster) {
 // verifyReplicas runs Kafka's tool once. It reads the metadata only at its start, so it ends or makes no progress if a
 // broker is fenced just then.
 func (c *Cluster) verifyReplicas(t *testing.T, topic string) error {
-	c.WaitInSync(t, topic)
+	before := c.WaitInSync(t, topic)
+	sameLeader := func(p Partition) bool { return p.LeaderEpoch == before[p.Partition].LeaderEpoch }
 	tool := proc.Start(t, "verification", "java", slices.Concat(quickStart, c.Kafka.JavaArgs("kafka-replica-verification",
 		"--broker-list", c.Broker(2).Addr, "--topics-include", topic, "--time", "-2", "--report-interval-ms", "100"))...)
 	defer tool.Kill(t)
@@ -190,6 +191,10 @@ func (c *Cluster) verifyReplicas(t *testing.T, topic string) error {
 		case <-time.After(100 * time.Millisecond):
 		}
 		if output := tool.Log(); strings.Contains(output, "doesn't match") {
+			// The tool also reads uncommitted records, in which a deposed leader may differ until it truncates.
+			if _, err := c.check(t.Context(), topic, sameLeader); err != nil {
+				return fmt.Errorf("the replicas differ after an election (%w):\n%s", err, proc.Tail(output, 20))
+			}
 			t.Fatal(output)
 		} else if len(compared.FindAllString(output, 5)) == 5 {
 			return nil

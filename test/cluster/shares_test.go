@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,17 +32,32 @@ const (
 // queue is a topic and the share groups that consume it.
 type queue struct {
 	*Cluster
-	groups []string
-	ends   map[int32]int64 // by partition
+	groups    []string
+	ends      map[int32]int64           // of the earlier rounds, by partition
+	confirmed map[string]map[place]bool // the acknowledgements of the earlier rounds, by group
+}
+
+type place struct {
+	partition int32
+	offset    int64
+}
+
+// worker is the only member of a group during one round.
+type worker struct {
+	*kgo.Client
+	group     string
+	confirmed map[place]bool
+	refused   [queuePartitions]atomic.Bool // an acknowledgement has failed since the last poll
 }
 
 // sharesScenario runs share groups on a mixed cluster. Consecutive partitions have consecutive share coordinators, so
 // Java and Go each lead partitions whose state is at each broker. The same holds for the coordinators of the groups.
-// Between the rounds the roles move, and no record that a group has finished may come again.
+// Between the rounds the roles move, and no record may come again whose acknowledgement was confirmed.
 func sharesScenario(t *testing.T, c *Cluster) {
 	java, ours := []int32{1, 2, 3}, []int32{2, 1, 3}
 	c.CreateTopic(t, queueTopic, nil, java, java, java, ours, ours, ours)
-	q := &queue{Cluster: c, groups: []string{"workers-0", "workers-1", "workers-2"}, ends: map[int32]int64{}}
+	q := &queue{Cluster: c, groups: []string{"workers-0", "workers-1", "workers-2"}, ends: map[int32]int64{},
+		confirmed: map[string]map[place]bool{}}
 	q.configureGroups(t)
 	q.round(t)
 
@@ -90,11 +107,16 @@ func (q *queue) round(t *testing.T) {
 	}
 	must(t, q.Client(t).ProduceSync(ctx, records...).FirstErr())
 	errs := make(chan error, len(q.groups))
+	var workers []*worker
 	for _, group := range q.groups {
-		client := q.Client(t, kgo.ShareGroup(group), kgo.ConsumeTopics(queueTopic), kgo.FetchMaxWait(200*time.Millisecond))
+		w := &worker{group: group, confirmed: map[place]bool{}}
+		w.Client = q.Client(t, kgo.ShareGroup(group), kgo.ConsumeTopics(queueTopic),
+			kgo.FetchMaxWait(200*time.Millisecond), kgo.ShareAckCallback(w.noteRefusals))
+		workers = append(workers, w)
 		go func() {
-			defer client.Close()
-			errs <- q.finish(ctx, client, group, len(records))
+			err := q.finish(ctx, w, len(records))
+			w.Close() // before the next step, or a lost farewell would keep the member for a whole session
+			errs <- err
 		}()
 	}
 	var all error
@@ -105,30 +127,63 @@ func (q *queue) round(t *testing.T) {
 	for _, r := range records {
 		q.ends[r.Partition] = max(q.ends[r.Partition], r.Offset+1)
 	}
+	for _, w := range workers {
+		maps.Copy(w.confirmed, q.confirmed[w.group])
+		q.confirmed[w.group] = w.confirmed
+	}
 }
 
-// finish consumes until it has seen n records and the stored state shows no lag. It rejects every third record, so
-// that the state has several batches.
-func (q *queue) finish(ctx context.Context, client *kgo.Client, group string, n int) error {
-	seen, lag := map[[2]int64]bool{}, errors.New("no record has arrived")
+func (w *worker) noteRefusals(_ *kgo.Client, results kgo.ShareAckResults) {
+	for _, r := range results {
+		if r.Err != nil {
+			w.refused[r.Partition].Store(true)
+		}
+	}
+}
+
+// acknowledge rejects every third record, so that the state has several batches. An acknowledgement that fails may
+// still be stored. The lag is then 0, but the leader releases the record when the member leaves, and it comes again.
+func (w *worker) acknowledge(ctx context.Context, records []*kgo.Record) error {
+	for i := range w.refused {
+		w.refused[i].Store(false)
+	}
+	for _, r := range records {
+		r.Ack([]kgo.AckStatus{kgo.AckAccept, kgo.AckAccept, kgo.AckReject}[r.Offset%3])
+	}
+	if err := w.FlushAcks(ctx); err != nil { // it reports no refusals, but waits for the callback
+		return err
+	}
+	for _, r := range records {
+		if !w.refused[r.Partition].Load() {
+			w.confirmed[place{r.Partition, r.Offset}] = true
+		}
+	}
+	return nil
+}
+
+// finish consumes until it has seen n new records and the stored state shows no lag.
+func (q *queue) finish(ctx context.Context, w *worker, n int) error {
+	seen, lag := map[place]bool{}, errors.New("no record has arrived")
 	for lag != nil {
 		if ctx.Err() != nil {
-			return fmt.Errorf("%s has seen %d of %d records: %w", group, len(seen), n, lag)
+			return fmt.Errorf("%s has seen %d of %d records: %w", w.group, len(seen), n, lag)
 		}
 		poll, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-		records := client.PollFetches(poll).Records()
+		records := w.PollFetches(poll).Records()
 		cancel()
 		for _, r := range records {
-			if r.Offset < q.ends[r.Partition] {
-				return fmt.Errorf("%s got offset %d of partition %d again", group, r.Offset, r.Partition)
+			at := place{r.Partition, r.Offset}
+			if q.confirmed[w.group][at] {
+				return fmt.Errorf("%s got offset %d of partition %d again", w.group, r.Offset, r.Partition)
 			}
-			seen[[2]int64{int64(r.Partition), r.Offset}] = true
-			r.Ack([]kgo.AckStatus{kgo.AckAccept, kgo.AckAccept, kgo.AckReject}[r.Offset%3])
+			if r.Offset >= q.ends[r.Partition] {
+				seen[at] = true
+			}
 		}
-		if lag = client.FlushAcks(ctx); lag == nil && len(seen) < n {
+		if lag = w.acknowledge(ctx, records); lag == nil && len(seen) < n {
 			lag = errors.New("records are missing")
 		} else if lag == nil {
-			lag = checkNoLag(ctx, client, group)
+			lag = checkNoLag(ctx, w.Client, w.group)
 		}
 	}
 	return nil
@@ -191,10 +246,13 @@ func (q *queue) deleteGroups(t *testing.T) {
 					Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{{Partition: partition}}}}}
 			q.atAnyBroker(t, "a share partition without state", func(ctx context.Context, conn *peer.Conn) error {
 				resp, err := req.RequestWith(ctx, conn)
-				if err == nil && resp.Topics[0].Partitions[0].StartOffset != sharestate.Unset {
-					return fmt.Errorf("%+v", resp.Topics[0].Partitions[0])
+				if err != nil {
+					return err
 				}
-				return err
+				if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.StartOffset != sharestate.Unset {
+					return fmt.Errorf("%+v", p)
+				}
+				return nil
 			})
 		}
 	}
