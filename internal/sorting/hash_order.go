@@ -1,6 +1,6 @@
 package sorting
 
-import "cmp"
+import "slices"
 
 // HashOrder sorts distinct items from the order of their insertion into the order in which a java.util.HashMap lists
 // them. hash is their hashCode. capacity is the initial capacity of the map, 0 for Java's default.
@@ -12,9 +12,14 @@ func HashOrder[T any](items []T, capacity int, hash func(T) uint32) {
 	for size < capacity || 4*len(items) > 3*size {
 		size *= 2
 	}
-	bucket := func(item T) uint32 {
+	// Each item is hashed once, because a client can send long keys. Its place is its bucket and then its index.
+	places, inserted := make([]int64, len(items)), slices.Clone(items)
+	for i, item := range items {
 		h := hash(item)
-		return (h ^ h>>16) & uint32(size-1)
+		places[i] = int64((h^h>>16)&uint32(size-1))<<32 | int64(i)
 	}
-	StableBy(items, func(a, b T) int { return cmp.Compare(bucket(a), bucket(b)) })
+	slices.Sort(places)
+	for i, place := range places {
+		items[i] = inserted[uint32(place)]
+	}
 }
