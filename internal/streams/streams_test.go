@@ -48,6 +48,9 @@ func TestPlan(t *testing.T) {
 			{Sources: list("s60000")}, {Sources: list("s60000")}},
 		"The topology has 2001 subtopologies and names 0 topics, but the limits are 2000 and 20000. Split the " +
 			"application.": make([]Subtopology, maxSubtopologies+1),
+		"The topology has 100002 topic configs and entries of copartition groups, but the limit is 100000. Split the " +
+			"application.": {{Sources: list("s2"), Copartitions: []Copartition{{Sources: make([]int16, maxDetails)}},
+			Changelogs: []InternalTopic{{Name: "log", Configs: []Pair{{"cleanup.policy", "compact"}}}}}},
 	} {
 		topology := numbered(subs...)
 		var p *Plan

@@ -44,6 +44,7 @@ type Copartition struct{ Sources, Patterns, Repartitions []int16 }
 const (
 	maxSubtopologies = 2_000
 	maxTopicNames    = 20_000
+	maxDetails       = 100_000 // configs of topics, copartition groups and their indexes
 	maxTasks         = 100_000
 )
 
@@ -57,6 +58,10 @@ func invalid(format string, args ...any) error { return InvalidError(fmt.Sprintf
 
 // Check returns an [InvalidError] if a topology is malformed or too large.
 func (t *Topology) Check() error {
+	if n := t.details(); n > maxDetails {
+		return invalid("The topology has %d topic configs and entries of copartition groups, but the limit is %d. "+
+			"Split the application.", n, maxDetails)
+	}
 	ids, names := map[string]bool{}, 0
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
@@ -77,6 +82,19 @@ func (t *Topology) Check() error {
 			"Split the application.", len(ids), names, maxSubtopologies, maxTopicNames)
 	}
 	return nil
+}
+
+// details counts what maxDetails limits. An index takes two bytes of a request, but a plan works on the whole name.
+func (t *Topology) details() (n int) {
+	for _, s := range t.Subtopologies {
+		for _, topic := range slices.Concat(s.Changelogs, s.Repartitions) {
+			n += len(topic.Configs)
+		}
+		for _, c := range s.Copartitions {
+			n += 1 + len(c.Sources) + len(c.Patterns) + len(c.Repartitions)
+		}
+	}
+	return n
 }
 
 func (s *Subtopology) check() error {
