@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
+	"tidemark/internal/replica"
 	"tidemark/internal/share"
 	"tidemark/internal/sharefetch"
 	"tidemark/internal/sharestate"
@@ -138,5 +139,49 @@ func TestShareSessionsHaveLimitedMemory(t *testing.T) {
 		if got := d.answer(d.fetch(t.Context(), c.partitions, false)).ErrorCode; got != code(c.want) {
 			t.Errorf("%+v: error %d", c, got)
 		}
+	}
+}
+
+// lateStore is a store whose reads end when the test says so.
+type lateStore struct {
+	sharefetch.Store
+	reads chan func(sharestate.State, error)
+}
+
+func (s lateStore) Read(_ sharestate.Key, _ int32, done func(sharestate.State, error)) {
+	s.reads <- done
+}
+
+// watchedContext never ends. It reports when a function stops waiting for that.
+type watchedContext struct {
+	context.Context
+	never, unwatched chan struct{}
+}
+
+func (c watchedContext) Done() <-chan struct{} { return c.never }
+
+func (c watchedContext) AfterFunc(func()) func() bool {
+	return func() bool {
+		close(c.unwatched)
+		return true
+	}
+}
+
+func TestGroupIsForgottenIfItsLoadFailsAfterTheClose(t *testing.T) {
+	d := newDeliveries(t)
+	m, store := d.ShareFetches, lateStore{d, make(chan func(sharestate.State, error), 1)}
+	m.Store = store
+	conn := watchedContext{context.Background(), make(chan struct{}), make(chan struct{})}
+	session, err := m.Open(conn, "g", "m", []sharefetch.ID{{Topic: topicID("a")}})
+	d.must(err)
+	m.Fetch(t.Context(), &sharefetch.Fetch{Session: session, Demand: share.Demand{MaxRecords: 1}, MaxBytes: 1000,
+		Find: func(sharefetch.ID) (*replica.Partition, error) { return d.Replicas.Partition("a", 0) },
+		Done: func([]sharefetch.Part) {}})
+	session.Close(nil, func() {})
+	(<-store.reads)(sharestate.State{}, sharestate.ErrEarlyRead)
+	select {
+	case <-conn.unwatched:
+	case <-time.After(time.Minute):
+		t.Error("the connection still holds the group")
 	}
 }

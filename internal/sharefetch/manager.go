@@ -171,6 +171,9 @@ func (m *Manager) drop(p *partition, cause error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.dropLocked(p, cause)
+	if len(p.group.partitions) == 0 { // no limit counts a group without sessions
+		m.sweep(p.group)
+	}
 }
 
 func (m *Manager) dropLocked(p *partition, cause error) {
