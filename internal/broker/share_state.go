@@ -21,7 +21,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 	case b.standby(): // its groups are not those of the cluster
 		o.InMemory, routes = true, nil
 	case b.readOnly():
-		o.InitializeOnRead = true
+		o.InitializeOnRead, o.IgnoreLeaderEpochs = true, true
 		o.InMemory = b.quorum.Image().Topic(coordinator.ShareStateTopic) == nil
 	default:
 		o.SnapshotEvery, o.PruneEvery = c.ColdSnapshotInterval, c.PruneInterval

@@ -30,12 +30,15 @@ type SharesOptions struct {
 	// InitializeOnRead gives a share partition without state a fresh one. Such a broker may have the records of a group
 	// without those of its state.
 	InitializeOnRead bool
-	WriteTimeout     time.Duration
-	LoadBytes        int
-	Codec            record.Codec
-	Go               func(task func())
-	Logger           *slog.Logger
-	Loaded           func(partition int32, records int, took time.Duration)
+	// IgnoreLeaderEpochs fences no leader. A read-only broker takes its epochs from the records of the logs, so the
+	// stored ones can be higher.
+	IgnoreLeaderEpochs bool
+	WriteTimeout       time.Duration
+	LoadBytes          int
+	Codec              record.Codec
+	Go                 func(task func())
+	Logger             *slog.Logger
+	Loaded             func(partition int32, records int, took time.Duration)
 }
 
 // Shares is the share coordinator of this broker. Brokers use it through a [ShareStore].
@@ -100,6 +103,9 @@ func (c *Shares) Do(r sharestate.Request, done func(sharestate.State, error)) {
 func (c *Shares) doOn(partition int32, key string, r sharestate.Request, done func(sharestate.State, error)) {
 	var answer sharestate.State
 	var refused error
+	if c.o.IgnoreLeaderEpochs {
+		r.LeaderEpoch = sharestate.Unset
+	}
 	c.runtime.Do(partition, Command[*shareShard]{
 		Key: key,
 		Run: func(s *shareShard) *Write {
