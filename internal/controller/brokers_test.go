@@ -74,13 +74,18 @@ func TestLastKnownLeaderIsNoReplica(t *testing.T) {
 		k.do(IncrementalAlterConfigs{Resources: []AlterResource{{metadata.TopicConfigs("a"),
 			[]ConfigOp{{uncleanKey, OpSet, text(value)}}}}})
 	}
+	move := func(replicas ...int32) {
+		if _, err := k.moved("a", false, replicas...); err != nil {
+			t.Fatal(err)
+		}
+	}
 	k.create(assignedTo("a", 3))
 	unclean("true")
-	k.moved("a", false, 1, 2)
+	move(1, 2)
 	fence(2, true)
 	fence(3, true)
 	fence(1, true)
-	k.moved("a", false)
+	move()
 	k.expect("the move is cancelled", "a", "-1@3 isr=[3] elr=[] last=[1] recovering")
 	unclean("false")
 	fence(1, false)

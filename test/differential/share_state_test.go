@@ -43,7 +43,7 @@ func TestShareState(t *testing.T) {
 	w.run(t, "FindCoordinator", w.testFindShareCoordinator)
 	var histories []*stateHistory
 	for seed := first; seed < first+n; seed++ {
-		h := &stateHistory{world: w, rng: rand.New(rand.NewPCG(uint64(seed), 83)), codes: map[int16]int{},
+		h := &stateHistory{world: w, rng: rand.New(rand.NewPCG(seed, 83)), codes: map[int16]int{},
 			topics: []string{fmt.Sprint("kept-", seed), fmt.Sprint("deleted-", seed)}}
 		for _, topic := range h.topics {
 			w.create(t, topic, sharedPartitions)

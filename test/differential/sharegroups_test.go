@@ -33,7 +33,7 @@ func TestShareGroups(t *testing.T) {
 	var histories []*shareHistory
 	first, steps := proc.Number(t, membersSeedEnv, 1), int(proc.Number(t, membersStepsEnv, 40))
 	for i := range proc.Number(t, membersSeedsEnv, 4) {
-		histories = append(histories, w.newHistory(t, uint64(first+i)))
+		histories = append(histories, w.newHistory(t, first+i))
 	}
 	for i, phase := range []string{"at first", "in the other's directory", "back in its own"} {
 		if i > 0 {

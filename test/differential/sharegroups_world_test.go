@@ -222,7 +222,7 @@ func (g *groupTail) fields(s *side, r *wire.Reader, kind int16, group string) st
 		}
 		return fmt.Sprint(version, epoch, g.hashes[hash])
 	case shareTargetEpochRecord:
-		return fmt.Sprint(version, r.Int32(), r.Raw(3), r.Int64() > 0)
+		return fmt.Sprintf("%v %v %v %v", version, r.Int32(), r.Raw(3), r.Int64() > 0)
 	case shareTargetRecord:
 		return fmt.Sprint(version, topicEntries(s, r, false, true))
 	case shareCurrentRecord:
@@ -230,7 +230,7 @@ func (g *groupTail) fields(s *side, r *wire.Reader, kind int16, group string) st
 		if strings.HasPrefix(group, crowdHistory) {
 			assigned = nil
 		}
-		return fmt.Sprint(version, epochs, assigned)
+		return fmt.Sprintf("%v %v %v", version, epochs, assigned)
 	case shareStatesRecord:
 		initializing := topicEntries(s, r, true, true)
 		g.initializing[group] = len(initializing) > 0
@@ -241,7 +241,7 @@ func (g *groupTail) fields(s *side, r *wire.Reader, kind int16, group string) st
 
 func topicEntries(s *side, r *wire.Reader, named, withPartitions bool) (all []string) {
 	for range r.CompactArrayLen(1) {
-		text := s.names[asText([16]byte(r.UUID()))]
+		text := s.names[asText(r.UUID())]
 		if named {
 			text += " " + r.CompactString()
 		}
@@ -252,7 +252,7 @@ func topicEntries(s *side, r *wire.Reader, named, withPartitions bool) (all []st
 			}
 		}
 		slices.Sort(partitions)
-		if text += fmt.Sprint(partitions, r.Raw(1)); named || partitions != nil {
+		if text += fmt.Sprintf("%v %v", partitions, r.Raw(1)); named || partitions != nil {
 			all = append(all, text)
 		}
 	}
