@@ -1,6 +1,10 @@
 package auth
 
-import "slices"
+import (
+	"slices"
+
+	"tidemark/internal/sorting"
+)
 
 // Settings are the settings of Kafka's StandardAuthorizer.
 type Settings struct {
@@ -31,7 +35,7 @@ func ballastFor(acls int, previous []byte) []byte {
 }
 
 func newPolicy(s Settings, acls []ACL, ranges bool) *policy {
-	slices.SortFunc(acls, ACL.Compare)
+	sorting.By(acls, ACL.Compare)
 	p := &policy{Settings: s, acls: acls, ranges: ranges}
 	first := 0
 	for i, acl := range acls {

@@ -3,8 +3,9 @@ package auth
 import (
 	"cmp"
 	"hash/maphash"
-	"slices"
 	"strings"
+
+	"tidemark/internal/sorting"
 )
 
 // everyone is the principal of an ACL that applies to all principals, of any type.
@@ -29,7 +30,7 @@ func keyOf(name string) uint32 { return uint32(maphash.String(keySeed, name)) | 
 type rules []rule
 
 func (s rules) sort() {
-	slices.SortFunc(s, func(a, b rule) int { return cmp.Or(cmp.Compare(a.who, b.who), cmp.Compare(a.acl, b.acl)) })
+	sorting.By(s, func(a, b rule) int { return cmp.Or(cmp.Compare(a.who, b.who), cmp.Compare(a.acl, b.acl)) })
 }
 
 // of returns the rules with a key.

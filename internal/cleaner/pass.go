@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
+	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -214,7 +215,7 @@ func (c *Cleaner) Uncleanable() []Uncleanable {
 	for _, u := range c.uncleanable {
 		out = append(out, u)
 	}
-	slices.SortFunc(out, func(a, b Uncleanable) int {
+	sorting.By(out, func(a, b Uncleanable) int {
 		return cmp.Or(cmp.Compare(a.Name.Topic, b.Name.Topic), cmp.Compare(a.Name.Partition, b.Name.Partition))
 	})
 	return out

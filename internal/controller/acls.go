@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/auth"
 	"tidemark/internal/metadata"
+	"tidemark/internal/sorting"
 )
 
 // StoredACLs returns the ACLs of an image, in no particular order.
@@ -149,7 +150,7 @@ func (c DeleteACLs) decide(d *decider) (any, error) {
 			return nil, refuse(ErrInvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
 				MaxRecords)
 		}
-		slices.SortFunc(out.ACLs, auth.ACL.Compare)
+		sorting.By(out.ACLs, auth.ACL.Compare)
 	}
 	return res, nil
 }

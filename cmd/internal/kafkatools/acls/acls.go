@@ -11,6 +11,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/auth"
+	"tidemark/internal/sorting"
 )
 
 // Tool is Kafka's AclCommand.
@@ -145,7 +146,7 @@ func (c *command) listACLs(ctx context.Context, kind auth.PatternType) error {
 		}
 		all = append(all, found...)
 	}
-	slices.SortFunc(all, auth.ACL.Compare)
+	sorting.By(all, auth.ACL.Compare)
 	all = slices.Compact(all)
 	principals := trimmed(c.principal)
 	if len(principals) == 0 {
