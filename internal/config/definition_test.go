@@ -89,7 +89,8 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
 		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
-		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go"} {
+		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go",
+		"authorizer.go"} {
 		obeying.Write(readFile(t, name))
 	}
 	for _, name := range Brokers().Names() {
@@ -107,6 +108,13 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	for _, pattern := range unbuiltKeys {
 		if !slices.Contains(documented, pattern) {
 			t.Errorf("%s is not supported, and doc/compat.md does not say so", pattern)
+		}
+	}
+	_, row, _ := strings.Cut(section, "\n| not supported;")
+	row, _, _ = strings.Cut(row, "\n")
+	for i, part := range strings.Split(row, "`") {
+		if i%2 == 1 && !slices.Contains(unbuiltKeys, part) {
+			t.Errorf("doc/compat.md calls %s not supported, but the start does not warn of it", part)
 		}
 	}
 }

@@ -8,10 +8,8 @@ import (
 // unbuiltKeys lists the keys that work in Kafka but are not supported here. A * matches any ending. Keys that ask for a
 // guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
 var unbuiltKeys = []string{
-
 	"early.start.listeners", "group.share.assignors", "group.share.persister.class.name",
-	"kafka.metrics.*", "metric.reporters",
-	"metrics.*", "remote.*", selectorKey,
+	"kafka.metrics.*", "metric.reporters", "metrics.*", "remote.*", selectorKey,
 	"ssl.keymanager.algorithm", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
 	"telemetry.max.bytes", "transaction.two.phase.commit.enable", "unstable.*",
 }
