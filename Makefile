@@ -62,7 +62,7 @@ test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cut
 
 test-cluster-long: ## run 200 faults and 20 relays per cluster, and print seeds and figures; SEED=n repeats a run
 	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster \
-	  -faults 200 -rounds 20 -seed $(or $(SEED),0)
+	  -full -faults 200 -rounds 20 -seed $(or $(SEED),0)
 
 lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint
 	$(GO) mod tidy -diff

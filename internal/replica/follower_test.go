@@ -44,6 +44,32 @@ func TestNewFollowerKeepsRecordsAboveItsHighWatermark(t *testing.T) {
 	}
 }
 
+// The followers have the records, but not yet the high watermark that covers them. The next leader dies too, so the
+// last broker would lose them if it had truncated to its own mark.
+func TestLeaderDiesRightAfterEachAcknowledgement(t *testing.T) {
+	w, rounds := newWorld(t, 0), 500
+	if testing.Short() {
+		rounds = 20
+	}
+	for range rounds {
+		leader := w.leader()
+		info, stored, err := leader.produce(2, record.DefaultBuilderOptions())
+		w.must(err)
+		for i, acknowledged := int32(0), false; !acknowledged; i++ {
+			w.nodes[i%3].fetch()
+			acknowledged, err = leader.p.Replicated(info.LeaderEpoch, info.LastOffset)
+			w.must(err)
+		}
+		w.crash(leader.id, 1)
+		w.publish()
+		w.crash(w.leader().id, 1)
+		w.expectEqual()
+		if w.leader().batches(info.LastOffset)[info.LastOffset] != string(stored) {
+			t.Fatalf("offset %d was acknowledged and is lost", info.LastOffset)
+		}
+	}
+}
+
 func TestAnswersThatMustNotBeAppended(t *testing.T) {
 	for name, spoil := range map[string]func(*world, record.Batch){
 		"batch of a later epoch": func(_ *world, b record.Batch) { b.SetLeaderEpoch(2) },

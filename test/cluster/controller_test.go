@@ -39,7 +39,9 @@ func controllerKillsScenario(t *testing.T, c *Cluster) {
 	w, controller, kills := c.StartLoad(t, "kills"), c.Controllers[0], 3**roundCount
 	w.UseCoordinators(t)
 	created := w.keepCreatingTopics(c.Broker(2))
-	rng := rand.New(rand.NewPCG(cmp.Or(*seedFlag, rand.Uint64()), 0))
+	seed := cmp.Or(*seedFlag, rand.Uint64())
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
 	for kill := range kills {
 		if kill%3 == 1 {
 			c.ElectPreferred(t, w.topic)

@@ -40,6 +40,7 @@ func (s twoLeaders) throttle(side string) {
 		return nil
 	}
 	eventually(s.t, "the first fetch", expectOneFetch)
+	s.expectCounted(s.Broker(2), "max_fetch_lag", fmt.Sprintf(`partition_fetch_lag{topic=%q,partition="0"}`, s.topic))
 
 	// Each of these writes takes another fetch on the same connections.
 	other := s

@@ -54,6 +54,7 @@ func TestRemoteController(t *testing.T) {
 	})
 	t.Run("same answers", func(t *testing.T) { forwardsLikeKafka(t, c.Broker(1), ours) })
 	t.Run("token and ACL", func(t *testing.T) { forwardsTheClientsIdentity(t, ours) })
+	t.Run("topics of a streams group", func(t *testing.T) { createsStreamsTopics(t, ours) })
 	t.Run("voter id", func(t *testing.T) { refusesVoterID(t, c) })
 	t.Run("refetched log", func(t *testing.T) { kafkaTakesARefetchedLog(t, c, ours) })
 }
@@ -147,6 +148,27 @@ func answerText(t *testing.T, conn *peer.Conn, req kmsg.Request) string {
 	text, err := json.Marshal(resp)
 	must(t, err)
 	return requestDump.ReplaceAllString(string(text), "…")
+}
+
+// createsStreamsTopics joins a streams group until it gets tasks, for which the controller must create its changelog.
+// It tries one group of each partition of __consumer_offsets, because the broker leads only some of them.
+func createsStreamsTopics(t *testing.T, n *Node) {
+	attempt := 0
+	eventually(t, "a task of a streams group", func(ctx context.Context) error {
+		attempt++
+		group := fmt.Sprint("app", attempt%3)
+		if _, err := n.Conn.Request(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}); err != nil {
+			return err // this request creates the offsets topic
+		}
+		r, err := n.Conn.Request(ctx, requestFrom(t, kmsg.StreamsGroupHeartbeat, `{"Group": "`+group+`", "MemberID": "m",
+			"RebalanceTimeoutMillis": 60000, "ActiveTasks": [], "StandbyTasks": [], "WarmupTasks": [], "Topology":
+			{"Subtopologies": [{"SourceTopics": ["a"],
+			"StateChangelogTopics": [{"Topic": "store", "ReplicationFactor": 2}]}]}}`))
+		if err == nil && len(r.(*kmsg.StreamsGroupHeartbeatResponse).ActiveTasks) == 0 {
+			err = fmt.Errorf("%+v", r)
+		}
+		return err
+	})
 }
 
 // forwardsTheClientsIdentity uses a delegation token and an ACL that is bound to the client's address.

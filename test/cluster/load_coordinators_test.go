@@ -29,6 +29,9 @@ func (w *Load) UseCoordinators(t testing.TB) {
 		kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second), kgo.HeartbeatInterval(time.Second))
 	w.startConsumer(t, "consumer group", kgo.ConsumerGroup(w.topic+"-consumer"), commits,
 		kgo.ServerSideBalancer(), kgo.Balancers(kgo.RangeBalancer()))
+	if w.cluster.options.Racks { // a follower needs its own index of the tellers' aborted transactions
+		w.startConsumer(t, "consumer in rack 3", kgo.Rack("rack-3"))
+	}
 	w.startCommitter()
 	for i, versions := range []*kversion.Versions{kversion.V3_7_0(), kversion.V4_1_0(), kversion.V4_1_0()} {
 		id := fmt.Sprint(w.topic, "-teller-", i)

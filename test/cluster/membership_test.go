@@ -277,7 +277,10 @@ func (m membership) handBack(t *testing.T) {
 func (m membership) leaveBeside(t *testing.T) {
 	busy := m.AddBroker(Go)
 	busy.Start(t)
-	partitions := int(proc.Number(t, "TIDEMARK_BUSY_PARTITIONS", 200))
+	partitions := 200
+	if *fullFlag {
+		partitions = 10_000
+	}
 	m.ElectPreferred(t, "handed")
 	m.run(t, 0, "kafka-topics", "--bootstrap-server", m.java.Addr, "--create", "--if-not-exists", "--topic", "many",
 		"--replica-assignment", strings.Join(slices.Repeat([]string{fmt.Sprint(busy.ID)}, partitions), ","))

@@ -96,6 +96,21 @@ func (n *Node) waitForTool(t *testing.T, pattern, name string, args ...string) {
 	})
 }
 
+// toolsScenario runs Kafka's tools through each broker. Each must see the whole cluster.
+func toolsScenario(t *testing.T, c *Cluster) {
+	w := c.StartLoad(t, "tools")
+	w.UseCoordinators(t)
+	for _, n := range c.Brokers {
+		n.waitForTool(t, `Partition: 2\s+Leader: \d\s+Replicas: 3,1,2\s+Isr: \d,\d,\d`,
+			"kafka-topics", "--describe", "--topic", w.topic)
+		n.waitForTool(t, `(?s)(tools-classic\s+tools\s+\d\s+\d+\s+\d+\s+\d+\s.*){3}`,
+			"kafka-consumer-groups", "--describe", "--group", "tools-classic")
+		n.waitForTool(t, `("partition":"tools-0".*){3}`, "kafka-log-dirs", "--describe", "--topic-list", w.topic)
+		n.waitForTool(t, `(?s)(tools-teller-\d\s.*){3}`, "kafka-transactions", "list")
+	}
+	w.Judge(t)
+}
+
 // reassignScenario moves a partition from Kafka to Tidemark and back, with Kafka's tool and through a Go broker.
 func reassignScenario(t *testing.T, c *Cluster) {
 	const topic = "reassign"

@@ -11,6 +11,7 @@ var (
 	faultCount = flag.Int("faults", 4, "rounds of the ledger scenario, in each cluster")
 	roundCount = flag.Int("rounds", 1, "rounds of the relay and controllers scenarios")
 	seedFlag   = flag.Uint64("seed", 1, "seed of the faults; 0 picks one")
+	fullFlag   = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
 )
 
 // Run runs a scenario, which must leave all nodes running. A failure ends the test, because it may leave some down.
@@ -43,12 +44,16 @@ func TestSecuredBrokers(t *testing.T) {
 
 func TestGoBrokers(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Brokers: AllGo, Settings: map[string]string{"offsets.commit.timeout.ms": "2000",
-		"min.insync.replicas": "2"}})
+	c := Start(t, Options{Brokers: AllGo, Racks: *fullFlag,
+		Settings: map[string]string{"offsets.commit.timeout.ms": "2000", "min.insync.replicas": "2"}})
 	c.Run("rolling", rollingScenario)
 	c.Run("coordinators", coordinatorsScenario)
 	c.Run("offsets", offsetsScenario)
 	c.Run("lag", lagScenario)
+	if *fullFlag {
+		c.Run("reassign", reassignScenario)
+		c.Run("tools", toolsScenario)
+	}
 	c.Run("ledger", ledgerScenario(2))
 	c.Finish(t)
 }
