@@ -226,7 +226,8 @@ func TestShareGroupUnderKills(t *testing.T) {
 	got, done, repeated := q.reports("got"), q.reports("done"), 0
 	for i := range sent {
 		value := fmt.Sprint("good-", i)
-		if len(got[value]) == 0 || len(done[value]) > 1 {
+		dropped := len(done[value]) == 0 && slices.Contains(got[value], "10") // the last delivery also ends the lag
+		if len(got[value]) == 0 || len(done[value]) > 1 || dropped {
 			t.Fatalf("%s had the deliveries %v, and was accepted in %v", value, got[value], done[value])
 		}
 		repeated += len(got[value]) - 1

@@ -219,4 +219,10 @@ func (w *membersWorld) testSharesOff(t *testing.T) {
 		FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "share.version", UpgradeType: 2}}}))
 	w.barrier(t)
 	w.askEverything(t, "full", "t")
+	w.same(t, "upgrade", always(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 30_000,
+		FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+			{Feature: "share.version", MaxVersionLevel: 1, UpgradeType: 1}}}))
+	w.barrier(t)
+	w.step(t, "again", shareBeat("again", "a", 0, "nowhere"))
+	w.step(t, "again", describeShares("again"))
 }
