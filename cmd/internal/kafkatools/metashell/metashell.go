@@ -12,6 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/vfs"
@@ -66,7 +67,7 @@ func load(env *cli.Env, name string) (*metadata.Image, error) {
 	read, from := quorum.ReadFile, name
 	if err == nil && info.IsDir() {
 		read = quorum.ReadImage
-		if full, err := filepath.Abs(name); err == nil && filepath.Base(full) == "__cluster_metadata-0" {
+		if full, err := filepath.Abs(name); err == nil && filepath.Base(full) == layout.MetadataFolder {
 			from = filepath.Dir(full)
 		}
 	}
