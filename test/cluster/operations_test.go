@@ -114,7 +114,7 @@ func toolsScenario(t *testing.T, c *Cluster) {
 // reassignScenario moves a partition from Kafka to Tidemark and back, with Kafka's tool and through a Go broker.
 func reassignScenario(t *testing.T, c *Cluster) {
 	const topic = "reassign"
-	c.CreateTopic(t, topic, nil, []int32{1})
+	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "1"}, []int32{1}) // one of two replicas is cut off
 	w, plan := c.StartLoad(t, topic), filepath.Join(t.TempDir(), "plan.json")
 	tool := func(pattern string, args ...string) {
 		c.Broker(2).waitForTool(t, pattern, "kafka-reassign-partitions", append(args, "--reassignment-json-file", plan)...)
