@@ -152,6 +152,20 @@ func (s lateStore) Read(_ sharestate.Key, _ int32, done func(sharestate.State, e
 	s.reads <- done
 }
 
+func TestFetchWithoutAMinimumWaitsOnlyForTheLoad(t *testing.T) {
+	d := newDeliveries(t)
+	store := lateStore{d, make(chan func(sharestate.State, error), 1)}
+	d.ShareFetches.Store = store
+	answer := d.send(t.Context(), &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"),
+		MaxBytes: 1000, MaxRecords: 10, MaxWaitMillis: 1000, Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: topicID("a"), Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}}})
+	waiting(t, answer)
+	(<-store.reads)(sharestate.State{StartOffset: 1}, nil)
+	if p := d.answer(answer).Topics[0].Partitions[0]; p.ErrorCode != 0 || len(p.AcquiredRecords) > 0 {
+		t.Errorf("got %+v", p)
+	}
+}
+
 // watchedContext never ends. It reports when a function stops waiting for that.
 type watchedContext struct {
 	context.Context

@@ -226,11 +226,15 @@ func (p *partition) serve() {
 		p.mu.Lock()
 		queue = append(queue[:0], p.queue...)
 		p.mu.Unlock()
+		exhausted := false
 		for _, f := range queue {
-			if _, bytes, err := p.offer(f, 0); bytes == 0 && err == nil {
-				break
+			if !exhausted {
+				_, bytes, err := p.offer(f, 0)
+				exhausted = bytes == 0 && err == nil
 			}
-			f.retry()
+			if !exhausted || f.MinBytes <= 0 { // such a fetch only waits until the share partition is open
+				f.retry()
+			}
 		}
 	}
 }
