@@ -279,7 +279,7 @@ func (m membership) leaveBeside(t *testing.T) {
 	busy.Start(t)
 	partitions := 200
 	if *fullFlag {
-		partitions = 10_000
+		partitions = 9_900 // the controller writes at most 10 000 records for one request
 	}
 	m.ElectPreferred(t, "handed")
 	m.run(t, 0, "kafka-topics", "--bootstrap-server", m.java.Addr, "--create", "--if-not-exists", "--topic", "many",
