@@ -84,9 +84,6 @@ func (n *Node) Start(t testing.TB, flags ...string) {
 	n.WaitReady(t)
 }
 
-// quickStart saves the JVM the time for verifying Kafka's classes.
-var quickStart = []string{"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"}
-
 // Launch is Start without the wait.
 func (n *Node) Launch(t testing.TB, flags ...string) {
 	t.Helper()
@@ -94,7 +91,7 @@ func (n *Node) Launch(t testing.TB, flags ...string) {
 	config := propertiesFile(c.owner, n.Settings)
 	program, args := proc.Tidemark(t), append([]string{"serve", "--config", config}, flags...)
 	if n.Kind == Java || pair.Twin() {
-		program, args = "java", slices.Concat(quickStart, c.Kafka.ServerArgs(config, 384))
+		program, args = "java", c.Kafka.ServerArgs(config, 384)
 		if c.options.Measured {
 			args = c.Kafka.PlainServerArgs(config)
 		}

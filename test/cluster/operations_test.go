@@ -192,8 +192,8 @@ func verificationScenario(t *testing.T, c *Cluster) {
 func (c *Cluster) verifyReplicas(t *testing.T, topic string) error {
 	before := c.WaitInSync(t, topic)
 	sameLeader := func(p Partition) bool { return p.LeaderEpoch == before[p.Partition].LeaderEpoch }
-	tool := proc.Start(t, "verification", "java", slices.Concat(quickStart, c.Kafka.JavaArgs("kafka-replica-verification",
-		"--broker-list", c.Broker(2).Addr, "--topics-include", topic, "--time", "-2", "--report-interval-ms", "100"))...)
+	tool := proc.Start(t, "verification", "java", c.Kafka.JavaArgs("kafka-replica-verification",
+		"--broker-list", c.Broker(2).Addr, "--topics-include", topic, "--time", "-2", "--report-interval-ms", "100")...)
 	defer tool.Kill(t)
 	// The tool reports the offset up to which it has compared the partition with the largest lag.
 	compared := regexp.MustCompile(`max lag is \d+ for partition \S+ at offset \d{2,} among 3 partitions`)

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,6 +38,7 @@ type Kafka struct {
 	toolsLog  string   // log4j settings for tools: warnings, to standard error
 	serverLog string   // log4j settings for servers: all from INFO, to standard output
 	options   []string // of every JVM
+	archive   []string // the options for the archive of the classes in libs, if there is one
 
 	mu     sync.Mutex
 	runner *runner
@@ -56,6 +58,9 @@ func Get(t testing.TB, version string) *Kafka {
 		return k
 	}
 	k, err := prepare(version)
+	if err == nil && version == Version { // the other versions start too seldom to repay an archive
+		err = k.useArchive(t)
+	}
 	if err != nil {
 		t.Fatalf("NOT TESTED AGAINST KAFKA %s: %v", version, err)
 	}
@@ -218,7 +223,7 @@ func (k *Kafka) compile(dir string) error {
 // separate JVM, which ends with the test.
 func (k *Kafka) WithOptions(t testing.TB, options ...string) *Kafka {
 	with := &Kafka{Version: k.Version, libs: k.libs, classes: k.classes, toolsLog: k.toolsLog, serverLog: k.serverLog,
-		options: options}
+		archive: k.archive, options: options}
 	t.Cleanup(func() {
 		if with.runner != nil {
 			with.drop(with.runner)
@@ -227,12 +232,16 @@ func (k *Kafka) WithOptions(t testing.TB, options ...string) *Kafka {
 	return with
 }
 
+// quickStart are the options for a JVM that lives for seconds and runs only classes that are known to be valid.
+var quickStart = []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData",
+	"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"}
+
 // java returns the arguments of a JVM that runs a main class with the log settings given.
 func (k *Kafka) java(log string, heap []string, main string, args ...string) []string {
-	all := append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto"}, heap...)
-	all = append(all, k.options...)
+	all := slices.Concat(quickStart, k.archive, heap, k.options)
+	// The archive works only if its jars come first on the class path.
 	all = append(all, "-Dlog4j2.configurationFile="+log+".log4j2.properties", "-Dlog4j2.disable.jmx=true",
 		"-Dlog4j.configuration=file:"+log+".log4j.properties", "-Dfile.encoding=UTF-8",
-		"-cp", k.classes+string(os.PathListSeparator)+filepath.Join(k.libs, "*"), main)
+		"-cp", filepath.Join(k.libs, "*")+string(os.PathListSeparator)+k.classes, main)
 	return append(all, args...)
 }
