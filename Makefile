@@ -17,6 +17,8 @@ PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := $(shell grep '^-' packaging/build-flags.txt) -ldflags '-s -w -funcalign=16'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
+# The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
+RACY      = $(filter-out %/internal/lint %/test/released,$(shell $(GO) list -tags long ./...))
 
 help: ## list the verbs
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
@@ -34,10 +36,10 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 	$(GO) test -tags long -timeout 30m $(TESTFLAGS) ./...
 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) ./...
+	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) $(RACY)
 
 test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/run installs
-	$(GO) test -tags oracle -count=1 -p 1 -timeout 30m $(TESTFLAGS) $(ORACLE)
+	$(GO) test -tags oracle -count=1 -p 2 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
 RESCUE_KAFKA_EVERY ?= 25

@@ -36,7 +36,7 @@ func Tidemark(t testing.TB) string {
 			return
 		}
 		build.path = filepath.Join(dir, "tidemark")
-		args, cgo := []string{"build", "-o", build.path}, "CGO_ENABLED=0"
+		args, cgo := []string{"build", "-ldflags=-w", "-o", build.path}, "CGO_ENABLED=0" // -w halves the linking
 		if raceDetector {
 			args, cgo = append(args, "-race"), "CGO_ENABLED=1"
 		}
