@@ -18,10 +18,6 @@ func (k *cluster) moved(topic string, keepFactor bool, replicas ...int32) (*meta
 	return k.image.Topic(topic).Partition(0), r.Topics[0].Partitions[0].Err
 }
 
-func placed(topic string, brokers ...int32) NewTopic {
-	return NewTopic{Name: topic, Partitions: -1, ReplicationFactor: -1, Assignments: []Assignment{{0, brokers}}}
-}
-
 func threeBrokers(t *testing.T) *cluster {
 	k := newCluster(t)
 	for id := int32(1); id <= 3; id++ {
@@ -32,7 +28,7 @@ func threeBrokers(t *testing.T) *cluster {
 
 func TestReassignments(t *testing.T) {
 	k := threeBrokers(t)
-	k.create(placed("t", 1, 2))
+	k.create(assignedTo("t", 1, 2))
 	first := k.image.Topic("t").Partition(0)
 
 	// Another order is there at once.
@@ -70,7 +66,7 @@ func TestReassignments(t *testing.T) {
 
 func TestElectLeaders(t *testing.T) {
 	k := threeBrokers(t)
-	k.create(placed("t", 1, 2))
+	k.create(assignedTo("t", 1, 2))
 	elect := func(kind int8) *Error {
 		r := k.do(ElectLeaders{Type: kind, Topics: []PartitionsOf{{"t", []int32{0}}}}).(PartitionResults)
 		return r.Topics[0].Partitions[0].Err
