@@ -122,7 +122,7 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.StringArrayVar(&o.set, "set", nil, "set a config, as in `key=value`; may be repeated")
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
-		"on the first start in a directory from Kafka, add -stray to partition folders that its metadata does not list")
+		"add -stray to partition folders that the metadata does not list, where the start would refuse them")
 	f.BoolVar(&o.acceptLostLogs, "accept-lost-logs", false,
 		"start once without log directories that are gone for good, and recreate their partitions empty")
 	f.StringVar(&o.level, "log-level", "info", "lowest level to log to stderr: debug, info, warn or error")

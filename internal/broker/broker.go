@@ -50,8 +50,8 @@ type Options struct {
 	ClientLogin ClientLogin
 	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.
 	LostGuards []config.Guard
-	// AcceptStrays lets the first start after another program rename folders that the metadata does not know to
-	// *-stray.
+	// AcceptStrays lets a controller, or the first start after another program, rename folders that the metadata does
+	// not know to *-stray.
 	AcceptStrays bool
 	// AcceptLostLogs recreates partitions as empty if their log directory is not online at the start.
 	AcceptLostLogs bool

@@ -79,7 +79,7 @@ func (b *Broker) checkControllerDirectories(ctx context.Context) error {
 	if b.controllerOnly() {
 		return b.checkStoredGuards(image) // a member does this in checkCluster
 	}
-	return b.checkNoStrays(image)
+	return b.checkNoStrays(home, image)
 }
 
 func checkControllerLevel(image *metadata.Image) error {

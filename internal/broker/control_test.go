@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -58,9 +59,10 @@ func TestRefusedControllers(t *testing.T) {
 
 func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir, props := t.TempDir(), bothRoles("127.0.0.1:0")
+	props["tidemark.admin.listener"] = "127.0.0.1:0"
 	stopBroker(t, startBroker(t, dir, nil))
-	first := startBroker(t, dir, bothRoles("127.0.0.1:0"))
+	first := startBroker(t, dir, props)
 	second := startBroker(t, t.TempDir(), map[string]string{"process.roles": "broker", "node.id": "2",
 		"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": first.Addresses()[1]})
 	c := client(t, second, kgo.UnknownTopicRetries(-1))
@@ -69,6 +71,7 @@ func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(c.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).First())
+	checkSamples(t, first, samples{"partitions_leaderless": 0, "controller_offline_partitions": 0})
 	stopBroker(t, second)
 	stopBroker(t, first)
 
@@ -81,11 +84,57 @@ func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the first start gives the voter's directory a new id
-		b := startBroker(t, dir, bothRoles("127.0.0.1:0"))
+		b := startBroker(t, dir, props)
 		if p := b.quorum.Image().Topic("a").Partition(0); p.Leader == 1 {
 			t.Errorf("a lost log leads: %+v", p)
 		}
+		checkSamples(t, b, samples{"partitions_leaderless": 1, "controller_offline_partitions": 1, "partitions_led": 0})
 		stopBroker(t, b)
+	}
+}
+
+// A folder that outlived the deletion of its topic is a stray. The folder of a topic that is newer than the metadata is
+// not.
+func TestOldMetadataMakesNoStrays(t *testing.T) {
+	t.Parallel()
+	dir, saved, props := t.TempDir(), t.TempDir(), bothRoles("127.0.0.1:0")
+	props["log.dirs"] = dir
+	copyFolder := func(to, from string) {
+		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run := func(work func(*kadm.Client)) {
+		b := startBroker(t, dir, props)
+		work(kadm.NewClient(client(t, b, kgo.SeedBrokers(b.Addresses()[0]))))
+		stopBroker(t, b)
+	}
+	strays := func() []string { return must(filepath.Glob(dir + "/*-stray")) }
+	run(func(admin *kadm.Client) { must(admin.CreateTopic(t.Context(), 1, 1, nil, "deleted")) })
+	copyFolder(saved+"/old", dir+"/__cluster_metadata-0")
+	copyFolder(saved+"/deleted-0", dir+"/deleted-0")
+	run(func(admin *kadm.Client) {
+		must(admin.DeleteTopic(t.Context(), "deleted"))
+		must(admin.CreateTopic(t.Context(), 1, 1, nil, "newer"))
+	})
+	copyFolder(saved+"/new", dir+"/__cluster_metadata-0")
+	copyFolder(dir+"/deleted-0", saved+"/deleted-0")
+
+	copyFolder(dir+"/__cluster_metadata-0", saved+"/old")
+	_, err := Start(t.Context(), Options{Properties: props})
+	if text := fmt.Sprint(err); !strings.Contains(text, "newer-0") || !strings.Contains(text, "backup") ||
+		strays() != nil {
+		t.Fatalf("a start on old metadata: %v; strays: %q", err, strays())
+	}
+	copyFolder(dir+"/__cluster_metadata-0", saved+"/new")
+	run(func(*kadm.Client) {})
+	if got := strays(); len(got) != 1 || !strings.HasPrefix(got[0], dir+"/deleted-0.") {
+		t.Errorf("the strays are %q", got)
+	}
+	copyFolder(dir+"/__cluster_metadata-0", saved+"/old")
+	stopBroker(t, must(Start(t.Context(), Options{Properties: props, AcceptStrays: true})))
+	if len(strays()) != 2 {
+		t.Errorf("the accepted strays are %q", strays())
 	}
 }
 

@@ -100,7 +100,7 @@ func (b *Broker) checkOwnership(context.Context) error {
 	if err := b.checkStoredGuards(image); err != nil {
 		return err
 	}
-	if err := b.checkNoStrays(image); err != nil {
+	if err := b.checkNoStrays(home, image); err != nil {
 		return err
 	}
 	b.lost, err = b.findLost(image)
@@ -108,17 +108,19 @@ func (b *Broker) checkOwnership(context.Context) error {
 }
 
 // checkNoStrays refuses folders that the metadata does not know, because the start would rename them to *-stray. It
-// applies only to the first start after another program used the log directories.
-func (b *Broker) checkNoStrays(image *metadata.Image) error {
+// applies to the first start after another program used the log directories, and to every start of a cluster's
+// controller, whose metadata may come from an old backup.
+func (b *Broker) checkNoStrays(home logdir.Directory, image *metadata.Image) error {
 	last := image.Broker(b.config().NodeID)
-	if b.opts.AcceptStrays || last != nil && isOwnIncarnation(last.IncarnationID) {
+	ranLast := last != nil && isOwnIncarnation(last.IncarnationID)
+	if b.opts.AcceptStrays || ranLast && b.control == nil {
 		return nil
 	}
 	folders, err := b.dirs.Folders()
 	if err != nil {
 		return err
 	}
-	var strays []string
+	var strays []stray
 	for _, f := range folders {
 		if f.Err != nil {
 			continue // the start does not touch such a folder
@@ -128,17 +130,51 @@ func (b *Broker) checkNoStrays(image *metadata.Image) error {
 			return err
 		}
 		if !b.isAssigned(image, f.Partition, id) {
-			strays = append(strays, f.Path)
+			strays = append(strays, stray{f.Path, f.Partition, id})
 		}
+	}
+	if len(strays) > 0 && ranLast {
+		strays = b.neverAssigned(home, strays)
 	}
 	if len(strays) == 0 {
 		return nil
 	}
+	var paths []string
+	for _, s := range strays {
+		paths = append(paths, s.path)
+	}
+	advice := ""
+	if b.control != nil {
+		advice = "\nif " + layout.MetadataFolder + " comes from a backup, replace it with the newest copy of another broker"
+	}
 	return b.refuse("%d folders belong to partitions that the metadata does not know (the topic was deleted and "+
 		"recreated, they come from another cluster, or the metadata is older than they are). Like Kafka, the broker "+
 		"would rename them to *-stray and stop serving them. Start once with --accept-strays to allow that, or move "+
-		"them away: %s", len(strays),
-		list(strays))
+		"them away: %s%s", len(strays), list(paths), advice)
+}
+
+// stray is a folder that the metadata does not place on this node.
+type stray struct {
+	path      string
+	partition checkpoint.TopicPartition
+	topicID   [16]byte
+}
+
+// neverAssigned leaves out the folders that the metadata log has placed here in the past. A crash has interrupted their
+// deletion, so they must not keep the node from starting.
+func (b *Broker) neverAssigned(home logdir.Directory, strays []stray) []stray {
+	// After an error, the folders that the unread part would explain remain.
+	_, _ = quorum.ReadHistory(b.opts.FS, home.Path, func(before *metadata.Image, _ metadata.Batch) bool {
+		unexplained := strays[:0]
+		for _, s := range strays {
+			if !b.isAssigned(before, s.partition, s.topicID) {
+				unexplained = append(unexplained, s)
+			}
+		}
+		strays = unexplained
+		return len(strays) > 0
+	})
+	return strays
 }
 
 func andMore(n int) string {
