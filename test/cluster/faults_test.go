@@ -129,7 +129,7 @@ func isolatedScenario(t *testing.T, c *Cluster) {
 	c.Isolate(leader)
 	var unsafe []sighting
 	plain := ledger.Batch{ProducerID: -1}
-	for i, end := 0, time.Now().Add(2*maxLag); time.Now().Before(end); i++ {
+	for i, end := 0, time.Now().Add(lasting(2*maxLag, 20*time.Second)); time.Now().Before(end); i++ {
 		if at, err := w.send(leader.Conn, partition, 1, plain, fmt.Sprint("one/", i)); err == nil {
 			unsafe = append(unsafe, at)
 		}
@@ -162,7 +162,7 @@ func controllersScenario(t *testing.T, c *Cluster) {
 		c.WaitInSync(t, w.topic)
 		c.Controllers[0].Freeze(t)
 		c.Controllers[1].Freeze(t)
-		c.failToCreateTopic(t, fmt.Sprint("no-majority-", time.Now().UnixNano()))
+		c.failToCreateTopic(t)
 		leaders := map[int32]int32{}
 		_, err := c.check(t.Context(), w.topic, func(p Partition) bool {
 			leaders[p.Partition] = cmp.Or(leaders[p.Partition], p.Leader)
@@ -171,6 +171,9 @@ func controllersScenario(t *testing.T, c *Cluster) {
 		return err
 	})
 	w.Progress(t)
+	for end := time.Now().Add(lasting(0, 30*time.Second)); time.Now().Before(end); w.Progress(t) {
+		c.failToCreateTopic(t)
+	}
 	c.restore(t)
 	c.CreateTopic(t, "majority", nil, []int32{1, 2, 3})
 	t.Logf("%d active controllers were killed", *roundCount)
@@ -178,7 +181,8 @@ func controllersScenario(t *testing.T, c *Cluster) {
 }
 
 // failToCreateTopic takes longer than a session.
-func (c *Cluster) failToCreateTopic(t *testing.T, name string) {
+func (c *Cluster) failToCreateTopic(t *testing.T) {
+	name := fmt.Sprint("no-majority-", time.Now().UnixNano())
 	ctx, cancel := context.WithTimeout(t.Context(), 2*sessionTimeout)
 	defer cancel()
 	req := kmsg.CreateTopicsRequest{TimeoutMillis: 1000,

@@ -5,6 +5,7 @@ package cluster
 import (
 	"flag"
 	"testing"
+	"time"
 )
 
 var (
@@ -13,6 +14,14 @@ var (
 	seedFlag   = flag.Uint64("seed", 1, "seed of the faults; 0 picks one")
 	fullFlag   = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
 )
+
+// lasting returns how long a fault lasts: just long enough to take effect, or with -full as long as a real one.
+func lasting(quick, full time.Duration) time.Duration {
+	if *fullFlag {
+		return full
+	}
+	return quick
+}
 
 // Run runs a scenario, which must leave all nodes running. A failure ends the test, because it may leave some down.
 func (c *Cluster) Run(name string, scenario func(*testing.T, *Cluster)) {
