@@ -88,7 +88,7 @@ func (b *Broker) adaptFeatures(ctx context.Context) error {
 
 // followAsController applies the configs and quotas on a node without the broker role.
 func (b *Broker) followAsController(context.Context) error {
-	b.door = newDoor(b.quorum)
+	b.door = newDoor(b.quorum, nil)
 	b.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		if len(d.Configs()) > 0 {
 			b.storeConfigs(image)

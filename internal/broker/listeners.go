@@ -71,7 +71,7 @@ func (b *Broker) serve(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.door = newDoor(b.shown())
+	b.door = newDoor(b.shown(), b.replicas)
 	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.door,
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,

@@ -126,6 +126,7 @@ func (b *Broker) nextHeartbeat() controller.BrokerHeartbeat {
 // it unfences a broker, and passes over replicas in directories that it does not know.
 func (b *Broker) unfence(ctx context.Context) error {
 	m := b.member
+	b.replicas.AwaitLogs(ctx)
 	if err := b.sendAssignments(ctx, b.misplaced); err != nil {
 		return err
 	}
@@ -156,9 +157,10 @@ func (b *Broker) leaveCluster(ctx context.Context) {
 		return
 	}
 	// With the new leaders in its image, the broker can name them to the clients that still wait for an answer.
-	ctx, cancel = context.WithTimeout(ctx, answerGrace)
+	brief, cancel := context.WithTimeout(ctx, answerGrace)
 	defer cancel()
-	_ = b.awaitImage(ctx, func(image *metadata.Image) bool {
+	_ = b.awaitImage(brief, func(image *metadata.Image) bool {
 		return b.checkRegistered(image) != nil || image.Broker(b.config().NodeID).Fenced
 	})
+	b.replicas.AwaitLogs(ctx) // the next start would count a missing folder as a lost log
 }

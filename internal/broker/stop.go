@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/controller"
 	"tidemark/internal/quorum"
+	"tidemark/internal/replica"
 )
 
 // answerGrace limits how long a stop waits for clients to read their responses. It is short because Docker kills a
@@ -54,12 +55,12 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if b.metrics != nil {
 		b.metrics.watchNode(nil)
 	}
+	if b.replicas != nil { // before the coordinators, which a new partition may elect
+		b.replicas.Close()
+	}
 	if b.transactions != nil {
 		b.shares.Close()
 		b.transactions.Close()
-	}
-	if b.replicas != nil {
-		b.replicas.Close()
 	}
 	if b.dirs != nil {
 		b.dirs.StopLoading()
@@ -114,12 +115,13 @@ func (b *Broker) endServing(ctx context.Context) {
 // commands. The broker itself bypasses the door, because it still has to leave the cluster.
 type door struct {
 	cluster
-	open context.Context
-	shut context.CancelFunc
+	replicas *replica.Manager // nil without the broker role
+	open     context.Context
+	shut     context.CancelFunc
 }
 
-func newDoor(c cluster) *door {
-	d := &door{cluster: c}
+func newDoor(c cluster, replicas *replica.Manager) *door {
+	d := &door{cluster: c, replicas: replicas}
 	d.open, d.shut = context.WithCancel(context.Background())
 	return d
 }
@@ -135,6 +137,12 @@ func (d *door) Submit(ctx context.Context, cmd controller.Command, who auth.Prin
 	result, err := d.cluster.Submit(ctx, cmd, who)
 	if errors.Is(err, context.Canceled) && d.open.Err() != nil {
 		return nil, quorum.ErrClosed
+	}
+	switch cmd.(type) {
+	case controller.CreateTopics, controller.CreatePartitions:
+		if d.replicas != nil { // the client can use this broker's new partitions at once
+			d.replicas.AwaitLogs(ctx)
+		}
 	}
 	return result, err
 }

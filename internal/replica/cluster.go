@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/controller"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quota"
@@ -20,6 +21,8 @@ type Cluster struct {
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
 	// Resign asks the controller to elect other leaders.
 	Resign func(context.Context, []*Partition) error
+	// Created is called when new partitions have got their logs. It must not block.
+	Created func()
 	// Settings is called when the broker's configs may have changed.
 	Settings func() Settings
 	Clock    func() time.Time
@@ -56,6 +59,7 @@ type replication struct {
 	running sync.WaitGroup
 	spawn   func(loop func()) // a simulation replaces it and takes the steps of the loops itself
 
+	backlog   backlog
 	proposals proposalQueue
 	filled    signal // a partition has found its disk full
 
@@ -70,6 +74,7 @@ func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
 		proposals: proposalQueue{added: newSignal()}, filled: newSignal(),
 		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
+	r.backlog.waiting = map[checkpoint.TopicPartition]*metadata.LocalPartition{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
 		if r.ctx.Err() == nil {
@@ -79,7 +84,7 @@ func newReplication(m *Manager) *replication {
 	return r
 }
 
-// Close stops the fetchers and the changes of in-sync sets, and waits for them.
+// Close stops the fetchers and the changes of in-sync sets, and waits for them and for the creation of logs.
 func (m *Manager) Close() {
 	if m.cluster == nil {
 		return
@@ -112,7 +117,7 @@ func (r *replication) see(d *metadata.Delta) {
 }
 
 // follow runs after the partitions have changed their roles.
-func (r *replication) follow(d *metadata.Delta, changes metadata.LocalChanges) {
+func (r *replication) follow(changes metadata.LocalChanges) {
 	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
 		for _, tp := range list {
 			if p, err := r.manager.PartitionByID(tp.Topic.ID, tp.ID); err == nil {
@@ -121,7 +126,11 @@ func (r *replication) follow(d *metadata.Delta, changes metadata.LocalChanges) {
 		}
 	}
 	r.reviseFetchers()
-	if len(d.Brokers()) > 0 { // neither the high watermark nor DeleteRecords waits for a fenced broker
+}
+
+// followBrokers ends the waits of the high watermark and of DeleteRecords for a broker that was fenced.
+func (r *replication) followBrokers(d *metadata.Delta) {
+	if len(d.Brokers()) > 0 {
 		for _, p := range r.manager.Partitions() {
 			p.advance()
 		}

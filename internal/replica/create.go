@@ -21,12 +21,12 @@ func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 	var all []logdir.New
 	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
 		for _, tp := range list {
-			name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+			name := nameOf(tp)
 			if _, err := m.Partition(name.Topic, name.Partition); err == nil {
 				continue
 			}
 			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log,
-				Known: !m.applied, Directory: m.directoryOf(tp)})
+				Known: !m.applied.Load(), Directory: m.directoryOf(tp)})
 		}
 	}
 	for some := range slices.Chunk(all, createdTogether) {
@@ -65,7 +65,7 @@ func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 	var group errgroup.Group
 	group.SetLimit(epochsAtOnce)
 	for _, tp := range leaders {
-		made := a.created[checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}]
+		made := a.created[nameOf(tp)]
 		if made.Log != nil && made.Err == nil {
 			group.Go(func() error {
 				_ = made.Log.AssignEpoch(tp.Partition.LeaderEpoch)
@@ -98,7 +98,7 @@ func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted []*commit
 }
 
 func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, error) {
-	name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+	name := nameOf(tp)
 	m.mu.RLock()
 	p := m.partitions[name]
 	m.mu.RUnlock()

@@ -6,7 +6,8 @@
 // read up to the log end; the offset that a follower asks for also reports how far it has copied.
 //
 // In a cluster, a leader keeps its in-sync set (ISR) with a pure state machine (sync.go) and sends the changes to the
-// controller (proposals.go). A follower's log is filled and truncated by a fetcher (fetcher.go).
+// controller (proposals.go). A follower's log is filled and truncated by a fetcher (fetcher.go). The logs of new
+// partitions are created in the background (backlog.go).
 //
 // The package supplies the high watermarks that logdir writes to replication-offset-checkpoint.
 //

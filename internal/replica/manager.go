@@ -45,8 +45,8 @@ type Manager struct {
 	opts    Options
 	cluster *replication // nil on a single node
 
-	changing sync.Mutex // held while roles change; taken before mu
-	applied  bool       // an image was applied; guarded by changing
+	changing sync.Mutex  // held while roles change; taken before mu
+	applied  atomic.Bool // an image was applied
 
 	mu         sync.RWMutex
 	partitions map[checkpoint.TopicPartition]*Partition
@@ -116,24 +116,30 @@ func (m *Manager) woken() { m.wakeUps.Add(1) }
 
 // Apply follows a new metadata image: it removes deleted partitions, creates the logs of new ones, and changes roles
 // and configs. Calls must not overlap. If a log directory fails, its partitions go offline and Apply returns no error
-// for it.
+// for it. In a cluster, Apply waits only for the logs of the first image; see [Manager.AwaitLogs].
 func (m *Manager) Apply(d *metadata.Delta) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	defer func() { m.applied = true }()
+	defer m.applied.Store(true)
 	var errs []error
 	changes := d.LocalChanges(m.opts.NodeID)
 	if m.cluster != nil {
 		m.cluster.see(d)
-		defer m.cluster.follow(d, changes)
 	}
 	errs = append(errs, m.remove(changes.Deleted))
-	a := applying{image: d.Image(), configs: map[string]TopicConfig{}}
-	m.createAll(&a, changes)
+	if m.cluster != nil && m.applied.Load() {
+		m.cluster.postpone(&changes)
+	}
+	a := newApplying(d.Image())
+	m.createAll(a, changes)
 	noted := m.noteEpochs(changes.Leaders)
 	defer m.opts.Dirs.FlushEpochsSoon(noted)
-	errs = append(errs, m.changeAll(&a, slices.Concat(changes.Leaders, changes.Followers)))
+	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
 	m.reconfigure(d)
+	if m.cluster != nil {
+		m.cluster.follow(changes)
+		m.cluster.followBrokers(d)
+	}
 	return errors.Join(errs...)
 }
 
@@ -141,7 +147,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 func (m *Manager) remove(gone []metadata.LocalPartition) error {
 	var names []checkpoint.TopicPartition
 	for _, tp := range gone {
-		name := checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+		name := nameOf(tp)
 		m.mu.Lock()
 		p := m.partitions[name]
 		if p != nil {
@@ -159,6 +165,10 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 		}
 		names = append(names, name)
 	}
+	return m.deleteLogs(names)
+}
+
+func (m *Manager) deleteLogs(names []checkpoint.TopicPartition) error {
 	var errs []error
 	for _, err := range m.opts.Dirs.DeleteAll(names) {
 		if !errors.Is(err, logdir.ErrUnknownPartition) && !errors.As(err, new(*logdir.OfflineError)) {
@@ -168,11 +178,15 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 	return errors.Join(errs...)
 }
 
-// applying is the state of one call of Apply.
+// applying is the state of one call of Apply, or of one batch of the backlog.
 type applying struct {
 	image   *metadata.Image
 	configs map[string]TopicConfig // by topic; resolved when first needed
 	created map[checkpoint.TopicPartition]logdir.Created
+}
+
+func newApplying(image *metadata.Image) *applying {
+	return &applying{image: image, configs: map[string]TopicConfig{}}
 }
 
 func (m *Manager) config(a *applying, topic string) TopicConfig {
@@ -263,9 +277,13 @@ func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
 // Online opens the partitions of a log directory that came back online; see logdir.Options.Online. It deletes the logs
 // of topics that were deleted in the meantime.
 func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
+	if m.cluster != nil { // the logs of an unfinished batch would look deleted
+		m.cluster.backlog.creating.Lock()
+		defer m.cluster.backlog.creating.Unlock()
+	}
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	if !m.applied {
+	if !m.applied.Load() {
 		return // every partition would look deleted; the first Apply finds the logs
 	}
 	for _, tp := range partitions {

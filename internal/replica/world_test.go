@@ -111,7 +111,7 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer,
 		TopicConfig: func(*metadata.Image, string) TopicConfig { return w.config },
 		Cluster: &Cluster{BrokerEpoch: func() int64 { return epoch }, Clock: w.clock,
-			Settings: func() Settings { return w.settings }}})
+			Settings: func() Settings { return w.settings }, Created: func() {}}})
 	n.cluster.spawn = func(loop func()) { n.loops = append(n.loops, loop) }
 	n.learn(len(w.records))
 	n.p, err = n.Partition("a", 0)
@@ -199,6 +199,7 @@ func (n *node) learn(upTo int) {
 	}
 	n.image = d.Image()
 	n.w.must(n.Apply(d))
+	n.cluster.createBacklog()
 }
 
 func (w *world) publish() {
