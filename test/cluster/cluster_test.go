@@ -94,9 +94,10 @@ func Start(t testing.TB, o Options) *Cluster {
 func (c *Cluster) AddBroker(kind Kind) *Node {
 	n := c.newNode(int32(len(c.Brokers)+1), kind)
 	c.Brokers = append(c.Brokers, n)
+	inner := "," + cmp.Or(c.options.Settings["inter.broker.listener.name"], "BROKER") + "://"
 	c.configure(n, map[string]string{"process.roles": "broker", "tidemark.admin.listener": n.AdminAddr,
-		"listeners":            "CLIENT://" + n.Addr + ",BROKER://" + n.innerAddr,
-		"advertised.listeners": "CLIENT://" + n.Addr + ",BROKER://" + n.proxyAddr})
+		"listeners":            "CLIENT://" + n.Addr + inner + n.innerAddr,
+		"advertised.listeners": "CLIENT://" + n.Addr + inner + n.proxyAddr})
 	if c.options.Racks {
 		n.Settings["broker.rack"] = fmt.Sprint("rack-", n.ID)
 		n.Settings["replica.selector.class"] = "org.apache.kafka.common.replica.RackAwareReplicaSelector"

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/config"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/test/proc"
@@ -35,9 +36,12 @@ type membership struct {
 const seeded = 500 // records in each topic
 
 func TestMembership(t *testing.T) {
-	t.Parallel()
+	if !*fullFlag { // with it, leaveBeside measures a time, and other clusters must not take the cores
+		t.Parallel()
+	}
 	c := Start(t, Options{Brokers: []Kind{Java}, Settings: map[string]string{"offsets.topic.replication.factor": "1",
-		"replica.lag.time.max.ms": "30000"}})
+		"replica.lag.time.max.ms": "30000", "inter.broker.listener.name": "PLAINTEXT", // as in the shipped file
+		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT"}})
 	m := membership{c, c.Broker(1), c.AddBroker(Go), filepath.Join(t.TempDir(), "second")}
 	m.ours.Settings["log.dirs"] += "," + m.second
 	m.ours.Settings["controller.quorum.bootstrap.servers"] = c.Controllers[0].proxyAddr
@@ -45,7 +49,8 @@ func TestMembership(t *testing.T) {
 	_ = t.Run("refusals", m.refusals) && t.Run("standby", m.standby) && t.Run("chosen", m.chosen) &&
 		t.Run("vanished-log", m.vanishedLog) && t.Run("old-image", m.oldImage) && t.Run("old-disk", m.oldDisk) &&
 		t.Run("emptied-disk", m.emptiedDisk) && t.Run("failed-disk", m.failedDisk) && t.Run("twin", m.twin) &&
-		t.Run("hand-back", m.handBack) && t.Run("leave-beside", m.leaveBeside) && t.Run("unregistered", m.unregistered)
+		t.Run("hand-back", m.handBack) && t.Run("leave-beside", m.leaveBeside) && t.Run("unregistered", m.unregistered) &&
+		t.Run("shipped-file", m.shippedFile)
 }
 
 func (membership) says(t *testing.T, text string, wanted ...string) {
@@ -272,8 +277,11 @@ func (m membership) handBack(t *testing.T) {
 	m.holds(t, "handed", 2*seeded, m.ours)
 }
 
+// leaveBound limits the controlled shutdown of a broker beside one that is busy.
+const leaveBound = 10 * time.Second
+
 // leaveBeside stops a Java broker, which the controller releases only when all others have reported its shutdown as
-// applied. Kafka would wait longer for that than the test does.
+// applied. TestBrokerLeavesBesideABusyOne in internal/broker shows the same without a clock, and for coordinators.
 func (m membership) leaveBeside(t *testing.T) {
 	busy := m.AddBroker(Go)
 	busy.Start(t)
@@ -286,12 +294,39 @@ func (m membership) leaveBeside(t *testing.T) {
 		"--replica-assignment", strings.Join(slices.Repeat([]string{fmt.Sprint(busy.ID)}, partitions), ","))
 	began := time.Now()
 	m.ours.Stop(t)
-	t.Logf("Kafka left after %v, beside %d new partitions", time.Since(began), partitions)
+	took := time.Since(began)
+	folders, err := filepath.Glob(filepath.Join(busy.Dir, "many-*"))
+	must(t, err)
+	t.Logf("Kafka left after %v, when %d of %d new partitions had a folder", took, len(folders), partitions)
+	if *fullFlag && took > leaveBound {
+		t.Errorf("that is more than %v", leaveBound)
+	}
 	m.WaitFor(t, "many", "leaders", func(p Partition) bool { return p.Leader == busy.ID })
+	busy.awaitOutput(t, fmt.Sprintf("partition=many-%d epoch=", partitions-1))
 }
 
 func (m membership) unregistered(t *testing.T) {
 	n := m.Brokers[len(m.Brokers)-1]
 	m.run(t, 0, "kafka-cluster", "unregister", "--bootstrap-server", m.java.Addr, "--id", fmt.Sprint(n.ID))
 	m.ends(t, n, "was unregistered")
+}
+
+// shippedFile starts a broker from config/broker.properties of Kafka's distribution, with other addresses and another
+// directory. It follows Kafka in one topic and leads it in another.
+func (m membership) shippedFile(t *testing.T) {
+	text, err := os.ReadFile("../../internal/config/testdata/distribution/broker.properties")
+	must(t, err)
+	n := m.AddBroker(Go)
+	n.Settings, _, err = config.ParseProperties([]byte(strings.NewReplacer("localhost:9092", n.Addr,
+		"localhost:9093", m.Controllers[0].proxyAddr, "/tmp/kraft-broker-logs", n.Dir).Replace(string(text))))
+	must(t, err)
+	m.run(t, 0, "kafka-cluster", "unregister", "--bootstrap-server", m.java.Addr, "--id", n.Settings["node.id"])
+	n.ID = m.ours.ID // the file has the id of the broker that has left
+	n.Start(t, "--set", "tidemark.admin.listener="+n.AdminAddr)
+	for topic, replicas := range map[string]string{"follows": "1:2", "leads": "2:1"} {
+		m.run(t, 0, "kafka-topics", "--bootstrap-server", n.Addr, "--create", "--if-not-exists", "--topic", topic,
+			"--replica-assignment", replicas)
+		runOwnTool(t, "kafka-console-producer", "--bootstrap-server", n.Addr, "--topic", topic)
+		m.holds(t, topic, 1, m.java, n)
+	}
 }
