@@ -159,21 +159,3 @@ func (l *Log) newWarning(kind WarningKind, v *view, i int) (*RetentionWarning, e
 	w.Unit = unitOf(w.Timestamp, l.o.Clock().UnixMilli())
 	return w, err
 }
-
-// unitOf guesses the unit of a timestamp that is implausible as milliseconds. It returns "" if milliseconds are
-// plausible or no unit is.
-func unitOf(ts, nowMs int64) string {
-	const year = 365 * 24 * int64(time.Hour/time.Millisecond)
-	plausible := func(ms int64) bool { return ms > nowMs-20*year && ms < nowMs+year }
-	switch {
-	case plausible(ts):
-		return ""
-	case ts < nowMs/500 && plausible(ts*1000):
-		return "seconds"
-	case plausible(ts / 1000):
-		return "microseconds"
-	case plausible(ts / 1_000_000):
-		return "nanoseconds"
-	}
-	return ""
-}

@@ -12,6 +12,8 @@ import (
 	"tidemark/internal/web"
 )
 
+const phrase = inspect.PageStyle
+
 func itoa(n int64) string                { return strconv.FormatInt(n, 10) }
 func fixed(f float64, digits int) string { return strconv.FormatFloat(f, 'f', digits, 64) }
 func scale(v, from, to, size int64) float64 {
@@ -181,7 +183,7 @@ func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribut
 			class = "bar long"
 		}
 		d.rect(left+float64(i)*step, bottom-max(tall, 1), step*0.85, max(tall, 1), class,
-			fmt.Sprintf("%s look-ups scan up to %s", web.Thousands(b.Count), inspect.FormatBytes(b.UpTo)))
+			fmt.Sprintf("%s look-ups scan up to %s", phrase.Number(b.Count), inspect.FormatBytes(b.UpTo)))
 	}
 	d.line(left, bottom, left+width, bottom, "axis")
 	d.text(left, bottom+14, "label", "start", inspect.FormatBytes(h.Buckets[0].UpTo))

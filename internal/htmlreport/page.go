@@ -41,7 +41,7 @@ func (r *report) tiles(p *web.HTML) {
 	p.Put("<div class=\"tiles\">\n")
 	p.Tile(len(r.Partitions), "partitions")
 	p.Tile(r.Summary.Segments, "segments")
-	p.Tile(web.Thousands(r.Summary.Records), "records")
+	p.Tile(phrase.Number(r.Summary.Records), "records")
 	p.Tile(inspect.FormatBytes(r.LogBytes), "of log")
 	p.Tile(inspect.FormatBytes(r.IndexBytes), "of index entries")
 	if r.Summary.Found() == 0 {
@@ -105,9 +105,9 @@ func (r *report) partitions(p *web.HTML) {
 		}
 		s := one.Stats
 		p.Put("</td>")
-		p.Numbers(len(s.Segments), web.Thousands(s.Records), inspect.FormatBytes(s.LogBytes))
+		p.Numbers(len(s.Segments), phrase.Number(s.Records), inspect.FormatBytes(s.LogBytes))
 		p.Put("<td>%v</td>", r.time(s.Timestamps.Largest))
-		p.Numbers(web.Thousands(s.Timestamps.OutOfOrder), inspect.FormatBytes(s.ScanByOffset.P99),
+		p.Numbers(phrase.Number(s.Timestamps.OutOfOrder), inspect.FormatBytes(s.ScanByOffset.P99),
 			inspect.FormatBytes(s.ScanByTime.P99), one.Findings)
 		p.Put("</tr>\n")
 	}
@@ -146,18 +146,18 @@ func (one *partitionReport) write(p *web.HTML) {
 }
 
 func writeTimestamps(p *web.HTML, t *inspect.Timestamps) {
-	p.Put("<p class=\"soft\">%v records raise the largest timestamp, %v are out of order", web.Thousands(t.MovesMaximum),
-		web.Thousands(t.OutOfOrder))
+	p.Put("<p class=\"soft\">%v records raise the largest timestamp, %v are out of order", phrase.Number(t.MovesMaximum),
+		phrase.Number(t.OutOfOrder))
 	if t.OutOfOrder > 0 {
 		p.Put(", the worst by %v at offset %v", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
 	}
 	p.Put(".")
 	if t.None > 0 {
-		p.Put(" %v have no timestamp.", web.Thousands(t.None))
+		p.Put(" %v have no timestamp.", phrase.Number(t.None))
 	}
 	odd := func(o inspect.Outlier, what string) {
 		if o.Count > 0 {
-			p.Put(" <span class=\"warning\">%v %v</span> (first: offset %v).", web.Thousands(o.Count), what, o.Offset)
+			p.Put(" <span class=\"warning\">%v %v</span> (first: offset %v).", phrase.Number(o.Count), what, o.Offset)
 		}
 	}
 	odd(t.Future, "in the future")

@@ -23,7 +23,7 @@ func (c *folderCheck) checkMetadata() error {
 	}
 	data, err := vfs.ReadFile(c.fs, filepath.Join(c.target.Dir, layout.QuorumStateFile))
 	if err != nil {
-		return ignoreAbsent(err) // the controller recreates a missing file
+		return IgnoreAbsent(err) // the controller recreates a missing file
 	}
 	var state struct {
 		LeaderEpoch *int32 `json:"leaderEpoch"`

@@ -126,7 +126,7 @@ func (p *segmentPlan) check() (r segmentReport, err error) {
 func (p *segmentPlan) refresh() (there bool, err error) {
 	f, err := readFolder(p.fs, p.target.Dir)
 	if err != nil {
-		return false, ignoreAbsent(err)
+		return false, IgnoreAbsent(err)
 	}
 	i, there := slices.BinarySearch(f.logs, p.base)
 	if there {

@@ -23,7 +23,8 @@ func fileSize(fsys vfs.FS, name string) (int64, error) {
 
 func isAbsent(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-func ignoreAbsent(err error) error {
+// IgnoreAbsent returns err, unless it says that a file does not exist.
+func IgnoreAbsent(err error) error {
 	if isAbsent(err) {
 		return nil
 	}
@@ -47,9 +48,9 @@ func isFolder(fsys vfs.FS, dir string, e fs.DirEntry) (folder bool, lost error) 
 	return folder, nil
 }
 
-// removeDurably removes a file, if it exists, and syncs its directory.
-func removeDurably(fsys vfs.FS, name string) error {
-	if err := ignoreAbsent(fsys.Remove(name)); err != nil {
+// RemoveDurably removes a file, if it exists, and syncs its directory.
+func RemoveDurably(fsys vfs.FS, name string) error {
+	if err := IgnoreAbsent(fsys.Remove(name)); err != nil {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(name))

@@ -73,7 +73,7 @@ func (c *folderCheck) missingStart(a surroundings) error {
 		}
 		folder, err := readFolder(c.fs, c.target.Dir)
 		if err != nil || len(folder.logs) == 0 {
-			return ignoreAbsent(err)
+			return IgnoreAbsent(err)
 		}
 		now := &folderCheck{fs: c.fs, target: c.target, folder: folder, inUse: true, finds: findings{target: c.target}}
 		if err := now.readEpochs(); err != nil {

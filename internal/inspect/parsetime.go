@@ -6,26 +6,9 @@ import (
 	"strings"
 	"time"
 	"unicode"
-)
 
-// A number outside these bounds is probably not in milliseconds: 10^11 ms is in 1973, 10^14 ms in 5138.
-const (
-	leastPlausibleMs    = 100_000_000_000
-	greatestPlausibleMs = 100_000_000_000_000
+	"tidemark/internal/commitlog"
 )
-
-// guessUnit returns the unit in which a number is a plausible time since 1970.
-func guessUnit(n int64) time.Duration {
-	switch size := abs(n); {
-	case size < leastPlausibleMs:
-		return time.Second
-	case size <= greatestPlausibleMs:
-		return time.Millisecond
-	case size < greatestPlausibleMs*1000:
-		return time.Microsecond
-	}
-	return time.Nanosecond
-}
 
 // InFuture reports whether a timestamp is more than an hour after nowMs, which is too much for ordinary clock skew.
 func InFuture(ms, nowMs int64) bool { return ms > nowMs+time.Hour.Milliseconds() }
@@ -134,9 +117,8 @@ func unitWarning(n int64, zone *time.Location) string {
 			return fmt.Sprintf("%d ms is %s; if a date is meant, give %s", n, FormatTime(n, zone), t.Format(spelled))
 		}
 	}
-	var divisor int64
-	var unit string
-	switch guess := guessUnit(n); {
+	guess, unit := commitlog.GuessUnit(n)
+	switch {
 	case n == -1:
 		return `-1 is read as a timestamp, not as Kafka's "latest": for the end of the log, give latest`
 	case n >= -10 && n <= 0 || guess == time.Millisecond:
@@ -144,11 +126,8 @@ func unitWarning(n int64, zone *time.Location) string {
 	case guess == time.Second:
 		return fmt.Sprintf("%d ms is %s; if seconds are meant (%s), give %d", n, FormatTime(n, zone),
 			FormatTime(n*1000, zone), n*1000)
-	case guess == time.Microsecond:
-		divisor, unit = 1000, "microseconds"
-	default:
-		divisor, unit = 1_000_000, "nanoseconds"
 	}
+	divisor := int64(time.Millisecond / guess)
 	return fmt.Sprintf("%d ms is beyond the year 5000; if %s are meant (%s), give %d", n, unit,
 		FormatTime(n/divisor, zone), n/divisor)
 }

@@ -45,7 +45,7 @@ func (p *profiler) sample() error {
 			break
 		}
 		one, err := p.sampleSegment(s, left)
-		if ignoreAbsent(err) != nil {
+		if IgnoreAbsent(err) != nil {
 			return err
 		}
 		if one.Bytes > 0 {

@@ -88,7 +88,7 @@ func (p *partitionPlan) planSeals() {
 	name := p.path(commitlog.SealsFile)
 	p.steps = slices.Insert(p.steps, 0, step{
 		action: Action{File: name, What: "remove it; the broker recreates it"},
-		do:     func(fsys vfs.FS) error { return removeDurably(fsys, name) },
+		do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, name) },
 	})
 }
 
@@ -102,7 +102,7 @@ func (p *partitionPlan) planOrphans() {
 		}
 		p.steps = append(p.steps, step{
 			action: Action{File: f.File, What: "remove the index whose log is missing"},
-			do:     func(fsys vfs.FS) error { return removeDurably(fsys, f.File) },
+			do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, f.File) },
 		})
 	}
 	p.answer(func(f Finding) bool { return f.Kind == Orphan && !f.kept })

@@ -24,7 +24,7 @@ func writeSnapshot(fsys vfs.FS, t Target, start, at int64) error {
 	}
 	name := filepath.Join(t.Dir, producerstate.SnapshotName(at))
 	if at > end && end > 0 {
-		return removeDurably(fsys, name)
+		return RemoveDurably(fsys, name)
 	}
 	r, err := replayTo(fsys, t, start, at)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/batchlog"
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/commitlog"
 	"tidemark/internal/index"
 	"tidemark/internal/layout"
 	"tidemark/record"
@@ -258,7 +259,7 @@ func (s *statistician) timestamp(r *record.Record) {
 			t.WorstLagMs, t.WorstLagOffset = lag, r.Offset
 		}
 	}
-	switch unit := guessUnit(ts); {
+	switch unit, _ := commitlog.GuessUnit(ts); {
 	case unit < time.Millisecond:
 		t.Microseconds.add(r)
 	case InFuture(ts, s.nowMs):

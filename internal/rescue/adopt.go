@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/internal/quorum"
 	"tidemark/record"
@@ -160,7 +161,7 @@ func (a *adoption) planWithMetadata() error {
 	state := f.file(layout.QuorumStateFile)
 	if !n.adopting {
 		a.add(step{file: state, what: "keep brokers from starting", do: func() error {
-			if err := ignoreAbsent(a.keep(state)); err != nil {
+			if err := inspect.IgnoreAbsent(a.keep(state)); err != nil {
 				return err
 			}
 			return vfs.WriteFileAtomic(a.FS, state, []byte(quorum.AdoptingState))
@@ -176,7 +177,8 @@ func (a *adoption) planWithMetadata() error {
 		do:   func() error { return n.stored.Supersede(self, records, a.Clock()) }})
 	a.add(step{file: f.path, what: "move the older metadata to cut-* files", do: func() error { return a.retire(f) }})
 	a.planIdentity()
-	a.add(step{file: state, what: "remove it, so that brokers start again", do: func() error { return a.remove(state) }})
+	a.add(step{file: state, what: "remove it, so that brokers start again",
+		do: func() error { return inspect.RemoveDurably(a.FS, state) }})
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
@@ -21,7 +22,7 @@ func (r *rewind) planTarget() error {
 	for r.disk = r.To; r.disk != filepath.Dir(r.disk); r.disk = filepath.Dir(r.disk) {
 		if _, err := r.FS.Stat(r.disk); err == nil {
 			break
-		} else if ignoreAbsent(err) != nil {
+		} else if inspect.IgnoreAbsent(err) != nil {
 			return err
 		}
 	}
@@ -40,7 +41,7 @@ func (r *rewind) planTarget() error {
 		r.target[d] = to
 	}
 	entries, err := r.FS.ReadDir(r.To)
-	if ignoreAbsent(err) != nil {
+	if inspect.IgnoreAbsent(err) != nil {
 		return err
 	}
 	what := "create the directory"
@@ -135,7 +136,8 @@ func (r *rewind) finish() error {
 			return err
 		}
 		for _, name := range []string{layout.BootstrapFile, layout.MetaPropertiesFile} {
-			if err := ignoreAbsent(r.copyFile(r.FS, d.file(name), r.target[d].file(name), math.MaxInt64)); err != nil {
+			err := r.copyFile(r.FS, d.file(name), r.target[d].file(name), math.MaxInt64)
+			if inspect.IgnoreAbsent(err) != nil {
 				return err
 			}
 		}
@@ -144,9 +146,9 @@ func (r *rewind) finish() error {
 		}
 	}
 	for _, d := range r.node.dirs {
-		if err := r.remove(r.target[d].file(unfinishedFolder)); err != nil {
+		if err := inspect.RemoveDurably(r.FS, r.target[d].file(unfinishedFolder)); err != nil {
 			return err
 		}
 	}
-	return r.remove(filepath.Join(r.To, unfinishedFolder))
+	return inspect.RemoveDurably(r.FS, filepath.Join(r.To, unfinishedFolder))
 }

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/filecache"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/internal/segment"
 	"tidemark/record"
@@ -45,7 +46,7 @@ func (c *cutter) replace(s segmentFile) error {
 		return err
 	}
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		if err := c.remove(s.path(suffix)); err != nil {
+		if err := inspect.RemoveDurably(c.FS, s.path(suffix)); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package rescue
 
 import (
 	"cmp"
-	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -11,13 +10,6 @@ import (
 	"tidemark/internal/segment"
 	"tidemark/vfs"
 )
-
-func ignoreAbsent(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
 
 // keep copies a file to cut-NAME.0 in its folder. Kafka ignores such names, whatever NAME ends in.
 func (p *plan) keep(path string) error {
@@ -42,14 +34,6 @@ func withFile(fsys vfs.FS, path string, use func(vfs.File, fs.FileInfo) error) e
 		return err
 	}
 	return use(in, info)
-}
-
-// remove removes a file, if it exists, and syncs its folder.
-func (p *plan) remove(path string) error {
-	if err := ignoreAbsent(p.FS.Remove(path)); err != nil {
-		return err
-	}
-	return p.FS.SyncDir(filepath.Dir(path))
 }
 
 // createLike writes a durable file. It gets the modification time of another file, which retention uses for records

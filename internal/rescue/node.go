@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
@@ -107,7 +108,8 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 
 func (n *node) addDirectory(fsys vfs.FS, path string, claim func(string) error) (err error) {
 	d := &directory{path: path, checkpoints: map[string]checkpoint.Offsets{}}
-	if d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile)); ignoreAbsent(err) != nil {
+	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile))
+	if inspect.IgnoreAbsent(err) != nil {
 		return err
 	}
 	for _, other := range n.dirs {
@@ -155,7 +157,7 @@ func (n *node) addFolders(fsys vfs.FS, d *directory) error {
 			n.home = d
 		default:
 			f.id, err = checkpoint.ReadPartitionMetadata(fsys, f.file(layout.PartitionMetadataFile))
-			if ignoreAbsent(err) != nil && !errors.As(err, new(*checkpoint.MalformedError)) {
+			if inspect.IgnoreAbsent(err) != nil && !errors.As(err, new(*checkpoint.MalformedError)) {
 				return err
 			}
 			n.folders = append(n.folders, f)
@@ -170,11 +172,11 @@ func (n *node) readMetadata(fsys vfs.FS) (err error) {
 	}
 	if n.stored, err = quorum.ReadStored(fsys, n.home.path); err != nil {
 		n.home = nil
-		return adviseRepair(ignoreAbsent(err))
+		return adviseRepair(inspect.IgnoreAbsent(err))
 	}
 	state, err := vfs.ReadFile(fsys, n.home.metadataFolder().file(layout.QuorumStateFile))
 	n.adopting = string(state) == quorum.AdoptingState
-	return ignoreAbsent(err)
+	return inspect.IgnoreAbsent(err)
 }
 
 var errNoMetadata = errors.New("none of these directories holds the metadata log (" + layout.MetadataFolder +

@@ -28,7 +28,7 @@ func (v *view) chart(r readers) {
 	marked := v.marks()
 	v.ticks()
 	v.lanes()
-	v.Put(`</div><p class="key"><span><i class="k-bar"></i>per %v, in %v</span>`, span(v.step),
+	v.Put(`</div><p class="key"><span><i class="k-bar"></i>per %v, in %v</span>`, phrase.Span(v.step),
 		v.format(max(v.bars[0].From, 0), "MST"))
 	v.Put(`%v<span><i class="k-cache"></i>segment: on disk to cached</span>`+
 		`<span><i class="block unverified"></i>unverified</span><span><i class="block damaged"></i>damaged</span>%v</p>`,
@@ -101,7 +101,7 @@ func (v *view) drawBars() {
 	for _, b := range v.bars {
 		// a, b and c are the heights of the estimate and its bounds for offsets; d, e and f are those for bytes.
 		v.Put("<i role=\"img\" data-from=\"%v\" title=\"%v: %v %v, %v\" style=\"%v%v\"%v></i>\n", b.From,
-			v.format(max(b.From, 0), layoutOf(v.step)), amount(b.Offsets, Thousands), strings.ToLower(v.unit()),
+			v.format(max(b.From, 0), layoutOf(v.step)), amount(b.Offsets, phrase.Number), strings.ToLower(v.unit()),
 			amount(b.Bytes, size), heights("abc", b.Offsets, offsets), heights("def", b.Bytes, bytes),
 			when(b.From <= v.at && v.at < b.To, ` class="chosen"`))
 	}
@@ -155,7 +155,7 @@ func (v *view) accuracy() {
 		late, unverified, hidden = late+b.Late, unverified || b.Unverified, hidden || b.Hidden > 0
 	}
 	v.Put(`<p class="soft">The bars count offsets from the indexes, each to within %v if timestamps rise%v. `,
-		Thousands(worst), when(unverified, " and the unverified indexes are right"))
+		phrase.Number(worst), when(unverified, " and the unverified indexes are right"))
 	if v.parts[0].log.Config().CleanupPolicy.Compact() {
 		v.Put("This topic is compacted, so it may hold far fewer records. ")
 	}
@@ -166,7 +166,7 @@ func (v *view) accuracy() {
 	v.Put(when(hidden, "A timestamp that jumps ahead hides the records after it, so a shaded gap may be no pause. "))
 	if late > 0 {
 		v.Put("Time stands still or goes back for at least %v offsets, which may belong to any earlier bar. ",
-			Thousands(late))
+			phrase.Number(late))
 	}
 	if !v.inFile() && v.bytes <= maxExactBytes {
 		v.Put("%v", link(v.address("exact", "1"), "Count the records instead"))
@@ -189,7 +189,7 @@ func (v *view) barTable() {
 		} else {
 			v.Put(`<tr><td><button name="at" value="%v">%v</button></td>`, b.From, from)
 		}
-		v.Numbers(amount(b.Offsets, Thousands), amount(b.Bytes, size))
+		v.Numbers(amount(b.Offsets, phrase.Number), amount(b.Bytes, size))
 		v.Put("</tr>\n")
 	}
 	v.endTable()

@@ -10,17 +10,10 @@ import (
 	"tidemark/internal/timeline"
 )
 
+const phrase = inspect.PageStyle
+
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 func size(n int64) string { return inspect.FormatBytes(n) }
-
-// Thousands formats a number with narrow spaces between groups of digits.
-func Thousands(n int64) string {
-	text := itoa(n)
-	for i := len(text) - 3; i > 0 && text[i-1] != '-'; i -= 3 {
-		text = text[:i] + "\u202f" + text[i:]
-	}
-	return text
-}
 
 // short formats a number for an axis.
 func short(n int64) string {
@@ -29,28 +22,6 @@ func short(n int64) string {
 		value /= 1000
 	}
 	return strings.TrimSpace(fmt.Sprintf("%.3g %c", value, " kMGTPE"[unit]))
-}
-
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return Thousands(int64(n)) + " " + noun + "s"
-}
-
-// span formats a length of time as people say it.
-func span(ms int64) string {
-	switch {
-	case ms >= 2*timeline.Day || ms == timeline.Day:
-		return counted(int(ms/timeline.Day), "day")
-	case ms >= timeline.Hour:
-		return strings.TrimSuffix(fmt.Sprintf("%d h %d min", ms/timeline.Hour, ms/timeline.Minute%60), " 0 min")
-	case ms >= timeline.Minute:
-		return itoa(ms/timeline.Minute) + " min"
-	case ms >= timeline.Second:
-		return itoa(ms/timeline.Second) + " s"
-	}
-	return itoa(ms) + " ms"
 }
 
 // Layouts of times.

@@ -48,7 +48,7 @@ func (v *view) attention(findings []why.Finding, topics []Topic) {
 			v.Put(`</ul><details><summary>%v more</summary><ul>`, len(findings)-i)
 		}
 		if f.Others > 0 {
-			f.Sentence += " The same goes for " + counted(f.Others, "other partition") + "."
+			f.Sentence += " The same goes for " + phrase.Count(int64(f.Others), "other partition") + "."
 		}
 		v.Put(`<li><span class="tag %v">%v</span><div><p>%v</p><p class="soft">%v`, f.Severity, f.Severity, f.Sentence,
 			f.Advice)
@@ -84,7 +84,8 @@ func (v *view) topics(topics []Topic) {
 	for _, t := range topics {
 		total += t.Bytes
 	}
-	v.Put(`<section class="card"><div class="head"><h2>%v in %v</h2>`, size(total), counted(len(topics), "topic"))
+	v.Put(`<section class="card"><div class="head"><h2>%v in %v</h2>`, size(total),
+		phrase.Count(int64(len(topics)), "topic"))
 	if !v.inFile() {
 		v.Put(`<form role="search"><input name="find" value="%v" aria-label="Part of a topic's name" `+
 			`placeholder="Topic name"><button>Find</button></form>`, wanted)

@@ -102,11 +102,11 @@ func (v *view) lag(g *progress) string {
 	case g.at == unset:
 		return "up to date"
 	case g.unknown:
-		return "lags by at least " + span(max(v.last-g.at, 0))
+		return "lags by at least " + phrase.Span(max(v.last-g.at, 0))
 	case v.last-g.at < timeline.Second:
 		return "lags by less than 1 s"
 	}
-	return "lags by " + span(v.last-g.at)
+	return "lags by " + phrase.Span(v.last-g.at)
 }
 
 func (v *view) postText(p post) string {
@@ -130,7 +130,7 @@ func (v *view) writeReaders(r readers) {
 			link(v.addressAt(p.in.ID, p.FirstOffset, showRecords), "offset "+itoa(p.FirstOffset)), v.postText(p))
 	}
 	if len(r.posts) > maxFlags {
-		v.note("Open transactions hold %v.", counted(len(r.posts)-maxFlags, "more partition"))
+		v.note("Open transactions hold %v.", phrase.Count(int64(len(r.posts)-maxFlags), "more partition"))
 	}
 	if len(r.groups) > 0 {
 		v.groupTable(r.groups)
@@ -146,14 +146,14 @@ func (v *view) groupTable(groups []*progress) {
 	for _, g := range groups[:min(len(groups), maxRows)] {
 		v.Put(`<tr><td class="name">%v</td><td>%v`, clip(g.group, maxName), v.lag(g))
 		if g.deleted > 0 {
-			v.Put(` <span class="tag error">%v deleted unread</span>`, Thousands(g.deleted))
+			v.Put(` <span class="tag error">%v deleted unread</span>`, phrase.Number(g.deleted))
 		}
 		if g.at == unset {
 			v.Put("</td><td>%v</td>", when(!g.unknown, "the end"))
 		} else {
 			v.Put("</td><td>%v</td>", link(v.addressAt(g.in.ID, g.offset, showRecords), v.format(g.at, time.DateTime)))
 		}
-		v.Numbers(Thousands(g.unread))
+		v.Numbers(phrase.Number(g.unread))
 		v.Put("</tr>\n")
 	}
 	v.endTable()

@@ -45,7 +45,7 @@ func (v *view) retention() {
 		v.Put("<p>Nothing is deleted by age or size.")
 	} else {
 		v.Put("<p>%v because of %v: %v, with records up to %v.", v.deletionText(d), d.Reason,
-			counted(d.Segments, "segment"), v.moment(d.UpTo))
+			phrase.Count(int64(d.Segments), "segment"), v.moment(d.UpTo))
 		if d.DueMs > 0 && d.Growth > 0 {
 			v.Put(" That happens earlier if the partition grows by %v.", size(d.Growth))
 		}
@@ -60,7 +60,7 @@ func (v *view) retention() {
 			return format(n)
 		}
 		v.Put(`<div class="tiles">`)
-		v.Tile(limit(cfg.RetentionMs, span), "retention.ms")
+		v.Tile(limit(cfg.RetentionMs, phrase.Span), "retention.ms")
 		v.Tile(limit(cfg.RetentionBytes, size), "retention.bytes")
 		v.Put("</div>")
 	}

@@ -46,7 +46,7 @@ func (v *view) newRow(partition int32, r timeline.Record) row {
 	start := value.Len()
 	for i, h := range r.Headers {
 		if value.Len()-start > limit {
-			value.Put("<small>and %v</small>", counted(len(r.Headers)-i, "more header"))
+			value.Put("<small>and %v</small>", phrase.Count(int64(len(r.Headers)-i), "more header"))
 			break
 		}
 		value.Put("<small>%v: ", clip(string(h.Key[:min(len(h.Key), maxName+1)]), maxName))

@@ -20,9 +20,9 @@ func (v *view) marks() (found bool) {
 	texts := make([]string, len(v.bars))
 	for i, b := range v.bars {
 		if b.Late > 0 {
-			texts[i] = "Time stands still or goes back for " + Thousands(b.Late) + " offsets"
+			texts[i] = "Time stands still or goes back for " + phrase.Number(b.Late) + " offsets"
 		} else if b.Hidden > 0 && (i == 0 || v.bars[i-1].Hidden == 0) {
-			texts[i] = "Time jumps ahead, and the index cannot place the next " + Thousands(b.Hidden) + " offsets"
+			texts[i] = "Time jumps ahead, and the index cannot place the next " + phrase.Number(b.Hidden) + " offsets"
 		}
 	}
 	from, to := v.window()

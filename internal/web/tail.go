@@ -84,7 +84,7 @@ func (t *tail) poll(ctx context.Context) error {
 	}
 	t.writeRows(rows)
 	if skipped := int(fresh) - len(rows); skipped > 0 && !first {
-		t.Put(`<tr><td colspan="5" class="soft">%v skipped</td></tr>`, counted(skipped, "offset"))
+		t.Put(`<tr><td colspan="5" class="soft">%v skipped</td></tr>`, phrase.Count(int64(skipped), "offset"))
 	}
 	return cmp.Or(err, ctx.Err())
 }

@@ -60,7 +60,8 @@ func (v *view) heading() {
 	for _, p := range v.parts {
 		offsets += p.log.End - p.log.Start
 	}
-	v.Put(`<p class="lead">%v · %v · %v`, size(v.bytes), counted(int(offsets), "offset"), counted(v.segments, "segment"))
+	v.Put(`<p class="lead">%v · %v · %v`, size(v.bytes), phrase.Count(offsets, "offset"),
+		phrase.Count(int64(v.segments), "segment"))
 	if len(v.parts) > 1 {
 		v.Put(" in %v partitions", len(v.parts))
 	}

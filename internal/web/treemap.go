@@ -22,7 +22,7 @@ func (v *view) treemap(topics []Topic, total int64) {
 	}
 	tiles := slices.Clone(topics[:n])
 	if rest > total/500 {
-		tiles = append(tiles, Topic{Name: counted(len(topics)-n, "other topic"), Bytes: rest})
+		tiles = append(tiles, Topic{Name: phrase.Count(int64(len(topics)-n), "other topic"), Bytes: rest})
 	} else {
 		total -= rest
 	}

@@ -47,12 +47,12 @@ func (v *view) lookUp(p *part) (err error) {
 			v.entry(s.BaseOffset == trace.SegmentBase, v.nearTime(s.To), s.BaseOffset)
 		}
 	}
-	v.endStep("The first of %v that is new enough.", counted(len(p.log.Placed), "segment"))
+	v.endStep("The first of %v that is new enough.", phrase.Count(int64(len(p.log.Placed)), "segment"))
 	err = v.indexSteps(p, &p.log.Placed[at], &trace)
 	v.beginStep("Log", "time", "offset")
 	v.entry(true, v.nearTime(found.Timestamp), found.Offset)
 	v.endStep("The first record at or after the moment. The scan read %v in %v, and decoded %v.",
-		counted(trace.BatchesScanned, "batch header"), size(trace.BytesScanned), trace.BatchesDecoded)
+		phrase.Count(int64(trace.BatchesScanned), "batch header"), size(trace.BytesScanned), trace.BatchesDecoded)
 	v.Put("</ol>\n")
 	return cmp.Or(err, v.abortedStep(p, found.Offset))
 }
@@ -68,7 +68,7 @@ func (v *view) indexSteps(p *part, s *timeline.Segment, trace *commitlog.Trace) 
 	for _, e := range times {
 		v.entry(e == trace.TimeEntry, v.nearTime(e.Timestamp), e.Offset)
 	}
-	v.endStep("The last entry at or before the moment, out of %v.", Thousands(int64(s.TimeEntries)))
+	v.endStep("The last entry at or before the moment, out of %v.", phrase.Number(int64(s.TimeEntries)))
 	v.beginStep("Offset index", "offset", "position")
 	if trace.OffsetEntry.Pos == 0 {
 		v.entry(true, "start", 0)
@@ -78,7 +78,7 @@ func (v *view) indexSteps(p *part, s *timeline.Segment, trace *commitlog.Trace) 
 	for _, e := range offsets {
 		v.entry(e == trace.OffsetEntry, e.Offset, e.Pos)
 	}
-	v.endStep("The last entry at or before that offset, out of %v.", Thousands(int64(s.OffsetEntries)))
+	v.endStep("The last entry at or before that offset, out of %v.", phrase.Number(int64(s.OffsetEntries)))
 	return err
 }
 

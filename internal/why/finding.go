@@ -2,7 +2,6 @@ package why
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode"
 
@@ -97,20 +96,4 @@ func warnIf(serious bool) string {
 
 func size(bytes int64) string { return inspect.FormatBytes(bytes) }
 
-// span formats a length of time with at most two units.
-func span(ms int64) string {
-	switch {
-	case ms >= hourMs:
-		ms -= ms % minuteMs
-	case ms >= 1000:
-		ms -= ms % 1000
-	}
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(inspect.FormatSpan(max(ms, 0)))
-}
-
-func counted[N int | int64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.FormatInt(int64(n), 10) + " " + noun
-}
+const phrase = inspect.SentenceStyle

@@ -179,7 +179,7 @@ func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget i
 			SampleBytes: max(minSampleBytes, (budget-g.summary.BytesRead)/int64(len(all)-i))})
 		switch {
 		case ctx.Err() != nil:
-			g.gap("time ran out with %s left; ask about one topic or group", counted(len(all)-i, "partition"))
+			g.gap("time ran out with %s left; ask about one topic or group", phrase.Count(int64(len(all)-i), "partition"))
 			return
 		case errors.Is(err, commitlog.ErrClosed): // deleted meanwhile
 		case err != nil:

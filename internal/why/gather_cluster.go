@@ -26,8 +26,8 @@ func (g *gatherer) limitToNode() {
 		}
 	}
 	if unchecked > 0 && g.q.covers(Consumers) { // the other brokers cannot do it either, since they lack the group
-		g.limit("Not checked: " + counted(unchecked, "committed offset") + " in partitions that were not read here. " +
-			"Compare kafka-consumer-groups --describe with kafka-get-offsets --time earliest.")
+		g.limit("Not checked: " + phrase.Count(int64(unchecked), "committed offset") + " in partitions that were not " +
+			"read here. Compare kafka-consumer-groups --describe with kafka-get-offsets --time earliest.")
 	}
 }
 

@@ -48,7 +48,8 @@ func denied(f *facts, in *incident.Incident) *Finding {
 	}
 	kind := strings.ToLower(in.Resource.Type.String())
 	one := found(Error, "%s was refused %s ago because the ACLs do not let %s %s %s %q.", client(in),
-		span(f.nowMs-in.Last.UnixMilli()), in.Principal, strings.ToLower(in.Operation.String()), kind, in.Resource.Name).
+		phrase.Span(f.nowMs-in.Last.UnixMilli()), in.Principal, strings.ToLower(in.Operation.String()), kind,
+		in.Resource.Name).
 		advise("If it may consume, remove any ACL that denies it, and run kafka-acls --add --allow-principal %s "+
 			"--operation Read --%s %s.", shell.Quote(in.Principal.String()), kind, shell.Quote(in.Resource.Name))
 	one.Group = f.groupOf(in)
@@ -62,7 +63,7 @@ func throttled(f *facts, in *incident.Incident) *Finding {
 		return nil
 	}
 	one := found(Warning, "%s (%s) was made to wait for %s because it exceeds its quota %s.",
-		client(in), in.Principal, span(waitMs), in.Quota).
+		client(in), in.Principal, phrase.Span(waitMs), in.Quota).
 		advise("Raise %s for that user or client id with kafka-configs --alter.", in.Quota)
 	one.Group = f.groupOf(in)
 	return one

@@ -76,7 +76,7 @@ func (f *facts) cleanerObstacle(p *partition, d dirt) (reason, advice string) {
 		return fmt.Sprintf("min.compaction.lag.ms waits for the future timestamp at offset %d", p.Future.Offset),
 			clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted."
 	case d.dueMs > 0 && (f.runningMs-d.dueMs)/slowCleaner >= f.patienceMs:
-		return "the cleaner has not finished a round that was due " + span(f.runningMs-d.dueMs) + " earlier",
+		return "the cleaner has not finished a round that was due " + phrase.Span(f.runningMs-d.dueMs) + " earlier",
 			"Look for its errors in the broker's log, and check log.cleaner.enable, log.cleaner.threads and " +
 				"log.cleaner.io.max.bytes.per.second."
 	}

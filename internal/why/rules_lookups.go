@@ -25,7 +25,7 @@ func futureRecord(f *facts, p *partition) *Finding {
 		return nil
 	}
 	return found(Warning, "No look-up by time gets past offset %d of %s because that record is dated %s in the future.",
-		p.Future.Offset, p, span(p.Future.Timestamp-f.nowMs)).
+		p.Future.Offset, p, phrase.Span(p.Future.Timestamp-f.nowMs)).
 		advise(clockAdvice + "; retention.ms will not delete that record or any after it, but kafka-delete-records can.")
 }
 
@@ -44,7 +44,7 @@ func missingIndex(_ *facts, p *partition) *Finding {
 		return nil
 	}
 	return found(Warning, "A look-up in %s may have to read a whole segment because it lacks %s, starting with %s.",
-		p, counted(len(p.MissingIndexes), "index file"), p.MissingIndexes[0]).
+		p, phrase.Count(int64(len(p.MissingIndexes)), "index file"), p.MissingIndexes[0]).
 		advise("Tidemark rebuilds an index when it next opens the segment; without a broker, run tidemark log repair "+
 			"--apply %s.", shell.Quote(p.folder))
 }
@@ -59,7 +59,7 @@ func outOfOrder(_ *facts, p *partition) *Finding {
 		return nil
 	}
 	return found(warnIf(run.Bytes >= longScanBytes), "Look-ups by time scan at least %s of %s and never land there, "+
-		"because timestamps go back by up to %s after offset %d.", size(run.Bytes), p, span(run.ByMs), run.After).
+		"because timestamps go back by up to %s after offset %d.", size(run.Bytes), p, phrase.Span(run.ByMs), run.After).
 		advise("Correct the producers' clocks, or set message.timestamp.type=LogAppendTime.")
 }
 

@@ -36,7 +36,7 @@ func rebalanceLoop(f *facts, g *group.Status) *Finding {
 		cause = fmt.Sprintf(", and its last departure was %q", g.Departure)
 	}
 	return found(Error, "Group %q keeps rebalancing, %d times within %s%s.",
-		g.ID, len(recent), span(last.AtMs-first.AtMs), cause).
+		g.ID, len(recent), phrase.Span(last.AtMs-first.AtMs), cause).
 		advise("Unless you are restarting its consumers, look for one that crashes, or that exceeds " +
 			"max.poll.interval.ms or session.timeout.ms.")
 }
@@ -72,7 +72,7 @@ func streamsNotReady(f *facts, g *group.Status) *Finding {
 		cause = fmt.Sprintf("its status is %q", g.Obstacle)
 	}
 	return found(Error, "Streams group %q has had no tasks for %s, because %s.",
-		g.ID, span(f.runningMs-g.AssignedMs), cause).
+		g.ID, phrase.Span(f.runningMs-g.AssignedMs), cause).
 		advise("Create the missing topics or correct their partition counts. The application's log says why an " +
 			"internal topic was not created.")
 }
@@ -82,7 +82,7 @@ func staleStaticMember(f *facts, g *group.Status, m group.MemberStatus) *Finding
 		return nil
 	}
 	return found(Error, "Static member %q of group %q has been silent for %s, but keeps %s until its session ends.",
-		*m.InstanceID, g.ID, span(f.runningMs-m.HeardMs), counted(partitionsOf(m), "partition")).
+		*m.InstanceID, g.ID, phrase.Span(f.runningMs-m.HeardMs), phrase.Count(int64(partitionsOf(m)), "partition")).
 		advise("Restart that instance (last seen at %s), or remove it with the admin client's "+
 			"removeMembersFromConsumerGroup.", hostOf(m))
 }
@@ -111,7 +111,7 @@ func neverCommits(f *facts, g *group.Status, m group.MemberStatus) *Finding {
 		name = *m.InstanceID
 	}
 	return found(Warning, "Member %q at %s of group %q has committed nothing for %s, although %s has records for it.",
-		name, hostOf(m), g.ID, span(f.runningMs-quietMs), p).
+		name, hostOf(m), g.ID, phrase.Span(f.runningMs-quietMs), p).
 		advise("Check that it is still processing, and that it calls commit or has enable.auto.commit=true.").
 		at(p.Topic, p.Partition)
 }
@@ -164,7 +164,7 @@ func idleMembers(f *facts, g *group.Status) *Finding {
 		return nil
 	case len(g.Members) > partitions:
 		return found(Warning, "Group %q has %d members but only %s, which leaves %d of them idle.",
-			g.ID, len(g.Members), counted(partitions, "partition"), idle).
+			g.ID, len(g.Members), phrase.Count(int64(partitions), "partition"), idle).
 			advise("Unless they are meant as spares, run fewer consumers or add partitions with kafka-topics --alter.")
 	}
 	return found(Warning, "The assignor of group %q leaves %d of %d members idle, although there are %d partitions.",

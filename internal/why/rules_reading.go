@@ -82,7 +82,7 @@ func (f *facts) overdueTxn(p *partition) (what, advice string) {
 	if f.nowMs-sinceMs < f.patienceMs {
 		return "", ""
 	}
-	return fmt.Sprintf("%s has been open for %s", name, span(f.nowMs-sinceMs)), advice
+	return fmt.Sprintf("%s has been open for %s", name, phrase.Span(f.nowMs-sinceMs)), advice
 }
 
 func openTransaction(f *facts, p *partition) *Finding {
@@ -113,7 +113,7 @@ func standsAtLargeBatch(f *facts, g *group.Status, c group.Committed, p *partiti
 		severity = Note
 	}
 	return found(severity, "Group %q has stood at offset %d of %s for %s: the batch there has %s, probably more than "+
-		"its consumer accepts.", g.ID, next.Offset, p, span(f.runningMs-sinceMs), size(next.BatchBytes)).
+		"its consumer accepts.", g.ID, next.Offset, p, phrase.Span(f.runningMs-sinceMs), size(next.BatchBytes)).
 		advise(fetchAdvice+" above %d, or move the group past the batch.", next.BatchBytes)
 }
 
@@ -162,7 +162,7 @@ func removedWithTopic(f *facts, g *group.Status, r group.Removal) *Finding {
 		return nil
 	}
 	return found(warnIf(f.stillMissing(g, r)), "Group %q lost its offsets for %s %s ago because the topic was deleted "+
-		"and recreated.", g.ID, r.Topic, span(f.nowMs-r.AtMs)).
+		"and recreated.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
 		advise("%s; otherwise auto.offset.reset decides.", resetAdvice(g, r.Topic)).at(r.Topic, -1)
 }
 
@@ -172,11 +172,12 @@ func offsetsExpired(f *facts, g *group.Status, r group.Removal) *Finding {
 	}
 	if !r.Expired {
 		return found(Note, "The offsets of group %q for %s were removed %s ago, on request or under a shorter "+
-			"offsets.retention.minutes.", g.ID, r.Topic, span(f.nowMs-r.AtMs)).
+			"offsets.retention.minutes.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
 			advise("%s; it stood at %d in partition %d.", resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
 	}
 	return found(warnIf(f.stillMissing(g, r)), "The offsets of group %q for %s expired %s ago, %s after the last commit, "+
-		"so auto.offset.reset decides where it continues.", g.ID, r.Topic, span(f.nowMs-r.AtMs), span(r.AtMs-r.CommitMs)).
+		"so auto.offset.reset decides where it continues.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs),
+		phrase.Span(r.AtMs-r.CommitMs)).
 		advise("%s (it stood at %d in partition %d), and raise offsets.retention.minutes.",
 			resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
 }

@@ -37,7 +37,7 @@ func futureTimestamp(f *facts, p *partition) *Finding {
 		}
 	}
 	one := f.wasted(held, "retention.ms cannot delete %s of %s because the record at offset %d is dated %s in the future.",
-		size(held), p, p.Future.Offset, span(p.Future.Timestamp-f.nowMs)).
+		size(held), p, p.Future.Offset, phrase.Span(p.Future.Timestamp-f.nowMs)).
 		advise(clockAdvice + "; free the space with retention.bytes or kafka-delete-records.")
 	one.Severity = warnIf(overdue)
 	return one
@@ -82,11 +82,11 @@ func neverRolls(f *facts, p *partition) *Finding {
 	}
 	const text = "The active segment of %s has collected %s over %s without rolling, so %s."
 	stuck := func(effect string) *Finding {
-		return f.perTopic(p, f.wasted(active.SizeBytes, text, p, size(active.SizeBytes), span(ageMs), effect))
+		return f.perTopic(p, f.wasted(active.SizeBytes, text, p, size(active.SizeBytes), phrase.Span(ageMs), effect))
 	}
 	switch {
 	case p.expiresByTime() && ageMs/2 > c.RetentionMs && p.LatestMs-active.LargestTimestamp <= c.RetentionMs:
-		return stuck("its old records outlive the retention of "+span(c.RetentionMs)).
+		return stuck("its old records outlive the retention of "+phrase.Span(c.RetentionMs)).
 			advise("Set segment.ms to %d or less.", c.RetentionMs)
 	case c.CleanupPolicy.Delete() && c.RetentionBytes > 0 && active.SizeBytes/2 > c.RetentionBytes:
 		return stuck("it exceeds retention.bytes, which is "+size(c.RetentionBytes)).
@@ -117,7 +117,7 @@ func suddenGrowth(f *facts, all []*partition) *Finding {
 		}
 		if past := bytesOf(all) - recent; recent > past && past > 0 && pastMs >= 5*window.Milliseconds() {
 			return f.wasted(recent, "Topic %s grew by %s within %s, after only %s in the %s before.", all[0].Topic,
-				size(recent), span(window.Milliseconds()), size(past), span(pastMs)).
+				size(recent), phrase.Span(window.Milliseconds()), size(past), phrase.Span(pastMs)).
 				advise("Find the producer, and limit it with producer_byte_rate or the topic with retention.bytes.")
 		}
 	}
@@ -150,6 +150,6 @@ func cutFiles(f *facts, p *partition) *Finding {
 		return nil
 	}
 	return f.wasted(p.CutBytes, "%s keeps %s that were cut from its log in %s, which retention never deletes.",
-		p, size(p.CutBytes), counted(p.CutFiles, "file")).
+		p, size(p.CutBytes), phrase.Count(int64(p.CutFiles), "file")).
 		advise("Remove %s/cut-* once you are sure that you need none of those records.", shell.Quote(p.folder))
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,48 +88,17 @@ func (o *options) cat(args []string, a catOptions) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := o.catFilter(a, in.zone)
-	if err != nil {
-		return err
-	}
-	registry, err := o.loadSchemas(a.decodeFlags, args, in)
-	if err != nil {
-		return err
-	}
-	bar := o.startProgress("cat", in.targets)
-	defer bar.end()
-	wanted.Progress = bar.add
 	out := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	return o.each(in.targets, func(t inspect.Target) error {
-		cfg, _ := in.settings.Topic(t)
+	return o.scanEach("cat", args, in, a, func(s scan) error {
 		prefix := ""
 		if len(in.targets) > 1 {
-			prefix = t.Name() + "\t"
+			prefix = s.target.Name() + "\t"
 		}
-		err := inspect.CatDecoded(o.fs, t, cfg, wanted, registry, func(r inspect.DecodedRecord) error {
-			return printRecord(out, prefix, t, r, a.format == "json" || o.json, a.format == "hex", in.zone)
+		err := inspect.CatDecoded(o.fs, s.target, s.config, s.wanted, s.registry, func(r inspect.DecodedRecord) error {
+			return printRecord(out, prefix, s.target, r, a.format == "json" || o.json, a.format == "hex", in.zone)
 		})
 		return errors.Join(err, out.Flush())
 	})
-}
-
-func (o *options) catFilter(a catOptions, zone *time.Location) (w inspect.CatOptions, err error) {
-	if w.Range, err = o.bounds(a.from, a.to, zone); err != nil {
-		return w, err
-	}
-	w.Committed, w.Control, w.Limit = a.isolation == "read_committed", a.control, a.limit
-	w.Warn = func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) }
-	if a.key != "" {
-		if w.Keys, err = regexp.Compile(a.key); err != nil {
-			return w, fmt.Errorf("--key: %w", err)
-		}
-	}
-	if a.grep != "" {
-		if w.Grep, err = regexp.Compile(a.grep); err != nil {
-			return w, fmt.Errorf("--grep: %w", err)
-		}
-	}
-	return w, nil
 }
 
 // catLine is a record with its partition, as JSON.

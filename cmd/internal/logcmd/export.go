@@ -68,34 +68,42 @@ func (o *options) export(args []string, a catOptions, out string) error {
 	if err != nil {
 		return err
 	}
+	write := o.exportFolder
 	if a.format == "parquet" {
-		return o.exportParquet(args, in, a, out)
+		write = o.exportParquet
 	}
-	return o.exportFolders(in, a, out)
+	return o.scanEach("export", args, in, a, func(s scan) error { return write(s, out) })
 }
 
-func (o *options) exportFolders(in input, a catOptions, out string) error {
-	r, err := o.bounds(a.from, a.to, in.zone)
+func (o *options) exportFolder(from scan, out string) error {
+	s, err := inspect.Export(o.fs, from.target, from.config, from.wanted.Range, out, o.env.Now(), from.wanted.Progress)
 	if err != nil {
-		return err
+		return fmt.Errorf("export %s: %w", from.target.Name(), err)
 	}
-	bar := o.startProgress("export", in.targets)
-	defer bar.end()
-	return o.each(in.targets, func(t inspect.Target) error {
-		cfg, _ := in.settings.Topic(t)
-		s, err := inspect.Export(o.fs, t, cfg, r, out, o.env.Now(), bar.add)
-		if err != nil {
-			return fmt.Errorf("export %s: %w", t.Name(), err)
-		}
-		if o.json {
-			return o.emit(s)
-		}
-		fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
-			inspect.FormatBytes(s.Bytes))
-		if s.Left > 0 {
-			fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
-		}
-		fmt.Fprintln(o.env.Stdout)
-		return nil
-	})
+	if o.json {
+		return o.emit(s)
+	}
+	fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
+		inspect.FormatBytes(s.Bytes))
+	if s.Left > 0 {
+		fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
+	}
+	fmt.Fprintln(o.env.Stdout)
+	return nil
+}
+
+func (o *options) exportParquet(from scan, out string) error {
+	s, err := inspect.ExportParquet(o.fs, from.target, from.config, from.wanted, from.registry, out)
+	if err != nil {
+		return fmt.Errorf("export %s: %w", from.target.Name(), err)
+	}
+	if o.json {
+		return o.emit(s)
+	}
+	fmt.Fprintf(o.env.Stdout, "%s: %s, %s", s.File, phrase.Count(s.Records, "record"), inspect.FormatBytes(s.Bytes))
+	if s.Undecoded > 0 {
+		fmt.Fprintf(o.env.Stdout, "; %s not decoded", phrase.Count(s.Undecoded, "key or value", "keys or values"))
+	}
+	fmt.Fprintln(o.env.Stdout)
+	return nil
 }

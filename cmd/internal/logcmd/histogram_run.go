@@ -86,7 +86,7 @@ func (r *histogramRun) makeBars() error {
 	}
 	if n := (to - from) / step; n > mostBars {
 		return fmt.Errorf("%s would get %s bars, and the limit is %s: give a longer --by, or --from and --to",
-			r.out.Topic, grouped(n), grouped(mostBars))
+			r.out.Topic, phrase.Number(n), phrase.Number(mostBars))
 	}
 	r.out.StepMs, r.out.Bars = step, timeline.NewBars(from, to, step, r.in.zone)
 	return nil
@@ -147,7 +147,7 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 		fmt.Fprintln(r.env.Stdout, "the ranges hold if timestamps rise and the indexes are right; --exact reads the records")
 	}
 	if h.Outside > 0 {
-		fmt.Fprintf(r.env.Stdout, "not in these bars: %s\n", counted(h.Outside, "offset"))
+		fmt.Fprintf(r.env.Stdout, "not in these bars: %s\n", phrase.Count(h.Outside, "offset"))
 	}
 	return nil
 }
@@ -158,14 +158,14 @@ func (r *histogramRun) line(b timeline.Bar, highest int64) string {
 		from = inspect.FormatTime(b.From, r.in.zone)
 	}
 	n := b.Offsets
-	text := fmt.Sprintf("%s  %*s  %10s  %-*s", from, len(grouped(highest)), grouped(n.About),
+	text := fmt.Sprintf("%s  %*s  %10s  %-*s", from, len(phrase.Number(highest)), phrase.Number(n.About),
 		inspect.FormatBytes(b.Bytes.About), barWidth,
 		strings.Repeat("#", int(math.Ceil(barWidth*float64(max(n.About, 0))/float64(highest)))))
 	if n.Least != n.Most {
-		text += fmt.Sprintf("  %s to %s", grouped(n.Least), grouped(n.Most))
+		text += fmt.Sprintf("  %s to %s", phrase.Number(n.Least), phrase.Number(n.Most))
 	}
 	if b.Late > 0 {
-		text += fmt.Sprintf(", %s may belong earlier", grouped(b.Late))
+		text += fmt.Sprintf(", %s may belong earlier", phrase.Number(b.Late))
 	}
 	return strings.TrimRight(text, " ")
 }

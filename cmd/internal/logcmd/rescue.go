@@ -96,7 +96,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 			deleted = inspect.FormatTime(v.DeletedMs, zone)
 		}
 		fmt.Fprintf(w, "topic %s, id %s, deleted %s: %s, %s\n", v.Topic, v.TopicID, deleted,
-			counted(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
+			phrase.Count(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
 		for _, key := range slices.Sorted(maps.Keys(v.Configs)) {
 			fmt.Fprintf(w, "  %s=%q\n", key, v.Configs[key])
 		}
@@ -106,7 +106,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 			key = fmt.Sprintf("key %.200q", []byte(v.Key))
 		}
 		if v.ValueBytes >= 0 {
-			value = "value of " + counted(int64(v.ValueBytes), "byte")
+			value = "value of " + phrase.Count(int64(v.ValueBytes), "byte")
 		}
 		fmt.Fprintf(w, "%s-%d offset %d: %s, %s, %s\n", v.Topic, v.Partition, v.Offset,
 			inspect.FormatTime(v.Timestamp, zone), key, value)
@@ -114,7 +114,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 }
 
 func (o *options) printRescueSummary(s *rescue.Summary, idle string) {
-	w, changes := o.env.Stdout, counted(int64(s.Actions), "change")
+	w, changes := o.env.Stdout, phrase.Count(int64(s.Actions), "change")
 	for _, name := range s.Kept {
 		fmt.Fprintln(w, "kept:", name)
 	}

@@ -96,7 +96,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		inspect.FormatTime(t.Smallest, zone), inspect.FormatTime(t.Largest, zone))
 	if s.Records > 0 {
 		fmt.Fprintf(w, "              %s the largest timestamp, %s out of order (%.1f%%)",
-			counted(t.MovesMaximum, "record raises", "records raise"), counted(t.OutOfOrder, "is", "are"),
+			phrase.Count(t.MovesMaximum, "record raises", "records raise"), phrase.Count(t.OutOfOrder, "is", "are"),
 			100*float64(t.OutOfOrder)/float64(s.Records))
 		if t.OutOfOrder > 0 {
 			fmt.Fprintf(w, ", the worst by %s at offset %d", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
@@ -136,7 +136,7 @@ func printScan(w io.Writer, what string, d inspect.Distribution) {
 
 func printOutlier(w io.Writer, what string, o inspect.Outlier, zone *time.Location) {
 	if o.Count > 0 {
-		fmt.Fprintf(w, "              %s %s (the first: offset %d, %d = %s)\n", counted(o.Count, "record"), what,
+		fmt.Fprintf(w, "              %s %s (the first: offset %d, %d = %s)\n", phrase.Count(o.Count, "record"), what,
 			o.Offset, o.Timestamp, inspect.FormatTime(o.Timestamp, zone))
 	}
 }

@@ -58,20 +58,12 @@ func (o *options) top(args []string, a catOptions, top inspect.Top) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := o.catFilter(a, in.zone)
-	if err != nil {
-		return err
-	}
-	bar := o.startProgress("top", in.targets)
-	wanted.Progress = bar.add
-	err = o.each(in.targets, func(t inspect.Target) error {
-		cfg, _ := in.settings.Topic(t)
-		return inspect.Cat(o.fs, t, cfg, wanted, func(r inspect.Record) error {
-			top.Add(t, r)
+	err = o.scanEach("top", args, in, a, func(s scan) error {
+		return inspect.Cat(o.fs, s.target, s.config, s.wanted, func(r inspect.Record) error {
+			top.Add(s.target, r)
 			return nil
 		})
 	})
-	bar.end()
 	if len(top.Records) > 0 {
 		return cmp.Or(o.printTop(top.Records, in.zone), err)
 	}

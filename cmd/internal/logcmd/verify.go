@@ -149,25 +149,25 @@ func (o *options) printVerdict(s *inspect.Summary) {
 	case s.Unreadable > 0:
 		verdict = "not known to be whole"
 	}
-	parts := []string{verdict + ": " + counted(int64(s.Partitions), "partition") + ", " + counted(s.Records, "record") +
-		" checked"}
+	parts := []string{verdict + ": " + phrase.Count(int64(s.Partitions), "partition") + ", " +
+		phrase.Count(s.Records, "record") + " checked"}
 	if s.MissingPartitions > 0 {
-		parts = append(parts, counted(int64(s.MissingPartitions), "partition")+" missing")
+		parts = append(parts, phrase.Count(int64(s.MissingPartitions), "partition")+" missing")
 	}
 	if s.MissingRecords > 0 {
-		parts = append(parts, "up to "+counted(s.MissingRecords, "record")+" missing")
+		parts = append(parts, "up to "+phrase.Count(s.MissingRecords, "record")+" missing")
 	}
 	if s.Found() > 0 {
 		var found []string
 		for _, severity := range inspect.Severities {
 			if n := s.Findings[severity]; n > 0 {
-				found = append(found, counted(n, string(severity)))
+				found = append(found, phrase.Count(n, string(severity)))
 			}
 		}
 		parts = append(parts, strings.Join(found, ", "))
 	}
 	if s.Unreadable > 0 {
-		parts = append(parts, counted(int64(s.Unreadable), "file or folder", "files or folders")+" could not be read")
+		parts = append(parts, phrase.Count(int64(s.Unreadable), "file or folder", "files or folders")+" could not be read")
 	}
 	if s.MetadataElsewhere {
 		parts = append(parts, "the metadata log is not here: add the other log.dirs for a full check")

@@ -110,7 +110,7 @@ func (o *options) printCauses(r *why.Report) error {
 		}
 		others := ""
 		if f.Others > 0 {
-			others = " The same goes for " + counted(int64(f.Others), "other partition") + "."
+			others = " The same goes for " + phrase.Count(int64(f.Others), "other partition") + "."
 		}
 		fmt.Fprintf(o.env.Stdout, "%s [%s] %s%s\n  %s\n", f.Severity, f.Cause, f.Sentence, others, f.Advice)
 	}
@@ -133,11 +133,11 @@ func (o *options) printCauses(r *why.Report) error {
 
 func (o *options) printCoverage(r *why.Report) {
 	w := o.env.Stderr
-	fmt.Fprintf(w, "Found %s in %s and %s; read %s of %s.", counted(int64(len(r.Findings)), "cause"),
-		counted(int64(r.Partitions), "partition"), counted(int64(r.Groups), "group"),
+	fmt.Fprintf(w, "Found %s in %s and %s; read %s of %s.", phrase.Count(int64(len(r.Findings)), "cause"),
+		phrase.Count(int64(r.Partitions), "partition"), phrase.Count(int64(r.Groups), "group"),
 		inspect.FormatBytes(r.BytesRead), inspect.FormatBytes(r.Bytes))
 	if r.HiddenNotes > 0 {
-		fmt.Fprintf(w, " --all adds %s.", counted(int64(r.HiddenNotes), "note"))
+		fmt.Fprintf(w, " --all adds %s.", phrase.Count(int64(r.HiddenNotes), "note"))
 	}
 	fmt.Fprintln(w)
 	for _, limit := range r.Limits {
