@@ -42,9 +42,8 @@ test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the 
 	$(GO) test -tags oracle -count=1 -p 2 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
-RESCUE_KAFKA_EVERY ?= 25
 test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, and every interruption; needs Kafka
-	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 RESCUE_KAFKA_EVERY=$(RESCUE_KAFKA_EVERY) \
+	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 \
 	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/rescue
 
 .PHONY: test-queues

@@ -12,68 +12,89 @@ import (
 	"tidemark/vfs"
 )
 
-func startKafka(t *testing.T, d disk) *oracle.Node {
-	props, ports := d.properties(), proc.FreePorts(t, 2)
+// judge runs Kafka on one disk after another.
+type judge struct {
+	*oracle.Host
+	ports []int
+}
+
+func newJudge(t *testing.T) judge {
+	return judge{oracle.Get(t, oracle.Version).Host(t), proc.FreePorts(t, 2)}
+}
+
+// write is the starter of the Kafka that records a history.
+func (j judge) write(t *testing.T, d disk) (string, func()) { return j.start(t, d, d.properties()) }
+
+// read is the starter for results. A copy of a running node holds the registration of its broker, so Kafka waits until
+// that session ends. A short session may also fence a slow broker, which only delays the client of [judge.ask].
+func (j judge) read(t *testing.T, d disk) (string, func()) {
+	props := d.properties()
+	props["broker.session.timeout.ms"] = "1500"
+	return j.start(t, d, props)
+}
+
+// start returns a stop that fails the test if Kafka has complained of the files.
+func (j judge) start(t *testing.T, d disk, props map[string]string) (string, func()) {
 	props["log.segment.delete.delay.ms"] = "86400000"
 	props["metadata.log.max.record.bytes.between.snapshots"] = "8192"
 	props["broker.heartbeat.interval.ms"] = "500"
-	props["controller.quorum.voters"] = fmt.Sprintf("%s@127.0.0.1:%d", d.node, ports[1])
-	props["listeners"] = fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", ports[0], ports[1])
-	return oracle.Get(t, oracle.Version).Start(t, oracle.NodeOptions{Dir: d.dirs[0], Port: ports[0], Properties: props})
-}
-
-func kafkaWriter(t *testing.T, d disk) (string, func()) {
-	n := startKafka(t, d)
-	return n.Addr, func() { n.Stop(t) }
+	props["log.cleaner.dedupe.buffer.size"] = "2097152"
+	props["controller.quorum.voters"] = fmt.Sprintf("%s@127.0.0.1:%d", d.node, j.ports[1])
+	props["listeners"] = fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", j.ports[0], j.ports[1])
+	return j.Start(t, oracle.NodeOptions{Dir: d.dirs[0], Port: j.ports[0], Properties: props}), func() {
+		for _, line := range oracle.Errors(j.Stop(t)) {
+			if aboutFiles.MatchString(line) {
+				t.Error(line)
+			} else {
+				t.Log(line)
+			}
+		}
+	}
 }
 
 // aboutFiles matches the loggers that complain of logs and metadata. Others also log the steps that a start repeats,
 // such as a coordinator's load that the broker's registration interrupts.
 var aboutFiles = regexp.MustCompile(`\((kafka\.log|org\.apache\.kafka\.(storage|image|snapshot|server\.fault))\.`)
 
-// askKafka checks that Kafka accepts the files of a disk, serves the view and takes records. It returns the view
-// with those records.
-func askKafka(t *testing.T, d disk, want view) view {
+// ask checks that Kafka accepts the files of a disk, serves the view and takes records. It returns the view with
+// those records.
+func (j judge) ask(t *testing.T, what string, d disk, want view) (got view) {
 	t.Helper()
-	n := startKafka(t, d)
-	defer n.Stop(t)
-	c := connect(t, n.Addr)
-	defer c.Close()
-	same(t, "Kafka's view", want, c.view())
-	for _, line := range n.Errors() {
-		if aboutFiles.MatchString(line) {
-			t.Error(line)
-		} else {
-			t.Log(line)
+	t.Log("Kafka starts on", what)
+	d.serve(t, j.read, func(c *client) {
+		same(t, "Kafka's view of "+what, want, c.view())
+		for _, topic := range []string{"orders", "lost-1"} {
+			if end := want[topic+" 0 end"]; end != "" {
+				same(t, "next offset of "+topic, end, fmt.Sprint(c.produce(topic, 0, "next")))
+			}
 		}
-	}
-	for _, topic := range []string{"orders", "lost-1"} {
-		if end := want[topic+" 0 end"]; end != "" {
-			same(t, "next offset of "+topic, end, fmt.Sprint(c.produce(topic, 0, "next")))
-		}
-	}
-	return c.view()
+		got = c.view()
+	})
+	return got
 }
 
-// TestKafkaJudges runs all tools on the directories of both brokers. Tidemark reads every result. Kafka reads each
-// kind of result, and every n-th moment.
+// TestKafkaJudges runs all tools on the directories of both brokers. Both brokers read every result, except that
+// Kafka reads only two moments of the short history that runs by default.
 func TestKafkaJudges(t *testing.T) {
-	moments, deletions := int(proc.Number(t, "RESCUE_MOMENTS", 16)), int(proc.Number(t, "RESCUE_DELETIONS", 6))
-	every := int(proc.Number(t, "RESCUE_KAFKA_EVERY", uint64(moments)))
-	for name, writer := range map[string]starter{"Kafka": kafkaWriter, "Tidemark": startTidemark} {
+	const short = 16
+	moments, deletions := int(proc.Number(t, "RESCUE_MOMENTS", short)), int(proc.Number(t, "RESCUE_DELETIONS", 6))
+	for _, name := range []string{"Kafka", "Tidemark"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			root := t.TempDir()
+			root, kafka, writer := t.TempDir(), newJudge(t), startTidemark
+			if name == "Kafka" {
+				writer = kafka.write
+			}
 			d := disk{vfs.OS(), []string{root + "/a", root + "/b"}, "1"}
 			h := recordHistory(t, d, writer, proc.Number(t, "SEED", 2), moments, deletions)
 			h.checkMoments(t, root+"/copy", func(i int, d disk, want view) {
-				if i%every == every/2 {
-					askKafka(t, d, want)
+				if moments != short || i%8 == 7 {
+					kafka.ask(t, fmt.Sprint("moment ", i), d, want)
 				}
 			})
-			want := askKafka(t, h.disk, h.checkCut(t, h.checkUndelete(t)))
+			want := kafka.ask(t, "the result of undelete and cut", h.disk, h.checkCut(t, h.checkUndelete(t)))
 			h.checkAdopt(t, want, name == "Tidemark")
-			askKafka(t, h.disk, want)
+			kafka.ask(t, "the result of adopt", h.disk, want)
 		})
 	}
 }
