@@ -54,37 +54,6 @@ func LogDirs(fsys vfs.FS, paths []string) (out []string) {
 	return out
 }
 
-// DirsToLock returns each log directory whose broker may write to the targets, once. A folder that was named through a
-// link also belongs to the log directory in which it really lies.
-func DirsToLock(fsys vfs.FS, targets []Target) (dirs []string) {
-	seen := map[string]bool{}
-	isNew := func(dir string) bool {
-		key := realPath(dir)
-		known := seen[key]
-		seen[key] = true
-		return !known
-	}
-	for _, t := range targets {
-		if t.LogDir != "" && isNew(t.LogDir) {
-			dirs = append(dirs, t.LogDir)
-		}
-	}
-	for _, t := range targets {
-		if parent := filepath.Dir(realPath(t.Dir)); isNew(parent) {
-			dirs = append(dirs, LogDirs(fsys, []string{parent})...)
-		}
-	}
-	return dirs
-}
-
-// realPath returns an absolute path without links, or with them if they cannot be followed.
-func realPath(path string) string {
-	if resolved, err := filepath.EvalSymlinks(absolute(path)); err == nil {
-		return resolved
-	}
-	return absolute(path)
-}
-
 // mergeDuplicates merges targets with the same folder, as when a partition and its log directory are both named.
 func mergeDuplicates(all []Target) []Target {
 	at := make(map[string]int, len(all))

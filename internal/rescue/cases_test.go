@@ -66,6 +66,7 @@ func TestTopicOfAClusterComesBackInACopy(t *testing.T) {
 	n.warns(t, asOf(AsOfOptions{TimeMs: n.timeMs, To: "/copy", Wanted: func(s string) bool { return s == "lost" }}),
 		"cluster")
 	d := n.copiedTo("/copy")
+	d.serve(t, startReadOnly, func(c *client) { same(t, "read-only", n.seen.of("lost"), c.view().of("lost")) })
 	d.apply(t, adopt(AdoptOptions{ClusterID: otherCluster, Standalone: true}))
 	got := d.view(t)
 	same(t, "selected topic", n.seen.of("lost"), got.of("lost"))
@@ -178,7 +179,7 @@ func TestCutKafkasFormats(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d, f := goldenDisk(t, name)
 			d.dirs = []string{f.path}
-			var which CutOptions
+			which := CutOptions{NoBroker: true}
 			read := func(choose bool) map[int64]string {
 				kept := map[int64]string{}
 				p := &plan{Options: d.options(t), ctx: t.Context()}

@@ -18,10 +18,12 @@ import (
 	"tidemark/vfs"
 )
 
-// CutOptions select the records that [Cut] removes. If both fields are set, a record must match both.
+// CutOptions select the records that [Cut] removes. If Offsets and Keys are set, a record must match both.
 type CutOptions struct {
 	Offsets [][2]int64 // ranges, each with its first and last offset
 	Keys    [][]byte
+	// NoBroker is the user's word that no broker uses the folders that lie outside a log directory.
+	NoBroker bool
 }
 
 // Removed describes a record that Cut removes. It omits the value, which may be the secret that has to go.
@@ -76,6 +78,13 @@ func (c *cutter) claim(targets []inspect.Target) error {
 	for _, t := range targets {
 		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {
 			return errors.New("--offset needs one partition: give its folder, or --topic and --partition")
+		}
+	}
+	if i := slices.IndexFunc(targets, func(t inspect.Target) bool { return !c.NoBroker && t.Detached(c.FS) }); i >= 0 {
+		if err := c.refuseToApply("no-lock", fmt.Errorf("%s is in no log directory, so no lock keeps a broker out: if a "+
+			"log directory links to it, give the path of that link; if it is a copy, add --no-broker",
+			targets[i].Dir)); err != nil {
+			return err
 		}
 	}
 	for _, dir := range inspect.DirsToLock(c.FS, targets) {

@@ -92,8 +92,8 @@ func (u *undeletion) check() error {
 		return errNoMetadata
 	case n.inCluster():
 		return fmt.Errorf("%s belongs to a cluster of the nodes %v, whose metadata one node cannot change; to save the "+
-			"records, run tidemark log as-of with a time before the deletion, and serve that copy", n.home.path,
-			n.stored.Nodes())
+			"records, keep the brokers stopped, run tidemark log as-of on each with a time before the deletion, and "+
+			"read the copies with tidemark serve --read-only", n.home.path, n.stored.Nodes())
 	case n.stored.End != n.stored.Image.Offset()+1:
 		return errors.New("the metadata log ends inside a transaction: start the broker with " +
 			"log.segment.delete.delay.ms=86400000, which keeps deleted topics for a day, and stop it again")

@@ -51,6 +51,13 @@ func startTidemark(t *testing.T, d disk) (string, func()) {
 	return b.Addresses()[0], func() { check(t, b.Stop(context.Background())) }
 }
 
+func startReadOnly(t *testing.T, d disk) (string, func()) {
+	props := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}
+	b, err := broker.Start(t.Context(), broker.Options{Properties: props, FS: d.fs, ReadOnly: d.dirs})
+	check(t, err)
+	return b.Addresses()[0], func() { check(t, b.Stop(context.Background())) }
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -31,7 +31,7 @@ const cutExample = `  tidemark log cut --offset 4711 /var/lib/kafka/orders-3
 
 type cutFlags struct {
 	offsets, keys, encodedKeys []string
-	apply                      bool
+	apply, noBroker            bool
 }
 
 func cutCommand(o *options) *cobra.Command {
@@ -45,10 +45,12 @@ func cutCommand(o *options) *cobra.Command {
 	c.Flags().StringSliceVar(&f.offsets, "offset", nil, "the records at these `OFFSETS` of one partition, such as 7,20-25")
 	c.Flags().StringArrayVar(&f.keys, "key", nil, "the records with exactly this `KEY`; may be repeated")
 	c.Flags().StringArrayVar(&f.encodedKeys, "key-base64", nil, "like --key, for a binary or empty `KEY` in Base64")
+	c.Flags().BoolVar(&f.noBroker, "no-broker", false, "allow folders outside a log directory, which no broker uses")
 	return c
 }
 
 func (f cutFlags) selection() (which rescue.CutOptions, err error) {
+	which.NoBroker = f.noBroker
 	for _, item := range f.offsets {
 		ends := strings.SplitN(item, "-", 2)
 		first, errFirst := strconv.ParseInt(strings.TrimSpace(ends[0]), 10, 64)

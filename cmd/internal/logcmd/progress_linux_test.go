@@ -24,6 +24,7 @@ func TestLogProgress(t *testing.T) {
 		"verify": "wrong-checksum", "txns": "last stable offset", "stats": "look-ups", "repair": "would: ",
 		"ls --scan": "10-crash-flip-middle-segment-0", "export -o " + t.TempDir(): "damaged parts left out",
 		"report -o " + t.TempDir() + "/r.html": "1 partitions",
+		"top":                                  "START OF KEY", "export --format parquet -o " + t.TempDir(): ".parquet: ",
 	} {
 		text := onPseudoTerminal(t, append([]string{"log"}, append(strings.Fields(command), dir)...))
 		name, _, _ := strings.Cut(command, " ")

@@ -29,7 +29,8 @@ missing files from the original or from another replica.
 
 A broker can open the directory after every step, even if the power fails before the next one.
 If a broker holds the directory's .lock, or the disk has too little room for the repair, --apply
-stops before it changes anything.
+stops before it changes anything. If a log directory links to a folder, give the path of the link:
+from the folder's real path, repair finds only a broker that it can see in Linux's /proc.
 
 To rebuild indexes exactly, repair needs the topic's index.interval.bytes. It takes the value from
 the metadata log in the log directory, from --set, or from the intact indexes.

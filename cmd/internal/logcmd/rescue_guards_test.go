@@ -1,8 +1,10 @@
 package logcmd
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -34,6 +36,36 @@ func TestLinkDoesNotHideARunningBroker(t *testing.T) {
 	if out, errs, status := callLog(t, "cut --apply --key k1", link, filepath.Join(dir, "t-a-1")); status != 0 {
 		t.Errorf("two ways to one lock: status %d:\n%s%s", status, out, errs)
 	}
+}
+
+func TestRealPathDoesNotHideARunningBroker(t *testing.T) {
+	dir, disk := golden.Load(t, "13-data").CopyDir(t, golden.Data), t.TempDir()
+	link, folder := filepath.Join(dir, "t-a-0"), filepath.Join(disk, "t-a-0")
+	if err := errors.Join(os.Rename(link, folder), os.Symlink(folder, link)); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := vfs.OS().Lock(filepath.Join(dir, layout.LockFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusals := map[string]string{"cut --apply --offset 1": "give the path of that link"}
+	if runtime.GOOS == "linux" {
+		refusals["cut --apply --no-broker --offset 1"], refusals["repair --apply"] = "is in use", "is in use"
+	}
+	for command, want := range refusals {
+		for _, path := range []string{folder, disk, filepath.Join(folder, layout.FileName(0, layout.Log))} {
+			if out, errs, status := callLog(t, command, path); status != 2 || !strings.Contains(errs, want) {
+				t.Errorf("%s %s: status %d:\n%s%s", command, path, status, out, errs)
+			}
+		}
+	}
+	if err := lock.Close(); err != nil {
+		t.Fatal(err)
+	}
+	expectLog(t, "cut --offset 1 "+folder, 1, "add --no-broker")
+	expectLog(t, "cut --apply --offset 1 "+link, 0, "kept")
+	expectLog(t, "cut --apply --no-broker --offset 2 "+folder, 0, "kept")
+	expectLog(t, "repair --apply "+folder, 0)
 }
 
 func TestRescueRefusesEmptyFlags(t *testing.T) {

@@ -19,8 +19,12 @@ Give all of the node's log directories. Folders named *-stray are restored too. 
 created again in the meantime, give the old one another name with --as. If the command is
 interrupted, run it again before you start the broker.
 
-The node must be its own cluster. In a larger one, save the records with "tidemark log as-of"
-and a time before the deletion.
+The state of share groups is not restored. A warning names each start offset that is still in
+the files; set it with "kafka-share-groups --reset-offsets" before the consumers start.
+
+The node must be its own cluster. In a larger one, stop the brokers and run "tidemark log as-of"
+on each, with a time before the deletion. Then read the records from the copies with
+"tidemark serve --read-only", and write them to a new topic.
 
 --json: objects of type "topic", "action" and "warning", and a "summary".` + rescueExit
 
