@@ -121,9 +121,11 @@ func TestBarsAgreeWithFullScan(t *testing.T) {
 		if n, _ := total(barsOf(t, l, from, to+1, 50)); n != int64(len(times)) {
 			t.Fatalf("seed %d: the bars hold %d of %d records", seed, n, len(times))
 		}
+		scanned := scan(t, l)
 		for range 5 {
 			left := from - Minute + random.Int64N(to-from+Minute)
 			bars := barsOf(t, l, left, left+1+random.Int64N(to-from+Minute), 1+random.Int64N(96))
+			compareWithScan(t, bars, scanned)
 			if compare(t, bars, times); ordered {
 				compareWithCount(t, l, bars, times)
 			}
@@ -151,7 +153,7 @@ func compareWithCount(t *testing.T, l *Log, bars []Bar, times []int64) {
 
 func TestBarsOfKafkasIndexes(t *testing.T) {
 	checked := 0
-	for _, c := range golden.Cases(t, "01", "02", "03", "04", "05", "06", "12") {
+	for _, c := range golden.Cases(t, "01", "02", "03", "04", "05", "06", "07", "11", "12") {
 		if !c.Has(golden.Dir0) {
 			continue
 		}
@@ -161,6 +163,9 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 		l := placed(t, r)
 		var times []int64
 		must(t, l.readAll(t.Context(), Reading{}, func(r Record) { times = append(times, Clamp(r.Timestamp)) }))
+		if len(times) > 0 {
+			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scan(t, l))
+		}
 		if len(times) > 0 && int64(len(times)) == l.End-l.Start && Measure([]*Log{l}, today).Timeless == 0 {
 			compare(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), times)
 			checked++

@@ -5,7 +5,8 @@
 // number of bars and not on the size of the log. For each edge of a bar it finds the two index entries that enclose the
 // first record at or after that time. Their distance, about one index interval, is the uncertainty of the bar.
 //
-// A time index holds only the running maximum of its segment. A record that is older than an earlier one may therefore
-// count in a later bar than its own. Each segment is placed on its own, so one wrong clock cannot move the rest of the
-// log. [Log.CountInto] reads the records instead, and is exact.
+// A time index holds only the running maximum of its segment, so the bars count each record at that maximum, and their
+// bounds hold for this count in every log. How late a record is leaves no trace in an index. Each segment is placed on
+// its own, so one wrong clock cannot move the rest of the log. [Log.CountInto] reads the records instead, and counts
+// each at its own timestamp.
 package timeline

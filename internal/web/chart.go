@@ -141,7 +141,7 @@ func (v *view) ticks() {
 	v.Put("</div>\n")
 }
 
-// accuracy states how far the bars may be from a count of the records.
+// accuracy states what the bars count, and how far they may be from a scan of the log.
 func (v *view) accuracy() {
 	if v.exact {
 		v.note("Each record was read and counted at its own timestamp. %v",
@@ -154,12 +154,13 @@ func (v *view) accuracy() {
 		worst = max(worst, b.Offsets.About-b.Offsets.Least, b.Offsets.Most-b.Offsets.About)
 		late, unverified, hidden = late+b.Late, unverified || b.Unverified, hidden || b.Hidden > 0
 	}
-	v.Put(`<p class="soft">The bars count offsets from the indexes, each to within %v if timestamps rise%v. `,
-		phrase.Number(worst), when(unverified, " and the unverified indexes are right"))
+	v.Put(`<p class="soft">The bars count offsets from the indexes, each to within %v%v. `,
+		phrase.Number(worst), when(unverified, " if the unverified indexes are right"))
 	if v.parts[0].log.Config().CleanupPolicy.Compact() {
 		v.Put("This topic is compacted, so it may hold far fewer records. ")
 	}
-	v.Put("Transaction markers count too, and a record that is older than an earlier one may count in a later bar. ")
+	v.Put("Transaction markers count too. A late record counts where it was written, among newer ones. The indexes " +
+		"do not show its own timestamp, which may lie in any earlier bar but never in a later one. ")
 	if v.lookups().Timeless > 0 {
 		v.Put("A segment whose index has no timestamp counts at the time of its file. ")
 	}

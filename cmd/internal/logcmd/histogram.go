@@ -19,9 +19,9 @@ const histogramHelp = `Histogram prints how much was written to each topic per m
 of the page "Time". They come from the indexes, so the size of the log hardly matters.
 
 The bars count offsets, which include transaction markers and the records that compaction removed.
-Each is known to within about one index interval at either edge, and shows that range. A record
-that is older than an earlier one may count in a later bar. With --exact, histogram reads the logs
-in full and counts each record at its own timestamp.
+Each is known to within about one index interval at either edge, and shows that range. A late
+record counts where it was written, among newer ones, and never before its own time. With --exact,
+histogram reads the logs in full and counts each record at its own timestamp.
 
 The partitions of a topic are added up; select one with --partition. A second copy of a partition,
 and a folder that is not in use, get their own bars.

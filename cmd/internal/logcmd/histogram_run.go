@@ -144,7 +144,8 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 		fmt.Fprintln(r.env.Stdout, r.line(b, highest))
 	}
 	if !h.Exact && len(h.Bars) > 0 {
-		fmt.Fprintln(r.env.Stdout, "the ranges hold if timestamps rise and the indexes are right; --exact reads the records")
+		fmt.Fprintln(r.env.Stdout, "a late record counts where it was written; the ranges hold if the indexes are right; "+
+			"--exact reads the records")
 	}
 	if h.Outside > 0 {
 		fmt.Fprintf(r.env.Stdout, "not in these bars: %s\n", phrase.Count(h.Outside, "offset"))
