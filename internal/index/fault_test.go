@@ -1,6 +1,7 @@
 package index
 
 import (
+	"syscall"
 	"testing"
 
 	"tidemark/internal/filecache"
@@ -69,4 +70,40 @@ func TestFailuresLeaveEntries(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestSyncReachesTheDiskOnlyAfterAChangeOrAFailure(t *testing.T) {
+	var syncs int
+	var failure error
+	disk := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op != faultfs.Sync {
+			return nil
+		}
+		syncs++
+		return failure
+	}))
+	o := Options{Files: filecache.New(disk, 2), Name: "/0.index", MaxSizeBytes: 240}
+	x := OpenOffsetIndex(o)
+	for i, change := range []func() error{
+		func() error { return nil }, // Sync creates the file
+		func() error { return x.Append(1, 10) },
+		x.Trim, x.Grow, x.Reset, x.Remove,
+		func() error { x = OpenOffsetIndex(o); return nil }, // a killed process may have left unsynced bytes
+		func() error {
+			must(t, x.Reset())
+			if failure = syscall.EIO; x.Sync() == nil {
+				t.Error("a failed sync returned no error")
+			}
+			failure = nil
+			return nil
+		},
+	} {
+		must(t, change())
+		syncs = 0
+		must(t, x.Sync())
+		must(t, x.Sync())
+		if syncs != 1 {
+			t.Errorf("change %d: %d syncs, want 1", i, syncs)
+		}
+	}
 }

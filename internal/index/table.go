@@ -44,6 +44,7 @@ type table[E entry[E]] struct {
 // as the generation is the same.
 type state[E any] struct {
 	loaded     bool
+	synced     bool   // the file has not changed since the last Sync began
 	generation uint64 // changes when entries are removed; 0 if there is no file
 	n          int64  // entries
 	sizeBytes  int64  // of the file
@@ -100,6 +101,7 @@ func (t *table[E]) Len() (int, error) {
 }
 
 // Sync makes the file durable. It first creates a missing offset or time index, as Kafka's flush of a segment does.
+// It leaves the disk alone if nothing has changed since the last call, so calls must not overlap.
 func (t *table[E]) Sync() error {
 	s, err := t.load()
 	if err != nil {
@@ -108,7 +110,20 @@ func (t *table[E]) Sync() error {
 	if !t.preallocate && s.generation == 0 {
 		return nil // a transaction index without a file
 	}
-	return t.file.Sync()
+	if t.swapSynced(true) {
+		return nil
+	}
+	if err = t.file.Sync(); err != nil {
+		t.swapSynced(false)
+	}
+	return err
+}
+
+func (t *table[E]) swapSynced(synced bool) (was bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	was, t.st.synced = t.st.synced, synced
+	return was
 }
 
 func (t *table[E]) snapshot() state[E] {
@@ -117,7 +132,9 @@ func (t *table[E]) snapshot() state[E] {
 	return t.st
 }
 
+// setState must follow every change of the file.
 func (t *table[E]) setState(s state[E]) {
+	s.synced = false
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.st = s
