@@ -48,11 +48,11 @@ func errorCases() []refusal {
 		r Resource
 		d *Definitions
 	}{
-		{Resource{TopicResource, "plain"}, topicDefinitions},
-		{Resource{GroupResource, "plain"}, groupDefinitions},
-		{Resource{ClientMetricsResource, "plain"}, clientMetricsDefinitions},
-		{Resource{BrokerResource, ""}, dynamicBrokerDefinitions},
-		{Resource{BrokerResource, "1"}, dynamicBrokerDefinitions},
+		{Resource{TopicResource, "plain"}, topicDefinitions()},
+		{Resource{GroupResource, "plain"}, groupDefinitions()},
+		{Resource{ClientMetricsResource, "plain"}, clientMetricsDefinitions()},
+		{Resource{BrokerResource, ""}, dynamicBrokerDefinitions()},
+		{Resource{BrokerResource, "1"}, dynamicBrokerDefinitions()},
 	}
 	for _, k := range kinds {
 		for _, def := range k.d.ordered {
@@ -75,7 +75,7 @@ func errorCases() []refusal {
 		add(k.r, Change{"no.such.key", Delete, ""})
 		add(k.r, Change{"", Set, "1"})
 	}
-	for _, def := range brokerDefinitions.ordered {
+	for _, def := range brokerDefinitions().ordered {
 		if def.Update == ReadOnly {
 			add(Resource{BrokerResource, ""}, Change{def.Name, Set, "1"})
 		}

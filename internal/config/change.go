@@ -41,9 +41,9 @@ func (t ResourceType) list(name string) *Definition {
 	var def *Definition
 	switch t {
 	case TopicResource:
-		def = topicDefinitions.Lookup(name)
+		def = topicDefinitions().Lookup(name)
 	case BrokerResource:
-		def = brokerDefinitions.Lookup(name)
+		def = brokerDefinitions().Lookup(name)
 	}
 	if def == nil || def.Type != List {
 		return nil
@@ -136,7 +136,7 @@ func applyToBroker(props map[string]string, c Change) error {
 	case Delete:
 		delete(props, c.Name)
 	case Append, Subtract:
-		def := brokerDefinitions.Lookup(c.Name)
+		def := brokerDefinitions().Lookup(c.Name)
 		if def == nil {
 			return invalidConfig("Unknown config name: %s", c.Name)
 		}

@@ -75,7 +75,7 @@ func IsSecret(t ResourceType, name string) bool {
 	var def *Definition
 	switch t {
 	case TopicResource:
-		def = topicDefinitions.Lookup(name)
+		def = topicDefinitions().Lookup(name)
 	case BrokerResource:
 		def = brokerDefinition(name)
 	default:
@@ -128,7 +128,11 @@ func (d *Definitions) Names() []string { return slices.Sorted(maps.Keys(d.byName
 func (d *Definitions) Len() int { return len(d.ordered) }
 
 func define(groups ...[]Definition) *Definitions {
-	d := &Definitions{byName: make(map[string]*Definition)}
+	n := 0
+	for _, g := range groups {
+		n += len(g)
+	}
+	d := &Definitions{ordered: make([]*Definition, 0, n), byName: make(map[string]*Definition, n)}
 	for _, g := range groups {
 		for i := range g {
 			d.ordered = append(d.ordered, &g[i])

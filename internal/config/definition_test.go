@@ -8,8 +8,8 @@ import (
 )
 
 func TestDefinitionsHold(t *testing.T) {
-	counts := map[*Definitions]int{topicDefinitions: 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3,
-		ownDefinitions: 15}
+	counts := map[*Definitions]int{topicDefinitions(): 34, Brokers(): 360, Groups(): 17, ClientMetrics(): 3,
+		ownDefinitions(): 15}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {
 			t.Errorf("%d keys, %d names, want %d", d.Len(), len(d.Names()), want)
@@ -40,17 +40,17 @@ func checkDefinition(t *testing.T, d *Definition) {
 
 func TestSetsNameKnownKeys(t *testing.T) {
 	for topic, broker := range topicSynonyms {
-		if topicDefinitions.Lookup(topic).Type != Brokers().Lookup(broker).Type {
+		if topicDefinitions().Lookup(topic).Type != Brokers().Lookup(broker).Type {
 			t.Errorf("%s and %s differ in type", topic, broker)
 		}
 	}
-	for _, d := range groupDefinitions.ordered {
+	for _, d := range groupDefinitions().ordered {
 		if broker := groupSynonym(d.Name); broker != "" && Brokers().Lookup(broker) == nil {
 			t.Errorf("%s: no broker key %s", d.Name, broker)
 		}
 	}
 	for _, name := range listsWithDuplicates {
-		if topicDefinitions.Lookup(name) == nil && Brokers().Lookup(name) == nil {
+		if topicDefinitions().Lookup(name) == nil && Brokers().Lookup(name) == nil {
 			t.Errorf("no key %s", name)
 		}
 	}

@@ -49,7 +49,7 @@ func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describe(topicDefinitions, values, overrides, SourceTopic, func(name string) []Synonym {
+	return describe(topicDefinitions(), values, overrides, SourceTopic, func(name string) []Synonym {
 		broker, ok := topicSynonyms[name]
 		if !ok {
 			return nil
@@ -61,22 +61,22 @@ func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 // DescribeGroup returns the configs of a group whose own configs are overrides, sorted by name. The error is an
 // [*Error] if an override is invalid.
 func (n *Node) DescribeGroup(overrides map[string]string) ([]Entry, error) {
-	values, err := parseAll(groupDefinitions, n.groupProps(overrides))
+	values, err := parseAll(groupDefinitions(), n.groupProps(overrides))
 	if err != nil {
 		return nil, err
 	}
-	return describe(groupDefinitions, values, overrides, SourceGroup, func(name string) []Synonym {
+	return describe(groupDefinitions(), values, overrides, SourceGroup, func(name string) []Synonym {
 		if broker := groupSynonym(name); broker != "" {
 			return n.synonyms(broker, false)
 		}
-		return []Synonym{{name, &groupDefinitions.Lookup(name).Default, SourceDefault}}
+		return []Synonym{{name, &groupDefinitions().Lookup(name).Default, SourceDefault}}
 	}), nil
 }
 
 // groupProps returns the broker's defaults for a group, with overrides applied.
 func (n *Node) groupProps(overrides map[string]string) map[string]string {
-	props := make(map[string]string, groupDefinitions.Len())
-	for _, def := range groupDefinitions.ordered {
+	props := make(map[string]string, groupDefinitions().Len())
+	for _, def := range groupDefinitions().ordered {
 		if broker := groupSynonym(def.Name); broker != "" {
 			props[def.Name] = n.values[broker].canonical()
 		}
@@ -88,12 +88,12 @@ func (n *Node) groupProps(overrides map[string]string) map[string]string {
 // DescribeClientMetrics returns the configs of a client metrics subscription whose own configs are overrides, sorted by
 // name. The error is an [*Error] if an override is invalid.
 func DescribeClientMetrics(overrides map[string]string) ([]Entry, error) {
-	values, err := parseAll(clientMetricsDefinitions, overrides)
+	values, err := parseAll(clientMetricsDefinitions(), overrides)
 	if err != nil {
 		return nil, err
 	}
 	none := func(string) []Synonym { return nil }
-	return describe(clientMetricsDefinitions, values, overrides, SourceClientMetrics, none), nil
+	return describe(clientMetricsDefinitions(), values, overrides, SourceClientMetrics, none), nil
 }
 
 // describe turns values into entries. Internal and unknown keys appear only if they are set, and unknown keys are
@@ -152,14 +152,14 @@ func sorted(entries []Entry) []Entry {
 // DescribeBroker returns the broker's configs, sorted by name: all of Kafka's keys, and any other key that is set.
 // Unknown keys are treated as secrets.
 func (n *Node) DescribeBroker() []Entry {
-	entries := make([]Entry, 0, brokerDefinitions.Len())
-	for _, def := range brokerDefinitions.ordered {
+	entries := make([]Entry, 0, brokerDefinitions().Len())
+	for _, def := range brokerDefinitions().ordered {
 		if _, set := n.effective[def.Name]; set || !def.Internal {
 			entries = append(entries, n.brokerEntry(def.Name, n.values[def.Name]))
 		}
 	}
 	for name, text := range n.effective {
-		if brokerDefinitions.Lookup(name) == nil {
+		if brokerDefinitions().Lookup(name) == nil {
 			entries = append(entries, n.brokerEntry(name, value{typ: String, s: text}))
 		}
 	}
@@ -182,7 +182,7 @@ func (n *Node) brokerEntry(name string, v value) Entry {
 	if def := brokerDefinition(name); def != nil {
 		e.Type, e.Sensitive = def.Type, def.Sensitive()
 	}
-	if dynamicBrokerDefinitions.Lookup(name) != nil || name == slowLookupKey {
+	if dynamicBrokerDefinitions().Lookup(name) != nil || name == slowLookupKey {
 		e.ReadOnly = false
 	}
 	if def := documented(name); def != nil {
@@ -198,7 +198,7 @@ func (n *Node) brokerEntry(name string, v value) Entry {
 
 // documented finds the definition of exactly this key.
 func documented(name string) *Definition {
-	for _, d := range []*Definitions{brokerDefinitions, ownDefinitions} {
+	for _, d := range []*Definitions{brokerDefinitions(), ownDefinitions()} {
 		if def := d.Lookup(name); def != nil {
 			return def
 		}

@@ -54,8 +54,8 @@ func filter(names []string, keep func(string) bool) []string {
 }
 
 func isStatic(name string) bool {
-	return dynamicBrokerDefinitions.Lookup(name) == nil && name != slowLookupKey &&
-		(brokerDefinitions.Lookup(name) != nil || ownDefinitions.Lookup(name) != nil)
+	return dynamicBrokerDefinitions().Lookup(name) == nil && name != slowLookupKey &&
+		(brokerDefinitions().Lookup(name) != nil || ownDefinitions().Lookup(name) != nil)
 }
 
 func isPerBroker(name string) bool {
@@ -75,9 +75,9 @@ func checkDynamicTypes(props map[string]string) error {
 		bases[name] = text
 	}
 	dropProviders(bases)
-	_, err := parseAll(dynamicBrokerDefinitions, bases)
+	_, err := parseAll(dynamicBrokerDefinitions(), bases)
 	if text, ok := props[slowLookupKey]; ok && err == nil {
-		_, err = parseAll(ownDefinitions, map[string]string{slowLookupKey: text})
+		_, err = parseAll(ownDefinitions(), map[string]string{slowLookupKey: text})
 	}
 	return firstError(err, checkClasses(bases))
 }
@@ -90,7 +90,7 @@ func dropProviders(props map[string]string) {
 
 // checkClasses refuses any Java class other than Kafka's default, because no other class is available here.
 func checkClasses(props map[string]string) error {
-	for _, def := range dynamicBrokerDefinitions.ordered {
+	for _, def := range dynamicBrokerDefinitions().ordered {
 		text, set := props[def.Name]
 		if def.Type == Class && set && (def.Null || strings.TrimSpace(text) != def.Default) {
 			return badValue(def.Name, text, fmt.Sprintf("Class %s could not be found.", text))
@@ -179,7 +179,7 @@ func (n *Node) checkSteps(next *Node) error {
 // checkReporters refuses Java classes of metric reporters, except Kafka's own.
 func (n *Node) checkReporters(next *Node) error {
 	now, then := n.list("metric.reporters"), next.list("metric.reporters")
-	own := brokerDefinitions.Lookup("metric.reporters").Default
+	own := brokerDefinitions().Lookup("metric.reporters").Default
 	if slices.Equal(now, then) || subset(then, []string{own}) {
 		return nil
 	}

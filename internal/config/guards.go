@@ -63,7 +63,7 @@ func (g *guardKey) askedBy(text string) bool {
 	if g.asks != nil {
 		return g.asks(text)
 	}
-	def := brokerDefinitions.Lookup(g.key)
+	def := brokerDefinitions().Lookup(g.key)
 	return text != "" && (def == nil || def.Null || text != def.Default)
 }
 

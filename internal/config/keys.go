@@ -1,25 +1,37 @@
 package config
 
-import "slices"
-
-var (
-	topicDefinitions  = define(topicKeys)
-	brokerDefinitions = markDynamic(define(remoteKeys, serverKeys, nodeKeys, socketKeys, replicationKeys, coordinatorKeys,
-		cleanerKeys, logKeys, shareKeys, transactionKeys, quorumKeys, metricKeys, sslKeys, saslKeys, oauthKeys, tokenKeys))
-	dynamicBrokerDefinitions = define(replicationQuotaKeys, dynamicKeys(brokerDefinitions))
-	groupDefinitions         = define(groupKeys)
-	clientMetricsDefinitions = define(clientMetricsKeys)
-	ownDefinitions           = define(ownKeys)
+import (
+	"slices"
+	"sync"
 )
 
+// The definitions are indexed on first use, because most commands need none of them.
+var (
+	topicDefinitions  = lazily(topicKeys)
+	brokerDefinitions = sync.OnceValue(func() *Definitions {
+		return markDynamic(define(remoteKeys, serverKeys, nodeKeys, socketKeys, replicationKeys, coordinatorKeys,
+			cleanerKeys, logKeys, shareKeys, transactionKeys, quorumKeys, metricKeys, sslKeys, saslKeys, oauthKeys, tokenKeys))
+	})
+	dynamicBrokerDefinitions = sync.OnceValue(func() *Definitions {
+		return define(replicationQuotaKeys, dynamicKeys(brokerDefinitions()))
+	})
+	groupDefinitions         = lazily(groupKeys)
+	clientMetricsDefinitions = lazily(clientMetricsKeys)
+	ownDefinitions           = lazily(ownKeys)
+)
+
+func lazily(keys []Definition) func() *Definitions {
+	return sync.OnceValue(func() *Definitions { return define(keys) })
+}
+
 // Brokers returns the definitions of Kafka's broker configs that server.properties may hold.
-func Brokers() *Definitions { return brokerDefinitions }
+func Brokers() *Definitions { return brokerDefinitions() }
 
 // Groups returns the definitions of group configs.
-func Groups() *Definitions { return groupDefinitions }
+func Groups() *Definitions { return groupDefinitions() }
 
 // ClientMetrics returns the definitions of the configs of client metrics subscriptions.
-func ClientMetrics() *Definitions { return clientMetricsDefinitions }
+func ClientMetrics() *Definitions { return clientMetricsDefinitions() }
 
 // perBrokerKeys and clusterWideKeys are the broker keys that can be changed while the broker runs.
 var perBrokerKeys = []string{
@@ -87,7 +99,7 @@ func markDynamic(d *Definitions) *Definitions {
 }
 
 func dynamicKeys(d *Definitions) []Definition {
-	var dynamic []Definition
+	dynamic := make([]Definition, 0, len(perBrokerKeys)+len(clusterWideKeys))
 	for _, def := range d.ordered {
 		if def.Update != ReadOnly {
 			dynamic = append(dynamic, *def)

@@ -50,10 +50,10 @@ func fillNodeID(props map[string]string) map[string]string {
 // resolve parses n.effective and derives the rest of n from it.
 func (n *Node) resolve() error {
 	var err error
-	if n.values, err = parseAll(brokerDefinitions, n.effective); err != nil {
+	if n.values, err = parseAll(brokerDefinitions(), n.effective); err != nil {
 		return err
 	}
-	own, err := parseAll(ownDefinitions, n.effective)
+	own, err := parseAll(ownDefinitions(), n.effective)
 	if err != nil {
 		return err
 	}
@@ -134,6 +134,9 @@ func (n *Node) WithDynamic(clusterDefault, broker map[string]string) (*Node, []e
 	var unfilled map[string]error
 	next.effective, unfilled = n.mergeDynamic(next.dynamicDefault, next.dynamicBroker)
 	refused = slices.AppendSeq(refused, maps.Values(unfilled))
+	if maps.Equal(next.effective, n.effective) { // as at most starts
+		return &next, refused
+	}
 	if err := next.resolve(); err != nil {
 		refused = append(refused, fmt.Errorf("apply dynamic broker configs: %w", err))
 		kept := *n

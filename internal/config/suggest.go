@@ -13,7 +13,8 @@ func Suggest(name string) string {
 	if base, ok := listenerBase(name); ok {
 		prefix, name = strings.TrimSuffix(name, base), base
 	}
-	best := Closest(name, append(append(brokerDefinitions.Names(), ownDefinitions.Names()...), superUsersKey, everyoneKey))
+	best := Closest(name, append(append(brokerDefinitions().Names(), ownDefinitions().Names()...), superUsersKey,
+		everyoneKey))
 	if best == "" {
 		return ""
 	}

@@ -62,7 +62,7 @@ func unitSynonyms(name string) []string {
 // brokerDefinition finds the definition of a broker key, which may have a listener prefix.
 func brokerDefinition(name string) *Definition {
 	for _, candidate := range append([]string{name}, brokerSynonyms(name)...) {
-		for _, d := range []*Definitions{brokerDefinitions, dynamicBrokerDefinitions, ownDefinitions} {
+		for _, d := range []*Definitions{brokerDefinitions(), dynamicBrokerDefinitions(), ownDefinitions()} {
 			if def := d.Lookup(candidate); def != nil {
 				return def
 			}

@@ -50,8 +50,8 @@ func (n *Node) retentionMs() int64 {
 
 // logDefaults returns the values of topic keys that the broker decides; other topic keys have Kafka's defaults.
 func (n *Node) logDefaults() map[string]value {
-	values := make(map[string]value, topicDefinitions.Len())
-	for _, def := range topicDefinitions.ordered {
+	values := make(map[string]value, topicDefinitions().Len())
+	for _, def := range topicDefinitions().ordered {
 		v, _ := def.value(nil) // a test checks that all defaults parse
 		if synonym, ok := topicSynonyms[def.Name]; ok {
 			v = n.values[synonym]
@@ -70,7 +70,7 @@ func (n *Node) logDefaults() map[string]value {
 // TopicDefaults returns Kafka's default settings of a log with the topic configs in overrides applied. It serves
 // programs that have no broker settings. Like [Node.Topic], it ignores unknown keys, which [CheckTopicConfigs] refuses.
 func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
-	values, err := parseAll(topicDefinitions, overrides)
+	values, err := parseAll(topicDefinitions(), overrides)
 	if err != nil {
 		return commitlog.Config{}, err
 	}
@@ -81,7 +81,7 @@ func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
 // of the broker are checked like overrides, in the order of the definitions: the first bad value is the error.
 func (n *Node) topicValues(overrides map[string]string) (map[string]value, error) {
 	values := maps.Clone(n.topicDefaults)
-	for _, def := range topicDefinitions.ordered {
+	for _, def := range topicDefinitions().ordered {
 		v := values[def.Name]
 		if text, set := overrides[def.Name]; set {
 			var err error

@@ -108,7 +108,7 @@ func CheckTopicConfigs(configs map[string]string) error {
 	if err := checkTopicNames(configs); err != nil {
 		return err
 	}
-	values, err := parseAll(topicDefinitions, configs)
+	values, err := parseAll(topicDefinitions(), configs)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func CheckTopicConfigs(configs map[string]string) error {
 
 func checkTopicNames(configs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if topicDefinitions.Lookup(name) == nil {
+		if topicDefinitions().Lookup(name) == nil {
 			return invalidConfig("Unknown topic config name: %s", name)
 		}
 	}
@@ -163,11 +163,11 @@ var clientSelectors = []string{
 
 func checkClientMetrics(configs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if clientMetricsDefinitions.Lookup(name) == nil {
+		if clientMetricsDefinitions().Lookup(name) == nil {
 			return invalidRequest("Unknown client metrics configuration: %s", name)
 		}
 	}
-	values, err := parseAll(clientMetricsDefinitions, configs)
+	values, err := parseAll(clientMetricsDefinitions(), configs)
 	if err != nil {
 		return err
 	}
@@ -191,11 +191,11 @@ func isPattern(text string) bool {
 
 func (n *Node) checkGroup(configs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if groupDefinitions.Lookup(name) == nil {
+		if groupDefinitions().Lookup(name) == nil {
 			return invalidConfig("Unknown group config name: %s", name)
 		}
 	}
-	values, err := parseAll(groupDefinitions, n.groupProps(configs))
+	values, err := parseAll(groupDefinitions(), n.groupProps(configs))
 	if err != nil {
 		return err
 	}

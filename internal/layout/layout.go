@@ -4,7 +4,6 @@ package layout
 import (
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 )
@@ -117,21 +116,20 @@ const (
 // MetadataSnapshot is the suffix of a snapshot of the metadata log.
 const MetadataSnapshot = ".checkpoint"
 
-var metadataSnapshot = regexp.MustCompile(`^(\d{20})-(\d{10})\.checkpoint(.*)$`)
-
 // ParseMetadataSnapshot splits the name of a snapshot in MetadataFolder. suffix is the rest after ".checkpoint": empty
 // for a usable snapshot, otherwise for example ".part" or ".deleted".
 func ParseMetadataSnapshot(name string) (end int64, epoch int32, suffix string, ok bool) {
-	m := metadataSnapshot.FindStringSubmatch(name)
-	if m == nil {
+	id, suffix, found := strings.Cut(name, MetadataSnapshot)
+	endText, epochText, _ := strings.Cut(id, "-")
+	if !found || len(endText) != 20 || len(epochText) != 10 {
 		return 0, 0, "", false
 	}
-	end, endErr := strconv.ParseInt(m[1], 10, 64)
-	e, epochErr := strconv.ParseInt(m[2], 10, 32)
+	offset, endErr := strconv.ParseUint(endText, 10, 63)
+	e, epochErr := strconv.ParseUint(epochText, 10, 31)
 	if endErr != nil || epochErr != nil {
 		return 0, 0, "", false
 	}
-	return end, int32(e), m[3], true
+	return int64(offset), int32(e), suffix, true
 }
 
 // MetadataSnapshotName returns the name of the snapshot that holds the records before end. epoch is the leader epoch

@@ -84,10 +84,7 @@ func APIFailure(code int16, message *string) *Failure {
 	if code == 0 {
 		return nil
 	}
-	known, ok := apiErrors[code]
-	if !ok {
-		known = apiErrors[-1]
-	}
+	known := apiErrorOf(code)
 	f := &Failure{Class: known.class, Message: known.text, Code: code}
 	if !strings.Contains(known.class, ".") {
 		f.Class = classErrors + known.class
@@ -107,7 +104,7 @@ func CodeName(code int16) string {
 }
 
 // Retriable reports whether Kafka's clients try again after this error code.
-func Retriable(code int16) bool { return apiErrors[code].retriable }
+func Retriable(code int16) bool { return apiErrorOf(code).retriable }
 
 // AsFailure finds the Failure in err, or makes one.
 func AsFailure(err error) *Failure {

@@ -1,11 +1,18 @@
 package cli
 
+// apiErrorOf returns the entry of an error code, or that of code -1 if there is none.
+func apiErrorOf(code int16) apiError {
+	if code < 0 || int(code) >= len(apiErrors) || apiErrors[code].class == "" {
+		return apiError{class: "UnknownServerException",
+			text: "The server experienced an unexpected error when processing the request."}
+	}
+	return apiErrors[code]
+}
+
 // apiErrors maps the error codes of the wire to the exception class and the default
 // text that Kafka's clients report for them, in 4.3.1. A class without a package is
 // below org.apache.kafka.common.errors.
-var apiErrors = map[int16]apiError{
-	-1: {class: "UnknownServerException",
-		text: "The server experienced an unexpected error when processing the request."},
+var apiErrors = [...]apiError{
 	1: {class: "OffsetOutOfRangeException",
 		text: "The requested offset is not within the range of offsets maintained by the server."},
 	2: {class: "CorruptRecordException",
