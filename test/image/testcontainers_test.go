@@ -4,11 +4,9 @@ package image
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -173,26 +171,5 @@ func checkPublished(t *testing.T, c *container, port string) {
 	consume(t, client)
 	if trouble := scriptTrouble.FindString(c.output()); trouble != "" {
 		t.Errorf("the output contains %q", trouble)
-	}
-}
-
-// BenchmarkStart measures the time from the call of a module's start script to the log line, on an empty volume.
-func BenchmarkStart(b *testing.B) {
-	for _, s := range sequences {
-		b.Run(s.name, func(b *testing.B) {
-			for range b.N {
-				b.StopTimer()
-				c := create(b, spec{Env: strings.Fields(s.env + tuning), Command: []string{"bash", "-c",
-					"mkfifo /data/go; echo waiting; read </data/go; exec " + s.path}})
-				c.copyIn(s.path, s.text())
-				c.start().await("waiting")
-				syscall.Sync() // or the broker's first fsync would also write out the unpacked image
-				b.StartTimer()
-				must(b, os.WriteFile(c.Root+"/data/go", nil, 0))
-				c.await(serverStarted)
-				b.StopTimer()
-				c.stop(syscall.SIGKILL)
-			}
-		})
 	}
 }

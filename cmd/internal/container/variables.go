@@ -50,10 +50,15 @@ var commandKeys = map[string]string{
 }
 
 func matches(patterns, name string) bool {
-	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
-		found, _ := path.Match(pattern, name) // the patterns are constants
-		return found
-	})
+	for pattern := range strings.SplitSeq(patterns, " ") {
+		if prefix, _, _ := strings.Cut(pattern, "*"); !strings.HasPrefix(name, prefix) {
+			continue // most do not match, and path.Match is slow to say so
+		}
+		if found, _ := path.Match(pattern, name); found { // the patterns are constants
+			return true
+		}
+	}
+	return false
 }
 
 func whyUnsupported(name string) string {
