@@ -3,8 +3,15 @@
 package image
 
 import (
+	"crypto/ed25519"
+	"encoding/base64"
 	"encoding/json"
 	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -24,6 +31,7 @@ type project struct {
 	spec
 	Repository, Path, Image string
 	Files                   map[string][]string // the lines of mounted files
+	KeySet                  string              // the URL at which another service of the project serves OAuth keys
 	Health                  []string
 	Setup                   []string // command lines that a second container runs
 	Refused                 string   // the broker does not start, and its message contains this text
@@ -58,8 +66,11 @@ func TestCompose(t *testing.T) {
 	for _, p := range projects(t) {
 		t.Run(p.Repository, func(t *testing.T) {
 			t.Parallel()
-			c := p.create(t, p.spec).start()
-			if p.Refused != "" {
+			c := p.create(t, p.spec)
+			if p.KeySet != "" {
+				serveKeys(t, c.network, p.KeySet)
+			}
+			if c.start(); p.Refused != "" {
 				expectRefusal(c, p.Refused)
 				return
 			}
@@ -87,6 +98,26 @@ func (p project) create(t *testing.T, s spec) *container {
 	return c
 }
 
+// serveKeys stands in for an identity provider, without which the broker does not start. The URL's host must be among
+// the container's names.
+func serveKeys(t *testing.T, n *network, address string) {
+	u, errURL := url.Parse(address)
+	public, _, errKey := ed25519.GenerateKey(nil)
+	must(t, errURL, errKey)
+	var listener net.Listener
+	must(t, n.do(func() (err error) {
+		listener, err = net.Listen("tcp", containerIP+":"+u.Port())
+		return err
+	}))
+	mux := http.NewServeMux()
+	mux.HandleFunc(u.Path, func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public))
+	})
+	server := httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
+	server.Start()
+	t.Cleanup(server.Close)
+}
+
 func (p project) setUp(t *testing.T, n *network) {
 	c := p.create(t, spec{Names: p.Names, Command: []string{"sh", "-ec", strings.Join(p.Setup, "\n")}})
 	c.network = n
@@ -109,7 +140,7 @@ func expectRefusal(c *container, text string) {
 // translated matches the variables that do not show up as a config with the same name and value.
 var translated = regexp.MustCompile(
 	`(CLUSTER_ID|LISTENERS|PROTOCOL_MAP|HOST_NAME|ADVERTISED_PORT|KAFKA_PORT|CREATE_TOPICS|ROOT_LOGLEVEL|^TZ|` +
-		`^KAFKA_OPTS|CLIENT_USERS|CLIENT_PASSWORDS|SUPER_USERS|NO_ACL_FOUND)$`)
+		`^KAFKA_OPTS|CLIENT_USERS|CLIENT_PASSWORDS|JAAS_CONFIG|SUPER_USERS|NO_ACL_FOUND)$`)
 
 // checkVariables expects each variable either to be in force or to be named once in a warning.
 func (p project) checkVariables(t *testing.T, client *kgo.Client, output string) {
@@ -118,9 +149,9 @@ func (p project) checkVariables(t *testing.T, client *kgo.Client, output string)
 	must(t, err)
 	described, err := admin.DescribeBrokerConfigs(patient(t), brokers.NodeIDs()...)
 	must(t, err)
-	inForce := map[string]bool{}
+	inForce, spelling := map[string]bool{}, strings.NewReplacer(".", "_", "_", "__")
 	for _, c := range described[0].Configs {
-		inForce[strings.ToUpper("KAFKA_"+strings.ReplaceAll(c.Key, ".", "_")+"="+c.MaybeValue())] = true
+		inForce[strings.ToUpper("KAFKA_"+spelling.Replace(c.Key)+"="+c.MaybeValue())] = true
 	}
 	for _, pair := range p.Env {
 		name, _, _ := strings.Cut(pair, "=")
