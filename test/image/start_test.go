@@ -56,7 +56,9 @@ func TestCommandsAppendedToConfigure(t *testing.T) {
 	c := create(t, spec{Env: []string{"CLUSTER_ID=fromVariable"}, Command: []string{"sleep", "1000"}}).start()
 	const script, file = confluent + "configure", "/etc/kafka/kafka.properties"
 	original := c.shell("cat " + script)
-	format := func(id string) string { return "kafka-storage format --ignore-formatted -t " + id + " -c " + file + "\n" }
+	format := func(id string) string {
+		return "kafka-storage format --ignore-formatted -t " + id + " -c " + file + "\n"
+	}
 	for i, test := range []struct{ appended, call, want string }{
 		{format("plain"), script, "cluster.id=plain\n"},
 		{format(`"in-quotes"`), script, "cluster.id=in-quotes\n"},
