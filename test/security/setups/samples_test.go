@@ -26,7 +26,7 @@ func TestSamples(t *testing.T) {
 		steps := strings.Split(text, "\n--- ")
 		for _, form := range []string{"alone", "node"} {
 			t.Run(steps[0]+"/"+form, func(t *testing.T) {
-				s := &sample{t: t, values: maps.Clone(site), dir: t.TempDir(), node: form == "node"}
+				s := &sample{t: t, values: maps.Clone(site), dir: namelessDir(t), node: form == "node"}
 				for i, port := range proc.FreePorts(t, 4) {
 					s.values[string("ABCD"[i])] = fmt.Sprint("localhost:", port)
 				}
@@ -38,6 +38,14 @@ func TestSamples(t *testing.T) {
 			})
 		}
 	}
+}
+
+// namelessDir is t.TempDir without the test's name, which the log would repeat and a sample's pattern could match.
+func namelessDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "")
+	check(t, err)
+	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	return dir
 }
 
 // newSite creates what the samples leave to their reader: stores, keytabs, a KDC and an identity provider.
