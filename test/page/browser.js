@@ -38,6 +38,34 @@ const bar = (page, i) => page.locator(".bars i").nth(i);
 const startOf = (page, i) => bar(page, i).getAttribute("data-from");
 const overflow = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
+// collisions names the labels of the charts that lie on another label or on a dot.
+function collisions() {
+  const found = new Set();
+  const slack = 1; // a line of text is a little taller than its letters
+  const overlap = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > slack &&
+    Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > slack;
+  const boxes = (selector) => [...document.querySelectorAll(selector)]
+    .map((element) => ({ name: element.textContent, ...element.getBoundingClientRect().toJSON() }))
+    .filter((box) => box.width > 0);
+  const labels = boxes("svg text, .plot span, .map span, .key > span, h3");
+  const dots = boxes("svg circle").map((box) => ({ ...box, name: "a dot" }));
+  labels.forEach((a, i) => {
+    for (const b of [...labels.slice(i + 1), ...dots]) if (overlap(a, b)) found.add(`"${a.name}" on "${b.name}"`);
+  });
+  return [...found];
+}
+
+// The widths are a desktop's, and the smallest for each of the two layouts.
+async function labelsAreApart(page) {
+  await page.locator(".scan").evaluateAll((all) => all.forEach((folded) => (folded.open = true)));
+  for (const width of [1280, 701, 320]) {
+    await page.setViewportSize({ width, height: 900 });
+    assert.deepEqual(await page.evaluate(collisions), [], `labels overlap at ${width} px`);
+  }
+  await page.locator("svg text").evaluateAll((all) => all.forEach((text) => text.setAttribute("y", 50)));
+  assert.notDeepEqual(await page.evaluate(collisions), [], "labels that were moved onto each other go unnoticed");
+}
+
 async function showsOrders(chart) {
   const text = await chart.innerText();
   for (const want of [/billing lags by \d+ h/, /search up to date/, /held by transaction orders-7, open since/,
@@ -187,6 +215,7 @@ async function report(page) {
   assert.ok((await overflow(page)) <= 0, "the report scrolls sideways");
   assert.ok(!(await page.content()).includes("customer-"), "the report holds a record");
   assert.deepEqual(requests, [rest[1]]);
+  await labelsAreApart(page);
 }
 
 async function damagedReport(page) {
@@ -200,6 +229,7 @@ async function damagedReport(page) {
       await page.screenshot({ path: `${rest[0]}/damaged-${width}-${colorScheme}.png` });
     }
   }
+  await labelsAreApart(page);
 }
 
 (async () => {
