@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/tidemarktest"
 )
 
 // Each of the signals stops the broker in good order: the directory has the marker of a clean stop.
@@ -21,25 +24,12 @@ func TestServeStopsBySignal(t *testing.T) {
 	for _, sent := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		t.Run(sent.String(), func(t *testing.T) {
 			dir := t.TempDir()
-			var out, errs lockedBuffer
-			env := &cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Now: time.Now}
-			status := make(chan int)
-			go func() {
-				status <- run(t.Context(), env, []string{"tidemark", "serve", "--data", dir, "--listen", "127.0.0.1:0",
-					"--set", "tidemark.admin.listener="})
-			}()
-			for !strings.Contains(out.String(), "is ready") {
-				select {
-				case s := <-status:
-					t.Fatalf("status %d before it was ready: %s", s, errs.String())
-				case <-time.After(10 * time.Millisecond):
-				}
-			}
+			_, status := startServe(t.Context(), t, "--data", dir)
 			if err := syscall.Kill(os.Getpid(), sent); err != nil {
 				t.Fatal(err)
 			}
 			if s := <-status; s != 0 {
-				t.Errorf("status %d, want 0: %s", s, errs.String())
+				t.Errorf("status %d, want 0", s)
 			}
 			if _, err := os.Stat(dir + "/.kafka_cleanshutdown"); err != nil {
 				t.Error(err)
@@ -60,4 +50,49 @@ func TestRepeatedSignalCountsOnlyAfterAPause(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Every time limit of the producer is an hour, so only the refusal can end it.
+func TestProducerFailsAtOnceOnAReadOnlyBroker(t *testing.T) {
+	dir := t.TempDir()
+	b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
+	if err := errors.Join(b.CreateTopic(t.Context(), "orders", 1, nil), b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	serving, stop := context.WithCancel(t.Context())
+	addr, ended := startServe(serving, t, "--read-only", dir)
+	defer func() { stop(); <-ended }()
+	for _, args := range []string{"orders", "missing", "orders --sync",
+		"orders --command-property enable.idempotence=false", "missing --command-property enable.idempotence=false"} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		var out lockedBuffer
+		env := &cli.Env{Stdin: strings.NewReader("one\ntwo\n"), Stdout: &out, Stderr: &out, Now: time.Now}
+		status := run(ctx, env, strings.Fields("kafka-console-producer --bootstrap-server "+addr+" --max-block-ms 3600000 "+
+			"--command-property delivery.timeout.ms=3600000 --message-send-max-retries 2000000000 --retry-backoff-ms 1 "+
+			"--topic "+args))
+		if ctx.Err() != nil || !strings.Contains(out.String(), "AuthorizationException") ||
+			strings.Count(out.String(), "the broker is read-only") != 1 {
+			t.Errorf("%s: exit status %d, %v\n%s", args, status, ctx.Err(), out.String())
+		}
+		cancel()
+	}
+}
+
+// startServe runs serve in this process, and waits until it is ready.
+func startServe(ctx context.Context, t *testing.T, args ...string) (addr string, status chan int) {
+	var out, errs lockedBuffer
+	env := &cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Now: time.Now}
+	status = make(chan int)
+	go func() {
+		status <- run(ctx, env, append([]string{"tidemark", "serve", "--listen", "127.0.0.1:0",
+			"--set", "tidemark.admin.listener="}, args...))
+	}()
+	for !strings.Contains(out.String(), "is ready") {
+		select {
+		case s := <-status:
+			t.Fatalf("status %d before it was ready: %s", s, errs.String())
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	return strings.TrimSpace(strings.TrimPrefix(out.String(), "tidemark is ready on ")), status
 }

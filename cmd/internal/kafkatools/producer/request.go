@@ -108,8 +108,11 @@ const creationTries = 3
 func (s *sender) explainMissingTopic(ctx context.Context) *cli.Failure {
 	cli.SuggestTopic(ctx, s.env, s.client, s.topic)
 	var f *cli.Failure
-	if s.conf.Idempotent && errors.As(s.askIdentity(ctx), &f) && f.Code == kerr.ClusterAuthorizationFailed.Code {
+	if errors.As(s.askIdentity(ctx), &f) && f.Code == kerr.ClusterAuthorizationFailed.Code {
 		return f
+	}
+	if !s.conf.Idempotent {
+		s.identity.forget()
 	}
 	return nil
 }

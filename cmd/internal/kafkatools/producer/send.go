@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
@@ -41,6 +42,7 @@ type sender struct {
 	identity    producerIdentity
 	invalid     int          // records refused because the topic's name is invalid
 	denied      *cli.Failure // why the broker refused the login or the topic; every record gets it
+	advised     bool         // a refusal was explained
 	buffered    int64        // bytes in the open batches
 	stuck       int64        // bytes sent since records without a key last changed their partition
 
@@ -279,6 +281,10 @@ func (s *sender) delivered(records []timedRecord, at place) {
 // failed reports a record that did not get through: with sync as an error, else in the
 // log.
 func (s *sender) failed(r timedRecord, f *cli.Failure) error {
+	if !s.advised && (f.Code == kerr.ClusterAuthorizationFailed.Code || f.Code == kerr.TopicAuthorizationFailed.Code) {
+		s.advised = true
+		s.env.Advise("this client may not write to %s: the broker is read-only, or no ACL allows it", s.topic)
+	}
 	if s.outcome != nil {
 		s.outcome(r, place{}, f)
 		return nil
