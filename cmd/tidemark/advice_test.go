@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/tidemarktest"
 )
 
@@ -57,7 +58,7 @@ func TestOddLogDirs(t *testing.T) {
 		"~/a": 1, "$HOME/a,${HOME}/b": 2, `"a"`: 1, "a;b": 1, "C:kafkadata": 1, "/a # b": 1, "/cafÃ©": 1,
 		"/a, /b~": 0, "/café": 0, "${env:DATA}": 0,
 	} {
-		if got := oddDirs(map[string]string{"log.dirs": dirs}); len(got) != want {
+		if got := cli.OddDirs(map[string]string{"log.dirs": dirs}); len(got) != want {
 			t.Errorf("%s: got %q", dirs, got)
 		}
 	}

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
 	"tidemark/record"
 	"tidemark/tidemarktest"
@@ -23,14 +23,14 @@ type savedFile struct {
 }
 
 func savedFiles() []savedFile {
-	document := append(textSpellings(""), documentSpellings...)
-	properties, json := slices.Concat(document, propertiesSpellings), slices.Concat(document, jsonSpellings)
+	document, properties, json := documentWith(), documentWith(propertiesSpellings...), documentWith(jsonSpellings...)
 	latin1 := spelling{"Latin-1", replacing("é", "\xe9"), "not UTF-8"}
 	const produce = "kafka-console-producer --topic out --request-timeout-ms 60000"
 	const partition = `{"version":1,"partitions":[{"topic":"a","partition":0%s}]}` + "\n"
 	return []savedFile{
 		{"serve FILE", "log.dirs=/data\nnum.partitions=3\n", "log.dirs:/data num.partitions:3", properties},
 		{produce + " --command-config FILE", "client.id=me\nmax.request.size=5\n", "larger than 5", properties},
+		{"kafka-topics --list --command-config FILE", "client.id=me\nrequest.timeout.ms=60000\n", "out\n", properties},
 		{produce + " --reader-config FILE", "parse.key=true\nkey.separator=|\n", `"k" "v"`, properties},
 		{"kafka-console-consumer --topic a --partition 0 --offset 0 --max-messages 1 --formatter-config FILE",
 			"print.offset=true\nkey.separator=|\n", "Offset:0|first", properties},
@@ -45,9 +45,9 @@ func savedFiles() []savedFile {
 		{"kafka-streams-application-reset --dry-run --application-id app --input-topics a --from-file FILE", "a,0,1\n",
 			"Offset: 1", document},
 		{"kafka-consumer-groups --reset-offsets --dry-run --export --group g --from-file FILE", "a,0,1\n", "a,0,1",
-			slices.Concat(document, csvSpellings)},
+			documentWith(csvSpellings...)},
 		{"kafka-streams-groups --reset-offsets --dry-run --export --group g --from-file FILE", "a,0,1\n", "a,0,1",
-			slices.Concat(document, csvSpellings)},
+			documentWith(csvSpellings...)},
 		{"kafka-producer-perf-test --topic out --num-records 4 --throughput -1 --payload-file FILE", "café\ntea\n",
 			`"café"`, append(textSpellings("carriage returns stay"), latin1)},
 		{produce, "café\n😀\n", `"café" "" "😀"`, append(textSpellings(""), latin1)},
@@ -66,18 +66,23 @@ func TestSavedFiles(t *testing.T) {
 		"--request-timeout-ms", "60000")
 	name := t.TempDir() + "/file"
 	for _, f := range savedFiles() {
-		mustWrite(t, name, []byte(f.text))
-		want := resultOf(t, b, f.command, name)
-		if !strings.Contains(want, f.want) || len(f.spellings) <= 20 {
-			t.Errorf("%s: %d spellings; want %q in:\n%s", f.command, len(f.spellings), f.want, want)
-			continue
-		}
-		for _, s := range f.spellings {
-			mustWrite(t, name, []byte(s.save(f.text)))
-			got := resultOf(t, b, f.command, name)
-			if s.cause == "" && got != want || !regexp.MustCompile(s.cause).MatchString(got) {
-				t.Errorf("%s, %s: want %q, got:\n%s", f.command, s.name, s.cause, got)
-			}
+		f.check(t, name, func() string { return resultOf(t, b, f.command, name) })
+	}
+}
+
+// check saves each spelling under a name, and judges the result of using it.
+func (f savedFile) check(t *testing.T, name string, result func() string) {
+	t.Helper()
+	mustWrite(t, name, []byte(f.text))
+	want := result()
+	if !strings.Contains(want, f.want) || len(f.spellings) <= 20 {
+		t.Errorf("%s: %d spellings; want %q in:\n%s", f.command, len(f.spellings), f.want, want)
+		return
+	}
+	for _, s := range f.spellings {
+		mustWrite(t, name, []byte(s.save(f.text)))
+		if got := result(); s.cause == "" && got != want || !regexp.MustCompile(s.cause).MatchString(got) {
+			t.Errorf("%s, %s: want %q, got:\n%s", f.command, s.name, s.cause, got)
 		}
 	}
 }
@@ -89,7 +94,7 @@ func resultOf(t *testing.T, b *tidemarktest.Broker, command, name string) string
 	t.Helper()
 	if command == "serve FILE" {
 		s, err := serveOptions{config: name}.settings()
-		result := fmt.Sprint(s.properties, s.remarks, oddDirs(s.properties), err)
+		result := fmt.Sprint(s.properties, s.remarks, cli.OddDirs(s.properties), err)
 		for key := range s.properties {
 			if meant := config.Suggest(key); meant != key && meant != "" {
 				result += " did you mean " + meant

@@ -12,10 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
 	"tidemark/internal/layout"
-	"tidemark/internal/properties"
 	"tidemark/vfs"
 )
 
@@ -93,30 +91,4 @@ func readOnlyAdvice(readOnly bool, dirs []string) string {
 		return ""
 	}
 	return "\nto read it without writing: " + broker.ReadOnlyCommand(dirs)
-}
-
-var (
-	shellName = cli.Pattern(`^~|\$\w|\$\{\w+\}|%\w+%`) // but not ${provider:…}
-	driveName = cli.Pattern(`^[A-Za-z]:`)
-)
-
-// oddDirs warns about names of log directories that are taken literally, as in Kafka, but were hardly meant so.
-func oddDirs(props map[string]string) (remarks []string) {
-	for _, dir := range append(broker.LogDirs(props), props["metadata.log.dir"]) {
-		why := properties.Pitfall(dir)
-		switch {
-		case strings.Contains(dir, "="): // a stray backslash has joined the next line, which may hold a secret
-			continue
-		case shellName().MatchString(dir):
-			why = "~ and variables are not expanded; write the full path"
-		case strings.Contains(dir, ";"):
-			why = "commas separate directories, not semicolons"
-		case driveName().MatchString(dir):
-			why = "it looks like a Windows path; write a path of this machine"
-		}
-		if why != "" {
-			remarks = append(remarks, fmt.Sprintf("the log directory is literally named %s: %s", dir, why))
-		}
-	}
-	return remarks
 }

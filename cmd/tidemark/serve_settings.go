@@ -30,7 +30,7 @@ type settings struct {
 const maxRemarks = 20
 
 func (s settings) warn(logger *slog.Logger, file string) {
-	for _, remark := range oddDirs(s.properties) {
+	for _, remark := range cli.OddDirs(s.properties) {
 		logger.Warn(remark)
 	}
 	for _, remark := range s.remarks[:min(len(s.remarks), maxRemarks)] {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf16"
 )
@@ -56,6 +57,11 @@ func textSpellings(carriageReturn string) (all []spelling) {
 	}
 	cutOff := func(text string) string { return encoded(16, binary.LittleEndian, mark)(text)[:5] }
 	return append(all, spelling{"UTF-16, cut off", cutOff, "UTF-16"})
+}
+
+// documentWith returns the spellings of any file in which empty lines mean nothing, and more.
+func documentWith(more ...spelling) []spelling {
+	return slices.Concat(textSpellings(""), documentSpellings, more)
 }
 
 var documentSpellings = []spelling{
@@ -111,4 +117,22 @@ var csvSpellings = []spelling{
 	{"thousands", between("", "a,0,1,000"), "line 2: .* plain digits"},
 	{"missing column", rewriting(`,\d\n`, "\n"), "missing column counts as 0"},
 	{"padded names", between(" ", ""), "spaces around a name"},
+}
+
+var jaasSpellings = []spelling{
+	{"one line", replacing("\n", " "), ""},
+	{"tabs and spaces around =", replacing("  ", "\t", "=", " = "), ""},
+	{"comments", between("/* caf\xe9\n */ // é\n", "// end"), ""},
+	{"no quotes", replacing(`"`, ""), ""},
+	{"single quotes", replacing(`"`, "'"), ""},
+	{"curly quotes", rewriting(`"(.+)"`, "“$1”"), `line 3: use straight quotes`},
+	{"no-break spaces", replacing("\n  u", "\n\u00a0\u00a0u"), "line 3: .* ordinary spaces"},
+	{"# comment", between("# users\n", ""), "line 1: a comment begins with //"},
+	{"no last semicolon", replacing("};", "}"), "does not end with };"},
+}
+
+var tokenSpellings = []spelling{
+	{"padded", rewriting(`(.+)`, " \t$1 "), ""},
+	{"twice", rewriting(`(.+\n)`, "$1$1"), "one line|nothing else"},
+	{"empty", rewriting(`.`, ""), "one line|three sections"},
 }

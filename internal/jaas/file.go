@@ -22,6 +22,9 @@ func ParseFile(data []byte, properties map[string]string) (File, error) {
 		return nil, errors.New("the file is UTF-16 or is not text: save it as UTF-8")
 	}
 	p := newParser(strings.TrimPrefix(string(data), "\ufeff"), "*")
+	if err := checkTypography(*p); err != nil {
+		return nil, err
+	}
 	file := File{}
 	for p.token.kind != end {
 		if err := p.section(file, properties); err != nil {
@@ -30,6 +33,17 @@ func ParseFile(data []byte, properties map[string]string) (File, error) {
 	}
 	maps.DeleteFunc(file, func(_ string, modules []Module) bool { return len(modules) == 0 })
 	return file, nil
+}
+
+// checkTypography finds what a word processor or a web page leaves outside quotes. Java takes these characters for
+// letters, so they would silently become part of a name or a password.
+func checkTypography(p parser) error {
+	for p.token.kind != end {
+		if t := p.take(); !t.quoted && strings.ContainsAny(t.text, "“”„‘’\u00a0") {
+			return fmt.Errorf(`line %d: use straight quotes (") and ordinary spaces`, t.line)
+		}
+	}
+	return nil
 }
 
 var errHashComment = errors.New("a comment begins with //, not with #")

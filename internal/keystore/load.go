@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tidemark/internal/textfile"
 )
 
 // ReadFile returns the content of a store's file. It must limit the size.
@@ -54,7 +56,11 @@ func (m *material) content(from source) ([]byte, error) {
 	}
 	data, err := m.read(m.settings.text(from.locationKey))
 	m.sums[from.locationKey] = sha256.Sum256(data)
-	return data, err
+	if err != nil || textfile.Wide(data) == "" { // no binary store begins like UTF-16
+		return data, err
+	}
+	text, err := textfile.Decode(data)
+	return []byte(text), err
 }
 
 // failure wraps the reason why a store is unusable. Kafka calls the file of a trust store a keystore too.

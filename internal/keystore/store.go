@@ -48,8 +48,6 @@ func parseStore(data []byte, password *string, work budget) (*store, error) {
 		return nil, errors.New("JCEKS is not supported: " + convertAdvice)
 	case isPEM(data):
 		return parsePEM(string(data), &work)
-	case bytes.Contains(data, encodeUTF16(pemBegin)):
-		return nil, errors.New("the file is saved as UTF-16: save it as UTF-8")
 	case data[0] == tagSequence:
 		return parsePKCS12(data, password, &work)
 	default:

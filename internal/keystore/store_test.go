@@ -94,7 +94,7 @@ func TestKeyStores(t *testing.T) {
 		"Windows":        {append([]byte("\ufeff"), lineEnds("\r\n")...), chain},
 		"one line":       {lineEnds(""), chain},
 		"escapes":        {lineEnds(`\n`), chain},
-		"UTF-16":         {encodeUTF16("\ufeff" + string(pem)), "UTF-16"},
+		"UTF-16":         {encodeUTF16("\ufeff" + string(pem)), chain},
 		"empty":          {nil, "empty"},
 		"cut PEM":        {pem[:len(pem)-99], "no END line"},
 		"cut PKCS12":     {p12[:len(p12)-1], "cut short"},

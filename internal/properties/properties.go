@@ -54,15 +54,15 @@ func Parse(data []byte) ([]Entry, error) {
 // ParseSaved returns the entries of a file that a person saved, in their order. The error is an [*Error].
 func ParseSaved(data []byte) ([]Entry, error) { return parse(data, false) }
 
-// ParseUTF8 is like [ParseSaved], for the files that Kafka reads as UTF-8. Invalid UTF-8 is read as ISO-8859-1.
-func ParseUTF8(data []byte) ([]Entry, error) { return parse(data, utf8.Valid(data)) }
+// ParseUTF8 is like [ParseSaved], for the files that Kafka reads as UTF-8. An invalid entry is read as ISO-8859-1.
+func ParseUTF8(data []byte) ([]Entry, error) { return parse(data, true) }
 
 func parse(data []byte, isUTF8 bool) ([]Entry, error) {
 	decoded, err := textfile.Decode(data)
 	if err != nil {
 		return nil, &Error{Reason: err.Error()}
 	}
-	l, wide := lines{rest: []byte(decoded)}, isUTF8 || textfile.Wide(data) != ""
+	l, isUTF8 := lines{rest: []byte(decoded)}, isUTF8 || textfile.Wide(data) != ""
 	var entries []Entry
 	for {
 		text, line, ok := l.logical()
@@ -70,7 +70,7 @@ func parse(data []byte, isUTF8 bool) ([]Entry, error) {
 			return entries, nil
 		}
 		key, value := split(text)
-		e := Entry{Line: line}
+		e, wide := Entry{Line: line}, isUTF8 && utf8.Valid(text)
 		if e.Key, err = unescape(key, wide); err == nil {
 			e.Value, err = unescape(value, wide)
 		}

@@ -98,8 +98,8 @@ func (c *commands) readMounted() (map[string]string, error) {
 
 // firstLine returns "" if the file cannot be read.
 func firstLine(file string) string {
-	text, _ := os.ReadFile(file)
-	line, _, _ := strings.Cut(string(text), "\n")
+	text, _ := textfile.Read(file)
+	line, _, _ := strings.Cut(text, "\n")
 	return line
 }
 

@@ -2,6 +2,7 @@ package container
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -27,8 +28,8 @@ func (p *plan) fillTLS(in input) error {
 		if name := p.take(prefix + "credentials"); name != "" {
 			password, err := in.read(path.Join(secretsDir, name))
 			if err != nil {
-				return fmt.Errorf("%s must name a readable file in %s that holds the password", p.name(prefix+"credentials"),
-					secretsDir)
+				return fmt.Errorf("%s must name a readable file in %s that holds the password: %w",
+					p.name(prefix+"credentials"), secretsDir, cmp.Or(errors.Unwrap(err), err)) // the name may be the password
 			}
 			p.properties[prefix+"password"] = strings.TrimSpace(password)
 		}

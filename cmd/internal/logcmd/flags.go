@@ -28,6 +28,7 @@ func (o *options) settings() (*inspect.Settings, error) {
 			return nil, fmt.Errorf("%s: %w", o.config, err)
 		}
 		properties, _ = provider.Resolve(properties, provider.Local()) // these commands need none of the secrets
+		cli.CheckServerFile(o.env, properties)
 	}
 	overrides, err := ParseSet(o.set)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode"
 
-	"tidemark/cmd/internal/cli"
+	"tidemark/internal/textfile"
 	"tidemark/internal/why"
 )
 
@@ -64,7 +64,7 @@ func (p adminPort) request(ctx context.Context, q why.Question) (*http.Request, 
 	if p.tokenFile == "" {
 		return request, nil
 	}
-	token, err := cli.ReadText(p.tokenFile)
+	token, err := textfile.Read(p.tokenFile)
 	if err != nil {
 		return nil, fmt.Errorf("--token-file: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/textfile"
 )
 
 const prompt = ">> "
@@ -39,13 +40,15 @@ func (s *shell) interact(env *cli.Env) error {
 }
 
 func plainLines(env *cli.Env) func() (string, error) {
-	lines := bufio.NewScanner(env.Stdin)
-	return func() (string, error) {
+	lines := bufio.NewScanner(textfile.NewReader(env.Stdin))
+	rest := "" // follows a carriage return, which ends a line too
+	return func() (line string, _ error) {
 		fmt.Fprint(env.Stdout, prompt)
-		if !lines.Scan() {
+		if rest == "" && !lines.Scan() {
 			return "", cmp.Or(lines.Err(), io.EOF)
 		}
-		return strings.TrimPrefix(lines.Text(), "\ufeff"), nil
+		line, rest, _ = strings.Cut(cmp.Or(rest, lines.Text()), "\r")
+		return line, nil
 	}
 }
 

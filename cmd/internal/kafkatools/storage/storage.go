@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
 	"tidemark/internal/provider"
+	"tidemark/internal/textfile"
 	"tidemark/vfs"
 )
 
@@ -114,7 +115,7 @@ func execute(env *cli.Env, command string, values argparse.Values) error {
 		}
 		return err
 	}
-	n, err := loadNode(values["--config"])
+	n, err := loadNode(env, values["--config"])
 	if err != nil {
 		return err
 	}
@@ -132,9 +133,10 @@ func expandFiles(args []string) (expanded []string, err error) {
 			expanded = append(expanded, arg)
 			continue
 		}
-		text, err := cli.ReadText(name)
+		text, err := textfile.Read(name)
 		if err != nil {
-			return nil, tersef("kafka-storage: error: Could not read arguments from file '%s': %v", name, err)
+			return nil, tersef("kafka-storage: error: Could not read arguments from file '%s': %v", name,
+				errors.Unwrap(err))
 		}
 		expanded = append(expanded, strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })...)
 	}
@@ -164,7 +166,7 @@ type node struct {
 }
 
 // loadNode reads a server.properties file. Like serve, it fills in the keys that are obvious for a single node.
-func loadNode(file string) (node, error) {
+func loadNode(env *cli.Env, file string) (node, error) {
 	props, err := cli.LoadProperties(file)
 	if err != nil {
 		return node{}, err
@@ -172,6 +174,7 @@ func loadNode(file string) (node, error) {
 	if _, err := provider.New(props, provider.Local()); err != nil {
 		return node{}, cli.Fail(cli.ClassConfigException, "%s", err)
 	}
+	cli.CheckServerFile(env, props)
 	dirs := broker.LogDirs(props)
 	if len(dirs) == 0 { // Kafka and serve have different defaults, so either guess could be wrong
 		return node{}, fmt.Errorf("%s does not name a log directory: set log.dirs", file)

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/properties"
+)
+
+// CheckServerFile points out the mistakes in a server.properties that a tool would otherwise pass over in silence.
+func CheckServerFile(env *Env, props map[string]string) {
+	for _, remark := range OddDirs(props) {
+		env.Advise("%s", remark)
+	}
+	for _, key := range slices.Sorted(maps.Keys(props)) {
+		if config.Brokers().Lookup(key) != nil {
+			continue
+		}
+		if meant := config.Suggest(key); meant != "" && meant != key {
+			env.Advise("there is no broker config %q: did you mean %s?", key, meant)
+		}
+	}
+}
+
+var (
+	shellName = Pattern(`^~|\$\w|\$\{\w+\}|%\w+%`) // but not ${provider:…}
+	driveName = Pattern(`^[A-Za-z]:`)
+)
+
+// OddDirs warns about names of log directories that are taken literally, as in Kafka, but were hardly meant so.
+func OddDirs(props map[string]string) (remarks []string) {
+	for _, dir := range append(strings.Split(cmp.Or(props["log.dirs"], props["log.dir"]), ","), props["metadata.log.dir"]) {
+		dir = strings.TrimSpace(dir)
+		why := properties.Pitfall(dir)
+		switch {
+		case strings.Contains(dir, "="): // a stray backslash has joined the next line, which may hold a secret
+			continue
+		case shellName().MatchString(dir):
+			why = "~ and variables are not expanded; write the full path"
+		case strings.Contains(dir, ";"):
+			why = "commas separate directories, not semicolons"
+		case driveName().MatchString(dir):
+			why = "it looks like a Windows path; write a path of this machine"
+		}
+		if why != "" {
+			remarks = append(remarks, fmt.Sprintf("the log directory is literally named %s: %s", dir, why))
+		}
+	}
+	return remarks
+}
