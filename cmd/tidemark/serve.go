@@ -163,6 +163,7 @@ func newLogger(env *cli.Env) *slog.Logger {
 // runBroker runs a broker until a signal arrives or ctx ends. It calls ready once the broker accepts clients.
 func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready func(*broker.Broker)) error {
 	secretfile.RestrictNewFiles()
+	defer showRole(options.Properties)()
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
 	options.ClientLogin = cli.NodeLogin
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))

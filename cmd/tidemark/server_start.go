@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -17,72 +18,146 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/container"
 	"tidemark/internal/broker"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/config"
+	"tidemark/internal/provider"
 )
 
 const (
-	serverStartName  = "kafka-server-start"
-	serverStartUsage = "USAGE: " + serverStartName + " [-daemon] server.properties [--override property=value]*"
+	serverStartName      = "kafka-server-start"
+	serverStartArguments = "server.properties [--override property=value]*"
 )
 
-// serverStartTool is serve with the command line and the defaults of Kafka's start script.
+// serverStartTool is serve with the command line, the defaults and the errors of Kafka's start script.
 var serverStartTool = cli.Tool{
 	Name:  serverStartName,
 	Short: "Start the broker from a server.properties file",
-	Run: func(ctx context.Context, env *cli.Env, args []string) int {
-		return exitStatus(env, serverStart(ctx, env, args))
-	},
+	Run:   serverStart,
 	Options: func() *cli.Parser {
-		p := new(cli.Parser)
-		p.Text("override", "key=value", "Override a setting of the file; may be repeated.")
-		p.AddHelp()
+		p := serverStartParser()
+		p.Flag("help", "Print usage information.")
 		return p
 	},
 }
 
-func serverStart(ctx context.Context, env *cli.Env, args []string) error {
-	if len(args) == 0 {
-		fmt.Fprintln(env.Stdout, serverStartUsage)
-		return &cli.Exit{Code: 1}
+func serverStartParser() *cli.Parser {
+	p := new(cli.Parser)
+	p.Text("override", "", "Optional property that should override values set in server.properties file (e.g. Key=value)")
+	p.Flag("version", "Print version information and exit.")
+	return p
+}
+
+func serverStart(ctx context.Context, env *cli.Env, args []string) int {
+	switch {
+	case len(args) == 0:
+		fmt.Fprintln(env.Stdout, "USAGE:", serverStartName, "[-daemon]", serverStartArguments)
+		return 1
+	case args[0] == "-daemon":
+		return exitStatus(env, startInBackground(env, args[1:]))
+	case slices.Contains(args, "--version") && !slices.Contains(args, "--help"):
+		fmt.Fprintln(env.Stdout, cli.Version)
+		return 0
 	}
-	daemon := args[0] == "-daemon"
-	if daemon {
-		args = args[1:]
+	from, err := loadServer(env, args)
+	if err != nil {
+		return serverStartParser().Finish(env, err, func(f *cli.Failure) { logFatal(env, "", f) })
 	}
-	if slices.Contains(args, "--version") {
-		_, err := fmt.Fprintln(env.Stdout, cli.Version)
-		return err
+	// The broker refuses an id that is not a number.
+	id, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(from.properties["node.id"], from.properties["broker.id"], "1")))
+	started := false
+	err = runBroker(ctx, env, broker.Options{Properties: from.properties, LogLevel: slog.LevelInfo}, func(*broker.Broker) {
+		started = true
+		container.Announce(env, int32(id))
+	})
+	if started || err == nil {
+		return exitStatus(env, err)
 	}
+	if errors.As(err, new(*config.Error)) {
+		logFatal(env, "", configFailure(err))
+	} else {
+		logFatal(env, " during startup.", cli.AsFailure(err))
+	}
+	return 1
+}
+
+// logFatal writes to standard output, because a Kafka server logs there.
+func logFatal(env *cli.Env, when string, f *cli.Failure) {
+	cli.Log(env.Stdout, env.Now(), "ERROR", "kafka.Kafka$", "Exiting Kafka due to fatal exception"+when)
+	fmt.Fprint(env.Stdout, f.Trace())
+}
+
+// configFailure gives the error of a setting the class that it has in Kafka.
+func configFailure(err error) *cli.Failure {
+	switch text := err.Error(); {
+	case strings.HasPrefix(text, "requirement failed"):
+		return cli.BadArgument("%s", text)
+	case strings.HasPrefix(text, "Error creating broker listeners"):
+		f := cli.BadArgument("%s", text)
+		if _, cause, found := strings.Cut(text, "': "); found {
+			f.Cause = configFailure(errors.New(cause))
+		}
+		return f
+	case strings.HasPrefix(text, "Unable to parse"):
+		return cli.AsFailure(err)
+	default:
+		return cli.Fail(cli.ClassConfigException, "%s", text)
+	}
+}
+
+// loadServer returns the settings that a command line asks for.
+func loadServer(env *cli.Env, args []string) (settings, error) {
 	o, err := parseServerStart(args)
 	if err != nil {
-		return err
+		return settings{}, err
 	}
 	from, err := o.settings()
 	if err != nil {
-		return err
-	}
-	if daemon {
-		return startInBackground(args)
+		return from, cli.BadArgument("%s", err)
 	}
 	from.warn(newLogger(env), o.config)
-	// The broker refuses an id that is not a number.
-	id, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(from.properties["node.id"], from.properties["broker.id"], "1")))
-	return runBroker(ctx, env, broker.Options{Properties: from.properties, LogLevel: slog.LevelInfo},
-		func(*broker.Broker) { container.Announce(env, int32(id)) })
+	return from, checkFormatted(env, from.properties)
 }
 
-// startInBackground runs the broker in a session of its own. Like Kafka's script, it does not wait for the start.
-func startInBackground(args []string) error {
+// checkFormatted refuses, as Kafka does, to start a node without any formatted directory: its disk may not be mounted.
+// A file without process.roles was not written for Kafka, so it gets the automatic formatting of serve.
+func checkFormatted(env *cli.Env, given map[string]string) error {
+	props, err := provider.Resolve(given, provider.Local())
+	if err != nil {
+		return configFailure(err)
+	}
+	dirs := append(broker.LogDirs(props), config.Trim(props["metadata.log.dir"]))
+	if props["process.roles"] == "" || slices.ContainsFunc(dirs, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertiesFile))
+		return dir != "" && !errors.Is(err, fs.ErrNotExist)
+	}) {
+		return nil
+	}
+	config.FillDefaults(props)
+	if _, err := config.NewNode(props); err != nil { // Kafka reports this first
+		return configFailure(err)
+	}
+	env.Advise("%s is not formatted: run kafka-storage format, or use tidemark serve --config, which formats it", dirs[0])
+	return cli.Fail("java.lang.RuntimeException", "No readable meta.properties files found.")
+}
+
+// startInBackground runs the broker in a session of its own. Like Kafka's script, it does not wait for the start, and
+// it succeeds even if the arguments are wrong.
+func startInBackground(env *cli.Env, args []string) error {
 	binary, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	dir := cmp.Or(os.Getenv("LOG_DIR"), ".")
-	_ = os.MkdirAll(dir, 0o755) // opening the file reports the problem
-	out, err := os.OpenFile(filepath.Join(dir, "kafkaServer.out"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	out, err := newDaemonOutput()
 	if err != nil {
 		return fmt.Errorf("cannot write the broker's output; set LOG_DIR to a writable directory: %w", err)
 	}
 	defer out.Close()
+	if len(args) == 0 || args[0] == "-daemon" { // the child would fork again
+		args = []string{"--help"}
+	}
+	if _, err := parseServerStart(args); err != nil {
+		env.Advise("these arguments start no broker: see %s", out.Name())
+	}
 	child := exec.Cmd{Path: binary, Args: append([]string{"tidemark", serverStartName}, args...), Stdout: out,
 		Stderr: out, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 	if err := child.Start(); err != nil {
@@ -91,23 +166,52 @@ func startInBackground(args []string) error {
 	return child.Process.Release()
 }
 
-// parseServerStart never quotes an argument in an error, because it may hold a password.
-func parseServerStart(args []string) (serveOptions, error) {
-	o := serveOptions{kafkaDefaults: true}
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		return o, errors.New(serverStartUsage)
+// newDaemonOutput begins an empty file, because scripts search it for the line that says that the server has started.
+// The previous output is kept, since the broker has no other log.
+func newDaemonOutput() (*os.File, error) {
+	name := filepath.Join(os.Getenv("LOG_DIR"), "kafkaServer.out")
+	_ = os.MkdirAll(filepath.Dir(name), 0o755) // opening the file reports the problem
+	if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() {
+		_ = os.Rename(name, name+".1") // otherwise it is overwritten, as by Kafka
 	}
-	o.config = args[0]
-	for i := 1; i < len(args); i++ {
-		option, pair, joined := strings.Cut(args[i], "=")
-		if option == "--override" && !joined && i+1 < len(args) {
-			i++
-			pair = args[i]
+	return os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o640)
+}
+
+// parseServerStart takes the first argument as the file, whatever it looks like.
+func parseServerStart(args []string) (serveOptions, error) {
+	o := serveOptions{kafkaDefaults: true, config: cmp.Or(args[0], ".")}
+	if slices.Contains(args, "--help") {
+		return o, cli.Usagef("USAGE: java [options] kafka.Kafka %s", serverStartArguments)
+	}
+	if info, err := os.Stat(o.config); errors.Is(err, fs.ErrNotExist) {
+		return o, cli.Fail("java.nio.file.NoSuchFileException", "%s", o.config)
+	} else if err == nil && info.IsDir() {
+		return o, cli.Fail("java.io.IOException", "Is a directory")
+	}
+	p := serverStartParser()
+	if err := p.Parse(args[1:]); err != nil {
+		return o, err
+	}
+	if stray := p.Plain(); len(stray) > 0 {
+		return o, cli.Usagef("Found non argument parameters: %s", withoutSecrets(stray))
+	}
+	for _, pair := range p.Options()[0].Values() {
+		// An unknown word without a value has no effect. It may be a password, so no warning may name it.
+		if key, value, found := strings.Cut(pair, "="); key != "" && (found || config.Suggest(key) == key) {
+			o.set = append(o.set, key+"="+value)
 		}
-		if option != "--override" || strings.Index(pair, "=") < 1 {
-			return o, fmt.Errorf("argument %d is not valid\n%s", i+1, serverStartUsage)
-		}
-		o.set = append(o.set, pair)
 	}
 	return o, nil
+}
+
+// withoutSecrets joins arguments, and hides those that are neither a file nor a harmless setting.
+func withoutSecrets(args []string) string {
+	shown := slices.Clone(args)
+	for i, arg := range args {
+		key, _, _ := strings.Cut(arg, "=")
+		if _, err := os.Stat(arg); err != nil && config.IsSecret(config.BrokerResource, key) {
+			shown[i] = "[hidden]"
+		}
+	}
+	return strings.Join(shown, ",")
 }

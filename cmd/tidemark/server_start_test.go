@@ -2,6 +2,7 @@ package main
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,7 +11,8 @@ import (
 func TestServerStartSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
 	mustWrite(t, file, []byte("num.partitions=2\nnode.id=4\n"))
-	o, err := parseServerStart([]string{file, "--override", "num.partitions=3", "--override=broker.rack=a=b"})
+	o, err := parseServerStart([]string{file, "--override", "num.partitions=3", "--override=broker.rack=a=b",
+		"--override", "topsecret"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,14 +23,23 @@ func TestServerStartSettings(t *testing.T) {
 	}
 }
 
+// TestServerStartAgainstKafka has many more lines.
 func TestServerStartRefusesBadArguments(t *testing.T) {
+	home := t.TempDir()
+	mustWrite(t, home+"/file", []byte("process.roles=broker,controller\nnode.id=1\nlog.dirs="+home+"/data\n"))
 	for args, want := range map[string]string{
-		"": "USAGE:", "--help": "USAGE:", "-daemon": "USAGE:", "-daemon missing": "missing", "missing": "open missing",
-		"file --override": "argument 2", "file --override topsecret": "argument 3", "file a=topsecret": "argument 2",
+		"": "USAGE: kafka-server-start [-daemon] server.properties [--override property=value]*\n", "--help": "USAGE:",
+		"missing": "NoSuchFileException: missing", "FILE --override": "requires an argument",
+		"FILE a=topsecret node.id=1 topsecret ssl.key.password=topsecret": ": [hidden],node.id=1,[hidden],[hidden]\n",
+		"FILE --override topsecret":                                       "run kafka-storage format",
 	} {
-		out, errs, status := call(t, "", strings.Fields("kafka-server-start "+args)...)
-		if status != 1 || !strings.Contains(out+errs, want) || strings.Contains(errs, "topsecret") {
-			t.Errorf("%q: exit status %d, %s", args, status, errs)
+		line := "kafka-server-start " + strings.ReplaceAll(args, "FILE", home+"/file")
+		out, errs, status := call(t, "", strings.Fields(line)...)
+		if status != 1 || !strings.Contains(out+errs, want) || strings.Contains(out+errs, "topsecret") {
+			t.Errorf("%q: exit status %d, %s%s", args, status, out, errs)
 		}
+	}
+	if _, err := os.Stat(home + "/data"); err == nil {
+		t.Error("a refused start has created the log directory")
 	}
 }

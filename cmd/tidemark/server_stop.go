@@ -16,7 +16,9 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/config"
 	"tidemark/internal/layout"
+	"tidemark/internal/provider"
 	"tidemark/vfs"
 )
 
@@ -32,7 +34,7 @@ var serverStopTool = cli.Tool{
 	Options: func() *cli.Parser {
 		p := new(cli.Parser)
 		p.Text("node-id", "id", "Stop only the broker with this node.id.")
-		p.Text("process-role", "roles", "Stop only nodes with exactly these roles. Tidemark has broker,controller.")
+		p.Text("process-role", "roles", "Stop only nodes with exactly these roles: broker, controller or broker,controller.")
 		p.Flag("help", "Show the usage.")
 		return p
 	},
@@ -40,10 +42,6 @@ var serverStopTool = cli.Tool{
 
 func serverStop(env *cli.Env, args []string) error {
 	wanted, err := parseStopFilter(env, args)
-	if err != nil {
-		return err
-	}
-	signal, err := parseSignal(cmp.Or(os.Getenv("SIGNAL"), "TERM"))
 	if err != nil {
 		return err
 	}
@@ -55,9 +53,14 @@ func serverStop(env *cli.Env, args []string) error {
 		fmt.Fprintln(env.Stdout, "No kafka server to stop")
 		return &cli.Exit{Code: 1}
 	}
-	brokers = slices.DeleteFunc(brokers, func(b runningBroker) bool { return !wanted(b.nodeID) })
+	brokers = slices.DeleteFunc(brokers, func(b runningBroker) bool { return !wanted(b.node) })
 	if len(brokers) == 0 {
-		fmt.Fprintln(env.Stderr, "tidemark: no running broker has that node id or exactly those roles; none was stopped")
+		env.Advise("no running broker has that node id or exactly those roles; none was stopped")
+		return nil
+	}
+	signal, err := parseSignal(cmp.Or(os.Getenv("SIGNAL"), "TERM"))
+	if err != nil {
+		return err
 	}
 	for _, b := range brokers {
 		if failed := b.Signal(signal); failed != nil && !errors.Is(failed, os.ErrProcessDone) {
@@ -68,7 +71,7 @@ func serverStop(env *cli.Env, args []string) error {
 }
 
 // parseStopFilter refuses what it does not understand. Kafka's script ignores a misspelled filter and stops everything.
-func parseStopFilter(env *cli.Env, args []string) (wanted func(nodeID int32) bool, err error) {
+func parseStopFilter(env *cli.Env, args []string) (wanted func(node) bool, err error) {
 	given := map[string]string{}
 	for i := 0; i < len(args); i++ {
 		if strings.HasSuffix(args[i], ".properties") && args[i][0] != '-' {
@@ -84,16 +87,16 @@ func parseStopFilter(env *cli.Env, args []string) (wanted func(nodeID int32) boo
 		}
 		given[option] = value
 	}
-	node, roles := given["--node-id"], given["--process-role"]
-	if node != "" && roles != "" {
+	id, roles := given["--node-id"], given["--process-role"]
+	if id != "" && roles != "" {
 		fmt.Fprintln(env.Stdout, "When both node-id and process-role are provided, the value for node-id will take "+
 			"precedence")
 	}
-	return func(nodeID int32) bool {
-		if node != "" {
-			return node == strconv.Itoa(int(nodeID))
+	return func(n node) bool {
+		if id != "" {
+			return id == n.id
 		}
-		return roles == "" || roles == "broker,controller" || roles == "controller,broker"
+		return roles == "" || roles == n.roles || roles == "controller,broker" && n.roles == bothRoles
 	}, nil
 }
 
@@ -109,7 +112,28 @@ func parseSignal(name string) (syscall.Signal, error) {
 
 type runningBroker struct {
 	*os.Process
-	nodeID int32
+	node
+}
+
+// node is what the filters look at. The id is empty while a new member still waits for its controller.
+type node struct{ id, roles string }
+
+const (
+	bothRoles = "broker,controller"
+	roleMark  = "tidemark-role="
+)
+
+// showRole tells kafka-server-stop that this process has only one role. Its command line cannot tell that, because
+// roles also come from variables, and from files that may have changed since.
+func showRole(given map[string]string) (hide func()) {
+	props, _ := provider.Resolve(given, provider.Local()) // the broker reports any error
+	switch {
+	case config.BrokerOnly(props):
+		return showName(roleMark + "broker")
+	case config.ControllerOnly(props):
+		return showName(roleMark + "controller")
+	}
+	return func() {}
 }
 
 // findBrokers returns the processes that run this binary in this PID namespace, were started as brokers, and hold the
@@ -129,8 +153,8 @@ func findBrokers() (brokers []runningBroker, err error) {
 		process, _ := os.FindProcess(pid) // it cannot fail on Unix
 		dir := "/proc/" + e.Name()
 		if theirs, err := installationOf(dir); err == nil && theirs == own && startedAsBroker(dir) {
-			if nodeID, locked := lockedNode(dir, pid); locked {
-				brokers = append(brokers, runningBroker{process, nodeID})
+			if n, locked := lockedNode(dir, pid); locked {
+				brokers = append(brokers, runningBroker{process, n})
 				continue
 			}
 		}
@@ -156,21 +180,26 @@ func startedAsBroker(procDir string) bool {
 		len(args) > 1 && slices.Contains([]string{"serve", "container", serverStartName}, args[1])
 }
 
-// lockedNode returns the node id in a log directory that a process has locked.
-func lockedNode(procDir string, pid int) (nodeID int32, locked bool) {
+// lockedNode reports whether a process has locked a log directory, and for which node.
+func lockedNode(procDir string, pid int) (n node, locked bool) {
+	n.roles = bothRoles
 	descriptors, _ := filepath.Glob(procDir + "/fd/*")
 	for _, fd := range descriptors {
-		name, err := os.Readlink(fd)
-		if err != nil || filepath.Base(name) != layout.LockFile {
+		name, _ := os.Readlink(fd) // empty if the file was closed
+		if role, marked := strings.CutPrefix(name, "/memfd:"+roleMark); marked {
+			n.roles = strings.TrimSuffix(role, " (deleted)")
+		}
+		if filepath.Base(name) != layout.LockFile {
 			continue
 		}
 		if holder, _ := vfs.Locked(vfs.OS(), name); holder == nil || holder.PID != pid {
 			continue
 		}
+		locked = true
 		meta, err := checkpoint.ReadMetaProperties(vfs.OS(), filepath.Join(filepath.Dir(name), checkpoint.MetaPropertiesFile))
 		if err == nil {
-			return meta.NodeID, true
+			n.id = strconv.Itoa(int(meta.NodeID))
 		}
 	}
-	return 0, false
+	return n, locked
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,10 +35,19 @@ func privateBinary(t *testing.T) string {
 
 // startDaemon derives the node id from a port that the test has reserved, so the filter matches no other broker.
 func startDaemon(t *testing.T, binary string) installedBroker {
-	home, port := t.TempDir(), proc.FreePorts(t, 1)[0]
-	b := installedBroker{dir: home + "/data", filter: fmt.Sprint("--node-id=", 1_900_000_000+port)}
-	mustWrite(t, home+"/config", fmt.Appendf(nil, "log.dirs=%s\nlisteners=PLAINTEXT://127.0.0.1:%d\n"+
-		"tidemark.admin.listener=\n", b.dir, port))
+	port := proc.FreePorts(t, 1)[0]
+	return startNode(t, binary, 1_900_000_000+port, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d\n", port))
+}
+
+func startNode(t *testing.T, binary string, id int, settings string) installedBroker {
+	home := t.TempDir()
+	b := installedBroker{dir: home + "/data", filter: fmt.Sprint("--node-id=", id)}
+	mustWrite(t, home+"/config", []byte(settings+"tidemark.admin.listener=\nlog.dirs="+b.dir))
+	if strings.Contains(settings, "process.roles") {
+		if _, errs, status := call(t, "", "kafka-storage", "format", "-t", "one", "-c", home+"/config"); status != 0 {
+			t.Fatal(errs)
+		}
+	}
 	t.Setenv("LOG_DIR", home+"/logs")
 	t.Cleanup(func() {
 		if pid := b.pid(); pid > 0 {
@@ -45,8 +55,8 @@ func startDaemon(t *testing.T, binary string) installedBroker {
 			awaitTrue(t, func() bool { return b.pid() == 0 })
 		}
 	})
-	id := "node.id" + strings.TrimPrefix(b.filter, "--node-id")
-	if r := proc.Run(t, "", binary, "kafka-server-start", "-daemon", home+"/config", "--override", id); r.Exit != 0 {
+	r := proc.Run(t, "", binary, "kafka-server-start", "-daemon", home+"/config", "--override", fmt.Sprint("node.id=", id))
+	if r != (proc.Result{}) {
 		t.Fatalf("start: %+v", r)
 	}
 	awaitTrue(t, func() bool {
@@ -98,4 +108,66 @@ func TestServerStopSignalsOnlyTheNamedBrokerOfItsBinary(t *testing.T) {
 		t.Error("the second broker got SIGTERM")
 	}
 	stop(binary, second.filter, 1, "No kafka server to stop")
+}
+
+// A frozen process runs again as soon as SIGCONT is sent, so its state tells without a wait whether it got the signal.
+func TestServerStopAnswersAsKafkasScript(t *testing.T) {
+	binary, ports := privateBinary(t), proc.FreePorts(t, 3)
+	var pids []int
+	start := func(id int, roles, listener string, port int) int {
+		text := fmt.Sprintf("node.id=%d\nprocess.roles=%s\nlisteners=%s://127.0.0.1:%d\n", id, roles, listener, port)
+		if roles != bothRoles {
+			text += fmt.Sprintf("controller.listener.names=CONTROLLER\ncontroller.quorum.voters=3@127.0.0.1:%d\n", ports[2])
+		}
+		return startNode(t, binary, id, text).pid()
+	}
+	frozen := func(pid int) bool {
+		return strings.Contains(readText(t, fmt.Sprintf("/proc/%d/status", pid)), "State:\tT")
+	}
+	for line := range strings.Lines(readText(t, "testdata/oracle/server_stop.tsv")) {
+		if line[0] == '#' {
+			continue
+		}
+		columns := strings.Split(strings.NewReplacer("\t-", "\t", "\n", "", `\n`, "\n").Replace(line), "\t")
+		if columns[1] != "" && pids == nil {
+			controller := start(3, "controller", "CONTROLLER", ports[2])
+			pids = []int{start(1, bothRoles, "PLAINTEXT", ports[0]), start(2, "broker", "PLAINTEXT", ports[1]), controller}
+		}
+		for _, pid := range pids {
+			if pid <= 0 || syscall.Kill(pid, syscall.SIGSTOP) != nil {
+				t.Fatalf("process %d has ended", pid)
+			}
+		}
+		awaitTrue(t, func() bool { return !slices.ContainsFunc(pids, func(pid int) bool { return !frozen(pid) }) })
+		t.Setenv("SIGNAL", columns[2])
+		r, signalled := proc.Run(t, "", binary, strings.Fields(columns[0])...), ""
+		for i, pid := range pids {
+			if !frozen(pid) {
+				signalled += fmt.Sprint(i + 1)
+			}
+		}
+		if got := []string{fmt.Sprint(r.Exit), signalled, r.Stdout}; !slices.Equal(got, columns[3:]) {
+			t.Errorf("%q: got %q, %s", columns, got, r.Stderr)
+		}
+	}
+}
+
+// These are the answers of Kafka's start script, in the version of testdata/oracle/server_stop.tsv.
+func TestDaemonReportsOnlyInItsFile(t *testing.T) {
+	file, previous := t.TempDir()+"/kafkaServer.out", ""
+	t.Setenv("LOG_DIR", filepath.Dir(file))
+	for _, c := range [][2]string{
+		{"", "USAGE: java [options] kafka.Kafka"}, {"missing", "NoSuchFileException: missing\n"}, {"--version", "4.3.1\n"},
+	} {
+		r := proc.Run(t, "", proc.Tidemark(t), strings.Fields("kafka-server-start -daemon "+c[0])...)
+		if r.Exit != 0 || r.Stdout != "" || !strings.HasPrefix(r.Stderr, "tidemark: these arguments start no broker") {
+			t.Errorf("%s: %+v", c[0], r)
+		}
+		awaitTrue(t, func() bool { return strings.Contains(readText(t, file), c[1]) })
+		if previous != "" && (strings.Contains(readText(t, file), previous) ||
+			!strings.Contains(readText(t, file+".1"), previous)) {
+			t.Errorf("%s: the previous output was not moved away", c[0])
+		}
+		previous = c[1]
+	}
 }

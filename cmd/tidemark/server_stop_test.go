@@ -19,7 +19,7 @@ func TestServerStopFilter(t *testing.T) {
 	} {
 		got := "refused"
 		if wanted, err := parseStopFilter(&cli.Env{Stdout: io.Discard}, strings.Fields(args)); err == nil {
-			got = fmt.Sprint(wanted(7))
+			got = fmt.Sprint(wanted(node{"7", bothRoles}))
 		}
 		if got != want {
 			t.Errorf("%q: %s, want %s", args, got, want)

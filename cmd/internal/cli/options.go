@@ -55,6 +55,7 @@ type Parser struct {
 	options []*Option
 	order   []*Option // as given, one per occurrence
 	args    []string
+	plain   []string
 	unknown string // the option that Parse did not recognize
 }
 
@@ -90,9 +91,11 @@ func (p *Parser) Parse(args []string) error {
 		i++
 		name, isOption := optionName(token)
 		if token == "--" {
-			break // the rest are plain arguments, which no tool reads
+			p.plain = append(p.plain, args[i:]...)
+			break
 		}
 		if !isOption {
+			p.plain = append(p.plain, token)
 			continue
 		}
 		used, err := p.take(name, token, args[i:])
@@ -198,6 +201,9 @@ func (p *Parser) find(name string) *Option {
 
 // Given lists the options of the command line, one entry per occurrence.
 func (p *Parser) Given() []*Option { return p.order }
+
+// Plain lists the arguments that belong to no option. Most tools ignore them.
+func (p *Parser) Plain() []string { return p.plain }
 
 // Has reports whether the option was given.
 func (o *Option) Has() bool { return o.given }
