@@ -51,8 +51,8 @@ func logIn(t *testing.T, broker map[string]string, client string) func() string 
 func TestSavedJAASFiles(t *testing.T) {
 	const client = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
 	name, spellings := t.TempDir()+"/file", documentWith(jaasSpellings...)
-	savedFile{"broker", "KafkaServer {\n  " + plainModule + "\n  user_ann=\"café\"\n  user_bob=\"tea\";\n};\n", "logged in",
-		spellings}.check(t, name, logIn(t, saslListener("PLAIN", map[string]string{"tidemark.jaas.file": name}),
+	savedFile{"broker", "KafkaServer {\n  " + plainModule + "\n  user_ann=\"café\"\n  user_bob=\"tea\";\n};\n",
+		"logged in", spellings}.check(t, name, logIn(t, saslListener("PLAIN", map[string]string{"tidemark.jaas.file": name}),
 		client+"sasl.jaas.config="+plainModule+` username=ann password="caf\u00e9";`))
 
 	t.Setenv("KAFKA_OPTS", "-D"+jaas.FileProperty+"="+name)

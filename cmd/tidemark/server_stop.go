@@ -115,7 +115,7 @@ type runningBroker struct {
 	node
 }
 
-// node is what the filters look at. The id is empty while a new member still waits for its controller.
+// node holds the values for the filters. The id is empty while a new member still waits for its controller.
 type node struct{ id, roles string }
 
 const (
@@ -123,7 +123,7 @@ const (
 	roleMark  = "tidemark-role="
 )
 
-// showRole tells kafka-server-stop that this process has only one role. Its command line cannot tell that, because
+// showRole lets kafka-server-stop see that this process has only one role. Its command line is not enough, because
 // roles also come from variables, and from files that may have changed since.
 func showRole(given map[string]string) (hide func()) {
 	props, _ := provider.Resolve(given, provider.Local()) // the broker reports any error

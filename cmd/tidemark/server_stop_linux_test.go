@@ -110,7 +110,7 @@ func TestServerStopSignalsOnlyTheNamedBrokerOfItsBinary(t *testing.T) {
 	stop(binary, second.filter, 1, "No kafka server to stop")
 }
 
-// A frozen process runs again as soon as SIGCONT is sent, so its state tells without a wait whether it got the signal.
+// A frozen process runs again as soon as SIGCONT is sent, so its state shows without a wait whether it got the signal.
 func TestServerStopAnswersAsKafkasScript(t *testing.T) {
 	binary, ports := privateBinary(t), proc.FreePorts(t, 3)
 	var pids []int

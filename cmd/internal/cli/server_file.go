@@ -33,7 +33,8 @@ var (
 
 // OddDirs warns about names of log directories that are taken literally, as in Kafka, but were hardly meant so.
 func OddDirs(props map[string]string) (remarks []string) {
-	for _, dir := range append(strings.Split(cmp.Or(props["log.dirs"], props["log.dir"]), ","), props["metadata.log.dir"]) {
+	dirs := strings.Split(cmp.Or(props["log.dirs"], props["log.dir"]), ",")
+	for _, dir := range append(dirs, props["metadata.log.dir"]) {
 		dir = strings.TrimSpace(dir)
 		why := properties.Pitfall(dir)
 		switch {
