@@ -41,7 +41,8 @@ func (k *Kafka) Host(t testing.TB) *Host {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	with := &Kafka{libs: k.libs, classes: k.classes + string(os.PathListSeparator) + classes, options: k.options}
+	with := &Kafka{libs: k.libs, classes: k.classes + string(os.PathListSeparator) + classes, archive: k.archive,
+		options: k.options}
 	h := &Host{config: filepath.Join(t.TempDir(), "server.properties")}
 	h.jvm = proc.Start(t, "kafka-"+k.Version, "java", with.java(k.serverLog, []string{"-Xmx512m", "-Xms192m"},
 		"Runner", "guard", "Host", strconv.Itoa(l.Addr().(*net.TCPAddr).Port), ClusterID)...)
