@@ -19,6 +19,17 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	return data, errors.Join(err, f.Close())
 }
 
+// ReadSmallFile is [ReadFile] for a file that usually has a few hundred bytes at most. It needs half the system calls.
+func ReadSmallFile(fsys FS, name string) ([]byte, error) {
+	data, size, err := ReadEnd(fsys, name, make([]byte, smallFileBytes))
+	if err == nil && size > int64(len(data)) || errors.Is(err, io.ErrUnexpectedEOF) { // it is longer, or has shrunk
+		return ReadFile(fsys, name)
+	}
+	return data, err
+}
+
+const smallFileBytes = 256
+
 // ReadEnd reads the last len(p) bytes of a file into p, or the whole file if it is shorter, and returns the file's
 // size. The result is consistent only if the file is not written meanwhile. If the file shrinks, the error is
 // io.ErrUnexpectedEOF.

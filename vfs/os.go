@@ -115,11 +115,20 @@ func (osFS) readPart(name string, p []byte, pos int64) (n int, err error) {
 
 func (osFS) ReadDir(name string) ([]fs.DirEntry, error) { return os.ReadDir(name) }
 
+// openFolder keeps the folder out of the runtime's poller, as OpenFile does with files.
+func openFolder(name string) (*os.File, error) {
+	fd, err := openOS(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), name), nil
+}
+
 // entriesAtOnce is how many entries of a folder are in memory at a time.
 const entriesAtOnce = 1024
 
 func (osFS) eachEntry(name string, each func(fs.DirEntry) error) error {
-	d, err := os.Open(name)
+	d, err := openFolder(name)
 	if err != nil {
 		return err
 	}
@@ -147,7 +156,7 @@ func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(
 func (osFS) Rename(oldName, newName string) error         { return os.Rename(oldName, newName) }
 
 func (osFS) SyncDir(name string) error {
-	d, err := os.Open(name)
+	d, err := openFolder(name)
 	if err != nil {
 		return err
 	}

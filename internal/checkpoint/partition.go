@@ -30,7 +30,7 @@ func ParseID(s string) (id [16]byte, err error) {
 // with no line end after the id. Errors: fs.ErrNotExist, *MalformedError (an id
 // of zeros included), or those of the disk.
 func ReadPartitionMetadata(fsys vfs.FS, name string) (id [16]byte, err error) {
-	data, err := vfs.ReadFile(fsys, name)
+	data, err := vfs.ReadSmallFile(fsys, name)
 	if err != nil {
 		return id, fmt.Errorf("read partition metadata: %w", err)
 	}

@@ -32,7 +32,7 @@ const textVersion = 0
 // readText reads a checkpoint file and passes the fields of every entry to parse.
 // An absent file has no entries.
 func readText(fsys vfs.FS, name string, nFields int, parse func(fields []string) error) error {
-	data, err := vfs.ReadFile(fsys, name)
+	data, err := vfs.ReadSmallFile(fsys, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -16,7 +16,11 @@ import (
 // and moves the bytes after the last good batch to cut-* files. It returns only I/O errors.
 func Open(o Options) (*Log, error) {
 	l := newLog(o)
-	if err := l.load(); err != nil {
+	err := l.load()
+	if err == nil && o.Idle {
+		err = l.view.Load().active().CloseFiles()
+	}
+	if err != nil {
 		release(l.opening.segments)
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)
 	}
@@ -37,6 +41,9 @@ func (l *Log) load() error {
 	}
 	if err := l.makeSmallFiles(found); err != nil {
 		return err
+	}
+	if !slices.Contains(found.others, SealsFile) {
+		l.seals.forget()
 	}
 	if l.epochs, err = l.openEpochs(found); err != nil {
 		return err

@@ -37,6 +37,9 @@ type Options struct {
 	// Replicated is for the partitions of a broker in a cluster. Recovery then leaves no hole above the recovery point.
 	Replicated bool
 
+	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.
+	Idle bool
+
 	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
 	Pages *index.Cache     // caches index pages; if nil, the log creates its own
 

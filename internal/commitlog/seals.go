@@ -104,7 +104,7 @@ func (s *seals) load() error {
 	return nil
 }
 
-// forget resets the state after the file was removed.
+// forget resets the state when the file is known not to exist.
 func (s *seals) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

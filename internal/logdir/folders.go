@@ -95,7 +95,7 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 		s.fail(d, fmt.Errorf("list log directory: %w", err))
 		return nil, nil
 	}
-	var folders []found
+	folders := make([]found, 0, len(entries))
 	for _, e := range entries {
 		isFolder, isLink, err := d.folderOf(e)
 		if !isFolder && err == nil || e.Name() == layout.MetadataFolder || e.Name() == layout.RemoteCacheFolder {

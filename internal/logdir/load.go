@@ -64,6 +64,9 @@ func (s *Set) Load(ctx context.Context, assign Assign) error {
 func (s *Set) eachFolder(folders []found, load func(found) error) error {
 	byDir := make(map[*directory][]found, len(s.dirs))
 	for _, f := range folders {
+		if byDir[f.dir] == nil {
+			byDir[f.dir] = make([]found, 0, len(folders)/len(s.dirs))
+		}
 		byDir[f.dir] = append(byDir[f.dir], f)
 	}
 	done := make(chan error, len(byDir))
@@ -169,9 +172,15 @@ func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
 // openLog opens the log in a folder. It also returns the file system, if one sync of it can cover this log.
 func (s *Set) openLog(f found, a Assignment) (*commitlog.Log, vfs.Whole, error) {
 	whole := f.dir.wholeOf(f.path())
-	log, err := commitlog.Open(s.logOptions(f, whole, a))
+	o := s.logOptions(f, whole, a)
+	o.Idle = o.Clean && s.progress.total.Load() >= manyFolders
+	log, err := commitlog.Open(o)
 	return log, whole, err
 }
+
+// From manyFolders on, a clean start closes the files of each log at once. Otherwise they would fill the file cache,
+// and the kernel stalls all threads that open a file whenever it doubles the table of descriptors.
+const manyFolders = 32
 
 // notLoaded handles an unreadable folder by taking its directory offline. In read-only mode, it only skips the folder.
 func (s *Set) notLoaded(f found, err error) {

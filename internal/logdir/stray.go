@@ -12,8 +12,8 @@ import (
 // loss was accepted. If the cluster metadata names one of the directories, the other folder is renamed to -stray. Kafka
 // refuses to start in this case.
 func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
-	at := map[checkpoint.TopicPartition]int{} // index in single
-	var single []found
+	at := make(map[checkpoint.TopicPartition]int, len(folders)) // index in single
+	single := make([]found, 0, len(folders))
 	for _, f := range folders {
 		i, twice := at[f.tp]
 		if !twice || f.state != layout.Live {

@@ -41,7 +41,8 @@ func (s *Set) leaveUnclean(d *directory, folder string) {
 // sortFolders separates the partitions to serve from the other folders, which must still be checked before the
 // directory can count as clean. It schedules the removal of deleted folders.
 func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []found) {
-	served := map[checkpoint.TopicPartition]bool{}
+	partitions = make([]found, 0, len(folders))
+	served := make(map[checkpoint.TopicPartition]bool, len(folders))
 	for _, f := range folders {
 		if f.state == layout.Live {
 			served[f.tp] = true

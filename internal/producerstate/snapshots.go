@@ -142,7 +142,7 @@ func (m *Manager) load(logStart, nowMs int64) error {
 
 func (m *Manager) read(offset int64) ([]Entry, error) {
 	name := m.path(offset)
-	data, err := vfs.ReadFile(m.o.FS, name)
+	data, err := vfs.ReadSmallFile(m.o.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &CorruptSnapshotError{Name: name, Reason: "the file is missing"}
 	}

@@ -20,11 +20,12 @@ func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 	a.created = map[checkpoint.TopicPartition]logdir.Created{}
 	var all []logdir.New
 	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
-		for _, tp := range list {
+		for i, tp := range list {
 			name := nameOf(tp)
 			if _, err := m.Partition(name.Topic, name.Partition); err == nil {
 				continue
 			}
+			all = slices.Grow(all, len(list)-i)
 			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log,
 				Known: !m.applied.Load(), Directory: m.directoryOf(tp)})
 		}
