@@ -28,6 +28,9 @@ func (s *Segment) ShouldRoll(r Roll) (bool, error) {
 			return true, err
 		}
 	}
+	if err := s.GrowIndexes(); err != nil {
+		return false, err
+	}
 	f := s.files()
 	if full, err := f.offsets.IsFull(); full || err != nil {
 		return full, err
