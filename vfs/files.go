@@ -138,27 +138,41 @@ func WriteFileAtomic(fsys FS, name string, data []byte) error {
 // ReplaceFile is like [WriteFileAtomic] but does not sync the directory. Until the directory is synced, a power loss
 // may restore the old contents or remove a new file.
 func ReplaceFile(fsys FS, name string, data []byte) error {
-	tmp := name + ".tmp"
-	if err := writeSynced(fsys, tmp, data); err != nil {
-		if IsFull(err) {
-			_ = fsys.Remove(tmp) // it takes room, and the error counts
-		}
-		return fmt.Errorf("write %s: %w", name, err)
+	if err := writeTemporary(fsys, name, data, true); err != nil {
+		return err
 	}
-	if err := fsys.Rename(tmp, name); err != nil {
+	return InstallFile(fsys, name)
+}
+
+// StageFile writes the temporary file of [ReplaceFile], but does not sync it. The caller makes it durable, for example
+// through a [Whole], before it calls [InstallFile].
+func StageFile(fsys FS, name string, data []byte) error {
+	return writeTemporary(fsys, name, data, false)
+}
+
+// InstallFile replaces a file with the one that [StageFile] wrote.
+func InstallFile(fsys FS, name string) error {
+	if err := fsys.Rename(name+temporarySuffix, name); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	return nil
 }
 
-func writeSynced(fsys FS, name string, data []byte) error {
-	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
+const temporarySuffix = ".tmp"
+
+func writeTemporary(fsys FS, name string, data []byte, sync bool) error {
+	f, err := fsys.OpenFile(name+temporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err == nil {
-		err = f.Sync()
+		if _, err = f.WriteAt(data, 0); err == nil && sync {
+			err = f.Sync()
+		}
+		err = errors.Join(err, f.Close())
 	}
-	return errors.Join(err, f.Close())
+	if err == nil {
+		return nil
+	}
+	if IsFull(err) {
+		_ = fsys.Remove(name + temporarySuffix) // it takes room, and the error counts
+	}
+	return fmt.Errorf("write %s: %w", name, err)
 }

@@ -29,7 +29,8 @@ type EpochEntry struct {
 type LeaderEpochs struct {
 	fsys vfs.FS
 
-	fileMu sync.Mutex // held while writing; before mu
+	fileMu sync.Mutex    // held while writing; before mu
+	staged *StagedEpochs // the write in steps that owns the temporary file, if any; guarded by fileMu
 
 	mu      sync.RWMutex
 	name    string
@@ -163,17 +164,22 @@ func (l *LeaderEpochs) Flush() error {
 	if !dirty {
 		return nil
 	}
-	lines := make([]string, len(entries))
-	for i, e := range entries {
-		lines[i] = fmt.Sprintf("%d %d", e.Epoch, e.StartOffset)
-	}
-	if err := writeText(l.fsys, name, lines); err != nil {
+	l.staged = nil
+	if err := writeText(l.fsys, name, epochLines(entries)); err != nil {
 		l.mu.Lock()
 		l.dirty = true
 		l.mu.Unlock()
 		return err
 	}
 	return nil
+}
+
+func epochLines(entries []EpochEntry) []string {
+	lines := make([]string, len(entries))
+	for i, e := range entries {
+		lines[i] = fmt.Sprintf("%d %d", e.Epoch, e.StartOffset)
+	}
+	return lines
 }
 
 // Dirty reports whether there are changes that Flush has not written.

@@ -110,14 +110,16 @@ func parseInt(s string, bits int) (int64, error) {
 
 // writeText writes a checkpoint file of the given entry lines.
 func writeText(fsys vfs.FS, name string, entries []string) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%d\n%d\n", textVersion, len(entries))
-	for _, e := range entries {
-		b.WriteString(e)
-		b.WriteByte('\n')
-	}
-	if err := vfs.WriteFileAtomic(fsys, name, []byte(b.String())); err != nil {
+	if err := vfs.WriteFileAtomic(fsys, name, formatText(entries)); err != nil {
 		return fmt.Errorf("write checkpoint: %w", err)
 	}
 	return nil
+}
+
+func formatText(entries []string) []byte {
+	text := fmt.Appendf(nil, "%d\n%d\n", textVersion, len(entries))
+	for _, e := range entries {
+		text = append(append(text, e...), '\n')
+	}
+	return text
 }

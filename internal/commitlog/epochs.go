@@ -1,6 +1,9 @@
 package commitlog
 
-import "tidemark/record"
+import (
+	"tidemark/internal/checkpoint"
+	"tidemark/record"
+)
 
 // AssignEpoch durably records that a new leader epoch starts at the log end offset. Call it on becoming leader, even if
 // no append follows.
@@ -21,6 +24,50 @@ func (l *Log) NoteEpoch(epoch int32) error {
 
 // FlushEpochs makes the leader epochs durable. If the disk is full, it leaves that to the next append.
 func (l *Log) FlushEpochs() error { return l.flushEpochsUnlocked("write leader epochs of ") }
+
+// EpochsPending reports whether the leader epochs have changes that are not on disk.
+func (l *Log) EpochsPending() bool { return l.epochs.Dirty() }
+
+// FlushEpochsTogether is [Log.FlushEpochs] for many logs, with two calls of sync in all. sync must make all their files
+// durable. It holds no lock of a log during a sync.
+func FlushEpochsTogether(logs []*Log, sync func() error) error {
+	staged := make([]*checkpoint.StagedEpochs, len(logs))
+	stage := func(i int) (err error) {
+		staged[i], err = logs[i].epochs.Stage()
+		return err
+	}
+	install := func(i int) error {
+		if staged[i] == nil {
+			return nil
+		}
+		return staged[i].Install()
+	}
+	for _, step := range []func(int) error{stage, install} {
+		// A rename frees the old file, which waits for the disk on some file systems.
+		err := inParallel(parallelSyncs, len(logs), func(i int) error {
+			l := logs[i]
+			l.flushMu.Lock()
+			defer l.flushMu.Unlock()
+			if l.closed.Load() {
+				staged[i] = nil
+				return nil
+			}
+			return l.epochsWritten("write leader epochs of ", step(i))
+		})
+		if err == nil {
+			err = sync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, s := range staged {
+		if s != nil {
+			s.Confirm()
+		}
+	}
+	return nil
+}
 
 // trimEpochsAtOpen drops the epochs that lie outside the log. After a clean stop that is usually the last one, because
 // it got no records. A single node is about to assign the next epoch, so one write can cover both changes.
@@ -61,7 +108,11 @@ func (l *Log) flushEpochs(what string) error {
 	if l.closed.Load() {
 		return nil
 	}
-	err := l.epochs.Flush()
+	return l.epochsWritten(what, l.epochs.Flush())
+}
+
+// epochsWritten handles the result of a write of the leader epochs. The caller does not hold mu.
+func (l *Log) epochsWritten(what string, err error) error {
 	if IsFull(err) {
 		l.mu.Lock()
 		l.writer.epochsPending = true

@@ -103,6 +103,10 @@ const diskWorkers = 8
 // closeLogs closes logs and makes them durable.
 func (s *Set) closeLogs(d *directory, logs []*entry) error {
 	together := d.whole != nil && len(logs) >= syncedTogether
+	var synced error
+	if pending, _ := pendingEpochs(logs); pending != nil {
+		synced = commitlog.FlushEpochsTogether(pending, d.whole.Sync)
+	}
 	var group errgroup.Group
 	group.SetLimit(max(diskWorkers, s.settings().RecoveryThreadsPerDataDir))
 	for _, e := range logs {
@@ -117,7 +121,7 @@ func (s *Set) closeLogs(d *directory, logs []*entry) error {
 			return nil
 		})
 	}
-	err := group.Wait()
+	err := errors.Join(synced, group.Wait())
 	if err == nil && together {
 		err = d.whole.Sync()
 	}

@@ -81,10 +81,10 @@ func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
 const manyLeaders = 100
 
 // noteEpochs begins the leader epochs in memory when a single node with many partitions starts to lead them, and
-// returns their logs. An append still waits until the epoch of its own log is durable.
-func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted []*commitlog.Log) {
+// reports whether it did. An append still waits until the epoch of its own log is durable.
+func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted bool) {
 	if m.cluster != nil || len(leaders) < manyLeaders {
-		return nil
+		return false
 	}
 	for _, tp := range leaders {
 		p, err := m.Partition(tp.Topic.Name, tp.ID)
@@ -92,7 +92,7 @@ func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted []*commit
 			continue
 		}
 		if log, err := p.Log(); err == nil && log.NoteEpoch(tp.Partition.LeaderEpoch) == nil {
-			noted = append(noted, log)
+			noted = true
 		}
 	}
 	return noted

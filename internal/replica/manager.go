@@ -132,8 +132,9 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	}
 	a := newApplying(d.Image())
 	m.createAll(a, changes)
-	noted := m.noteEpochs(changes.Leaders)
-	defer m.opts.Dirs.FlushEpochsSoon(noted)
+	if m.noteEpochs(changes.Leaders) {
+		defer m.opts.Dirs.FlushEpochsSoon()
+	}
 	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
 	m.reconfigure(d)
 	if m.cluster != nil {
