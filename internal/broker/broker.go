@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/protocol"
 	"tidemark/internal/provider"
+	"tidemark/internal/quorum"
 	"tidemark/internal/quota"
 	"tidemark/internal/replica"
 	"tidemark/internal/server"
@@ -81,6 +82,7 @@ type Broker struct {
 	lost      []*lostDirectory // as found at the start
 	member    *member          // nil unless the node is a broker of a cluster
 	control   *control         // nil unless other brokers can join this node
+	preview   *quorum.Replay   // from previewMetadata until openMetadata
 	quorum    cluster
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly

@@ -18,7 +18,6 @@ import (
 	"tidemark/internal/metadata"
 	"tidemark/internal/quorum"
 	"tidemark/internal/shell"
-	"tidemark/vfs"
 )
 
 // RefusedError means that the broker must not write to the log directories, because they belong to a larger cluster or
@@ -231,16 +230,15 @@ func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error)
 	if err != nil {
 		return nil, err
 	}
-	o.FS, o.Files, o.Pages, o.Logger = vfs.Overlay(b.opts.FS), nil, nil, nil
-	o.Background, o.After, o.Metrics = nil, nil, nil
-	q, err := quorum.Open(o)
+	image, replay, err := quorum.Preview(o)
 	if errors.Is(err, quorum.ErrNotSoleVoter) {
 		return nil, b.refuse("%w%s", err, joinAdvice)
 	}
 	if err != nil {
 		return nil, b.refuse("%w", err)
 	}
-	return q.Image(), q.Close()
+	b.preview = replay
+	return image, nil
 }
 
 const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"

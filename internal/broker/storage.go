@@ -88,6 +88,7 @@ func (b *Broker) openMetadata(context.Context) error {
 	if err != nil {
 		return err
 	}
+	options.Preview, b.preview = b.preview, nil
 	q, err := quorum.Open(options)
 	if err != nil {
 		return err

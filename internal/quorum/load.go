@@ -3,12 +3,15 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/record"
+	"tidemark/vfs"
 )
 
 // readChunkBytes limits the size of one read from the log.
@@ -46,11 +49,42 @@ func (q *Quorum) replayAll(list []SnapshotID, clean bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err := q.replayLog(next, q.log.EndOffset()); err != nil {
+	end, preview := q.log.EndOffset(), q.o.Preview
+	q.o.Preview = nil
+	if preview != nil && preview.from == next && preview.end == end {
+		q.loader, q.voters = metadata.NewLoader(preview.image), preview.voters
+		s, seen := &q.snapshots, preview.snapshots
+		s.bytesSince, s.uncoveredRemoval, s.configured = seen.bytesSince, seen.uncoveredRemoval, seen.configured
+	} else if _, err := q.replayLog(next, end); err != nil {
 		return err
 	}
 	q.image.Store(q.loader.Publish().Image())
+	if q.previewed != nil && q.loader.TransactionStart() < 0 { // the image lacks the records of an open transaction
+		r := &Replay{from: next, end: end, image: q.Image(), voters: q.voters, snapshots: q.snapshots}
+		r.voters.last, r.snapshots.configured = slices.Clone(r.voters.last), maps.Clone(r.snapshots.configured)
+		*q.previewed = r
+	}
 	return nil
+}
+
+// Replay is the state that the records in [from, end) of a metadata log add up to.
+type Replay struct {
+	from, end int64
+	image     *metadata.Image
+	voters    voters
+	snapshots snapshotState
+}
+
+// Preview returns the image that [Open] would publish, and changes nothing on disk. Its errors are those of Open. As
+// long as the log directory stays locked, replay may be passed to Open once, as Options.Preview. It can be nil.
+func Preview(o Options) (image *metadata.Image, replay *Replay, err error) {
+	o.FS, o.Files, o.Pages, o.Logger = vfs.Overlay(o.FS), nil, nil, nil
+	o.Background, o.After, o.Metrics = nil, nil, nil
+	q := &Quorum{journal: newJournal(o), previewed: &replay}
+	if err := q.start(); err != nil {
+		return nil, nil, err
+	}
+	return q.Image(), replay, q.Close()
 }
 
 // openLog opens the log and starts the loader at the newest snapshot. It returns the offset of the first record that

@@ -46,6 +46,8 @@ type Options struct {
 
 	// Clean means that the log directory had a clean marker.
 	Clean bool
+	// Preview, if set, spares [Open] a second replay of the records that [Preview] has read.
+	Preview *Replay
 	// Shared means that other brokers copy the log. A full disk then refuses every change, because they would act on
 	// records that a crash can undo.
 	Shared bool
@@ -92,6 +94,7 @@ type Quorum struct {
 	epoch     int32       // leader epoch
 	unwritten unwritten   // guarded by turn
 	dynamic   atomic.Bool // kraft.version is 1
+	previewed **Replay    // receives the result of the replay; nil outside of Preview
 
 	closing sync.Once
 }
@@ -101,8 +104,15 @@ type Quorum struct {
 // Errors: ErrNotSoleVoter, *[record.CorruptError], *[metadata.UnknownRecordError], other replay errors, I/O errors.
 func Open(o Options) (*Quorum, error) {
 	q := &Quorum{journal: newJournal(o)}
+	if err := q.start(); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+func (q *Quorum) start() error {
 	err := q.open()
-	if vfs.IsFull(err) && !o.Shared && hasLog(o.FS, q.dir) {
+	if vfs.IsFull(err) && !q.o.Shared && hasLog(q.o.FS, q.dir) {
 		if q.log != nil {
 			_ = q.log.Abandon()
 		}
@@ -113,10 +123,10 @@ func Open(o Options) (*Quorum, error) {
 		if q.log != nil {
 			err = errors.Join(err, q.log.Abandon())
 		}
-		return nil, fmt.Errorf("open metadata log %s: %w", q.dir, err)
+		return fmt.Errorf("open metadata log %s: %w", q.dir, err)
 	}
 	q.dynamic.Store(q.voters.kraftVersion > 0)
-	return q, nil
+	return nil
 }
 
 func (q *Quorum) open() error {
