@@ -127,6 +127,9 @@ type Broker struct {
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
 	metadataDir *logdir.Set
 
+	// highWatermarks writes their checkpoint. It is nil until the partitions are loaded, and in a cluster.
+	highWatermarks atomic.Pointer[job]
+
 	// hasReplicas publishes replicas to the admin port, which may open first.
 	hasReplicas atomic.Bool
 

@@ -89,3 +89,42 @@ func TestSchedulerKeepsLanesApart(t *testing.T) {
 		}
 	})
 }
+
+func TestPeriodicTasksDoNotDriftApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduler(2)
+		defer s.stop()
+		var runs atomic.Int32
+		time.Sleep(2 * time.Second)
+		s.Every(beat, beat, func() {
+			if at := time.Since(s.began); at%beat != 0 {
+				t.Errorf("a run began after %v, off the beat", at)
+			}
+			runs.Add(1)
+			time.Sleep(time.Second)
+		})
+		time.Sleep(10 * beat)
+		if n := runs.Load(); n != 10 {
+			t.Errorf("got %d runs in 10 beats", n)
+		}
+	})
+}
+
+func TestJobRunsOnceForManyRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs atomic.Int32
+		j := &job{scheduler: newScheduler(2), delay: time.Second}
+		defer j.scheduler.stop()
+		j.task = func() {
+			if runs.Add(1) == 1 {
+				j.request() // a change during a run needs another run
+			}
+		}
+		j.request()
+		j.request()
+		time.Sleep(time.Hour)
+		if n := runs.Load(); n != 2 {
+			t.Errorf("got %d runs, want 2", n)
+		}
+	})
+}

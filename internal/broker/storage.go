@@ -38,7 +38,7 @@ func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{Replicated: b.member != nil,
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
 		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
-		Memory: b.decompression, Offline: b.directoryFailed,
+		Align: b.scheduler.onBeat, Memory: b.decompression, Offline: b.directoryFailed,
 		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs, Hold: b.holdPartition,
 	}
 }
@@ -94,28 +94,33 @@ func (b *Broker) openMetadata(context.Context) error {
 		return err
 	}
 	b.quorum = q
-	b.settleAfter(roomCheck, q)
-	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
-		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
-			b.log.Error("cannot write a snapshot of the metadata", "error", err)
-		}
-	})
+	b.settleWhenFull(q)
+	b.scheduleSnapshots(q)
 	return nil
 }
 
-// settleAfter retries the metadata writes that wait for disk space. While there are none, it looks less often.
-func (b *Broker) settleAfter(delay time.Duration, q *quorum.Quorum) {
-	b.scheduler.After(delay, func() {
-		if q.Settle() {
-			b.settleAfter(idleRoomCheck, q)
-		} else {
-			b.settleAfter(roomCheck, q)
+// settleWhenFull retries the metadata writes that wait for disk space, for as long as there are any.
+func (b *Broker) settleWhenFull(q *quorum.Quorum) {
+	settle := &job{scheduler: b.scheduler, delay: roomCheck}
+	settle.task = func() {
+		if !q.Settle() {
+			settle.request()
 		}
-	})
+	}
+	q.WhenFull(settle.request)
 }
 
-// idleRoomCheck is as long as a topic's deletion retries its own write, so no time passes without retries.
-const idleRoomCheck = 5 * time.Second
+// scheduleSnapshots looks for a due snapshot after each change of metadata. It also looks once a minute, because time
+// alone can make one due.
+func (b *Broker) scheduleSnapshots(q *quorum.Quorum) {
+	snapshots := &job{scheduler: b.scheduler, delay: snapshotCheck, task: func() {
+		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
+			b.log.Error("cannot write a snapshot of the metadata", "error", err)
+		}
+	}}
+	snapshots.alsoEvery(time.Minute)
+	q.Subscribe(func(*metadata.Delta, *metadata.Image) { snapshots.request() })
+}
 
 // roomCheck is the interval for retrying metadata writes that wait in memory because the disk was full.
 const roomCheck = time.Second
@@ -169,6 +174,7 @@ func (b *Broker) writeBootstrap(home logdir.Directory) error {
 func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
+		Moved:       func() { b.highWatermarks.Load().request() },
 		TopicConfig: b.topicConfig, Timer: replica.RealTimer, Leadership: b.leadership,
 		Logger: b.loggers.logger(replicaLogger), Cluster: b.replication()})
 	b.hasReplicas.Store(true)
@@ -193,10 +199,22 @@ func (b *Broker) loadLogs(ctx context.Context, image func() *metadata.Image) err
 	})
 }
 
+// scheduleHighWatermarks writes the high watermarks one interval after a change. The runs without a change notice a log
+// directory that has disappeared. A single node needs them less often, because no other broker could take over.
 func (b *Broker) scheduleHighWatermarks() {
-	every := b.config().ReplicaHighWatermarkCheckpointInterval
-	b.scheduler.Every(every, every, b.replicas.CheckpointHighWatermarks)
+	interval := b.config().ReplicaHighWatermarkCheckpointInterval
+	if b.member != nil {
+		b.scheduler.Every(interval, interval, b.replicas.CheckpointHighWatermarks)
+		return
+	}
+	write := &job{scheduler: b.scheduler, delay: interval, task: b.replicas.CheckpointHighWatermarks}
+	write.alsoEvery(min(interval, time.Hour) * idleIntervals)
+	b.highWatermarks.Store(write)
+	write.request()
 }
+
+// idleIntervals makes a minute of the default replica.high.watermark.checkpoint.interval.ms.
+const idleIntervals = 12
 
 // assignment returns the metadata's view of a partition that was found in a log directory.
 func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {

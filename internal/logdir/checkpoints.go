@@ -3,6 +3,7 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 
 	"golang.org/x/sync/errgroup"
@@ -79,17 +80,24 @@ func (s *Set) saveRecoveryPoints(d *directory) {
 	}
 }
 
-// checkpointed returns the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
-// copies, unless the same directory also serves the partition.
-func (s *Set) checkpointed(d *directory) map[checkpoint.TopicPartition]*commitlog.Log {
-	all := s.Locate()
-	logs := make(map[checkpoint.TopicPartition]*commitlog.Log, len(all)/len(s.opts.Dirs))
-	for _, l := range all {
-		if l.Dir == d.path && logs[l.Partition] == nil {
-			logs[l.Partition] = l.Log
+// checkpointed iterates over the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
+// copies, unless the same directory also serves the partition. The loop's body runs under mu.
+func (s *Set) checkpointed(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
+	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		for tp, e := range s.logs {
+			if e.dir.path == d.path && !yield(tp, e.log) {
+				return
+			}
+		}
+		for tp, e := range s.copies {
+			served := s.logs[tp]
+			if e.dir.path == d.path && (served == nil || served.dir.path != d.path) && !yield(tp, e.log) {
+				return
+			}
 		}
 	}
-	return logs
 }
 
 // startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
@@ -116,22 +124,50 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	return starts
 }
 
-func (s *Set) checkpointRecoveryPoints(d *directory) error {
+func (s *Set) checkpointRecoveryPoints(d *directory) error { return s.writeRecoveryPoints(d, 0) }
+func (s *Set) checkpointStartOffsets(d *directory) error   { return s.writeStartOffsets(d, 0) }
+
+func (s *Set) writeRecoveryPoints(d *directory, maySkip int) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d)); err != nil {
+	err := d.savedRecoveryPoints.write(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d), maySkip)
+	if err != nil {
 		return fmt.Errorf("write recovery points: %w", err)
 	}
 	return nil
 }
 
-func (s *Set) checkpointStartOffsets(d *directory) error {
+func (s *Set) writeStartOffsets(d *directory, maySkip int) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	starts := s.startOffsets(d)
-	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
+	err := d.savedStartOffsets.write(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), s.startOffsets(d), maySkip)
+	if err != nil {
 		return fmt.Errorf("write log start offsets: %w", err)
 	}
+	return nil
+}
+
+// idleSkips is how often in a row the periodic job leaves an unchanged checkpoint alone. Then it writes the file
+// anyway, so that even an idle broker notices a disk that refuses writes.
+const idleSkips = 9
+
+// savedOffsets is the content of a checkpoint file that this process has written.
+type savedOffsets struct {
+	offsets checkpoint.Offsets // nil if the content is unknown
+	skipped int
+}
+
+// write replaces the file. If the content is the same, it skips up to maySkip writes in a row.
+func (c *savedOffsets) write(fsys vfs.FS, name string, offsets checkpoint.Offsets, maySkip int) error {
+	if c.offsets != nil && c.skipped < maySkip && maps.Equal(c.offsets, offsets) {
+		c.skipped++
+		return nil
+	}
+	*c = savedOffsets{} // a failed write may leave either content
+	if err := checkpoint.WriteOffsets(fsys, name, offsets); err != nil {
+		return err
+	}
+	c.offsets = offsets
 	return nil
 }
 

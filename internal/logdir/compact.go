@@ -48,6 +48,9 @@ func (s *Set) cleanerFailed(dir string, err error) {
 
 // sleep waits on the scheduler's clock.
 func (s *Set) sleep(ctx context.Context, d time.Duration) error {
+	if s.opts.Align != nil {
+		d = s.opts.Align(d)
+	}
 	over := make(chan struct{})
 	s.opts.Scheduler.After(d, func() { close(over) })
 	select {

@@ -34,6 +34,8 @@ type directory struct {
 	// writing serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
 	// Set.mu.
 	writing sync.Mutex
+	// writing guards these two.
+	savedRecoveryPoints, savedStartOffsets savedOffsets
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
 	// savedHighWatermarks is the content of the checkpoint, if this process has written it.

@@ -45,3 +45,38 @@ func TestHighWatermarksAreWrittenOnlyAfterAChange(t *testing.T) {
 	expect("deleted partition", nil)
 	must(t, s.Close(1))
 }
+
+func TestUnchangedCheckpointsAreRarelyWritten(t *testing.T) {
+	const points, starts = "/data/" + checkpoint.RecoveryPointFile, "/data/" + checkpoint.LogStartOffsetFile
+	writes, scheduler := map[string]int{}, &byHand{}
+	fsys := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, name string) error {
+		if file := strings.TrimSuffix(name, ".tmp"); op == faultfs.WriteAt && (file == points || file == starts) {
+			writes[file]++
+		}
+		return nil
+	}))
+	s := openSet(t, testOptions(fsys, scheduler, "/data"))
+	log, err := s.Create(checkpoint.TopicPartition{Topic: "a"}, [16]byte{1}, commitlog.DefaultConfig())
+	must(t, err)
+	expect := func(when string, runs int, want map[string]int) {
+		t.Helper()
+		clear(writes)
+		for range runs {
+			for _, task := range scheduler.every {
+				task()
+			}
+		}
+		if !maps.Equal(writes, want) {
+			t.Errorf("%s: got the writes %v, want %v", when, writes, want)
+		}
+	}
+	expect("ten runs", 10, map[string]int{points: 1, starts: 1})
+	expect("the eleventh", 1, map[string]int{points: 1, starts: 1})
+	appendOne(t, log, "v")
+	appendOne(t, log, "v")
+	must(t, log.Flush())
+	expect("after a flush", 1, map[string]int{points: 1})
+	must(t, log.SetStartOffset(1))
+	expect("after a deletion", 1, map[string]int{starts: 1})
+	must(t, s.Close(1))
+}

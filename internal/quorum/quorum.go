@@ -93,6 +93,7 @@ type Quorum struct {
 	journal
 	epoch     int32       // leader epoch
 	unwritten unwritten   // guarded by turn
+	whenFull  func()      // guarded by turn
 	dynamic   atomic.Bool // kraft.version is 1
 	previewed **Replay    // receives the result of the replay; nil outside of Preview
 

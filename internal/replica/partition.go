@@ -25,6 +25,7 @@ type Partition struct {
 
 	nodeID  int32
 	cluster *replication // nil on a single node
+	moved   func()       // Options.Moved
 
 	mu    sync.RWMutex // guards the fields up to hwMu
 	state State
@@ -68,7 +69,7 @@ type State struct {
 
 func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		state:    noState(),
+		state: noState(), moved: func() {},
 		watchers: map[*Watcher]struct{}{}}
 }
 
@@ -220,6 +221,7 @@ func (p *Partition) checkEpoch(caller int32) error {
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	p.hw.Store(hw)
 	log.UpdateHighWatermark(hw)
+	p.moved()
 }
 
 // enoughInSync reports whether min.insync.replicas allows an append with acks=all.

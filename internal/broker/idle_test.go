@@ -1,0 +1,87 @@
+package broker
+
+import (
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/controller"
+	"tidemark/internal/replica"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// startUnreachable starts a broker inside a bubble and closes its socket, which would keep the bubble's clock still.
+func startUnreachable(t *testing.T, fsys vfs.FS) *Broker {
+	b, err := Start(t.Context(), Options{FS: fsys, Properties: map[string]string{
+		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stopBroker(t, b) })
+	if err := b.server.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestIdleBrokerWakesOnlyOnTheBeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startUnreachable(t, vfs.NewMem()).scheduler
+		timersAfter := func(d time.Duration) map[*time.Timer]struct{} {
+			time.Sleep(d)
+			synctest.Wait()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return maps.Clone(s.timers)
+		}
+		const minutes = 11 // more than the longest period but one, that of the scrub
+		wakeUps, before := 0, timersAfter(time.Minute)
+		for range minutes * 60 {
+			now := timersAfter(time.Second)
+			if !maps.Equal(now, before) {
+				wakeUps++
+			}
+			before = now
+		}
+		if wakeUps != 4*minutes {
+			t.Errorf("timers fired in %d different seconds of %d minutes, want %d", wakeUps, minutes, 4*minutes)
+		}
+	})
+}
+
+func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		b := startUnreachable(t, mem)
+		expect := func(when string, want checkpoint.Offsets) {
+			t.Helper()
+			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
+			synctest.Wait()
+			got, err := checkpoint.ReadOffsets(mem, "/data/"+checkpoint.HighWatermarkFile)
+			if err != nil || !maps.Equal(got, want) {
+				t.Errorf("%s: got %v, want %v (%v)", when, got, want, err)
+			}
+		}
+		expect("at the start", nil)
+		_, err := b.quorum.Submit(t.Context(), controller.CreateTopics{
+			Topics: []controller.NewTopic{{Name: "a", Partitions: 1, ReplicationFactor: 1}}}, auth.Anonymous)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tp := checkpoint.TopicPartition{Topic: "a"}
+		expect("new partition", checkpoint.Offsets{tp: 0})
+		p, _ := b.replicas.Partition("a", 0)
+		batch := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})
+		if err = batch.Append(time.Now().UnixMilli(), nil, nil, nil); err == nil {
+			_, err = p.Append(batch.Bytes(), replica.AppendOptions{LeaderEpoch: replica.NoEpoch})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect("after an append", checkpoint.Offsets{tp: 1})
+	})
+}
