@@ -10,6 +10,12 @@ import (
 // gitURL never reaches the network: git maps it to a local repository and may use no other protocol.
 const gitURL = "git.example.invalid/team/tidemark.git"
 
+// quickFlags returns GOFLAGS for a module that no other build shares packages with. Without inlining and debug data,
+// compiling it takes less than half the time. Its dependencies keep the usual flags, so they come from the cache.
+func quickFlags(module string) string {
+	return "GOFLAGS=-trimpath -modcacherw -ldflags=-w '-gcflags=" + module + "/...=-l -dwarf=false'"
+}
+
 // publish commits a copy of the checkout, with a tag unless tag is empty. It returns a new module outside the checkout
 // that contains testdata/user and can fetch the copy from gitURL.
 func publish(t *testing.T, repository place, tag string) place {
@@ -28,10 +34,10 @@ func publish(t *testing.T, repository place, tag string) place {
 
 	// The user's module can select other versions for the tests of dependencies. Those are not in the cache.
 	proxies := "file://" + run(t, "go", "env", "GOMODCACHE") + "/cache/download," + run(t, "go", "env", "GOPROXY")
-	dir := t.TempDir()
+	dir, module := t.TempDir(), repository.run(t, "go", "list", "-m")
 	user := place{dir, []string{"GIT_CONFIG_GLOBAL=" + config, "GOPRIVATE=" + gitURL,
 		"GONOPROXY=" + gitURL, "GOPROXY=" + proxies, "GOSUMDB=off",
-		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw"}}
+		"GOMODCACHE=" + t.TempDir(), "GOBIN=" + dir, "CGO_ENABLED=0", quickFlags(module)}}
 	user.run(t, "cp", repository.dir+"/test/dist/testdata/user/user_test.go", ".")
 	user.run(t, "go", "mod", "init", "user")
 	return user
@@ -67,5 +73,6 @@ func TestRename(t *testing.T) {
 	user.run(t, "go", "get", gitURL+"@latest")
 	user.run(t, "go", "mod", "tidy")
 	contains(t, user.run(t, "go", "test", "-v", "-vet=off"), "--- PASS: TestProduceThenLookUp")
+	repository.env = []string{quickFlags(gitURL)}
 	repository.run(t, "go", "test", "-vet=off", "./internal/lint")
 }

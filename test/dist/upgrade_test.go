@@ -15,7 +15,8 @@ func TestUpgradeAndDowngrade(t *testing.T) {
 		t.Fatalf("this test needs the full history (git fetch --unshallow): %v\n%s", err, out)
 	}
 	source := place{untar(t, archive), []string{"CGO_ENABLED=0"}}
-	source.run(t, "go", "build", "-trimpath", "-tags=nethttpomithttp2", "-ldflags=-s -w", "-o", "old", "./cmd/tidemark")
+	source.env = append(source.env, quickFlags(source.run(t, "go", "list", "-m")))
+	source.run(t, "go", "build", "-o", "old", "./cmd/tidemark")
 	old, current := source.dir+"/old", releasedBinary(t)
 
 	for name, binaries := range map[string][]string{"old first": {old, current}, "current first": {current, old}} {

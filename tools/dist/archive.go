@@ -1,5 +1,7 @@
 package main
 
+import "compress/gzip"
+
 // buildArchives makes one archive for each platform, laid out so that it can be unpacked into /usr/local.
 func (r *release) buildArchives() error {
 	service, err := readTree(linuxDir)
@@ -21,7 +23,7 @@ func (r *release) buildArchives() error {
 		if err != nil {
 			return err
 		}
-		r.artefacts["tidemark-"+b.String()+".tar.gz"] = compress(data)
+		r.artefacts["tidemark-"+b.String()+".tar.gz"] = compress(data, gzip.DefaultCompression)
 	}
 	return nil
 }

@@ -15,6 +15,21 @@ const fetchAdvice = `Set DEBS_FROM to the URL of a Debian mirror, or to a direct
 If Debian has replaced this version, use a URL in Debian's snapshot archive, or move the pin in tools/dist/debian.go.
 Only the image needs this file: DISTFLAGS='-only archive,deb,rpm' builds the rest`
 
+// fetchAll fills the cache, so that a missing package ends the run before the compilers start.
+func (r *release) fetchAll(platforms []platform) error {
+	for _, target := range platforms {
+		if target.os != "linux" {
+			continue
+		}
+		for _, p := range pins {
+			if _, err := r.fetch(p, target.arch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // fetch returns a pinned package, from the user's cache if possible.
 func (r *release) fetch(p pin, arch string) ([]byte, error) {
 	cache, err := os.UserCacheDir()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -104,7 +105,7 @@ func (r *release) layer(files tree, p platform) (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := compress(plain)
+	data := compress(plain, gzip.BestCompression) // three times as slow as the default, but the limit is close
 	if len(data) > maxImageBytes {
 		return nil, fmt.Errorf("the image for %s is %s compressed, over the limit of %s",
 			p, megabytes(len(data)), megabytes(maxImageBytes))

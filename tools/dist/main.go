@@ -82,6 +82,11 @@ func run(o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.scratch)) }()
+	if slices.Contains(kinds, "image") {
+		if err := r.fetchAll(o.platforms(kinds)); err != nil {
+			return err
+		}
+	}
 	if err := r.prepare(o.platforms(kinds)); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"compress/gzip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,7 +54,7 @@ func (r *release) prefixTree(b binary) tree {
 		"share/zsh/site-functions/_tidemark":            regular(r.completions["zsh"]),
 	}
 	for name, page := range r.pages {
-		t["share/man/man1/"+name+".gz"] = regular(compress(page.data))
+		t["share/man/man1/"+name+".gz"] = regular(compress(page.data, gzip.BestCompression))
 	}
 	t.add("share/doc/tidemark", r.licenses)
 	t.add("share/tidemark", r.monitoring)

@@ -77,9 +77,9 @@ func (t tree) tar(modified time.Time) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-func compress(data []byte) []byte {
+func compress(data []byte, level int) []byte {
 	var out bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid, and writing to memory cannot fail
+	w, _ := gzip.NewWriterLevel(&out, level) // the levels are valid, and writing to memory cannot fail
 	_, _ = w.Write(data)
 	_ = w.Close()
 	return out.Bytes()
