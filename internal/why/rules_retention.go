@@ -150,6 +150,6 @@ func cutFiles(f *facts, p *partition) *Finding {
 		return nil
 	}
 	return f.wasted(p.CutBytes, "%s keeps %s that were cut from its log in %s, which retention never deletes.",
-		p, size(p.CutBytes), phrase.Count(int64(p.CutFiles), "file")).
+		p, size(p.CutBytes), phrase.Count(p.CutFiles, "file")).
 		advise("Remove %s/cut-* once you are sure that you need none of those records.", shell.Quote(p.folder))
 }
