@@ -39,6 +39,8 @@ type Options struct {
 	Logger *slog.Logger // nil: silent
 	// Logs lists the logs that can be worked on, whatever their cleanup.policy.
 	Logs func() []Partition
+	// Compacted, if set, is Logs without the logs whose cleanup.policy lacks compact. Every pass asks for them twice.
+	Compacted func() []Partition
 	// Failed, if set, receives errors of a directory's checkpoint file. Each log reports its own errors.
 	Failed func(dir string, err error)
 	// MaxDecompressedBytes bounds what one batch may decompress to; 0: 256 MiB.
@@ -84,6 +86,9 @@ type Uncleanable struct {
 func New(o Options) *Cleaner {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Compacted == nil {
+		o.Compacted = o.Logs
 	}
 	c := &Cleaner{o: o, cfg: o.Config,
 		busy:        make(map[checkpoint.TopicPartition]*job),

@@ -69,7 +69,7 @@ func (c *Cleaner) choose(ctx context.Context) (*plan, context.Context, func()) {
 
 // compacted lists the logs with the policy compact that are not being worked on.
 func (c *Cleaner) compacted() []Partition {
-	logs := c.o.Logs()
+	logs := c.o.Compacted()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(logs, func(p Partition) bool {

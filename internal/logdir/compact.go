@@ -11,7 +11,9 @@ import (
 func (s *Set) newCleaner() *cleaner.Cleaner {
 	return cleaner.New(cleaner.Options{
 		FS: s.opts.FS, Config: s.opts.Settings.Cleaner, Clock: s.opts.Clock, Sleep: s.sleep, Logger: s.opts.Logger,
-		Logs: s.cleanable, Failed: s.cleanerFailed, Memory: s.opts.Memory,
+		Failed: s.cleanerFailed, Memory: s.opts.Memory,
+		Logs:      func() []cleaner.Partition { return s.cleanable(false) },
+		Compacted: func() []cleaner.Partition { return s.cleanable(true) },
 	})
 }
 
@@ -19,12 +21,11 @@ func (s *Set) newCleaner() *cleaner.Cleaner {
 func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
 
 // cleanable returns the logs that are online and on disk.
-func (s *Set) cleanable() []cleaner.Partition {
+func (s *Set) cleanable(onlyCompacted bool) (out []cleaner.Partition) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := make([]cleaner.Partition, 0, len(s.logs))
 	for tp, e := range s.logs {
-		if e.dir.failure == nil && e.memory == nil {
+		if e.dir.failure == nil && e.memory == nil && (!onlyCompacted || e.log.Config().CleanupPolicy.Compact()) {
 			out = append(out, cleaner.Partition{Name: tp, Log: e.log, Dir: e.dir.path})
 		}
 	}

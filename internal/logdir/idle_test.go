@@ -80,3 +80,16 @@ func TestUnchangedCheckpointsAreRarelyWritten(t *testing.T) {
 	expect("after a deletion", 1, map[string]int{starts: 1})
 	must(t, s.Close(1))
 }
+
+func TestCleanerPassMakesNoListOfOtherLogs(t *testing.T) {
+	s := openSet(t, testOptions(stoppedDisk(t, 3), &byHand{}, "/data"))
+	log, err := s.Log(checkpoint.TopicPartition{Topic: "a", Partition: 1})
+	must(t, err)
+	config := log.Config()
+	config.CleanupPolicy = commitlog.CleanupCompact
+	log.UpdateConfig(config)
+	if got := s.cleanable(true); cap(got) != 1 || got[0].Log != log || len(s.cleanable(false)) != 3 {
+		t.Errorf("got the compacted logs %v in room for %d, want only a-1", got, cap(got))
+	}
+	must(t, s.Close(2))
+}
