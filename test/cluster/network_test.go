@@ -7,14 +7,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 )
 
 // network has a proxy in front of each node, through which the other nodes connect. A cut holds bytes back and delivers
 // them when it heals, as TCP does after lost packets. Nodes therefore also meet requests and answers that are stale.
 type network struct {
-	census census
-
 	mu      sync.Mutex
 	changed *sync.Cond
 	cuts    map[link]bool
@@ -103,8 +100,7 @@ func (w *network) serve(in net.Conn, id int32, addr string) {
 		return
 	}
 	defer out.Close()
-	accepted := time.Now()
-	origin := sync.OnceValues(func() (int32, bool) { return w.origin(in, accepted) })
+	origin := sync.OnceValues(func() (int32, bool) { return w.origin(in) })
 	go carry(in, out, func([]byte) bool { return w.pass(origin, id, nil) })
 	carry(out, in, func(request []byte) bool { return w.pass(origin, id, request) })
 }

@@ -3,63 +3,81 @@
 package cluster
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
-	"strings"
-	"sync"
-	"time"
+	"syscall"
 )
 
-// census says which node owns which connection. Reading that from /proc is slow, so all who wait share the next
-// reading. With one reading each, a busy machine would never recover: nodes time out and open even more connections.
-type census struct {
-	mu     sync.Mutex
-	begun  time.Time
-	owners map[[2]string]int32 // by local and remote port, in hex
-}
-
-// origin returns the node that opened a connection, or false if it has closed its end. It accepts any reading
-// that began after since.
-func (w *network) origin(conn net.Conn, since time.Time) (id int32, ok bool) {
-	port := func(a net.Addr) string { return fmt.Sprintf("%04X", a.(*net.TCPAddr).Port) }
-	for try := 0; try < 3 && !ok; try++ { // a listing can miss a socket while others open and close
-		w.census.mu.Lock()
-		if w.census.begun.Before(since) {
-			w.census.begun = time.Now()
-			w.census.owners = w.readOwners()
-		}
-		id, ok = w.census.owners[[2]string{port(conn.RemoteAddr()), port(conn.LocalAddr())}]
-		since = w.census.begun.Add(1)
-		w.census.mu.Unlock()
+// origin returns the node that opened a connection, or false if it has closed its end.
+//
+// It must be quick. A node that waits too long opens another connection, which waits again, and on a busy machine a cut
+// of one node would then cut them all. That rules out /proc/net/tcp, which lists every socket of the machine.
+func (w *network) origin(conn net.Conn) (int32, bool) {
+	inode, err := peerInode(conn)
+	if err != nil {
+		panic(fmt.Sprintf("cannot ask the kernel for the other end of a connection: %v", err))
 	}
-	return id, ok
-}
-
-func (w *network) readOwners() map[[2]string]int32 {
+	if inode == 0 {
+		return 0, false
+	}
 	w.mu.Lock()
 	pids := maps.Clone(w.pids)
 	w.mu.Unlock()
-	files, owners := map[string]int32{}, map[[2]string]int32{}
+	socket := fmt.Sprintf("socket:[%d]", inode)
 	for id, pid := range pids {
-		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
-		for _, path := range descriptors {
-			if target, err := os.Readlink(path); err == nil {
-				files[target] = id
+		dir := fmt.Sprintf("/proc/%d/fd/", pid)
+		descriptors, _ := os.ReadDir(dir) // the process may have ended
+		for _, d := range descriptors {
+			if target, _ := os.Readlink(dir + d.Name()); target == socket {
+				return id, true
 			}
 		}
 	}
-	port := func(address string) string { return address[len(address)-4:] }
-	for _, path := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		table, _ := os.ReadFile(path) // a system without IPv6 has only the first
-		for line := range strings.Lines(string(table)) {
-			f := strings.Fields(line)
-			if id, owned := files["socket:["+f[9]+"]"]; owned {
-				owners[[2]string{port(f[1]), port(f[2])}] = id
-			}
-		}
+	return 0, false
+}
+
+// peerInode returns the inode of the other end of a connection on loopback, or 0 if that is closed. See sock_diag(7).
+func peerInode(conn net.Conn) (uint32, error) {
+	const (
+		diagByFamily = 20 // SOCK_DIAG_BY_FAMILY
+		requestBytes = 56 // struct inet_diag_req_v2
+		inodeAt      = 68 // in struct inet_diag_msg
+	)
+	from, to, native := conn.RemoteAddr().(*net.TCPAddr), conn.LocalAddr().(*net.TCPAddr), binary.NativeEndian
+	message := make([]byte, syscall.NLMSG_HDRLEN+requestBytes)
+	native.PutUint32(message, uint32(len(message)))
+	native.PutUint16(message[4:], diagByFamily)
+	native.PutUint16(message[6:], syscall.NLM_F_REQUEST)
+	request := message[syscall.NLMSG_HDRLEN:]
+	request[0], request[1] = syscall.AF_INET, syscall.IPPROTO_TCP
+	binary.BigEndian.PutUint16(request[8:], uint16(from.Port))
+	binary.BigEndian.PutUint16(request[10:], uint16(to.Port))
+	copy(request[12:], from.IP.To4())
+	copy(request[28:], to.IP.To4())
+	native.PutUint64(request[48:], ^uint64(0)) // INET_DIAG_NOCOOKIE
+
+	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.NETLINK_INET_DIAG)
+	if err != nil {
+		return 0, err
 	}
-	return owners
+	defer syscall.Close(fd)
+	if _, err := syscall.Write(fd, message); err != nil {
+		return 0, err
+	}
+	answer := make([]byte, 1024)
+	if _, err := syscall.Read(fd, answer); err != nil { // the kernel has answered during the write
+		return 0, err
+	}
+	body := answer[syscall.NLMSG_HDRLEN:]
+	if native.Uint16(answer[4:]) != syscall.NLMSG_ERROR {
+		return native.Uint32(body[inodeAt:]), nil
+	}
+	if err := syscall.Errno(-int32(native.Uint32(body))); !errors.Is(err, syscall.ENOENT) {
+		return 0, err
+	}
+	return 0, nil
 }
