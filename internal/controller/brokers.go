@@ -191,7 +191,8 @@ func (c BrokerHeartbeat) decide(d *decider) (any, error) {
 // gone.
 func (c BrokerHeartbeat) nextState(d *decider, b *metadata.Broker) HeartbeatReply {
 	switch {
-	case b.Fenced && c.WantShutdown:
+	case b.Fenced && c.WantShutdown: // it can still be the last member of an in-sync set
+		d.reassess(b.ID, metadata.NoLeader, metadata.NoLeader, inISR(b.ID))
 		return HeartbeatReply{IsFenced: true, ShouldShutDown: true, InControlledShutdown: b.InControlledShutdown}
 	case b.Fenced:
 		if c.WantFence || c.CurrentOffset < b.Epoch {

@@ -122,6 +122,19 @@ func TestControlledShutdown(t *testing.T) {
 	}
 }
 
+// Without eligible leader replicas, a fenced broker stays in the in-sync set if it is the last one.
+func TestFencedBrokerShutsDown(t *testing.T) {
+	k := newCluster(t)
+	k.do(UpdateFeatures{Updates: []FeatureUpdate{{elrFeature, 0, SafeDowngrade}}})
+	epoch := k.addBroker(1)
+	k.create(assignedTo("a", 1))
+	k.do(BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, WantFence: true})
+	k.do(UpdateFeatures{Updates: []FeatureUpdate{{elrFeature, 1, Upgrade}}})
+	k.expect("fenced", "a", "-1@1 isr=[1] elr=[] last=[]")
+	k.do(BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, WantShutdown: true})
+	k.expect("shut down", "a", "-1@1 isr=[] elr=[1] last=[]")
+}
+
 func TestUncleanElectionWhereAllowed(t *testing.T) {
 	k := newCluster(t)
 	k.do(UpdateFeatures{Updates: []FeatureUpdate{{elrFeature, 0, SafeDowngrade}}})
