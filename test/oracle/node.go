@@ -118,6 +118,9 @@ func (n *Node) Restart(t testing.TB, settings map[string]string) *Node {
 var (
 	complaint = regexp.MustCompile(`^\[[^]]*\] (ERROR|FATAL) `)
 	busy      = regexp.MustCompile(`Exceptionally slow controller event`) // says that the machine is slow, no more
+	// early matches a line and the next one if a starting controller has registered with itself before it was active.
+	// It then tries again.
+	early = regexp.MustCompile(`apiKey=CONTROLLER_REGISTRATION,.*\n.*\.NotControllerException: `)
 )
 
 // Errors returns the lines that the node logged as errors.
@@ -126,8 +129,9 @@ func (n *Node) Errors() []string { return Errors(n.Log()) }
 // Errors returns the lines of a Kafka server's log that are errors.
 func Errors(log string) []string {
 	var out []string
-	for _, line := range strings.Split(log, "\n") {
-		if complaint.MatchString(line) && !busy.MatchString(line) {
+	lines := strings.Split(log+"\n", "\n")
+	for i, line := range lines {
+		if complaint.MatchString(line) && !busy.MatchString(line) && !early.MatchString(line+"\n"+lines[i+1]) {
 			out = append(out, line)
 		}
 	}
