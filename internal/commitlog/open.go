@@ -148,7 +148,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if l.o.Clean {
 		l.recoveryPoint.Store(end)
 	}
-	if err := l.activate(segments[len(segments)-1], end); err != nil {
+	if err := segments[len(segments)-1].Activate(end); err != nil {
 		return err
 	}
 	if err := l.trimEpochsAtOpen(end); err != nil {
@@ -164,15 +164,6 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		return err
 	}
 	return l.isolateDamageAtOpen()
-}
-
-// activate prepares the last segment for appends. After a clean stop its indexes grow only with the first append, so
-// that a start changes no file of a partition without appends. Recovery has rewritten them anyway.
-func (l *Log) activate(last *segment.Segment, end int64) error {
-	if err := last.Activate(end); err != nil || l.o.Clean {
-		return err
-	}
-	return last.GrowIndexes()
 }
 
 // sealRecovered seals the segments that recovery has proven. Their old seals may describe the files before recovery, so

@@ -57,21 +57,22 @@ func (c *partitionCalls) expect(t *testing.T, when string, want map[faultfs.Op]i
 	clear(c.count)
 }
 
-func TestCleanStartOnlyReads(t *testing.T) {
+func TestCallsOfACleanStart(t *testing.T) {
 	const n = max(syncedTogether, manyFolders)
 	mem, calls := stoppedDisk(t, n), &partitionCalls{}
 	o := testOptions(faultfs.Wrap(mem, calls), &byHand{}, "/data")
 	s := openSet(t, o)
 	calls.expect(t, "start", map[faultfs.Op]int{faultfs.ReadDir: n, faultfs.Stat: 2 * n, faultfs.Open: 6 * n,
-		faultfs.ReadAt: 8 * n})
+		faultfs.ReadAt: 8 * n, faultfs.Truncate: 2 * n})
 	if open := o.Files.Stats().Open; open > 0 {
 		t.Errorf("%d files stay open", open)
 	}
 	must(t, s.Close(2))
-	calls.expect(t, "stop", map[faultfs.Op]int{faultfs.SyncAll: 1})
+	calls.expect(t, "stop", map[faultfs.Op]int{faultfs.Open: 2 * n, faultfs.Truncate: 2 * n, faultfs.SyncAll: 1})
 }
 
-func TestFirstAppendGrowsTheIndexes(t *testing.T) {
+// Kafka extends the indexes at its start too, and "log ls" shows their sizes.
+func TestCleanStartGrowsTheIndexes(t *testing.T) {
 	mem := stoppedDisk(t, 1)
 	s := openSet(t, testOptions(mem, &byHand{}, "/data"))
 	expect := func(when string, offsets, times int64) {
@@ -84,11 +85,11 @@ func TestFirstAppendGrowsTheIndexes(t *testing.T) {
 			}
 		}
 	}
-	expect("after the start", 0, 12)
+	expect("after the start", 10485760, 10485756)
 	log, err := s.Log(checkpoint.TopicPartition{Topic: "a"})
 	must(t, err)
 	if appendIn(t, log, "v", 0); log.ActiveBaseOffset() != 0 {
-		t.Error("the trimmed indexes counted as full, and the segment rolled")
+		t.Error("the indexes counted as full, and the segment rolled")
 	}
 	expect("after an append", 10485760, 10485756)
 	must(t, s.Close(2))
@@ -131,7 +132,7 @@ func TestLeaderEpochsShareTwoSyncs(t *testing.T) {
 			if op == faultfs.SyncAll {
 				expectEpochs(t, name+", power loss", mem.CrashClone(random, 0.5), 0, oldEpochs, newEpochs)
 			}
-			if op == faultfs.Open || !op.Mutates() {
+			if op == faultfs.Open || op == faultfs.Truncate || !op.Mutates() { // only the indexes are truncated
 				return nil
 			}
 			return calls.Inject(op, file)

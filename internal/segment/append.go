@@ -1,12 +1,10 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"sync"
 
-	"tidemark/internal/index"
 	"tidemark/record"
 )
 
@@ -21,7 +19,6 @@ type writerState struct {
 	firstTsKnown bool
 	createdMs    int64
 	preallocated bool // the .log file may be longer than its batches
-	trimmed      bool // the index files are as Activate found them, without room for entries
 }
 
 // appendPoint is the end of an active segment as its indexes know it. Between Write and Index, the log is longer.
@@ -47,8 +44,8 @@ func BatchOf(h record.Header, pos int64) Batch {
 	}
 }
 
-// Activate prepares an opened segment for appends. next is the log end offset. It changes no index file that
-// exists; [Segment.GrowIndexes] or the first append extends them to their full size.
+// Activate prepares an opened segment for appends, and extends its index files to their full size. next is the log end
+// offset.
 //
 // As in Kafka, the count of bytes since the last index entry starts at 0 after a restart.
 func (s *Segment) Activate(next int64) error {
@@ -64,28 +61,12 @@ func (s *Segment) Activate(next int64) error {
 	s.active.Store(true)
 	s.setProvenFrom(size)
 	s.flush.dirty.Store(true)
-	s.writer.trimmed = true
-	if s.has(HasIndex) && s.has(HasTime) {
-		return nil
-	}
-	return s.GrowIndexes()
-}
-
-// GrowIndexes makes room for entries in the indexes of an activated segment. Only the writer may call it.
-func (s *Segment) GrowIndexes() error {
-	if !s.writer.trimmed {
-		return nil
-	}
 	f := s.files()
 	if err := f.offsets.Grow(); err != nil {
 		return err
 	}
-	if err := f.times.Grow(); err != nil {
-		return err
-	}
 	s.setPresent(HasIndex | HasTime)
-	s.writer.trimmed = false
-	return nil
+	return f.times.Grow()
 }
 
 // Write appends whole batches and returns their position. firstTs is the MaxTimestamp of the first one. The caller then
@@ -103,9 +84,6 @@ func (s *Segment) Write(batches []byte, firstTs int64) (pos int64, err error) {
 			s.base, len(batches), pos)
 	}
 	f := s.files()
-	if err := s.GrowIndexes(); err != nil {
-		return 0, err
-	}
 	if err := s.makeOffsetIndex(f); err != nil {
 		return 0, err
 	}
@@ -192,8 +170,10 @@ func (s *Segment) Finish() error {
 	if err := s.writePendingTxns(); err != nil {
 		return err
 	}
-	if err := s.closeTimeIndex(f, largest); err != nil {
-		return err
+	if s.CanHold(largest.Offset) {
+		if _, err := f.times.Append(largest.Timestamp, largest.Offset, true); err != nil {
+			return err
+		}
 	}
 	if err := s.trimIndexes(f); err != nil {
 		return err
@@ -203,20 +183,6 @@ func (s *Segment) Finish() error {
 	}
 	s.active.Store(false)
 	return nil
-}
-
-// closeTimeIndex writes the closing entry, unless the index already ends with that timestamp.
-func (s *Segment) closeTimeIndex(f *files, largest index.TimeEntry) error {
-	if !s.CanHold(largest.Offset) {
-		return nil
-	}
-	_, err := f.times.Append(largest.Timestamp, largest.Offset, true)
-	if errors.Is(err, index.ErrFull) && s.writer.trimmed {
-		if err = s.GrowIndexes(); err == nil {
-			_, err = f.times.Append(largest.Timestamp, largest.Offset, true)
-		}
-	}
-	return err
 }
 
 func (s *Segment) trimIndexes(f *files) error {

@@ -43,9 +43,9 @@
 // # Concurrency
 //
 // One goroutine at a time is the writer: the holder of the log's append lock. Only the writer calls Activate,
-// GrowIndexes, ShouldRoll, Savepoint, Write, Index, AppendAborted, Undo, Finish, Recover, Cut, Truncate and Replace.
-// Any number of readers may work meanwhile. A reader passes the position up to which it may read, so it never sees half
-// a write. The fields of [Segment] give the lock order.
+// ShouldRoll, Savepoint, Write, Index, AppendAborted, Undo, Finish, Recover, Cut, Truncate and Replace. Any number of
+// readers may work meanwhile. A reader passes the position up to which it may read, so it never sees half a write. The
+// fields of [Segment] give the lock order.
 //
 // The log's list of segments holds one reference, and a reader takes another with Acquire. The files of a deleted
 // segment are removed when the last reference is released.

@@ -28,9 +28,6 @@ func (s *Segment) ShouldRoll(r Roll) (bool, error) {
 			return true, err
 		}
 	}
-	if err := s.GrowIndexes(); err != nil {
-		return false, err
-	}
 	f := s.files()
 	if full, err := f.offsets.IsFull(); full || err != nil {
 		return full, err
