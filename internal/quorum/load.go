@@ -59,10 +59,10 @@ func (q *Quorum) replayAll(list []SnapshotID, clean bool) error {
 		return err
 	}
 	q.image.Store(q.loader.Publish().Image())
-	if q.previewed != nil && q.loader.TransactionStart() < 0 { // the image lacks the records of an open transaction
+	if q.previewing && q.loader.TransactionStart() < 0 { // the image lacks the records of an open transaction
 		r := &Replay{from: next, end: end, image: q.Image(), voters: q.voters, snapshots: q.snapshots}
 		r.voters.last, r.snapshots.configured = slices.Clone(r.voters.last), maps.Clone(r.snapshots.configured)
-		*q.previewed = r
+		q.replayed = r
 	}
 	return nil
 }
@@ -80,11 +80,11 @@ type Replay struct {
 func Preview(o Options) (image *metadata.Image, replay *Replay, err error) {
 	o.FS, o.Files, o.Pages, o.Logger = vfs.Overlay(o.FS), nil, nil, nil
 	o.Background, o.After, o.Metrics = nil, nil, nil
-	q := &Quorum{journal: newJournal(o), previewed: &replay}
+	q := &Quorum{journal: newJournal(o), previewing: true}
 	if err := q.start(); err != nil {
 		return nil, nil, err
 	}
-	return q.Image(), replay, q.Close()
+	return q.Image(), q.replayed, q.Close()
 }
 
 // openLog opens the log and starts the loader at the newest snapshot. It returns the offset of the first record that

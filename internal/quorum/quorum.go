@@ -95,7 +95,9 @@ type Quorum struct {
 	unwritten unwritten   // guarded by turn
 	whenFull  func()      // guarded by turn
 	dynamic   atomic.Bool // kraft.version is 1
-	previewed **Replay    // receives the result of the replay; nil outside of Preview
+
+	previewing bool    // [Preview] has opened this quorum
+	replayed   *Replay // its result
 
 	closing sync.Once
 }
