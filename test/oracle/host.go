@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -33,7 +32,8 @@ type Host struct {
 func (k *Kafka) Host(t testing.TB) *Host {
 	t.Helper()
 	classes := filepath.Join(filepath.Dir(k.libs), fmt.Sprintf("host-%.6x", sha256.Sum256(hostSource)))
-	if err := produceOnce(classes, k.compileHost); err != nil {
+	compile := func(dir string) error { return k.javac(dir, "Host.java", hostSource) }
+	if err := produceOnce(classes, compile); err != nil {
 		t.Fatal(err)
 	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -54,18 +54,6 @@ func (k *Kafka) Host(t testing.TB) *Host {
 	}
 	t.Cleanup(func() { h.commands.Close() })
 	return h
-}
-
-func (k *Kafka) compileHost(dir string) error {
-	source := filepath.Join(dir, "Host.java")
-	if err := os.WriteFile(source, hostSource, 0o644); err != nil {
-		return err
-	}
-	out, err := exec.Command("javac", "-proc:none", "-cp", filepath.Join(k.libs, "*"), "-d", dir, source).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("javac Host.java: %w\n%s", err, out)
-	}
-	return nil
 }
 
 // Start starts a node on o.Dir, as [Kafka.Start] does, and returns its address. The previous node must be stopped.

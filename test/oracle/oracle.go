@@ -203,18 +203,23 @@ func log4j1(level, target string) string {
 }
 
 func (k *Kafka) compile(dir string) error {
-	source := filepath.Join(dir, "Runner.java")
-	if err := os.WriteFile(source, runnerSource, 0o644); err != nil {
-		return err
-	}
 	for name, text := range logging {
 		if err := os.WriteFile(filepath.Join(dir, name+".properties"), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
-	cmd := exec.Command("javac", "-cp", filepath.Join(k.libs, "*"), "-d", dir, source)
+	return k.javac(dir, "Runner.java", runnerSource)
+}
+
+// javac compiles one source file against Kafka's jars into dir.
+func (k *Kafka) javac(dir, name string, text []byte) error {
+	source := filepath.Join(dir, name)
+	if err := os.WriteFile(source, text, 0o644); err != nil {
+		return err
+	}
+	cmd := exec.Command("javac", "-proc:none", "-cp", filepath.Join(k.libs, "*"), "-d", dir, source)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("javac Runner.java: %w\n%s", err, out)
+		return fmt.Errorf("javac %s: %w\n%s", name, err, out)
 	}
 	return nil
 }
