@@ -16,6 +16,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
+	"tidemark/internal/config"
 	"tidemark/internal/jaas"
 	"tidemark/internal/secretfile"
 )
@@ -153,7 +154,7 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 	if started {
 		return err
 	}
-	return explainStart(err, o.readOnly, broker.LogDirs(from.properties))
+	return explainStart(err, o.readOnly, config.LogDirs(from.properties))
 }
 
 func newLogger(env *cli.Env) *slog.Logger {

@@ -12,7 +12,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logcmd"
-	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/provider"
 	"tidemark/internal/secretfile"
@@ -106,7 +105,7 @@ func resolveEarly(props, set map[string]string) map[string]string {
 // readOnlyDirs returns the directories that the settings name. The one for the metadata log holds the users and ACLs,
 // but a copy of the data may lack it.
 func (s settings) readOnlyDirs() []string {
-	dirs, metadata := broker.LogDirs(s.properties), config.Trim(s.properties["metadata.log.dir"])
+	dirs, metadata := config.LogDirs(s.properties), config.Trim(s.properties["metadata.log.dir"])
 	if _, err := os.Stat(metadata); err == nil && !slices.Contains(dirs, metadata) {
 		dirs = append(dirs, metadata)
 	}

@@ -125,7 +125,7 @@ func checkFormatted(env *cli.Env, given map[string]string) error {
 	if err != nil {
 		return configFailure(err)
 	}
-	dirs := append(broker.LogDirs(props), config.Trim(props["metadata.log.dir"]))
+	dirs := append(config.LogDirs(props), config.Trim(props["metadata.log.dir"]))
 	if props["process.roles"] == "" || slices.ContainsFunc(dirs, func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertiesFile))
 		return dir != "" && !errors.Is(err, fs.ErrNotExist)

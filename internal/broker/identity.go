@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
@@ -34,7 +33,7 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	if b.member == nil || b.control != nil { // in an existing cluster, that id may be taken
 		props["node.id"] = strconv.Itoa(firstNodeID)
 	}
-	for _, dir := range LogDirs(props) {
+	for _, dir := range config.LogDirs(props) {
 		// An unreadable file is reported later, when the log directories are opened.
 		m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))
 		if err == nil && m.NodeID >= 0 {
@@ -42,21 +41,6 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 		}
 	}
 	return props, nil
-}
-
-// LogDirs returns the log directories that props name.
-func LogDirs(props map[string]string) []string {
-	list := props["log.dirs"]
-	if list == "" {
-		list = props["log.dir"]
-	}
-	var dirs []string
-	for dir := range strings.SplitSeq(list, ",") {
-		if dir = strings.TrimSpace(dir); dir != "" {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
 }
 
 // newID returns a random id.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,9 +32,7 @@ var (
 
 // OddDirs warns about names of log directories that are taken literally, as in Kafka, but were hardly meant so.
 func OddDirs(props map[string]string) (remarks []string) {
-	dirs := strings.Split(cmp.Or(props["log.dirs"], props["log.dir"]), ",")
-	for _, dir := range append(dirs, props["metadata.log.dir"]) {
-		dir = strings.TrimSpace(dir)
+	for _, dir := range append(config.LogDirs(props), strings.TrimSpace(props["metadata.log.dir"])) {
 		why := properties.Pitfall(dir)
 		switch {
 		case strings.Contains(dir, "="): // a stray backslash has joined the next line, which may hold a secret

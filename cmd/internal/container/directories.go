@@ -4,7 +4,7 @@ import (
 	"path"
 	"slices"
 
-	"tidemark/internal/broker"
+	"tidemark/internal/config"
 )
 
 const (
@@ -19,7 +19,7 @@ func (p *plan) fillDirectories(in input) {
 		p.setDefault("log.dirs", p.dataDirectory(in))
 	}
 	dir := p.properties["metadata.log.dir"]
-	if dir != "" && !slices.Contains(broker.LogDirs(p.properties), dir) && !in.holdsData(dir) {
+	if dir != "" && !slices.Contains(config.LogDirs(p.properties), dir) && !in.holdsData(dir) {
 		p.ignore("metadata.log.dir", "the metadata log is kept in the first log directory")
 	}
 }
@@ -44,7 +44,7 @@ func (p *plan) dataDirectory(in input) string {
 
 // checkDirectories warns if the data is not where the user probably expects it.
 func (p *plan) checkDirectories(in input) {
-	dirs := broker.LogDirs(p.properties)
+	dirs := config.LogDirs(p.properties)
 	for i, dir := range dirs {
 		dirs[i] = path.Clean(dir)
 	}

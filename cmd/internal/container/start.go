@@ -14,6 +14,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
+	"tidemark/internal/config"
 )
 
 func (c *commands) start(ctx context.Context, edited string) error {
@@ -56,9 +57,9 @@ func (c *commands) serve(ctx context.Context, p *plan, ready func(*broker.Broker
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("%w\nuser %d must be able to write to %s: mount a volume there that belongs to this user, or run "+
 			"the container as the volume's owner (user: 1001 if bitnami/kafka wrote it; user: root if wurstmeister/kafka "+
-			"wrote it or Docker created the folder)", err, os.Getuid(), strings.Join(broker.LogDirs(p.properties), ", "))
+			"wrote it or Docker created the folder)", err, os.Getuid(), strings.Join(config.LogDirs(p.properties), ", "))
 	}
-	if err != nil && slices.ContainsFunc(broker.LogDirs(p.properties), writtenWithZooKeeper) {
+	if err != nil && slices.ContainsFunc(config.LogDirs(p.properties), writtenWithZooKeeper) {
 		return fmt.Errorf("%w\na broker in ZooKeeper mode wrote this data: migrate it to KRaft with Kafka 3.9, or use an "+
 			"empty volume", err)
 	}

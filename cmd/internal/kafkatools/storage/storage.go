@@ -15,7 +15,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/broker"
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
@@ -175,7 +174,7 @@ func loadNode(env *cli.Env, file string) (node, error) {
 		return node{}, cli.Fail(cli.ClassConfigException, "%s", err)
 	}
 	cli.CheckServerFile(env, props)
-	dirs := broker.LogDirs(props)
+	dirs := config.LogDirs(props)
 	if len(dirs) == 0 { // Kafka and serve have different defaults, so either guess could be wrong
 		return node{}, fmt.Errorf("%s does not name a log directory: set log.dirs", file)
 	}

@@ -1,0 +1,18 @@
+package config
+
+import "strings"
+
+// LogDirs returns the log directories that props name.
+func LogDirs(props map[string]string) []string {
+	list := props["log.dirs"]
+	if list == "" {
+		list = props["log.dir"]
+	}
+	var dirs []string
+	for dir := range strings.SplitSeq(list, ",") {
+		if dir = strings.TrimSpace(dir); dir != "" {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
