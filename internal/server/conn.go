@@ -117,7 +117,7 @@ func (r *deadlineReader) Read(p []byte) (int, error) {
 	if c.draining.Load() { // after the deadline was set, because drain sets both in the other order
 		return 0, os.ErrDeadlineExceeded
 	}
-	c.wakeups.Add(1)
+	defer c.wakeups.Add(1) // a read that begins to wait is no wake-up; its end is
 	switch {
 	case c.tls != nil:
 		return c.tls.Read(p)
