@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/layout"
 	"tidemark/test/proc"
@@ -24,42 +24,59 @@ import (
 
 var lengthFlag = flag.Duration("length", time.Hour, "how long make bench-hour runs")
 
-// hourWindow is the time for which quantiles are taken. The client keeps all latencies of a window in memory.
-const hourWindow = 20 * time.Second
-
 // BenchmarkHour measures Tidemark's latencies at the top rate while every kind of background work runs.
 //
 //	make bench-hour
 func BenchmarkHour(b *testing.B) {
-	defer debug.SetGCPercent(debug.SetGCPercent(clientGCPercent))
-	window := min(hourWindow, *lengthFlag)
-	s := &session{b: b, ctx: interrupt(), began: time.Now(), planned: *lengthFlag, steps: int(*lengthFlag / window)}
+	windows := max(int(*lengthFlag/windowLength), 1)
+	s := &session{b: b, ctx: interrupt(), began: time.Now(), planned: *lengthFlag, steps: windows}
 	admin := loopback(proc.FreePorts(b, 1)[0])
 	r := s.startAll([]contender{tidemarkAt("Tidemark", proc.Tidemark(b), with(quickRetention,
 		"tidemark.admin.listener", admin, "log.cleaner.backoff.ms", "3000", "log.flush.scheduler.interval.ms", "1000",
 		"metadata.log.max.record.bytes.between.snapshots", "1"))})[0]
-	l := endToEnd("the hour", scratch("latency", 1), topRate, latencyValueBytes)
+	measured := scratch("latency", 1)
 	compacted := data{topic: "compacted", partitions: 1,
 		configs: with(kept, "cleanup.policy", "compact", "segment.ms", "2000", "flush.ms", "1000")}
-	s.check(r.prepare(s.ctx, l.data))
+	s.check(r.prepare(s.ctx, measured))
 	s.check(r.prepare(s.ctx, compacted))
-	ctx, stop := context.WithCancel(s.ctx)
-	defer stop()
-	churned := make(chan error, 1)
-	go func() { churned <- churn(ctx, r.addr, compacted.topic) }()
-	var windows []figures
-	for s.step < s.steps {
-		f := s.turn(r, l, window)
-		windows, s.step, s.done = append(windows, f), s.step+1, s.done+window
-		s.say("p99 %s ms, p99.9 %s ms", number(f["p99Millis"]), number(f["p999Millis"]))
-		if len(churned) > 0 {
-			s.check(<-churned)
+
+	t := timetable{topic: measured.topic, start: time.Now().Add(time.Second), beats: int64(windows) * windowBeats,
+		records: topRate / int(time.Second/beat)}
+	ctx, stop := context.WithCancelCause(s.ctx)
+	defer stop(nil)
+	go func() { stop(churn(ctx, r.addr, compacted.topic)) }()
+	var latencies []time.Duration
+	var load errgroup.Group
+	load.Go(func() (err error) {
+		if latencies, err = t.run(ctx, r.addr, latencyValueBytes); err != nil {
+			stop(err)
+		}
+		return err
+	})
+	readings := s.readEachWindow(ctx, t, r, admin)
+	s.check(load.Wait())
+	s.publish("hour", strings.Replace(command(), "bench-kafka", "bench-hour", 1),
+		windowTable(readings, latencies)+s.backgroundWork(r, admin))
+}
+
+// readEachWindow takes a reading at the beginning of the timetable and after each window.
+func (s *session) readEachWindow(ctx context.Context, t timetable, r *rig, admin string) (readings []reading) {
+	for s.step = 0; s.step <= s.steps; s.step++ {
+		pause(ctx, time.Until(t.due(int64(s.step)*windowBeats)))
+		s.check(context.Cause(ctx))
+		stolen, err := stolenTime()
+		s.check(err)
+		cpu, err := cpuTime(r.process.PID())
+		s.check(err)
+		metric := s.metrics(admin)
+		within := func(bound string) int64 { return metric(`request_seconds_bucket{api="Produce",le="` + bound + `"}`) }
+		all := within("+Inf")
+		readings = append(readings, reading{stolen, cpu, all - within("0.0256"), all - within("0.1024")})
+		if s.done = time.Duration(s.step) * windowLength; s.done%time.Minute == 0 {
+			s.say("%d produce requests so far", all)
 		}
 	}
-	s.publish("hour", strings.Replace(command(), "bench-kafka", "bench-hour", 1),
-		latencyHead+latencyRow(topRate, r.name, windows)+
-			fmt.Sprintf("\nMedians of %s of %v, with the lowest and highest.\n", count(len(windows), "window"), window)+
-			s.brokersAccount(r, admin))
+	return readings
 }
 
 // churn overwrites the keys of a compacted topic and changes its config, until ctx ends or a request fails.
@@ -81,26 +98,28 @@ func churn(ctx context.Context, addr, topic string) error {
 	return err
 }
 
-// brokersAccount describes the background work that ran, and the slow produce requests by the broker's own clock.
-func (s *session) brokersAccount(r *rig, admin string) string {
+// metrics reads the broker's metrics and returns a function that looks one up.
+func (s *session) metrics(admin string) func(name string) int64 {
 	response, err := http.Get("http://" + admin + "/metrics")
 	s.check(err)
 	defer response.Body.Close()
 	page, err := io.ReadAll(response.Body)
 	s.check(err)
-	metric := func(name string) (n int64) {
+	return func(name string) (n int64) {
 		_, rest, _ := strings.Cut(string(page), "\ntidemark_"+name+" ")
 		if _, err := fmt.Sscan(rest, &n); err != nil {
 			s.b.Errorf("metric %s: %v", name, err)
 		}
 		return n
 	}
-	within := func(bound string) int64 { return metric(`request_seconds_bucket{api="Produce",le="` + bound + `"}`) }
+}
+
+// backgroundWork says what the broker did beside the measured load.
+func (s *session) backgroundWork(r *rig, admin string) string {
 	snapshots, err := filepath.Glob(filepath.Join(r.dir, layout.MetadataFolder, "*.checkpoint"))
 	s.check(err)
-	all := within("+Inf")
-	return fmt.Sprintf("Of %d produce requests, %d took more than 25.6 ms inside the broker and %d more than 102.4 ms.\n"+
-		"The broker deleted %d segments, compacted %d, flushed %d times and kept %s of the metadata.\n",
-		all, all-within("0.0256"), all-within("0.1024"), metric("segments_deleted_total"),
-		metric("segments_compacted_total"), metric("flushes_total"), count(len(snapshots), "snapshot"))
+	metric := s.metrics(admin)
+	return fmt.Sprintf("\nThe broker deleted %d segments, compacted %d, flushed %d times and kept %s of the metadata.\n",
+		metric("segments_deleted_total"), metric("segments_compacted_total"), metric("flushes_total"),
+		count(len(snapshots), "snapshot"))
 }
