@@ -199,6 +199,7 @@ func writeSnapshot(fsys vfs.FS, name string, epoch int32, lastMs int64, now time
 		err = fsys.SyncDir(filepath.Dir(name))
 	}
 	if err != nil {
+		_ = fsys.Remove(part) // a full disk needs the room; if this fails, the next start removes the file
 		return fmt.Errorf("write snapshot %s: %w", name, err)
 	}
 	return nil
