@@ -37,21 +37,32 @@ func (s Style) Count(n int64, one string, many ...string) string {
 
 // Span is [FormatSpan] with at most two units, as in "1h5m". A page rounds more and writes "1 h 5 min".
 func (s Style) Span(ms int64) string {
-	const second, minute, hour, day = 1000, 60_000, 3_600_000, 86_400_000
-	page := s == PageStyle
+	if s == PageStyle {
+		return pageSpan(ms)
+	}
+	return shortSpan(ms)
+}
+
+const msPerSecond, msPerMinute, msPerHour, msPerDay = 1000, 60_000, 3_600_000, 86_400_000
+
+func shortSpan(ms int64) string {
 	switch {
-	case page && (ms >= 2*day || ms == day):
-		return s.Count(ms/day, "day")
-	case page && ms < second:
+	case ms >= msPerHour:
+		ms -= ms % msPerMinute
+	case ms >= msPerSecond:
+		ms -= ms % msPerSecond
+	}
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(FormatSpan(max(ms, 0)))
+}
+
+func pageSpan(ms int64) string {
+	switch {
+	case ms >= 2*msPerDay || ms == msPerDay:
+		return PageStyle.Count(ms/msPerDay, "day")
+	case ms < msPerSecond:
 		return strconv.FormatInt(ms, 10) + " ms"
-	case ms >= hour, page && ms >= minute:
-		ms -= ms % minute
-	case ms >= second:
-		ms -= ms % second
+	case ms >= msPerMinute:
+		ms -= ms % msPerMinute
 	}
-	text := strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(FormatSpan(max(ms, 0)))
-	if page {
-		return strings.TrimSpace(strings.NewReplacer("h", " h ", "m", " min", "s", " s").Replace(text))
-	}
-	return text
+	return strings.TrimSpace(strings.NewReplacer("h", " h ", "m", " min", "s", " s").Replace(shortSpan(ms)))
 }
