@@ -68,12 +68,12 @@ func BenchmarkIdle(b *testing.B) {
 		p.Stop(b)
 		note("stop-s", time.Since(began).Seconds())
 	}
+	b.Logf("starts took %.3f s", rounds["start-s"])
 	b.ReportMetric(0, "ns/op")
 	for unit, values := range rounds {
 		slices.Sort(values)
 		b.ReportMetric(values[len(values)/2], unit)
 	}
-	b.Logf("starts took %.3f s", rounds["start-s"])
 }
 
 // writeToAll creates the partitions and gives each one record from an idempotent producer.
