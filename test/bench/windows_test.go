@@ -35,13 +35,14 @@ func stolenTime() (time.Duration, error) {
 		return 0, err
 	}
 	var other, stolen int64
-	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d %d", &other, &other, &other, &other, &other, &other, &other, &stolen)
+	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d %d",
+		&other, &other, &other, &other, &other, &other, &other, &stolen)
 	const tick = 10 * time.Millisecond
 	return time.Duration(stolen) * tick / time.Duration(runtime.NumCPU()), err
 }
 
-const windowHead = "| CPU time that the host took | seconds | p50, ms | p99, ms | p99.9, ms | slowest, ms | CPU per record, µs " +
-	"| produce requests over 25.6 / 102.4 ms |\n|---|---:|---:|---:|---:|---:|---:|---:|\n"
+const windowHead = "| CPU time that the host took | seconds | p50, ms | p99, ms | p99.9, ms | slowest, ms " +
+	"| CPU per record, µs | produce requests over 25.6 / 102.4 ms |\n|---|---:|---:|---:|---:|---:|---:|---:|\n"
 
 // windowTable has a row for the whole run, and one for each group of windows that is not empty.
 func windowTable(readings []reading, latencies []time.Duration) string {
@@ -49,12 +50,16 @@ func windowTable(readings []reading, latencies []time.Duration) string {
 	for _, group := range []struct {
 		name        string
 		from, below float64
-	}{{"any", 0, math.Inf(1)}, {"under 1 %", 0, .01}, {"1 to 5 %", .01, .05}, {"5 to 20 %", .05, .2}, {"more", .2, math.Inf(1)}} {
+	}{
+		{"any", 0, math.Inf(1)},
+		{"under 1 %", 0, .01}, {"1 to 5 %", .01, .05}, {"5 to 20 %", .05, .2}, {"more", .2, math.Inf(1)},
+	} {
 		var sum reading
 		var chosen []time.Duration
 		for i, end := range readings[1:] {
 			begin := readings[i]
-			if share := float64(end.stolen-begin.stolen) / float64(windowLength); share >= group.from && share < group.below {
+			share := float64(end.stolen-begin.stolen) / float64(windowLength)
+			if share >= group.from && share < group.below {
 				chosen = append(chosen, latencies[int64(i)*windowBeats:][:windowBeats]...)
 				sum.cpu += end.cpu - begin.cpu
 				sum.slow += end.slow - begin.slow
@@ -75,7 +80,8 @@ func windowRow(name string, latencies []time.Duration, sum reading) string {
 	for _, q := range []float64{.5, .99, .999, 1} {
 		row += " " + number(quantile(latencies, q)) + " |"
 	}
-	return row + fmt.Sprintf(" %s | %d / %d |\n", number(float64(sum.cpu.Microseconds())/seconds/topRate), sum.slow, sum.verySlow)
+	perRecord := float64(sum.cpu.Microseconds()) / seconds / topRate
+	return row + fmt.Sprintf(" %s | %d / %d |\n", number(perRecord), sum.slow, sum.verySlow)
 }
 
 func TestWindowTable(t *testing.T) {
