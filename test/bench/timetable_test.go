@@ -17,8 +17,8 @@ import (
 const beat = time.Millisecond
 
 // timetable is a load on an empty topic that sends a batch at every beat. The consumer tells the batches apart by their
-// offsets. Neither side allocates, so no garbage collection of the client counts as the broker's delay. A batch's time
-// runs from the beat at which it was due, so a late producer hides no stall.
+// offsets. Both sides reuse their buffers, because the client's garbage collection counts as the broker's delay. A
+// batch's time runs from the beat at which it was due, so a late producer hides no stall.
 type timetable struct {
 	topic   string
 	start   time.Time // of the first beat
