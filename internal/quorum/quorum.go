@@ -191,6 +191,7 @@ func (q *Quorum) Close() (err error) {
 			err = q.log.Abandon()
 			return
 		}
+		q.shortenNextReplay()
 		err = q.closeFull(q.log.Close())
 	})
 	return err

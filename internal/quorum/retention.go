@@ -44,6 +44,20 @@ func (j *journal) snapshotIfDue() (SnapshotID, bool, error) {
 	return id, true, j.retain(now)
 }
 
+// longReplayBytes is the length of log that takes about a tenth of a second to replay.
+const longReplayBytes = 1 << 20
+
+// shortenNextReplay takes a snapshot at a stop if much has been logged since the last one. Every restart logs two
+// records for each partition, so the starts of a large node would otherwise get slower until a snapshot is due.
+func (j *journal) shortenNextReplay() {
+	if j.snapshots.bytesSince < longReplayBytes {
+		return
+	}
+	if _, _, err := j.snapshot(j.o.Clock()); err != nil {
+		j.o.Logger.Warn("cannot write a snapshot of the metadata; the next start will replay the log", "error", err)
+	}
+}
+
 func (j *journal) snapshot(now time.Time) (SnapshotID, bool, error) {
 	image := j.Image()
 	id := SnapshotID{image.Offset() + 1, image.Epoch()}
