@@ -37,6 +37,9 @@ func openOS(name string, flag int, perm fs.FileMode) (fd int, err error) {
 		fd, err = syscall.Open(name, flag|syscall.O_CLOEXEC, uint32(perm.Perm()))
 		return err
 	})
+	if err == nil {
+		spareAccessTime(fd, flag)
+	}
 	return fd, err
 }
 
