@@ -121,12 +121,14 @@ func (j *job) runRequested() {
 	j.task()
 }
 
-// alsoEvery adds periodic runs that need no request.
-func (j *job) alsoEvery(period time.Duration) {
+// alsoEvery adds periodic runs that need no request. If due is not nil, a run takes place only if due returns true.
+func (j *job) alsoEvery(period time.Duration, due func() bool) {
 	j.scheduler.Every(period, period, func() {
 		j.running.Lock()
 		defer j.running.Unlock()
-		j.task()
+		if due == nil || due() {
+			j.task()
+		}
 	})
 }
 

@@ -118,7 +118,7 @@ func (b *Broker) scheduleSnapshots(q *quorum.Quorum) {
 			b.log.Error("cannot write a snapshot of the metadata", "error", err)
 		}
 	}}
-	snapshots.alsoEvery(time.Minute)
+	snapshots.alsoEvery(time.Minute, nil)
 	q.Subscribe(func(*metadata.Delta, *metadata.Image) { snapshots.request() })
 }
 
@@ -208,7 +208,7 @@ func (b *Broker) scheduleHighWatermarks() {
 		return
 	}
 	write := &job{scheduler: b.scheduler, delay: interval, task: b.replicas.CheckpointHighWatermarks}
-	write.alsoEvery(min(interval, time.Hour) * idleIntervals)
+	write.alsoEvery(min(interval, time.Hour)*idleIntervals, b.dirs.HighWatermarksStale)
 	b.highWatermarks.Store(write)
 	write.request()
 }

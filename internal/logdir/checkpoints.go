@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -130,7 +131,8 @@ func (s *Set) checkpointStartOffsets(d *directory) error   { return s.writeStart
 func (s *Set) writeRecoveryPoints(d *directory, maySkip int) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	err := d.savedRecoveryPoints.write(s.opts.FS, d.file(checkpoint.RecoveryPointFile), s.recoveryPoints(d), maySkip)
+	err := d.savedRecoveryPoints.write(s, d.file(checkpoint.RecoveryPointFile), maySkip,
+		func() checkpoint.Offsets { return s.recoveryPoints(d) })
 	if err != nil {
 		return fmt.Errorf("write recovery points: %w", err)
 	}
@@ -140,7 +142,8 @@ func (s *Set) writeRecoveryPoints(d *directory, maySkip int) error {
 func (s *Set) writeStartOffsets(d *directory, maySkip int) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	err := d.savedStartOffsets.write(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), s.startOffsets(d), maySkip)
+	err := d.savedStartOffsets.write(s, d.file(checkpoint.LogStartOffsetFile), maySkip,
+		func() checkpoint.Offsets { return s.startOffsets(d) })
 	if err != nil {
 		return fmt.Errorf("write log start offsets: %w", err)
 	}
@@ -154,20 +157,28 @@ const idleSkips = 9
 // savedOffsets is the content of a checkpoint file that this process has written.
 type savedOffsets struct {
 	offsets checkpoint.Offsets // nil if the content is unknown
+	changes uint64             // the set's count when the content was last known to be up to date
 	skipped int
 }
 
 // write replaces the file. If the content is the same, it skips up to maySkip writes in a row.
-func (c *savedOffsets) write(fsys vfs.FS, name string, offsets checkpoint.Offsets, maySkip int) error {
-	if c.offsets != nil && c.skipped < maySkip && maps.Equal(c.offsets, offsets) {
+func (c *savedOffsets) write(s *Set, name string, maySkip int, collect func() checkpoint.Offsets) error {
+	skippable, changes := c.offsets != nil && c.skipped < maySkip, s.mu.changes.Load()
+	if skippable && changes == c.changes {
+		c.skipped++
+		return nil
+	}
+	offsets := collect()
+	if skippable && maps.Equal(c.offsets, offsets) {
+		c.changes = changes
 		c.skipped++
 		return nil
 	}
 	*c = savedOffsets{} // a failed write may leave either content
-	if err := checkpoint.WriteOffsets(fsys, name, offsets); err != nil {
+	if err := checkpoint.WriteOffsets(s.opts.FS, name, offsets); err != nil {
 		return err
 	}
-	c.offsets = offsets
+	c.offsets, c.changes = offsets, changes
 	return nil
 }
 
@@ -181,6 +192,7 @@ func (s *Set) Checkpoint() {
 // of for each partition, and omits the partition if ok is false. Calls must not overlap.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
+		d.changesAtHighWatermarks = s.mu.changes.Load()
 		if s.highWatermarksSaved(d, of) {
 			return nil
 		}
@@ -199,15 +211,28 @@ func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, 
 	})
 }
 
-// highWatermarksSaved reports whether the checkpoint is up to date. It also looks for the file, so that an idle broker
-// notices a directory that has disappeared.
+// HighWatermarksStale reports whether [Set.WriteHighWatermarks] may have work even if no high watermark has moved. It
+// visits no partition. Calls must not overlap with those of WriteHighWatermarks.
+func (s *Set) HighWatermarksStale() bool {
+	return slices.ContainsFunc(s.all(), func(d *directory) bool {
+		return !s.failed(d) && (d.changesAtHighWatermarks != s.mu.changes.Load() || !s.hasHighWatermarkFile(d))
+	})
+}
+
+// highWatermarksSaved reports whether the checkpoint is up to date.
 func (s *Set) highWatermarksSaved(d *directory, of func(checkpoint.TopicPartition) (int64, bool)) bool {
 	for tp, saved := range d.savedHighWatermarks {
 		if hw, ok := of(tp); !ok || hw != saved {
 			return false
 		}
 	}
-	if d.savedHighWatermarks == nil || !s.holdsExactly(d, d.savedHighWatermarks) {
+	return s.holdsExactly(d, d.savedHighWatermarks) && s.hasHighWatermarkFile(d)
+}
+
+// hasHighWatermarkFile reports whether the last write of the checkpoint succeeded and the file is still there. This is
+// how an idle broker notices a directory that has disappeared.
+func (s *Set) hasHighWatermarkFile(d *directory) bool {
+	if d.savedHighWatermarks == nil {
 		return false
 	}
 	_, err := s.opts.FS.Stat(d.file(checkpoint.HighWatermarkFile))

@@ -40,6 +40,8 @@ type directory struct {
 	full atomic.Bool
 	// savedHighWatermarks is the content of the checkpoint, if this process has written it.
 	savedHighWatermarks checkpoint.Offsets
+	// changesAtHighWatermarks is the set's count of changes when that content was last compared with the logs.
+	changesAtHighWatermarks uint64
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown
