@@ -187,6 +187,7 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	_, _ = fmt.Fprintf(env.Stdout, "tidemark is ready on %s\n", strings.Join(b.Addresses(), ", "))
 	ready(b)
 	defer time.AfterFunc(startSettled, unmapStartPages).Stop()
+	go spareIdleHeap(starting, idleAfter)
 	select {
 	case <-signals:
 	case <-b.Failed():
