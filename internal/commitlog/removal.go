@@ -80,6 +80,7 @@ func (l *Log) removeSome() {
 		some := l.deleting.toRemove[:min(maxPerRemoval, len(l.deleting.toRemove))]
 		l.deleting.removeMu.Unlock()
 		for _, one := range some {
+			one.segment.Evict(l.closed.Load)
 			one.segment.Release()
 			if one.snapshot != "" {
 				l.removeQuietly(one.snapshot)

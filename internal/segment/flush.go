@@ -3,6 +3,8 @@ package segment
 import (
 	"sync"
 	"sync/atomic"
+
+	"tidemark/vfs"
 )
 
 // flushState records whether the files of a segment need a sync.
@@ -14,6 +16,8 @@ type flushState struct {
 	// err is the first failure of a sync. It is final: the kernel may have dropped the unwritten pages, so a second
 	// sync could succeed without having written them.
 	err error
+	// writtenOut is the length of the log at the last flush. It is only a hint, so a truncation need not lower it.
+	writtenOut int64
 }
 
 // Flush makes the files durable, the log first. It waits for a flush in progress, and does nothing if nothing changed
@@ -35,6 +39,9 @@ func (s *Segment) takeDirty() bool {
 
 func (s *Segment) syncFiles() error {
 	f := s.files()
+	if err := s.writeOut(f); err != nil {
+		return err
+	}
 	if err := f.log.Sync(); err != nil {
 		return err
 	}
@@ -52,6 +59,20 @@ func (s *Segment) syncFiles() error {
 		return f.txns.Sync()
 	}
 	return nil
+}
+
+// writeOut keeps a large sync from filling the disk's queue. The caller holds flush.mu.
+func (s *Segment) writeOut(f *files) error {
+	from, size := s.flush.writtenOut, s.size.Load() // -1 if this process has not used the log
+	if s.flush.writtenOut = max(size, 0); size-from < vfs.ManyPagesBytes {
+		return nil
+	}
+	log, err := f.log.Acquire()
+	if err != nil {
+		return err
+	}
+	defer f.log.Release()
+	return vfs.WriteOut(log, f.log.Name(), from, size)
 }
 
 // FlushTogether flushes many segments with one call of sync, which must make all their files durable.

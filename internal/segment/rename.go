@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/layout"
+	"tidemark/vfs"
 )
 
 // Suffixes that follow the ordinary name of a segment's file.
@@ -91,6 +92,19 @@ func (s *Segment) Delete() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Evict prepares the removal of a large segment; see [vfs.Evict]. It leaves the pages to readers that still hold the
+// segment.
+func (s *Segment) Evict(stop func() bool) {
+	size := s.size.Load()
+	if size < vfs.ManyPagesBytes || s.Shared() {
+		return
+	}
+	if log, err := s.Pin(); err == nil {
+		defer s.Unpin()
+		vfs.Evict(log, size, stop)
+	}
 }
 
 // Deleted reports whether the files will be removed with the last reference.

@@ -31,6 +31,7 @@ func BenchmarkHour(b *testing.B) {
 	windows := max(int(*lengthFlag/windowLength), 1)
 	s := &session{b: b, ctx: interrupt(), began: time.Now(), planned: *lengthFlag, steps: windows}
 	admin := loopback(proc.FreePorts(b, 1)[0])
+	// As in Kafka, the flush scheduler's interval is also the default of flush.ms, so the measured topic is flushed too.
 	r := s.startAll([]contender{tidemarkAt("Tidemark", proc.Tidemark(b), with(quickRetention,
 		"tidemark.admin.listener", admin, "log.cleaner.backoff.ms", "3000", "log.flush.scheduler.interval.ms", "1000",
 		"metadata.log.max.record.bytes.between.snapshots", "1"))})[0]
