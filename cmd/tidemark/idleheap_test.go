@@ -33,17 +33,13 @@ func TestIdleHeapIsSpared(t *testing.T) {
 	if got := readHeap().goal; got < goal*9/10 || got > goal*11/10 {
 		t.Errorf("the next collection is due at %d bytes, want about %d", got, goal)
 	}
-	heapGarbage = make([]byte, len(live)/idleGarbageShare*2)
-	heapGarbage = nil
+	runtime.KeepAlive(make([]byte, len(live)/idleGarbageShare*2))
 	awaitPeriodicCollections(t, "garbage", true)
 	runtime.GC()
 	awaitPeriodicCollections(t, "a collection", false)
 	stop()
 	awaitPeriodicCollections(t, "the end", true)
 }
-
-// heapGarbage makes an allocation escape to the heap.
-var heapGarbage []byte
 
 // awaitPeriodicCollections waits until they are off, or on with the settings from the environment.
 func awaitPeriodicCollections(t *testing.T, after string, on bool) {
