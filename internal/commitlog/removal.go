@@ -73,14 +73,24 @@ func (l *Log) removeLater(done []removedSegment) {
 	})
 }
 
+// maxEvictionMs limits the eviction for one group of segments, because a stop waits for the group.
+const maxEvictionMs = 1000
+
+// hurryAfter returns a function that reports whether ms have passed or the log is closed.
+func (l *Log) hurryAfter(ms int64) func() bool {
+	deadline := l.now() + ms
+	return func() bool { return l.closed.Load() || l.now() >= deadline }
+}
+
 // removeSome removes the oldest group in the queue and schedules the next group.
 func (l *Log) removeSome() {
 	for {
 		l.deleting.removeMu.Lock()
 		some := l.deleting.toRemove[:min(maxPerRemoval, len(l.deleting.toRemove))]
 		l.deleting.removeMu.Unlock()
+		hurry := l.hurryAfter(maxEvictionMs)
 		for _, one := range some {
-			one.segment.Evict(l.closed.Load)
+			one.segment.Evict(hurry)
 			one.segment.Release()
 			if one.snapshot != "" {
 				l.removeQuietly(one.snapshot)

@@ -50,3 +50,19 @@ func TestExpired(t *testing.T) {
 		})
 	}
 }
+
+func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
+	w := newWorld(smallConfig())
+	must(t, w.open())
+	hurry := w.log.hurryAfter(maxEvictionMs)
+	if w.nowMs += maxEvictionMs - 1; hurry() {
+		t.Error("the eviction ends before its deadline")
+	}
+	if w.nowMs++; !hurry() {
+		t.Error("the eviction goes on after its deadline")
+	}
+	hurry = w.log.hurryAfter(maxEvictionMs)
+	if must(t, w.close()); !hurry() {
+		t.Error("the eviction goes on in a closed log")
+	}
+}
