@@ -58,7 +58,7 @@ func uninterrupted(op, name string, call func() error) error {
 
 const smallestPage = 4096
 
-// readEnd is for programs that look into thousands of small files: one shorter than p takes three system calls, if p is
+// readEnd is for programs that look into thousands of small files: one shorter than p takes four system calls, if p is
 // no longer than a page. (A read of several pages may end short because one of them cannot be read.)
 func (osFS) readEnd(name string, p []byte) (end []byte, size int64, err error) {
 	fd, err := openOS(name, os.O_RDONLY, 0)
@@ -95,7 +95,7 @@ func (osFS) readEnd(name string, p []byte) (end []byte, size int64, err error) {
 	return p, info.Size, nil
 }
 
-// readPart takes three system calls.
+// readPart takes four system calls.
 func (osFS) readPart(name string, p []byte, pos int64) (n int, err error) {
 	fd, err := openOS(name, os.O_RDONLY, 0)
 	if err != nil {
