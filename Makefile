@@ -14,7 +14,7 @@ export CGO_ENABLED := 0
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-STRIPPED  := $(shell grep '^-' packaging/build-flags.txt) -ldflags '-s -w -funcalign=16'
+STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.

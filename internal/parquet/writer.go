@@ -1,5 +1,5 @@
 // Package parquet writes Kafka records as a Parquet file with a fixed set of columns. The metadata comes from the
-// packages format and thrift of parquet-go; its general writer would not fit the binary (doc/adr/0005-size.md).
+// packages format and thrift of parquet-go.
 package parquet
 
 import (

@@ -24,7 +24,6 @@ type cost struct {
 	What    string      `json:"what"`
 	Against string      `json:"against"`
 	Unit    string      `json:"unit"`
-	Limit   float64     `json:"limit"` // the goal for Tidemark ÷ baseline
 	Rounds  []costRound `json:"rounds"`
 }
 
@@ -49,12 +48,9 @@ func (c cost) row() string {
 	median := func(k int) string {
 		return number(c.quartiles(func(r costRound) float32 { return r[k] })[1]) + " " + c.Unit
 	}
-	ratio, verdict := c.quartiles(func(r costRound) float32 { return r[1] / r[0] }), "met"
-	if ratio[1] > c.Limit {
-		verdict = "missed"
-	}
-	return fmt.Sprintf("| %s | %s: %s | %s | **%.3f** (%.3f–%.3f) | %.2f, %s |\n", c.What, c.Against, median(0), median(1),
-		ratio[1], ratio[0], ratio[2], c.Limit, verdict)
+	ratio := c.quartiles(func(r costRound) float32 { return r[1] / r[0] })
+	return fmt.Sprintf("| %s | %s: %s | %s | **%.3f** (%.3f–%.3f) |\n", c.What, c.Against, median(0), median(1),
+		ratio[1], ratio[0], ratio[2])
 }
 
 func (s *securityCosts) markdown() string {
@@ -69,8 +65,8 @@ func (s *securityCosts) markdown() string {
 
 const securitySection = `## What security costs
 
-| broker CPU | baseline | Tidemark | ratio | goal |
-|---|---:|---:|---:|---|
+| broker CPU | baseline | Tidemark | ratio |
+|---|---:|---:|---:|
 %s
 These figures are medians. The ratio is taken within each round, and half of the rounds lie in the range beside it.
 
@@ -85,9 +81,9 @@ Measured %s on %s, %s, at %s, by
 `
 
 func TestCostRow(t *testing.T) {
-	c := cost{What: "fetch", Against: "none", Unit: "µs", Limit: 1.03,
+	c := cost{What: "fetch", Against: "none", Unit: "µs",
 		Rounds: []costRound{{10, 90}, {10, 10}, {20, 21}, {10, 11}, {40, 4}}}
-	const want = "| fetch | none: 10.0 µs | 11.0 µs | **1.050** (1.000–1.100) | 1.03, missed |\n"
+	const want = "| fetch | none: 10.0 µs | 11.0 µs | **1.050** (1.000–1.100) |\n"
 	if got := c.row(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

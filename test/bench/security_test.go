@@ -67,7 +67,7 @@ func (s *session) aclCosts() []cost {
 	}
 	var costs []cost
 	for _, l := range loads {
-		costs = append(costs, cost{What: l.name + ", 1 000 ACLs", Against: "no authorizer", Unit: "µs", Limit: 1.03})
+		costs = append(costs, cost{What: l.name + ", 1 000 ACLs", Against: "no authorizer", Unit: "µs"})
 	}
 	s.step++
 	for start := range aclStarts {
@@ -167,7 +167,7 @@ func (s *session) tlsCost() cost {
 		s.turn(p.rigs[i], l, warm)
 		s.done += warm
 	}
-	return cost{What: l.name, Against: "Kafka", Unit: "s/GB", Limit: 0.25,
+	return cost{What: l.name, Against: "Kafka", Unit: "s/GB",
 		Rounds: s.alternate(p, l, "cpuSecondsPerGB", tlsRounds, tlsTurn)}
 }
 

@@ -3,7 +3,6 @@
 package dist
 
 import (
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -23,16 +22,6 @@ func TestSecondMachineBuildsTheSameBytes(t *testing.T) {
 
 func imageBuild(t *testing.T) []string {
 	return []string{top(t, "bin/dist"), "-host", "-only", "image", "-out", t.TempDir()}
-}
-
-func TestOversizedImageIsRefused(t *testing.T) {
-	t.Parallel()
-	dir := copyCheckout(t)
-	noise := make([]byte, 12_000_000)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	write(t, dir+"/packaging/image/files/noise", string(noise), 0o644)
-	write(t, dir+"/packaging/image/contents.txt", "file 0644 /noise noise\n", 0o644)
-	contains(t, place{dir: dir}.fail(t, imageBuild(t)...), "over the limit of 12.00 MB")
 }
 
 func TestDebianPackagesFromElsewhere(t *testing.T) {

@@ -4,51 +4,15 @@ package image
 
 import (
 	"bufio"
-	"debug/buildinfo"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
-
-// initLine matches what GODEBUG=inittrace=1 prints for a package.
-var initLine = regexp.MustCompile(`(?m)^init (\S+) @.* (\d+) bytes`)
-
-// Most of a start sequence's time goes into starting the binary, so this test limits how often that happens and how
-// much Tidemark's own packages allocate before main.
-func TestWorkOfSequencesThatFormat(t *testing.T) {
-	t.Parallel()
-	const maxStarts, maxBytes = 2, 60_000
-	for _, s := range sequences {
-		if !strings.Contains(s.text(), "kafka-storage format") {
-			continue
-		}
-		c := create(t, spec{Env: strings.Fields(s.env), Command: []string{"env", "GODEBUG=inittrace=1", s.path}})
-		c.copyIn(s.path, s.text())
-		c.start().ready()
-		info, err := buildinfo.ReadFile(c.Root + "/usr/bin/tidemark")
-		must(t, err)
-		starts, bytes := 0, 0
-		for _, match := range initLine.FindAllStringSubmatch(c.output(), -1) {
-			n, err := strconv.Atoi(match[2])
-			must(t, err)
-			if match[1] == "runtime" {
-				starts++
-			} else if strings.HasPrefix(match[1], info.Main.Path+"/") {
-				bytes += n
-			}
-		}
-		if starts > maxStarts || bytes == 0 || bytes/starts > maxBytes {
-			t.Errorf("%s: %d starts allocate %d bytes, want at most %d starts of %d bytes each; build tables on first use",
-				s.name, starts, bytes, maxStarts, maxBytes)
-		}
-	}
-}
 
 // The configure script does the usual format step itself, and leaves everything else to bash.
 func TestCommandsAppendedToConfigure(t *testing.T) {

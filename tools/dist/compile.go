@@ -9,10 +9,7 @@ import (
 	"strings"
 )
 
-const (
-	mainPackage = "./cmd/tidemark"
-	flagsFile   = "packaging/build-flags.txt"
-)
+const mainPackage = "./cmd/tidemark"
 
 type binary struct {
 	platform
@@ -40,20 +37,6 @@ func (r *release) runGo(p platform, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// runGoOnMain runs "go build" or "go list" on the program, with the flags that "make build" uses.
-func (r *release) runGoOnMain(p platform, args ...string) (string, error) {
-	text, err := os.ReadFile(flagsFile)
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(text)) {
-		if strings.HasPrefix(line, "-") {
-			args = append(args, strings.TrimSpace(line))
-		}
-	}
-	return r.runGo(p, append(args, mainPackage)...)
-}
-
 // compile builds the binary for a platform, unless the release already has it.
 func (r *release) compile(p platform) (b binary, err error) {
 	if i := slices.IndexFunc(r.binaries, func(b binary) bool { return b.platform == p }); i >= 0 {
@@ -61,13 +44,8 @@ func (r *release) compile(p platform) (b binary, err error) {
 	}
 	fmt.Printf("compiling tidemark %s for %s\n", r.version, p)
 	b = binary{platform: p, path: filepath.Join(r.scratch, p.String(), "tidemark")}
-	ldflags := fmt.Sprintf("-ldflags=-s -w -funcalign=16 -X main.stampedVersion=v%s -X main.stampedCommit=%s",
-		r.version, r.commit)
-	args := []string{"build", "-o", b.path}
-	if p.os == "darwin" && p.arch == "amd64" { // the largest binary gives up a little speed to fit
-		args = append(args, "-gcflags=github.com/twmb/franz-go/pkg/kgo/...=-l")
-	}
-	if _, err := r.runGoOnMain(p, append(args, ldflags)...); err != nil {
+	ldflags := fmt.Sprintf("-ldflags=-s -w -X main.stampedVersion=v%s -X main.stampedCommit=%s", r.version, r.commit)
+	if _, err := r.runGo(p, "build", "-o", b.path, ldflags, mainPackage); err != nil {
 		return b, err
 	}
 	b.data, err = os.ReadFile(b.path)

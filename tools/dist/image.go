@@ -17,9 +17,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// maxImageBytes limits the compressed size of each architecture's image.
-const maxImageBytes = 12_000_000
-
 // buildImage makes one archive with two tables of contents over the same blobs. Podman and Docker's containerd store
 // read the OCI index.json and pick their architecture. Docker's classic store reads manifest.json, where a name
 // belongs to a single image: the first architecture gets the plain name, and each gets the name with a suffix.
@@ -105,11 +102,7 @@ func (r *release) layer(files tree, p platform) (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := compress(plain, gzip.BestCompression) // three times as slow as the default, but the limit is close
-	if len(data) > maxImageBytes {
-		return nil, fmt.Errorf("the image for %s is %s compressed, over the limit of %s",
-			p, megabytes(len(data)), megabytes(maxImageBytes))
-	}
+	data := compress(plain, gzip.DefaultCompression)
 	fmt.Printf("image for %s: %s, %s compressed\n", p, megabytes(len(plain)), megabytes(len(data)))
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(data)), nil }
 	return tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer))

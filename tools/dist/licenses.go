@@ -39,7 +39,7 @@ func (r *release) readLicenses() (tree, error) {
 
 func (r *release) findLicenses(p platform, found map[string]string) error {
 	const format = "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}"
-	packages, err := r.runGoOnMain(p, "list", "-deps", "-f", format)
+	packages, err := r.runGo(p, "list", "-deps", "-f", format, mainPackage)
 	if err != nil {
 		return err
 	}
