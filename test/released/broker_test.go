@@ -54,10 +54,10 @@ func (b broker) waitFor(t *testing.T, route string) (contentType, body string) {
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 	b, routes := startBroker(t), make(names)
-	for _, route := range []string{"/live", "/ready", "/metrics"} {
+	for _, route := range []string{"/live", "/ready", "/metrics", "/why", "/"} {
 		contentType, body := b.waitFor(t, route)
 		routes.add("GET", route, "type", contentType)
-		if route != "/metrics" {
+		if route == "/live" || route == "/ready" {
 			routes.add("GET", route, "body", strings.TrimSpace(body))
 		}
 	}

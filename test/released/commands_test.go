@@ -3,6 +3,7 @@ package released
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -57,28 +58,41 @@ func TestJSONFields(t *testing.T) {
 		for _, command := range []string{
 			"ls", "ls --segments", "find --time 0 --explain", "find --offset 30 --explain", "find --time max --explain",
 			"cat --control", "verify", "repair", "stats", "txns", "cache", "export -o " + t.TempDir(),
+			"histogram", "histogram --exact", "top", "diff " + dirOf(t, c),
 		} {
-			addOutput(t, fields, c, strings.Fields(command))
+			addOutput(t, fields, dirOf(t, c), "log "+command)
 		}
 	}
+	node := golden.Cases(t, "13-data")[0].TreePath(t, golden.Data)
+	for _, command := range []string{
+		"log groups", "log undelete", "log cut --topic t-a --partition 0 --offset 1", "log adopt --node-id 7",
+		"why --about disks",
+	} {
+		addOutput(t, fields, node, command)
+	}
+	addOutput(t, fields, filepath.Join(t.TempDir(), "copy"), "log as-of now "+node)
 	for _, c := range golden.Cases(t, "10-") {
-		addOutput(t, fields, c, []string{"verify"})
+		addOutput(t, fields, dirOf(t, c), "log verify")
 	}
 	checkKept(t, "json.txt", fields)
 }
 
-// addOutput adds the fields that a log command prints for a golden directory.
-func addOutput(t *testing.T, fields names, c golden.Case, command []string) {
-	t.Helper()
+func dirOf(t *testing.T, c golden.Case) string {
 	trees := []golden.Tree{golden.Data, golden.Before, golden.Dir0}
-	dir := c.TreePath(t, trees[slices.IndexFunc(trees, c.Has)])
-	r := proc.Run(t, "", proc.Tidemark(t), slices.Concat([]string{"log"}, command, []string{"--json", dir})...)
+	return c.TreePath(t, trees[slices.IndexFunc(trees, c.Has)])
+}
+
+// addOutput adds the fields that a command prints for a directory.
+func addOutput(t *testing.T, fields names, dir, command string) {
+	t.Helper()
+	r := proc.Run(t, "", proc.Tidemark(t), append(strings.Fields(command), "--json", dir)...)
+	name := strings.Fields(strings.TrimPrefix(command, "log "))[0]
 	for line := range strings.Lines(r.Stdout) {
 		var object map[string]any
 		if err := json.Unmarshal([]byte(line), &object); err != nil {
-			t.Fatalf("log %q on %s: %v\n%s%s", command, c.Name, err, line, r.Stderr)
+			t.Fatalf("%s %s: %v\n%s%s", command, dir, err, line, r.Stderr)
 		}
-		addFields(fields, fmt.Sprint(command[0], " ", object["type"]), object)
+		addFields(fields, fmt.Sprint(name, " ", object["type"]), object)
 	}
 }
 

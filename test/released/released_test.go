@@ -3,7 +3,8 @@
 // Each folder in testdata belongs to one release. It holds the release's example programs, unchanged, and lists of the
 // names that the release offered. The current tree may add names, but it must keep every listed one.
 //
-// To add a release, copy its examples to testdata/NAME/examples and record the lists from its source and its binary:
+// To add a release, copy those of its examples that differ from earlier ones to testdata/NAME/examples, and record the
+// lists from its source and its binary:
 //
 //	TIDEMARK_BINARY=BINARY go test ./test/released -record NAME -source CHECKOUT
 package released
