@@ -152,8 +152,10 @@ func (p *Partition) takeRole(before, s State) error {
 	p.state = s
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
 	if newEpoch {
-		p.dropVerifications()
 		p.epochStart = p.log.EndOffset()
+	}
+	if before.Leader != s.Leader {
+		p.interruptVerifications()
 	}
 	p.trackFollowers()
 	if s.Leader != p.nodeID {

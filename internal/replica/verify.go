@@ -15,12 +15,17 @@ import (
 // a marker raises the producer's epoch. If it raises it to the epoch of the question, it ended the transaction
 // before, and the question stays valid.
 //
+// A new leader epoch does not cancel it. A break in this broker's leadership does, because a follower appends markers
+// without looking at verifications.
+//
 // Kafka: VerificationGuard and VerificationStateEntry, KIP-890, KAFKA-18575.
 type Verification struct {
 	producerID int64
 	epoch      int16
 	lowest     int32 // the lowest sequence number of the batches that wait for the answer
 	raising    bool  // transactions v2: the first batch has sequence number 0
+
+	interrupted bool // by a break in the leadership
 }
 
 // maxVerifications limits the verifications of a partition; the oldest makes room for a new one. Kafka forgets them as
@@ -109,11 +114,14 @@ func (p *Partition) appendVerified(log *commitlog.Log, batch record.Batch, o App
 	id := batch.ProducerID()
 	p.verifyMu.Lock()
 	defer p.verifyMu.Unlock()
+	refused := commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: log.StartOffset()}
+	if o.Verification != nil && o.Verification.interrupted {
+		return refused, ErrNotLeader // clients retry that, and the retry is verified again
+	}
 	current := p.verifications.byID[id]
 	if current != nil && o.Origin == commitlog.OriginClient {
 		if err := checkFirst(log, current, batch); err != nil {
-			return commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1,
-				LogStartOffset: log.StartOffset()}, err
+			return refused, err
 		}
 	}
 	c.VerifiedTransaction = current != nil && current == o.Verification
@@ -143,9 +151,12 @@ func checkFirst(log *commitlog.Log, v *Verification, batch record.Batch) error {
 		Epoch: batch.ProducerEpoch(), KnownEpoch: v.epoch}
 }
 
-func (p *Partition) dropVerifications() {
+func (p *Partition) interruptVerifications() {
 	p.verifyMu.Lock()
 	defer p.verifyMu.Unlock()
+	for _, v := range p.verifications.byID {
+		v.interrupted = true
+	}
 	p.verifications.byAge = nil
 	clear(p.verifications.byID)
 	p.verifications.some.Store(false)

@@ -162,12 +162,30 @@ func TestAnEpochThatIsOverIsNotVerified(t *testing.T) {
 	}
 }
 
-func TestALaterLeaderEpochForgetsVerifications(t *testing.T) {
+// A reassignment that removes a replica raises the epoch although the leader stays.
+func TestAVerificationOutlivesAnEpochOfTheSameLeader(t *testing.T) {
 	p := verifying(t)
 	v := begin(t, p, 7, 0, 0, false)
 	lead(t, p, 1, self)
-	if err := appendVerified(p, transactional(t, 7, 0, 0), v); !errors.Is(err, commitlog.ErrInvalidTxnState) {
-		t.Errorf("%v, want the append refused", err)
+	if err := appendVerified(p, transactional(t, 7, 0, 0), v); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestABreakInTheLeadershipMakesTheProducerRetry(t *testing.T) {
+	for _, between := range []int32{other, -1} {
+		p := verifying(t)
+		v := begin(t, p, 7, 0, 0, false)
+		if err := p.apply(State{Leader: between, LeaderEpoch: 1, Replicas: []int32{self, other}}); err != nil {
+			t.Fatal(err)
+		}
+		lead(t, p, 2, self)
+		if err := appendVerified(p, transactional(t, 7, 0, 0), v); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("after leader %d: got %v, want ErrNotLeader", between, err)
+		}
+		if err := appendVerified(p, transactional(t, 7, 0, 0), begin(t, p, 7, 0, 0, false)); err != nil {
+			t.Errorf("the retry after leader %d: %v", between, err)
+		}
 	}
 }
 
