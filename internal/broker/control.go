@@ -54,7 +54,7 @@ func (b *Broker) takeOffice(context.Context) error {
 	leader := quorum.Lead(b.quorum.(*quorum.Quorum), b.config().Member.SessionTimeout, b.control.fail)
 	b.control.leader, b.quorum = leader, leader
 	if b.member != nil {
-		b.member.observer = leader.Follow()
+		b.member.observer, b.member.lastSeen = leader.Follow(), leader.Image()
 		b.quorum = b.member.observer
 	}
 	b.warnOfStoredMinISR(leader.Image())

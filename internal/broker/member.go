@@ -48,8 +48,10 @@ type member struct {
 
 	// Set before the registration.
 	survey        *logdir.Survey
+	lastSeen      *metadata.Image // of the metadata log as the last run left it
 	previousEpoch int64
-	lost          map[replicaID]bool // see member_lost.go
+
+	lost lostLogs
 
 	view *standbyView // nil unless the broker is a standby
 }
@@ -174,7 +176,7 @@ func (b *Broker) observe(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.quorum, b.member.observer = o, o
+	b.quorum, b.member.observer, b.member.lastSeen = o, o, o.TakeFound()
 	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := o.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
 			b.log.Error("cannot write a snapshot of the metadata", "error", err)
@@ -236,6 +238,7 @@ func (b *Broker) loadReplicas(ctx context.Context) error {
 		b.follow(d, image)
 	})
 	if err == nil {
+		b.replicas.CheckpointHighWatermarks() // a directory without checkpoints looks wiped
 		b.scheduleHighWatermarks()
 	}
 	return err
@@ -247,6 +250,7 @@ func (b *Broker) followAsMember(d *metadata.Delta, image *metadata.Image) {
 		b.member.fail(err)
 	}
 	if len(d.Topics()) > 0 {
+		b.member.lost.follow(image, b.config().NodeID)
 		b.member.assign.raise()
 	}
 }

@@ -16,15 +16,27 @@ import (
 
 // misplaced returns the assignments that make the metadata agree with the disks. It leaves out a lost log until a
 // leader has taken it back into the in-sync set.
+//
+// The request that makes a replica electable does not elect it, because the controller decides on the old directory. So
+// the assignment is repeated for a partition that waits for this broker.
 func (b *Broker) misplaced() (all []controller.DirectoryAssignment) {
-	for r := range b.ownReplicas(b.quorum.Image()) {
+	image := b.quorum.Image()
+	self := image.Broker(b.config().NodeID)
+	for r := range b.ownReplicas(image) {
 		dir, found := b.dirs.DirectoryOf(r.name)
-		inSync := r.Leader != metadata.NoLeader && slices.Contains(r.ISR, b.config().NodeID)
-		if found && dir.ID != r.directory && (inSync || !b.member.lost[r.id]) {
+		if found && !b.member.lost.has(r.id) && (dir.ID != r.directory || r.awaitsElectionOf(self)) {
 			all = append(all, r.assignedTo(dir.ID))
 		}
 	}
 	return all
+}
+
+// awaitsElectionOf reports whether the partition has no leader although the controller could elect a broker.
+func (r ownReplica) awaitsElectionOf(b *metadata.Broker) bool {
+	if r.Leader != metadata.NoLeader || b == nil || !b.Active() || !b.HasLogDir(r.directory) {
+		return false
+	}
+	return slices.Contains(r.ISR, b.ID) || len(r.ISR) == 0 && slices.Contains(r.ELR, b.ID)
 }
 
 // keepAssigning records the directories of new replicas, and of lost logs that are in sync again.

@@ -55,9 +55,9 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 	if m.survey, err = b.dirs.Survey(); err != nil {
 		return err
 	}
-	m.lost, m.previousEpoch = map[replicaID]bool{}, m.survey.PreviousEpoch()
+	m.previousEpoch = m.survey.PreviousEpoch()
 	var accepted []string
-	for r, why := range b.lostLogs(image) {
+	for r, why := range b.unfitToLead(image) {
 		if r.directory != metadata.DirLost {
 			m.previousEpoch = checkpoint.UnknownBrokerEpoch
 		}
@@ -68,12 +68,12 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 			accepted = append(accepted, r.name.String())
 			continue
 		}
-		if m.lost[r.id] = true; len(m.lost) <= maxNoted {
+		if m.lost.add(r.id); m.lost.count() <= maxNoted {
 			b.log.Error("a log has lost records, so this broker does not lead it until it is in sync again",
 				"partition", r.name.String(), "cause", why, "next", adviceOnLost(r))
 		}
 	}
-	if more := len(m.lost) - maxNoted; more > 0 {
+	if more := m.lost.count() - maxNoted; more > 0 {
 		b.log.Error("more logs have lost records", "partitions", more)
 	}
 	if accepted != nil {
@@ -82,8 +82,8 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 	return nil
 }
 
-// lostLogs returns the replicas that must not lead, each with the reason.
-func (b *Broker) lostLogs(image *metadata.Image) map[ownReplica]string {
+// unfitToLead returns the replicas that must not lead, each with the reason.
+func (b *Broker) unfitToLead(image *metadata.Image) map[ownReplica]string {
 	node, lost := b.config().NodeID, map[ownReplica]string{}
 	last := image.Broker(node)
 	for r := range b.ownReplicas(image) {
@@ -101,11 +101,37 @@ func (b *Broker) lostLogs(image *metadata.Image) map[ownReplica]string {
 		if len(r.Replicas) > 1 && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
 			e.BrokerEpoch = last.Epoch
 		}
-		if err := b.member.survey.Check(e); err != nil {
+		if err := b.member.survey.Check(e); err != nil && !b.neverHad(r, last) {
 			lost[r] = err.Error()
 		}
 	}
 	return lost
+}
+
+// neverHad reports whether a replica has had no log on this broker. The controller places new partitions on a broker
+// that has crashed until its session ends. last is the broker's latest registration, or nil.
+func (b *Broker) neverHad(r ownReplica, last *metadata.Broker) bool {
+	if !b.leftByLastRun(last) {
+		return false
+	}
+	if !r.directory.Reserved() && !slices.Equal(last.LogDirs, []metadata.UUID{r.directory}) {
+		return false // among several directories, only the broker can have named one
+	}
+	seen := b.member.lastSeen.Topic(r.name.Topic)
+	nameWasTaken := seen != nil && seen.ID != r.id.topic
+	return !b.member.survey.Traces(logdir.Expected{Partition: r.name, TopicID: r.id.topic}, nameWasTaken)
+}
+
+// leftByLastRun reports whether the metadata log and the checkpoints of all log directories are those that the broker
+// wrote under a registration. Otherwise it means nothing that they lack a partition.
+func (b *Broker) leftByLastRun(last *metadata.Broker) bool {
+	seen := b.member.lastSeen.Broker(b.config().NodeID)
+	if last == nil || seen == nil || seen.Epoch != last.Epoch || len(last.LogDirs) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(last.LogDirs, func(id metadata.UUID) bool {
+		return !b.member.survey.Covers(id, last.Epoch)
+	})
 }
 
 // hasOtherCopy reports whether another broker, even a stopped one, has the partition in a working directory.
@@ -131,7 +157,7 @@ func adviceOnLost(r ownReplica) string {
 func (b *Broker) reportLostLogs(ctx context.Context) error {
 	err := b.sendAssignments(ctx, func() (all []controller.DirectoryAssignment) {
 		for r := range b.ownReplicas(b.quorum.Image()) {
-			if b.member.lost[r.id] {
+			if b.member.lost.has(r.id) {
 				all = append(all, r.assignedTo(metadata.DirLost))
 			}
 		}
@@ -141,7 +167,7 @@ func (b *Broker) reportLostLogs(ctx context.Context) error {
 		return err
 	}
 	b.member.survey.Restamp(b.epoch)
-	b.member.survey = nil
+	b.member.survey, b.member.lastSeen = nil, nil
 	return b.awaitImage(ctx, func(image *metadata.Image) bool {
 		self := image.Broker(b.config().NodeID)
 		return self != nil && self.Epoch >= b.epoch
@@ -150,7 +176,7 @@ func (b *Broker) reportLostLogs(ctx context.Context) error {
 
 // stillLost returns the names of the lost logs that are not in sync again.
 func (b *Broker) stillLost() (names []string) {
-	if len(b.member.lost) == 0 {
+	if b.member.lost.count() == 0 {
 		return nil
 	}
 	for r := range b.ownReplicas(b.quorum.Image()) {

@@ -162,5 +162,7 @@ func (b *Broker) leaveCluster(ctx context.Context) {
 	_ = b.awaitImage(brief, func(image *metadata.Image) bool {
 		return b.checkRegistered(image) != nil || image.Broker(b.config().NodeID).Fenced
 	})
-	b.replicas.AwaitLogs(ctx) // the next start would count a missing folder as a lost log
+	// The next start cannot know that a lost log is whole again. If this fails, the log stays lost.
+	_ = b.assignOnce(brief, b.misplaced)
+	b.replicas.AwaitLogs(ctx) // the clean marker covers the new logs too
 }

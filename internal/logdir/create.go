@@ -54,7 +54,8 @@ type creation struct {
 }
 
 // CreateAll creates distinct partitions in parallel and syncs each directory once. It returns the results in the order
-// of the partitions.
+// of the partitions. With Options.Replicated it also names them in the recovery points, so that a [Survey] can tell a
+// folder that was removed from one that never existed.
 func (s *Set) CreateAll(all []New) []Created {
 	results := make([]Created, len(all))
 	choose := s.chooser()
@@ -140,6 +141,11 @@ func (s *Set) commitCreated(begun []*creation) {
 		s.mu.Lock()
 		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole}
 		s.mu.Unlock()
+	}
+	if s.opts.Replicated {
+		for d := range synced {
+			s.saveRecoveryPoints(d)
+		}
 	}
 }
 

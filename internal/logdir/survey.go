@@ -23,6 +23,7 @@ type Survey struct {
 type surveyed struct {
 	marker                         checkpoint.CleanShutdown
 	recoveryPoints, highWatermarks checkpoint.Offsets
+	listsLogs                      bool // it has a checkpoint, and none is unreadable
 }
 
 // Survey lists the folders and reads the clean markers. A directory that cannot be read goes offline.
@@ -46,12 +47,31 @@ func (s *Set) Survey() (*Survey, error) {
 		for _, f := range folders {
 			v.folders[f.tp] = append(v.folders[f.tp], f)
 		}
-		// Load reports a checkpoint that cannot be read.
-		points, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.RecoveryPointFile))
-		marks, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
-		v.dirs[d] = surveyed{marker, points, marks}
+		v.dirs[d] = surveyCheckpoints(d, marker)
 	}
 	return v, nil
+}
+
+// surveyCheckpoints leaves it to Load to report a checkpoint that cannot be read.
+func surveyCheckpoints(d *directory, marker checkpoint.CleanShutdown) surveyed {
+	exists := func(name string) bool {
+		_, err := d.fs.Stat(d.file(name))
+		return err == nil
+	}
+	points, pointsErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.RecoveryPointFile))
+	marks, marksErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
+	return surveyed{marker, points, marks, pointsErr == nil && marksErr == nil &&
+		(exists(checkpoint.RecoveryPointFile) || exists(checkpoint.HighWatermarkFile))}
+}
+
+func (in surveyed) names(tp checkpoint.TopicPartition) bool {
+	_, flushed := in.recoveryPoints[tp]
+	_, replicated := in.highWatermarks[tp]
+	return flushed || replicated
+}
+
+func (in surveyed) closedBefore(brokerEpoch int64) bool {
+	return in.marker.BrokerEpoch >= 0 && in.marker.BrokerEpoch < brokerEpoch
 }
 
 // PreviousEpoch returns the broker epoch of the last clean stop. As in Kafka, it is -1 unless all directories are
@@ -94,12 +114,41 @@ func (v *Survey) Check(e Expected) error {
 		return fmt.Errorf("%s belongs to another topic of that name", f.path())
 	}
 	in := v.dirs[f.dir]
-	if stopped := in.marker.BrokerEpoch; stopped >= 0 && stopped < e.BrokerEpoch {
+	if in.closedBefore(e.BrokerEpoch) {
 		return fmt.Errorf("%s is an old copy: it was closed in broker epoch %d, but the broker last ran in epoch %d",
-			f.dir.path, stopped, e.BrokerEpoch)
+			f.dir.path, in.marker.BrokerEpoch, e.BrokerEpoch)
 	}
 	// Records that were both flushed and committed survive a power loss and a change of leader.
 	return checkReaches(f, min(in.recoveryPoints[f.tp], in.highWatermarks[f.tp]))
+}
+
+// Covers reports whether the directory with this id is online and lists the logs that it had in a broker epoch. A wiped
+// directory and an old copy do not.
+func (v *Survey) Covers(id [16]byte, brokerEpoch int64) bool {
+	for d, in := range v.dirs {
+		if d.meta.DirectoryID == id {
+			return !v.set.failed(d) && in.listsLogs && !in.closedBefore(brokerEpoch)
+		}
+	}
+	return false
+}
+
+// Traces reports whether the directories show that a partition has had a log here. A member names a log in a checkpoint
+// before it takes a record; see [Set.CreateAll]. That line has no topic id, so the caller says whether it may describe
+// an earlier topic of the same name.
+func (v *Survey) Traces(e Expected, nameWasTaken bool) bool {
+	named := false
+	for _, in := range v.dirs {
+		named = named || in.names(e.Partition)
+	}
+	for _, f := range v.folders[e.Partition] {
+		id, err := checkpoint.ReadPartitionMetadata(f.dir.fs, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+		// A live folder that no checkpoint names is a creation that a crash has interrupted.
+		if f.broken != nil || err == nil && id == e.TopicID && (named || f.state != layout.Live) {
+			return true
+		}
+	}
+	return named && !nameWasTaken
 }
 
 // folderOf returns the folder that Load will serve.

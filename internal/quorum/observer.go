@@ -37,6 +37,7 @@ type Remote struct {
 type Observer struct {
 	journal
 	remote Remote
+	found  *metadata.Image // see TakeFound
 
 	life    context.Context // its cause is ErrClosed, or the error that stopped the observer
 	end     context.CancelCauseFunc

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/layout"
+	"tidemark/internal/metadata"
 	"tidemark/record"
 )
 
@@ -56,8 +57,28 @@ func (ob *Observer) load(clean bool) error {
 	}
 	ob.committed = ob.replayed
 	batches := sequence{next: ob.log.StartOffset()}
-	_, err = ob.readLog(batches.next, ob.log.EndOffset(), batches.add)
-	return err
+	if _, err = ob.readLog(batches.next, ob.log.EndOffset(), batches.add); err != nil {
+		return err
+	}
+	ob.found = ob.replayAside()
+	return nil
+}
+
+// replayAside returns the image of the whole log, committed or not, and leaves the loader at the snapshot. If a record
+// cannot be replayed, the image is empty; the publisher reports that record if it is committed.
+func (ob *Observer) replayAside() *metadata.Image {
+	aside := journal{log: ob.log, loader: metadata.NewLoader(ob.loader.Publish().Image())}
+	if _, err := aside.replayLog(ob.replayed, ob.log.EndOffset()); err != nil {
+		return metadata.NewImage()
+	}
+	return aside.loader.Publish().Image()
+}
+
+// TakeFound returns the image that the log added up to when [Observe] opened it. It may hold records that were never
+// committed. A second call returns nil.
+func (ob *Observer) TakeFound() (found *metadata.Image) {
+	found, ob.found = ob.found, nil
+	return found
 }
 
 // sequence checks that batches follow each other without a gap.

@@ -1,0 +1,222 @@
+package broker
+
+import (
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/vfs"
+)
+
+// crashing is a node with both roles, and a broker 2 that crashes. No session ends by itself.
+type crashing struct {
+	*testing.T
+	first, second   *Broker
+	firstDisk, disk *vfs.Mem
+	dirs            string
+}
+
+func newCrashing(t *testing.T, dirs string) *crashing {
+	c := &crashing{T: t, firstDisk: vfs.NewMem(), disk: vfs.NewMem(), dirs: dirs}
+	c.first = startNode(t, c.firstDisk, bothRoles("127.0.0.1:0"))
+	c.startSecond()
+	return c
+}
+
+func (c *crashing) startSecond() {
+	props := memberProperties(c.T, c.first.Addresses()[1])
+	maps.Copy(props, map[string]string{"log.dirs": c.dirs, "log.index.size.max.bytes": "1024",
+		"broker.heartbeat.interval.ms": "50", "controlled.shutdown.enable": "false",
+		"replica.high.watermark.checkpoint.interval.ms": "3600000"})
+	b := must(Start(c.Context(), Options{FS: c.disk, Properties: props}))
+	c.Cleanup(func() { stopBroker(c.T, b) })
+	c.second = b
+}
+
+func (c *crashing) submit(command controller.Command) any {
+	return must(c.first.newest().Submit(c.Context(), command, auth.Anonymous))
+}
+
+// create returns when broker 2 has the logs.
+func (c *crashing) create(topics ...string) {
+	for _, topic := range topics {
+		createOn(c.T, c.first, topic, 2)
+		waitFor(c.T, "the log of "+topic, func() bool { return leads(c.second, topic) })
+	}
+}
+
+func (c *crashing) copyOfDisk() *vfs.Mem { return c.disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1) }
+
+// crash leaves the disk as SIGKILL would, and the broker unfenced.
+func (c *crashing) crash() {
+	c.disk = c.copyOfDisk()
+	stopBroker(c.T, c.second)
+}
+
+// restart starts broker 2 again. Its session ends with a restart of the controller.
+func (c *crashing) restart() {
+	c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.epoch})
+	stopBroker(c.T, c.first)
+	c.first = startNode(c.T, c.firstDisk, bothRoles("127.0.0.1:0"))
+	c.startSecond()
+}
+
+func (c *crashing) remove(names ...string) {
+	for _, name := range names {
+		if _, err := c.disk.Stat(name); errors.Join(err, c.disk.RemoveAll(name)) != nil {
+			c.Fatalf("remove %s: %v", name, err)
+		}
+	}
+}
+
+// wantLeaderless checks which partitions are without a leader once the broker is unfenced.
+func (c *crashing) wantLeaderless(want ...string) {
+	c.Helper()
+	var got []string
+	for r := range c.second.ownReplicas(c.second.quorum.Image()) {
+		if r.Leader == metadata.NoLeader {
+			got = append(got, r.name.String())
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		c.Errorf("without a leader: got %q, want %q", got, want)
+	}
+}
+
+func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
+	t.Parallel()
+	for _, dirs := range []string{"/data", "/data,/more"} {
+		t.Run(dirs, func(t *testing.T) {
+			t.Parallel()
+			c := newCrashing(t, dirs)
+			c.create("again", "grown", "removed")
+			removed, _ := c.second.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "removed"})
+			produceValues(t, client(t, c.second), "again", 0, 3)
+			c.crash()
+			c.submit(controller.DeleteTopics{Names: []string{"again"}})
+			createOn(t, c.first, "again", 2)
+			createOn(t, c.first, "new", 2)
+			c.submit(controller.CreatePartitions{Topics: []controller.MorePartitions{
+				{Topic: "grown", Count: 2, Assignments: [][]int32{{2}}}}})
+			c.remove(removed.Path + "/removed-0")
+			c.restart()
+			c.wantLeaderless("removed-0")
+			must(c.second.replicas.Partition("grown", 1))
+			produceValues(t, client(t, c.second), "again", 0, 1)
+		})
+	}
+}
+
+// The broker has had no partition at all. It sees the new ones, and crashes before it has created their logs.
+func TestLogsThatACrashKeptFromBeingCreatedAreNotLost(t *testing.T) {
+	t.Parallel()
+	c := newCrashing(t, "/data")
+	before := c.copyOfDisk()
+	c.create("begun", "seen")
+	c.crash()
+	const points = "/data/" + checkpoint.RecoveryPointFile
+	c.remove("/data/seen-0", "/data/begun-0/00000000000000000000.log")
+	if err := checkpoint.WriteOffsets(c.disk, points, must(checkpoint.ReadOffsets(before, points))); err != nil {
+		t.Fatal(err)
+	}
+	c.restart()
+	c.wantLeaderless()
+}
+
+func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(c *crashing, ofEarlierRun *vfs.Mem){
+		"no checkpoints": func(c *crashing, _ *vfs.Mem) {
+			c.remove("/data/a-0", "/data/"+checkpoint.RecoveryPointFile, "/data/"+checkpoint.HighWatermarkFile)
+		},
+		"copy of an earlier run": func(c *crashing, ofEarlierRun *vfs.Mem) { c.disk = ofEarlierRun },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCrashing(t, "/data")
+			ofEarlierRun := c.copyOfDisk()
+			c.crash()
+			c.restart()
+			c.create("a")
+			c.crash()
+			change(c, ofEarlierRun)
+			c.restart()
+			c.wantLeaderless("a-0")
+		})
+	}
+}
+
+// Commands stand in for broker 3, which leads only long enough to take the lost log into the in-sync set.
+func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
+	t.Parallel()
+	c := newCrashing(t, "/data")
+	other := c.first.registration(metadata.UUID{3})
+	other.BrokerID, other.LogDirs, other.Features = 3, []metadata.UUID{{3, 1}}, memberFeatures
+	epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
+	createOn(t, c.first, "a", 2, 3)
+	waitFor(t, "the log", func() bool { return leads(c.second, "a") })
+	c.crash()
+	c.remove("/data/a-0")
+	c.restart()
+	c.wantLeaderless("a-0")
+
+	c.second.assigning.Lock()
+	c.submit(controller.BrokerHeartbeat{BrokerID: 3, BrokerEpoch: epoch, CurrentOffset: epoch})
+	c.submit(controller.ElectLeaders{Type: 1, All: true})
+	topic := c.first.newest().Image().Topic("a")
+	p := topic.Partition(0)
+	expand := controller.AlterPartition{BrokerID: 3, BrokerEpoch: epoch, Proposals: []controller.ISRProposal{
+		{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+			ISR: []controller.ISRMember{{BrokerID: 3, BrokerEpoch: epoch}, {BrokerID: 2, BrokerEpoch: c.second.epoch}}}}}
+	result := must(quorum.Ask[controller.AlterPartitionResult](t.Context(), c.first.newest(), expand, auth.Anonymous))
+	c.submit(controller.FenceBroker{BrokerID: 3, BrokerEpoch: epoch})
+	err := c.second.member.observer.Await(t.Context(), c.first.newest().Image().Offset())
+	c.second.assigning.Unlock()
+	if err != nil || result.Partitions[0].Err != nil {
+		t.Fatal(err, result.Partitions[0].Err)
+	}
+	waitFor(t, "the election", func() bool { return leads(c.second, "a") })
+}
+
+func TestALostLogIsWholeOnlyAfterItHasEnteredTheInSyncSet(t *testing.T) {
+	type state struct {
+		leader   int32
+		isr, elr []int32
+	}
+	last, outside := state{-1, []int32{2}, nil}, state{1, []int32{1}, nil}
+	for i, c := range []struct {
+		states []state
+		lost   bool
+	}{
+		{[]state{last, last}, true},
+		{[]state{last, {-1, nil, []int32{2}}}, true},
+		{[]state{outside, {-1, nil, []int32{1}}}, true},
+		{[]state{last, outside, last}, false},
+		{[]state{outside, {-1, nil, []int32{2}}}, false},
+		{[]state{{1, []int32{1, 2}, nil}, outside}, false},
+	} {
+		var logs lostLogs
+		id := replicaID{topic: metadata.UUID{9}}
+		logs.add(id)
+		for _, s := range c.states {
+			d := metadata.NewDelta(metadata.NewImage())
+			topic := &metadata.TopicRecord{Name: "a", TopicID: id.topic}
+			p := &metadata.PartitionRecord{TopicID: id.topic, Replicas: []int32{1, 2}, Leader: s.leader, ISR: s.isr,
+				EligibleLeaderReplicas: s.elr}
+			if err := errors.Join(d.Replay(metadata.Record{Body: topic}), d.Replay(metadata.Record{Body: p})); err != nil {
+				t.Fatal(err)
+			}
+			logs.follow(d.Image(), 2)
+		}
+		if logs.has(id) != c.lost {
+			t.Errorf("case %d: lost is %v", i, !c.lost)
+		}
+	}
+}
