@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"fmt"
+	"slices"
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/schemas"
@@ -41,13 +42,13 @@ func LoadSchemas(fsys vfs.FS, t Target, cfg commitlog.Config, warn func(string))
 }
 
 // CatDecoded is like [Cat], but decodes the records unless registry is nil. Keys and Grep apply to the decoded form.
-// Warn receives the first record for each reason why decoding fails.
+// Warn receives the first record for each reason why decoding fails or is incomplete.
 func CatDecoded(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	each func(DecodedRecord) error) error {
 	if registry == nil {
 		return Cat(fsys, t, cfg, o, func(r Record) error { return each(DecodedRecord{Record: r}) })
 	}
-	d := recordDecoder{registry: registry, target: t, warn: o.Warn, warned: map[string]bool{}}
+	d := recordDecoder{registry: registry, target: t, warn: o.Warn, warned: map[string][]string{}}
 	filter := &catter{o: o}
 	o.Keys, o.Grep, o.Limit = nil, nil, 0
 	return Cat(fsys, t, cfg, o, func(r Record) error {
@@ -72,7 +73,7 @@ type recordDecoder struct {
 	registry *schemas.Registry
 	target   Target
 	warn     func(string)
-	warned   map[string]bool
+	warned   map[string][]string // the reasons, by outcome
 }
 
 func (d recordDecoder) decode(r Record, part, headerName string, data []byte) *schemas.Decoded {
@@ -86,12 +87,21 @@ func (d recordDecoder) decode(r Record, part, headerName string, data []byte) *s
 		}
 	}
 	v := d.registry.Decode(d.target.Topic, header, data)
-	if v != nil && v.Error != "" && d.warn != nil && !d.warned[v.Error] && len(d.warned) < maxDecodeWarnings {
-		d.warned[v.Error] = true
-		d.warn(fmt.Sprintf("%s: the %s at offset %d and others like it are not decoded: %s",
-			d.target.Name(), part, r.Offset, v.Error))
+	if v != nil {
+		d.report(r, part, "not decoded", v.Error)
+		d.report(r, part, "only partly decoded", v.Warning)
 	}
 	return v
+}
+
+func (d recordDecoder) report(r Record, part, outcome, reason string) {
+	if reason == "" || d.warn == nil || slices.Contains(d.warned[outcome], reason) ||
+		len(d.warned[outcome]) >= maxDecodeWarnings {
+		return
+	}
+	d.warned[outcome] = append(d.warned[outcome], reason)
+	d.warn(fmt.Sprintf("%s: the %s at offset %d and others like it are %s: %s",
+		d.target.Name(), part, r.Offset, outcome, reason))
 }
 
 func (r Record) storedHeaders() []record.RecordHeader {

@@ -2,17 +2,13 @@ package schemas
 
 import (
 	"errors"
-	"fmt"
 	"math"
-	"math/big"
 	"strconv"
-	"strings"
-	"time"
 )
 
 func (t *avroType) decode(out *output, data []byte) {
-	if t.kind == "bytes" && t.logical == "" {
-		out.bytes(data) // Confluent's serializers write these without a length
+	if t.kind == "bytes" {
+		t.bytes(out, data) // Confluent's serializers write these without a length, whatever their logical type
 		return
 	}
 	in := &input{data, out}
@@ -48,9 +44,7 @@ func (t *avroType) read(in *input, out *output) {
 			out.text(t.names[i])
 		}
 	case "union":
-		if i, ok := in.index(len(t.parts), "branch"); ok {
-			t.parts[i].read(in, out)
-		}
+		t.branch(in, out)
 	case "array":
 		t.blocks(in, out, "[", "]")
 	case "map":
@@ -63,6 +57,20 @@ func (t *avroType) read(in *input, out *output) {
 		}
 		out.raw("}")
 	}
+}
+
+// branch reads a union. Where the plain value would not tell its type, it takes the form of Avro's JSON encoding.
+func (t *avroType) branch(in *input, out *output) {
+	i, ok := in.index(len(t.parts), "branch")
+	if !ok {
+		return
+	}
+	if t.names[i] != "" {
+		out.raw("{")
+		out.key(t.names[i])
+		defer out.raw("}")
+	}
+	t.parts[i].read(in, out)
 }
 
 // blocks reads an array or map. A negative count is followed by the size of the block.
@@ -83,56 +91,4 @@ func (t *avroType) blocks(in *input, out *output, open, end string) {
 		}
 	}
 	out.raw(end)
-}
-
-// integer writes a number, or the date or time that it stands for.
-func (t *avroType) integer(out *output, n int64) {
-	logical, local := strings.CutPrefix(t.logical, "local-")
-	zone := "Z"
-	if local {
-		zone = ""
-	}
-	const secondsPerDay = 24 * 60 * 60
-	switch {
-	case logical == "date":
-		out.time(time.Unix(n*secondsPerDay, 0), time.DateOnly, "")
-	case logical == "time-millis" && uint64(n) < secondsPerDay*1e3:
-		out.time(time.UnixMilli(n), time.TimeOnly, "")
-	case logical == "time-micros" && uint64(n) < secondsPerDay*1e6:
-		out.time(time.UnixMicro(n), time.TimeOnly, "")
-	case logical == "timestamp-millis":
-		out.time(time.UnixMilli(n), dateAndTime, zone)
-	case logical == "timestamp-micros":
-		out.time(time.UnixMicro(n), dateAndTime, zone)
-	case logical == "timestamp-nanos":
-		out.time(time.Unix(0, n), dateAndTime, zone)
-	default:
-		out.integer(n)
-	}
-}
-
-// maxDecimal limits the bytes and the scale of a decimal, because the cost of printing grows faster than its size.
-const maxDecimal = 1000
-
-func (t *avroType) bytes(out *output, b []byte) {
-	switch {
-	case t.logical == "decimal" && len(b) <= maxDecimal && uint64(t.scale) <= maxDecimal:
-		out.text(decimal(b, int(t.scale)))
-	case t.logical == "uuid" && len(b) == 16:
-		out.text(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
-	default:
-		out.bytes(b)
-	}
-}
-
-// decimal formats a big-endian number in two's complement, with scale digits after the point.
-func decimal(b []byte, scale int) string {
-	n, sign := new(big.Int).SetBytes(b), ""
-	if len(b) > 0 && b[0] >= 0x80 {
-		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))), n)
-		sign = "-"
-	}
-	digits := fmt.Sprintf("%0*d", scale+1, n)
-	point := len(digits) - scale
-	return strings.TrimSuffix(sign+digits[:point]+"."+digits[point:], ".")
 }

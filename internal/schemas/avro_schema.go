@@ -11,7 +11,8 @@ import (
 // avroType holds as much of a schema as is needed to read what was written with it.
 type avroType struct {
 	kind, logical string
-	names         []string    // of a record's fields, or an enum's symbols
+	name          string      // the full name of a record, enum or fixed
+	names         []string    // of a record's fields, an enum's symbols, or those branches of a union that need one
 	parts         []*avroType // a record's fields, a union's branches, or the element of an array or map
 	size, scale   int64
 }
@@ -45,7 +46,11 @@ func (n avroNames) parse(tree any, space string) (*avroType, error) {
 		}
 		return nil, fmt.Errorf("it does not define the type %q", tree)
 	case []any:
-		return n.addParts(&avroType{kind: "union"}, space, tree...)
+		t, err := n.addParts(&avroType{kind: "union"}, space, tree...)
+		if err == nil {
+			t.names = branchNames(t.parts)
+		}
+		return t, err
 	case map[string]any:
 		return n.parseObject(tree, space)
 	}
@@ -77,7 +82,7 @@ func (n avroNames) parseNamed(t *avroType, o map[string]any, space string) (*avr
 	if len(name) > maxNameBytes {
 		return nil, errLongName
 	}
-	n[name] = t // before the fields, which may refer to it
+	n[name], t.name = t, name // before the fields, which may refer to it
 	if t.kind == "enum" {
 		for _, symbol := range as[[]any](o["symbols"]) {
 			t.names = append(t.names, as[string](symbol))
@@ -101,6 +106,45 @@ func (n avroNames) addParts(t *avroType, space string, trees ...any) (*avroType,
 		t.parts = append(t.parts, part)
 	}
 	return t, nil
+}
+
+// branchNames returns the name of each branch whose values could be taken for those of another, and "" for the rest.
+func branchNames(branches []*avroType) []string {
+	names, first := make([]string, len(branches)), map[look]int{}
+	for i, t := range branches {
+		for _, l := range t.looks() {
+			if other, seen := first[l]; !seen {
+				first[l] = i
+			} else if other != i {
+				names[i], names[other] = cmp.Or(t.name, t.kind), cmp.Or(branches[other].name, branches[other].kind)
+			}
+		}
+	}
+	return names
+}
+
+// A look is a set of JSON values that several types can produce.
+type look struct {
+	kind, detail string
+	size         int64
+}
+
+// maxLooks bounds the work for a schema that puts a huge enum into many unions.
+const maxLooks = 1000
+
+// looks is empty for primitive types and arrays, which always appear as plain values.
+func (t *avroType) looks() (all []look) {
+	switch t.kind {
+	case "record", "error", "map":
+		return []look{{kind: "object"}}
+	case "fixed":
+		return []look{{t.kind, t.logical, t.size}}
+	case "enum":
+		for _, symbol := range t.names[:min(len(t.names), maxLooks)] {
+			all = append(all, look{kind: t.kind, detail: symbol})
+		}
+	}
+	return all
 }
 
 func isAvroPrimitive(name string) bool {

@@ -29,6 +29,7 @@ type Decoded struct {
 	Format   string          `json:"format,omitempty"` // AVRO, PROTOBUF or JSON
 	JSON     json.RawMessage `json:"json,omitempty"`   // on one line
 	Error    string          `json:"error,omitempty"`
+	Warning  string          `json:"warning,omitempty"` // why a part of JSON is not decoded
 }
 
 // A decoder writes the data that follows the schema's id as JSON.
@@ -58,6 +59,10 @@ func (r *Registry) Decode(topic string, header, data []byte) *Decoded {
 		return d
 	}
 	d.JSON = out.json
+	if out.unknownType != "" {
+		d.Warning = fmt.Sprintf("neither schema %d nor its references declare the type %.200q, so such values appear as "+
+			"base64 or numbers", s.ID, out.unknownType)
+	}
 	return d
 }
 
@@ -69,12 +74,12 @@ func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *sche
 	case len(data) >= sizeID && data[0] == magicID:
 		id := int32(binary.BigEndian.Uint32(data[1:]))
 		// Small numbers from a LongSerializer look like id 0.
-		if s, payload = r.withID(id, topic), data[sizeID:]; s == nil && id > 0 {
+		if s, payload = choose(r.byID[id], topic), data[sizeID:]; s == nil && id > 0 {
 			return &schema{ID: id}, nil, fmt.Errorf("no schema has the id %d", id)
 		}
 	case len(data) >= sizeGUID && data[0] == magicGUID:
 		guid := hex.EncodeToString(data[1:sizeGUID])
-		if s, payload = r.byGUID[guid], data[sizeGUID:]; s == nil && fromHeader {
+		if s, payload = choose(r.byGUID[guid], topic), data[sizeGUID:]; s == nil && fromHeader {
 			return &schema{}, nil, fmt.Errorf("no schema has the GUID %s", guid)
 		}
 	}

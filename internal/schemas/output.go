@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type output struct {
 	json         []byte
 	depth, limit int
 	err          error
+	unknownType  string // the first type that the data uses and no schema declares
 }
 
 func newOutput(inputBytes int) *output {
@@ -40,6 +42,8 @@ func (o *output) fail(err error) {
 		o.err = err
 	}
 }
+
+func (o *output) lacks(typeName string) { o.unknownType = cmp.Or(o.unknownType, typeName) }
 
 // enter begins a value and reports whether decoding may go on. Each call needs a call of leave.
 func (o *output) enter() bool {

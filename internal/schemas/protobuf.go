@@ -104,6 +104,9 @@ func (p protoPrinter) value(f *protoField, values []wireValue) {
 	switch {
 	case !p.enter():
 	case f.typ == nil:
+		if _, known := f.wire(); !known && f.typeName != "" {
+			p.lacks(f.typeName)
+		}
 		p.scalar(f.typeName, v)
 	case f.typ.name == "google.protobuf.NullValue":
 		p.raw("null")
@@ -187,6 +190,9 @@ func (p protoPrinter) duration(seconds, nanos int64) {
 func (p protoPrinter) packed(url string, v wireValue) bool {
 	t := p.types[url[strings.LastIndexByte(url, '/')+1:]]
 	if t == nil {
+		if len(v.data) > 0 {
+			p.lacks(url)
+		}
 		return false
 	}
 	p.raw(`{"@type":`)

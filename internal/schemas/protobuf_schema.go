@@ -5,7 +5,7 @@ import (
 	_ "embed" // for builtinProtos
 	"strings"
 
-	"github.com/emicklei/proto"
+	"github.com/bufbuild/protocompile/ast"
 )
 
 //go:embed builtin.proto
@@ -80,46 +80,45 @@ func (s *protoSchema) addFile(text string) error {
 		return err
 	}
 	s.file = &protoType{fields: map[uint64]*protoField{}}
-	for _, e := range file.Elements {
-		if p, ok := e.(*proto.Package); ok {
-			s.file.name = p.Name
+	for _, e := range file.Decls {
+		if p, ok := e.(*ast.PackageNode); ok {
+			s.file.name = nameOf(p.Name)
 		}
 	}
-	return s.addElements(s.file, file.Elements, protoField{})
+	return s.addElements(s.file, file, protoField{})
 }
 
-// addElements adds declarations to a message or file. block holds what fields inherit from a oneof or extend block.
-func (s *protoSchema) addElements(t *protoType, elements []proto.Visitee, block protoField) (err error) {
+func nameOf(n ast.IdentValueNode) string { return string(n.AsIdentifier()) }
+
+// addElements adds the declarations in parent to a message or file. block holds what fields inherit from a oneof or
+// extend block.
+func (s *protoSchema) addElements(t *protoType, parent ast.CompositeNode, block protoField) (err error) {
 	if len(t.name) > maxNameBytes {
 		return errLongName
 	}
-	for _, e := range elements {
+	for _, e := range parent.Children() {
 		switch e := e.(type) {
-		case *proto.NormalField:
-			s.addField(t, block, e.Name, e.Type, e.Sequence).repeated = e.Repeated
-		case *proto.OneOfField:
-			s.addField(t, block, e.Name, e.Type, e.Sequence)
-		case *proto.MapField:
-			entry := s.addMessage(t, e.Name+impliedEntry)
+		case *ast.FieldNode:
+			s.addField(t, block, e.Name.Val, nameOf(e.FldType), e.Tag.Val).repeated = e.Label.Repeated
+		case *ast.MapFieldNode:
+			entry := s.addMessage(t, e.Name.Val+impliedEntry)
 			entry.isEntry = true
-			s.addField(entry, block, "key", e.KeyType, 1)
-			s.addField(entry, block, "value", e.Type, 2)
-			s.addField(t, block, e.Name, "."+entry.name, e.Sequence)
-		case *proto.Group:
-			s.addField(t, block, strings.ToLower(e.Name), e.Name, e.Sequence).repeated = e.Repeated
-			err = s.addElements(s.addMessage(t, e.Name), e.Elements, protoField{})
-		case *proto.Option: // a registry writes maps this way if it gets the schema from generated code
-			t.isEntry = t.isEntry || e.Name == "map_entry" && e.Constant.Source == "true"
-		case *proto.Oneof:
-			err = s.addElements(t, e.Elements, protoField{oneof: e.Name})
-		case *proto.Enum:
+			s.addField(entry, block, "key", e.MapType.KeyType.Val, 1)
+			s.addField(entry, block, "value", nameOf(e.MapType.ValueType), 2)
+			s.addField(t, block, e.Name.Val, "."+entry.name, e.Tag.Val)
+		case *ast.GroupNode:
+			s.addField(t, block, strings.ToLower(e.Name.Val), e.Name.Val, e.Tag.Val).repeated = e.Label.Repeated
+			err = s.addElements(s.addMessage(t, e.Name.Val), e, protoField{})
+		case *ast.OptionNode: // map_entry, which a registry writes if it gets the schema from generated code
+			t.isEntry = true
+		case *ast.OneofNode:
+			err = s.addElements(t, e, protoField{oneof: e.Name.Val})
+		case *ast.EnumNode:
 			s.addEnum(t, e)
-		case *proto.Message:
-			if e.IsExtend {
-				err = s.addElements(t, e.Elements, protoField{extends: e.Name})
-			} else {
-				err = s.addElements(s.addMessage(t, e.Name), e.Elements, protoField{})
-			}
+		case *ast.ExtendNode:
+			err = s.addElements(t, e, protoField{extends: nameOf(e.Extendee)})
+		case *ast.MessageNode:
+			err = s.addElements(s.addMessage(t, e.Name.Val), e, protoField{})
 		}
 		if err != nil {
 			return err
@@ -134,18 +133,19 @@ func (s *protoSchema) addMessage(parent *protoType, name string) *protoType {
 	return t
 }
 
-func (s *protoSchema) addEnum(parent *protoType, enum *proto.Enum) {
-	t := &protoType{name: qualify(parent.name, enum.Name), symbols: map[int32]string{}}
+func (s *protoSchema) addEnum(parent *protoType, enum *ast.EnumNode) {
+	t := &protoType{name: qualify(parent.name, enum.Name.Val), symbols: map[int32]string{}}
 	s.types[t.name] = t
-	for _, e := range enum.Elements {
-		if e, ok := e.(*proto.EnumField); ok {
-			t.symbols[int32(e.Integer)] = cmp.Or(t.symbols[int32(e.Integer)], e.Name) // the first of several aliases
+	for _, e := range enum.Decls {
+		if e, ok := e.(*ast.EnumValueNode); ok {
+			n, _ := e.Number.AsInt64()
+			t.symbols[int32(n)] = cmp.Or(t.symbols[int32(n)], e.Name.Val) // the first of several aliases
 		}
 	}
 }
 
-func (s *protoSchema) addField(t *protoType, f protoField, name, typeName string, number int) *protoField {
-	f.name, f.typeName, f.number, f.scope = name, typeName, uint64(number), t.name
+func (s *protoSchema) addField(t *protoType, f protoField, name, typeName string, number uint64) *protoField {
+	f.name, f.typeName, f.number, f.scope = name, typeName, number, t.name
 	if f.extends == "" {
 		t.fields[f.number] = &f
 	} else {

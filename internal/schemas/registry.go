@@ -16,8 +16,8 @@ const Topic = "_schemas"
 // Registry holds schemas and compiles each on its first use. The zero value is empty. It is safe for concurrent use.
 type Registry struct {
 	mu        sync.Mutex
-	byID      map[int32][]*schema // several subjects can share an id, and each context counts its own ids
-	byGUID    map[string]*schema  // in hex, without dashes
+	byID      map[int32][]*schema  // several subjects can share an id, and each context counts its own ids
+	byGUID    map[string][]*schema // in hex, without dashes
 	byVersion map[version]*schema
 }
 
@@ -30,9 +30,12 @@ const latest = -1
 
 // schema is the value of a record of type SCHEMA.
 type schema struct {
-	ID, Version                       int32
-	GUID, Subject, SchemaType, Schema string
-	References                        []reference
+	ID, Version                 int32
+	Subject, SchemaType, Schema string
+	References                  []reference
+	GUID, MD5                   string
+	Metadata                    *schemaMetadata
+	RuleSet                     *ruleSet
 
 	context string
 	decoder decoder
@@ -40,9 +43,9 @@ type schema struct {
 }
 
 type reference struct {
-	Subject string
-	Version int32
-	target  *schema
+	Name, Subject string
+	Version       int32
+	target        *schema
 }
 
 // Apply takes the next record of the registry's topic and reports whether it held a schema. Deleted schemas stay
@@ -58,11 +61,12 @@ func (r *Registry) Apply(key, value []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byID == nil {
-		r.byID, r.byGUID, r.byVersion = map[int32][]*schema{}, map[string]*schema{}, map[version]*schema{}
+		r.byID, r.byGUID, r.byVersion = map[int32][]*schema{}, map[string][]*schema{}, map[version]*schema{}
 	}
 	r.link(s) // now, because a subject that is deleted for good starts again at version 1
 	r.byID[s.ID] = append(r.byID[s.ID], s)
-	r.byGUID[strings.ReplaceAll(s.GUID, "-", "")] = s
+	guid := s.guid()
+	r.byGUID[guid] = append(r.byGUID[guid], s)
 	r.byVersion[version{s.context, s.Subject, s.Version}] = s
 	last := version{s.context, s.Subject, latest}
 	if r.byVersion[last] == nil || r.byVersion[last].Version <= s.Version {
@@ -88,10 +92,11 @@ func (r *Registry) link(s *schema) {
 	}
 }
 
-// withID picks among the schemas with an id: the topic's own subjects, then the default context, then the newest.
-func (r *Registry) withID(id int32, topic string) (best *schema) {
+// choose picks among the schemas with one id or GUID: the topic's own subjects, then the default context, then the
+// newest.
+func choose(all []*schema, topic string) (best *schema) {
 	bestRank := 0
-	for _, s := range r.byID[id] {
+	for _, s := range all {
 		rank := 0
 		if rest, ok := strings.CutPrefix(s.Subject, topic); ok && (rest == "-key" || rest == "-value") {
 			rank = 2

@@ -99,7 +99,10 @@ var edgeCases = []struct{ format, schema, data, want string }{
 		"\x00\x0a\x02\x08\x07", `{"m":{"7":false}}`},
 	{"PROTOBUF", `message A { map<bool, bool> m = 1; message B { int32 b = 1; } }`, "\x04\x00\x00\x08\x07", `{"b":7}`},
 	{"PROTOBUF", "option a = " + strings.Repeat("[", 1000), "\x00", "nested too deeply"},
-	{"PROTOBUF", "option a = " + strings.Repeat("-", 1000), "\x00", "nested too deeply"},
+	{"PROTOBUF", "option a = " + strings.Repeat("-", 1000), "\x00", "not a valid .proto file"},
+	{"PROTOBUF", `message A { int32 a; }`, "\x00", "a field has no number"},
+	{"PROTOBUF", `message A { map<int32, A> a; }`, "\x00", "a field has no number"},
+	{"PROTOBUF", `message A { optional group G {} }`, "\x00", "a field has no number"},
 	{"PROTOBUF", strings.Repeat(" ", maxProtoBytes+1), "\x00", "larger than 1 MiB"},
 	{"JSON", `{}`, "{\n \"a\": 1}", `{"a":1}`},
 	{"JSON", `{}`, "{", "not JSON"},
@@ -108,8 +111,83 @@ var edgeCases = []struct{ format, schema, data, want string }{
 
 func TestEdgeCases(t *testing.T) {
 	for _, c := range edgeCases {
-		r := registryOf(schema{ID: 1, SchemaType: c.format, Schema: c.schema})
-		expect(t, r.Decode("t", nil, []byte(withID1+c.data)), c.want)
+		expect(t, decodeWith(c.format, c.schema, c.data), c.want)
+	}
+}
+
+func decodeWith(format, text, data string) *Decoded {
+	return registryOf(schema{ID: 1, SchemaType: format, Schema: text}).Decode("t", nil, []byte(withID1+data))
+}
+
+func TestFormsOfProtoFiles(t *testing.T) {
+	for _, text := range []string{
+		`message E { oneof o { .shop.P a = 1; .shop.P paid = 2; } }`,
+		`message E { oneof o { int32 a = 1; } .shop.P paid = 2; }`,
+		`message E { enum N { Z = 0; } .shop.P paid = 2; reserved 5; .shop.P b = 3; }`,
+		`message E { option deprecated = true; . shop /* c */ . P paid = 0x2; }`,
+		`message E { extensions 9 to max [declaration = { number: 9, type: ".a.B" }]; optional .shop.P paid = 02; }`,
+		`import option "a.proto"; import public 'b;"'; export message E { local enum N { Z = 0; } P paid = 2; }`,
+		`message E { P paid = 2 [(a) = [B, C], (d) = { [e.f]: <g: -inf> }, json_name = "];"]; option (h) = [1, 2]; }`,
+		`message E { export message = 1; import.X local = 3; P paid = 2; double d = 4 [default = -nan]; }`,
+		"message E { // it's ` [\n P paid = 2; } service S { rpc R(.shop.E) returns (stream .shop.P) { option a = 1; } }",
+	} {
+		d := decodeWith("PROTOBUF", "package shop; "+text+" message P { string id = 1; }", "\x00\x12\x04\x0a\x02A7")
+		if string(d.JSON) != `{"paid":{"id":"A7"}}` || d.Warning != "" {
+			t.Errorf("%s: got %s%s%s", text, d.JSON, d.Error, d.Warning)
+		}
+	}
+}
+
+func TestUnknownTypeWarns(t *testing.T) {
+	const text = `message A { .x.One a = 1; map<bool, Two> b = 2; repeated Three c = 3; google.protobuf.Any d = 4; }`
+	for data, name := range map[string]string{
+		"\x0a\x01x": `".x.One"`, "\x12\x03\x12\x01x": `"Two"`, "\x18\x01": `"Three"`,
+		"\x22\x08\x0a\x03a/B\x12\x01x": `"a/B"`, "\x2a\x01x": "", "\x22\x00": "",
+	} {
+		d := decodeWith("PROTOBUF", text, "\x00"+data)
+		if d.Error != "" || !strings.Contains(d.Warning, name) || (name == "") != (d.Warning == "") {
+			t.Errorf("%q: want a warning about %s, got %q%s", data, name, d.Warning, d.Error)
+		}
+	}
+}
+
+func TestAvroUnionNamesWhatLooksAlike(t *testing.T) {
+	named := func(kind, name, rest string) string {
+		return `{"type":"` + kind + `","name":"shop.` + name + `",` + rest + "}"
+	}
+	const order, counts = `"fields":[{"name":"order","type":"int"}]`, `{"type":"map","values":"int"}`
+	created, cancelled := named("record", "Created", order), named("record", "Cancelled", order)
+	enum := func(name, symbol string) string { return named("enum", name, `"symbols":["`+symbol+`"]`) }
+	fixed := func(name, size string) string { return named("fixed", name, `"size":`+size) }
+	for _, c := range [][4]string{
+		{created, cancelled, "\x02\x0e", `{"shop.Created":{"order":7}}`},
+		{created, cancelled, "\x04\x0e", `{"shop.Cancelled":{"order":7}}`},
+		{created, cancelled, "\x00", "null"},
+		{created, counts, "\x04\x00", `{"map":{}}`},
+		{created, `"string"`, "\x02\x0e", `{"order":7}`},
+		{counts, `"int"`, "\x02\x00", "{}"},
+		{enum("A", "ON"), enum("B", "ON"), "\x04\x00", `{"shop.B":"ON"}`},
+		{enum("A", "ON"), enum("B", "UP"), "\x04\x00", `"UP"`},
+		{fixed("A", "1"), fixed("B", "1"), "\x02x", `{"shop.A":"eA=="}`},
+		{fixed("A", "1"), fixed("B", "2"), "\x02x", `"eA=="`},
+	} {
+		expect(t, decodeWith("AVRO", `["null",`+c[0]+","+c[1]+"]", c[2]), c[3])
+	}
+}
+
+func TestAvroLogicalBytes(t *testing.T) {
+	const big = `{"type":"bytes","logicalType":"big-decimal"}`
+	for _, c := range [][3]string{
+		{`{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}`, "\x02\x05", `"5.17"`},
+		{`{"type":"bytes","logicalType":"other"}`, "\x02\x05", `"AgU="`},
+		{big, "\x04\x02\x05\x04", `"5.17"`},
+		{"[" + big + "]", "\x00\x06\x02\xfb\x05", `"-5000"`},
+		{big, "\x02\x05\xfe\xff\xff\xff\x0f", `"AgX+////Dw=="`},
+		{big, "\x04\x02", `"BAI="`},
+		{`{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`, "\x0e\x00\x00\x00\x02\x00\x00\x00\xbc\x0b\x00\x00",
+			`"P14M2DT3.004S"`},
+	} {
+		expect(t, decodeWith("AVRO", c[0], c[1]), c[2])
 	}
 }
 
@@ -151,8 +229,7 @@ func TestTruncatedProtoFiles(t *testing.T) {
 message M { reserved 1 to 2, "a"; extensions 3 to max [a = 1]; map<int32, .a.M> m = 1; oneof o { group G = 2 {} } }
 /* c */ service S { rpc R(M) returns (stream M) { option a = 1; } }`
 	for end := range len(text) {
-		r := registryOf(schema{ID: 1, SchemaType: "PROTOBUF", Schema: text[:end]})
-		checkResult(t, r.Decode("t", nil, []byte(withID1+"\x00")))
+		checkResult(t, decodeWith("PROTOBUF", text[:end], "\x00"))
 	}
 }
 

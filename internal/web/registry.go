@@ -70,6 +70,9 @@ func (v *view) decoded(r timeline.Record, header string, data []byte, limit int)
 	default:
 		h.Put("<em>%v</em> ", d.Format)
 		h.field(d.JSON, limit)
+		if d.Warning != "" {
+			h.Put("<small>%v</small>", clip(d.Warning, limit))
+		}
 	}
 	return Markup(h.String())
 }

@@ -98,6 +98,14 @@ func TestCatDecodes(t *testing.T) {
 	}
 }
 
+func TestCatWarnsOfUnknownType(t *testing.T) {
+	dir := t.TempDir()
+	writeRecords(t, dir+"/_schemas-0", record.BuilderOptions{}, 1, []record.Record{{Key: []byte(`{"keytype":"SCHEMA"}`),
+		Value: []byte(`{"id":1,"schemaType":"PROTOBUF","schema":"message A { .other.B b = 1; }"}`)}})
+	writeRecords(t, dir+"/t-0", record.BuilderOptions{}, 1, []record.Record{{Value: []byte{0, 0, 0, 0, 1, 0, 10, 1, 'x'}}})
+	expectLog(t, "cat --decode "+dir+"/t-0", 0, `{"b":"eA=="}`, "warning: t-0: the value at offset 0", `".other.B"`)
+}
+
 func TestExportParquet(t *testing.T) {
 	dir, out := registryDir(t), t.TempDir()
 	export := "export --format parquet -o " + out + " "

@@ -2,10 +2,12 @@
 
     pip install 'confluent-kafka[avro,protobuf,json]' grpcio-tools && python generate.py
 
-The registry is the client library's mock. This script writes its contents in the form of the topic _schemas.
+The registry is the client library's mock. This script writes its contents in the form of the topic _schemas, and replaces
+its random GUIDs by those of a real registry, which stores none.
 """
-import base64, datetime as dt, decimal, importlib, json, pathlib, site, subprocess, sys, tempfile, uuid
+import base64, datetime as dt, decimal, hashlib, importlib, json, pathlib, site, subprocess, sys, tempfile, uuid
 
+import attrs
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
@@ -17,6 +19,23 @@ HERE = pathlib.Path(__file__).resolve().parent
 registry = SchemaRegistryClient.new_client({"url": "mock://"})
 IN_HEADER = {"schema.id.serializer": header_schema_id_serializer}
 records = []
+
+
+def stored_text(schema):
+    if schema.schema_type != "PROTOBUF":
+        return schema.schema_str
+    # The client sends a descriptor, and a registry stores text.
+    return (HERE / descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(schema.schema_str)).name).read_text()
+
+
+def store_with_real_guid(registered, store=registry._store.set):
+    content = stored_text(registered.schema).encode()
+    for r in registered.schema.references or []:
+        content += (r.name + r.subject).encode() + r.version.to_bytes(4, "big")
+    return store(attrs.evolve(registered, guid=str(uuid.UUID(bytes=hashlib.md5(content).digest()))))
+
+
+registry._store.set = store_with_real_guid
 
 
 def plain(v):
@@ -104,6 +123,8 @@ def protobuf_records(scratch):
                                       free={"a": [None, 1.5, "x", {}], "b": False},
                                       any=[{"@type": "type.googleapis.com/shop.v1.Cart.Line", "item_name": "x"},
                                            {"@type": "type.googleapis.com/google.protobuf.Duration", "value": "3s"}]))
+    protobuf("shop", shop.Event, {"line": {"item_name": "A7"}, "size": "BIG"})
+    protobuf("shop", shop.Event, {"at": "2026-01-02T03:04:05Z"})
     protobuf("old", old.Old, {"id": 0, "part": [{"n": 1, "inner": {"s": "x"}}, {}], "[shop.note]": "extended"})
 
 
@@ -111,13 +132,12 @@ def schema_records():
     for subject in registry.get_subjects():
         for number in registry.get_versions(subject):
             r = registry.get_version(subject, number)
-            value = {"subject": subject, "version": number, "id": r.schema_id, "guid": r.guid, "deleted": False,
-                     "references": [x.to_dict() for x in r.schema.references or []], "schema": r.schema.schema_str}
+            value = {"subject": subject, "version": number, "id": r.schema_id, "schema": stored_text(r.schema),
+                     "deleted": False}
+            if r.schema.references:
+                value["references"] = [x.to_dict() for x in r.schema.references]
             if r.schema.schema_type != "AVRO":
                 value["schemaType"] = r.schema.schema_type
-            if r.schema.schema_type == "PROTOBUF":  # the client sends a descriptor, and a registry stores text
-                name = descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(value["schema"])).name
-                value["schema"] = (HERE / name).read_text()
             key = {"keytype": "SCHEMA", "subject": subject, "version": number, "magic": 1}
             yield {"topic": "_schemas", "key": json.dumps(key).encode(), "value": json.dumps(value).encode()}
 
