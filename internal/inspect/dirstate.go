@@ -90,16 +90,33 @@ func readOffsets(fsys vfs.FS, dir, file string) (checkpoint.Offsets, error) {
 	return checkpoint.ReadOffsets(fsys, filepath.Join(dir, file))
 }
 
-// checkpointOffset returns the partition's entry in an offset checkpoint, or 0 if it is missing or unreadable.
-func checkpointOffset(fsys vfs.FS, t Target, file string) int64 {
+// startOffset returns the partition's checkpointed log start offset, or 0 if it is missing or unreadable.
+func startOffset(fsys vfs.FS, t Target) int64 {
 	if t.LogDir == "" || t.State != layout.Live {
 		return 0
 	}
-	offsets, err := readOffsets(fsys, t.LogDir, file)
+	offsets, err := readOffsets(fsys, t.LogDir, checkpoint.LogStartOffsetFile)
 	if err != nil {
 		return 0
 	}
-	return offsets[t.key()]
+	return OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.key()])
+}
+
+// OwnStartOffset returns the part of a checkpointed log start offset that holds for the log in a folder. The entry
+// names no topic id, so without a clean stop it can still describe a deleted topic of that name. A log whose own start
+// has moved has also moved its first leader epoch there.
+func OwnStartOffset(fsys vfs.FS, logDir, folder string, entry int64) int64 {
+	if entry == 0 {
+		return 0
+	}
+	if _, err := fsys.Stat(filepath.Join(logDir, checkpoint.CleanShutdownFile)); err == nil {
+		return entry
+	}
+	epochs, err := checkpoint.OpenLeaderEpochs(fsys, filepath.Join(folder, checkpoint.LeaderEpochFile))
+	if err != nil || len(epochs.Entries()) == 0 {
+		return entry
+	}
+	return min(entry, epochs.Entries()[0].StartOffset)
 }
 
 // lockHolder reports whether a process holds the lock of a target's log directory. pid is 0 if it is unknown.

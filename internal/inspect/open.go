@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
 	"tidemark/vfs"
@@ -24,7 +23,7 @@ func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, er
 func options(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
 	return commitlog.Options{
 		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
-		StartOffset: checkpointOffset(fsys, t, checkpoint.LogStartOffsetFile),
+		StartOffset: startOffset(fsys, t),
 	}
 }
 

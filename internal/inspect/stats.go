@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tidemark/internal/batchlog"
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/index"
 	"tidemark/internal/layout"
@@ -153,7 +152,7 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 	if s.out.Retention.Tiered = isTiered(set); s.out.Retention.Tiered {
 		cfg = localRetention(cfg)
 	}
-	s.retention(cfg, checkpointOffset(fsys, t, checkpoint.LogStartOffsetFile))
+	s.retention(cfg, startOffset(fsys, t))
 	_, stored := settings.topicID(t)
 	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
 		(!stored || len(settings.properties) == 0)

@@ -41,18 +41,24 @@ type rewind struct {
 	target map[*directory]*directory
 	copies []*logCopy
 
+	exact   bool             // then has the leader epochs of the time itself
+	namedMs map[string]int64 // when each topic got its name, if the metadata log still says so
+	reused  map[string]bool  // names that another topic had before
+	later   laterProducers
+
 	metadata *logCopy          // nil without a metadata log
-	omitted  []metadata.Record // removes the topics that were not selected
+	changes  []metadata.Record // follow its copy
 }
 
 // AsOf copies the log directories of a node as they were at a time. It never writes to them.
 func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summary, error) {
 	return run(ctx, o, func(p *plan) (err error) {
-		r := &rewind{plan: p, AsOfOptions: as}
+		r := &rewind{plan: p, AsOfOptions: as, namedMs: map[string]int64{}, reused: map[string]bool{}}
 		if r.node, err = p.readNode(dirs, p.checkUnused); err != nil {
 			return err
 		}
-		for _, prepare := range []func() error{r.node.checkOneNode, r.planTarget, r.readMetadata, r.findLogs, r.findEnds} {
+		for _, prepare := range []func() error{r.node.checkOneNode, r.planTarget, r.readMetadata, r.findLogs,
+			r.findLaterProducers, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
 			if err := prepare(); err != nil {
 				return err
 			}
@@ -65,6 +71,9 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 
 func (r *rewind) readMetadata() (err error) {
 	n := r.node
+	for _, f := range n.folders {
+		r.reused[f.Topic] = r.reused[f.Topic] || f.State == layout.Deleted || f.State == layout.Stray
+	}
 	if r.then = n.stored; r.then == nil {
 		r.warn("no-metadata", "%v; without it, only tidemark serve --read-only can serve the copy", errNoMetadata)
 		return nil
@@ -79,9 +88,7 @@ func (r *rewind) readMetadata() (err error) {
 	if r.CurrentTopics {
 		return nil
 	}
-	r.then, err = quorum.ReadHistory(r.FS, n.home.path, func(_ *metadata.Image, b metadata.Batch) bool {
-		return b.TimestampMs <= r.TimeMs
-	})
+	r.then, err = quorum.ReadHistory(r.FS, n.home.path, r.visit)
 	switch {
 	case err != nil:
 		return adviseRepair(err)
@@ -91,8 +98,44 @@ func (r *rewind) readMetadata() (err error) {
 	case r.then.Image.TimestampMs() > r.TimeMs:
 		r.warn("no-history", "the metadata log begins later, so the copy has the topics and configs of %s",
 			inspect.FormatTime(r.then.Image.TimestampMs(), r.Zone))
+	default:
+		r.exact = r.TimeMs <= r.Clock().UnixMilli()
 	}
 	return nil
+}
+
+// visit accepts the batches of the metadata log up to the time, and notes how names changed hands in them.
+func (r *rewind) visit(before *metadata.Image, b metadata.Batch) bool {
+	if b.TimestampMs > r.TimeMs {
+		return false
+	}
+	for _, one := range b.Records {
+		switch body := one.Body.(type) {
+		case *metadata.TopicRecord:
+			r.namedMs[body.Name] = b.TimestampMs
+		case *metadata.RemoveTopicRecord:
+			if t := before.TopicByID(body.TopicID); t != nil {
+				r.reused[t.Name] = true
+			}
+		}
+	}
+	return true
+}
+
+// keepProducerIDs makes the copy continue after all producer ids of the source.
+func (r *rewind) keepProducerIDs() error {
+	if r.then == nil {
+		return nil
+	}
+	var sources []*folder
+	for _, c := range r.copies {
+		if c.from != nil {
+			sources = append(sources, c.from)
+		}
+	}
+	records, err := r.reserveProducerIDs(r.then.Image, r.node.stored.Image.NextProducerID(), sources)
+	r.changes = append(r.changes, records...)
+	return err
 }
 
 func (r *rewind) wants(topic string) bool {
@@ -117,7 +160,7 @@ func (r *rewind) findLogs() error {
 	}
 	for t := range r.then.Image.Topics() {
 		if !r.wants(t.Name) {
-			r.omitted = append(r.omitted, metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: t.ID}})
+			r.changes = append(r.changes, metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: t.ID}})
 		} else if err := r.findTopic(t); err != nil {
 			return err
 		}
@@ -189,10 +232,10 @@ func (r *rewind) planCopies() {
 	r.steps = append(r.steps, others...)
 	if r.metadata != nil {
 		r.add(r.copyStep(r.metadata, func(log *commitlog.Log) error {
-			if len(r.omitted) == 0 {
+			if len(r.changes) == 0 {
 				return nil
 			}
-			return r.appendMetadata(log, r.then.Epoch, r.omitted)
+			return r.appendMetadata(log, r.then.Epoch, r.changes)
 		}))
 		r.planSnapshot(r.metadata.to.dir)
 	}
@@ -208,31 +251,6 @@ func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 			if err := r.readLog(c.from, c.copyFiles); err != nil {
 				return err
 			}
-			return r.changeLog(c.to, c.configs, c.recoveryPoint(), finish)
+			return r.changeLog(c.to, c.configs, r.recoveryPoint(c), finish)
 		}}
-}
-
-// checkCommits warns of groups whose offsets lie past the end of a copied log.
-func (r *rewind) checkCommits() error {
-	ends := map[string]int64{}
-	for _, c := range r.copies {
-		ends[c.to.key().String()] = c.end.offset
-	}
-	for _, c := range r.copies {
-		if c.to.Topic != coordinator.OffsetsTopic {
-			continue
-		}
-		latest := latestCommits{}
-		if err := r.eachCommit(c.to, latest.put); err != nil {
-			return err
-		}
-		for key, last := range latest {
-			name := fmt.Sprintf("%s-%d", key.Topic, key.Partition)
-			if end, copied := ends[name]; copied && last.offset != nil && last.offset.Offset > end {
-				r.warn("offset-ahead", "group %q had committed offset %d of %s, but the copy ends at %d; a producer's "+
-					"clock may have been ahead", key.Group, last.offset.Offset, name, end)
-			}
-		}
-	}
-	return nil
 }

@@ -3,12 +3,9 @@ package rescue
 import (
 	"math"
 
-	"tidemark/internal/batchlog"
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/coordinator"
-	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
-	"tidemark/record"
 )
 
 // Partition describes a log in the result of AsOf.
@@ -31,102 +28,9 @@ type logCopy struct {
 
 	end                    logEnd
 	start, sourceEnd, size int64
-}
-
-// logEnd is a place between two batches.
-type logEnd struct{ base, pos, offset int64 }
-
-func (r *rewind) findEnds() error {
-	total := int64(0)
-	for _, c := range r.copies {
-		if c.from != nil {
-			total += inspect.SizeBytes(r.FS, []inspect.Target{{Dir: c.from.path}})
-		}
-	}
-	add, end := r.Progress("search", total)
-	defer end()
-	for _, c := range r.copies {
-		if c.from != nil {
-			err := r.readLog(c.from, func(l *storedLog) error {
-				defer add(sizeOf(l.segments))
-				return r.findRange(c, l)
-			})
-			if err != nil {
-				return err
-			}
-		}
-		r.Report(Partition{Type: "partition", Topic: c.to.Topic, Partition: c.to.Partition, Dir: c.to.path,
-			StartOffset: c.start, EndOffset: c.end.offset, SourceEndOffset: c.sourceEnd, SizeBytes: c.size})
-	}
-	if r.then == nil {
-		return nil
-	}
-	home, next := r.node.home, r.then.Image.Offset()+1
-	r.metadata = &logCopy{from: home.metadataFolder(), to: r.target[home].metadataFolder()}
-	return r.readLog(r.metadata.from, func(l *storedLog) error {
-		return r.metadata.findEnd(l, next, func(h record.Header) bool { return h.LastOffset < next })
-	})
-}
-
-// findEnd ends the copy after the last batch that include accepts. It searches from the segment that holds an offset.
-func (c *logCopy) findEnd(l *storedLog, offset int64, include func(record.Header) bool) error {
-	for i, s := range l.segments {
-		if i == 0 || s.base <= offset {
-			c.end = logEnd{base: s.base, offset: s.base}
-		}
-	}
-	err := l.eachBatch(offset, func(s segmentFile, b *batchlog.Reader) error {
-		if h := b.Header(); include(h) {
-			c.end = logEnd{base: s.base, pos: b.End(), offset: h.NextOffset()}
-		}
-		return nil
-	})
-	c.sourceEnd, c.size = l.EndOffset(), c.end.pos
-	for _, s := range l.segments {
-		if s.base < c.end.base {
-			c.size += s.size
-		}
-	}
-	return err
-}
-
-// findRange decides which batches a log had at the time. A log does not record when a batch arrived, so the copy ends
-// before the first batch with a later timestamp. Evidence from the broker overrides the producers' clocks: a batch of a
-// later leader epoch came later, and everything before a batch that the broker stamped up to the time came earlier.
-func (r *rewind) findRange(c *logCopy, l *storedLog) error {
-	from, err := l.endOfEpoch(c.epoch)
-	if err != nil {
-		return err
-	}
-	later, found, err := l.OffsetForTimeOnce(min(r.TimeMs, math.MaxInt64-1)+1, nil)
-	if batchlog.IgnoreDamage(err) != nil {
-		return err
-	}
-	if from = min(from, l.EndOffset()); found || err != nil {
-		from = min(from, later.Offset)
-	}
-	passed, late := false, 0
-	err = c.findEnd(l, from, func(h record.Header) bool {
-		switch {
-		case h.MaxTimestamp > r.TimeMs || h.LeaderEpoch > c.epoch:
-			passed = true
-		case passed && h.Count == 0:
-		case passed && !r.KeepLate && !h.IsControl() && h.TimestampType() != record.LogAppendTime:
-			late++
-		default:
-			passed, late = false, 0
-			return true
-		}
-		return false
-	})
-	if err != nil {
-		return err
-	}
-	if late > 0 {
-		r.warn("out-of-order", "%v: the batch at offset %d is too new, but %d after it are not; --keep-late "+
-			"includes them all", c.to.key(), c.end.offset, late)
-	}
-	return r.findStart(c, l)
+	// At the time, the log end was at least reached and at most atMost.
+	reached, atMost int64
+	late            int // batches up to the time that follow the end
 }
 
 // findStart sets the log start offset, and warns of records that the source has lost since the time.
@@ -135,10 +39,8 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 	switch {
 	case r.KeepDeleted:
 	case c.to.Topic == coordinator.ShareStateTopic: // its start follows the snapshots of today
-	case c.from.State == layout.Live:
-		c.start = c.from.checkpointed(checkpoint.LogStartOffsetFile)
 	default:
-		c.start, err = l.deletedStart()
+		c.start, err = l.startOffset(c.from)
 	}
 	if c.start = min(max(c.start, first), c.end.offset); c.start > first {
 		r.warn("deleted-records", "%v: the records before offset %d were deleted, at an unknown time; --keep-deleted "+
@@ -158,9 +60,12 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 }
 
 // recoveryPoint returns the offset from which the copy must be checked, and its indexes and producers rebuilt.
-func (c *logCopy) recoveryPoint() int64 {
-	if c.from.State == layout.Live && c.from.dir.clean.Found {
+func (r *rewind) recoveryPoint(c *logCopy) int64 {
+	switch {
+	case c.from.State == layout.Live && c.from.dir.clean.Found:
 		return c.end.base
+	case r.reused[c.from.Topic]: // the checkpoint may still describe the earlier topic
+		return 0
 	}
 	return min(c.end.base, c.from.checkpointed(checkpoint.RecoveryPointFile))
 }

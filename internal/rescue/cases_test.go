@@ -129,7 +129,7 @@ func TestAsOfWithWrongClocks(t *testing.T) {
 	d.serve(t, startTidemark, func(c *client) {
 		c.create("t", 4)
 		skewed(c, 0, 50*time.Minute)
-		c.commit("billing", "t", 0, c.produce("t", 0, "a", "b"))
+		c.produce("t", 0, "a", "b")
 		x := c.begin("x")
 		skewed(x.client, 1, 50*time.Minute)
 		x.end(true)
@@ -140,8 +140,7 @@ func TestAsOfWithWrongClocks(t *testing.T) {
 		x.end(true)
 	})
 	d.serve(t, startTidemark, func(c *client) { skewed(c, 3, -time.Hour) })
-	same(t, "warnings", []string{"out-of-order", "transaction", "offset-ahead"},
-		d.apply(t, asOf(AsOfOptions{TimeMs: moment, To: "/strict"})))
+	same(t, "warnings", []string{"out-of-order"}, d.apply(t, asOf(AsOfOptions{TimeMs: moment, To: "/strict"})))
 	d.apply(t, asOf(AsOfOptions{TimeMs: moment, To: "/copy", KeepLate: true, KeepDeleted: true}))
 	got := d.copiedTo("/copy").view(t)
 	for key, want := range (view{"t 0 start": "0", "t 0 end": "3", "t 1 end": "2", "t 2 undecided": "0", "t 2 @0": "",

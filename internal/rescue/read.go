@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/filecache"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -149,6 +150,14 @@ func (l *storedLog) epochs() ([]checkpoint.EpochEntry, error) {
 		return nil, err
 	}
 	return file.Entries(), nil
+}
+
+// startOffset returns the log start offset of the log in a folder.
+func (l *storedLog) startOffset(f *folder) (int64, error) {
+	if f.State != layout.Live {
+		return l.deletedStart()
+	}
+	return inspect.OwnStartOffset(l.fs, f.dir.path, f.path, f.checkpointed(checkpoint.LogStartOffsetFile)), nil
 }
 
 // deletedStart returns the log start offset of a deleted partition, which the checkpoint file no longer has.

@@ -67,8 +67,8 @@ func (r *rewind) checkShareState() error {
 				r.leave("pruned", "the state that share group %q had in %v is no longer in the files; %s", h.key.Group,
 					data.to.key(), resetShareGroup)
 			case h.startOffset > data.end.offset:
-				r.warn("offset-ahead", "share group %q had start offset %d in %v, but the copy ends at %d; a producer's "+
-					"clock may have been ahead", h.key.Group, h.startOffset, data.to.key(), data.end.offset)
+				r.warn("offset-ahead", "share group %q had start offset %d in %v, but the copy ends at %d; %s",
+					h.key.Group, h.startOffset, data.to.key(), data.end.offset, resetShareGroup)
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (u *undeletion) planOffsets() error {
 // lostCommits returns the offsets that the groups had when the topics were deleted, sorted by group.
 func (u *undeletion) lostCommits(f *folder) (lost []commit, err error) {
 	latest, removed := latestCommits{}, latestCommits{}
-	err = u.eachCommit(f, func(c commit) {
+	_, err = u.eachCommit(f, func(c commit) {
 		if t := u.byName[c.key.Topic]; t != nil && t.owns(c) {
 			latest.put(c)
 		} else if t != nil && c.offset == nil && c.position < f.checkpointed(checkpoint.CleanerOffsetFile) {

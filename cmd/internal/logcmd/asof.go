@@ -19,8 +19,9 @@ so on. If the command is interrupted, run it again.
 
 A log does not record when a batch arrived. Each one ends before its first batch with a later
 timestamp, so the result is exact with LogAppendTime, and otherwise as good as the producers'
-clocks. What retention and compaction have removed since TIME cannot come back. A topic that was
-deleted since then does, if its files are still there.
+clocks. Committed offsets, transaction markers, leader epochs and producer ids correct those
+clocks where they can. What retention and compaction have removed since TIME cannot come back.
+A topic that was deleted since then does, if its files are still there.
 
 --json: objects of type "partition", "action" and "warning", and a "summary".` + rescueExit
 
