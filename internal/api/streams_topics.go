@@ -49,7 +49,12 @@ func (a *API) createForStreams(c *call, answer *group.StreamsAnswer) string {
 	topics, failures := a.attempts.begin(answer.Missing, a.Clock())
 	if topics != nil {
 		pause := 2 * time.Duration(answer.HeartbeatIntervalMs) * time.Millisecond
-		go a.attempt(controller.CreateTopics{Topics: topics, Quota: c.automaticQuota()}, c.creator(), pause)
+		quota, who := c.automaticQuota(), c.creator()
+		go func() {
+			for _, some := range inCommands(topics) {
+				a.attempt(controller.CreateTopics{Topics: some, Quota: quota}, who, pause)
+			}
+		}()
 	}
 	if failures == nil {
 		return ""
@@ -95,6 +100,21 @@ func newInternalTopic(t streams.InternalTopic) controller.NewTopic {
 		n.Configs = append(n.Configs, controller.ConfigEntry{Key: entry.Key, Value: &entry.Value})
 	}
 	return n
+}
+
+// inCommands divides topics so that no command writes more records than the controller allows. A topic that is too
+// large by itself gets a command of its own, and so fails alone.
+func inCommands(topics []controller.NewTopic) (commands [][]controller.NewTopic) {
+	room := 0
+	for _, t := range topics {
+		records := 1 + int(t.Partitions) + len(t.Configs)
+		if records > room {
+			commands, room = append(commands, nil), controller.MaxRecords
+		}
+		commands[len(commands)-1] = append(commands[len(commands)-1], t)
+		room -= records
+	}
+	return commands
 }
 
 // attempt creates topics. Those that fail are not tried again before the pause is over.
