@@ -157,8 +157,9 @@ func (l *Log) prepareWrite(w *write, cfg *Config) error {
 	return nil
 }
 
-// store writes the batches and makes them visible. The log end offset moves before the transaction index is written, so
-// that an error in that step cannot cause offsets to be assigned twice.
+// store writes the batches and makes them visible. A transaction holds back the last stable offset before the log end
+// passes its first batch. The log end offset moves before the transaction index is written, so that an error in that
+// step cannot cause offsets to be assigned twice.
 func (l *Log) store(w *write, update *producerstate.Update) error {
 	what := "append to " + l.name
 	savepoint, err := w.segment.Savepoint()
@@ -173,11 +174,14 @@ func (l *Log) store(w *write, update *producerstate.Update) error {
 		return l.undo(w, savepoint, what, err)
 	}
 	l.clearDiskFull()
+	if update != nil {
+		l.writer.producers.Apply(update)
+		l.refreshFirstUnstable() // a marker does not move it; only the high watermark does
+	}
 	v := *l.view.Load()
 	v.end, v.endPos = w.lastOffset+1, pos+int64(len(w.bytes))
 	l.view.Store(&v)
 	if update != nil {
-		l.writer.producers.Apply(update)
 		for _, done := range update.Completed() {
 			if err := l.completeTxn(w.segment, done); err != nil {
 				return l.fail(what, err)
@@ -185,7 +189,6 @@ func (l *Log) store(w *write, update *producerstate.Update) error {
 		}
 	}
 	l.writer.producers.SetEndOffset(v.end)
-	l.refreshFirstUnstable()
 	if v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
 		if err := l.flushLocked(v.end); err != nil {
 			return l.fail(what, err)

@@ -46,7 +46,7 @@ func (p *Partition) ListOffset(q OffsetQuery) (commitlog.Found, error) {
 	hw := p.hw.Load()
 	upTo := log.EndOffset()
 	if q.Replica == Consumer {
-		upTo = consumerBound(log, hw, q.Isolation)
+		upTo = consumerBound(hw, log.LastStableOffset(hw), q.Isolation)
 	}
 	switch q.Timestamp {
 	case Latest:

@@ -90,7 +90,7 @@ func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err erro
 	}
 	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
 		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
-		UpTo: p.bound(log, r, result.HighWatermark)})
+		UpTo: p.bound(log, r, result.HighWatermark, result.LastStableOffset)})
 	return result, moved, err
 }
 
@@ -105,7 +105,8 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	upTo := p.bound(log, r, p.hw.Load())
+	hw := p.hw.Load()
+	upTo := p.bound(log, r, hw, log.LastStableOffset(hw))
 	d, err := diverging(log, r)
 	switch {
 	case err != nil:
@@ -130,19 +131,19 @@ func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
 }
 
 // bound returns the offset below which the reader may see records.
-func (p *Partition) bound(log *commitlog.Log, r ReadRequest, highWatermark int64) int64 {
+func (p *Partition) bound(log *commitlog.Log, r ReadRequest, highWatermark, lastStable int64) int64 {
 	switch {
 	case r.Replica < 0:
-		return consumerBound(log, highWatermark, r.Isolation)
+		return consumerBound(highWatermark, lastStable, r.Isolation)
 	case p.withholds(r.Replica):
 		return r.Offset
 	}
 	return log.EndOffset()
 }
 
-func consumerBound(log *commitlog.Log, highWatermark int64, isolation commitlog.Isolation) int64 {
+func consumerBound(highWatermark, lastStable int64, isolation commitlog.Isolation) int64 {
 	if isolation == commitlog.ReadCommitted {
-		return log.LastStableOffset(highWatermark)
+		return lastStable
 	}
 	return highWatermark
 }
