@@ -46,6 +46,7 @@ type appended struct {
 	leaderEpoch int32
 	lastOffset  int64
 	answer      *protocol.ProducePartitionResponse
+	settled     bool // its answer is final
 }
 
 func (a *API) produce(c *call) {
@@ -193,26 +194,33 @@ func (a *API) acknowledge(p *producing) {
 	}
 	timeout := time.Duration(p.request.TimeoutMs) * time.Millisecond
 	p.c.waits(a.Clock())
-	a.Replicas.Park(p.c.ctx, partitions, timeout, func() bool { return !a.mustWait(p) }, func(expired bool) {
+	ready := replica.All(len(partitions), func(i int) bool { return a.settle(p, &p.appended[i]) })
+	a.Replicas.Park(p.c.ctx, partitions, timeout, ready, func(bool) {
 		p.c.woken(a.Clock())
 		for _, one := range p.appended {
-			one.answer.ErrorCode = a.failed(p.c, kerr.RequestTimedOut)
+			if !one.settled {
+				one.answer.ErrorCode = a.failed(p.c, kerr.RequestTimedOut)
+			}
 		}
 		p.send()
 	})
 }
 
-// mustWait completes the appends that are on all in-sync replicas or never will be, and reports whether any are still
-// waiting. An append that fails now keeps its offset in the response, because it is already in the log.
+// mustWait drops the appends that are settled, and reports whether any are left.
 func (a *API) mustWait(p *producing) bool {
-	p.appended = slices.DeleteFunc(p.appended, func(one appended) bool {
-		done, err := one.partition.Replicated(one.leaderEpoch, one.lastOffset)
-		if err != nil {
-			one.answer.ErrorCode = a.failed(p.c, err)
-		}
-		return done || err != nil
-	})
+	p.appended = slices.DeleteFunc(p.appended, func(one appended) bool { return a.settle(p, &one) })
 	return len(p.appended) > 0
+}
+
+// settle completes an append that is on all in-sync replicas or never will be, and reports whether it did. An append
+// that fails now keeps its offset in the response, because it is already in the log.
+func (a *API) settle(p *producing, one *appended) bool {
+	done, err := one.partition.Replicated(one.leaderEpoch, one.lastOffset)
+	if err != nil {
+		one.answer.ErrorCode = a.failed(p.c, err)
+	}
+	one.settled = done || err != nil
+	return one.settled
 }
 
 func (p *producing) send() {
@@ -284,7 +292,7 @@ func (p *producing) append(partition *replica.Partition, batch []byte, verificat
 	}
 	answer.BaseOffset, answer.LogAppendTimeMs = info.BaseOffset, info.LogAppendTime
 	if p.request.Acks == acksAll {
-		p.appended = append(p.appended, appended{partition, info.LeaderEpoch, info.LastOffset, answer})
+		p.appended = append(p.appended, appended{partition, info.LeaderEpoch, info.LastOffset, answer, false})
 	}
 	return nil
 }

@@ -46,6 +46,7 @@ type wanted struct {
 	cached    *sessionPartition // what the session remembers of it; nil: no session
 	sizeBytes int               // of records in the answer
 	sentMark  int64             // the high watermark that the session sent last
+	readable  int64             // bytes, as of the last look of the parked fetch
 }
 
 // fetching is the state of one fetch request.
@@ -56,6 +57,8 @@ type fetching struct {
 	wanted  []wanted
 	slices  []commitlog.Slice
 	waited  bool
+	// readable is the sum over wanted.
+	readable int64
 	// eager ends the wait when a high watermark moves, because the consumers of a follower can read only up to it.
 	eager bool
 	// endpoints holds the addresses of the leaders that the response names.
@@ -322,21 +325,17 @@ func (a *API) parkFetch(f *fetching, wait time.Duration) {
 	})
 }
 
-// ready reports whether a parked fetch has enough to read.
-func (f *fetching) ready() bool {
-	var bytes int64
-	for i := range f.wanted {
-		w := &f.wanted[i]
-		if w.unread {
-			continue
-		}
-		n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
-		if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
-			return true
-		}
-		bytes += n
+// ready reports whether a parked fetch has enough to read, after a look at one partition. Parked partitions have the
+// same index in wanted, where the unread ones come last.
+func (f *fetching) ready(i int) bool {
+	w := &f.wanted[i]
+	n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
+	if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
+		return true
 	}
-	return bytes >= int64(f.request.MinBytes)
+	f.readable += n - w.readable
+	w.readable = n
+	return f.readable >= int64(f.request.MinBytes)
 }
 
 // answerFetch sends what was read; the file ranges are held until the last byte was written.

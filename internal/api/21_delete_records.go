@@ -1,7 +1,6 @@
 package api
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -82,15 +81,18 @@ func (a *API) parkDeletions(c *call, waiting []recordDeletion, timeout time.Dura
 	for i, d := range waiting {
 		partitions[i] = d.partition
 	}
-	ready := func() bool {
-		waiting = slices.DeleteFunc(waiting, func(d recordDeletion) bool { return a.deletedEverywhere(c, d) })
-		return len(waiting) == 0
-	}
+	final := make([]bool, len(waiting))
+	ready := replica.All(len(waiting), func(i int) bool {
+		final[i] = a.deletedEverywhere(c, waiting[i])
+		return final[i]
+	})
 	c.waits(a.Clock())
 	a.Replicas.Park(c.ctx, partitions, timeout, ready, func(bool) {
 		c.woken(a.Clock())
-		for _, d := range waiting {
-			d.answer.ErrorCode = a.failed(c, kerr.RequestTimedOut)
+		for i, d := range waiting {
+			if !final[i] {
+				d.answer.ErrorCode = a.failed(c, kerr.RequestTimedOut)
+			}
 		}
 		done()
 	})

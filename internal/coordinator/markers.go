@@ -111,14 +111,7 @@ func (l *LocalMarkers) wait(all []appendedMarker, results *gathering) {
 	for i, a := range all {
 		partitions[i] = a.partition
 	}
-	ready := func() bool {
-		for _, a := range all {
-			if errors.Is(a.outcome(), ErrTimedOut) {
-				return false
-			}
-		}
-		return true
-	}
+	ready := replica.All(len(all), func(i int) bool { return !errors.Is(all[i].outcome(), ErrTimedOut) })
 	l.Replicas.Park(context.Background(), partitions, l.Timeout, ready, func(bool) {
 		for _, a := range all {
 			results.set(a.index, a.outcome())

@@ -28,6 +28,7 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	info, err := p.appendLocked(batch, o)
 	if err == nil && !info.Duplicate {
 		p.advance()
+		p.notify() // followers wait for the log end
 	}
 	if err != nil {
 		p.noteFullDisk(err)

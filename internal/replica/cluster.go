@@ -129,10 +129,13 @@ func (r *replication) follow(changes metadata.LocalChanges) {
 }
 
 // followBrokers ends the waits of the high watermark and of DeleteRecords for a broker that was fenced.
-func (r *replication) followBrokers(d *metadata.Delta) {
-	if len(d.Brokers()) > 0 {
-		for _, p := range r.manager.Partitions() {
-			p.advance()
+func (r *replication) followBrokers(d *metadata.Delta, earlier *metadata.Image) {
+	if len(d.Brokers()) == 0 {
+		return
+	}
+	for _, p := range r.manager.Partitions() {
+		if p.reviewFollowers(earlier) {
+			p.notify()
 		}
 	}
 }

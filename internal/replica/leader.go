@@ -1,6 +1,9 @@
 package replica
 
-import "tidemark/internal/controller"
+import (
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+)
 
 // moment collects the input of p.sync. The caller holds mu.
 func (p *Partition) moment() moment {
@@ -23,19 +26,29 @@ func (p *Partition) trackFollowers() {
 	p.sync.update(p.moment())
 }
 
-// advance moves a leader's high watermark. It always wakes the watchers, because the log end may have moved even if
-// the high watermark has not.
-func (p *Partition) advance() {
+// advance moves a leader's high watermark, and reports whether it has moved.
+func (p *Partition) advance() (moved bool) {
 	p.mu.RLock()
+	defer p.mu.RUnlock()
 	if p.offline != nil || p.state.Leader != p.nodeID {
-		p.mu.RUnlock()
-		return
+		return false
 	}
 	p.hwMu.Lock()
-	p.raiseHighWatermark()
-	p.hwMu.Unlock()
-	p.mu.RUnlock()
-	p.notify()
+	defer p.hwMu.Unlock()
+	return p.raiseHighWatermark()
+}
+
+// reviewFollowers stops waiting for followers that were fenced since an earlier image, and reports whether a watermark
+// has risen.
+func (p *Partition) reviewFollowers(earlier *metadata.Image) (moved bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.offline != nil || p.sync == nil {
+		return false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	return p.raiseHighWatermark() || p.lowWatermark(p.moment()) > p.lowWatermark(moment{image: earlier})
 }
 
 // raiseHighWatermark reports whether a leader's high watermark has moved. The caller holds mu and hwMu, or mu for
@@ -60,12 +73,12 @@ func (p *Partition) noteFetch(r ReadRequest) (moved bool, err error) {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
 	m, f := p.moment(), p.sync.follower(r.Replica)
-	start := f.start
+	low := p.lowWatermark(m)
 	if !f.fetched(m, position{id: r.Replica, brokerEpoch: r.BrokerEpoch, start: r.LogStartOffset, end: r.Offset}) {
 		return false, ErrNotLeader
 	}
 	p.submit(p.sync.expand(m, f, p.hw.Load()))
-	return p.raiseHighWatermark() || f.start != start, nil
+	return p.raiseHighWatermark() || p.lowWatermark(m) > low, nil
 }
 
 // checkLag proposes to remove lagging followers from the ISR, and stops waiting for those that failed to join it.
@@ -105,7 +118,9 @@ func (p *Partition) answered(change *proposal, a controller.AlteredPartition) (a
 	p.mu.Lock()
 	again = p.isOpen(change) && p.sync.answered(p.moment(), a)
 	p.mu.Unlock()
-	p.advance()
+	if p.advance() {
+		p.notify()
+	}
 	return again
 }
 
@@ -137,14 +152,18 @@ func (p *Partition) checkLedSince(leaderEpoch int32) error {
 func (p *Partition) LowWatermark() (int64, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	log, err := p.leaderLog(NoEpoch)
-	if err != nil {
+	if _, err := p.leaderLog(NoEpoch); err != nil {
 		return -1, err
-	}
-	if p.sync == nil {
-		return log.StartOffset(), nil
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
-	return p.sync.lowWatermark(p.moment(), log.StartOffset()), nil
+	return p.lowWatermark(p.moment()), nil
+}
+
+// lowWatermark needs mu and hwMu, or mu for writing.
+func (p *Partition) lowWatermark(m moment) int64 {
+	if p.sync == nil {
+		return p.log.StartOffset()
+	}
+	return p.sync.lowWatermark(m, p.log.StartOffset())
 }

@@ -129,7 +129,9 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	defer m.opts.Moved()
 	var errs []error
 	changes := d.LocalChanges(m.opts.NodeID)
+	var earlier *metadata.Image
 	if m.cluster != nil {
+		earlier = m.cluster.image.Load()
 		m.cluster.see(d)
 	}
 	errs = append(errs, m.remove(changes.Deleted))
@@ -145,7 +147,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.reconfigure(d)
 	if m.cluster != nil {
 		m.cluster.follow(changes)
-		m.cluster.followBrokers(d)
+		m.cluster.followBrokers(d, earlier)
 	}
 	return errors.Join(errs...)
 }
@@ -351,8 +353,8 @@ func (p *Partition) reconfigure(c TopicConfig) {
 		p.log.UpdateConfig(c.Log)
 	}
 	p.mu.Unlock()
-	if lowered {
-		p.advance()
+	if lowered && p.advance() {
+		p.notify()
 	}
 }
 

@@ -49,7 +49,7 @@ type Partition struct {
 	full    atomic.Bool // see resign.go
 
 	watchMu  sync.Mutex
-	watchers map[*Watcher]struct{}
+	watchers map[watcher]struct{}
 
 	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
@@ -70,7 +70,7 @@ type State struct {
 func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
 		state: noState(), moved: func() {},
-		watchers: map[*Watcher]struct{}{}}
+		watchers: map[watcher]struct{}{}}
 }
 
 // noState is the state before the first metadata image.
@@ -124,6 +124,7 @@ func (p *Partition) fail(cause error) {
 // proposal can overtake the images.
 func (p *Partition) apply(s State) (err error) {
 	p.mu.Lock()
+	before := p.watched()
 	switch {
 	case p.offline != nil:
 		p.state = s
@@ -131,9 +132,27 @@ func (p *Partition) apply(s State) (err error) {
 		s.LeaderEpoch == p.state.LeaderEpoch && s.PartitionEpoch >= p.state.PartitionEpoch:
 		err = p.takeRole(p.state, s)
 	}
+	changed := p.watched() != before
 	p.mu.Unlock()
-	p.notify()
+	if changed {
+		p.notify()
+	}
 	return err
+}
+
+// watched is the part of a partition that a new state can change and that watchers wait for.
+type watched struct {
+	leader, leaderEpoch         int32
+	highWatermark, lowWatermark int64
+}
+
+// watched needs mu for writing.
+func (p *Partition) watched() watched {
+	w := watched{leader: p.state.Leader, leaderEpoch: p.state.LeaderEpoch, highWatermark: p.hw.Load()}
+	if p.offline == nil {
+		w.lowWatermark = p.lowWatermark(p.moment())
+	}
+	return w
 }
 
 // reopen gives the partition another log, in the role that it has.

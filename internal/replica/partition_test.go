@@ -325,7 +325,7 @@ func TestParkedOperations(t *testing.T) {
 				expired.Add(1)
 			}
 		}
-		ready := func(offset int64) func() bool { return func() bool { return p.HighWatermark() > offset } }
+		ready := func(offset int64) Ready { return func(int) bool { return p.HighWatermark() > offset } }
 		parts := []*Partition{p}
 		m.Park(context.Background(), parts, time.Minute, ready(0), finish)
 		m.Park(context.Background(), parts, time.Minute, ready(100), finish)
@@ -359,7 +359,7 @@ func TestThousandParkedOperationsSleep(t *testing.T) {
 		m := NewManager(Options{NodeID: self, Timer: RealTimer})
 		var done atomic.Int32
 		for range 1000 {
-			m.Park(context.Background(), []*Partition{p}, time.Minute, func() bool { return p.HighWatermark() > 0 },
+			m.Park(context.Background(), []*Partition{p}, time.Minute, func(int) bool { return p.HighWatermark() > 0 },
 				func(bool) { done.Add(1) })
 		}
 		time.Sleep(5 * time.Second)

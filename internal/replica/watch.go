@@ -7,21 +7,29 @@ import (
 	"time"
 )
 
-// Watcher gets a call when the log end, the high watermark, the last stable offset or the role of a partition changes.
+// Watcher gets a call when the log end, a watermark, the last stable offset or the role of a partition changes.
 type Watcher struct {
 	// Moved runs on the goroutine that made the change, with no lock held. It must not block.
 	Moved func()
 }
 
+func (w *Watcher) moved() { w.Moved() }
+
+type watcher interface{ moved() }
+
 // Watch calls w.Moved after every change, until Unwatch.
-func (p *Partition) Watch(w *Watcher) {
+func (p *Partition) Watch(w *Watcher) { p.watch(w) }
+
+// Unwatch ends the calls of w.Moved.
+func (p *Partition) Unwatch(w *Watcher) { p.unwatch(w) }
+
+func (p *Partition) watch(w watcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	p.watchers[w] = struct{}{}
 }
 
-// Unwatch ends the calls of w.Moved.
-func (p *Partition) Unwatch(w *Watcher) {
+func (p *Partition) unwatch(w watcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	delete(p.watchers, w)
@@ -33,54 +41,80 @@ func (p *Partition) notify() {
 		p.watchMu.Unlock()
 		return
 	}
-	woken := make([]*Watcher, 0, len(p.watchers))
+	woken := make([]watcher, 0, len(p.watchers))
 	for w := range p.watchers {
 		woken = append(woken, w)
 	}
 	p.watchMu.Unlock()
 	for _, w := range woken {
-		w.Moved()
+		w.moved()
 	}
 }
 
 // Timer calls f once after d. The returned function cancels that.
 type Timer func(d time.Duration, f func()) (stop func())
 
+// Ready looks at the partition with index i of a parked operation, and reports whether the whole operation is ready. It
+// must remember what it has seen of the other partitions, so that a change costs the same however many there are.
+type Ready func(i int) bool
+
+// All returns a [Ready] for an operation that waits for each of n partitions. Once settled has reported true for an
+// index, it is not asked about that one again.
+func All(n int, settled func(i int) bool) Ready {
+	done, left := make([]bool, n), n
+	return func(i int) bool {
+		if !done[i] && settled(i) {
+			done[i] = true
+			left--
+		}
+		return left == 0
+	}
+}
+
 // parked is an operation that waits for a change in its partitions.
 type parked struct {
-	partitions []*Partition
-	watcher    Watcher
-	ready      func() bool
-	done       func(expired bool)
-	resume     func(work func())
-	onWake     func()
-	ending     *atomic.Bool // set by Manager.EndWaits
+	watches []parkedWatch
+	ready   Ready
+	done    func(expired bool)
+	resume  func(work func())
+	onWake  func()
+	ending  *atomic.Bool // set by Manager.EndWaits
 
 	mu       sync.Mutex // serialises ready; guards finished
 	finished bool
 	stop     func()
 }
 
+// parkedWatch watches one partition of a parked operation.
+type parkedWatch struct {
+	op        *parked
+	partition *Partition
+	index     int
+}
+
 // Park returns immediately. When ready reports true or the timeout expires, done runs once in a new goroutine.
-// ready runs at once, and again after each change of one of the partitions, on the goroutine that made the change: it
-// must be quick and must not block. Between changes a parked operation costs nothing: no goroutine, no polling. If ctx
-// ends first, done is never called. After EndWaits the timeout is over at once.
-func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout time.Duration, ready func() bool,
+// ready runs at once for each partition, and again for a partition that has changed, on the goroutine that made the
+// change: it must be quick and must not block. Between changes a parked operation costs nothing: no goroutine, no
+// polling. If ctx ends first, done is never called. After EndWaits the timeout is over at once.
+func (m *Manager) Park(ctx context.Context, partitions []*Partition, timeout time.Duration, ready Ready,
 	done func(expired bool)) {
 	m.ParkWith(ctx, func(work func()) { go work() }, partitions, timeout, ready, done)
 }
 
 // ParkWith is like Park, but lets resume choose the goroutine for done. resume must not block.
 func (m *Manager) ParkWith(ctx context.Context, resume func(work func()), partitions []*Partition,
-	timeout time.Duration, ready func() bool, done func(expired bool)) {
-	op := &parked{partitions: partitions, ready: ready, done: done, resume: resume, onWake: m.woken, ending: &m.ending}
-	op.watcher.Moved = op.moved
+	timeout time.Duration, ready Ready, done func(expired bool)) {
+	op := &parked{watches: make([]parkedWatch, 0, len(partitions)), ready: ready, done: done, resume: resume,
+		onWake: m.woken, ending: &m.ending}
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	for _, p := range partitions {
-		p.Watch(&op.watcher)
+	isReady := false
+	for i := 0; i < len(partitions) && !isReady; i++ {
+		op.watches = append(op.watches, parkedWatch{op, partitions[i], i})
+		partitions[i].watch(&op.watches[i])
+		isReady = ready(i)
 	}
-	if op.tryFinish() {
+	if op.tryFinish(isReady) {
 		return
 	}
 	stopTimer := m.opts.Timer(timeout, op.expired)
@@ -91,18 +125,18 @@ func (m *Manager) ParkWith(ctx context.Context, resume func(work func()), partit
 	}
 }
 
-func (op *parked) moved() {
+func (w *parkedWatch) moved() {
+	op := w.op
 	op.onWake()
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if !op.finished {
-		op.tryFinish()
+		op.tryFinish(op.ready(w.index))
 	}
 }
 
 // tryFinish ends the operation if it is ready or the broker is stopping. The caller holds mu.
-func (op *parked) tryFinish() bool {
-	ready := op.ready()
+func (op *parked) tryFinish(ready bool) bool {
 	if !ready && !op.ending.Load() {
 		return false
 	}
@@ -141,8 +175,8 @@ func (op *parked) cancelled() {
 // finish stops watching and cancels the timer. The caller holds mu.
 func (op *parked) finish() {
 	op.finished = true
-	for _, p := range op.partitions {
-		p.Unwatch(&op.watcher)
+	for i := range op.watches {
+		op.watches[i].partition.unwatch(&op.watches[i])
 	}
 	if op.stop != nil {
 		op.stop()
