@@ -17,6 +17,8 @@ type transactionShard struct {
 	t       *Transactions
 	env     *Env
 	machine *txn.Machine
+	// stuck holds the ids whose present step has failed and was logged. Its retries are silent.
+	stuck map[string]bool
 }
 
 // Timer keys. All but expiryTimer are prefixes for a transactional id.
@@ -91,8 +93,16 @@ func (s *transactionShard) committed(w *txn.Write) {
 		s.writeMarkers(m)
 	}
 	for _, id := range w.IDs() {
+		delete(s.stuck, id)
 		s.watchDeadline(id)
 	}
+}
+
+// firstFailure notes that a step of a transaction has failed, and reports whether that is news.
+func (s *transactionShard) firstFailure(id string) bool {
+	known := s.stuck[id]
+	s.stuck[id] = true
+	return !known
 }
 
 // watchDeadline sets the timer that aborts an open transaction.
@@ -115,10 +125,13 @@ func (s *transactionShard) abortTimedOut(id string) {
 		w, refused = s.machine.AbortTimedOut(id, now)
 		return s.write(w)
 	}, func(err error) {
-		if err = first(err, refused); err != nil {
-			s.t.o.Logger.Warn("transaction that timed out cannot be aborted", "transactional id", id, "error", err)
-			s.env.SetTimer(deadlineTimer+id, s.env.Now().Add(s.t.o.RetryAfter))
+		if err = first(err, refused); err == nil {
+			return
 		}
+		if s.firstFailure(id) {
+			s.t.o.Logger.Warn("transaction that timed out cannot be aborted; retrying", "transactional id", id, "error", err)
+		}
+		s.env.SetTimer(deadlineTimer+id, s.env.Now().Add(s.t.o.RetryAfter))
 	})
 	if ms, open := s.machine.Deadline(id); open && ms >= now {
 		s.watchDeadline(id) // the clock woke us too early
@@ -139,7 +152,7 @@ func (s *transactionShard) expire() {
 // writeMarkers writes the markers that a settled transaction lacks, and then closes it.
 func (s *transactionShard) writeMarkers(m txn.Markers) {
 	s.env.StopTimer(retryTimer + m.ID)
-	var there []checkpoint.TopicPartition
+	var there, gone []checkpoint.TopicPartition
 	for _, tp := range m.Partitions {
 		if s.exists(tp) {
 			there = append(there, tp)
@@ -147,7 +160,10 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 		}
 		s.t.o.Logger.Info("skipping the transaction marker for a deleted partition",
 			"transactional id", m.ID, "partition", tp)
-		s.machine.Marked(m.ID, m.Producer, tp)
+		gone = append(gone, tp)
+	}
+	if len(gone) > 0 {
+		s.machine.Marked(m.ID, m.Producer, gone...)
 	}
 	if len(there) == 0 {
 		s.complete(m.ID)
@@ -171,30 +187,29 @@ func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
 func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPartition, errs []error) *Write {
 	var fenced *producerstate.TransactionCoordinatorFencedError
 	var later *producerstate.InvalidProducerEpochError
-	done, again := false, false
+	var ended []checkpoint.TopicPartition
 	for i, tp := range partitions {
 		switch err := errs[i]; {
 		case err == nil:
-			done = s.machine.Marked(m.ID, m.Producer, tp) || done
+			ended = append(ended, tp)
 		case errors.As(err, &later), errors.Is(err, kerr.InvalidProducerEpoch):
 			s.t.o.Logger.Warn("transaction marker refused: the partition has a newer producer epoch",
 				"transactional id", m.ID, "partition", tp, "error", err)
-			done = s.machine.Marked(m.ID, m.Producer, tp) || done
+			ended = append(ended, tp)
 		case errors.As(err, &fenced), errors.Is(err, kerr.TransactionCoordinatorFenced):
 			s.t.o.Logger.Warn("the partition has a newer coordinator epoch; no more transaction markers are sent",
 				"transactional id", m.ID, "partition", tp, "error", err)
+			s.machine.Marked(m.ID, m.Producer, ended...)
 			return nil
 		case kerr.IsRetriable(err): // usual while another broker fails over
-			again = true
-		default:
+		case s.firstFailure(m.ID):
 			s.t.o.Logger.Info("retrying a transaction marker", "transactional id", m.ID, "partition", tp, "error", err)
-			again = true
 		}
 	}
-	if again {
+	if len(ended) < len(partitions) {
 		s.retry(m.ID)
 	}
-	if !done {
+	if !s.machine.Marked(m.ID, m.Producer, ended...) {
 		return nil
 	}
 	return s.write(s.machine.Complete(m.ID))

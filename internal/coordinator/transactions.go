@@ -55,7 +55,7 @@ func NewTransactions(o TransactionsOptions) *Transactions {
 		Topic: TransactionsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger,
 		WriteTimeout: o.WriteTimeout, LoadBytes: o.LoadBytes, Loaded: o.Loaded,
 		NewShard: func(e *Env) *transactionShard {
-			return &transactionShard{t: t, env: e, machine: txn.New(o.Machine)}
+			return &transactionShard{t: t, env: e, machine: txn.New(o.Machine), stuck: map[string]bool{}}
 		},
 	})
 	return t

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -331,6 +333,21 @@ func TestMarkersAreTriedAgain(t *testing.T) {
 	}
 }
 
+func TestRetriesOfATransactionAreLoggedOnce(t *testing.T) {
+	w := newTxnWorld(t, 3)
+	var logged strings.Builder
+	w.coord.o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	for round := 1; round <= 2; round++ {
+		w.failMarker = func(bool) error { return errBroken }
+		w.round("t1", "a", true)
+		w.failMarker = func(bool) error { return nil }
+		w.quiet("t1")
+		if n := strings.Count(logged.String(), "\n"); n != round {
+			t.Fatalf("%d lines for %d transactions:\n%s", n, round, &logged)
+		}
+	}
+}
+
 func TestPartitionsThatAreGoneNeedNoMarker(t *testing.T) {
 	w := newTxnWorld(t, 2)
 	w.failMarker = func(bool) error { return errBroken }
@@ -433,5 +450,17 @@ func TestListIsInTheOrderOfIDs(t *testing.T) {
 	})
 	if !slices.Equal(got, want) {
 		t.Errorf("listed %q, want %q", got, want)
+	}
+}
+
+// Copying the list of partitions for each marker would allocate 2.4 GB.
+func TestEndingALargeTransactionIsLinear(t *testing.T) {
+	w := newTxnWorld(t, 10_000)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	w.round("t1", "a", true)
+	w.quiet("t1")
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 200<<20 {
+		t.Errorf("allocated %d MiB", (after.TotalAlloc-before.TotalAlloc)>>20)
 	}
 }

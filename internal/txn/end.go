@@ -139,15 +139,16 @@ func (m *Machine) AbortTimedOut(id string, nowMs int64) (*Write, error) {
 	return m.abortFenced(id, t.Value, nowMs)
 }
 
-// Marked records that a partition has its marker. It reports whether all partitions have one; the caller must then call
-// Complete. It ignores a producer other than that of the ending transaction.
-func (m *Machine) Marked(id string, p Producer, partition checkpoint.TopicPartition) (done bool) {
+// Marked records that partitions have their markers. It reports whether all partitions have one; the caller must then
+// call Complete. It ignores a producer other than that of the ending transaction.
+func (m *Machine) Marked(id string, p Producer, partitions ...checkpoint.TopicPartition) (done bool) {
 	t := m.byID[id]
 	if t == nil || !t.State.preparing() || t.Producer != p {
 		return false
 	}
+	marked := setOf(partitions)
 	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp checkpoint.TopicPartition) bool {
-		return tp == partition
+		return marked[tp]
 	})
 	return len(t.Partitions) == 0
 }

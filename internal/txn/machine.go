@@ -43,6 +43,8 @@ type txn struct {
 	pending bool
 	// completedMs is the time at which the outcome was settled. The closing record carries this time.
 	completedMs int64
+	// added is Partitions as a set, or nil until Verify needs it.
+	added map[checkpoint.TopicPartition]bool
 }
 
 // blocked reports whether commands for the id must wait.
@@ -154,7 +156,7 @@ func (m *Machine) Apply(w *Write) {
 		}
 		t.pending = true
 		if !c.removed {
-			t.Value = c.value
+			t.Value, t.added = c.value, nil
 		}
 	}
 }

@@ -40,11 +40,7 @@ func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartit
 
 // union returns a followed by the elements of b that a lacks. It does not change a.
 func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
-	seen := make(map[checkpoint.TopicPartition]bool, len(a)+len(b))
-	for _, tp := range a {
-		seen[tp] = true
-	}
-	out := slices.Clip(a)
+	seen, out := setOf(a), slices.Clip(a)
 	for _, tp := range b {
 		if !seen[tp] {
 			seen[tp] = true
@@ -52,6 +48,14 @@ func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
 		}
 	}
 	return out
+}
+
+func setOf(partitions []checkpoint.TopicPartition) map[checkpoint.TopicPartition]bool {
+	set := make(map[checkpoint.TopicPartition]bool, len(partitions))
+	for _, tp := range partitions {
+		set[tp] = true
+	}
+	return set
 }
 
 // Verify returns nil for each partition that is in the producer's transaction, and ErrAbortable for each other one.
@@ -71,9 +75,12 @@ func (m *Machine) Verify(id string, p Producer, partitions []checkpoint.TopicPar
 	case t.State.preparing():
 		return nil, ErrConcurrent
 	}
+	if t.added == nil {
+		t.added = setOf(t.Partitions)
+	}
 	errs := make([]error, len(partitions))
 	for i, tp := range partitions {
-		if !slices.Contains(t.Partitions, tp) {
+		if !t.added[tp] {
 			errs[i] = ErrAbortable
 		}
 	}
