@@ -45,7 +45,9 @@ func (s *groupShard) Loaded() {
 			"partition", s.env.Partition(),
 			"records", s.unknown)
 	}
-	s.writeAll(s.machine.Loaded())
+	for _, w := range s.machine.Loaded() {
+		s.writeNow(w)
+	}
 	s.expireLater()
 }
 
@@ -53,7 +55,7 @@ func (s *groupShard) Unloaded() { s.machine.Unloaded(ErrNotCoordinator) }
 
 func (s *groupShard) Timeout(key string) {
 	if key == expiryTimer {
-		s.writeAll(s.machine.Expire(tombstoneBatchBytes))
+		s.erase(s.machine.Expire(tombstoneBatchBytes))
 		s.expireLater()
 		return
 	}
@@ -76,13 +78,24 @@ func (s *groupShard) write(w *group.Write) *Write {
 	return &Write{Records: records, Apply: w.Apply}
 }
 
-// writeAll queues writes that the machine initiated.
-func (s *groupShard) writeAll(all []*group.Write) {
+// writeNow appends a write that the machine initiated, before another command can outdate it. It returns false if the
+// append has failed.
+func (s *groupShard) writeNow(w *group.Write) (ok bool) {
+	ok = true
+	s.env.Run(func() *Write { return s.write(w) }, func(err error) {
+		ok = err == nil
+		w.Stored(err)
+		s.noteWrite(err)
+	})
+	return ok
+}
+
+// erase appends tombstones. It ends at the first failure, because a group must not go before its offsets.
+func (s *groupShard) erase(all []*group.Write) {
 	for _, w := range all {
-		s.env.Do("", func() *Write { return s.write(w) }, func(err error) {
-			w.Stored(err)
-			s.noteWrite(err)
-		})
+		if !s.writeNow(w) {
+			return
+		}
 	}
 }
 

@@ -343,7 +343,7 @@ func (g *Groups) TopicsCreated(offset int64) { g.topicsCreated.Store(offset) }
 func (g *Groups) TopicsDeleted(topics []group.DeletedTopic) {
 	for _, partition := range g.runtime.Partitions() {
 		g.runtime.Do(partition, Command[*groupShard]{Run: func(s *groupShard) *Write {
-			s.writeAll(s.machine.TopicsDeleted(topics, tombstoneBatchBytes))
+			s.erase(s.machine.TopicsDeleted(topics, tombstoneBatchBytes))
 			s.forgetSharedTopics(topics)
 			return nil
 		}})

@@ -102,8 +102,11 @@ func (e *Env) SetTimer(key string, at time.Time) { e.host.setTimer(key, at) }
 // StopTimer cancels the timer of a key.
 func (e *Env) StopTimer(key string) { e.host.stopTimer(key) }
 
-// Do queues a command that the shard initiated; see [Command]. It may be called from any goroutine.
+// Do queues a command that the shard initiated; see [Command]. It may be called from any goroutine. Other commands run
+// first, so run must decide for itself what to write.
 func (e *Env) Do(key string, run func() *Write, done func(error)) { e.host.do(key, run, done) }
 
-// Run runs a command at once. Only Timeout may call it.
+// Run runs a command and appends its write at once, so the caller may have decided on that write. Only Loaded, Timeout
+// and commands without a key may call it, because no write is open then. If the append fails, done is called before Run
+// returns.
 func (e *Env) Run(run func() *Write, done func(error)) { e.host.execute("", run, done) }

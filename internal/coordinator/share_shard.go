@@ -77,7 +77,7 @@ func (s *shareShard) Timeout(timer string) {
 	// These topics were deleted while no coordinator had the partition. They are not dropped right after the load,
 	// because the previous coordinator may have known a new topic before this broker.
 	for _, k := range s.machine.Orphans() {
-		s.writeLater(k, s.machine.Drop)
+		s.writeLater(k, s.dropOrphan)
 	}
 	for _, k := range s.machine.Stale(s.c.o.SnapshotEvery.Milliseconds()) {
 		s.writeLater(k, s.machine.Refresh)
@@ -85,6 +85,14 @@ func (s *shareShard) Timeout(timer string) {
 	if !s.machine.Quiet() {
 		s.start(snapshotTimer, s.c.o.SnapshotEvery)
 	}
+}
+
+// dropOrphan returns the tombstone of a share partition, unless the metadata has its topic by now.
+func (s *shareShard) dropOrphan(k sharestate.Key) *sharestate.Record {
+	if s.c.o.Image().TopicByID(k.TopicID) != nil {
+		return nil
+	}
+	return s.machine.Drop(k)
 }
 
 // writeLater queues one command for each share partition, so that no batch outgrows the limit of the log.

@@ -132,7 +132,7 @@ func (c *Shares) TopicsDeleted(deleted map[metadata.UUID]bool) {
 	for _, partition := range c.runtime.Partitions() {
 		c.runtime.Do(partition, Command[*shareShard]{Run: func(s *shareShard) *Write {
 			for _, k := range s.machine.OfTopics(deleted) {
-				s.writeLater(k, s.machine.Drop)
+				s.writeLater(k, s.dropOrphan)
 			}
 			return nil
 		}})

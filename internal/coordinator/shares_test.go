@@ -143,6 +143,27 @@ func TestShareStateOfDeletedTopicsIsDropped(t *testing.T) {
 	}
 }
 
+// A new coordinator may load state before its metadata has the topic.
+func TestShareStateStaysIfItsTopicArrivesBeforeTheTombstone(t *testing.T) {
+	w := newShareWorld(t)
+	k, newer := w.key(0), w.image
+	w.Initialize(k, 0, 0, w.note)
+	w.expect(time.Second, nil)
+	d := metadata.NewDelta(w.image)
+	if err := d.Replay(metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: k.TopicID}}); err != nil {
+		t.Fatal(err)
+	}
+	w.image, w.now = d.Image(), w.now.Add(upkeepEvery)
+	w.nextTimer(w.now).f()
+	w.local.runtime.Do(0, Command[*shareShard]{Run: func(*shareShard) *Write {
+		w.image = newer
+		return nil
+	}})
+	if w.settle(t); w.local.Held.Load() != 1 {
+		t.Error("the state is gone")
+	}
+}
+
 func TestShareStoreCreatesTheTopicAndGivesUp(t *testing.T) {
 	w := newShareWorld(t)
 	k, complete, asked := w.key(0), w.image, 0
