@@ -2,7 +2,6 @@ package htmlreport
 
 import (
 	"fmt"
-	"html"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,7 +18,7 @@ func fixed(f float64, digits int) string { return strconv.FormatFloat(f, 'f', di
 func scale(v, from, to, size int64) float64 {
 	return float64(size) * float64(v-from) / float64(max(to-from, 1))
 }
-func svgText(s string, args ...any) string    { return html.EscapeString(fmt.Sprintf(s, args...)) }
+func svgText(s string, args ...any) string    { return web.Escape(fmt.Sprintf(s, args...)) }
 func (p *partitionReport) at(ms int64) string { return inspect.FormatTime(ms, p.report.zone) }
 
 // drawing is an SVG picture.
@@ -38,7 +37,7 @@ func newDrawing(width, height int64, title string) *drawing {
 		class = ` class="wide"`
 	}
 	fmt.Fprintf(d, `<svg%s viewBox="0 0 %d %d" role="img" aria-label="%s"><title>%s</title>`, class, width, height,
-		html.EscapeString(title), html.EscapeString(title))
+		web.Escape(title), web.Escape(title))
 	return d
 }
 
@@ -49,13 +48,13 @@ func (d *drawing) end() web.Markup {
 
 func (d *drawing) text(x, y float64, class, anchor, text string) {
 	fmt.Fprintf(d, `<text x="%.1f" y="%.1f" class="%s" text-anchor="%s">%s</text>`, x, y, class, anchor,
-		html.EscapeString(text))
+		web.Escape(text))
 }
 
 func (d *drawing) rect(x, y, w, h float64, class, title string) {
 	fmt.Fprintf(d, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" class="%s"><title>%s</title></rect>`, x, y,
 		max(w, 0.5), h, class,
-		html.EscapeString(title))
+		web.Escape(title))
 }
 
 func (d *drawing) line(x1, y1, x2, y2 float64, class string) {

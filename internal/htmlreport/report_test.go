@@ -17,7 +17,7 @@ import (
 
 // Paths and file names come from the user, and appear in the title, the findings and the charts.
 func TestUserTextIsEscaped(t *testing.T) {
-	const name = `<u a="b">&`
+	const name = `<u a="b">&` + "\u202e"
 	fsys, dir := vfs.NewMem(), "/data/"+name+"-0"
 	golden.Load(t, "03-out-of-order").CopyTo(t, fsys, golden.Dir0, dir)
 	if err := vfs.WriteFileAtomic(fsys, dir+"/"+name, nil); err != nil {
@@ -37,7 +37,8 @@ func TestUserTextIsEscaped(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]bool{
-		"<u ": false, `a="b"`: false, html.EscapeString(name): true, string(inspect.Strange): true, "<svg": true,
+		"<u ": false, `a="b"`: false, "\u202e": false, html.EscapeString(`<u a="b">&\u202e`): true,
+		string(inspect.Strange): true, "<svg": true,
 	} {
 		if strings.Contains(page.String(), text) != want {
 			t.Errorf("%q in the page: want %v", text, want)

@@ -15,6 +15,7 @@ import (
 // The error is a *fs.PathError, or explains why a path is none of the three.
 func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 	var out []Target
+	var expanded []string // the directories that a shell has listed for DIR/*
 	for _, path := range paths {
 		info, err := layout.Stat(fsys, path)
 		if err != nil {
@@ -29,12 +30,16 @@ func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 				continue
 			}
 			folder = filepath.Dir(path)
+			expanded = append(expanded, absolute(folder))
 		}
 		found, err := resolveDir(fsys, folder)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, found...)
+	}
+	for i, t := range out {
+		out[i].named = !t.whole && !slices.Contains(expanded, filepath.Dir(absolute(t.Dir)))
 	}
 	return mergeDuplicates(out), nil
 }
@@ -66,7 +71,7 @@ func mergeDuplicates(all []Target) []Target {
 			continue
 		}
 		before := &out[i]
-		before.whole = before.whole || t.whole
+		before.whole, before.named = before.whole || t.whole, before.named || t.named
 		if before.Segments == nil || t.Segments == nil {
 			before.Segments = nil
 			continue

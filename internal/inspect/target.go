@@ -23,6 +23,7 @@ type Target struct {
 	Segments []int64 `json:"segments,omitempty"`
 
 	whole bool  // the user named the whole log directory
+	named bool  // the user named the folder or its files
 	lost  error // set if the folder is a broken link
 }
 
@@ -31,6 +32,9 @@ func (t Target) Name() string { return fmt.Sprintf("%s-%d", t.Topic, t.Partition
 
 // InWholeDir reports whether the user named the directory around the folder, not the folder itself.
 func (t Target) InWholeDir() bool { return t.whole }
+
+// Named reports whether the user named the folder or its files. DIR/* does not name the folders in DIR.
+func (t Target) Named() bool { return t.named }
 
 // Lost returns an error if the folder is a broken link.
 func (t Target) Lost() error { return t.lost }

@@ -45,7 +45,7 @@ func (v *view) chart(r readers) {
 // flags gives each label a row of its own, so that none covers another.
 func (v *view) flags(r readers) {
 	from, to := v.window()
-	flag := func(class string, ms int64, name, text string) {
+	flag := func(class string, ms int64, name, text Markup) {
 		switch {
 		case ms < from:
 			class, name = class+" outside", "← "+name
@@ -57,16 +57,16 @@ func (v *view) flags(r readers) {
 	}
 	if d := v.nextDeletion(); d.Segments > 0 && d.UpTo >= from {
 		v.Put(`<div class="doomed" style="width:%.2f%%"></div>`, v.x(d.UpTo+1))
-		flag("grey", d.UpTo+1, "", v.deletionText(d))
+		flag("grey", d.UpTo+1, "", Markup(Escape(v.deletionText(d))))
 	}
 	if len(r.posts) > 0 && r.posts[0].since != unset {
 		flag("post", r.posts[0].since, "Last stable offset", v.postText(r.posts[0]))
 	}
 	for _, g := range r.groups[:min(len(r.groups), maxFlags)] {
-		if g.at != unset {
-			flag("group", g.at, clip(g.group, maxName), v.lag(g))
+		if lag := Markup(Escape(v.lag(g))); g.at != unset {
+			flag("group", g.at, isolated(g.group), lag)
 		} else if !g.unknown {
-			flag("group", v.last, clip(g.group, maxName), v.lag(g))
+			flag("group", v.last, isolated(g.group), lag)
 		}
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"html"
 	"strings"
+	"unicode"
+
+	"tidemark/internal/printable"
 )
 
 var (
@@ -17,6 +20,9 @@ var (
 // Markup is HTML that is already escaped.
 type Markup string
 
+// Escape returns text that shows as it is: it is no markup, and it does not change the direction of what follows.
+func Escape(text string) string { return html.EscapeString(printable.Except(text, "\t\r\n")) }
+
 // HTML builds a page. It does not use html/template, which makes the linker keep every method of every type; that would
 // add about 4 MB to the binary.
 type HTML struct{ strings.Builder }
@@ -27,7 +33,7 @@ func (h *HTML) Put(format Markup, values ...any) {
 		switch v := v.(type) {
 		case Markup, int, int32, int64, float64:
 		default:
-			values[i] = html.EscapeString(fmt.Sprint(v))
+			values[i] = Escape(fmt.Sprint(v))
 		}
 	}
 	fmt.Fprintf(h, string(format), values...)
@@ -90,6 +96,16 @@ func link(address string, text any) Markup {
 		h.Put(`<a href="%v">%v</a>`, address, text)
 	}
 	return Markup(h.String())
+}
+
+// isolated returns a name that a client chose. In a script that runs from right to left, it would otherwise draw the
+// numbers and punctuation next to it into its own order.
+func isolated(name string) Markup {
+	text := Markup(Escape(clip(name, maxName)))
+	if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxLatin1 }) {
+		return "<bdi>" + text + "</bdi>"
+	}
+	return text
 }
 
 func when(condition bool, m Markup) Markup {

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -109,15 +108,17 @@ func (v *view) lag(g *progress) string {
 	return "lags by " + phrase.Span(v.last-g.at)
 }
 
-func (v *view) postText(p post) string {
-	text := "held by transaction " + clip(p.ID, maxName)
+func (v *view) postText(p post) Markup {
+	var h HTML
 	if p.ID == "" {
-		text = fmt.Sprintf("held by a transaction of producer %d", p.ProducerID)
+		h.Put("held by a transaction of producer %v", p.ProducerID)
+	} else {
+		h.Put("held by transaction %v", isolated(p.ID))
 	}
 	if p.since != unset {
-		text += ", open since " + v.moment(p.since)
+		h.Put(", open since %v", v.moment(p.since))
 	}
-	return text
+	return Markup(h.String())
 }
 
 func (v *view) writeReaders(r readers) {
@@ -144,7 +145,7 @@ func (v *view) writeReaders(r readers) {
 func (v *view) groupTable(groups []*progress) {
 	v.table("Groups", "Group", "State", "Has read up to", ">Unread offsets")
 	for _, g := range groups[:min(len(groups), maxRows)] {
-		v.Put(`<tr><td class="name">%v</td><td>%v`, clip(g.group, maxName), v.lag(g))
+		v.Put(`<tr><td class="name">%v</td><td>%v`, isolated(g.group), v.lag(g))
 		if g.deleted > 0 {
 			v.Put(` <span class="tag error">%v deleted unread</span>`, phrase.Number(g.deleted))
 		}

@@ -49,7 +49,7 @@ func (v *view) newRow(partition int32, r timeline.Record) row {
 			value.Put("<small>and %v</small>", phrase.Count(int64(len(r.Headers)-i), "more header"))
 			break
 		}
-		value.Put("<small>%v: ", clip(string(h.Key[:min(len(h.Key), maxName+1)]), maxName))
+		value.Put("<small>%v: ", isolated(string(h.Key[:min(len(h.Key), maxName+1)])))
 		value.field(h.Value, limit)
 		value.Put("</small>")
 	}

@@ -152,6 +152,18 @@ func TestTopicPage(t *testing.T) {
 	visit(t, s, "topic=t", 503)
 }
 
+func TestNamesKeepTheDirectionOfThePage(t *testing.T) {
+	const name, escaped = "a\u202e\u2067שלום", `a\u202e\u2067` + "שלום"
+	log := newLog(t, 10)
+	add(t, log, name, name)
+	n := nodeOf(&log.Reader)
+	n.positions, n.open = []Position{{name + "\u009b", 0, 5}}, &Transaction{ID: name, FirstOffset: 3}
+	n.topics, n.findings = []Topic{{Name: name, Bytes: 1}}, []why.Finding{{Sentence: name}}
+	visit(t, n.site(), "", 200, escaped, "-\u202e", "-\u2067")
+	visit(t, n.site(), "topic=t&show=records", 200, "transaction <bdi>"+escaped+"</bdi>, open",
+		"<bdi>"+escaped+`\u009b</bdi>`, "-\u202e", "-\u2067", "-\u009b")
+}
+
 func TestRecordsAfterOneInTheFuture(t *testing.T) {
 	log, b := newLog(t, 100), record.NewBuilder(record.DefaultBuilderOptions())
 	cfg := log.Config()

@@ -2,10 +2,9 @@ package why
 
 import (
 	"fmt"
-	"strings"
-	"unicode"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 )
 
 // Area is the question that a finding answers.
@@ -64,11 +63,11 @@ type Summary struct {
 }
 
 func found(severity, format string, args ...any) *Finding {
-	return &Finding{Type: "cause", Severity: severity, Partition: -1, Sentence: printable(format, args...)}
+	return &Finding{Type: "cause", Severity: severity, Partition: -1, Sentence: printableLine(format, args...)}
 }
 
 func (f *Finding) advise(format string, args ...any) *Finding {
-	f.Advice = printable(format, args...)
+	f.Advice = printableLine(format, args...)
 	return f
 }
 
@@ -77,14 +76,9 @@ func (f *Finding) at(topic string, partition int32) *Finding {
 	return f
 }
 
-// printable keeps clients from sending line breaks or escape sequences to the operator's terminal.
-func printable(format string, args ...any) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, fmt.Sprintf(format, args...))
+// printableLine keeps clients from sending line breaks or escape sequences to the operator's terminal.
+func printableLine(format string, args ...any) string {
+	return printable.Line(fmt.Sprintf(format, args...))
 }
 
 func warnIf(serious bool) string {

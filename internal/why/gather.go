@@ -61,7 +61,7 @@ func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
 }
 
 func (g *gatherer) gap(format string, args ...any) {
-	g.summary.Gaps = append(g.summary.Gaps, printable(format, args...))
+	g.summary.Gaps = append(g.summary.Gaps, printableLine(format, args...))
 }
 
 func (g *gatherer) limit(text string) { g.summary.Limits = append(g.summary.Limits, text) }

@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
+	"tidemark/internal/schemas"
 )
 
 const catHelp = `Cat prints records, starting at --from and stopping before --to. Each of the two is an offset,
@@ -31,7 +33,9 @@ Schema) as JSON. It reads the schemas from the folder _schemas-0 in the same dir
 and --grep then search that JSON. --json adds the fields decodedKey and decodedValue.
 
 --isolation read_committed skips aborted records and stops at the first open transaction.
-Damage is reported on standard error and skipped.`
+Damage is reported on standard error and skipped.
+
+` + metadataHelp
 
 const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orders-0
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
@@ -84,7 +88,7 @@ func (o *options) cat(args []string, a catOptions) error {
 	if a.wanted() && a.format == "hex" {
 		return errors.New("--format hex shows the stored bytes: leave out --decode and --schemas")
 	}
-	in, err := o.openTargets(args)
+	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}
@@ -92,7 +96,7 @@ func (o *options) cat(args []string, a catOptions) error {
 	return o.scanEach("cat", args, in, a, func(s scan) error {
 		prefix := ""
 		if len(in.targets) > 1 {
-			prefix = s.target.Name() + "\t"
+			prefix = printable.Line(s.target.Name()) + "\t"
 		}
 		err := inspect.CatDecoded(o.fs, s.target, s.config, s.wanted, s.registry, func(r inspect.DecodedRecord) error {
 			return printRecord(out, prefix, s.target, r, a.format == "json" || o.json, a.format == "hex", in.zone)
@@ -114,7 +118,7 @@ func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.Decoded
 	if asJSON {
 		return writeJSON(w, catLine{"record", t.Topic, t.Partition, d})
 	}
-	r := d.Readable()
+	r := d.Record
 	if asHex {
 		_, err := fmt.Fprintf(w, "%soffset %d  %s  key %s\n%svalue %s\n%s", prefix, r.Offset,
 			inspect.FormatTime(r.Timestamp, zone),
@@ -125,9 +129,17 @@ func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.Decoded
 	if r.Control != "" {
 		control = "\tcontrol " + r.Control
 	}
-	_, err := fmt.Fprintf(w, "%s%d\t%s\t%s\t%s%s\n", prefix, r.Offset, inspect.FormatTime(r.Timestamp, zone), plain(r.Key),
-		plain(r.Value), control)
+	_, err := fmt.Fprintf(w, "%s%d\t%s\t%s\t%s%s\n", prefix, r.Offset, inspect.FormatTime(r.Timestamp, zone),
+		column(d.Key, d.DecodedKey), column(d.Value, d.DecodedValue), control)
 	return err
+}
+
+// column formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.
+func column(stored inspect.Text, d *schemas.Decoded) string {
+	if d == nil || d.Error != "" {
+		return plain(stored)
+	}
+	return string(d.JSON)
 }
 
 func sizeText(b inspect.Text) string {
@@ -137,8 +149,8 @@ func sizeText(b inspect.Text) string {
 	return fmt.Sprintf("%d bytes", len(b))
 }
 
-// plain formats a key or value so that it fits one column: text as it is, text with tabs or line ends in quotes, and
-// binary data in hex.
+// plain formats a key or value so that it fits one column: text as it is, text with control characters in quotes,
+// and binary data in hex.
 func plain(b inspect.Text) string {
 	if b == nil {
 		return "null"
@@ -146,7 +158,7 @@ func plain(b inspect.Text) string {
 	switch {
 	case !utf8.Valid(b):
 		return "0x" + hex.EncodeToString(b)
-	case !bytes.ContainsFunc(b, isControl):
+	case !bytes.ContainsFunc(b, printable.Controls):
 		return string(b)
 	}
 	quoted := strconv.Quote(string(b))
@@ -155,5 +167,3 @@ func plain(b inspect.Text) string {
 	}
 	return quoted
 }
-
-func isControl(r rune) bool { return r < ' ' || r == 0x7f }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 )
 
 // completeTopics offers the topics in the directories that are already on the command line.
@@ -31,7 +32,7 @@ func (o *options) complete(args []string, prefix string, name func(inspect.Targe
 	before := prefix[:strings.LastIndexByte(prefix, ',')+1]
 	var out []string
 	for _, t := range targets {
-		if text := before + name(t); strings.HasPrefix(text, prefix) && !slices.Contains(out, text) {
+		if text := before + printable.Line(name(t)); strings.HasPrefix(text, prefix) && !slices.Contains(out, text) {
 			out = append(out, text)
 		}
 	}

@@ -23,6 +23,8 @@ Replicas of a compacted topic can differ because each broker compacts on its own
 Healthy replicas often start and end at different offsets, and brokers hold different
 partitions. --common accepts that. --from and --to work as in "tidemark log cat".
 
+` + metadataHelp + `
+
 --json: one object of type "diff" per partition.
 
 Exit status: 0 no difference, 1 a difference or damage, 2 the command failed.`
@@ -53,7 +55,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 	if len(args) != 2 {
 		return errors.New("give two partitions' folders or two log directories: tidemark log diff A B")
 	}
-	in, err := o.openTargets(args)
+	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}
@@ -131,6 +133,7 @@ func (o *options) diffTargets(path string) (targets []inspect.Target, whole bool
 	if errors.As(err, new(noPartitionError)) {
 		return nil, true, nil
 	}
+	targets = slices.DeleteFunc(targets, o.withholds)
 	if len(targets) == 1 && !targets[0].InWholeDir() {
 		return targets, false, nil
 	}

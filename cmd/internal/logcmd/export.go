@@ -24,6 +24,8 @@ folder is never overwritten. Until a new folder is complete, its name ends in .p
 records of the range. Its columns are topic, partition, offset, timestamp, key, value and headers.
 --decode adds key_json and value_json. --decode and --isolation work as in "tidemark log cat".
 
+` + metadataHelp + `
+
 --json: one object of type "export" or "parquet" per partition.`
 
 const exportExample = `  tidemark log export --from "time:2026-11-30 08:00" --to "time:2026-11-30 09:00" ` +
@@ -64,7 +66,7 @@ func (o *options) export(args []string, a catOptions, out string) error {
 	case a.format == "log" && (a.wanted() || a.isolation != isolations[0]):
 		return errors.New("--decode, --schemas and --isolation need --format parquet: a folder gets the batches unchanged")
 	}
-	in, err := o.openTargets(args)
+	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ differs if timestamps are out of order, and it reads the rest of the log.
 (all records with a later timestamp come after its offset), the offset index entry (the
 position where the scan of the log starts), and how much was scanned.
 
+` + metadataHelp + `
+
 --json: one object per partition, of type "found" or "none".`
 
 const findExample = `  tidemark log find --time 2026-11-30T12:00:00Z --explain /var/lib/kafka/orders-0
@@ -94,7 +96,7 @@ func (o *options) query(at, offset string, zone *time.Location) (q inspect.Query
 }
 
 func (o *options) find(args []string, q inspect.Query, explain bool) error {
-	in, err := o.openTargets(args)
+	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,10 @@ import (
 	"unicode/utf8"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 )
+
+var severityColors = map[inspect.Severity]int{inspect.Error: 31, inspect.Warning: 33, inspect.Note: 2}
 
 // printFinding wraps a finding on a terminal. Elsewhere it prints a single line, which suits grep.
 func (o *options) printFinding(f inspect.Finding) {
@@ -21,22 +24,16 @@ func (o *options) printFinding(f inspect.Finding) {
 	if f.Count > 1 {
 		count = fmt.Sprintf(" (the first of %d)", f.Count)
 	}
-	severity := string(f.Severity)
-	if colored(o.env.Stdout) {
-		colors := map[inspect.Severity]string{inspect.Error: "\x1b[31m", inspect.Warning: "\x1b[33m", inspect.Note: "\x1b[2m"}
-		severity = colors[f.Severity] + severity + "\x1b[0m"
+	f.What, f.Breaks, f.Repair = printable.Line(f.What), printable.Line(f.Breaks), printable.Line(f.Repair)
+	var text string
+	if width := o.stdout.width; width < narrowest {
+		text = fmt.Sprintf(": %s%s; breaks: %s; repair: %s\n", f.What, count, f.Breaks, f.Repair)
+	} else {
+		text = "\n" + indented(f.What+count, width) + indented("breaks: "+f.Breaks, width) +
+			indented("repair: "+f.Repair, width)
 	}
-	width := 0
-	if out, ok := o.env.Stdout.(*output); ok {
-		width = out.width
-	}
-	if width < narrowest {
-		fmt.Fprintf(o.env.Stdout, "%s %s: %s: %s%s; breaks: %s; repair: %s\n", severity, f.Kind, place, f.What, count,
-			f.Breaks, f.Repair)
-		return
-	}
-	fmt.Fprintf(o.env.Stdout, "%s %s: %s\n%s%s%s", severity, f.Kind, place, indented(f.What+count, width),
-		indented("breaks: "+f.Breaks, width), indented("repair: "+f.Repair, width))
+	o.stdout.printColored(severityColors[f.Severity], string(f.Severity),
+		fmt.Sprintf(" %s: %s%s", f.Kind, printable.Line(place), text))
 }
 
 // narrowest is the smallest terminal width, in columns, for which findings are wrapped.

@@ -47,16 +47,15 @@ type options struct {
 	set    []string
 	config string
 
-	zoneChecked bool
+	stdout, stderr *output // the streams of env
+	zoneChecked    bool
 }
 
 func newOptions(env *cli.Env) *options {
-	out, own := &output{Writer: env.Stdout, terminal: onTerminal(env.Stdout)}, *env
-	if out.terminal {
-		out.width = terminalWidth(env.Stdout)
-	}
-	own.Stdout = out
-	return &options{env: &own, fs: vfs.OS()}
+	own := *env
+	o := &options{env: &own, fs: vfs.OS(), stdout: newOutput(env.Stdout), stderr: newOutput(env.Stderr)}
+	own.Stdout, own.Stderr = o.stdout, o.stderr
+	return o
 }
 
 // Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
@@ -124,7 +123,7 @@ func requireDirs(c *cobra.Command, args []string) error {
 func (o *options) printingErrors(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		err := step(c, args)
-		return o.fail(cmp.Or(o.env.Stdout.(*output).failed, err))
+		return o.fail(cmp.Or(o.stdout.failed, err))
 	}
 }
 

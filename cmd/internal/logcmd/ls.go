@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
+	"tidemark/internal/printable"
 )
 
 const listHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.
@@ -157,7 +158,7 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 }
 
 func partitionText(p *inspect.PartitionInfo) string {
-	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+	name := fmt.Sprintf("%s-%d", printable.Line(p.Topic), p.Partition)
 	if p.State != layout.Live {
 		return name + " (" + string(p.State) + ")"
 	}

@@ -1,40 +1,64 @@
 package logcmd
 
 import (
+	"cmp"
+	"fmt"
 	"io"
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/printable"
 )
 
-// output is the standard output. It remembers write errors, because a command must fail if its output was lost.
+// output is the standard output or error. Nearly every message can hold a name or a record that someone else chose, so
+// it escapes their control characters. It remembers write errors, because a command must fail if its output was lost.
 type output struct {
-	io.Writer
+	mu       sync.Mutex
+	text     printable.Writer
 	failed   error // the first error
 	terminal bool
 	width    int // columns of the terminal, 0 if unknown
 }
 
-func (w *output) Write(p []byte) (int, error) {
-	n, err := w.Writer.Write(p)
-	if w.failed == nil {
-		w.failed = err
+func newOutput(stream io.Writer) *output {
+	w := &output{text: printable.Writer{Out: stream}, terminal: os.Getenv("TERM") != "dumb" && cli.IsTerminal(stream)}
+	if w.terminal {
+		w.width = terminalWidth(stream)
 	}
+	return w
+}
+
+func (w *output) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n, err := w.text.Write(p)
+	w.failed = cmp.Or(w.failed, err)
 	return n, err
 }
 
-// onTerminal reports whether a stream is a terminal that can show progress.
-func onTerminal(w io.Writer) bool {
-	if o, ok := w.(*output); ok {
-		return o.terminal
-	}
-	return os.Getenv("TERM") != "dumb" && cli.IsTerminal(w)
+// stream returns the writer below the escaping.
+func (w *output) stream() io.Writer { return w.text.Out }
+
+// redirect replaces that writer until restore is called.
+func (w *output) redirect(to io.Writer) (restore func()) {
+	before := w.text.Out
+	w.text.Out = to
+	return func() { w.text.Out = before }
 }
 
-// colored reports whether a stream is a terminal that wants colours.
-func colored(w io.Writer) bool { return onTerminal(w) && os.Getenv("NO_COLOR") == "" }
+// printColored prints a word, in colour on a terminal that wants it, and the text after it. color is an SGR parameter.
+func (w *output) printColored(color int, word, rest string) {
+	if w.terminal && os.Getenv("NO_COLOR") == "" {
+		word = fmt.Sprintf("\x1b[%dm%s\x1b[0m", color, word)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, err := io.WriteString(w.stream(), word+printable.Except(rest, "\n"))
+	w.failed = cmp.Or(w.failed, err)
+}
 
 // terminalWidth returns the number of columns, or 0 if stream is not a terminal.
 func terminalWidth(stream any) int {

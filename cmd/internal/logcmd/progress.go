@@ -1,14 +1,12 @@
 package logcmd
 
 import (
-	"io"
 	"sync/atomic"
 	"time"
 
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
 )
 
@@ -20,10 +18,7 @@ type progress struct {
 	stop chan struct{}
 
 	// While the bar is shown, other output to the terminal is redirected so that it appears above the bar.
-	env    *cli.Env
-	stderr io.Writer
-	out    *output   // nil if standard output is not a terminal
-	stdout io.Writer // the original writer of out
+	restore []func()
 }
 
 // startProgress shows a bar whose total is the size of the targets' logs.
@@ -34,18 +29,19 @@ func (o *options) startProgress(what string, targets []inspect.Target) *progress
 // startProgressOf calls size for the total only if it shows a bar.
 func (o *options) startProgressOf(what string, size func() int64) *progress {
 	p := noProgress()
-	if !onTerminal(o.env.Stderr) {
+	if !o.stderr.terminal {
 		return p
 	}
 	total := size()
-	p.bars = mpb.New(mpb.WithOutput(o.env.Stderr), mpb.WithWidth(40))
+	p.bars = mpb.New(mpb.WithOutput(o.stderr.stream()), mpb.WithWidth(40))
 	p.bar = p.bars.AddBar(total, mpb.BarRemoveOnComplete(),
 		mpb.PrependDecorators(decor.Name(what+" "), decor.CountersKibiByte("% .1f / % .1f")),
 		mpb.AppendDecorators(decor.Percentage(), decor.Name(" "), decor.AverageSpeed(decor.SizeB1024(0), "% .1f"),
 			decor.Name(" "), decor.AverageETA(decor.ET_STYLE_GO)))
-	p.env, p.stderr, o.env.Stderr = o.env, o.env.Stderr, p.bars
-	if out, ok := o.env.Stdout.(*output); ok && out.terminal {
-		p.out, p.stdout, out.Writer = out, out.Writer, p.bars
+	for _, out := range []*output{o.stdout, o.stderr} {
+		if out.terminal {
+			p.restore = append(p.restore, out.redirect(p.bars))
+		}
 	}
 	go p.show(total)
 	return p
@@ -77,8 +73,7 @@ func (p *progress) end() {
 	}
 	p.bar.Abort(true)
 	p.bars.Wait()
-	p.env.Stderr = p.stderr
-	if p.out != nil {
-		p.out.Writer = p.stdout
+	for _, restore := range p.restore {
+		restore()
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 	"tidemark/internal/secretfile"
 )
 
@@ -124,7 +125,7 @@ func (o *options) printAction(a inspect.Action) {
 	if a.Kept != "" {
 		kept = " in " + a.Kept
 	}
-	fmt.Fprintf(o.env.Stdout, "%s: %s: %s%s\n", verb, a.File, a.What, kept)
+	fmt.Fprintln(o.env.Stdout, printable.Line(fmt.Sprintf("%s: %s: %s%s", verb, a.File, a.What, kept)))
 }
 
 func (o *options) printRepairSummary(s *inspect.RepairSummary) {

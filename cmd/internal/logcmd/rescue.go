@@ -13,6 +13,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 	"tidemark/internal/rescue"
 	"tidemark/internal/secretfile"
 )
@@ -86,9 +87,9 @@ func (o *options) printRescue(v any, zone *time.Location) {
 		o.printAction(inspect.Action{File: v.File, What: v.What, Applied: v.Applied})
 	case rescue.Warning:
 		if v.Left {
-			fmt.Fprintln(w, "left:", v.What)
+			fmt.Fprintln(w, "left:", printable.Line(v.What))
 		} else {
-			fmt.Fprintln(w, "warning:", v.What)
+			fmt.Fprintln(w, "warning:", printable.Line(v.What))
 		}
 	case rescue.Topic:
 		deleted := "at an unknown time"

@@ -72,7 +72,7 @@ func (o *options) each(targets []inspect.Target, do func(t inspect.Target) error
 		if err != nil && t.Lost() != nil {
 			err = t.Lost()
 		}
-		switch lost := o.env.Stdout.(*output).failed; {
+		switch lost := o.stdout.failed; {
 		case err == nil:
 		case len(targets) == 1 || lost != nil:
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/printable"
 )
 
 const topHelp = `Top lists the largest records of all given partitions, largest first. --by ranks them by the size
@@ -19,6 +20,8 @@ max.message.bytes applies to compressed batches: "tidemark log ls" shows the lar
 
 --from and --to work as in "tidemark log cat". Top reads every record of the range, including
 aborted ones. Damage is reported on standard error and skipped.
+
+` + metadataHelp + `
 
 --json: one object of type "large" per record.`
 
@@ -54,7 +57,7 @@ func (o *options) top(args []string, a catOptions, top inspect.Top) error {
 	if top.Limit < 1 || top.Limit > maxTop {
 		return fmt.Errorf("--limit %d: must be from 1 to %d", top.Limit, maxTop)
 	}
-	in, err := o.openTargets(args)
+	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}
@@ -86,7 +89,7 @@ func (o *options) printTop(records []*inspect.LargeRecord, zone *time.Location) 
 	fmt.Fprintln(w, "BYTES\tKEY\tVALUE\tHEADERS\tPARTITION\tOFFSET\tTIME\tSTART OF KEY")
 	for _, r := range records {
 		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s-%d\t%d\t%s\t%s\n", r.Bytes, r.KeyBytes, r.ValueBytes, r.HeaderBytes,
-			r.Topic, r.Partition, r.Offset, inspect.FormatTime(r.Timestamp, zone), plain(r.KeyStart))
+			printable.Line(r.Topic), r.Partition, r.Offset, inspect.FormatTime(r.Timestamp, zone), plain(r.KeyStart))
 	}
 	return w.Flush()
 }

@@ -164,7 +164,8 @@ func TestVerifyFailOn(t *testing.T) {
 // TestFindingsWrap prints a finding for 60 columns. Only a single long word may exceed that width.
 func TestFindingsWrap(t *testing.T) {
 	var text strings.Builder
-	o := &options{env: &cli.Env{Stdout: &output{Writer: &text, width: 60}}}
+	o := newOptions(&cli.Env{Stdout: &text})
+	o.stdout.width = 60
 	o.printFinding(inspect.Finding{
 		Severity: inspect.Error, Kind: inspect.PartitionMissing, File: "/data/t-a-1", Pos: -1, Offset: -1, Count: 2,
 		What: strings.Repeat("what is wrong ", 9), Breaks: "/" + strings.Repeat("long", 20), Repair: "none",

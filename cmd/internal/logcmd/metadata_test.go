@@ -1,0 +1,59 @@
+package logcmd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark/internal/layout"
+	"tidemark/record"
+)
+
+// dirWithSecret returns a log directory with a topic, and with a secret in the metadata log.
+func dirWithSecret(t *testing.T, secret string) string {
+	t.Helper()
+	dir := t.TempDir()
+	mustWrite(t, filepath.Join(dir, layout.LockFile), nil)
+	writeRecords(t, dir+"/orders-0", record.BuilderOptions{}, 1, numberedRecords(1))
+	writeRecords(t, filepath.Join(dir, layout.MetadataFolder), record.BuilderOptions{}, 1,
+		[]record.Record{{Key: []byte(secret), Value: []byte(secret)}})
+	return dir
+}
+
+func TestMetadataLogOnlyOnRequest(t *testing.T) {
+	const secret, note = "hunter2", layout.MetadataFolder + " is left out"
+	dir := dirWithSecret(t, secret)
+	folder := filepath.Join(dir, layout.MetadataFolder)
+	listed, _ := filepath.Glob(dir + "/*")
+	whole := []string{dir, strings.Join(listed, " "), "--topic * " + dir}
+	named := []string{folder, dir + " " + folder, "--topic __cluster_metadata " + dir,
+		filepath.Join(folder, layout.FileName(0, layout.Log))}
+	for _, command := range []string{"cat ", "cat --json ", "top ", "find --offset 0 "} {
+		for _, paths := range whole {
+			if out := expectLog(t, command+paths, 0, note); strings.Contains(out, secret) {
+				t.Errorf("%s%s shows the secret", command, paths)
+			}
+		}
+		for _, paths := range named {
+			expectLog(t, command+paths, 0, secret)
+		}
+	}
+	expectLog(t, "cat --topic __* "+dir, 2, note, "no other partition")
+
+	other := dirWithSecret(t, "another")
+	expectLog(t, "diff "+dir+" "+other, 0, note)
+	expectLog(t, "diff "+folder+" "+filepath.Join(other, layout.MetadataFolder), 1, secret)
+	if strings.Contains(expectLog(t, "report -o - "+dir, 0), secret) {
+		t.Error("the report shows the secret")
+	}
+	for _, format := range exportFormats {
+		out := t.TempDir()
+		export := "export --format " + format + " -o " + out + " "
+		expectLog(t, export+dir, 0, note)
+		if files, err := os.ReadDir(out); len(files) != 1 {
+			t.Errorf("%s: exported %v, %v", format, files, err)
+		}
+		expectLog(t, export+folder, 0, filepath.Join(out, layout.MetadataFolder))
+	}
+}

@@ -1,0 +1,66 @@
+// Package printable keeps users' text from controlling the terminal or page that shows it. It escapes a character as
+// \u009b, which means the same inside a JSON string, and a byte that is not UTF-8 as \x9b.
+package printable
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Controls reports whether r acts on the text around it: it starts an escape sequence, moves the cursor, breaks the
+// line or changes the direction. Joiners do not count, because emoji and several scripts need them.
+func Controls(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+}
+
+// Line escapes all controls, so that text stays in its line and column.
+func Line(text string) string { return Except(text, "") }
+
+// Except escapes the controls that are not in kept.
+func Except(text, kept string) string {
+	var out []byte
+	done := 0
+	for at := 0; at < len(text); {
+		if ' ' <= text[at] && text[at] <= '~' {
+			at++
+			continue
+		}
+		r, size := utf8.DecodeRuneInString(text[at:])
+		switch {
+		case r == utf8.RuneError && size == 1:
+			out, done = fmt.Appendf(append(out, text[done:at]...), `\x%02x`, text[at]), at+size
+		case Controls(r) && !strings.ContainsRune(kept, r):
+			out, done = fmt.Appendf(append(out, text[done:at]...), `\u%04x`, r), at+size
+		}
+		at += size
+	}
+	if done == 0 {
+		return text
+	}
+	return string(out) + text[done:]
+}
+
+// Writer escapes all controls but tabs and line ends. It holds back the start of a character until the rest follows,
+// so the last write must end with a whole one.
+type Writer struct {
+	Out     io.Writer
+	partial string
+}
+
+func (w *Writer) Write(p []byte) (int, error) {
+	text := w.partial + string(p)
+	end := len(text)
+	for at := end - 1; at >= 0 && at > len(text)-utf8.UTFMax; at-- {
+		if !utf8.FullRuneInString(text[at:]) {
+			end = at
+		}
+	}
+	w.partial = strings.Clone(text[end:])
+	if _, err := io.WriteString(w.Out, Except(text[:end], "\t\n")); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
