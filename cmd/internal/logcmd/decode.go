@@ -26,9 +26,9 @@ func (d *decodeFlags) addTo(c *cobra.Command) {
 
 func (d *decodeFlags) wanted() bool { return d.decode || d.schemas != "" }
 
-// loadSchemas returns nil if the user did not ask for decoding.
+// loadSchemas returns nil if there is nothing to decode.
 func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.Registry, error) {
-	if !d.wanted() {
+	if !d.wanted() || len(in.targets) == 0 {
 		return nil, nil
 	}
 	folder := d.schemas

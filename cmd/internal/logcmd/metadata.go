@@ -3,7 +3,6 @@ package logcmd
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
@@ -14,7 +13,7 @@ const metadataHelp = `The metadata log holds passwords and keys. It is left out 
 --topic ` + layout.MetadataTopic + "."
 
 // openRecords is openTargets for the commands that show or copy keys and values. Their output gets passed around, so
-// they read the metadata log only on request.
+// they read the metadata log only on request. No target may be left.
 func (o *options) openRecords(args []string) (input, error) {
 	in, err := o.openTargets(args)
 	if err != nil {
@@ -28,9 +27,6 @@ func (o *options) openRecords(args []string) (input, error) {
 			"folder or --topic %s\n", t.Dir, layout.MetadataTopic)
 		return true
 	})
-	if len(in.targets) == 0 {
-		return in, fmt.Errorf("no other partition in %s%s", strings.Join(args, ", "), o.filterText())
-	}
 	return in, nil
 }
 

@@ -39,7 +39,7 @@ func TestMetadataLogOnlyOnRequest(t *testing.T) {
 			expectLog(t, command+paths, 0, secret)
 		}
 	}
-	expectLog(t, "cat --topic __* "+dir, 2, note, "no other partition")
+	expectLog(t, "cat --decode --topic __* "+dir, 0, note)
 
 	other := dirWithSecret(t, "another")
 	expectLog(t, "diff "+dir+" "+other, 0, note)
