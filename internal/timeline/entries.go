@@ -122,6 +122,39 @@ func (x *indexes) around(i int) (before, after index.TimeEntry) {
 	return before, after
 }
 
+// timeGap looks for a long stretch of the log in which time does not advance, and returns its bytes. To read only a
+// few entries, it follows the half of the time index that covers more offsets per entry. That finds a stretch which
+// stands out, though not always the longest.
+func (x *indexes) timeGap() int64 {
+	if int64(x.OffsetEntries-x.TimeEntries)*x.byOffset() < longScan {
+		return 0 // time advanced at nearly every entry of the offset index
+	}
+	// Gap i lies between the entries i-1 and i.
+	offsetsPerGap := func(first, last int) float64 {
+		from, _ := x.around(first)
+		_, to := x.around(last)
+		return float64(to.Offset-from.Offset) / float64(last-first+1)
+	}
+	first, last := 0, x.TimeEntries
+	for first < last {
+		if middle := (first + last) / 2; offsetsPerGap(first, middle) > offsetsPerGap(middle+1, last) {
+			last = middle
+		} else {
+			first = middle + 1
+		}
+	}
+	from, to := x.around(first)
+	return x.positionBefore(to.Offset) - x.positionBefore(from.Offset)
+}
+
+// positionBefore returns the position at which a scan for an offset begins.
+func (x *indexes) positionBefore(offset int64) int64 {
+	if n := x.offsetsBelow(offset + 1); n > 0 {
+		return min(x.offsetEntry(n-1).Pos, x.SizeBytes)
+	}
+	return 0
+}
+
 // Neighbours returns the index entries that a look-up of ms passed in a segment, each with the ones before and after.
 func (l *Log) Neighbours(s *Segment, ms, offset int64) ([]index.TimeEntry, []index.OffsetEntry, error) {
 	var x indexes

@@ -31,6 +31,7 @@ type Segment struct {
 	From, To int64
 	floor    int64 // no record counts at an earlier time
 	ceiling  int64 // To, or the start of the next segment if that goes back
+	timeGap  int64 // the bytes of a long stretch without an entry in the time index, or 0
 	Timeless bool  // the indexes show no timestamp
 	NoIndex  bool  // an index file is missing
 	GoesBack bool  // it begins before the previous segment ends
@@ -80,8 +81,8 @@ func (c *Cache) put(r *commitlog.Reader, segments []Segment) {
 	c.logs[key] = segments
 }
 
-// Open places the segments of a log in time. It reads both ends of the indexes of each segment that is new or has
-// changed. If ctx ends, the next call continues the work.
+// Open places the segments of a log in time. It reads a few entries of the indexes of each segment that is new or
+// has changed. If ctx ends, the next call continues the work.
 func (c *Cache) Open(ctx context.Context, r *commitlog.Reader) (*Log, error) {
 	outline, err := r.Outline()
 	if err != nil {
@@ -131,6 +132,7 @@ func (l *Log) readEnds(x *indexes, s *Segment) error {
 		s.To = max(s.To, x.timeEntry(s.TimeEntries-1).Timestamp)
 		s.From = min(s.To, x.timeEntry(0).Timestamp)
 	}
+	s.timeGap = x.timeGap()
 	if s.Timeless = s.TimeEntries == 0 && s.Largest < 0; s.Timeless {
 		if info, err := l.FS().Stat(l.path(s.BaseOffset, layout.Log)); err == nil { // retention may have deleted it
 			s.To = Clamp(info.ModTime().UnixMilli())

@@ -3,6 +3,7 @@ package timeline
 import (
 	"fmt"
 	"math"
+	"path/filepath"
 
 	"tidemark/internal/inspect"
 )
@@ -10,13 +11,16 @@ import (
 // Lookups describes the indexes of the logs of one topic.
 type Lookups struct {
 	LogBytes, IndexBytes int64
-	// ByOffset and ByTime are the mean bytes of log between two entries, which a look-up may have to scan.
+	// ByOffset and ByTime are the bytes of log between two entries, which a look-up may have to scan. Each is that of
+	// the worst segment, because a mean would hide one bad segment among good ones.
 	ByOffset, ByTime int64
 	Cached           float64 // the share of the inactive segments' index pages in the page cache; -1: unknown
 	Timeless         int     // segments whose indexes show no timestamp
 
 	interval        int64 // index.interval.bytes
 	missing, future int   // segments
+	meanByOffset    int64
+	worstByTime     string // names the segment
 }
 
 // The limits of the verdict "fine".
@@ -31,7 +35,7 @@ const (
 // Measure sums up the indexes of logs.
 func Measure(logs []*Log, nowMs int64) Lookups {
 	m := Lookups{Cached: -1}
-	var indexed, offsets, times int64
+	var indexed, offsets int64
 	var cached, known float64
 	for _, l := range logs {
 		m.interval = int64(l.Config().IndexIntervalBytes)
@@ -53,16 +57,24 @@ func Measure(logs []*Log, nowMs int64) Lookups {
 			case inspect.InFuture(s.To, nowMs):
 				m.future++
 			}
-			indexed += s.SizeBytes
-			offsets, times = offsets+int64(s.OffsetEntries)+1, times+int64(max(s.TimeEntries, 1))
+			indexed, offsets = indexed+s.SizeBytes, offsets+int64(s.OffsetEntries)+1
+			m.ByOffset = max(m.ByOffset, s.byOffset())
+			if s.byTime() > m.ByTime {
+				m.ByTime, m.worstByTime = s.byTime(), fmt.Sprintf("segment %d of %s", s.BaseOffset, filepath.Base(l.Dir()))
+			}
 		}
 	}
-	m.ByOffset = indexed / max(offsets, 1)
-	m.ByTime = max(indexed/max(times, 1), m.ByOffset)
+	m.meanByOffset = indexed / max(offsets, 1)
 	if known > 0 {
 		m.Cached = cached / known
 	}
 	return m
+}
+
+func (s *Segment) byOffset() int64 { return s.SizeBytes / int64(s.OffsetEntries+1) }
+
+func (s *Segment) byTime() int64 {
+	return max(s.SizeBytes/int64(max(s.TimeEntries, 1)), s.byOffset(), s.timeGap)
 }
 
 // Advice says what to change and by how much. It is empty if look-ups are fine.
@@ -81,8 +93,8 @@ func (m Lookups) Advice() (all []string) {
 		say("A timestamp lies in the future in %d of the segments. Look-ups of later times stop at that record, and "+
 			"retention by time waits for it. Set message.timestamp.after.max.ms=3600000 to refuse such records.", m.future)
 	case m.ByTime > max(longTimeScan, 4*m.ByOffset):
-		say("Timestamps stand still or go back, so look-ups by time scan about %s. With "+
-			"message.timestamp.type=LogAppendTime that falls to about %s.", size(m.ByTime), size(m.ByOffset))
+		say("Timestamps stand still or go back, so look-ups by time scan about %s in %s. With "+
+			"message.timestamp.type=LogAppendTime that falls to about %s.", size(m.ByTime), m.worstByTime, size(m.ByOffset))
 	}
 	switch {
 	case m.ByOffset > longScan && m.interval > m.ByOffset/4:
@@ -107,7 +119,7 @@ func (m Lookups) coldAdvice() string {
 		"disk. If those are frequent, leave %s more memory to the page cache", 100*m.Cached,
 		inspect.FormatBytes(int64((1-m.Cached)*float64(m.IndexBytes))))
 	factor := int64(math.Ceil(1 / max(m.Cached, 0.125)))
-	if wider := factor * max(m.ByOffset/goodInterval, 1) * goodInterval; m.interval < wider && wider < longScan {
+	if wider := factor * max(m.meanByOffset/goodInterval, 1) * goodInterval; m.interval < wider && wider < longScan {
 		text += fmt.Sprintf(", or raise index.interval.bytes to %d, which makes new indexes about %d times smaller",
 			wider, factor)
 	}

@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tidemark/internal/commitlog"
+	"tidemark/record"
 )
 
 func TestAdvice(t *testing.T) {
@@ -24,6 +27,50 @@ func TestAdvice(t *testing.T) {
 		if got := m.Advice(); len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+func TestVerdictJudgesTheWorstStretch(t *testing.T) {
+	const replayed = 300 // records of 32 KiB
+	for name, c := range map[string]struct {
+		before, replay, after int64
+		roll                  bool
+	}{
+		"in order":           {before: 2 * replayed},
+		"one whole segment":  {before: 1, replay: replayed, after: replayed, roll: true},
+		"inside a segment":   {before: 77, replay: replayed, after: 200},
+		"at a segment's end": {before: 100, replay: replayed},
+	} {
+		log, value := write(t, nil, 1), make([]byte, 32<<10)
+		cfg := log.Config()
+		cfg.SegmentBytes = 1 << 30
+		log.UpdateConfig(cfg)
+		add := func(n, from int64) {
+			for _, ms := range steady(int(n), 1) {
+				b := record.NewBuilder(record.DefaultBuilderOptions())
+				must(t, b.Append(from+ms, nil, value, nil))
+				_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
+				must(t, err)
+			}
+		}
+		add(c.before, 0)
+		if add(c.replay, -Day); c.roll {
+			must(t, log.Roll())
+		}
+		add(c.after, Minute)
+		advice := strings.Join(Measure([]*Log{placed(t, &log.Reader)}, today).Advice(), " ")
+		if strings.Contains(advice, "scan about 9.4 MiB in segment 0 of t-0") != (c.replay > 0) ||
+			c.replay == 0 && advice != "" {
+			t.Errorf("%s: %q", name, advice)
+		}
+	}
+}
+
+func TestVerdictJudgesTheSparsestIndex(t *testing.T) {
+	l := placed(t, &write(t, steady(3000, Second), 2).Reader)
+	l.Placed[0].SizeBytes, l.Placed[0].OffsetEntries, l.Placed[0].TimeEntries = 8<<20, 1, 1
+	if m := Measure([]*Log{l}, today); m.ByOffset != 4<<20 || len(m.Advice()) != 1 {
+		t.Errorf("%d bytes per entry: %q", m.ByOffset, m.Advice())
 	}
 }
 

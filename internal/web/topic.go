@@ -124,7 +124,7 @@ func (v *view) verdict() {
 	advice := m.Advice()
 	v.Put(`<section class="card verdict"><h2>Look-ups `)
 	if len(advice) == 0 {
-		v.Put(`<span class="tag good">fine</span></h2><p>A look-up reads a few index pages and about %v of the log. `+
+		v.Put(`<span class="tag good">fine</span></h2><p>A look-up reads a few index pages and up to about %v of the log. `+
 			"There is nothing to change.</p>\n", size(m.ByTime))
 	} else {
 		v.Put(`<span class="tag warning">could be better</span></h2>`)
@@ -136,8 +136,8 @@ func (v *view) verdict() {
 	if v.Tile(size(m.IndexBytes), "of indexes"); m.Cached >= 0 {
 		v.Tile(fmt.Sprintf("%.0f %%", 100*m.Cached), "in the page cache")
 	}
-	v.Tile(size(m.ByOffset), "per offset entry")
-	v.Tile(size(m.ByTime), "per time entry")
+	v.Tile(size(m.ByOffset), "per offset entry, at worst")
+	v.Tile(size(m.ByTime), "per time entry, at worst")
 	v.Put("</div></section>\n")
 }
 
