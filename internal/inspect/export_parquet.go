@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -30,7 +31,7 @@ func ExportParquet(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, re
 	out string) (*ParquetSummary, error) {
 	s := &ParquetSummary{Type: "parquet", Topic: t.Topic, Partition: t.Partition,
 		File: filepath.Join(out, t.Name()+".parquet")}
-	warn := o.Warn
+	warn, warnedOfTime := o.Warn, false
 	o.intactOnly, o.Warn = true, func(text string) {
 		if s.Warnings++; warn != nil {
 			warn(text)
@@ -40,6 +41,11 @@ func ExportParquet(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, re
 		w := parquet.NewWriter(file, t.Topic, t.Partition, registry != nil)
 		err := CatDecoded(fsys, t, cfg, o, registry, func(r DecodedRecord) error {
 			s.Records++
+			if !warnedOfTime && !parquet.IsDate(r.Timestamp) {
+				warnedOfTime = true
+				o.Warn(fmt.Sprintf("%s: the timestamp %d at offset %d and others like it are no dates of the years 1 to 9999; "+
+					"they are null in the column timestamp, so read them from timestamp_ms", t.Name(), r.Timestamp, r.Offset))
+			}
 			return w.Write(parquet.Row{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value,
 				Headers: r.storedHeaders(), KeyJSON: s.jsonOf(r.DecodedKey), ValueJSON: s.jsonOf(r.DecodedValue)})
 		})

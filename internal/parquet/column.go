@@ -51,6 +51,14 @@ func (c *column) addNumber(n int64) {
 	c.chunk.least, c.chunk.most = min(c.chunk.least, n), max(c.chunk.most, n)
 }
 
+func (c *column) addOptional(n int64, present bool) {
+	if present {
+		c.addNumber(n)
+	} else {
+		c.addLevels(0, 0)
+	}
+}
+
 func (c *column) appendNumber(dst []byte, n int64) []byte {
 	if c.kind == format.Int32 {
 		return binary.LittleEndian.AppendUint32(dst, uint32(n))

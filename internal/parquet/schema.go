@@ -8,7 +8,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// The leaves of recordSchema, in order.
+// The leaves of recordSchema, in order. After those that a file has comes timestamp_ms.
 const (
 	topicColumn = iota
 	partitionColumn
@@ -43,7 +43,7 @@ func recordSchema(withJSON bool) node {
 	if withJSON {
 		columns = append(columns, text("key_json", format.Optional), text("value_json", format.Optional))
 	}
-	return group("record", format.Required, columns...)
+	return group("record", format.Required, append(columns, leaf("timestamp_ms", format.Optional, format.Int64))...)
 }
 
 func group(name string, r format.FieldRepetitionType, children ...node) node {

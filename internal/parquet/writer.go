@@ -29,6 +29,13 @@ type Row struct {
 	KeyJSON, ValueJSON []byte
 }
 
+// IsDate reports whether a timestamp lies in the years 1 to 9999. Readers refuse the whole column timestamp if one value
+// does not fit their type for dates, so other values are only in timestamp_ms.
+func IsDate(ms int64) bool {
+	const year1, year10000 = -62_135_596_800_000, 253_402_300_800_000
+	return year1 <= ms && ms < year10000
+}
+
 // Writer writes the records of one partition. After an error the file is useless, and all calls return that error.
 type Writer struct {
 	out       io.Writer
@@ -44,7 +51,7 @@ type Writer struct {
 
 // NewWriter starts a file. withJSON adds the columns key_json and value_json.
 func NewWriter(out io.Writer, topic string, partition int32, withJSON bool) *Writer {
-	w := &Writer{out: out, topic: []byte(topic), partition: partition}
+	w := &Writer{out: out, topic: validText([]byte(topic)), partition: partition}
 	w.footer = format.FileMetaData{Version: 1, CreatedBy: "tidemark"}
 	w.declare(recordSchema(withJSON), nil, 0, 0)
 	w.zstd, w.err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
@@ -58,15 +65,12 @@ func (w *Writer) Write(r Row) error {
 	c[topicColumn].addBytes(w.topic, 0)
 	c[partitionColumn].addNumber(int64(w.partition))
 	c[offsetColumn].addNumber(r.Offset)
-	if r.Timestamp == -1 {
-		c[timestampColumn].addLevels(0, 0)
-	} else {
-		c[timestampColumn].addNumber(r.Timestamp)
-	}
+	c[timestampColumn].addOptional(r.Timestamp, r.Timestamp != -1 && IsDate(r.Timestamp))
+	c[len(c)-1].addOptional(r.Timestamp, r.Timestamp != -1)
 	c[keyColumn].addBytes(r.Key, 0)
 	c[valueColumn].addBytes(r.Value, 0)
 	w.addHeaders(r.Headers)
-	if len(c) > keyJSONColumn {
+	if len(c) > valueJSONColumn {
 		c[keyJSONColumn].addBytes(r.KeyJSON, 0)
 		c[valueJSONColumn].addBytes(r.ValueJSON, 0)
 	}
@@ -92,10 +96,13 @@ func (w *Writer) addHeaders(headers []record.RecordHeader) {
 	}
 	for i, h := range headers {
 		repetition := byte(min(i, 1))
-		keys.addBytes(bytes.ToValidUTF8(h.Key, []byte("\uFFFD")), repetition) // readers refuse other strings
+		keys.addBytes(validText(h.Key), repetition)
 		values.addBytes(h.Value, repetition)
 	}
 }
+
+// validText replaces what is not UTF-8, because readers refuse such strings.
+func validText(b []byte) []byte { return bytes.ToValidUTF8(b, []byte("\uFFFD")) }
 
 // Close writes the last rows and the footer, and returns the size of the file.
 func (w *Writer) Close() (int64, error) {

@@ -11,6 +11,16 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
+func footerOf(t *testing.T, file []byte) (footer format.FileMetaData, start int64) {
+	t.Helper()
+	end := int64(len(file)) - 8
+	start = end - int64(binary.LittleEndian.Uint32(file[end:]))
+	if err := thrift.Unmarshal(new(thrift.CompactProtocol), file[start:end], &footer); err != nil {
+		t.Fatal(err)
+	}
+	return footer, start
+}
+
 // The tests of "log export" under the tag oracle read the contents with pyarrow and DuckDB.
 func TestRowGroupsCoverTheFile(t *testing.T) {
 	var file bytes.Buffer
@@ -25,11 +35,7 @@ func TestRowGroupsCoverTheFile(t *testing.T) {
 	if err != nil || size != int64(file.Len()) {
 		t.Fatalf("Close returned %d, %v for %d bytes", size, err, file.Len())
 	}
-	start := size - 8 - int64(binary.LittleEndian.Uint32(file.Bytes()[size-8:]))
-	var footer format.FileMetaData
-	if err := thrift.Unmarshal(new(thrift.CompactProtocol), file.Bytes()[start:size-8], &footer); err != nil {
-		t.Fatal(err)
-	}
+	footer, start := footerOf(t, file.Bytes())
 	if len(footer.RowGroups) != 2 || footer.NumRows != rows {
 		t.Fatalf("%d rows in %d groups", footer.NumRows, len(footer.RowGroups))
 	}
@@ -37,6 +43,30 @@ func TestRowGroupsCoverTheFile(t *testing.T) {
 	least := binary.LittleEndian.Uint64(last.Columns[offsetColumn].MetaData.Statistics.MinValue)
 	if least != rows-3 || last.FileOffset+last.TotalCompressedSize != start {
 		t.Errorf("the last group: %+v", last)
+	}
+}
+
+func TestTimestampThatIsNoDate(t *testing.T) {
+	const ms, ns = 1_790_000_000_000, 1_790_000_000_000_000_000
+	for _, withJSON := range []bool{false, true} {
+		var file bytes.Buffer
+		w := NewWriter(&file, "t", 0, withJSON)
+		for _, timestamp := range []int64{ms, ns, -ns, -1} {
+			_ = w.Write(Row{Timestamp: timestamp}) // Close returns the error
+		}
+		if _, err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		footer, _ := footerOf(t, file.Bytes())
+		got := map[string][3]int64{}
+		for _, c := range footer.RowGroups[0].Columns {
+			if s, le := c.MetaData.Statistics, binary.LittleEndian; len(s.MinValue) == 8 {
+				got[c.MetaData.PathInSchema[0]] = [3]int64{int64(le.Uint64(s.MinValue)), int64(le.Uint64(s.MaxValue)), s.NullCount}
+			}
+		}
+		if got["timestamp"] != [3]int64{ms, ms, 3} || got["timestamp_ms"] != [3]int64{-ns, ns, 1} {
+			t.Errorf("least, most and nulls: %v", got)
+		}
 	}
 }
 

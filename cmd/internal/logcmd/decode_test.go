@@ -3,6 +3,7 @@ package logcmd
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -106,11 +107,25 @@ func TestCatWarnsOfUnknownType(t *testing.T) {
 	expectLog(t, "cat --decode "+dir+"/t-0", 0, `{"b":"eA=="}`, "warning: t-0: the value at offset 0", `".other.B"`)
 }
 
+// oddTimes returns a folder whose timestamps have wrong units, or lie at the limits of dates and of numbers.
+func oddTimes(t *testing.T) string {
+	t.Helper()
+	times := []int64{1_790_000_000_000, 1_790_000_000_000_000_000, 1_790_000_000_000_000, -1, 0, math.MaxInt64,
+		253_402_300_799_999, 253_402_300_800_000}
+	folder, records := t.TempDir()+"/odd-0", numberedRecords(int64(len(times)))
+	for i, ms := range times {
+		records[i].Timestamp = ms
+	}
+	writeRecords(t, folder, record.BuilderOptions{}, 1, records)
+	return folder
+}
+
 func TestExportParquet(t *testing.T) {
 	dir, out := registryDir(t), t.TempDir()
 	export := "export --format parquet -o " + out + " "
 	expectLog(t, export+"--from 1 "+dir+"/orders-0", 0, "orders-0.parquet: 2 records")
 	expectLog(t, export+dir+"/orders-0", 2, "exists")
+	expectLog(t, export+"--json "+oddTimes(t), 0, "at offset 1 ", "read them from timestamp_ms", `"warnings":1}`)
 	expectLog(t, export+"--decode "+dir+"/mixed-0", 0, "1 key or value not decoded")
 	expectLog(t, "export --decode -o "+out+" "+dir, 2, "need --format parquet")
 	spoil(t, writeRecords(t, dir+"/bad-0", record.BuilderOptions{}, 5, numberedRecords(20)), "value 7")

@@ -21,8 +21,9 @@ first record of the range. Batches with a wrong checksum are skipped and counted
 folder is never overwritten. Until a new folder is complete, its name ends in .part.
 
 --format parquet writes one file TOPIC-PARTITION.parquet per partition instead, with exactly the
-records of the range. Its columns are topic, partition, offset, timestamp, key, value and headers.
---decode adds key_json and value_json. --decode and --isolation work as in "tidemark log cat".
+records of the range. Its columns are topic, partition, offset, timestamp, key, value, headers and
+timestamp_ms, which also keeps timestamps that are no dates. --decode adds key_json and value_json.
+--decode and --isolation work as in "tidemark log cat".
 
 ` + metadataHelp + `
 

@@ -47,7 +47,7 @@ func TestParquetInOtherReaders(t *testing.T) {
 	for _, name := range []string{"01-empty", "06-transactions", "07-compacted", "11-legacy-mixed", "12-shapes"} {
 		byKafka += " " + golden.Load(t, name).TreePath(t, golden.Dir0)
 	}
-	for _, source := range []string{large, byKafka, "--decode " + registryDir(t)} {
+	for _, source := range []string{large, oddTimes(t), byKafka, "--decode " + registryDir(t)} {
 		out := t.TempDir()
 		expectLog(t, "export --format parquet -o "+out+" "+source, 0)
 		files, _ := filepath.Glob(out + "/*")

@@ -3,6 +3,8 @@ import base64, json, sys
 
 import duckdb, pyarrow.parquet
 
+DATES = range(-62135596800000, 253402300800000)  # the years 1 to 9999
+
 
 def stored(v):
     return None if v is None else v.encode() if isinstance(v, str) else base64.b64decode(v["base64"])
@@ -10,7 +12,8 @@ def stored(v):
 
 def expected(r):
     return {"topic": r["topic"], "partition": r["partition"], "offset": r["offset"],
-            "timestamp": None if r["timestamp"] == -1 else r["timestamp"],
+            "timestamp": r["timestamp"] if r["timestamp"] != -1 and r["timestamp"] in DATES else None,
+            "timestamp_ms": None if r["timestamp"] == -1 else r["timestamp"],
             "key": stored(r["key"]), "value": stored(r["value"]),
             "headers": [{"key": stored(h["key"]).decode(errors="replace"), "value": stored(h["value"])}
                         for h in r.get("headers", [])],
@@ -35,6 +38,7 @@ files = sys.argv[1:]
 want = sorted((expected(json.loads(line)) for line in sys.stdin.buffer), key=lambda r: (r["topic"], r["offset"]))
 table = pyarrow.concat_tables(pyarrow.parquet.ParquetFile(f, page_checksum_verification=True).read() for f in files)
 assert str(table["timestamp"].type) == "timestamp[ms, tz=UTC]", table.schema
+table["timestamp"].cast("timestamp[ms]").to_pylist()  # fails for a value that is no date in Python
 compare("pyarrow", table.set_column(3, "timestamp", table["timestamp"].cast("int64")).to_pylist(), want)
 compare("DuckDB", query("true"), want)
 # DuckDB skips row groups by their statistics.
