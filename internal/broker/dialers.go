@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -72,7 +73,7 @@ type clientStores struct {
 	listener string
 
 	mu      sync.Mutex
-	current *tls.Config
+	current *keystore.Client
 	node    *config.Node // the configs of the last load
 	loaded  time.Time
 }
@@ -80,11 +81,17 @@ type clientStores struct {
 func (s *clientStores) load() error {
 	s.node, s.loaded = s.b.node.Load(), time.Now()
 	settings := keystore.Settings(s.node.OfListener(s.listener).Raw).WithSystemProperties(s.b.opts.SystemProperties)
-	next, err := keystore.ClientConfig(settings, secretfile.Read)
-	if err == nil {
-		s.current = next
+	next, err := keystore.NewClient(settings, secretfile.Read, time.Now)
+	if err != nil {
+		return err
 	}
-	return err
+	if s.current == nil || !slices.Equal(s.current.Warnings(), next.Warnings()) {
+		for _, warning := range next.Warnings() {
+			s.b.log.Warn(warning, "connections_to", s.listener)
+		}
+	}
+	s.current = next
+	return nil
 }
 
 // forHost takes over changed settings and files, so that a renewed certificate needs no restart.
@@ -97,5 +104,5 @@ func (s *clientStores) forHost(host string) *tls.Config {
 				"listener", s.listener, "error", err)
 		}
 	}
-	return keystore.ForHost(s.current, host)
+	return s.current.ForHost(host)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/keystore"
@@ -34,7 +35,7 @@ func (b *Broker) checkFutureListener(next *config.Node, l config.Listener) error
 		return b.checkControllerLogins(next, l)
 	}
 	if settings := b.tlsSettings(next, l); l.UsesTLS() && (!same || !settings.Equal(b.tlsSettings(current, l))) {
-		if _, err := keystore.NewServer(settings, secretfile.Read); err != nil {
+		if _, err := keystore.NewServer(settings, secretfile.Read, time.Now); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,7 @@ func (b *Broker) signingKeys(settings config.ListenerSettings, options map[strin
 	}
 	endpoint, err := oauth.ParseEndpoint(settings.Text(jwksKey))
 	if err == nil {
-		err = endpoint.UseTLS(options, b.opts.SystemProperties, secretfile.Read)
+		err = endpoint.UseTLS(options, b.opts.SystemProperties, secretfile.Read, time.Now)
 	}
 	if err == nil {
 		keys, err = b.followKeys(endpoint, settings)

@@ -73,7 +73,7 @@ func (b *Broker) loadStores(l *tlsListener) (*keystore.Server, error) {
 			revocation)
 	}
 	settings := b.tlsSettings(b.node.Load(), l.Listener)
-	loaded, err := keystore.NewServer(settings, secretfile.Read)
+	loaded, err := keystore.NewServer(settings, secretfile.Read, time.Now)
 	if err != nil && !settings.Equal(b.tlsSettings(b.static, l.Listener)) {
 		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
 			"that they name, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)

@@ -1,7 +1,9 @@
 // Package keystore turns Kafka's ssl.* settings into TLS configs for listeners and clients. It reads key stores and
-// trust stores as PKCS12, JKS or PEM, and derives user names from client certificates as Kafka does.
+// trust stores as PKCS12, JKS or PEM, judges the chains of peers as Java does, and derives user names from client
+// certificates as Kafka does.
 //
 // doc/adr/0004-key-stores.md explains why it parses the stores itself.
 //
-// The caller passes in the function that reads files. No error quotes a password or the content of a store.
+// The caller passes in the clock and the function that reads files. No error quotes a password or the content of a
+// store.
 package keystore

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"tidemark/internal/textfile"
 )
@@ -20,20 +20,25 @@ type ReadFile func(path string) ([]byte, error)
 type material struct {
 	settings   Settings
 	read       ReadFile
+	clock      func() time.Time
 	config     *tls.Config
 	identities []identity
-	trust      *x509.CertPool               // nil: the system's authorities
+	trust      *trustStore                  // nil: the system's authorities
 	sums       map[string][sha256.Size]byte // of the files that were read, by the key that names them
 	warnings   []string
 }
 
-func newMaterial(settings Settings, read ReadFile) *material {
-	return &material{settings: settings, read: read, config: &tls.Config{}, sums: map[string][sha256.Size]byte{}}
+func newMaterial(settings Settings, read ReadFile, clock func() time.Time) *material {
+	return &material{settings: settings, read: read, clock: clock, config: &tls.Config{},
+		sums: map[string][sha256.Size]byte{}}
 }
 
 func (m *material) warn(format string, args ...any) {
 	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
 }
+
+// Warnings describes the settings and certificates that have less effect than they ask for.
+func (m *material) Warnings() []string { return m.warnings }
 
 // source is where a store comes from: a file, or PEM text in the settings.
 type source struct {
@@ -128,17 +133,15 @@ func (m *material) loadTrustStore() error {
 	if err != nil {
 		return m.failure(from, err)
 	}
-	m.trust = x509.NewCertPool()
 	certificates, unreadable := parseCertificates(parsed.trusted)
+	m.trust = newTrustStore(certificates)
 	if len(certificates) == 0 {
 		return m.failure(from, cmp.Or(unreadable, whyNoTrust(data, password)))
 	}
 	if unreadable != nil { // a copy of Java's cacerts may hold one among many
 		m.warn("the trust store is used without its unreadable certificates: %v", unreadable)
 	}
-	for _, c := range certificates {
-		m.trust.AddCert(c)
-	}
+	m.warnings = append(m.warnings, m.trust.warnings(m.clock())...)
 	return nil
 }
 

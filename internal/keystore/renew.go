@@ -16,7 +16,7 @@ func (s *Server) Renew(settings Settings) (*Server, error) {
 	if settings.Equal(s.settings) && !s.filesChanged() {
 		return s, nil
 	}
-	next, err := NewServer(settings, s.read)
+	next, err := NewServer(settings, s.read, s.clock)
 	if errors.Is(err, errNoKeyStore) {
 		return nil, refusal("Cannot remove the SSL keystore from an existing listener for which a keystore was configured.")
 	}

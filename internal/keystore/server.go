@@ -1,16 +1,18 @@
 package keystore
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 )
 
 // Server is the TLS side of a listener. It never changes; [Server.Renew] returns its successor. Each Server has its own
@@ -24,11 +26,11 @@ var errNoKeyStore = errors.New("it uses TLS but has no key store: set " + keySto
 	" and " + chainText)
 
 // NewServer loads the stores of a listener.
-func NewServer(settings Settings, read ReadFile) (*Server, error) {
+func NewServer(settings Settings, read ReadFile, clock func() time.Time) (*Server, error) {
 	if err := cmp.Or(settings.checkKeyStore(), settings.checkTrustStore()); err != nil {
 		return nil, err
 	}
-	s := &Server{material: newMaterial(settings, read)}
+	s := &Server{material: newMaterial(settings, read, clock)}
 	for _, step := range []func() error{s.loadKeyStore, s.chooseProtocols, s.chooseClients, s.loadRules} {
 		if err := step(); err != nil {
 			return nil, err
@@ -46,9 +48,9 @@ func NewServer(settings Settings, read ReadFile) (*Server, error) {
 func (s *Server) chooseClients() error {
 	switch mode := s.settings.text(clientAuth); strings.ToLower(mode) {
 	case "required":
-		s.config.ClientAuth = tls.RequireAndVerifyClientCert
+		s.config.ClientAuth = tls.RequireAnyClientCert
 	case "requested":
-		s.config.ClientAuth = tls.VerifyClientCertIfGiven
+		s.config.ClientAuth = tls.RequestClientCert
 	case "none", "":
 	default:
 		return fmt.Errorf("%s is %q: use required, requested or none", clientAuth, mode)
@@ -63,18 +65,20 @@ func (s *Server) chooseClients() error {
 		s.warn("there is no trust store, so client certificates of every public authority are accepted: set %s",
 			trustStoreLocation)
 	}
-	s.config.ClientCAs, s.config.VerifyConnection = s.trust, checkKeyUsage
+	s.config.ClientCAs, s.config.VerifyConnection = s.trust.authorities(), s.verifyClient
 	return nil
 }
 
-// checkKeyUsage adds a check that Java makes and crypto/tls leaves out.
-func checkKeyUsage(state tls.ConnectionState) error {
+// verifyClient is the only check of a client's chain. crypto/tls checks only that the client has the key.
+func (s *Server) verifyClient(state tls.ConnectionState) error {
 	chain := state.PeerCertificates
-	if len(chain) == 0 || chain[0].KeyUsage == 0 || chain[0].KeyUsage&x509.KeyUsageDigitalSignature != 0 {
+	if len(chain) == 0 {
 		return nil
 	}
-	return &tls.CertificateVerificationError{UnverifiedCertificates: chain,
-		Err: errors.New("its key usage does not allow digital signatures")}
+	if err := s.trust.verify(chain, asClient, s.clock()); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
 }
 
 func (s *Server) loadRules() (err error) {
@@ -88,9 +92,6 @@ func (s *Server) loadRules() (err error) {
 	return nil
 }
 
-// Warnings describes the settings that have less effect than they ask for.
-func (s *Server) Warnings() []string { return s.warnings }
-
 // FirstToExpire returns the certificate that expires first among those that the listener sends.
 func (s *Server) FirstToExpire() *x509.Certificate {
 	var all []*x509.Certificate
@@ -103,10 +104,15 @@ func (s *Server) FirstToExpire() *x509.Certificate {
 // Handshake starts TLS on a new connection. It returns the client's certificate, or nil if it showed none. With an
 // error, the certificate is the one that was refused.
 func (s *Server) Handshake(ctx context.Context, plain net.Conn) (*tls.Conn, *x509.Certificate, error) {
-	conn := tls.Server(plain, s.config)
+	watched := &turns{Conn: plain}
+	conn := tls.Server(watched, s.config)
 	err := conn.HandshakeContext(ctx)
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return nil, refused.UnverifiedCertificates[0], explain(refused)
+		leaf := refused.UnverifiedCertificates[0]
+		return nil, leaf, errors.New(describeRefusal("client", leaf, refused.Err))
+	}
+	if err != nil && s.config.ClientAuth != tls.NoClientCert && watched.answered.Load() && !brokenOff(err) {
+		return nil, nil, fmt.Errorf("the client sent no usable certificate: %w. %s", err, unusableAdvice)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -117,18 +123,37 @@ func (s *Server) Handshake(ctx context.Context, plain net.Conn) (*tls.Conn, *x50
 	return conn, nil, nil
 }
 
-// explain names a refused certificate. Names are cut, because any client can choose them.
-func explain(refused *tls.CertificateVerificationError) error {
-	for _, c := range refused.UnverifiedCertificates {
-		sha1 := c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1
-		if sha1 && !bytes.Equal(c.RawSubject, c.RawIssuer) { // the signature of a root is not checked
-			return fmt.Errorf("client certificate %.200q is signed with SHA-1, which is not supported: issue it again "+
-				"with SHA-256", c.Subject)
-		}
-	}
-	leaf := refused.UnverifiedCertificates[0]
-	return fmt.Errorf("client certificate %.200q from issuer %.200q is refused: %.400w", leaf.Subject, leaf.Issuer,
-		refused.Err)
+// unusableAdvice lists what Java takes and crypto/tls does not. A client withholds a key that it cannot use.
+const unusableAdvice = "If it has one with an RSASSA-PSS, DSA or Ed448 key, with a character such as _ in a " +
+	"PrintableString, or with a number of 2^31 or more in an object identifier, issue that again"
+
+// brokenOff reports whether the client or the network ended a handshake.
+func brokenOff(err error) bool {
+	_, ofNetwork := errors.AsType[net.Error](err) // includes the client's alerts
+	return ofNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled)
+}
+
+// turns notes whether the client has answered the server, which it does with its certificate. The errors of crypto/tls
+// have no types that would show how far a handshake got.
+type turns struct {
+	net.Conn
+	asked, answered atomic.Bool
+}
+
+func (t *turns) Write(p []byte) (int, error) {
+	t.asked.Store(true)
+	return t.Conn.Write(p)
+}
+
+func (t *turns) Read(p []byte) (int, error) {
+	t.answered.Store(t.asked.Load())
+	return t.Conn.Read(p)
+}
+
+// describeRefusal names a refused certificate. Names are cut, because the peer can choose them.
+func describeRefusal(role string, leaf *x509.Certificate, reason error) string {
+	return fmt.Sprintf("%s certificate %.200q from issuer %.200q is refused: %.400s", role, leaf.Subject, leaf.Issuer,
+		reason)
 }
 
 // User returns the user name for a client certificate. It fails if no mapping rule applies.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/test/certs"
 )
@@ -35,7 +36,7 @@ func TestListenerSettings(t *testing.T) {
 		"[the trust store is unusable":  {trustStoreLocation, noTrust},
 		"error: Failed to load SSL key": {trustStoreLocation, noTrust, clientAuth, "required"},
 	} {
-		s, err := NewServer(settingsOf(props, changes...), os.ReadFile)
+		s, err := NewServer(settingsOf(props, changes...), os.ReadFile, time.Now)
 		got := fmt.Sprint("error: ", err)
 		if err == nil {
 			got = fmt.Sprintln(tls.VersionName(s.config.MinVersion), "to", tls.VersionName(s.config.MaxVersion), s.Warnings())
@@ -52,7 +53,7 @@ func TestRenewWithOtherNames(t *testing.T) {
 	next := settingsOf(ca.Settings(t, certs.PEM, ca.Issue(t, "new", func(r *certs.Request) { r.DNSNames = nil })))
 	for want, allowed := range map[string][]string{"DistinguishedName": {allowSANChanges, "true"},
 		"SubjectAltNames": {allowDNChanges, "true"}, "<nil>": {allowSANChanges, "true", allowDNChanges, "TRUE"}} {
-		_, err := must(NewServer(settingsOf(old, allowed...), os.ReadFile)).Renew(next)
+		_, err := must(NewServer(settingsOf(old, allowed...), os.ReadFile, time.Now)).Renew(next)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", allowed, err, want)
 		}
@@ -78,7 +79,7 @@ func TestClientChecksTheServer(t *testing.T) {
 		{certs.NewCA(t).Issue(t, "a"), "localhost", "https", false},
 	} {
 		settings := settingsOf(map[string]string{hostCheck: c.algorithm}).WithSystemProperties(system)
-		config := ForHost(must(ClientConfig(settings, os.ReadFile)), c.host)
+		config := must(NewClient(settings, os.ReadFile, time.Now)).ForHost(c.host)
 		err := config.VerifyConnection(tls.ConnectionState{PeerCertificates: c.server.Chain()})
 		if (err == nil) != c.accepted {
 			t.Errorf("%v %v at %s with %q: %v", c.server.Subject, c.server.DNSNames, c.host, c.algorithm, err)

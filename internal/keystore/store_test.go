@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -37,7 +38,7 @@ func settingsOf(props map[string]string, changes ...string) Settings {
 // describeStores lists the keys with their chains, and the trusted certificates.
 func describeStores(props map[string]string) (string, error) {
 	s := settingsOf(props)
-	m := newMaterial(s, os.ReadFile)
+	m := newMaterial(s, os.ReadFile, time.Now)
 	if err := cmp.Or(s.checkKeyStore(), s.checkTrustStore(), m.loadKeyStore(), m.loadTrustStore()); err != nil {
 		return "", err
 	}
@@ -50,8 +51,8 @@ func describeStores(props map[string]string) (string, error) {
 		lines = append(lines, line)
 	}
 	if m.trust != nil {
-		for _, subject := range m.trust.Subjects() { //nolint:staticcheck // deprecated only for the system's pool
-			lines = append(lines, "trust "+must(distinguishedName(subject)))
+		for _, c := range m.trust.all {
+			lines = append(lines, "trust "+must(distinguishedName(c.RawSubject)))
 		}
 	}
 	slices.Sort(lines)

@@ -78,7 +78,7 @@ func (e Endpoint) checkRedirect(next *http.Request, earlier []*http.Request) err
 
 // UseTLS sets up an https: endpoint. As in Kafka, the ssl.* options of the JAAS module apply, and not the settings of
 // the listener or client. system holds Java's system properties.
-func (e *Endpoint) UseTLS(options, system map[string]string, read keystore.ReadFile) error {
+func (e *Endpoint) UseTLS(options, system map[string]string, read keystore.ReadFile, clock func() time.Time) error {
 	if e.url.Scheme != "https" {
 		return nil
 	}
@@ -86,9 +86,9 @@ func (e *Endpoint) UseTLS(options, system map[string]string, read keystore.ReadF
 		text, set := options[key]
 		return text, set && key != "ssl.endpoint.identification.algorithm" // Java always checks the host of a URL
 	})
-	config, err := keystore.ClientConfig(settings.WithSystemProperties(system), read)
+	client, err := keystore.NewClient(settings.WithSystemProperties(system), read, clock)
 	if err == nil {
-		e.tls = keystore.ForHost(config, e.url.Hostname())
+		e.tls = client.ForHost(e.url.Hostname())
 	}
 	return err
 }

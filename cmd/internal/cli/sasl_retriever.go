@@ -58,7 +58,8 @@ func (l login) retriever() (tokenSource, error) {
 	}
 	r := &tokenRequest{endpoint: endpoint, form: url.Values{}, header: http.Header{"Accept": {"application/json"},
 		"Cache-Control": {"no-cache"}, "Content-Type": {"application/x-www-form-urlencoded"}}}
-	return r.retrieve, cmp.Or(r.setGrant(l), r.setTimes(l), r.endpoint.UseTLS(l.options, l.system, textfile.ReadBytes))
+	return r.retrieve, cmp.Or(r.setGrant(l), r.setTimes(l),
+		r.endpoint.UseTLS(l.options, l.system, textfile.ReadBytes, time.Now))
 }
 
 // tokenFile reads a file each time, because another program renews it.

@@ -16,13 +16,13 @@ import (
 )
 
 // tlsConfig reads the ssl.* settings and the stores that they name.
-func tlsConfig(settings Properties) (*tls.Config, error) {
+func tlsConfig(settings Properties) (*keystore.Client, error) {
 	lookUp := keystore.Settings(func(key string) (string, bool) {
 		text, set := settings[key]
 		return text, set
 	})
 	system := jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
-	config, err := keystore.ClientConfig(lookUp.WithSystemProperties(system), textfile.ReadBytes)
+	config, err := keystore.NewClient(lookUp.WithSystemProperties(system), textfile.ReadBytes, time.Now)
 	if refused, ok := errors.AsType[*keystore.Error](err); ok {
 		f := &Failure{Class: refused.Class, Message: refused.Message}
 		if refused.Cause != nil {
@@ -40,13 +40,13 @@ func tlsConfig(settings Properties) (*tls.Config, error) {
 const dialTimeout = 10 * time.Second
 
 // dialTLS makes a client connect with TLS and check each broker's host as Java does.
-func dialTLS(config *tls.Config) kgo.Opt {
+func dialTLS(config *keystore.Client) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
 			return nil, err
 		}
-		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: keystore.ForHost(config, host)}
+		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: config.ForHost(host)}
 		return dialer.DialContext(ctx, network, address)
 	})
 }

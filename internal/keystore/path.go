@@ -1,0 +1,100 @@
+package keystore
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// checkPath validates a path that begins with the peer's certificate and ends below a trusted one (RFC 5280, 6.1).
+// Of that anchor, Java checks only that it may issue certificates. Its dates and its other limits do not count.
+func checkPath(anchor *x509.Certificate, path []*x509.Certificate, now time.Time) error {
+	if anchor.Version >= 3 {
+		if err := checkAuthority(anchor); err != nil {
+			return fmt.Errorf("the trusted certificate %.100q %w", anchor.Subject, err)
+		}
+	}
+	w := &pathWalk{anchor: anchor, issuer: anchor, now: now, issuersLeft: len(path), policies: newPolicies(len(path))}
+	for i, c := range slices.Backward(path) {
+		if err := w.step(c, i == 0); err != nil && i == 0 {
+			return fmt.Errorf("it %w", err)
+		} else if err != nil {
+			return fmt.Errorf("its issuer %.100q %w", c.Subject, err)
+		}
+	}
+	return nil
+}
+
+// pathWalk holds the limits that the certificates so far impose on the rest of a path. Its errors lack their subject.
+type pathWalk struct {
+	anchor, issuer *x509.Certificate
+	now            time.Time
+	issuersLeft    int
+	names          nameLimits
+	policies       *policies
+}
+
+func (w *pathWalk) step(c *x509.Certificate, last bool) error {
+	// The signature comes first, so that a stranger's certificate causes no further work.
+	if err := checkSignature(w.issuer, c); err != nil {
+		return err
+	}
+	selfIssued := nameKey(c.RawSubject) == nameKey(c.RawIssuer) // such as the new key of an authority
+	err := cmp.Or(checkDates(c, w.now), checkKey(c), checkNamed(c), checkCriticalExtensions(c))
+	if err == nil && (last || !selfIssued) {
+		err = w.names.check(c)
+	}
+	if err == nil && !last {
+		err = cmp.Or(w.addIssuer(c, selfIssued), w.names.add(c))
+	}
+	w.issuer = c
+	return cmp.Or(err, w.policies.step(c, selfIssued, last))
+}
+
+func (w *pathWalk) addIssuer(c *x509.Certificate, selfIssued bool) error {
+	if c.Version < 3 && selfIssued && w.issuer == w.anchor { // it has no extension to say what it is
+		return nil
+	}
+	if err := checkAuthority(c); err != nil {
+		return err
+	}
+	if !selfIssued {
+		if w.issuersLeft--; w.issuersLeft < 0 {
+			return errors.New("exceeds the path length that an authority above it allows")
+		}
+	}
+	if c.MaxPathLen >= 0 {
+		w.issuersLeft = min(w.issuersLeft, c.MaxPathLen)
+	}
+	return nil
+}
+
+func checkAuthority(c *x509.Certificate) error {
+	switch {
+	case !c.IsCA:
+		return errors.New("is not an authority: its basic constraints lack CA:TRUE")
+	case !allowsUsage(c, x509.KeyUsageCertSign):
+		return errors.New("has a key usage that does not allow signing certificates")
+	}
+	return nil
+}
+
+func checkNamed(c *x509.Certificate) error {
+	if len(c.Subject.Names) == 0 && !findExtension(c, extAlternativeNames).Critical {
+		return errors.New("has neither a subject nor critical alternative names")
+	}
+	return nil
+}
+
+func checkDates(c *x509.Certificate, now time.Time) error {
+	switch {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("has expired at %s", c.NotAfter.UTC().Format(time.RFC3339))
+	case now.Before(c.NotBefore):
+		return fmt.Errorf("is not valid before %s", c.NotBefore.UTC().Format(time.RFC3339))
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package keystore
+
+import (
+	"crypto/x509"
+	"errors"
+	"maps"
+)
+
+const anyPolicy = "2.5.29.32.0"
+
+// policies follows the certificate policies down a path (RFC 5280, 6.1). Any policy suits a peer, so the tree of that
+// standard shrinks to the policies that its lowest level expects.
+type policies struct {
+	expected map[string]bool
+	// Each counts the certificates until a limit begins: a policy is needed, mappings end, anyPolicy ends.
+	untilRequired, untilNoMapping, untilNoAny int
+}
+
+func newPolicies(length int) *policies {
+	return &policies{map[string]bool{anyPolicy: true}, length + 1, length + 1, length + 1}
+}
+
+func (p *policies) step(c *x509.Certificate, selfIssued, last bool) error {
+	if err := p.narrow(c, p.untilNoAny > 0 || selfIssued && !last); err != nil {
+		return err
+	}
+	if !last {
+		if err := p.applyMappings(c); err != nil {
+			return err
+		}
+	}
+	count := func(left *int, limit int, isZero bool) {
+		if !selfIssued {
+			*left = max(*left-1, 0)
+		}
+		if limit > 0 || isZero {
+			*left = min(*left, limit)
+		}
+	}
+	count(&p.untilRequired, c.RequireExplicitPolicy, c.RequireExplicitPolicyZero)
+	count(&p.untilNoMapping, c.InhibitPolicyMapping, c.InhibitPolicyMappingZero)
+	count(&p.untilNoAny, c.InhibitAnyPolicy, c.InhibitAnyPolicyZero)
+	if last && p.untilRequired == 0 && len(p.expected) == 0 {
+		return errors.New("lacks a certificate policy that all its issuers allow, and the chain requires one")
+	}
+	return nil
+}
+
+// narrow keeps the expected policies that c asserts.
+func (p *policies) narrow(c *x509.Certificate, anyCounts bool) error {
+	valid, critical := map[string]bool{}, findExtension(c, extPolicies).Critical
+	for policy := range extensionOf(c, extPolicies).children {
+		switch id := policy.at(0).oid(); {
+		case id == anyPolicy && anyCounts:
+			maps.Copy(valid, p.expected)
+		case id == anyPolicy || len(p.expected) == 0:
+		case critical && policy.at(1).tag != 0:
+			return errors.New("has critical certificate policies with qualifiers, which Java refuses")
+		case p.expected[id] || p.expected[anyPolicy]:
+			valid[id] = true
+		}
+	}
+	p.expected = valid
+	return nil
+}
+
+func (p *policies) applyMappings(c *x509.Certificate) error {
+	if len(p.expected) == 0 {
+		return nil
+	}
+	valid := maps.Clone(p.expected)
+	for _, m := range c.PolicyMappings {
+		delete(p.expected, m.IssuerDomainPolicy.String())
+	}
+	for _, m := range c.PolicyMappings {
+		switch from, to := m.IssuerDomainPolicy.String(), m.SubjectDomainPolicy.String(); {
+		case from == anyPolicy || to == anyPolicy:
+			return errors.New("maps a certificate policy from or to anyPolicy")
+		case p.untilNoMapping > 0 && (valid[from] || valid[anyPolicy]):
+			p.expected[to] = true
+		}
+	}
+	return nil
+}

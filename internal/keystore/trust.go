@@ -1,0 +1,209 @@
+package keystore
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// trustStore judges the chains of peers by the rules of Java's PKIX trust manager. crypto/x509 cannot do that: it
+// ignores some limits of an issuer, such as those on subjects, and enforces others that Java ignores.
+//
+// A nil trustStore stands for the system's authorities.
+type trustStore struct {
+	all       []*x509.Certificate
+	bySubject map[string][]*x509.Certificate
+}
+
+// Limits of the work that a peer can cause. The first two are Java's.
+const (
+	maxPeerChain     = 10
+	maxIntermediates = 5   // on a path that has to be searched for
+	maxSearchSteps   = 100 // each checks a signature
+)
+
+var errUntrusted = errors.New("no authority of the trust store has issued it, or its chain is incomplete")
+
+func newTrustStore(certificates []*x509.Certificate) *trustStore {
+	t := &trustStore{bySubject: map[string][]*x509.Certificate{}}
+	for _, c := range certificates {
+		if subject := nameKey(c.RawSubject); !slices.ContainsFunc(t.bySubject[subject], c.Equal) {
+			t.all, t.bySubject[subject] = append(t.all, c), append(t.bySubject[subject], c)
+		}
+	}
+	return t
+}
+
+// verify checks a chain as the peer has sent it, with the peer's own certificate first.
+func (t *trustStore) verify(chain []*x509.Certificate, use purpose, now time.Time) (err error) {
+	if len(chain) > maxPeerChain {
+		return fmt.Errorf("its chain has %d certificates, and the limit is %d", len(chain), maxPeerChain)
+	}
+	if t == nil {
+		if t, chain, err = askSystem(chain, now); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(t.bySubject[nameKey(chain[0].RawSubject)], chain[0].Equal) {
+		return nil // Java looks at neither the dates nor the purposes of a trusted certificate
+	}
+	return cmp.Or(t.findPath(chain, now), use.check(chain[0]))
+}
+
+// findPath takes a chain that is in order as it is, and otherwise searches its certificates for a valid path.
+func (t *trustStore) findPath(chain []*x509.Certificate, now time.Time) error {
+	path := t.orderedPath(chain)
+	if path == nil {
+		s := &search{trust: t, pool: chain, now: now}
+		if s.extend([]*x509.Certificate{chain[0]}) {
+			return nil
+		}
+		return cmp.Or(s.refusal, errUntrusted)
+	}
+	last, err := path[len(path)-1], errUntrusted
+	for _, anchor := range t.bySubject[nameKey(last.RawIssuer)] {
+		if !namesAuthority(last, anchor) {
+			continue
+		}
+		if err = checkPath(anchor, path, now); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// orderedPath returns the part of a chain below the trust store. It returns nil if the chain is out of order, or does
+// not lead there.
+func (t *trustStore) orderedPath(chain []*x509.Certificate) []*x509.Certificate {
+	for i, c := range chain[1:] {
+		subject := nameKey(c.RawSubject)
+		if subject != nameKey(chain[i].RawIssuer) {
+			return nil
+		}
+		if slices.ContainsFunc(t.bySubject[subject], func(anchor *x509.Certificate) bool { return sameKey(anchor, c) }) {
+			return chain[:i+1]
+		}
+	}
+	if t.bySubject[nameKey(chain[len(chain)-1].RawIssuer)] == nil {
+		return nil
+	}
+	return chain
+}
+
+func sameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
+
+// namesAuthority compares the key id and the serial number that c states for its issuer, as far as both have them.
+func namesAuthority(c, issuer *x509.Certificate) bool {
+	const tagSerial = 0x82
+	for field := range extensionOf(c, extAuthorityKey).children {
+		if field.tag == tagSerial && issuer.Version >= 3 && !bytes.Equal(field.content, serialOf(issuer)) {
+			return false
+		}
+	}
+	return len(c.AuthorityKeyId) == 0 || len(issuer.SubjectKeyId) == 0 ||
+		bytes.Equal(c.AuthorityKeyId, issuer.SubjectKeyId)
+}
+
+// serialOf returns the encoded serial number of a certificate of version 3.
+func serialOf(c *x509.Certificate) []byte { return parseElement(c.RawTBSCertificate).at(1).content }
+
+// search looks for a path from a certificate to the trust store, depth first.
+type search struct {
+	trust   *trustStore
+	pool    []*x509.Certificate
+	now     time.Time
+	steps   int
+	refusal error // of the first path that reached the trust store
+}
+
+func (s *search) extend(path []*x509.Certificate) bool {
+	last := path[len(path)-1]
+	issuer := nameKey(last.RawIssuer)
+	for _, anchor := range s.trust.bySubject[issuer] {
+		if s.signed(anchor, last) {
+			err := checkPath(anchor, path, s.now)
+			if err == nil {
+				return true
+			}
+			s.refusal = cmp.Or(s.refusal, err)
+		}
+	}
+	return len(path) <= maxIntermediates && slices.ContainsFunc(s.pool, func(c *x509.Certificate) bool {
+		return !slices.ContainsFunc(path, c.Equal) && nameKey(c.RawSubject) == issuer && s.signed(c, last) &&
+			s.extend(append(path, c))
+	})
+}
+
+func (s *search) signed(issuer, c *x509.Certificate) bool {
+	s.steps++
+	return s.steps <= maxSearchSteps && checkSignature(issuer, c) == nil
+}
+
+// askSystem returns a path to one of the system's authorities, and a store with that authority. They cannot be listed,
+// so crypto/x509 has to accept the chain too.
+func askSystem(chain []*x509.Certificate, now time.Time) (*trustStore, []*x509.Certificate, error) {
+	lenient := func(c x509.Certificate) *x509.Certificate {
+		c.UnhandledCriticalExtensions = nil // checkPath decides on them
+		return &c
+	}
+	options := x509.VerifyOptions{Intermediates: x509.NewCertPool(), CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(lenient(*c))
+	}
+	paths, err := lenient(*chain[0]).Verify(options)
+	if err != nil {
+		return nil, nil, err
+	}
+	path := paths[0]
+	return newTrustStore(path[len(path)-1:]), path, nil
+}
+
+// maxAuthorityList leaves room for the rest of a certificate request, which may have 65 535 bytes.
+const maxAuthorityList = 65_000
+
+// authorities returns the issuers that a listener names to its clients. If they do not fit into the request, it names
+// none, which allows any.
+func (t *trustStore) authorities() *x509.CertPool {
+	if t == nil {
+		return nil
+	}
+	pool, size := x509.NewCertPool(), 0
+	for _, c := range t.all {
+		pool.AddCert(c)
+		if size += 2 + len(c.RawSubject); size > maxAuthorityList {
+			return nil
+		}
+	}
+	return pool
+}
+
+// warnings names the trusted certificates whose own limits do not hold.
+func (t *trustStore) warnings(now time.Time) (warnings []string) {
+	warn := func(format string, applies func(*x509.Certificate) bool) {
+		const listed = 10 // a copy of Java's cacerts can have many
+		var names []string
+		for _, c := range t.all {
+			if applies(c) {
+				names = append(names, c.Subject.String())
+			}
+		}
+		if len(names) > listed {
+			names = append(names[:listed], fmt.Sprint("and ", len(names)-listed, " more"))
+		}
+		if len(names) > 0 {
+			warnings = append(warnings, fmt.Sprintf(format, names))
+		}
+	}
+	warn("certificates in the trust store have expired, and stay trusted as in Java: replace or remove %q",
+		func(c *x509.Certificate) bool { return now.After(c.NotAfter) })
+	warn("as in Java, the name constraints of certificates in the trust store do not apply: to enforce those of %q, "+
+		"trust only their issuers", func(c *x509.Certificate) bool { return hasExtension(c, extNameConstraints) })
+	return warnings
+}
