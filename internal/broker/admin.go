@@ -120,7 +120,8 @@ func (c *limitedConn) Close() error {
 }
 
 // answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It
-// answers 503 if no log directory is online, and during the start, when it also reports the progress of loading.
+// answers 503 if no log directory is online or that of the metadata log is not, and during the start, when it also
+// reports the progress of loading.
 func (b *Broker) answerReady(w http.ResponseWriter, r *http.Request) {
 	if trouble := b.memberTrouble(); trouble != "" {
 		http.Error(w, "not ready: "+trouble, http.StatusServiceUnavailable)
@@ -128,10 +129,14 @@ func (b *Broker) answerReady(w http.ResponseWriter, r *http.Request) {
 	}
 	if b.ready.Load() {
 		online, offline := b.directoryStates()
-		if online == 0 {
+		switch {
+		case online == 0:
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = fmt.Fprintln(w, "not ready: no log directory is online")
-		} else {
+		case b.metadataFailure() != nil:
+			w.WriteHeader(http.StatusServiceUnavailable)
+			_, _ = fmt.Fprintln(w, "not ready: the directory of the metadata log has failed")
+		default:
 			_, _ = fmt.Fprintln(w, "ready")
 		}
 		if !b.mayReadNames(r) {

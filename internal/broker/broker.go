@@ -127,9 +127,6 @@ type Broker struct {
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
 	metadataDir *logdir.Set
 
-	// highWatermarks writes their checkpoint. It is nil until the partitions are loaded, and in a cluster.
-	highWatermarks atomic.Pointer[job]
-
 	// hasReplicas publishes replicas to the admin port, which may open first.
 	hasReplicas atomic.Bool
 
@@ -162,6 +159,9 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		return nil, errors.Join(err, b.abort())
 	}
 	b.startTook.Store(int64(time.Since(b.started)))
+	if !b.readOnly() {
+		b.probeDirectories()
+	}
 	if b.controllerOnly() {
 		b.fds.serving.Store(true)
 		b.ready.Store(true)

@@ -101,7 +101,7 @@ func (d *descriptors) check(partitions int) (warned bool) {
 // watchDescriptors repeats the check until it has warned once, because partitions may be added later.
 func (b *Broker) watchDescriptors() {
 	if !b.fds.check(len(b.replicas.Partitions())) {
-		b.scheduler.After(b.scheduler.onBeat(time.Minute), b.watchDescriptors)
+		b.scheduler.After(time.Minute, b.watchDescriptors)
 	}
 }
 

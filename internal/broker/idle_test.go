@@ -28,31 +28,6 @@ func startUnreachable(t *testing.T, fsys vfs.FS) *Broker {
 	return b
 }
 
-func TestIdleBrokerWakesOnlyOnTheBeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startUnreachable(t, vfs.NewMem()).scheduler
-		timersAfter := func(d time.Duration) map[*time.Timer]struct{} {
-			time.Sleep(d)
-			synctest.Wait()
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return maps.Clone(s.timers)
-		}
-		const minutes = 11 // more than the longest period but one, that of the scrub
-		wakeUps, before := 0, timersAfter(time.Minute)
-		for range minutes * 60 {
-			now := timersAfter(time.Second)
-			if !maps.Equal(now, before) {
-				wakeUps++
-			}
-			before = now
-		}
-		if wakeUps != 4*minutes {
-			t.Errorf("timers fired in %d different seconds of %d minutes, want %d", wakeUps, minutes, 4*minutes)
-		}
-	})
-}
-
 func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()

@@ -115,11 +115,6 @@ func (b *Broker) submitAssignments(ctx context.Context, all []controller.Directo
 // only the end of the broker's session moves them, so the broker stops.
 func (b *Broker) reportFailed(path string, cause error) {
 	m := b.member
-	if home, _ := b.metadataDirectory(); home.Path == path {
-		m.fail(fmt.Errorf("log directory %s, which holds the metadata log, has failed: %w; repair it, or remove it "+
-			"from log.dirs", path, cause))
-		return
-	}
 	m.beat.raise()
 	timeout := b.config().Member.LogDirFailureTimeout
 	b.scheduler.After(timeout, func() {

@@ -24,9 +24,7 @@ func (b *Broker) openMetadataDirectory() (err error) {
 				d.Path, path, layout.MetadataFolder)
 		}
 	}
-	options := b.dirOptions([]string{path})
-	options.Offline = nil
-	if b.metadataDir, err = logdir.Open(options); err != nil {
+	if b.metadataDir, err = logdir.Open(b.dirOptions([]string{path})); err != nil {
 		return fmt.Errorf("metadata.log.dir: %w", err)
 	}
 	own, formatted := b.metadataDir.Identity()

@@ -3,13 +3,11 @@ package broker
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // scheduler runs all delayed and periodic work. It implements logdir.Scheduler.
 type scheduler struct {
-	began time.Time     // the first beat
 	slots chan struct{} // limits how many tasks run at once
 	disk  chan struct{} // a separate limit for the tasks of Background
 
@@ -26,7 +24,7 @@ type scheduler struct {
 func newScheduler(threads int) *scheduler {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &scheduler{slots: make(chan struct{}, max(1, threads)), disk: make(chan struct{}, max(1, threads)),
-		timers: map[*time.Timer]struct{}{}, ctx: ctx, cancel: cancel, began: time.Now()}
+		timers: map[*time.Timer]struct{}{}, ctx: ctx, cancel: cancel}
 }
 
 // Background runs slow disk work, such as a flush or a removal, on another goroutine. It has its own slots, so that a
@@ -74,61 +72,11 @@ func (s *scheduler) After(delay time.Duration, task func()) {
 	s.timers[t] = struct{}{}
 }
 
-// Every runs a task after delay and then repeatedly, with a pause of period after each run; see also onBeat.
+// Every runs a task after delay and then repeatedly, with a pause of period after each run.
 func (s *scheduler) Every(delay, period time.Duration, task func()) {
-	s.After(s.onBeat(delay), func() {
+	s.After(delay, func() {
 		task()
 		s.Every(period, period, task)
-	})
-}
-
-// beat divides the default periods of all jobs that an idle broker runs.
-const beat = 15 * time.Second
-
-// onBeat lets a pause of whole beats end on the nearest beat, so that periodic jobs share one wake-up instead of
-// drifting apart. It leaves other pauses alone.
-func (s *scheduler) onBeat(pause time.Duration) time.Duration {
-	if pause <= 0 || pause > time.Hour || pause%beat != 0 {
-		return pause
-	}
-	now := time.Since(s.began)
-	return pause + now.Round(beat) - now
-}
-
-// job is a task that runs a delay after it was requested. Its runs do not overlap.
-type job struct {
-	scheduler *scheduler
-	delay     time.Duration
-	task      func()
-
-	requested atomic.Bool
-	running   sync.Mutex
-}
-
-// request schedules a run, unless one is scheduled already. It is cheap enough for every append, and does nothing to a
-// nil job.
-func (j *job) request() {
-	if j == nil || j.requested.Load() || j.requested.Swap(true) {
-		return
-	}
-	j.scheduler.After(j.delay, j.runRequested)
-}
-
-func (j *job) runRequested() {
-	j.running.Lock()
-	defer j.running.Unlock()
-	j.requested.Store(false) // not before the lock, or requests would pile up during a slow run
-	j.task()
-}
-
-// alsoEvery adds periodic runs that need no request. If due is not nil, a run takes place only if due returns true.
-func (j *job) alsoEvery(period time.Duration, due func() bool) {
-	j.scheduler.Every(period, period, func() {
-		j.running.Lock()
-		defer j.running.Unlock()
-		if due == nil || due() {
-			j.task()
-		}
 	})
 }
 

@@ -38,7 +38,7 @@ func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{Replicated: b.member != nil,
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
 		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
-		Align: b.scheduler.onBeat, Memory: b.decompression, Offline: b.directoryFailed,
+		Memory: b.decompression, Offline: b.directoryFailed,
 		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs, Hold: b.holdPartition,
 	}
 }
@@ -64,17 +64,6 @@ func dirSettings(b *Broker) logdir.Settings {
 	}
 }
 
-// directoryFailed is called by logdir, possibly while partitions are still loading. It must not block, because the
-// append that hit the failure holds its partition's lock.
-func (b *Broker) directoryFailed(dir string, partitions []checkpoint.TopicPartition, err error) {
-	if b.member != nil {
-		b.scheduler.Soon(func() { b.reportFailed(dir, err) })
-	}
-	if b.replicas != nil {
-		b.scheduler.Soon(func() { b.replicas.Offline(dir, partitions, err) })
-	}
-}
-
 // openMetadata replays the metadata log, or creates one if the log directories are new.
 func (b *Broker) openMetadata(context.Context) error {
 	home, err := b.metadataDirectory()
@@ -94,32 +83,13 @@ func (b *Broker) openMetadata(context.Context) error {
 		return err
 	}
 	b.quorum = q
-	b.settleWhenFull(q)
-	b.scheduleSnapshots(q)
-	return nil
-}
-
-// settleWhenFull retries the metadata writes that wait for disk space, for as long as there are any.
-func (b *Broker) settleWhenFull(q *quorum.Quorum) {
-	settle := &job{scheduler: b.scheduler, delay: roomCheck}
-	settle.task = func() {
-		if !q.Settle() {
-			settle.request()
-		}
-	}
-	q.WhenFull(settle.request)
-}
-
-// scheduleSnapshots looks for a due snapshot after each change of metadata. It also looks once a minute, because time
-// alone can make one due.
-func (b *Broker) scheduleSnapshots(q *quorum.Quorum) {
-	snapshots := &job{scheduler: b.scheduler, delay: snapshotCheck, task: func() {
+	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
+	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
 		if _, _, err := q.MaybeSnapshot(); err != nil && !quorum.IsFailure(err) {
 			b.log.Error("cannot write a snapshot of the metadata", "error", err)
 		}
-	}}
-	snapshots.alsoEvery(time.Minute, nil)
-	q.Subscribe(func(*metadata.Delta, *metadata.Image) { snapshots.request() })
+	})
+	return nil
 }
 
 // roomCheck is the interval for retrying metadata writes that wait in memory because the disk was full.
@@ -174,7 +144,6 @@ func (b *Broker) writeBootstrap(home logdir.Directory) error {
 func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
-		Moved:       func() { b.highWatermarks.Load().request() },
 		TopicConfig: b.topicConfig, Timer: replica.RealTimer, Leadership: b.leadership,
 		Logger: b.loggers.logger(replicaLogger), Cluster: b.replication()})
 	b.hasReplicas.Store(true)
@@ -199,22 +168,10 @@ func (b *Broker) loadLogs(ctx context.Context, image func() *metadata.Image) err
 	})
 }
 
-// scheduleHighWatermarks writes the high watermarks one interval after a change. The runs without a change notice a log
-// directory that has disappeared. A single node needs them less often, because no other broker could take over.
 func (b *Broker) scheduleHighWatermarks() {
 	interval := b.config().ReplicaHighWatermarkCheckpointInterval
-	if b.member != nil {
-		b.scheduler.Every(interval, interval, b.replicas.CheckpointHighWatermarks)
-		return
-	}
-	write := &job{scheduler: b.scheduler, delay: interval, task: b.replicas.CheckpointHighWatermarks}
-	write.alsoEvery(min(interval, time.Hour)*idleIntervals, b.dirs.HighWatermarksStale)
-	b.highWatermarks.Store(write)
-	write.request()
+	b.scheduler.Every(interval, interval, b.replicas.CheckpointHighWatermarks)
 }
-
-// idleIntervals makes a minute of the default replica.high.watermark.checkpoint.interval.ms.
-const idleIntervals = 12
 
 // assignment returns the metadata's view of a partition that was found in a log directory.
 func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {

@@ -173,7 +173,6 @@ func (l *Log) adopt(original *Log) error {
 		return fmt.Errorf("%s grew while its copy was being completed", l.name)
 	}
 	l.cfg.Store(original.cfg.Load())
-	l.countChange()
 	l.highWatermark.Store(original.highWatermark.Load())
 	l.truncatedTo.Store(original.truncatedTo.Load())
 	l.writer.producers.Adopt(original.writer.producers)

@@ -131,11 +131,7 @@ func (l *Log) advanceRecoveryPoint(offset int64) {
 	for {
 		old := l.recoveryPoint.Load()
 		to := min(offset, l.EndOffset())
-		if to <= old {
-			return
-		}
-		if l.recoveryPoint.CompareAndSwap(old, to) {
-			l.countChange()
+		if to <= old || l.recoveryPoint.CompareAndSwap(old, to) {
 			return
 		}
 	}

@@ -78,17 +78,7 @@ func (l *Log) SetDir(dir string) {
 }
 
 // UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
-func (l *Log) UpdateConfig(c Config) {
-	l.cfg.Store(&c)
-	l.countChange()
-}
-
-// countChange must follow the change; see [Options.Changes].
-func (l *Log) countChange() {
-	if l.o.Changes != nil {
-		l.o.Changes.Add(1)
-	}
-}
+func (l *Log) UpdateConfig(c Config) { l.cfg.Store(&c) }
 
 // RecoveryPoint returns the offset below which everything is durable.
 func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"tidemark/internal/filecache"
@@ -63,9 +62,6 @@ type Options struct {
 	Save func()
 
 	Metrics *Metrics // may be nil
-	// Changes, if set, rises after the recovery point, the log start offset, the first segment or the config has
-	// changed. Appends leave it alone, so many logs can share it.
-	Changes *atomic.Uint64
 
 	// MaxDecompressedBytes limits the decompressed size of a batch, whether incoming or stored; 0 means 256 MiB.
 	MaxDecompressedBytes int64

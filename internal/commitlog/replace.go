@@ -216,7 +216,6 @@ func (l *Log) publishReplacement(old, fresh []*segment.Segment) {
 	v.segments = slices.Concat(v.segments[:i], fresh, v.segments[i+len(old):])
 	v.generation++
 	l.view.Store(&v)
-	l.countChange()
 	l.o.Metrics.SegmentsCompacted.Add(int64(len(old)))
 }
 

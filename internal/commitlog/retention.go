@@ -212,7 +212,6 @@ func (l *Log) takeFirst(n int) (int, error) {
 	v.segments = v.segments[n:]
 	l.moveStartInMemory(v.segments[0].BaseOffset())
 	l.view.Store(&v)
-	l.countChange()
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
 		snapshot := l.writer.producers.DetachSnapshot(s.BaseOffset())
@@ -252,7 +251,6 @@ func (l *Log) moveStartInMemory(offset int64) {
 	}
 	l.start.Store(offset)
 	l.recoveryPoint.Store(max(l.RecoveryPoint(), offset))
-	l.countChange()
 	l.highWatermark.Store(max(l.highWatermark.Load(), offset))
 	l.epochs.TruncateFromStart(offset)
 	l.writer.producers.SetLogStartOffset(offset)

@@ -115,7 +115,6 @@ func (l *Log) afterTruncation(offset int64) error {
 	// If offset was inside a batch, the whole batch is gone and the records end below offset. Recovery assumes that
 	// nothing is missing below the recovery point, so move that point back to the start of the segment.
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
-	l.countChange()
 	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
 	segments := l.view.Load().segments
 	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(segments)}
@@ -154,7 +153,6 @@ func (l *Log) truncateFully(start int64) error {
 	l.start.Store(start)
 	l.view.Store(&view{segments: []*segment.Segment{fresh}, end: start, generation: v.generation + 1})
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), start))
-	l.countChange()
 	l.highWatermark.Store(start)
 	l.epochs.Clear()
 	if err := l.epochs.Flush(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -125,61 +124,16 @@ func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
 	return starts
 }
 
-func (s *Set) checkpointRecoveryPoints(d *directory) error { return s.writeRecoveryPoints(d, 0) }
-func (s *Set) checkpointStartOffsets(d *directory) error   { return s.writeStartOffsets(d, 0) }
-
-func (s *Set) writeRecoveryPoints(d *directory, maySkip int) error {
+func (s *Set) checkpointRecoveryPoints(d *directory) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	err := d.savedRecoveryPoints.write(s, d.file(checkpoint.RecoveryPointFile), maySkip,
-		func() checkpoint.Offsets { return s.recoveryPoints(d) })
-	if err != nil {
-		return fmt.Errorf("write recovery points: %w", err)
-	}
-	return nil
+	return d.saved.recoveryPoints.write(s.recoveryPoints(d))
 }
 
-func (s *Set) writeStartOffsets(d *directory, maySkip int) error {
+func (s *Set) checkpointStartOffsets(d *directory) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	err := d.savedStartOffsets.write(s, d.file(checkpoint.LogStartOffsetFile), maySkip,
-		func() checkpoint.Offsets { return s.startOffsets(d) })
-	if err != nil {
-		return fmt.Errorf("write log start offsets: %w", err)
-	}
-	return nil
-}
-
-// idleSkips is how often in a row the periodic job leaves an unchanged checkpoint alone. Then it writes the file
-// anyway, so that even an idle broker notices a disk that refuses writes.
-const idleSkips = 9
-
-// savedOffsets is the content of a checkpoint file that this process has written.
-type savedOffsets struct {
-	offsets checkpoint.Offsets // nil if the content is unknown
-	changes uint64             // the set's count when the content was last known to be up to date
-	skipped int
-}
-
-// write replaces the file. If the content is the same, it skips up to maySkip writes in a row.
-func (c *savedOffsets) write(s *Set, name string, maySkip int, collect func() checkpoint.Offsets) error {
-	skippable, changes := c.offsets != nil && c.skipped < maySkip, s.mu.changes.Load()
-	if skippable && changes == c.changes {
-		c.skipped++
-		return nil
-	}
-	offsets := collect()
-	if skippable && maps.Equal(c.offsets, offsets) {
-		c.changes = changes
-		c.skipped++
-		return nil
-	}
-	*c = savedOffsets{} // a failed write may leave either content
-	if err := checkpoint.WriteOffsets(s.opts.FS, name, offsets); err != nil {
-		return err
-	}
-	c.offsets, c.changes = offsets, changes
-	return nil
+	return d.saved.startOffsets.write(s.startOffsets(d))
 }
 
 // Checkpoint writes the recovery points and log start offsets now, for example after records were deleted.
@@ -189,71 +143,19 @@ func (s *Set) Checkpoint() {
 }
 
 // WriteHighWatermarks writes the high watermark checkpoint of every online directory, unless it is up to date. It calls
-// of for each partition, and omits the partition if ok is false. Calls must not overlap.
+// of for each partition, and omits the partition if ok is false.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
-		d.changesAtHighWatermarks = s.mu.changes.Load()
-		if s.highWatermarksSaved(d, of) {
-			return nil
-		}
+		d.writing.Lock()
+		defer d.writing.Unlock()
 		highWatermarks := s.keptForLinks(d, d.highWatermarks)
 		for tp := range s.online(d) {
 			if hw, ok := of(tp); ok {
 				highWatermarks[tp] = hw
 			}
 		}
-		d.savedHighWatermarks = nil // a failed write may leave either content
-		if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.HighWatermarkFile), highWatermarks); err != nil {
-			return fmt.Errorf("write high watermarks: %w", err)
-		}
-		d.savedHighWatermarks = highWatermarks
-		return nil
+		return d.saved.highWatermarks.write(highWatermarks)
 	})
-}
-
-// HighWatermarksStale reports whether [Set.WriteHighWatermarks] may have work even if no high watermark has moved. It
-// visits no partition. Calls must not overlap with those of WriteHighWatermarks.
-func (s *Set) HighWatermarksStale() bool {
-	return slices.ContainsFunc(s.all(), func(d *directory) bool {
-		return !s.failed(d) && (d.changesAtHighWatermarks != s.mu.changes.Load() || !s.hasHighWatermarkFile(d))
-	})
-}
-
-// highWatermarksSaved reports whether the checkpoint is up to date.
-func (s *Set) highWatermarksSaved(d *directory, of func(checkpoint.TopicPartition) (int64, bool)) bool {
-	for tp, saved := range d.savedHighWatermarks {
-		if hw, ok := of(tp); !ok || hw != saved {
-			return false
-		}
-	}
-	return s.holdsExactly(d, d.savedHighWatermarks) && s.hasHighWatermarkFile(d)
-}
-
-// hasHighWatermarkFile reports whether the last write of the checkpoint succeeded and the file is still there. This is
-// how an idle broker notices a directory that has disappeared.
-func (s *Set) hasHighWatermarkFile(d *directory) bool {
-	if d.savedHighWatermarks == nil {
-		return false
-	}
-	_, err := s.opts.FS.Stat(d.file(checkpoint.HighWatermarkFile))
-	return err == nil
-}
-
-// holdsExactly reports whether a directory has the partitions of a checkpoint and no others.
-func (s *Set) holdsExactly(d *directory, offsets checkpoint.Offsets) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	n := 0
-	for tp, e := range s.logs {
-		if e.dir != d {
-			continue
-		}
-		if _, listed := offsets[tp]; !listed {
-			return false
-		}
-		n++
-	}
-	return n == len(offsets)
 }
 
 // HighWatermark returns a partition's high watermark from the checkpoint that Load read, or 0 if it has no entry.

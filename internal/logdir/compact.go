@@ -2,8 +2,6 @@ package logdir
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"tidemark/internal/cleaner"
@@ -15,30 +13,12 @@ func (s *Set) newCleaner() *cleaner.Cleaner {
 		FS: s.opts.FS, Config: s.opts.Settings.Cleaner, Clock: s.opts.Clock, Sleep: s.sleep, Logger: s.opts.Logger,
 		Failed: s.cleanerFailed, Memory: s.opts.Memory,
 		Logs:      func() []cleaner.Partition { return s.cleanable(false) },
-		Compacted: s.listCompacted,
+		Compacted: func() []cleaner.Partition { return s.cleanable(true) },
 	})
 }
 
 // Cleaner returns the log cleaner, which runs from the end of [Set.Load] until [Set.Close].
 func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
-
-// compactedLogs caches the list of the logs with the policy compact.
-type compactedLogs struct {
-	mu      sync.Mutex
-	list    []cleaner.Partition
-	changes uint64 // the set's count when the list was made
-}
-
-// listCompacted returns a list that the caller may change.
-func (s *Set) listCompacted() []cleaner.Partition {
-	c := &s.compacted
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if changes := s.mu.changes.Load(); changes != c.changes {
-		c.list, c.changes = s.cleanable(true), changes
-	}
-	return slices.Clone(c.list)
-}
 
 // cleanable returns the logs that are online and on disk.
 func (s *Set) cleanable(onlyCompacted bool) (out []cleaner.Partition) {
@@ -69,9 +49,6 @@ func (s *Set) cleanerFailed(dir string, err error) {
 
 // sleep waits on the scheduler's clock.
 func (s *Set) sleep(ctx context.Context, d time.Duration) error {
-	if s.opts.Align != nil {
-		d = s.opts.Align(d)
-	}
 	over := make(chan struct{})
 	s.opts.Scheduler.After(d, func() { close(over) })
 	select {

@@ -34,14 +34,9 @@ type directory struct {
 	// writing serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
 	// Set.mu.
 	writing sync.Mutex
-	// writing guards these two.
-	savedRecoveryPoints, savedStartOffsets savedOffsets
+	saved   savedCheckpoints // guarded by writing
 	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
 	full atomic.Bool
-	// savedHighWatermarks is the content of the checkpoint, if this process has written it.
-	savedHighWatermarks checkpoint.Offsets
-	// changesAtHighWatermarks is the set's count of changes when that content was last compared with the logs.
-	changesAtHighWatermarks uint64
 
 	// Read at the start of loading, not changed afterwards.
 	clean          checkpoint.CleanShutdown
@@ -130,6 +125,11 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 			logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
 				d.file(name), "lines", len(*into), "kept", kept)
 		}
+	}
+	d.saved = savedCheckpoints{
+		recoveryPoints: offsetsFile{fs: d.fs, name: d.file(checkpoint.RecoveryPointFile), lines: d.recoveryPoints},
+		startOffsets:   offsetsFile{fs: d.fs, name: d.file(checkpoint.LogStartOffsetFile), lines: d.startOffsets},
+		highWatermarks: offsetsFile{fs: d.fs, name: d.file(checkpoint.HighWatermarkFile), lines: d.highWatermarks},
 	}
 	return nil
 }

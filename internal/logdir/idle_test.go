@@ -1,9 +1,7 @@
 package logdir
 
 import (
-	"errors"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -48,7 +46,7 @@ func TestHighWatermarksAreWrittenOnlyAfterAChange(t *testing.T) {
 	must(t, s.Close(1))
 }
 
-func TestUnchangedCheckpointsAreRarelyWritten(t *testing.T) {
+func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
 	const points, starts = "/data/" + checkpoint.RecoveryPointFile, "/data/" + checkpoint.LogStartOffsetFile
 	writes, scheduler := map[string]int{}, &byHand{}
 	fsys := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, name string) error {
@@ -72,8 +70,7 @@ func TestUnchangedCheckpointsAreRarelyWritten(t *testing.T) {
 			t.Errorf("%s: got the writes %v, want %v", when, writes, want)
 		}
 	}
-	expect("ten runs", 10, map[string]int{points: 1, starts: 1})
-	expect("the eleventh", 1, map[string]int{points: 1, starts: 1})
+	expect("twenty runs", 20, map[string]int{points: 1, starts: 1})
 	appendOne(t, log, "v")
 	appendOne(t, log, "v")
 	must(t, log.Flush())
@@ -93,82 +90,5 @@ func TestCleanerPassMakesNoListOfOtherLogs(t *testing.T) {
 	if got := s.cleanable(true); cap(got) != 1 || got[0].Log != log || len(s.cleanable(false)) != 3 {
 		t.Errorf("got the compacted logs %v in room for %d, want only a-1", got, cap(got))
 	}
-	must(t, s.Close(2))
-}
-
-func TestListOfCompactedLogsFollowsChanges(t *testing.T) {
-	s := openSet(t, testOptions(stoppedDisk(t, 2), &byHand{}, "/data"))
-	expect := func(when string, want ...string) {
-		t.Helper()
-		for range 2 { // the second list comes from the cache
-			var got []string
-			list := s.listCompacted()
-			for _, p := range list {
-				got = append(got, p.Name.String())
-			}
-			if slices.Sort(got); !slices.Equal(got, want) {
-				t.Errorf("%s: got %v, want %v", when, got, want)
-			}
-			clear(list)
-		}
-	}
-	expect("at the start")
-	compact := commitlog.DefaultConfig()
-	compact.CleanupPolicy = commitlog.CleanupCompact
-	old, err := s.Log(checkpoint.TopicPartition{Topic: "a", Partition: 1})
-	must(t, err)
-	old.UpdateConfig(compact)
-	expect("new policy", "a-1")
-	fresh := checkpoint.TopicPartition{Topic: "b"}
-	_, err = s.Create(fresh, [16]byte{2}, compact)
-	must(t, err)
-	expect("new partition", "a-1", "b-0")
-	must(t, s.Delete(fresh))
-	expect("deleted partition", "a-1")
-	s.fail(s.all()[0], errors.New("the disk is gone"))
-	expect("offline directory")
-}
-
-func TestIdleJobsDoNotVisitPartitions(t *testing.T) {
-	s := openSet(t, testOptions(stoppedDisk(t, 2), &byHand{}, "/data"))
-	var saved savedOffsets
-	visits := 0
-	run := func(times int) {
-		for range times {
-			must(t, saved.write(s, "/data/file", idleSkips, func() checkpoint.Offsets {
-				visits++
-				return checkpoint.Offsets{}
-			}))
-		}
-	}
-	if run(1 + idleSkips); visits != 1 {
-		t.Errorf("%d visits without a change, want 1", visits)
-	}
-	run(1)
-	log, err := s.Log(checkpoint.TopicPartition{Topic: "a"})
-	must(t, err)
-	log.UpdateConfig(log.Config())
-	if run(3); visits != 3 {
-		t.Errorf("%d visits, want 3: the first, that of the forced write, and one after the change", visits)
-	}
-	must(t, s.Close(2))
-}
-
-func TestHighWatermarksStale(t *testing.T) {
-	disk := stoppedDisk(t, 2)
-	s := openSet(t, testOptions(disk, &byHand{}, "/data"))
-	expectStale := func(when string) {
-		t.Helper()
-		before := s.HighWatermarksStale()
-		s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 1, true })
-		if after := s.HighWatermarksStale(); !before || after {
-			t.Errorf("%s: stale is %t before the write and %t after it", when, before, after)
-		}
-	}
-	expectStale("at the start")
-	must(t, s.Delete(checkpoint.TopicPartition{Topic: "a"}))
-	expectStale("deleted partition")
-	must(t, disk.Remove("/data/"+checkpoint.HighWatermarkFile))
-	expectStale("missing file")
 	must(t, s.Close(2))
 }

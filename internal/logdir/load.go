@@ -205,7 +205,6 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		Failed:                 func(err error) { s.fail(d, err) },
 		Save:                   func() { s.saveRecoveryPoints(d) },
 		Metrics:                s.opts.Metrics,
-		Changes:                &s.mu.changes,
 		Memory:                 s.opts.Memory,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,

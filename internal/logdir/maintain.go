@@ -33,12 +33,8 @@ func (s *Set) schedule() {
 		s.opts.Scheduler.After(first, s.flushDue) // Kafka runs the task once even then
 	}
 	every(first, c.FlushSchedulerInterval, s.flushDue)
-	every(first, c.RecoveryPointInterval, func() {
-		s.eachOnline(func(d *directory) error { return s.writeRecoveryPoints(d, idleSkips) })
-	})
-	every(first, c.StartOffsetInterval, func() {
-		s.eachOnline(func(d *directory) error { return s.writeStartOffsets(d, idleSkips) })
-	})
+	every(first, c.RecoveryPointInterval, func() { s.eachOnline(s.checkpointRecoveryPoints) })
+	every(first, c.StartOffsetInterval, func() { s.eachOnline(s.checkpointStartOffsets) })
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
 	every(c.ProducerIDExpirationInterval, c.ProducerIDExpirationInterval, s.expireProducers)
 	// A replica must not return within a broker epoch, because it may have lost records that it has acknowledged.

@@ -29,9 +29,6 @@ type Options struct {
 	Metrics   *commitlog.Metrics // nil: not counted
 	Memory    record.Memory      // shared budget for decompression; nil: no shared limit
 
-	// Align, if not nil, adjusts a pause of the cleaner so that it ends together with those of Scheduler.Every.
-	Align func(pause time.Duration) time.Duration
-
 	// ReadOnly, if not nil, lists the only folders to load from each of Dirs. The directories may belong to different
 	// nodes. Unreadable folders are skipped, retention is off, and Close writes no checkpoints. FS must keep all changes
 	// in memory.

@@ -19,8 +19,8 @@ import (
 type Set struct {
 	opts Options
 
-	mu       countingMutex // guards opts.Settings too
-	dirs     []*directory  // in the order of log.dirs; replaced as a whole when one comes back
+	mu       sync.RWMutex // guards opts.Settings too
+	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
 	cordoned []string
 	logs     map[checkpoint.TopicPartition]*entry
 	loaded   bool // Load has completed, so Close may write clean markers
@@ -38,12 +38,11 @@ type Set struct {
 
 	watchingSpace sync.Once
 
-	moves     moves
-	kept      keptFolders
-	cleaner   *cleaner.Cleaner
-	compacted compactedLogs
-	progress  progress
-	warnings  retentionWarnings
+	moves    moves
+	kept     keptFolders
+	cleaner  *cleaner.Cleaner
+	progress progress
+	warnings retentionWarnings
 	scrubs
 	unserved
 }

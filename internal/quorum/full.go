@@ -31,18 +31,6 @@ func (q *Quorum) keepInMemory(cause error) {
 	q.o.FS, q.o.Files, q.o.Pages, q.o.Clean = vfs.Overlay(disk.FS), nil, nil, false
 	q.o.Logger.Error("the disk is full: the metadata log continues in memory and accepts only topic deletions "+
 		"until space is freed", "dir", q.dir, "error", cause)
-	if q.whenFull != nil {
-		q.whenFull()
-	}
-}
-
-// WhenFull calls f whenever changes begin to wait for disk space, and at once if they do already. f must not block.
-func (q *Quorum) WhenFull(f func()) {
-	<-q.turn
-	defer q.turn.release()
-	if q.whenFull = f; q.unwritten.disk != nil {
-		f()
-	}
 }
 
 // hasLog reports whether a folder holds a metadata log. A new cluster must not start in memory.
@@ -90,7 +78,7 @@ func (q *Quorum) switchToMemory(cause error) error {
 }
 
 // Settle writes the changes that were kept in memory, if the disk has space. It reports whether everything is on disk.
-// The broker repeats it from [Quorum.WhenFull] on, until it succeeds.
+// The broker calls it periodically.
 func (q *Quorum) Settle() bool {
 	<-q.turn
 	defer q.turn.release()

@@ -93,7 +93,6 @@ type Quorum struct {
 	journal
 	epoch     int32       // leader epoch
 	unwritten unwritten   // guarded by turn
-	whenFull  func()      // guarded by turn
 	dynamic   atomic.Bool // kraft.version is 1
 
 	previewing bool    // [Preview] has opened this quorum

@@ -107,7 +107,7 @@ func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, e
 		return p, nil
 	}
 	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
-	p.cluster, p.moved = m.cluster, m.opts.Moved
+	p.cluster = m.cluster
 	log, err := a.created[name].Log, a.created[name].Err
 	var offline *logdir.OfflineError
 	switch {

@@ -22,7 +22,7 @@ type TopicConfig struct {
 	MinInSyncReplicas int
 }
 
-// Options configure a [Manager]. All but Logger, Leadership, Moved and Cluster are required.
+// Options configure a [Manager]. All but Logger, Leadership and Cluster are required.
 type Options struct {
 	NodeID int32
 	Dirs   *logdir.Set
@@ -32,10 +32,8 @@ type Options struct {
 	// Leadership runs when this broker becomes the leader of a partition in a new leader epoch (leads), and when it stops
 	// leading: because another broker leads, the partition was deleted, or its log directory failed. It must not block.
 	Leadership func(p *Partition, leaderEpoch int32, leads bool)
-	// Moved runs when [Manager.CheckpointHighWatermarks] may have something new to write. It must not block.
-	Moved   func()
-	Logger  *slog.Logger // nil: silent
-	Cluster *Cluster     // nil: a single node
+	Logger     *slog.Logger // nil: silent
+	Cluster    *Cluster     // nil: a single node
 }
 
 // Manager holds this broker's replicas, as the last applied metadata image lists them.
@@ -67,9 +65,6 @@ type idPartition struct {
 func NewManager(o Options) *Manager {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Moved == nil {
-		o.Moved = func() {}
 	}
 	m := &Manager{opts: o, partitions: map[checkpoint.TopicPartition]*Partition{},
 		byID: map[idPartition]*Partition{}}
@@ -126,7 +121,6 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	defer m.applied.Store(true)
-	defer m.opts.Moved()
 	var errs []error
 	changes := d.LocalChanges(m.opts.NodeID)
 	var earlier *metadata.Image
@@ -371,8 +365,8 @@ func (m *Manager) Offline(dir string, partitions []checkpoint.TopicPartition, ca
 	}
 }
 
-// CheckpointHighWatermarks writes the high watermarks of all partitions. The broker calls it at most
-// replica.high.watermark.checkpoint.interval.ms after a change, and at a clean stop.
+// CheckpointHighWatermarks writes the high watermarks of all partitions. The broker calls it every
+// replica.high.watermark.checkpoint.interval.ms, and at a clean stop.
 func (m *Manager) CheckpointHighWatermarks() {
 	m.opts.Dirs.WriteHighWatermarks(func(tp checkpoint.TopicPartition) (int64, bool) {
 		p, err := m.Partition(tp.Topic, tp.Partition)

@@ -25,7 +25,6 @@ type Partition struct {
 
 	nodeID  int32
 	cluster *replication // nil on a single node
-	moved   func()       // Options.Moved
 
 	mu    sync.RWMutex // guards the fields up to hwMu
 	state State
@@ -69,8 +68,7 @@ type State struct {
 
 func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		state: noState(), moved: func() {},
-		watchers: map[watcher]struct{}{}}
+		state: noState(), watchers: map[watcher]struct{}{}}
 }
 
 // noState is the state before the first metadata image.
@@ -244,7 +242,6 @@ func (p *Partition) checkEpoch(caller int32) error {
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	log.UpdateHighWatermark(hw)
 	p.hw.Store(hw)
-	p.moved()
 }
 
 // enoughInSync reports whether min.insync.replicas allows an append with acks=all.
