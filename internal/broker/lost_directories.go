@@ -117,6 +117,9 @@ func (b *Broker) directoryStates() (online int, offline []string) {
 		online++
 		there[d.ID] = true
 	}
+	if err := b.metadataFailure(); err != nil && b.metadataDir != nil {
+		offline = append(offline, err.Error())
+	}
 	for _, l := range b.lost {
 		if l.path == "" && !there[l.id] && !b.opts.AcceptLostLogs {
 			offline = append(offline, fmt.Sprintf("log directory %s is missing: %d partitions are offline", l.name(),

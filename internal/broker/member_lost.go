@@ -94,11 +94,12 @@ func (b *Broker) unfitToLead(image *metadata.Image) map[ownReplica]string {
 		if !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
 			continue
 		}
-		e := logdir.Expected{Partition: r.name, TopicID: r.id.topic, BrokerEpoch: checkpoint.UnknownBrokerEpoch}
+		e := logdir.Expected{Partition: r.name, TopicID: r.id.topic, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
+			Sole: len(r.Replicas) == 1}
 		if !r.directory.Reserved() {
 			e.Directory = r.directory
 		}
-		if len(r.Replicas) > 1 && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
+		if !e.Sole && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
 			e.BrokerEpoch = last.Epoch
 		}
 		if err := b.member.survey.Check(e); err != nil && !b.neverHad(r, last) {

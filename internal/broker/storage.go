@@ -183,7 +183,7 @@ func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition,
 		Assigned: b.isAssigned(image, tp, id)}
 	if p := topic.Partition(tp.Partition); p != nil {
 		directory, _ := p.Directory(b.config().NodeID)
-		a.Directory = directory
+		a.Directory, a.Sole = directory, len(p.Replicas) == 1
 	}
 	return a
 }

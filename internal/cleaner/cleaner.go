@@ -250,6 +250,16 @@ func (c *Cleaner) Moved(tp checkpoint.TopicPartition, from, to string) {
 	})
 }
 
+// FirstDirty returns a partition's line in the checkpoint of a log directory, or false if it has none.
+func (c *Cleaner) FirstDirty(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
+	return c.points.of(dir, tp)
+}
+
+// Edit durably changes the checkpoint of a log directory. edit must not call the cleaner.
+func (c *Cleaner) Edit(dir string, edit func(checkpoint.Offsets)) error {
+	return c.points.change(dir, func(checkpoint.TopicPartition) bool { return true }, edit)
+}
+
 // note changes the checkpoint of a directory.
 func (c *Cleaner) note(dir string, change func(checkpoint.Offsets)) {
 	there := make(map[checkpoint.TopicPartition]bool)

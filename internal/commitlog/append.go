@@ -71,6 +71,9 @@ func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) 
 		}
 		return info, err
 	}
+	if err := l.retract(); err != nil {
+		return l.failedInfo(), err
+	}
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {

@@ -68,6 +68,9 @@ func (r *Reader) readToCopy(v *view, offset int64, maxBytes int) (batches []byte
 // appendCopied stores the complete batches in a segment that begins at base. It flushes rolled segments before it
 // returns, so that no background task uses the folder when that is renamed.
 func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, err error) {
+	if err := l.retract(); err != nil {
+		return 0, err
+	}
 	l.mu.Lock()
 	defer func() {
 		tasks := l.writer.afterUnlock
@@ -174,6 +177,7 @@ func (l *Log) adopt(original *Log) error {
 	}
 	l.cfg.Store(original.cfg.Load())
 	l.highWatermark.Store(original.highWatermark.Load())
+	l.holes.Store(original.holes.Load())
 	l.truncatedTo.Store(original.truncatedTo.Load())
 	l.writer.producers.Adopt(original.writer.producers)
 	l.refreshFirstUnstable()

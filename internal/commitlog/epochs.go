@@ -74,7 +74,11 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 func (l *Log) trimEpochsAtOpen(end int64) error {
 	canWait := l.o.Clean && !l.o.Replicated && !l.epochs.Dirty()
 	trimmed := l.epochs.TruncateFromEnd(end)
-	if !l.epochs.TruncateFromStart(l.o.StartOffset) && canWait {
+	start := l.o.StartOffset
+	if l.o.Replicated && !l.HasHoles() {
+		start = l.StartOffset() // or the next start would take an interrupted deletion for a hole
+	}
+	if !l.epochs.TruncateFromStart(start) && canWait {
 		l.writer.epochsPending = trimmed
 		return nil
 	}

@@ -23,6 +23,9 @@ func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	if err != nil || len(w.bytes) == 0 {
 		return l.failedInfo(), err
 	}
+	if err := l.retract(); err != nil {
+		return l.failedInfo(), err
+	}
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {

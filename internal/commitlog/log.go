@@ -27,7 +27,9 @@ type Log struct {
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
-	full               atomic.Bool // the disk was full at the last append
+	full               atomic.Bool           // the disk was full at the last append
+	retracted          atomic.Bool           // Options.Retract has succeeded since Open and since the last truncation
+	holes              atomic.Pointer[holes] // nil if the log has none
 	failure            atomic.Pointer[failure]
 
 	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.

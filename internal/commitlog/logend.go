@@ -2,25 +2,29 @@ package commitlog
 
 import (
 	"tidemark/internal/batchlog"
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/segment"
 )
 
-// knownEnd returns an offset that the log is known to have reached, or 0. After a clean stop, the checkpoints and
-// snapshots show where the log ended. After a crash only the recovery point counts, because later records may never
-// have reached the disk.
+// knownEnd returns an offset below which the log must not give out offsets again, or 0. After a crash only the recovery
+// point counts, because later records may never have reached the disk.
 func (l *Log) knownEnd(found *listing) int64 {
-	if l.o.Gapless {
+	switch {
+	case l.o.Gapless || l.o.refetches():
 		return 0
+	case l.o.Clean:
+		return l.closedAt(found, l.epochs)
 	}
-	known := l.o.RecoveryPoint
-	if !l.o.Clean {
-		return known
-	}
-	known = max(known, l.o.HighWatermark)
+	return l.o.RecoveryPoint
+}
+
+// closedAt returns where the log ended at a clean stop, as far as the checkpoints, snapshots and epochs show it.
+func (r *Reader) closedAt(found *listing, epochs *checkpoint.LeaderEpochs) int64 {
+	known := max(r.o.RecoveryPoint, r.o.HighWatermark)
 	if n := len(found.snapshots); n > 0 && len(found.logs) > 0 {
 		known = max(known, found.snapshots[n-1])
 	}
-	if latest, ok := l.epochs.Latest(); ok {
+	if latest, ok := epochs.Latest(); ok {
 		known = max(known, latest.StartOffset)
 	}
 	return known
@@ -73,15 +77,15 @@ func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e 
 	return l.keepOrCutTail(last, r)
 }
 
-// keepOrCutTail handles the bytes after the last good batch. If records are known to have been there, the bytes stay as
-// damage. Otherwise they are cut.
+// keepOrCutTail handles the bytes after the last good batch. If records are known to have been there and cannot be
+// fetched again, the bytes stay as damage. Otherwise they are cut.
 func (l *Log) keepOrCutTail(last *segment.Segment, r segment.Recovered) (logEnd, error) {
 	e := logEnd{offset: r.NextOffset, pos: r.SizeBytes}
 	if r.CutBytes == 0 {
 		return e, nil
 	}
 	reached := l.opening.knownEnd
-	if l.o.Clean && reached < r.NextOffset { // only the batches themselves show where the log ended
+	if l.o.Clean && !l.o.refetches() && reached < r.NextOffset { // only the batches themselves show where the log ended
 		reached = endByHeaders(last, r)
 	}
 	if reached > r.NextOffset {

@@ -15,6 +15,19 @@ import (
 // reads only the last segment. Otherwise it checks every batch, starting at the segment that holds the recovery point,
 // and moves the bytes after the last good batch to cut-* files. It returns only I/O errors.
 func Open(o Options) (*Log, error) {
+	l, err := open(o)
+	if errors.Is(err, errEndsBeforeStart) {
+		o.StartOffset = 0
+		return open(o)
+	}
+	return l, err
+}
+
+// errEndsBeforeStart makes a replica that has others ignore a log start offset beyond its records. The leader will name
+// the true one. If the replica began at a wrong one, it would skip records, and delete them everywhere once it leads.
+var errEndsBeforeStart = errors.New("the log ends before its start offset")
+
+func open(o Options) (*Log, error) {
 	l := newLog(o)
 	err := l.load()
 	if err == nil && o.Idle {
@@ -49,6 +62,13 @@ func (l *Log) load() error {
 		return err
 	}
 	l.opening.knownEnd = l.knownEnd(found)
+	if l.o.Replicated {
+		holes, err := l.findHoles(found, l.epochs)
+		if err != nil {
+			return err
+		}
+		l.holes.Store(holes)
+	}
 	segments, err := l.openAll(found)
 	if err != nil {
 		return err
@@ -124,6 +144,9 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err != nil {
 		return err
 	}
+	if l.o.refetches() && l.o.StartOffset > 0 && (e.offset < l.o.StartOffset || len(segments) == 0) {
+		return errEndsBeforeStart
+	}
 	if e.offset < l.o.StartOffset {
 		l.o.Logger.Warn("the log ends before its start offset; moving its segments to cut-* files",
 			"end", e.offset, "start", l.o.StartOffset)
@@ -160,7 +183,7 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 	if err := l.loadProducers(end); err != nil {
 		return err
 	}
-	if err := l.cutAtHole(); err != nil {
+	if err := l.cutAfterCrash(); err != nil {
 		return err
 	}
 	return l.isolateDamageAtOpen()

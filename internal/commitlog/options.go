@@ -26,16 +26,18 @@ type Options struct {
 	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
 	RecoveryPoint int64
 	StartOffset   int64
-	// HighWatermark comes from its checkpoint file. After a clean stop, the log never ends below it.
+	// HighWatermark comes from its checkpoint file. After a clean stop, a sole replica never ends below it.
 	HighWatermark int64
+	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.
+	FirstDirty int64
 	// Clean means that the last stop was clean, so Open skips recovery.
 	Clean bool
 
 	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
 	// cut there, even if it is known to have been longer.
 	Gapless bool
-	// Replicated is for the partitions of a broker in a cluster. Recovery then leaves no hole above the recovery point.
-	Replicated bool
+	// Replicated is for the partitions of a broker in a cluster, and Sole for those of them that have no other replica.
+	Replicated, Sole bool
 
 	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.
 	Idle bool
@@ -60,6 +62,10 @@ type Options struct {
 	// Save, if set, is called when the recovery point has moved past damage. The caller should checkpoint it soon,
 	// because Kafka's recovery deletes everything from the first damage on. No lock is held during the call.
 	Save func()
+	// Retract, if set, is called before the first append after Open or a truncation. It must durably lower whatever the
+	// checkpoints say beyond the present state of the log, or they would seem to describe the new records. If it fails,
+	// so does the append. No lock is held during the call.
+	Retract func(*Log) error
 
 	Metrics *Metrics // may be nil
 
@@ -80,6 +86,10 @@ type Options struct {
 	// [AppendOptions.VerifiedTransaction] (transaction.partition.verification.enable).
 	VerifyTransactions bool
 }
+
+// refetches reports whether the log can get missing records back from another replica. Such a log must never skip their
+// offsets. Any other log must never give them out again.
+func (o Options) refetches() bool { return o.Replicated && !o.Sole }
 
 func (o Options) withDefaults() Options {
 	if o.Clock == nil {

@@ -99,6 +99,14 @@ func (l *Log) prepareReplacement(old, fresh []*segment.Segment) error {
 	if err := l.removeCleaned(fresh); err != nil {
 		return l.ReplaceFailed(err)
 	}
+	if !l.o.Replicated {
+		return nil
+	}
+	for _, s := range old { // seals that outlast their segments are a sign of holes
+		if err := l.seals.void(s.BaseOffset(), l.now()); err != nil {
+			return l.ReplaceFailed(err)
+		}
+	}
 	return nil
 }
 

@@ -59,6 +59,9 @@ func (l *Log) rewindFor(first record.Header, leaderStart int64) error {
 }
 
 func (l *Log) storeReplicated(w *write) error {
+	if err := l.retract(); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	defer l.unlock()
 	if err := l.writable(); err != nil {
@@ -120,13 +123,13 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 	return offset, nil
 }
 
-// cutAtHole ends a recovered replica at the first records that the crash has lost. A follower fetches only from its log
-// end, so it would never get them back, and would lose them for all replicas once it leads.
-func (l *Log) cutAtHole() error {
-	if !l.o.Replicated || l.o.Clean {
+// cutAfterCrash ends a recovered replica at the first records that the crash has lost. A follower fetches only from its
+// log end, so it would never get them back, and would lose them for all replicas once it leads.
+func (l *Log) cutAfterCrash() error {
+	if !l.o.refetches() || l.o.Clean {
 		return nil
 	}
-	hole, found, err := l.firstHole()
+	hole, found, err := l.firstLostInCrash()
 	if err != nil || !found {
 		return err
 	}
@@ -137,15 +140,15 @@ func (l *Log) cutAtHole() error {
 	return err
 }
 
-// firstHole looks above the recovery point for damage, and for a gap between segments that compaction cannot explain.
-// Damage at the log end always counts, because a new log start offset raises the recovery point without a flush.
-func (l *Log) firstHole() (offset int64, found bool, err error) {
+// firstLostInCrash looks above the recovery point for damage, and for a gap between segments that compaction cannot
+// explain.
+func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
 	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
 		s := v.segments[i]
 		for _, d := range s.Damage() {
 			// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
-			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint || d.To >= v.end {
+			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint {
 				return d.From, true, nil
 			}
 		}

@@ -107,7 +107,10 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 func (l *Log) deleteSomeExpired(why Reason, now time.Time) (n int, more bool, err error) {
 	l.deleting.renameMu.Lock()
 	var done []removedSegment
-	if n, err = l.takeExpired(why, now); err == nil {
+	if n, err = l.takeExpired(why, now); err == nil && n > 0 && l.o.Replicated {
+		err = l.flushEpochs("delete segments of ") // epochs that outlast their segments are a sign of holes
+	}
+	if err == nil {
 		if done, err = l.renameRemoved(); err != nil {
 			err = l.failUnlessFull("delete segments of "+l.name, err)
 		}

@@ -20,15 +20,29 @@ func (l *Log) TruncateTo(offset int64) error {
 		return err
 	}
 	l.noteTruncation(offset)
-	err := l.truncateTo(offset)
+	err := l.truncateTo(offset, l.dropSegment)
 	if err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
 	return nil
 }
 
-// noteTruncation records offset for the cleaner and for a copy. The caller holds mu.
+// retract must precede every append. The caller holds no lock. Waiting until then lets the truncations of many logs
+// share one write of the checkpoints.
+func (l *Log) retract() error {
+	if l.o.Retract == nil || l.retracted.Load() || l.closed.Load() || l.failure.Load() != nil {
+		return nil
+	}
+	if err := l.o.Retract(l); err != nil {
+		return l.failUnlessFull("correct the checkpoints of "+l.name, err)
+	}
+	l.retracted.Store(true)
+	return nil
+}
+
+// noteTruncation records offset for the checkpoints, the cleaner and a copy. The caller holds mu.
 func (l *Log) noteTruncation(offset int64) {
+	l.retracted.Store(false)
 	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
 	l.writer.cutForCopy = min(l.writer.cutForCopy, offset)
 }
@@ -40,14 +54,17 @@ func (l *Log) TruncatedTo() (int64, bool) {
 	return to, to != math.MaxInt64
 }
 
-func (l *Log) truncateTo(offset int64) error {
+// dropFunc takes a segment's files out of the log.
+type dropFunc func(*segment.Segment) error
+
+func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 	v := l.view.Load()
 	if offset >= v.end {
 		l.epochs.TruncateFromEnd(v.end)
 		return l.epochs.Flush()
 	}
 	if offset < v.segments[0].BaseOffset() {
-		return l.truncateFully(offset)
+		return l.truncateFully(offset, drop)
 	}
 	keep := v.floor(offset)
 	last := v.segments[keep]
@@ -66,7 +83,7 @@ func (l *Log) truncateTo(offset int64) error {
 	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
 	l.view.Store(&next)
 	l.scrub.restart.Store(true)
-	if err := l.dropFromEnd(v.segments[keep+1:]); err != nil {
+	if err := l.dropFromEnd(v.segments[keep+1:], drop); err != nil {
 		return err
 	}
 	if last.Shared() {
@@ -86,9 +103,9 @@ func (l *Log) truncateTo(offset int64) error {
 
 // dropFromEnd removes the last segments of the log in an order in which a crash leaves no gap. A leader compares only
 // the end of a follower's log, so it would not notice one.
-func (l *Log) dropFromEnd(segments []*segment.Segment) error {
+func (l *Log) dropFromEnd(segments []*segment.Segment, drop dropFunc) error {
 	for _, s := range slices.Backward(segments) {
-		if err := l.dropSegment(s); err != nil {
+		if err := drop(s); err != nil {
 			return err
 		}
 		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
@@ -133,16 +150,16 @@ func (l *Log) TruncateFully(start int64) error {
 		return err
 	}
 	l.noteTruncation(start)
-	if err := l.truncateFully(start); err != nil {
+	if err := l.truncateFully(start, l.dropSegment); err != nil {
 		return l.fail("truncate "+l.name, err)
 	}
 	return nil
 }
 
-func (l *Log) truncateFully(start int64) error {
+func (l *Log) truncateFully(start int64, drop dropFunc) error {
 	v := l.view.Load()
 	for _, s := range v.segments { // rename first, because the new segment may need the same name
-		if err := l.dropSegment(s); err != nil {
+		if err := drop(s); err != nil {
 			return err
 		}
 	}

@@ -143,7 +143,8 @@ func (s *Set) Checkpoint() {
 }
 
 // WriteHighWatermarks writes the high watermark checkpoint of every online directory, unless it is up to date. It calls
-// of for each partition, and omits the partition if ok is false.
+// of for each partition, and omits the partition if ok is false. As the most frequent writer, it also retracts the
+// lines of deleted and truncated logs, for the sake of a Kafka that takes over after a crash.
 func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
 		d.writing.Lock()
@@ -154,7 +155,10 @@ func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, 
 				highWatermarks[tp] = hw
 			}
 		}
-		return d.saved.highWatermarks.write(highWatermarks)
+		if err := d.saved.highWatermarks.write(highWatermarks); err != nil {
+			return err
+		}
+		return s.retract(d)
 	})
 }
 
@@ -169,6 +173,9 @@ func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64,
 	s.mu.RLock()
 	held := s.logs[tp]
 	s.mu.RUnlock()
+	if held != nil && held.created {
+		return 0, false
+	}
 	if held != nil {
 		hw, known = held.dir.highWatermarks[tp] // another directory may have an entry for a -future copy
 		return hw, known

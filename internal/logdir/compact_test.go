@@ -127,9 +127,9 @@ func TestMalformedCleanerCheckpoint(t *testing.T) {
 	o := testOptions(fsys, &byHand{}, "/one")
 	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
 	s := openSet(t, o)
-	compactedTopic(t, s, checkpoint.TopicPartition{Topic: "a"})
 	name := "/one/cleaner-offset-checkpoint"
 	writeFile(t, fsys, name, []byte("junk"))
+	compactedTopic(t, s, checkpoint.TopicPartition{Topic: "a"})
 	if !s.Cleaner().Pass(context.Background()) {
 		t.Error("not compacted")
 	}

@@ -99,13 +99,35 @@ func (s *Set) place(c *creation, choose func() *directory) bool {
 		return false
 	}
 	c.path = filepath.Join(c.dir.path, c.Partition.String())
+	if err := s.vacate(c); err != nil {
+		s.failUnlessFull(c.dir, err)
+		c.made.Err = &OfflineError{Dir: c.dir.path, Cause: err}
+		return false
+	}
 	return true
+}
+
+// vacate makes sure that a new log inherits nothing: no line of a checkpoint, and no folder of another topic.
+func (s *Set) vacate(c *creation) error {
+	if err := s.retractFor(c.dir, c.Partition, nil); err != nil {
+		return fmt.Errorf("create partition %s: %w", c.Partition, err)
+	}
+	_, err := s.opts.FS.Stat(c.path)
+	if c.existed = err == nil; !c.existed {
+		return nil
+	}
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(c.path, checkpoint.PartitionMetadataFile))
+	if err != nil || id == c.TopicID || c.TopicID == [16]byte{} {
+		return nil //nolint:nilerr // without an id, the folder is the remains of an earlier attempt
+	}
+	c.existed = false
+	s.leaveUnclean(c.dir, c.Partition.String()) // the stray has not been checked
+	_, err = s.setReplacedStray(found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}, c.path)
+	return err
 }
 
 // makeLog creates the folder and opens the log, without syncing either.
 func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
-	_, err := s.opts.FS.Stat(c.path)
-	c.existed = err == nil
 	if err := s.opts.FS.MkdirAll(c.path, 0o755); err != nil {
 		return nil, fmt.Errorf("create partition: %w", err)
 	}
@@ -139,7 +161,7 @@ func (s *Set) commitCreated(begun []*creation) {
 			continue
 		}
 		s.mu.Lock()
-		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole}
+		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole, created: true}
 		s.mu.Unlock()
 	}
 	if s.opts.Replicated {

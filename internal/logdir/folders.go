@@ -71,7 +71,11 @@ func (s *Set) list() ([]found, error) {
 		if s.failed(d) {
 			continue
 		}
-		if err := d.readCheckpoints(s.opts.Logger); err != nil {
+		err := d.readCheckpoints(s.opts.Logger)
+		if err == nil {
+			err = s.dropInherited(d, folders)
+		}
+		if err != nil {
 			s.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
 		}
 	}
@@ -85,6 +89,7 @@ func (s *Set) listReadOnly() (folders []found) {
 		for _, f := range s.opts.ReadOnly[d.path] {
 			folders = append(folders, found{dir: d, folder: f.Name, tp: f.Partition})
 		}
+		_ = s.dropInherited(d, folders) // it writes nothing here
 	}
 	return folders
 }

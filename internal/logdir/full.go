@@ -63,7 +63,7 @@ func (f *memoryLog) WriteAt(p []byte, pos int64) (int, error) {
 func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
 	disk := &memoryDisk{FS: vfs.Overlay(s.opts.FS)}
 	o := s.logOptions(f, nil, a)
-	o.FS, o.Files, o.Pages, o.Save = disk, filecache.New(disk, memoryFiles), nil, nil
+	o.FS, o.Files, o.Pages, o.Save, o.Retract = disk, filecache.New(disk, memoryFiles), nil, nil, nil
 	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
 	log, err := commitlog.Open(o)
 	if err != nil {

@@ -34,13 +34,13 @@ func TestHighWatermarksAreWrittenOnlyAfterAChange(t *testing.T) {
 	}
 	expect("at the start", nil)
 	tp := checkpoint.TopicPartition{Topic: "a"}
-	_, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
 	must(t, err)
 	expect("new partition", checkpoint.Offsets{tp: 0})
-	hw = 5
-	expect("new high watermark", checkpoint.Offsets{tp: 5})
+	hw = appendOne(t, log, "v") + 1
+	expect("new high watermark", checkpoint.Offsets{tp: 1})
 	must(t, fsys.Remove(file))
-	expect("missing file", checkpoint.Offsets{tp: 5})
+	expect("missing file", checkpoint.Offsets{tp: 1})
 	must(t, s.Delete(tp))
 	expect("deleted partition", nil)
 	must(t, s.Close(1))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,7 @@ type Assignment struct {
 	// Directory is the id of the log directory that should hold the partition, or zero for any.
 	Directory [16]byte
 	Config    commitlog.Config
+	Sole      bool // the partition has no replica on another node
 }
 
 // Assign looks up a partition in the cluster metadata. topicID comes from the folder's partition.metadata, and is zero
@@ -193,13 +195,13 @@ func (s *Set) notLoaded(f found, err error) {
 }
 
 func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Options {
-	settings, d := s.settings(), f.dir // the callbacks live as long as the log, so they must not hold f
+	settings, d, tp := s.settings(), f.dir, f.tp // the callbacks live as long as the log, so they must not hold f
 	o := commitlog.Options{
 		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
 		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
 		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.dir.clean.Found && !f.unclean,
-		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated,
+		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated, Sole: a.Sole || !a.Assigned,
 		Background:             s.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },
 		Failed:                 func(err error) { s.fail(d, err) },
@@ -210,14 +212,28 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		VerifyTransactions:     settings.VerifyTransactions,
 		RereadAfter:            settings.ScrubSealedInterval,
 	}
+	if o.Replicated {
+		o.FirstDirty = firstDirty(s.cleaner.FirstDirty(d.path, tp))
+	}
 	if f.state != layout.Live && (f.state != layout.Future || !a.Assigned) {
 		// The checkpoint entries describe another folder of the same partition.
 		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
+	}
+	if s.opts.ReadOnly == nil {
+		o.Retract = func(log *commitlog.Log) error { return s.retractFor(d, tp, log) }
 	}
 	if whole != nil {
 		o.SyncAll = whole.Sync
 	}
 	return o
+}
+
+// firstDirty assumes that a whole log is compacted if the cleaner's checkpoint cannot be read.
+func firstDirty(offset int64, _ bool, err error) int64 {
+	if err != nil {
+		return math.MaxInt64
+	}
+	return offset
 }
 
 // afterOnDisk runs a task with slow I/O after a delay, in the background so that it does not block timed tasks.

@@ -189,7 +189,7 @@ func (s *Set) beginMove(tp checkpoint.TopicPartition, original *entry, target *d
 		s.failUnlessFull(target, err)
 		return &OfflineError{Dir: target.path, Cause: err}
 	}
-	copied := &entry{log: log, dir: target, whole: target.whole}
+	copied := &entry{log: log, dir: target, whole: target.whole, created: true}
 	s.mu.Lock()
 	s.copies[tp] = copied
 	s.mu.Unlock()
@@ -202,6 +202,9 @@ func (s *Set) beginMove(tp checkpoint.TopicPartition, original *entry, target *d
 // not start with a -future folder that has none.
 func (s *Set) createCopy(tp checkpoint.TopicPartition, d *directory, a Assignment) (*commitlog.Log, error) {
 	f := found{dir: d, folder: folderName(tp, s.opts.NewID(), layout.Deleted), tp: tp, state: layout.Deleted}
+	if err := s.retractFor(d, tp, nil); err != nil {
+		return nil, err
+	}
 	if err := s.opts.FS.MkdirAll(f.path(), 0o755); err != nil {
 		return nil, err
 	}

@@ -97,17 +97,13 @@ func (s *Set) step(m *move) (wait time.Duration, done bool, err error) {
 	return wait, done, err
 }
 
-// prepare stops the compaction of the original. It also rewrites the target's checkpoints, whose entries may describe
-// a log that was there earlier.
+// prepare stops the compaction of the original.
 func (s *Set) prepare(m *move) error {
 	m.resumeCleaner = s.cleaner.Pause(m.tp)
 	c := m.copy.log.Config()
 	c.FileDeleteDelayMs = 0 // a copy has no readers, and a removal would miss its files after the switch
 	m.copy.log.UpdateConfig(c)
-	if err := s.correctMetadata(m.tp, m.copy.dir); err != nil {
-		return err
-	}
-	return s.checkpointDirectory(m.copy.dir)
+	return s.correctMetadata(m.tp, m.copy.dir)
 }
 
 func (s *Set) checkpointDirectory(d *directory) error {

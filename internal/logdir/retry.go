@@ -95,6 +95,9 @@ func (s *Set) loadReturned(old, d *directory) error {
 	if err == nil {
 		folders, err = s.withoutReplaced(folders)
 	}
+	if err == nil {
+		err = s.dropInherited(d, folders)
+	}
 	if err != nil {
 		return err
 	}

@@ -16,10 +16,12 @@ type savedCheckpoints struct {
 
 // offsetsFile is a checkpoint file with a copy of its lines.
 type offsetsFile struct {
-	fs     vfs.FS
-	name   string
-	lines  checkpoint.Offsets // replaced as a whole, never changed
-	unsure bool               // the last write failed, so the file may hold other lines
+	fs   vfs.FS
+	name string
+	// lines is replaced as a whole, never changed. After a failed write the file may hold the old or the new content.
+	// unsure is then set, and lines has the higher of both for each partition.
+	lines  checkpoint.Offsets
+	unsure bool
 }
 
 // write replaces the file, unless it exists and has these lines already.
@@ -30,9 +32,24 @@ func (f *offsetsFile) write(lines checkpoint.Offsets) error {
 		}
 	}
 	err := checkpoint.WriteOffsets(f.fs, f.name, lines)
-	if f.unsure = err != nil; err != nil {
-		return fmt.Errorf("%s: %w", filepath.Base(f.name), err)
+	if f.unsure = err != nil; err == nil {
+		f.lines = lines
+		return nil
 	}
-	f.lines = lines
-	return nil
+	either := checkpoint.Offsets{}
+	maps.Copy(either, f.lines)
+	for tp, offset := range lines {
+		either[tp] = max(either[tp], offset)
+	}
+	f.lines = either
+	return fmt.Errorf("%s: %w", filepath.Base(f.name), err)
+}
+
+// edit changes a copy of the lines, and writes it if it differs.
+func (f *offsetsFile) edit(edit func(checkpoint.Offsets)) error {
+	lines := maps.Clone(f.lines)
+	if edit(lines); maps.Equal(lines, f.lines) {
+		return nil
+	}
+	return f.write(lines)
 }

@@ -52,6 +52,8 @@ type entry struct {
 	log   *commitlog.Log
 	dir   *directory
 	whole vfs.Whole // syncs this log together with others; nil: sync it separately
+	// created means that the log began in this run, so the lines that loading has read are those of another log.
+	created bool
 
 	memory  *found  // the folder, if the log is in memory because the disk is full
 	first   int64   // first base offset of the in-memory log when it was opened

@@ -3,6 +3,7 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +24,8 @@ type Survey struct {
 type surveyed struct {
 	marker                         checkpoint.CleanShutdown
 	recoveryPoints, highWatermarks checkpoint.Offsets
-	listsLogs                      bool // it has a checkpoint, and none is unreadable
+	startOffsets, firstDirty       checkpoint.Offsets // firstDirty is nil if it is unreadable
+	listsLogs                      bool               // it has a checkpoint, and none is unreadable
 }
 
 // Survey lists the folders and reads the clean markers. A directory that cannot be read goes offline.
@@ -60,7 +62,9 @@ func surveyCheckpoints(d *directory, marker checkpoint.CleanShutdown) surveyed {
 	}
 	points, pointsErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.RecoveryPointFile))
 	marks, marksErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
-	return surveyed{marker, points, marks, pointsErr == nil && marksErr == nil &&
+	starts, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.LogStartOffsetFile))
+	dirty, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.CleanerOffsetFile))
+	return surveyed{marker, points, marks, starts, dirty, pointsErr == nil && marksErr == nil &&
 		(exists(checkpoint.RecoveryPointFile) || exists(checkpoint.HighWatermarkFile))}
 }
 
@@ -94,6 +98,7 @@ type Expected struct {
 	Directory [16]byte // zero if the metadata names none
 	// BrokerEpoch is the last epoch in which the directory was in use, or -1 to accept a directory of any age.
 	BrokerEpoch int64
+	Sole        bool // the partition has no replica on another node
 }
 
 // Check returns why a log may have lost records. It returns nil if there is no sign of that, and also if the log is in
@@ -119,7 +124,17 @@ func (v *Survey) Check(e Expected) error {
 			f.dir.path, in.marker.BrokerEpoch, e.BrokerEpoch)
 	}
 	// Records that were both flushed and committed survive a power loss and a change of leader.
-	return checkReaches(f, min(in.recoveryPoints[f.tp], in.highWatermarks[f.tp]))
+	if err := checkReaches(f, min(in.recoveryPoints[f.tp], in.highWatermarks[f.tp])); err != nil || e.Sole {
+		return err
+	}
+	// Others may have more. A follower learns of a commit late, so after a clean stop every record counts.
+	o := commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition,
+		Config: commitlog.DefaultConfig(), Clean: in.marker.Found, RecoveryPoint: in.recoveryPoints[f.tp],
+		HighWatermark: in.highWatermarks[f.tp], StartOffset: in.startOffsets[f.tp], FirstDirty: in.firstDirty[f.tp]}
+	if in.firstDirty == nil {
+		o.FirstDirty = math.MaxInt64
+	}
+	return commitlog.CheckWhole(o)
 }
 
 // Covers reports whether the directory with this id is online and lists the logs that it had in a broker epoch. A wiped

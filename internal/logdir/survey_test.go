@@ -16,7 +16,7 @@ func surveyAfter(t *testing.T, change func(vfs.FS) error) (*Survey, Expected) {
 	t.Helper()
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/a", "/b"))
-	e := Expected{checkpoint.TopicPartition{Topic: "t"}, [16]byte{1}, s.Directories()[0].ID, 7}
+	e := Expected{checkpoint.TopicPartition{Topic: "t"}, [16]byte{1}, s.Directories()[0].ID, 7, false}
 	log, err := s.Create(e.Partition, e.TopicID, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)

@@ -40,7 +40,6 @@ type fetcher struct {
 	session   fetchSession
 	backoff   backoff // of the connection
 	heldBytes int     // of all followed.held
-	truncated bool    // the checkpoints may name offsets that are gone
 }
 
 // followed is the state of one partition in one leader epoch.

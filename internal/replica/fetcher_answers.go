@@ -27,10 +27,6 @@ func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
 			f.takeOffsets(x, r)
 		}
 	}
-	if f.truncated { // recovery would skip new records below the old recovery point
-		f.cluster.manager.opts.Dirs.Checkpoint()
-		f.truncated = false
-	}
 	if err == nil {
 		f.backoff = backoff{}
 		return
@@ -161,7 +157,6 @@ func (f *fetcher) truncate(one *followed, leader EpochEnd) error {
 		}
 		return nil
 	}
-	f.truncated = true
 	counts.Truncations.Add(1)
 	logger := f.cluster.logger.With("partition", p.Name().String(), "leader", f.leader, "from", one.at.end, "to", end)
 	if end < committed {

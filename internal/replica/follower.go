@@ -14,10 +14,23 @@ type fetchPoint struct {
 	leaderEpoch int32
 	start, end  int64
 	lastEpoch   int32 // NoEpoch if the log has none
+	holes       bool
 }
 
 // fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
+// It first cuts the holes of the log, because the leader would take a replica with the right end for a whole one.
 func (p *Partition) fetchPoint(leaderEpoch int32) (fetchPoint, bool) {
+	at, ok := p.logPoint(leaderEpoch)
+	if !ok || !at.holes {
+		return at, ok
+	}
+	if _, err := p.rewrite(at, func() error { return p.log.CutHoles() }); err != nil {
+		return fetchPoint{}, false // the disk is full, or the partition goes offline
+	}
+	return p.logPoint(leaderEpoch)
+}
+
+func (p *Partition) logPoint(leaderEpoch int32) (fetchPoint, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if !p.followsIn(leaderEpoch) || p.full.Load() {
@@ -25,7 +38,8 @@ func (p *Partition) fetchPoint(leaderEpoch int32) (fetchPoint, bool) {
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
-	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch}
+	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
+		holes: p.log.HasHoles()}
 	if epoch, known := p.log.LatestEpoch(); known {
 		at.lastEpoch = epoch
 	}

@@ -182,6 +182,7 @@ func (p *Partition) takeRole(before, s State) error {
 		p.ledSince = s.LeaderEpoch
 	}
 	if newEpoch {
+		p.log.AcceptHoles()
 		if err := p.log.AssignEpoch(s.LeaderEpoch); err != nil {
 			return err
 		}
