@@ -44,6 +44,7 @@ func (a *API) joinGroup(c *call, request *kmsg.JoinGroupRequest, done func(kmsg.
 	for _, p := range request.Protocols {
 		join.Protocols = append(join.Protocols, group.Protocol{Name: p.Name, Metadata: slices.Clone(p.Metadata)})
 	}
+	c.request.ReleaseBody()
 	c.waits(a.Clock()) // for the other members
 	a.Groups.Join(join, func(r group.JoinResponse) {
 		c.woken(a.Clock())

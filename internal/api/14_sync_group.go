@@ -38,6 +38,7 @@ func (a *API) syncGroup(c *call, request *kmsg.SyncGroupRequest, done func(kmsg.
 		sync.Assignments = append(sync.Assignments, group.Assignment{MemberID: assigned.MemberID,
 			Bytes: slices.Clone(assigned.MemberAssignment)})
 	}
+	c.request.ReleaseBody()
 	c.waits(a.Clock()) // for the leader's assignment
 	a.Groups.Sync(sync, func(r group.SyncResponse) {
 		c.woken(a.Clock())

@@ -23,7 +23,7 @@ type Handler interface {
 }
 
 // Request is one request. It and its body stay valid until reply is called, and the handler must not touch them
-// afterwards. Memory that the response aliases is kept until the response is released.
+// afterwards. The response must not alias the body.
 type Request struct {
 	Header RequestHeader
 	// Body follows the header. Handlers may alias and change it.
@@ -31,7 +31,7 @@ type Request struct {
 	Conn     *Conn
 	Received time.Time
 
-	// Owner may be nil. Handlers use it through ReleaseBody and Resume.
+	// Owner may be nil. Handlers use it through the methods of the request.
 	Owner Owner
 }
 
@@ -39,6 +39,21 @@ type Request struct {
 type Owner interface {
 	FreeBody()
 	Resume(work func())
+	Reserve(n int64) bool
+	AwaitRoom(n int64) error
+}
+
+// Reserve asks the memory budget for n bytes for the answer, in place of an earlier reservation, and never blocks. If
+// there is no room, the earlier one stays. An answer is counted even without a reservation, but then it can exceed the
+// budget until slow readers have been closed.
+func (r *Request) Reserve(n int64) bool { return r.Owner == nil || r.Owner.Reserve(n) }
+
+// AwaitRoom is like Reserve, but waits. It fails if the connection ends. It must be called before Handle returns.
+func (r *Request) AwaitRoom(n int64) error {
+	if r.Owner == nil {
+		return nil
+	}
+	return r.Owner.AwaitRoom(n)
 }
 
 // Resume runs the rest of a parked request on another goroutine, and never blocks. work must not wait for a response

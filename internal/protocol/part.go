@@ -38,3 +38,13 @@ func (p Parts) SizeBytes() (n int64) {
 	}
 	return n
 }
+
+// MemoryBytes returns the number of bytes that are in memory and not in files.
+func (p Parts) MemoryBytes() (n int64) {
+	for i := range p {
+		if p[i].File == nil {
+			n += int64(len(p[i].Bytes))
+		}
+	}
+	return n
+}

@@ -15,7 +15,8 @@ const (
 // buffer is memory from a pool. free returns it.
 type buffer struct {
 	b     []byte
-	class int // 0: not from a pool
+	class int    // 0: not from a pool
+	claim *claim // what the budget counts for it; may be nil
 }
 
 var pools [maxClass + 1]sync.Pool
@@ -33,8 +34,10 @@ func newBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, n, 1<<class), class: class}
 }
 
-// free returns the buffer to its pool. The caller must not use its bytes afterwards.
+// free returns the buffer to its pool and releases its claim. The caller must not use its bytes afterwards.
 func (p *buffer) free() {
+	p.claim.release()
+	p.claim = nil
 	if p.class != 0 {
 		pools[p.class].Put(p)
 	}

@@ -39,6 +39,9 @@ type conn struct {
 	taken    []*exchange // scratch space of the reader
 	wakeups  atomic.Uint64
 
+	receiving, sending pace
+	largeAnswers       atomic.Int32 // unsent answers that the budget counts; changed under mu
+
 	// Only the reader uses these.
 	session    *sasl.Session // nil without SASL
 	refused    bool          // a failed login was reported
@@ -56,6 +59,7 @@ type conn struct {
 	mu         sync.Mutex
 	head, tail *exchange // requests in arrival order
 	inFlight   int
+	unsent     int64     // memory of the answers that are not written yet
 	dispatched *exchange // the exchange whose handler is running on the reader's goroutine
 	writing    bool      // the reader or the writer writes responses
 	drained    bool      // no more requests will be pushed
@@ -78,9 +82,11 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	raw := rawConn(nc)
 	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
 	c.frames = frameReader{
-		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: &s.budget,
-		securityProtocol: c.info.SecurityProtocol,
+		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: s.budget,
+		pace: &c.receiving, securityProtocol: c.info.SecurityProtocol,
 	}
+	c.receiving.evict = func() { c.fail(StalledFrame, errSlowSender) }
+	c.sending.evict = func() { c.fail(WriteTimeout, errSlowReader) }
 	return c
 }
 
@@ -117,7 +123,15 @@ func (r *deadlineReader) Read(p []byte) (int, error) {
 	if c.draining.Load() { // after the deadline was set, because drain sets both in the other order
 		return 0, os.ErrDeadlineExceeded
 	}
-	defer c.wakeups.Add(1) // a read that begins to wait is no wake-up; its end is
+	n, err := c.readSocket(p)
+	c.wakeups.Add(1) // a read that begins to wait is no wake-up; its end is
+	if c.frames.counted {
+		c.receiving.moved(c.srv.opts.Now(), int64(n))
+	}
+	return n, err
+}
+
+func (c *conn) readSocket(p []byte) (int, error) {
 	switch {
 	case c.tls != nil:
 		return c.tls.Read(p)
@@ -208,11 +222,11 @@ func (c *conn) maxInFlight() int {
 	return c.srv.opts.MaxInFlight
 }
 
-// waitForRoom waits until fewer than limit requests are in flight.
+// waitForRoom waits until fewer than limit requests are in flight, and their answers take little memory.
 func (c *conn) waitForRoom(limit int) error {
 	for {
 		c.mu.Lock()
-		room := c.inFlight < limit
+		room := c.inFlight < limit && c.unsent <= maxUnsent
 		closing := c.closing
 		c.mu.Unlock()
 		if c.draining.Load() {
@@ -259,7 +273,7 @@ func (c *conn) readReason(err error) CloseReason {
 
 // handle parses the header of a frame and calls the handler.
 func (c *conn) handle(buf *buffer) (CloseReason, error) {
-	x := &exchange{conn: c, size: len(buf.b), budget: c.frames.budget}
+	x := &exchange{conn: c}
 	x.body.Store(buf)
 	names := c.info.Names()
 	if c.loggingIn() { // no budget counts the cache

@@ -6,15 +6,16 @@
 // needs no goroutine or timer here and causes no wake-up.
 //
 // Every resource has a limit: the size of a frame, the memory of a frame that is still arriving, requests in flight per
-// connection, request bytes of all connections, connections in total and per address, the rate of new connections,
-// concurrent reads from disk, the time and memory that a login takes, and the log lines that clients cause.
+// connection, the memory of all requests and answers, connections in total and per address, the rate of new
+// connections, concurrent reads from disk, the time and memory that a login takes, and the log lines that clients
+// cause.
 //
 // A response may contain file ranges. Cached ranges go to the socket through pipes or sendfile, at explicit positions.
 // Cold ranges are first read into buffers, a limited number at a time, so that a slow disk does not delay connections
 // that do not need it. With TLS, all ranges pass through a buffer.
 //
 // Locks: Server.mu and conn.mu are never held together, or while the handler or a Release function runs. limits.mu may
-// be taken under Server.mu.
+// be taken under Server.mu. budget.mu may be taken under conn.mu, and pace.mu under both.
 //
 // Source: Apache Kafka 4.3.1 SocketServer, KIP-612. Kafka's reactions to bad frames and to limits were measured.
 package server

@@ -13,15 +13,16 @@ type exchange struct {
 	conn *conn
 	next *exchange
 
-	// body is the memory of the request, or nil after it was freed. size is the share of the budget that it holds.
-	body   atomic.Pointer[buffer]
-	size   int
-	budget *budget
+	// body is the memory of the request, or nil after it was freed.
+	body atomic.Pointer[buffer]
 
-	// Under conn.mu: whether the request was answered or dropped, and the response.
-	settled bool
-	resp    protocol.Response
-	replied time.Time
+	// Under conn.mu: whether the request was answered or dropped, and the response. After that they do not change.
+	settled     bool
+	resp        protocol.Response
+	replied     time.Time
+	unsent      int64  // memory of resp
+	answer      *claim // nil: the answer is small
+	answerBytes int64  // what answer holds
 
 	// sent is the size of the response frame; 0 until the writer has built it.
 	sent int64
@@ -33,7 +34,6 @@ type exchange struct {
 func (x *exchange) FreeBody() {
 	if b := x.body.Swap(nil); b != nil {
 		b.free()
-		x.budget.release(int64(x.size))
 	}
 }
 
@@ -50,9 +50,10 @@ func (x *exchange) Resume(work func()) {
 // abandon returns the budget of a request that will not be answered. The garbage collector frees the memory, because
 // the handler may still read it.
 func (x *exchange) abandon() {
-	if x.body.Swap(nil) != nil {
-		x.budget.release(int64(x.size))
+	if b := x.body.Swap(nil); b != nil {
+		b.claim.release()
 	}
+	x.answer.release()
 }
 
 // finish ends an exchange after its response was written or lost.
@@ -60,6 +61,8 @@ func (x *exchange) finish() {
 	if x.resp.Release != nil {
 		x.resp.Release()
 	}
+	x.resp.Body = nil // the handler's callbacks may keep x alive
+	x.answer.release()
 	x.FreeBody()
 }
 
@@ -76,7 +79,9 @@ func (x *exchange) reply(resp protocol.Response) {
 	}
 	x.settled = true
 	x.resp, x.replied = resp, c.srv.opts.Now()
-	first := c.head == x && c.dispatched != x
+	c.holdAnswer(x)
+	returned := c.dispatched != x // otherwise the reader frees the body
+	first := c.head == x && returned
 	c.closing = c.closing || resp.Close
 	if resp.Throttle > 0 {
 		if until := x.replied.Add(resp.Throttle); until.After(c.muteUntil) {
@@ -84,6 +89,9 @@ func (x *exchange) reply(resp protocol.Response) {
 		}
 	}
 	c.mu.Unlock()
+	if returned {
+		x.FreeBody()
+	}
 	if first {
 		signal(c.wakeWriter)
 	}
@@ -142,6 +150,9 @@ func (c *conn) takeNow(x *exchange, into []*exchange) []*exchange {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.dispatched = nil
+	if x.settled && !c.dead {
+		x.FreeBody() // the answer may have to wait for earlier ones, or for the client
+	}
 	if c.head != x {
 		return into
 	}
@@ -172,6 +183,9 @@ func (c *conn) written(done []*exchange) {
 	}
 	c.mu.Lock()
 	c.inFlight -= len(done)
+	for _, x := range done {
+		c.answerSent(x)
+	}
 	c.writing = false
 	more := c.head != nil && c.head.settled
 	c.mu.Unlock()

@@ -17,15 +17,10 @@ import (
 //	      | i32    |
 const sizeBytes = 4
 
-const (
-	// firstChunk is the memory that a frame gets before more of its bytes have arrived. The budget does not count it.
-	firstChunk = 16 << 10
-	// nextChunk is the step in which memory grows for a frame that is larger than any before on this connection.
-	nextChunk = 64 << 10
-	// A frame of up to maxUpfront bytes gets all its memory at once if the connection has already completed a frame of
-	// that size.
-	maxUpfront = 2 << 20
-)
+// maxChunk is the largest step in which the memory of an arriving frame grows.
+const maxChunk = 64 << 10
+
+var errSlowSender = errors.New("the client sent its request too slowly while others waited for memory")
 
 var errTruncated = errors.New("connection ended inside a frame")
 
@@ -55,20 +50,23 @@ func (e *oversizedError) otherProtocol() string {
 	}
 }
 
-// frameReader splits a stream into frames. A forged size must not reserve much memory, so a frame gets at most twice
-// the bytes that have arrived, plus firstChunk+nextChunk. See maxUpfront for the exception.
+// frameReader splits a stream into frames. A forged size must not take much memory, so a frame gets at most twice the
+// bytes that have arrived, or smallFrame. The exception saves producers a copy: a frame of up to upfront bytes gets all
+// its memory at once, if that keeps nobody waiting.
 type frameReader struct {
 	in      *bufio.Reader
 	limit   int32
 	budget  *budget
-	upfront int
+	pace    *pace
+	upfront int  // the largest usual frame that the connection has completed
 	inside  bool // between the first byte of a frame and its last
+	counted bool // inside a frame that the budget counts
 
 	securityProtocol string // for advice in errors
 }
 
-// next reads a frame and strips its size. The caller must free the buffer and release its length from the budget. After
-// a timeout between frames, next may be called again.
+// next reads a frame and strips its size. The caller must free the buffer. After a timeout between frames, next may be
+// called again.
 //
 // Errors: io.EOF between frames, errTruncated, *oversizedError, and the errors of ctx and the stream.
 func (r *frameReader) next(ctx context.Context) (*buffer, error) {
@@ -85,7 +83,7 @@ func (r *frameReader) next(ctx context.Context) (*buffer, error) {
 		return nil, err
 	}
 	r.inside = false
-	r.upfront = max(r.upfront, min(size, maxUpfront))
+	r.upfront = max(r.upfront, min(size, usualFrame))
 	return buf, nil
 }
 
@@ -108,57 +106,96 @@ func (r *frameReader) size() (int, error) {
 
 // body reads the bytes of a frame after its size.
 func (r *frameReader) body(ctx context.Context, size int) (*buffer, error) {
-	first := newBuffer(min(size, firstChunk))
+	if r.counted = size > smallFrame; r.counted {
+		r.pace.start(r.budget.now())
+	}
+	first := newBuffer(min(size, smallFrame))
 	if _, err := io.ReadFull(r.in, first.b); err != nil {
 		first.free()
 		return nil, err
 	}
-	if err := r.budget.acquire(ctx, int64(size)); err != nil {
-		first.free()
-		return nil, err
-	}
-	if size == len(first.b) {
+	if !r.counted {
 		return first, nil
 	}
-	var whole *buffer
-	var err error
-	if size <= r.upfront {
-		whole = newBuffer(size)
-		n := copy(whole.b, first.b)
-		first.free()
-		if _, err = io.ReadFull(r.in, whole.b[n:]); err != nil {
-			whole.free()
-		}
-	} else {
-		whole, err = r.collect(first, size)
-	}
+	memory := &claim{budget: r.budget, lane: r.budget.requests.forFrame(int64(size)), client: r.pace}
+	f := arrivingFrame{r: r, size: size, claim: memory, chunks: []*buffer{first}, got: smallFrame}
+	whole, err := f.read(ctx)
 	if err != nil {
-		r.budget.release(int64(size))
+		f.freeChunks()
+		memory.release()
+		return nil, err
+	}
+	r.pace.finish(r.budget.now())
+	r.counted, whole.claim = false, memory
+	return whole, nil
+}
+
+// arrivingFrame is a frame above smallFrame whose first chunk has been read.
+type arrivingFrame struct {
+	r      *frameReader
+	size   int
+	claim  *claim
+	chunks []*buffer
+	got    int // bytes in chunks
+	held   int // bytes that claim covers
+}
+
+// read reads the rest of the frame.
+func (f *arrivingFrame) read(ctx context.Context) (*buffer, error) {
+	proven := f.size <= f.r.upfront
+	if proven && f.claim.takeAhead(int64(f.size)) {
+		f.held = f.size
+	}
+	for f.got < f.size && (!proven || f.held < f.size) {
+		if err := f.readChunk(ctx); err != nil {
+			return nil, err
+		}
+	}
+	whole, n := newBuffer(f.size), 0
+	for _, c := range f.chunks {
+		n += copy(whole.b[n:], c.b)
+	}
+	f.freeChunks()
+	if _, err := io.ReadFull(f.r.in, whole.b[n:]); err != nil {
+		whole.free()
 		return nil, err
 	}
 	return whole, nil
 }
 
-// collect reads a frame in chunks and joins them after the last one has arrived.
-func (r *frameReader) collect(first *buffer, size int) (*buffer, error) {
-	chunks := []*buffer{first}
-	defer func() {
-		for _, c := range chunks {
-			c.free()
-		}
-	}()
-	for got := len(first.b); got < size; {
-		c := newBuffer(min(size-got, nextChunk))
-		chunks = append(chunks, c)
-		if _, err := io.ReadFull(r.in, c.b); err != nil {
-			return nil, err
-		}
-		got += len(c.b)
+// readChunk takes memory for the next chunk once its first byte is there, and fills it.
+func (f *arrivingFrame) readChunk(ctx context.Context) error {
+	if _, err := f.r.in.Peek(1); err != nil {
+		return err
 	}
-	whole := newBuffer(size)
-	n := 0
-	for _, c := range chunks {
-		n += copy(whole.b[n:], c.b)
+	n := min(f.size-f.got, f.got, maxChunk)
+	if err := f.cover(ctx, f.got+n); err != nil {
+		return err
 	}
-	return whole, nil
+	c := newBuffer(n)
+	f.chunks, f.got = append(f.chunks, c), f.got+n
+	_, err := io.ReadFull(f.r.in, c.b)
+	return err
+}
+
+// cover makes the claim cover n bytes. If the pool is full, it waits for a reservation of the whole rest.
+func (f *arrivingFrame) cover(ctx context.Context, n int) error {
+	if n <= f.held || f.claim.take(int64(n-f.held)) {
+		f.held = max(f.held, n)
+		return nil
+	}
+	now := f.r.budget.now
+	if err := f.claim.await(ctx, int64(f.size-f.held), f.r.pace.pause(now())); err != nil {
+		return err
+	}
+	f.r.pace.resume(now())
+	f.held = f.size
+	return nil
+}
+
+func (f *arrivingFrame) freeChunks() {
+	for _, c := range f.chunks {
+		c.free()
+	}
+	f.chunks = nil
 }

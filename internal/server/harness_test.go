@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -30,7 +31,7 @@ func (f handlerFunc) Handle(ctx context.Context, r *protocol.Request, reply func
 
 // echo answers with the body of the request.
 func echo(_ context.Context, r *protocol.Request, reply func(protocol.Response)) {
-	reply(protocol.Response{Body: protocol.Parts{protocol.BytesPart(r.Body)}})
+	reply(protocol.Response{Body: protocol.Parts{protocol.BytesPart(bytes.Clone(r.Body))}})
 }
 
 // everything serves all versions that exist.

@@ -127,17 +127,15 @@ func TestManyForgedSizes(t *testing.T) {
 	s.await(t, "all open", func() bool { return s.opened == 200 })
 	c := s.dial(t)
 	c.expect(1, "served among them")
-	s.budget.mu.Lock()
-	defer s.budget.mu.Unlock()
-	if s.budget.used > 100 {
-		t.Errorf("%d bytes held", s.budget.used)
+	if n := s.budget.held(); n > 0 {
+		t.Errorf("%d bytes held", n)
 	}
 }
 
 func TestLargeFrames(t *testing.T) {
 	s := start(t, echo, nil)
 	c := s.dial(t)
-	sizes := []int{0, 1, firstChunk - 10, firstChunk, firstChunk + 1, nextChunk * 3, 1<<20 + 5, 300 << 10, 5 << 20}
+	sizes := []int{0, 1, smallFrame - 10, smallFrame, smallFrame + 1, maxChunk * 3, 1<<20 + 5, 300 << 10, 5 << 20}
 	for i, n := range sizes {
 		body := make([]byte, n)
 		for j := range body {

@@ -23,7 +23,7 @@ type Logins struct {
 }
 
 // loginBudgetBytes limits the frames of all clients that are logging in. They have a budget of their own, so that they
-// cannot hold up the requests of others. It exempts small frames, so that they cannot hold up ordinary logins either.
+// cannot hold up the requests of others.
 const loginBudgetBytes = 4 << 20
 
 // secure shakes hands if the listener uses TLS, and begins the login if it uses SASL. One deadline covers both.
@@ -54,7 +54,7 @@ func (c *conn) beginLogin() {
 		c.fail(LoginTimeout, fmt.Errorf("the client did not complete its handshake or login within %v", timeout))
 	})
 	if l := c.listener.SASL; l != nil {
-		c.frames.limit, c.frames.budget = l.MaxFrameBytes, &c.srv.loginBudget
+		c.frames.limit, c.frames.budget = l.MaxFrameBytes, c.srv.loginBudget
 	}
 }
 
@@ -63,7 +63,7 @@ func (c *conn) endLogin() {
 	if c.loggingIn() {
 		c.loginTimer.Stop()
 		c.loginTimer = nil
-		c.frames.limit, c.frames.budget = c.srv.opts.MaxRequestBytes, &c.srv.budget
+		c.frames.limit, c.frames.budget = c.srv.opts.MaxRequestBytes, c.srv.budget
 	}
 }
 
@@ -74,7 +74,6 @@ func (c *conn) screen(buf *buffer) (CloseReason, error) {
 		return c.handle(buf)
 	}
 	v.Answer = withSize(v.Answer)
-	c.frames.budget.release(int64(len(buf.b)))
 	clear(buf.b) // it may hold a password
 	buf.free()
 	// Requests from before a new login, or from before the end of the session, get their responses first.

@@ -172,22 +172,14 @@ func TestUnfinishedLoginsHoldUpNoOtherClient(t *testing.T) {
 		o.MaxQueuedBytes, o.LoginTimeout, o.StallTimeout = loginFrameBytes, time.Hour, time.Hour
 	})
 	s.listen(t, Listener{SASL: plainLogins()})
-	const waiting = 5
-	for range loginBudgetBytes/loginFrameBytes + waiting {
-		s.dial(t).send(frame(make([]byte, loginFrameBytes)...)[:2*firstChunk])
+	for range loginBudgetBytes/loginFrameBytes + 5 {
+		s.dial(t).stall(frame(make([]byte, loginFrameBytes)...))
 	}
-	for deadline, got := time.Now().Add(patience), 0; got != waiting; time.Sleep(time.Millisecond) {
-		s.loginBudget.mu.Lock()
-		got = s.loginBudget.waiting.Len()
-		s.loginBudget.mu.Unlock()
-		if time.Now().After(deadline) {
-			t.Fatalf("%d frames wait for memory, want %d", got, waiting)
-		}
-	}
+	s.loginBudget.until(t, "a login in the lane", func() bool { return s.loginBudget.requests.usual.used > 0 })
 	s.dial(t).logIn().expect(1, strings.Repeat("x", loginFrameBytes))
 	_ = s.Close()
-	if s.loginBudget.used != 0 || s.budget.used != 0 {
-		t.Errorf("%d and %d bytes are still reserved", s.loginBudget.used, s.budget.used)
+	if s.loginBudget.held() != 0 || s.budget.held() != 0 {
+		t.Errorf("%d and %d bytes are still reserved", s.loginBudget.held(), s.budget.held())
 	}
 }
 

@@ -48,15 +48,15 @@ type Options struct {
 
 	// MaxRequestBytes limits the size of a frame (socket.request.max.bytes). 0 means 104857600.
 	MaxRequestBytes int32
-	// MaxQueuedBytes limits the request bytes of all connections (queued.max.request.bytes). A single larger frame is
-	// still accepted alone. 0 or less means no limit.
+	// MaxQueuedBytes limits the memory of the requests and answers of all connections (queued.max.request.bytes). Single
+	// frames that exceed their share of it still get through. 0 or less means no limit.
 	MaxQueuedBytes int64
 	// MaxInFlight limits the unanswered requests of a connection. 0 means 64.
 	MaxInFlight int
 	// IdleTimeout closes a connection that neither sends nor waits for a response (connections.max.idle.ms), or that does
 	// not read its responses. 0 means 10 minutes, and a negative value means no timeout.
 	IdleTimeout time.Duration
-	// StallTimeout ends a connection that has reserved request bytes but stops sending, if MaxQueuedBytes is set. 0
+	// StallTimeout ends a connection that stops sending inside a frame, if MaxQueuedBytes is set. 0
 	// means 30 seconds.
 	StallTimeout time.Duration
 	// LoginTimeout limits the time from accepting a connection to the end of its TLS handshake and its login. 0 means 30

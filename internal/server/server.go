@@ -22,8 +22,8 @@ var ErrClosed = errors.New("server closed")
 type Server struct {
 	opts        Options
 	limits      *limits
-	budget      budget
-	loginBudget budget
+	budget      *budget
+	loginBudget *budget
 	diskReads   chan struct{} // limits concurrent reads from the disk
 	tlsBuffers  chan struct{} // counts the large buffers that tlsWriters hold
 	nextID      atomic.Uint64
@@ -54,12 +54,8 @@ func New(o Options) (*Server, error) {
 		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer),
 		listeners:  make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}
-	s.budget.limit = o.MaxQueuedBytes
-	s.budget.onWait = func() func() {
-		began := s.opts.Now()
-		return func() { s.opts.Metrics.RequestQueued(s.opts.Now().Sub(began)) }
-	}
-	s.loginBudget.limit, s.loginBudget.exempt = loginBudgetBytes, firstChunk
+	s.budget, s.loginBudget = newBudget(o.MaxQueuedBytes, o.Now), newBudget(loginBudgetBytes, o.Now)
+	s.budget.onWait = o.Metrics.RequestQueued
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stopping, s.stop = context.WithCancel(s.ctx)
 	return s, nil

@@ -431,25 +431,21 @@ func TestQueuedBytes(t *testing.T) {
 			r.ReleaseBody()
 		}
 		arrived <- p
-	}, func(o *Options) { o.MaxQueuedBytes = 100 })
+	}, new(steppedClock).withBudget(100))
 	a, b, c := s.dial(t), s.dial(t), s.dial(t)
-	a.send(request(1, bytes.Repeat([]byte("f"), 80)...))
+	a.send(request(1, bytes.Repeat([]byte("f"), smallFrame)...))
 	<-arrived
-	b.send(request(2, bytes.Repeat([]byte("k"), 80)...))
+	b.send(request(2, bytes.Repeat([]byte("k"), smallFrame)...))
 	holding := <-arrived
-	c.send(request(3, bytes.Repeat([]byte("k"), 500)...)) // larger than all: waits until nothing is held
-	select {
-	case p := <-arrived:
-		t.Fatalf("request %d came through", p.id)
-	case <-time.After(20 * time.Millisecond):
-	}
+	c.send(request(3, bytes.Repeat([]byte("k"), smallFrame)...))
+	s.budget.until(t, "request 3 waits", func() bool { return len(s.budget.requests.usual.waiting) == 1 })
 	holding.reply(protocol.Response{})
 	b.receive()
 	if p := <-arrived; p.id != 3 {
 		t.Fatalf("request %d came through", p.id)
 	}
 	_ = c.Close() // closing releases the budget of the unanswered request
-	b.send(request(4, bytes.Repeat([]byte("k"), 80)...))
+	b.send(request(4, bytes.Repeat([]byte("k"), smallFrame)...))
 	if p := <-arrived; p.id != 4 {
 		t.Fatalf("request %d came through", p.id)
 	}

@@ -42,6 +42,9 @@ func newSocket(raw syscall.RawConn) *socket {
 func (s *socket) Read(p []byte) (int, error) {
 	s.into, s.n, s.err = p, 0, nil
 	err := s.raw.Read(s.step)
+	if isTimeout(err) && s.lowat > 1 && s.raw.Control(func(fd uintptr) { s.read(fd) }) == nil && s.n > 0 {
+		err = nil // the client is slow but not silent: its bytes were too few to wake the reader
+	}
 	s.into = nil
 	switch {
 	case err != nil:

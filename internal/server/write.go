@@ -154,9 +154,15 @@ func (w *partWriter) bytes(b []byte) error {
 	if w.tls != nil {
 		return w.tls.bytes(b)
 	}
-	w.gather = append(w.gather, b)
-	if w.size += int64(len(b)); w.size > flushAbove {
-		return w.flush()
+	for len(b) > 0 { // in pieces, so that the client's pace shows
+		n := min(len(b), flushAbove)
+		w.gather, w.size, b = append(w.gather, b[:n]), w.size+int64(n), b[n:]
+		if w.size < flushAbove {
+			break
+		}
+		if err := w.flush(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -195,7 +201,9 @@ func (w *partWriter) send(fd uintptr, pos, n int64) (int64, error) {
 	if err := w.extendDeadline(); err != nil {
 		return 0, err
 	}
-	return sendfile(w.raw, fd, pos, n)
+	sent, err := sendfile(w.raw, fd, pos, n)
+	w.conn.wrote(sent)
+	return sent, err
 }
 
 // copy reads a range of a file and adds it.
@@ -238,7 +246,8 @@ func (w *partWriter) flush() error {
 		return err
 	}
 	w.rest = w.gather // WriteTo consumes it
-	_, err := w.rest.WriteTo(w.conn.net)
+	n, err := w.rest.WriteTo(w.conn.net)
+	w.conn.wrote(n)
 	return err
 }
 

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"sync"
+	"time"
+)
+
+// A client keeps pace if it moves paceBytes per second, and is never more than paceGrace late. Time that it has saved
+// beyond paceGrace is lost, so a quick start does not pay for a slow end.
+const (
+	paceBytes = 1 << 20
+	paceGrace = 500 * time.Millisecond
+)
+
+// pace follows one direction of a connection while the server holds memory for it and waits for the client.
+type pace struct {
+	// evict closes the connection, because others need its memory.
+	evict func()
+
+	mu       sync.Mutex
+	due      time.Time     // from then on the client is behind; zero while the server does not wait for it
+	late     time.Duration // how much of paceGrace was used up when the last wait ended
+	finished int           // frames that needed the budget and came to their end
+}
+
+// start begins a wait for the client.
+func (p *pace) start(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.due = now.Add(paceGrace - p.late)
+}
+
+// moved credits the client with n bytes.
+func (p *pace) moved(now time.Time, n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.due.IsZero() {
+		left := p.due.Sub(now) + time.Duration(n)*time.Second/paceBytes
+		p.due = now.Add(min(max(left, 0), paceGrace))
+	}
+}
+
+// pause ends a wait, and reports whether the client has next to no grace left.
+func (p *pace) pause(now time.Time) (slow bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.due.IsZero() {
+		p.late, p.due = paceGrace-max(p.due.Sub(now), 0), time.Time{}
+	}
+	return p.late > paceGrace*4/5
+}
+
+// resume begins a wait with at least half of the grace, so that a client that was behind can catch up.
+func (p *pace) resume(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.due = now.Add(paceGrace - min(p.late, paceGrace/2))
+}
+
+// finish ends a wait at the end of a frame.
+func (p *pace) finish(now time.Time) {
+	p.pause(now)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.finished++
+}
+
+func (p *pace) behind(now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.due.IsZero() && !now.Before(p.due)
+}
+
+func (p *pace) framesFinished() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.finished
+}
