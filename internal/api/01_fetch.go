@@ -59,6 +59,8 @@ type fetching struct {
 	waited  bool
 	// readable is the sum over wanted.
 	readable int64
+	// converted is the size of the records that the response holds in memory, for a client before v4.
+	converted int64
 	// eager ends the wait when a high watermark moves, because the consumers of a follower can read only up to it.
 	eager bool
 	// endpoints holds the addresses of the leaders that the response names.
@@ -106,6 +108,9 @@ func (a *API) startFetch(f *fetching) {
 		return
 	}
 	f.releaseSlices()
+	if f.c.version() < batchFetch {
+		f.c.request.Reserve(0)
+	}
 	a.parkFetch(f, wait)
 }
 
@@ -165,7 +170,7 @@ func (w *wanted) found(p *replica.Partition, err error) {
 func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, bytes int, immediate bool) {
 	left := int(f.request.MaxBytes)
 	minOne := f.c.version() >= boundedFetch
-	f.endpoints = nil
+	f.endpoints, f.converted = nil, 0
 	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
 	for i := range f.wanted {
 		w := &f.wanted[i]
@@ -273,7 +278,7 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 			EndOffset: result.Diverging.EndOffset}
 		return answer, nil
 	}
-	if err := a.fillRecords(&answer, w, result.Slice, f.c.version()); err != nil {
+	if err := a.fillRecords(f, &answer, w, result.Slice); err != nil {
 		return protocol.FetchPartitionResponse{}, err
 	}
 	if f.request.IsolationLevel == int8(commitlog.ReadCommitted) {
@@ -282,18 +287,23 @@ func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (prot
 	return answer, nil
 }
 
-// fillRecords puts the bytes read into the answer, as they are on disk, or converted for clients before v4.
-func (a *API) fillRecords(answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice, version int16) error {
-	switch {
+// fillRecords puts the bytes read into the answer, as they are on disk, or converted for clients before v4. Those
+// get no records while the memory budget has no room for them, and ask again.
+func (a *API) fillRecords(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice) error {
+	switch version := f.c.version(); {
 	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
 		return nil
 	case version < batchFetch:
+		if !f.c.request.Reserve(f.converted + int64(s.SizeBytes)) {
+			return nil
+		}
 		w.truncated = s.FirstBatchCut
 		old, err := a.downConvert(s, w.in.FetchOffset, version)
 		if err != nil {
 			return err
 		}
 		answer.Records, w.sizeBytes = protocol.BytesPart(old), len(old)
+		f.converted += int64(len(old))
 	default:
 		answer.Records, w.sizeBytes = protocol.FilePart(s.File, s.Pos, int64(s.SizeBytes)), s.SizeBytes
 	}

@@ -29,15 +29,21 @@ func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Respon
 	response := answerTo[*kmsg.ListOffsetsResponse](request)
 	if known := request.IsolationLevel == 0 || request.IsolationLevel == int8(commitlog.ReadCommitted); !known ||
 		request.Version == 0 {
+		seen := seenNames[partitionKey]{}
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
 			out.Topic = t.Topic
 			for _, p := range t.Partitions {
+				var one kmsg.ListOffsetsResponseTopicPartition
 				if known {
-					out.Partitions = append(out.Partitions, a.listOffset(c, request, t.Topic, p))
+					one = a.listOffset(c, request, t.Topic, p)
 				} else {
-					out.Partitions = append(out.Partitions, a.noOffset(c, request, p, kerr.UnknownServerError))
+					one = a.noOffset(c, request, p, kerr.UnknownServerError)
 				}
+				if seen.again(partitionKey{topic: t.Topic, partition: p.Partition}) && !c.chargeRepeat(memoryOf(&one)) {
+					return nil
+				}
+				out.Partitions = append(out.Partitions, one)
 			}
 			response.Topics = append(response.Topics, out)
 		}

@@ -22,10 +22,6 @@ import (
 // notAsked is the bit field of authorized operations that were not asked for.
 const notAsked = math.MinInt32
 
-// metadataBuilders is how many Metadata responses are built at a time. A request of a few bytes can ask for every
-// partition, and the response takes several times its encoded size until it is encoded.
-const metadataBuilders = 4
-
 func (a *API) metadata(c *call) {
 	decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
 	if err != nil {
@@ -36,13 +32,12 @@ func (a *API) metadata(c *call) {
 	if a.createsMissing(request) {
 		a.createMissing(c, request)
 	}
-	c.reply(a.encodeMetadata(c, request))
-}
-
-func (a *API) encodeMetadata(c *call, request *kmsg.MetadataRequest) protocol.Response {
-	a.buildingMetadata <- struct{}{}
-	defer func() { <-a.buildingMetadata }()
-	return c.encode(a.buildMetadata(c, request))
+	a.answerQuery(c, func() kmsg.Response {
+		if !a.becomeBuilder(c) {
+			return nil
+		}
+		return a.buildMetadata(c, request)
+	})
 }
 
 func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {

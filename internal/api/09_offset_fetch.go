@@ -20,22 +20,39 @@ const (
 	groupsInFetch     = 8
 )
 
-func (a *API) offsetFetch(c *call, request *kmsg.OffsetFetchRequest, done func(kmsg.Response)) {
-	response := answerTo[*kmsg.OffsetFetchResponse](request)
+func (a *API) offsetFetch(c *call, request *kmsg.OffsetFetchRequest) kmsg.Response {
+	response, groups := answerTo[*kmsg.OffsetFetchResponse](request), request.Groups
 	if request.Version < groupsInFetch {
-		a.fetchGroup(c, oneGroup(request), request.RequireStable, func(g kmsg.OffsetFetchResponseGroup) {
-			fillOneGroup(response, g)
-			done(response)
+		groups = []kmsg.OffsetFetchRequestGroup{oneGroup(request)}
+	}
+	if !c.chargeRepeatedOffsets(groups) {
+		return nil
+	}
+	response.Groups = answerEach(a, c, groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group },
+		func(asked kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup)) {
+			a.fetchGroup(c, asked, request.RequireStable, done)
 		})
-		return
+	if request.Version < groupsInFetch && c.unanswerable == nil {
+		fillOneGroup(response, response.Groups[0])
 	}
-	put := gather(len(request.Groups), func(all []kmsg.OffsetFetchResponseGroup) {
-		response.Groups = all
-		done(response)
-	})
-	for i, asked := range request.Groups {
-		a.fetchGroup(c, asked, request.RequireStable, func(g kmsg.OffsetFetchResponseGroup) { put(i, g) })
+	return response
+}
+
+// chargeRepeatedOffsets charges each partition that a group's entry repeats with the default limit of an offset's
+// metadata.
+func (c *call) chargeRepeatedOffsets(groups []kmsg.OffsetFetchRequestGroup) bool {
+	const metadataBytes = 4096
+	for _, g := range groups {
+		seen := seenNames[partitionKey]{}
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				if seen.again(partitionKey{t.Topic, t.TopicID, p}) && !c.chargeRepeat(metadataBytes) {
+					return false
+				}
+			}
+		}
 	}
+	return true
 }
 
 // oneGroup converts an older request to the form of v8.

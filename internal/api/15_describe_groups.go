@@ -17,26 +17,24 @@ import (
 
 const notFoundInDescribe = 6
 
-func (a *API) describeGroups(c *call, request *kmsg.DescribeGroupsRequest, done func(kmsg.Response)) {
+func (a *API) describeGroups(c *call, request *kmsg.DescribeGroupsRequest) kmsg.Response {
 	response := answerTo[*kmsg.DescribeGroupsResponse](request)
-	put := gather(len(request.Groups), func(all []kmsg.DescribeGroupsResponseGroup) {
-		response.Groups = all
-		done(response)
-	})
-	for i, id := range request.Groups {
+	describe := func(id string, done func(kmsg.DescribeGroupsResponseGroup)) {
 		set := func(d group.Description, err error) {
 			out := a.describedGroup(c, id, d, err)
 			if out.ErrorCode == none && request.IncludeAuthorizedOperations {
 				out.AuthorizedOperations = a.operations(c, auth.Group(id))
 			}
-			put(i, out)
+			done(out)
 		}
 		if !a.allowed(c, auth.Describe, auth.Group(id)) {
 			set(group.Description{}, kerr.GroupAuthorizationFailed)
-			continue
+			return
 		}
 		a.Groups.Describe(id, set)
 	}
+	response.Groups = answerEach(a, c, request.Groups, itself, describe)
+	return response
 }
 
 func (a *API) describedGroup(c *call, id string, d group.Description, err error) kmsg.DescribeGroupsResponseGroup {

@@ -11,15 +11,15 @@ import (
 //
 // v1: kinds of patterns (KIP-290). v2: flexible. v3: user principals of delegation tokens (KIP-373).
 
-func (a *API) describeACLs(c *call, request *kmsg.DescribeACLsRequest, done func(kmsg.Response)) {
+func (a *API) describeACLs(c *call, request *kmsg.DescribeACLsRequest) kmsg.Response {
 	filter, err := aclFilter(request.Version, kmsg.DeleteACLsRequestFilter{ResourceType: request.ResourceType,
 		ResourceName: request.ResourceName, ResourcePatternType: request.ResourcePatternType,
 		Principal: request.Principal, Host: request.Host, Operation: request.Operation,
 		PermissionType: request.PermissionType})
 	switch {
 	case err != nil:
-		a.malformed(c, err)
-		return
+		c.unanswerable = err
+		return nil
 	case !a.Authorizer.UsesACLs():
 		err = wireError(kerr.SecurityDisabled, "No Authorizer is configured on the broker")
 	case !a.allowed(c, auth.Describe, auth.Cluster):
@@ -31,7 +31,7 @@ func (a *API) describeACLs(c *call, request *kmsg.DescribeACLsRequest, done func
 	} else {
 		response.ErrorMessage, response.Resources = kmsg.StringPtr(""), describedACLs(a.Authorizer.ACLs(), filter)
 	}
-	done(response)
+	return response
 }
 
 // describedACLs groups the ACLs that match a filter by their pattern.

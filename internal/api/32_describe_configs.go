@@ -26,9 +26,11 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 			return a.refuseDescription(c, request, kerr.InvalidRequest)
 		}
 	}
+	seen := seenNames[metadata.ConfigResource]{}
 	for _, r := range request.Resources {
 		out := describedResource(r)
-		entries, err := a.resourceConfigs(c, metadata.ResourceType(r.ResourceType), r.ResourceName)
+		resource := metadata.ConfigResource{Type: metadata.ResourceType(r.ResourceType), Name: r.ResourceName}
+		entries, err := a.resourceConfigs(c, resource.Type, resource.Name)
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage, entries = a.failed(c, err), describeErrorText(err), nil
 		}
@@ -36,6 +38,9 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, e.Name) {
 				out.Configs = append(out.Configs, describedConfig(request, e))
 			}
+		}
+		if seen.again(resource) && !c.chargeRepeat(memoryOf(&out)) {
+			return nil
 		}
 		response.Resources = append(response.Resources, out)
 	}

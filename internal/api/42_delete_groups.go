@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +14,9 @@ import (
 func (a *API) deleteGroups(c *call, request *kmsg.DeleteGroupsRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.DeleteGroupsResponse](request)
 	var ids []string
+	seen := seenNames[string]{}
 	for _, id := range request.Groups {
-		if !slices.Contains(ids, id) {
+		if !seen.again(id) {
 			ids = append(ids, id)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest) kmsg.Response {
 	response := answerTo[*kmsg.DescribeProducersResponse](request)
+	seen := seenNames[partitionKey]{}
 	for _, t := range request.Topics {
 		out := kmsg.NewDescribeProducersResponseTopic()
 		out.Topic = t.Topic
@@ -30,6 +31,9 @@ func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest)
 				p.ErrorCode, p.ErrorMessage = a.failed(c, refused), text
 			} else {
 				a.describePartitionProducers(c, t.Topic, &p)
+			}
+			if seen.again(partitionKey{topic: t.Topic, partition: id}) && !c.chargeRepeat(memoryOf(&p)) {
+				return nil
 			}
 			out.Partitions = append(out.Partitions, p)
 		}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"sync"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,32 +12,25 @@ import (
 //
 // v0: KIP-664.
 
-func (a *API) describeTransactions(c *call, request *kmsg.DescribeTransactionsRequest, done func(kmsg.Response)) {
-	response := answerTo[*kmsg.DescribeTransactionsResponse](request)
-	response.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState,
-		len(request.TransactionalIDs))
-	var left sync.WaitGroup
-	left.Add(len(request.TransactionalIDs))
-	for i, id := range request.TransactionalIDs {
-		out := &response.TransactionStates[i]
-		*out = kmsg.NewDescribeTransactionsResponseTransactionState()
+func (a *API) describeTransactions(c *call, request *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	describe := func(id string, done func(kmsg.DescribeTransactionsResponseTransactionState)) {
+		out := kmsg.NewDescribeTransactionsResponseTransactionState()
 		out.TransactionalID = id
 		if !a.allowed(c, auth.Describe, auth.TransactionalID(id)) {
 			out.ErrorCode = a.failed(c, kerr.TransactionalIDAuthorizationFailed)
-			left.Done()
-			continue
+			done(out)
+			return
 		}
 		a.Transactions.Describe(id, func(d txn.Description, err error) {
 			if out.ErrorCode = a.failed(c, err); err == nil {
-				a.describeTransaction(c, d, out)
+				a.describeTransaction(c, d, &out)
 			}
-			left.Done()
+			done(out)
 		})
 	}
-	go func() {
-		left.Wait()
-		done(response)
-	}()
+	response := answerTo[*kmsg.DescribeTransactionsResponse](request)
+	response.TransactionStates = answerEach(a, c, request.TransactionalIDs, itself, describe)
+	return response
 }
 
 func (a *API) describeTransaction(c *call, d txn.Description, out *kmsg.DescribeTransactionsResponseTransactionState) {

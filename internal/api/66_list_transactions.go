@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,31 +12,28 @@ import (
 //
 // v0: KIP-664. v1: by duration (KIP-994). v2: by pattern (KIP-1152).
 
-func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest, done func(kmsg.Response)) {
+func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest) kmsg.Response {
 	response := answerTo[*kmsg.ListTransactionsResponse](request)
 	f, unknown, err := transactionFilter(request)
 	if err != nil {
 		response.ErrorCode = a.failed(c, kerr.InvalidRegularExpression)
-		done(response)
-		return
+		return response
 	}
-	a.Transactions.List(f, func(all []txn.Listed, err error) {
-		if err != nil {
-			response.ErrorCode = a.failed(c, err)
-			done(response)
-			return
+	all, err := awaitList(a, c, func(done func([]txn.Listed, error)) { a.Transactions.List(f, done) })
+	if err != nil {
+		response.ErrorCode = a.failed(c, err)
+		return response
+	}
+	response.UnknownStateFilters = unknown
+	for _, one := range all {
+		if !a.allowed(c, auth.Describe, auth.TransactionalID(one.ID)) {
+			continue
 		}
-		response.UnknownStateFilters = unknown
-		for _, one := range all {
-			if !a.allowed(c, auth.Describe, auth.TransactionalID(one.ID)) {
-				continue
-			}
-			response.TransactionStates = append(response.TransactionStates,
-				kmsg.ListTransactionsResponseTransactionState{TransactionalID: one.ID, ProducerID: one.ProducerID,
-					TransactionState: one.State.String()})
-		}
-		done(response)
-	})
+		response.TransactionStates = append(response.TransactionStates,
+			kmsg.ListTransactionsResponseTransactionState{TransactionalID: one.ID, ProducerID: one.ProducerID,
+				TransactionState: one.State.String()})
+	}
+	return response
 }
 
 // transactionFilter builds the filter of a request. It also returns the unknown state names, which the response lists.
@@ -47,10 +42,14 @@ func transactionFilter(request *kmsg.ListTransactionsRequest) (f txn.Filter, unk
 	if request.Version >= 1 {
 		f.MinDurationMs = request.DurationFilterMillis
 	}
+	seen := seenNames[string]{}
 	for _, name := range request.StateFilters {
+		if seen.again(name) {
+			continue
+		}
 		if s, ok := txn.ParseState(name); ok {
 			f.States = append(f.States, s)
-		} else if !slices.Contains(unknown, name) {
+		} else {
 			unknown = append(unknown, name)
 		}
 	}

@@ -20,15 +20,11 @@ const (
 	consumerMember = 1
 )
 
-func (a *API) consumerGroupDescribe(c *call, request *kmsg.ConsumerGroupDescribeRequest, done func(kmsg.Response)) {
+func (a *API) consumerGroupDescribe(c *call, request *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
 	response := answerTo[*kmsg.ConsumerGroupDescribeResponse](request)
-	put := gather(len(request.Groups), func(all []kmsg.ConsumerGroupDescribeResponseGroup) {
-		response.Groups = all
-		done(response)
-	})
-	for i, id := range request.Groups {
+	describe := func(id string, done func(kmsg.ConsumerGroupDescribeResponseGroup)) {
 		set := func(d group.ConsumerDescription, err error) {
-			put(i, a.describedConsumers(c, id, d, err, request.IncludeAuthorizedOperations))
+			done(a.describedConsumers(c, id, d, err, request.IncludeAuthorizedOperations))
 		}
 		switch {
 		case !a.consumerGroups():
@@ -39,6 +35,8 @@ func (a *API) consumerGroupDescribe(c *call, request *kmsg.ConsumerGroupDescribe
 			a.Groups.DescribeConsumers(id, set)
 		}
 	}
+	response.Groups = answerEach(a, c, request.Groups, itself, describe)
+	return response
 }
 
 func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription, err error, operations bool,

@@ -11,22 +11,20 @@ import (
 //
 // v1 is the first stable version (KIP-932).
 
-func (a *API) shareGroupDescribe(c *call, request *kmsg.ShareGroupDescribeRequest, done func(kmsg.Response)) {
+func (a *API) shareGroupDescribe(c *call, request *kmsg.ShareGroupDescribeRequest) kmsg.Response {
 	response := answerTo[*kmsg.ShareGroupDescribeResponse](request)
-	put := gather(len(request.GroupIDs), func(all []kmsg.ShareGroupDescribeResponseGroup) {
-		response.Groups = all
-		done(response)
-	})
-	for i, id := range request.GroupIDs {
+	describe := func(id string, done func(kmsg.ShareGroupDescribeResponseGroup)) {
 		set := func(d group.ConsumerDescription, err error) {
-			put(i, a.describedShares(c, id, d, err, request.IncludeAuthorizedOperations))
+			done(a.describedShares(c, id, d, err, request.IncludeAuthorizedOperations))
 		}
 		if err := a.mayShare(c, auth.Describe, id); err != nil {
 			set(group.ConsumerDescription{}, err)
-			continue
+			return
 		}
 		a.Groups.DescribeShares(id, set)
 	}
+	response.Groups = answerEach(a, c, request.GroupIDs, itself, describe)
+	return response
 }
 
 func (a *API) describedShares(c *call, id string, d group.ConsumerDescription, err error, operations bool,

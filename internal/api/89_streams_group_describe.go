@@ -11,15 +11,11 @@ import (
 
 // StreamsGroupDescribe (89), from KIP-1071.
 
-func (a *API) streamsGroupDescribe(c *call, request *kmsg.StreamsGroupDescribeRequest, done func(kmsg.Response)) {
+func (a *API) streamsGroupDescribe(c *call, request *kmsg.StreamsGroupDescribeRequest) kmsg.Response {
 	response := answerTo[*kmsg.StreamsGroupDescribeResponse](request)
-	put := gather(len(request.Groups), func(all []kmsg.StreamsGroupDescribeResponseGroup) {
-		response.Groups = all
-		done(response)
-	})
-	for i, id := range request.Groups {
+	describe := func(id string, done func(kmsg.StreamsGroupDescribeResponseGroup)) {
 		set := func(d group.StreamsDescription, err error) {
-			put(i, a.describedStreams(c, id, d, err, request.IncludeAuthorizedOperations))
+			done(a.describedStreams(c, id, d, err, request.IncludeAuthorizedOperations))
 		}
 		switch {
 		case !a.streamsGroups():
@@ -30,6 +26,8 @@ func (a *API) streamsGroupDescribe(c *call, request *kmsg.StreamsGroupDescribeRe
 			a.Groups.DescribeStreams(id, set)
 		}
 	}
+	response.Groups = answerEach(a, c, request.Groups, itself, describe)
+	return response
 }
 
 func (a *API) describedStreams(c *call, id string, d group.StreamsDescription, err error, operations bool,

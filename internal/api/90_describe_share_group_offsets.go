@@ -20,31 +20,29 @@ import (
 
 type describedOffsets = kmsg.DescribeShareGroupOffsetsResponseGroup
 
-func (a *API) describeShareGroupOffsets(c *call, request *kmsg.DescribeShareGroupOffsetsRequest,
-	done func(kmsg.Response)) {
-	response := answerTo[*kmsg.DescribeShareGroupOffsetsResponse](request)
-	put := gather(len(request.Groups), func(all []describedOffsets) {
-		response.Groups = all
-		done(response)
-	})
-	for i, in := range request.Groups {
+func (a *API) describeShareGroupOffsets(c *call, request *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
+	type entry = kmsg.DescribeShareGroupOffsetsRequestGroup
+	describe := func(in entry, done func(describedOffsets)) {
 		out := describedOffsets{GroupID: in.GroupID}
 		switch err := a.mayShare(c, auth.Describe, in.GroupID); {
 		case err != nil:
 			out.ErrorCode = a.failed(c, err)
-			put(i, out)
+			done(out)
 		case in.Topics != nil:
 			asked, hidden := a.askedShareOffsets(c, in.Topics)
-			a.shareOffsets(c, out, asked, hidden, func(out describedOffsets) { put(i, out) })
+			a.shareOffsets(c, out, asked, hidden, done)
 		default:
 			a.Groups.SharedPartitions(in.GroupID, func(topics []group.DescribedPartitions, err error) {
 				if err != nil {
 					out.ErrorCode, out.ErrorMessage, topics = a.failed(c, err), errorText(err), nil
 				}
-				a.shareOffsets(c, out, a.visibleShareOffsets(c, topics), nil, func(out describedOffsets) { put(i, out) })
+				a.shareOffsets(c, out, a.visibleShareOffsets(c, topics), nil, done)
 			})
 		}
 	}
+	response := answerTo[*kmsg.DescribeShareGroupOffsetsResponse](request)
+	response.Groups = answerEach(a, c, request.Groups, func(in entry) string { return in.GroupID }, describe)
+	return response
 }
 
 // askedShareOffsets returns each partition once. Those that the caller may not see come apart, with their error.

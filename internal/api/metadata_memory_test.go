@@ -34,8 +34,8 @@ func TestFewMetadataResponsesAreBuiltAtOnce(t *testing.T) {
 			go w.send(t.Context(), kmsg.NewPtrMetadataRequest())
 		}
 		synctest.Wait()
-		if n := held.readers.Load(); n != metadataBuilders {
-			t.Errorf("%d responses are built at once, want %d", n, metadataBuilders)
+		if n := held.readers.Load(); n != builders {
+			t.Errorf("%d responses are built at once, want %d", n, builders)
 		}
 		close(held.release)
 		synctest.Wait()

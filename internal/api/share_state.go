@@ -61,6 +61,10 @@ func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
 	if allowed && (r.hollow || r.group == "") {
 		r.parts = nil
 	}
+	if r.op == sharestate.Read && !c.chargeRepeatedStates(r.parts) {
+		done(nil)
+		return
+	}
 	c.waits(a.Clock())
 	put := gather(len(r.parts), func(answers []stateAnswer) {
 		c.woken(a.Clock())
@@ -90,6 +94,18 @@ func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
 			answered(sharestate.State{}, kerr.ClusterAuthorizationFailed)
 		}
 	}
+}
+
+// chargeRepeatedStates charges each share partition that is read again as a large state, because all parts run at once.
+func (c *call) chargeRepeatedStates(parts []sharestate.Request) bool {
+	const stateBytes = 256 << 10
+	seen := seenNames[sharestate.Key]{}
+	for _, part := range parts {
+		if seen.again(part.Key) && !c.chargeRepeat(stateBytes) {
+			return false
+		}
+	}
+	return true
 }
 
 // stateFailures begin Kafka's messages for the failures of the coordinator itself, in the order of the API keys.

@@ -87,7 +87,11 @@ func (c *call) chargeTime() int32 {
 
 // encode charges a request and encodes its response, with the throttle time if it has that field.
 func (c *call) encode(r kmsg.Response) protocol.Response {
-	if ms := c.chargeTime(); ms > 0 {
+	ms := c.chargeTime()
+	if c.unanswerable != nil {
+		return protocol.Response{Close: true, Err: c.unanswerable}
+	}
+	if ms > 0 {
 		if throttled, ok := r.(kmsg.SetThrottleResponse); ok {
 			throttled.SetThrottle(ms)
 		}

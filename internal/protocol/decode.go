@@ -1,6 +1,10 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // decodeSlack is the memory that decoding may allocate even for the smallest body.
 const decodeSlack = 8 << 20
@@ -8,6 +12,17 @@ const decodeSlack = 8 << 20
 // DecodeBound returns the most memory, in bytes, that the decoded form of a body of n bytes may take. A request that
 // would take more is malformed, because it would need some hundred thousand nearly empty elements.
 func DecodeBound(n int) int64 { return 2*int64(n) + decodeSlack }
+
+// maxEntries limits the elements of all arrays of a request, because a partition of 4 bytes gets an answer of about
+// 100. An error text or a record for an element can repeat the topic or group that it is listed under, so the element
+// counts once more for each nameBytesPerEntry of that name.
+const (
+	maxEntries        = 250_000
+	nameBytesPerEntry = 128
+)
+
+var errTooManyEntries = fmt.Errorf("the lists have more than %d entries, of which those under long names count "+
+	"several times: split the request", maxEntries)
 
 // DecodeRequest decodes the body of a request outside of the path of records. Strings are copies, byte fields alias
 // the body. It allocates at most [DecodeBound] of the body. Bytes that follow the end of the message are ignored, as

@@ -189,3 +189,23 @@ func TestNullArrays(t *testing.T) {
 		}
 	}
 }
+
+// Partitions cost a request 4 bytes and its answer many more, most of all if each error text repeats a long name.
+func TestEntriesAreLimited(t *testing.T) {
+	for _, c := range []struct {
+		name, partitions int
+		refused          bool
+	}{{1, maxEntries - 1, false}, {1, maxEntries, true}, {249, 100_000, false}, {30_000, 2000, true}} {
+		req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{
+			{Topic: string(make([]byte, c.name)), Partitions: make([]int32, c.partitions)}}}
+		if _, err := DecodeRequest(RequestHeader{Key: req.Key()}, req.AppendTo(nil)); (err != nil) != c.refused {
+			t.Errorf("%d partitions under a name of %d bytes: %v", c.partitions, c.name, err)
+		}
+	}
+	fetch := &kmsg.FetchRequest{Version: 4, Topics: []kmsg.FetchRequestTopic{
+		{Partitions: make([]kmsg.FetchRequestTopicPartition, maxEntries)}}}
+	padded := append(fetch.AppendTo(nil), make([]byte, 8<<20)...)
+	if err := new(FetchRequest).Parse(4, padded, nil); !errors.Is(err, errTooManyEntries) {
+		t.Errorf("a fetch of too many partitions: %v", err)
+	}
+}

@@ -93,8 +93,8 @@ func (r *FetchRequest) Parse(version int16, body []byte, names *Names) error {
 	var size counter
 	count := newReader(body, version >= fetchFlexible)
 	walkFetch(&count, version, &size)
-	if count.ok() && size.bytes() > DecodeBound(len(body)) {
-		count.Fail(errTooLarge)
+	if err := size.check(len(body)); count.ok() && err != nil {
+		count.Fail(err)
 	}
 	if err := count.malformed(keyFetch, version); err != nil {
 		return err

@@ -49,8 +49,8 @@ func (r *ProduceRequest) Parse(version int16, body []byte, names *Names) error {
 	var size counter
 	count := newReader(body, version >= produceFlexible)
 	walkProduce(&count, version, &size)
-	if count.ok() && size.bytes() > DecodeBound(len(body)) {
-		count.Fail(errTooLarge)
+	if err := size.check(len(body)); count.ok() && err != nil {
+		count.Fail(err)
 	}
 	if err := count.malformed(keyProduce, version); err != nil {
 		return err
@@ -71,6 +71,17 @@ type counter struct {
 func (c counter) bytes() int64 {
 	const topic, partition, index = 64, 80, 4
 	return int64(c.topics+c.forgotten)*topic + int64(c.partitions)*partition + int64(c.indexes)*index
+}
+
+// check applies the limits of a body of n bytes.
+func (c counter) check(n int) error {
+	switch {
+	case c.bytes() > DecodeBound(n):
+		return errTooLarge
+	case c.topics+c.partitions+c.forgotten+c.indexes > maxEntries:
+		return errTooManyEntries
+	}
+	return nil
 }
 
 // walkProduce checks a body from end to end and counts its elements.

@@ -174,6 +174,8 @@ type walker struct {
 	version int16
 	memory  int64
 	bound   int64
+	entries int // see maxEntries
+	name    int // the length of the longest name that the current field is listed under
 }
 
 const (
@@ -190,6 +192,7 @@ func (w *walker) takes(n int64) {
 }
 
 func (w *walker) walk(fields []field) {
+	defer func(outer int) { w.name = outer }(w.name)
 	for i := range fields {
 		f := &fields[i]
 		if w.version < f.from || w.version > f.to {
@@ -199,7 +202,9 @@ func (w *walker) walk(fields []field) {
 		case fixed:
 			w.Skip(f.size)
 		case str:
-			w.takes(int64(len(w.string())) + stringMemory)
+			n := len(w.string())
+			w.name = max(w.name, n)
+			w.takes(int64(n) + stringMemory)
 		case nullableStr:
 			w.takes(int64(len(w.nullableString())) + stringMemory)
 		case blob, nullableBlob: // null counts as empty
@@ -231,6 +236,12 @@ func (w *walker) elements(f *field) {
 	if n <= 0 {
 		return
 	}
+	if f.size > 1 { // single bytes, such as the verdicts on records, get no answers of their own
+		w.entries += n * (1 + w.name/nameBytesPerEntry)
+	}
+	if w.entries > maxEntries {
+		w.Fail(errTooManyEntries)
+	}
 	memory := int64(n) * int64(f.size)
 	w.takes(memory + memory/4 + stringMemory) // the runtime rounds up
 	if len(f.fields) == 1 && f.fields[0].kind == fixed {
@@ -253,9 +264,10 @@ func (w *walker) tagged(f *field) {
 			w.takes(tagMemory)
 			return false
 		}
-		inner := walker{reader: *v, version: w.version, memory: w.memory, bound: w.bound}
+		inner := *w
+		inner.reader = *v
 		inner.walk(fields)
-		w.memory, *v = inner.memory, inner.reader
+		w.memory, w.entries, *v = inner.memory, inner.entries, inner.reader
 		return true
 	})
 }

@@ -1,0 +1,63 @@
+package api
+
+import (
+	"fmt"
+	"reflect"
+)
+
+// Where Kafka answers each repetition of a name in full, a few bytes of a request could take any amount of memory.
+const (
+	// maxRepeatedBytes limits the answers to all repetitions in one request.
+	maxRepeatedBytes = 4 << 20
+	// minRepeatedBytes stands for the time that even a short answer takes.
+	minRepeatedBytes = 1 << 10
+)
+
+var errRepeats = fmt.Errorf("the request repeats names so often that the repeated answers exceed %d MiB: "+
+	"name each group, resource or partition once", maxRepeatedBytes>>20)
+
+// seenNames finds the repeated names of a request.
+type seenNames[K comparable] map[K]struct{}
+
+// again notes a name and reports whether it was noted before.
+func (s seenNames[K]) again(name K) bool {
+	before := len(s)
+	s[name] = struct{}{}
+	return len(s) == before
+}
+
+// chargeRepeat counts the answer to a repeated name. Above the limit it returns false, and the handler should stop.
+func (c *call) chargeRepeat(bytes int64) bool {
+	if c.repeated += max(bytes, minRepeatedBytes); c.repeated > maxRepeatedBytes {
+		c.unanswerable = errRepeats
+	}
+	return c.unanswerable == nil
+}
+
+// memoryOf returns the memory of a part of a response, which is more than its encoded size.
+func memoryOf(pointer any) int64 { return memoryBehind(reflect.ValueOf(pointer)) }
+
+// memoryBehind returns the memory that v refers to.
+func memoryBehind(v reflect.Value) (n int64) {
+	switch v.Kind() {
+	case reflect.String:
+		return int64(v.Len())
+	case reflect.Pointer:
+		if !v.IsNil() {
+			return int64(v.Type().Elem().Size()) + memoryBehind(v.Elem())
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			n += memoryBehind(v.Field(i))
+		}
+	case reflect.Slice:
+		element := v.Type().Elem()
+		n = int64(v.Len()) * int64(element.Size())
+		if kind := element.Kind(); kind == reflect.String || kind == reflect.Struct {
+			for i := range v.Len() {
+				n += memoryBehind(v.Index(i))
+			}
+		}
+	}
+	return n
+}
