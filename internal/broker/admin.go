@@ -7,13 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"tidemark/internal/logdir"
 	"tidemark/internal/web"
-	"tidemark/vfs"
 )
 
 // admin is the HTTP port for operators: the page "Time", /live, /ready and /metrics.
@@ -66,11 +63,11 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		b.metrics.write(w)
 	}))
-	b.admin = &admin{listener: listener, server: &http.Server{Handler: mux, ReadTimeout: adminTimeout,
-		WriteTimeout: adminIdle, MaxHeaderBytes: adminHeaderBytes,
+	b.admin = &admin{listener: listener, server: &http.Server{Handler: noteHandling(mux), ConnContext: withAdminConn,
+		ReadTimeout: adminTimeout, WriteTimeout: adminIdle, MaxHeaderBytes: adminHeaderBytes,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
 	b.admin.site = b.addPage(mux, listener.Addr())
-	limited := &limitedListener{Listener: listener, spare: b.fds.spare}
+	limited := &adminListener{Listener: listener, spare: b.fds.spare, log: b.log}
 	go func() {
 		if err := b.admin.server.Serve(limited); !errors.Is(err, http.ErrServerClosed) {
 			b.log.Error("admin port failed", "error", err)
@@ -84,45 +81,11 @@ func adminPortError(err error) error {
 		adminKey, err)
 }
 
-// adminClients limits the connections of the admin port, because they count against ownDescriptors.
-const adminClients = 16
-
-// limitedListener closes a new connection at once if adminClients are already open.
-type limitedListener struct {
-	net.Listener
-	spare func() bool // closes idle log files when Accept runs out of descriptors
-	open  atomic.Int64
-}
-
-func (l *limitedListener) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		switch {
-		case err == nil && l.open.Add(1) <= adminClients:
-			return &limitedConn{Conn: c, leave: sync.OnceFunc(func() { l.open.Add(-1) })}, nil
-		case err == nil:
-			l.open.Add(-1)
-			_ = c.Close()
-		case !vfs.NoDescriptor(err) || !l.spare():
-			return nil, err
-		}
-	}
-}
-
-type limitedConn struct {
-	net.Conn
-	leave func()
-}
-
-func (c *limitedConn) Close() error {
-	c.leave()
-	return c.Conn.Close()
-}
-
 // answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It
 // answers 503 if no log directory is online or that of the metadata log is not, and during the start, when it also
 // reports the progress of loading.
 func (b *Broker) answerReady(w http.ResponseWriter, r *http.Request) {
+	mayReadNames := b.mayReadNames(r) // in every state, so that a wrong token is always audited
 	if trouble := b.memberTrouble(); trouble != "" {
 		http.Error(w, "not ready: "+trouble, http.StatusServiceUnavailable)
 		return
@@ -139,7 +102,7 @@ func (b *Broker) answerReady(w http.ResponseWriter, r *http.Request) {
 		default:
 			_, _ = fmt.Fprintln(w, "ready")
 		}
-		if !b.mayReadNames(r) {
+		if !mayReadNames {
 			return
 		}
 		for _, text := range append(offline, b.memberRemarks()...) {

@@ -62,7 +62,7 @@ func (b *Broker) withToken(page http.HandlerFunc) http.HandlerFunc {
 		switch token, err := readToken(path); {
 		case err != nil:
 			http.Error(w, "the broker cannot read a token from "+adminTokenKey, http.StatusServiceUnavailable)
-		case !hasToken(r, token):
+		case !b.hasToken(r, token):
 			w.Header().Set("WWW-Authenticate", `Bearer realm="tidemark"`)
 			http.Error(w, "send the token from "+adminTokenKey+" as Authorization: Bearer TOKEN", http.StatusUnauthorized)
 		default:
@@ -78,12 +78,24 @@ func (b *Broker) mayReadNames(r *http.Request) bool {
 		return true
 	}
 	token, err := readToken(path)
-	return err == nil && hasToken(r, token)
+	return err == nil && b.hasToken(r, token)
 }
 
-func hasToken(r *http.Request, token string) bool {
+// hasToken reports whether a request carries the bearer token. Other credentials go to the audit log.
+func (b *Broker) hasToken(r *http.Request, token string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	return strings.EqualFold(scheme, "Bearer") && sameToken(given, token)
+	if strings.EqualFold(scheme, "Bearer") && sameToken(given, token) {
+		return true
+	}
+	// A browser that has logged in to the page sends the right token along, as its password.
+	if _, password, _ := r.BasicAuth(); scheme != "" && !sameToken(password, token) {
+		b.auditWrongToken(r)
+	}
+	return false
+}
+
+func (b *Broker) auditWrongToken(r *http.Request) {
+	b.audit.LoginRefused(pageLogin(r), "wrong admin token")
 }
 
 // sameToken compares hashes, so that the time reveals neither the token nor its length.

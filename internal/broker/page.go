@@ -30,8 +30,7 @@ func (b *Broker) addPage(mux *http.ServeMux, address net.Addr) *web.Site {
 
 // admit checks Host, Origin and the token, and answers a request that fails. needed is as in [web.Guard].
 func (b *Broker) admit(w http.ResponseWriter, r *http.Request, needed string) bool {
-	guard := web.Guard{Needed: needed,
-		Refused: func(r *http.Request) { b.audit.LoginRefused(pageLogin(r), "wrong admin token") }}
+	guard := web.Guard{Needed: needed, Refused: b.auditWrongToken}
 	if path := b.config().AdminTokenFile; path != "" {
 		guard.Check = func(given string) (bool, error) {
 			token, err := readToken(path)
