@@ -29,8 +29,8 @@ type Row struct {
 	KeyJSON, ValueJSON []byte
 }
 
-// IsDate reports whether a timestamp lies in the years 1 to 9999. Readers refuse the whole column timestamp if one value
-// does not fit their type for dates, so other values are only in timestamp_ms.
+// IsDate reports whether a timestamp lies in the years 1 to 9999. Readers refuse the whole column timestamp if one
+// value does not fit their type for dates, so other values are only in timestamp_ms.
 func IsDate(ms int64) bool {
 	const year1, year10000 = -62_135_596_800_000, 253_402_300_800_000
 	return year1 <= ms && ms < year10000

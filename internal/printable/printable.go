@@ -50,6 +50,7 @@ type Writer struct {
 	partial string
 }
 
+// Write passes p on in one call of Out.Write.
 func (w *Writer) Write(p []byte) (int, error) {
 	text := w.partial + string(p)
 	end := len(text)

@@ -59,7 +59,7 @@ func (t *avroType) read(in *input, out *output) {
 	}
 }
 
-// branch reads a union. Where the plain value would not tell its type, it takes the form of Avro's JSON encoding.
+// branch reads a union. Where the plain value would not show its type, it takes the form of Avro's JSON encoding.
 func (t *avroType) branch(in *input, out *output) {
 	i, ok := in.index(len(t.parts), "branch")
 	if !ok {

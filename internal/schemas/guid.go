@@ -59,7 +59,7 @@ func (s *schema) guid() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// content is what the registry hashes. Nothing separates its parts.
+// content holds the bytes that the registry hashes. Nothing separates their parts.
 type content struct{ bytes.Buffer }
 
 // present stands for an object that is not null, and for true.
