@@ -34,6 +34,7 @@ type facts struct {
 	topics     map[string][]*partition
 	bytes      int64 // of all partitions
 	offline    []unavailable
+	logDirs    []string
 	leftovers  []leftover
 	txns       map[int64]transaction // by producer id, for the transactions that hold a last stable offset
 	cleanerOff bool
@@ -71,7 +72,8 @@ type leftover struct {
 	layout.Location
 	bytes     int64
 	renamedMs int64
-	inUse     bool // a broker runs in its log directory
+	inUse     bool          // a broker runs in its log directory
+	topicID   metadata.UUID // zero if unknown
 }
 
 // transaction is the coordinator's view of a producer.

@@ -212,7 +212,7 @@ func (g *gatherer) addPartition(p *partition, cleaned checkpoint.Offsets) {
 
 // readLogDir reads the cleaner's checkpoint and measures the leftover folders.
 func (g *gatherer) readLogDir(dir string, inUse bool) {
-	g.inUse[dir] = inUse
+	g.inUse[dir], g.logDirs = inUse, append(g.logDirs, dir)
 	cleaned, err := checkpoint.ReadOffsets(g.fs, filepath.Join(dir, checkpoint.CleanerOffsetFile))
 	if err != nil {
 		g.gap("the progress of compaction is unknown: %v", err)
@@ -231,8 +231,9 @@ func (g *gatherer) readLogDir(dir string, inUse bool) {
 		}
 		path := filepath.Join(dir, e.Name())
 		if info, err := g.fs.Stat(path); err == nil {
+			id, _ := checkpoint.ReadPartitionMetadata(g.fs, filepath.Join(path, layout.PartitionMetadataFile))
 			g.leftovers = append(g.leftovers, leftover{layout.Location{Folder: folder, Path: path},
-				inspect.TreeBytes(g.fs, path), renamedAt(path, info).UnixMilli(), inUse})
+				inspect.TreeBytes(g.fs, path), renamedAt(path, info).UnixMilli(), inUse, id})
 		}
 	}
 }

@@ -47,7 +47,7 @@ func Directory(ctx context.Context, d Disk, q Question) (*Report, error) {
 	}
 	g := &diskGatherer{newGatherer(d.FS, q, d.Now), d, siblings}
 	g.cleanerOff = d.Settings.CleanerOff()
-	dirs := g.logDirs()
+	dirs := g.findLogDirs()
 	d.Settings.Near(dirs)
 	g.siblings = inspect.LongestReplicas(d.FS, siblings, d.Settings)
 	g.readGroups()
@@ -70,7 +70,7 @@ type diskGatherer struct {
 	siblings []inspect.Target // all partitions in the log directories of the targets
 }
 
-func (g *diskGatherer) logDirs() (dirs []string) {
+func (g *diskGatherer) findLogDirs() (dirs []string) {
 	for _, t := range g.disk.Targets {
 		if t.LogDir != "" && !slices.Contains(dirs, t.LogDir) {
 			dirs = append(dirs, t.LogDir)

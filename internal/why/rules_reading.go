@@ -2,9 +2,11 @@ package why
 
 import (
 	"fmt"
+	"slices"
 
 	"tidemark/internal/group"
 	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 	"tidemark/internal/shell"
 	"tidemark/internal/txn"
@@ -137,14 +139,35 @@ func resetAdvice(g *group.Status, topic string) string {
 		shell.Quote(g.ID), option, shell.Quote(topic))
 }
 
+// undeleteAdvice begins the advice about a recreated topic while the folders of the earlier one exist. A replica that
+// has moved away leaves such a folder too, but with the id of the present topic.
+func (f *facts) undeleteAdvice(name string) string {
+	topic := f.image.Topic(name)
+	if topic == nil || !slices.ContainsFunc(f.leftovers, func(l leftover) bool {
+		return l.Topic == name && l.State == layout.Deleted && l.topicID != metadata.UUID{} && l.topicID != topic.ID
+	}) {
+		return ""
+	}
+	const rest = " while the deleted topic's records are still on the disk; a running broker soon removes them. " +
+		"If you do not need them: "
+	if len(slices.Collect(f.image.Brokers())) > 1 {
+		return "Stop the brokers and run tidemark log as-of on each, with a time before the deletion" + rest
+	}
+	command := "tidemark log undelete --replace --topic " + shell.Quote(name)
+	for _, dir := range f.logDirs {
+		command += " " + shell.Quote(dir)
+	}
+	return "Stop the broker and run " + command + rest
+}
+
 func offsetOfOldTopic(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {
 	switch {
 	case f.ofOldTopic(c):
 		return found(Error, "Group %q has offset %d for %s, but the topic was deleted and recreated after that commit.",
-			g.ID, c.Offset, p).advise("%s.", resetAdvice(g, p.Topic))
+			g.ID, c.Offset, p).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
 	case c.Offset > p.End && !p.mayLag:
 		return found(Error, "Group %q has offset %d for %s, which ends at %d: the topic was recreated or has lost records.",
-			g.ID, c.Offset, p, p.End).advise("%s.", resetAdvice(g, p.Topic))
+			g.ID, c.Offset, p, p.End).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
 	}
 	return nil
 }
@@ -163,7 +186,8 @@ func removedWithTopic(f *facts, g *group.Status, r group.Removal) *Finding {
 	}
 	return found(warnIf(f.stillMissing(g, r)), "Group %q lost its offsets for %s %s ago because the topic was deleted "+
 		"and recreated.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
-		advise("%s; otherwise auto.offset.reset decides.", resetAdvice(g, r.Topic)).at(r.Topic, -1)
+		advise("%s%s; otherwise auto.offset.reset decides.", f.undeleteAdvice(r.Topic), resetAdvice(g, r.Topic)).
+		at(r.Topic, -1)
 }
 
 func offsetsExpired(f *facts, g *group.Status, r group.Removal) *Finding {
