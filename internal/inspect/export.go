@@ -46,6 +46,12 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 	if entries, err := fsys.ReadDir(s.Dir); err == nil && len(entries) > 0 {
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
+	// out may be a log directory. A broker replaces a malformed checkpoint, so an error hides no entry.
+	if starts, _ := readOffsets(fsys, out, checkpoint.LogStartOffsetFile); starts[t.key()] > from {
+		return nil, fmt.Errorf("%s still has the start offset %d of an earlier %s, so a broker would drop the records "+
+			"below it: remove that line and lower the count in the second line, or export to another directory",
+			filepath.Join(out, checkpoint.LogStartOffsetFile), starts[t.key()], t.Name())
+	}
 	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress}
 	if err := x.makeDir(); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -8,8 +9,36 @@ import (
 	"strings"
 
 	"tidemark/internal/layout"
+	"tidemark/internal/owner"
 	"tidemark/vfs"
 )
+
+// Lock keeps brokers out of a log directory.
+type Lock struct {
+	held io.Closer
+	fs   vfs.FS
+	name string
+	made bool // the lock file did not exist before
+}
+
+// TakeLock locks a log directory. If a broker uses it, the error wraps [vfs.ErrLocked].
+func TakeLock(fsys vfs.FS, dir string) (*Lock, error) {
+	name := filepath.Join(dir, layout.LockFile)
+	_, statErr := fsys.Stat(name)
+	held, err := fsys.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	return &Lock{held: held, fs: fsys, name: name, made: isAbsent(statErr)}, nil
+}
+
+// Release unlocks the directory. If the tool changed nothing else, it also removes a lock file that it created.
+func (l *Lock) Release(unchanged bool) {
+	if l.made && unchanged {
+		_ = l.fs.Remove(l.name) // a leftover lock file is harmless
+	}
+	_ = l.held.Close() // nothing was written to it
+}
 
 // DirsToLock returns each log directory whose broker may write to the targets, once. A folder that was named through a
 // link also belongs to the log directory in which it really lies. One that was named by its real path also belongs to
@@ -47,7 +76,7 @@ func DirsToLock(fsys vfs.FS, targets []Target) (dirs []string) {
 // lockedDirs returns the log directories of running brokers. It can miss some: it needs Linux, and sees only the
 // processes that this user may inspect.
 func lockedDirs(fsys vfs.FS) (dirs []string) {
-	if fsys != vfs.OS() {
+	if _, wrapped := fsys.(*owner.FS); !wrapped && fsys != vfs.OS() {
 		return nil
 	}
 	f, err := fsys.Open("/proc/locks")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 
@@ -81,7 +80,7 @@ func Repair(ctx context.Context, fsys vfs.FS, targets []Target, o RepairOptions)
 	}
 	defer func() {
 		for _, l := range locks {
-			l.release(fsys, r.summary.Actions == 0)
+			l.Release(r.summary.Actions == 0)
 		}
 	}()
 	for pass := 0; ; pass++ {
@@ -123,21 +122,6 @@ type repairer struct {
 	found   []Finding // from the latest pass
 }
 
-// heldLock is the lock of a log directory.
-type heldLock struct {
-	io.Closer
-	name string
-	made bool // the repair created the lock file
-}
-
-// release unlocks the directory. If the repair changed nothing, it also removes a lock file that it created.
-func (l heldLock) release(fsys vfs.FS, unchanged bool) {
-	if l.made && unchanged {
-		_ = fsys.Remove(l.name) // a leftover lock file is harmless
-	}
-	_ = l.Close() // nothing was written to it
-}
-
 // step pairs the description of a change with the function that makes it.
 type step struct {
 	action Action
@@ -146,7 +130,7 @@ type step struct {
 
 // lock keeps brokers out of the log directories during the repair, and fails if one is running. A dry run takes no
 // locks.
-func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
+func (r *repairer) lock(targets []Target) (locks []*Lock, err error) {
 	for _, dir := range DirsToLock(r.fs, targets) {
 		held, pid, err := lockHolder(r.fs, Target{LogDir: dir})
 		if err == nil && held && r.o.Apply {
@@ -154,10 +138,8 @@ func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
 				dir, ErrInUse, layout.LockFile, pid)
 		}
 		if err == nil && r.o.Apply {
-			l := heldLock{name: filepath.Join(dir, layout.LockFile)}
-			_, statErr := r.fs.Stat(l.name)
-			l.made = isAbsent(statErr)
-			if l.Closer, err = r.fs.Lock(l.name); err == nil {
+			var l *Lock
+			if l, err = TakeLock(r.fs, dir); err == nil {
 				locks = append(locks, l)
 			} else if errors.Is(err, vfs.ErrLocked) {
 				err = fmt.Errorf("%s: %w: %w", dir, ErrInUse, err)
@@ -165,7 +147,7 @@ func (r *repairer) lock(targets []Target) (locks []heldLock, err error) {
 		}
 		if err != nil {
 			for _, l := range locks {
-				l.release(r.fs, true)
+				l.Release(true)
 			}
 			return nil, err
 		}

@@ -97,7 +97,7 @@ var forbidden = map[string][]string{
 // free reports whether a file may make forbidden calls: its package injects the real clock and disk, or wraps them.
 func free(name string) bool {
 	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "internal/lint/", "tools/", "packaging/",
-		"vfs/", "internal/textfile/"} {
+		"vfs/", "internal/textfile/", "internal/owner/"} {
 		if strings.HasPrefix(name, dir) {
 			return true
 		}

@@ -43,7 +43,7 @@ func Adopt(ctx context.Context, dirs []string, o Options, to AdoptOptions) (*Sum
 		if a.node, err = p.readNode(dirs, p.lock); err != nil {
 			return err
 		}
-		if err := a.findOwner(); err != nil {
+		if err := cmp.Or(a.node.checkFinished(), a.findOwner()); err != nil {
 			return err
 		}
 		n := a.node

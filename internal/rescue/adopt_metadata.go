@@ -25,6 +25,14 @@ func (a *adoption) newMetadata() (iter.Seq[metadata.Record], error) {
 			}
 		}
 	}
+	live := slices.DeleteFunc(slices.Clone(a.node.folders), func(f *folder) bool { return f.State != layout.Live })
+	reserved, err := a.reserveProducerIDs(image, image.NextProducerID(), live)
+	for i := 0; i < len(reserved) && err == nil; i++ {
+		err = delta.Replay(reserved[i])
+	}
+	if err != nil {
+		return nil, err
+	}
 	if slices.ContainsFunc(a.node.folders, func(f *folder) bool { return f.State == layout.Deleted }) {
 		a.warn("no-history", "the new metadata has no history; to restore a deleted topic with its configs, run "+
 			"tidemark log undelete first")
@@ -68,10 +76,31 @@ func (a *adoption) placeTopic(t *metadata.Topic) (records []metadata.Record, err
 		return []metadata.Record{{Body: &metadata.RemoveTopicRecord{TopicID: t.ID}}}, nil
 	}
 	for _, f := range missing {
-		a.add(step{file: f.path, what: "create it empty, because this node has no replica",
-			do: func() error { return a.createEmpty(f) }})
+		a.planEmpty(f)
 	}
 	return records, nil
+}
+
+// planEmpty creates a partition of which the node has no replica. The folder and the checkpoint entries of an earlier
+// log can still have its name.
+func (a *adoption) planEmpty(f *folder) {
+	for _, old := range liveFolders(a.node.folders, f.Topic) {
+		if stray := old.Folder; old.Partition == f.Partition {
+			stray.State = layout.Stray
+			a.add(step{file: old.path, what: "rename it to -stray, because it belongs to an earlier topic",
+				do: func() error { return a.rename(old, old.dir.file(stray.Name(old.id))) }})
+		}
+	}
+	for _, d := range a.node.dirs {
+		if d.lists(f.key()) {
+			a.add(step{file: d.path, what: "remove " + f.key().String() + " from the checkpoint files", do: func() error {
+				d.dropCheckpoints(f.key())
+				return a.writeCheckpoints(d)
+			}})
+		}
+	}
+	a.add(step{file: f.path, what: "create it empty, because this node has no replica",
+		do: func() error { return a.createEmpty(f) }})
 }
 
 // renumber moves a record about the old node to the new one. It returns nil for records about other nodes.

@@ -57,8 +57,8 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 		if r.node, err = p.readNode(dirs, p.checkUnused); err != nil {
 			return err
 		}
-		for _, prepare := range []func() error{r.node.checkOneNode, r.planTarget, r.readMetadata, r.findLogs,
-			r.findLaterProducers, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
+		for _, prepare := range []func() error{r.node.checkOneNode, r.node.checkFinished, r.planTarget, r.readMetadata,
+			r.findLogs, r.findLaterProducers, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
 			if err := prepare(); err != nil {
 				return err
 			}
@@ -232,9 +232,6 @@ func (r *rewind) planCopies() {
 	r.steps = append(r.steps, others...)
 	if r.metadata != nil {
 		r.add(r.copyStep(r.metadata, func(log *commitlog.Log) error {
-			if len(r.changes) == 0 {
-				return nil
-			}
 			return r.appendMetadata(log, r.then.Epoch, r.changes)
 		}))
 		r.planSnapshot(r.metadata.to.dir)

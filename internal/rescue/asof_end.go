@@ -104,8 +104,8 @@ func (c *logCopy) findEnd(l *storedLog, offset int64, include func(record.Header
 	return err
 }
 
-// firstDoubt returns an offset below which nothing suggests that a batch came after the time.
-func (r *rewind) firstDoubt(c *logCopy, l *storedLog) (int64, error) {
+// searchStart returns an offset below which nothing suggests that a batch came after the time.
+func (r *rewind) searchStart(c *logCopy, l *storedLog) (int64, error) {
 	if r.later.any() { // no index leads to a producer's batches
 		return 0, nil
 	}
@@ -122,7 +122,7 @@ func (r *rewind) firstDoubt(c *logCopy, l *storedLog) (int64, error) {
 
 // findRange decides which batches a log had at the time. Everything before a batch that came earlier did so too.
 func (r *rewind) findRange(c *logCopy, l *storedLog) error {
-	from, err := r.firstDoubt(c, l)
+	from, err := r.searchStart(c, l)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (r *rewind) findRange(c *logCopy, l *storedLog) error {
 	})
 }
 
-// arrival is what the broker's own records say about a batch and the time.
+// arrival places a batch before or after the time, by the broker's own records.
 type arrival int
 
 const (

@@ -34,7 +34,7 @@ func (r *rewind) readPositions() error {
 	return nil
 }
 
-// reach notes the position of a group. Clients can store any number, so one that the log cannot have had proves nothing.
+// reach notes the position of a group. Clients can store any number, so one beyond the log proves nothing.
 func (c *logCopy) reach(offset int64) {
 	if offset <= c.atMost {
 		c.reached = max(c.reached, offset)

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
+	"tidemark/internal/owner"
 	"tidemark/vfs"
 )
 
@@ -94,7 +95,7 @@ func (r *rewind) isInside(path, dir string) bool {
 
 // begin marks the directories as unfinished, and removes what an earlier run has left.
 func (r *rewind) begin(leftovers []fs.DirEntry) error {
-	if err := r.mark(r.To); err != nil {
+	if err := r.mark(r.To, r.node.dirs[0]); err != nil {
 		return err
 	}
 	if err := r.lock(r.To); err != nil {
@@ -108,18 +109,22 @@ func (r *rewind) begin(leftovers []fs.DirEntry) error {
 		}
 	}
 	for _, d := range r.node.dirs {
-		if err := r.mark(r.target[d].path); err != nil {
+		if err := r.mark(r.target[d].path, d); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *rewind) mark(dir string) error {
+// mark creates a directory of the copy. It and its new parents get the owner of the source.
+func (r *rewind) mark(dir string, source *directory) error {
 	if err := r.FS.MkdirAll(filepath.Join(dir, unfinishedFolder), 0o755); err != nil {
 		return err
 	}
 	for ; ; dir = filepath.Dir(dir) {
+		if dir != r.disk || dir == r.To {
+			owner.Like(r.FS, dir, source.path)
+		}
 		if err := r.FS.SyncDir(dir); err != nil || dir == r.disk {
 			return err
 		}

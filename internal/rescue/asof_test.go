@@ -3,6 +3,7 @@ package rescue
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/group"
 	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
 	"tidemark/internal/sharestate"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -156,12 +158,16 @@ func (d disk) dropTopicIDsOfCommits(t *testing.T) {
 	d.appendTo(t, f, batches...)
 }
 
-// folder returns the live folder of partition 0.
-func (d disk) folder(t *testing.T, topic string) *folder {
+func (d disk) folders(t *testing.T, wanted func(*folder) bool) []*folder {
 	p := &plan{Options: d.options(t), ctx: t.Context()}
 	n, err := p.readNode(d.dirs, p.checkUnused)
 	check(t, err)
-	return liveFolders(n.folders, topic)[0]
+	return slices.DeleteFunc(n.folders, func(f *folder) bool { return !wanted(f) })
+}
+
+// folder returns the live folder of partition 0.
+func (d disk) folder(t *testing.T, topic string) *folder {
+	return d.folders(t, func(f *folder) bool { return f.Folder == layout.Folder{Topic: topic} })[0]
 }
 
 func (d disk) appendTo(t *testing.T, f *folder, batches ...[]byte) {

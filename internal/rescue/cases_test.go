@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"tidemark/internal/checkpoint"
+	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
+	"tidemark/internal/quorum"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -197,5 +199,55 @@ func TestCutKafkasFormats(t *testing.T) {
 			same(t, "records", want, read(false))
 			d.verify(t)
 		})
+	}
+}
+
+func TestRefusalsLeaveNoLockFile(t *testing.T) {
+	n := newSmallNode(t, "/a", "/b")
+	check(t, n.fs.Remove("/a/"+layout.LockFile))
+	for _, run := range []tool{undelete(UndeleteOptions{}), adopt(AdoptOptions{NodeID: new(int32(7))})} {
+		disk{fs: n.fs, dirs: []string{"/a"}}.refuses(t, run, "has another log directory")
+	}
+	lock, err := n.fs.Lock("/b/" + layout.LockFile)
+	check(t, err)
+	n.refuses(t, cutEve, "stop the broker first")
+	check(t, lock.Close())
+}
+
+func TestUndeleteRefusesAShortMetadataLogAtOnce(t *testing.T) {
+	n := newSmallNode(t, "/a")
+	stored, err := quorum.ReadStored(n.fs, "/a")
+	check(t, err)
+	check(t, stored.Snapshot(time.Now()))
+	check(t, vfs.WriteFileAtomic(n.fs, "/a/"+layout.MetadataFolder+"/"+layout.FileName(0, layout.Log), nil))
+	n.refuses(t, undelete(UndeleteOptions{}), "but its snapshot at")
+}
+
+// A broker that missed a deletion has the folder and the checkpoint entries of the earlier topic.
+func TestStandaloneDoesNotServeAnEarlierTopic(t *testing.T) {
+	d := newDisk()
+	d.serve(t, startTidemark, func(c *client) {
+		c.create("orders", 2)
+		c.produce("orders", 0, "a", "b", "c")
+		c.trim("orders")
+	})
+	check(t, checkpoint.WritePartitionMetadata(d.fs, "/a/orders-0/"+layout.PartitionMetadataFile, [16]byte{7}))
+	d.addBroker(t)
+	d.apply(t, adopt(AdoptOptions{ClusterID: otherCluster, Standalone: true}))
+	got := d.view(t)
+	same(t, "range", []string{"0", "0"}, []string{got["orders 0 start"], got["orders 0 end"]})
+}
+
+func TestRepairGivesNoIDToAnEarlierTopic(t *testing.T) {
+	n, _ := newRecreatedNode(t, "/a")
+	old := n.folders(t, func(f *folder) bool { return f.State == layout.Deleted })[0]
+	check(t, vfs.WriteFileAtomic(n.fs, old.file(layout.PartitionMetadataFile), []byte("damaged")))
+	targets, err := inspect.Resolve(n.fs, []string{old.path})
+	check(t, err)
+	o := inspect.RepairOptions{Settings: n.options(t).Settings, Apply: true}
+	_, err = inspect.Repair(t.Context(), n.fs, targets, o)
+	check(t, err)
+	if id, err := checkpoint.ReadPartitionMetadata(n.fs, old.file(layout.PartitionMetadataFile)); err == nil {
+		t.Errorf("the deleted folder got the id %x", id)
 	}
 }

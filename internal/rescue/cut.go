@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinator"
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
+	"tidemark/internal/schemas"
 	"tidemark/internal/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -22,6 +23,10 @@ import (
 type CutOptions struct {
 	Offsets [][2]int64 // ranges, each with its first and last offset
 	Keys    [][]byte
+	// Schemas decodes the keys, which then also match by their JSON or by the only value in it. It may be nil.
+	Schemas *schemas.Registry
+	// PlainKeys is the user's word that no key has a schema, even if it begins like one.
+	PlainKeys bool
 	// NoBroker is the user's word that no broker uses the folders that lie outside a log directory.
 	NoBroker bool
 }
@@ -35,6 +40,8 @@ type Removed struct {
 	Timestamp  int64        `json:"timestamp"`
 	Key        inspect.Text `json:"key"`
 	ValueBytes int          `json:"valueBytes"` // -1 for a tombstone
+	// DecodedKey is nil unless the key is in the wire format and Schemas is set.
+	DecodedKey *schemas.Decoded `json:"decodedKey"`
 }
 
 type cutter struct {
@@ -42,6 +49,10 @@ type cutter struct {
 	CutOptions
 	it      record.Iterator
 	builder record.Builder
+
+	// A cutter that works on one log has these.
+	keys *keyMatcher
+	left []leftKeys
 }
 
 // Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
@@ -59,7 +70,8 @@ func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOpti
 		add, end := p.Progress("search", inspect.SizeBytes(p.FS, targets))
 		defer end()
 		for _, t := range targets {
-			if err := c.planLog(t, add); err != nil {
+			one := &cutter{plan: p, CutOptions: which, keys: newKeyMatcher(t.Topic, which)}
+			if err := one.planLog(t, add); err != nil {
 				return err
 			}
 		}
@@ -71,6 +83,8 @@ func (c *cutter) claim(targets []inspect.Target) error {
 	switch {
 	case len(c.Offsets)+len(c.Keys) == 0:
 		return errors.New("select the records with --offset or --key")
+	case c.PlainKeys && c.Schemas != nil:
+		return errors.New("--plain-keys says that no key has a schema: leave out --decode and --schemas")
 	case len(targets) == 0:
 		return errors.New("a broker needs every record of the metadata log, of " + coordinator.TransactionsTopic +
 			" and of " + coordinator.ShareStateTopic + ", so cutting them is not supported")
@@ -102,8 +116,7 @@ func (c *cutter) overlaps(first, last int64) bool {
 }
 
 func (c *cutter) matches(r *record.Record) bool {
-	return c.overlaps(r.Offset, r.Offset) && (len(c.Keys) == 0 ||
-		r.Key != nil && slices.ContainsFunc(c.Keys, func(key []byte) bool { return bytes.Equal(key, r.Key) }))
+	return c.overlaps(r.Offset, r.Offset) && c.keys.judge(r).match
 }
 
 func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
@@ -129,6 +142,10 @@ func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
 		if err := c.planSegment(s, n, cmp.Or(t.LogDir, t.Dir), config); err != nil {
 			return err
 		}
+	}
+	for _, d := range c.left {
+		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), inspect.SentenceStyle.Count(d.count, "key"),
+			d.first, d.reason)
 	}
 	if total > 0 && len(c.Offsets) > 0 && config.CleanupPolicy.Compact() {
 		c.warn("compacted", "%s is compacted: an older value of a removed key counts again, if one is left", t.Name())
@@ -165,14 +182,26 @@ func (c *cutter) search(t inspect.Target, s segmentFile) (n int, err error) {
 			if h.IsControl() && slices.Contains(c.Offsets, [2]int64{h.BaseOffset, h.BaseOffset}) {
 				c.leave("marker", "%s: offset %d is the marker that ends a transaction, and must stay", t.Name(), h.BaseOffset)
 			}
-			return c.eachMatch(h, entry, func(r *record.Record) {
-				n++
-				c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,
-					Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), ValueBytes: r.ValueSize})
+			return c.eachCandidate(h, entry, func(r *record.Record) {
+				if v := c.keys.judge(r); v.match {
+					n++
+					c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,
+						Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), ValueBytes: r.ValueSize, DecodedKey: v.decoded})
+				} else if v.kind != "" {
+					c.noteLeft(r.Offset, v)
+				}
 			})
 		})
 	})
 	return n, err
+}
+
+func (c *cutter) noteLeft(offset int64, v keyVerdict) {
+	if i := slices.IndexFunc(c.left, func(d leftKeys) bool { return d.kind == v.kind }); i >= 0 {
+		c.left[i].count++
+		return
+	}
+	c.left = append(c.left, leftKeys{kind: v.kind, reason: v.reason, first: offset, count: 1})
 }
 
 // eachEntry calls each for the batches of a segment. It fails at damage, which could hide a matching record.
@@ -190,16 +219,17 @@ func (c *cutter) eachEntry(s segmentFile, in vfs.File, each func(record.Header, 
 	return adviseRepair(r.Err())
 }
 
-// eachMatch calls each for the selected records of a batch.
-func (c *cutter) eachMatch(h record.Header, entry []byte, each func(*record.Record)) error {
+// eachCandidate calls each for the records of a batch that have a selected offset.
+func (c *cutter) eachCandidate(h record.Header, entry []byte, each func(*record.Record)) error {
 	if h.IsControl() || h.Magic >= 2 && !c.overlaps(h.BaseOffset, h.LastOffset) {
 		return nil
 	}
 	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
 		return err
 	}
+	defer c.it.Close()
 	for c.it.Next() {
-		if r := c.it.Record(); c.matches(r) {
+		if r := c.it.Record(); c.overlaps(r.Offset, r.Offset) {
 			each(r)
 		}
 	}

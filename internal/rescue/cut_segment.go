@@ -62,7 +62,7 @@ func (c *cutter) filter(s segmentFile, in, out vfs.File) error {
 	err := c.eachEntry(s, in, func(h record.Header, entry []byte) error {
 		c.advance(int64(len(entry)))
 		hit := false
-		err := c.eachMatch(h, entry, func(*record.Record) { hit = true })
+		err := c.eachCandidate(h, entry, func(r *record.Record) { hit = hit || c.matches(r) })
 		if err == nil && hit {
 			entry, err = c.rebuild(entry, largest)
 		}

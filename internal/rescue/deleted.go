@@ -22,8 +22,13 @@ type deletedTopic struct {
 	createdMs, deletedMs, reusedMs int64
 	hasFolders                     bool
 
+	// exists is set for a topic that is not deleted yet, but has to give up its name.
+	exists   bool
+	replaces *deletedTopic // the one that gives up newName, or nil
+
 	newName    string
 	partitions []deletedPartition
+	size       int64
 }
 
 // findDeleted returns the deleted topics by name and time. They come from the history in the metadata log, and from

@@ -45,6 +45,11 @@ func (d disk) afterPowerLoss(seed int64, keep float64) disk {
 	return d.on(d.fs.(*vfs.Mem).CrashClone(rand.New(rand.NewPCG(uint64(seed), 0)), keep))
 }
 
+func (d disk) afterSync() disk {
+	d.fs.(*vfs.Mem).SyncAll()
+	return d
+}
+
 func (d disk) clone() disk { return d.afterPowerLoss(0, 1) }
 
 // interrupt ends a tool at each of its changes in turn, by a kill and by a power loss. It passes the disk to between,

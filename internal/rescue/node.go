@@ -24,6 +24,8 @@ type node struct {
 	home     *directory     // holds the metadata log; nil if none does
 	stored   *quorum.Stored // nil if home is
 	adopting bool           // a change of the node id was interrupted
+	// replacing shows that the replacement of a topic was interrupted; otherwise it is nil.
+	replacing *directory
 }
 
 type partitionID struct {
@@ -148,6 +150,8 @@ func (n *node) addFolders(fsys vfs.FS, d *directory) error {
 		switch isFolder, err := vfs.IsFolder(fsys, d.path, e); {
 		case e.Name() == unfinishedFolder:
 			return fmt.Errorf("%s is the unfinished result of tidemark log as-of: run that command again", d.path)
+		case e.Name() == replacingFolder:
+			n.replacing = d
 		case ok && err != nil:
 			return layout.BrokenLink(f.path, err)
 		case !ok || !isFolder:
@@ -181,6 +185,14 @@ func (n *node) readMetadata(fsys vfs.FS) (err error) {
 
 var errNoMetadata = errors.New("none of these directories holds the metadata log (" + layout.MetadataFolder +
 	"): give all of log.dirs, and metadata.log.dir if it is set")
+
+// checkFinished refuses directories in which a topic is between two names.
+func (n *node) checkFinished() error {
+	if n.replacing == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: tidemark log undelete --replace was interrupted: run it again first", n.replacing.path)
+}
 
 // checkOneNode refuses directories that a broker would not accept together.
 func (n *node) checkOneNode() error {

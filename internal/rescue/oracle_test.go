@@ -73,6 +73,26 @@ func (j judge) ask(t *testing.T, what string, d disk, want view) (got view) {
 	return got
 }
 
+// TestKafkaJudgesReplace has Kafka write a recreated topic, and serve both topics after the replacement.
+func TestKafkaJudgesReplace(t *testing.T) {
+	root, kafka := t.TempDir(), newJudge(t)
+	d := disk{vfs.OS(), []string{root + "/a", root + "/b"}, "1"}
+	var want view
+	d.serve(t, kafka.write, func(c *client) {
+		c.create("lost", 2, "retention.ms", "-1")
+		c.commit("billing", "lost", 0, c.produce("lost", 0, "ann", "eve", "bob"))
+		old := c.view()
+		c.delete("lost")
+		want = c.recreateLost(old)
+	})
+	d.apply(t, replace)
+	same(t, "Tidemark's view", want, d.view(t))
+	d.serve(t, kafka.read, func(c *client) {
+		same(t, "Kafka's view", want, c.view())
+		same(t, "next offsets", []int64{3, 3}, []int64{c.produce("lost", 0, "next"), c.produce("lost-newer", 0, "next")})
+	})
+}
+
 // TestKafkaJudges runs all tools on the directories of both brokers. Both brokers read every result, except that
 // Kafka reads only two moments of the short history that runs by default.
 func TestKafkaJudges(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"time"
 
@@ -72,7 +71,7 @@ type plan struct {
 	Options
 	ctx     context.Context
 	steps   []step
-	locks   []io.Closer
+	locks   []*inspect.Lock
 	summary Summary
 	advance func(bytes int64) // reports progress while the steps run
 }
@@ -82,7 +81,7 @@ func run(ctx context.Context, o Options, prepare func(*plan) error) (*Summary, e
 	p := &plan{Options: o, ctx: ctx, summary: Summary{Type: "summary", Applied: o.Apply, Kept: []string{}}}
 	defer func() {
 		for _, l := range p.locks {
-			_ = l.Close() // nothing was written to it
+			l.Release(p.summary.Actions == 0)
 		}
 	}()
 	if err := prepare(p); err != nil {
@@ -176,7 +175,7 @@ func (p *plan) lock(dir string) error {
 	if !p.Apply {
 		return p.checkUnused(dir)
 	}
-	l, err := p.FS.Lock(filepath.Join(dir, layout.LockFile))
+	l, err := inspect.TakeLock(p.FS, dir)
 	if errors.Is(err, vfs.ErrLocked) {
 		return inUse(dir, err)
 	}

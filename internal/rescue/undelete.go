@@ -5,15 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 
-	"tidemark/internal/commitlog"
 	"tidemark/internal/controller"
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
-	"tidemark/internal/metadata"
 )
 
 // UndeleteOptions select the topics that [Undelete] restores.
@@ -22,6 +18,10 @@ type UndeleteOptions struct {
 	Wanted func(name, id string) bool
 	// As is a new name, if one topic is selected.
 	As string
+	// Replace makes an existing topic give up the name. It keeps its id, records, configs and committed offsets.
+	Replace bool
+	// KeepAs is the new name of that topic, if one topic is selected. By default, "-newer" is appended.
+	KeepAs string
 	// Partial restores a topic even if some of its folders are gone. Those partitions are then empty.
 	Partial bool
 }
@@ -38,56 +38,76 @@ type Topic struct {
 	Configs    map[string]string `json:"configs"`
 }
 
-// deletedPartition is a partition on its way back.
-type deletedPartition struct {
-	from, to         *folder // from is nil if the folder is gone
-	start, end, size int64
-}
-
 type undeletion struct {
 	*plan
 	UndeleteOptions
-	node   *node
-	topics []*deletedTopic
-	byName map[string]*deletedTopic // by old name
+	node     *node
+	topics   []*deletedTopic
+	replaced []*deletedTopic // the existing topics that give up their names
 }
 
 // Undelete restores deleted topics of a single node with their ids, configs and committed offsets.
 //
 // The metadata comes last. A broker that starts after an interruption therefore sees no topic without its records; at
-// worst it renames the folders to -stray, where the next call finds them.
+// worst it renames the folders to -stray, where the next call finds them. While a topic is replaced, no broker starts.
 func Undelete(ctx context.Context, dirs []string, o Options, which UndeleteOptions) (*Summary, error) {
 	return run(ctx, o, func(p *plan) (err error) {
-		u := &undeletion{plan: p, UndeleteOptions: which, byName: map[string]*deletedTopic{}}
+		u := &undeletion{plan: p, UndeleteOptions: which}
 		if u.node, err = p.readNode(dirs, p.lock); err != nil {
 			return err
 		}
-		if err := u.check(); err != nil {
-			return err
+		for _, prepare := range []func() error{which.check, u.check, u.choose, u.checkResumed, u.planTopics} {
+			if err := prepare(); err != nil {
+				return err
+			}
 		}
-		if err := u.choose(); err != nil || len(u.topics) == 0 {
-			return err
+		if len(u.topics) > 0 || u.node.replacing != nil {
+			u.planSnapshot(u.node.home)
 		}
-		u.planFolders()
-		if err := errors.Join(u.planOffsets(), u.warnOfShareGroups()); err != nil {
-			return err
+		if len(u.replaced) > 0 || u.node.replacing != nil {
+			u.planLettingIn()
 		}
-		u.planMetadata()
-		u.planSnapshot(u.node.home)
 		return nil
 	})
 }
 
+func (u *undeletion) planTopics() error {
+	if len(u.topics) == 0 {
+		return nil
+	}
+	if len(u.replaced) > 0 {
+		u.planKeepingOut()
+		for _, newer := range u.replaced {
+			u.planEndOfMoves(newer)
+		}
+		u.planFolders(u.replaced)
+	}
+	u.planFolders(u.topics)
+	return errors.Join(u.planOffsets(), u.warnOfShareGroups(), u.planMetadata())
+}
+
+func (o UndeleteOptions) check() error {
+	for _, flag := range [][2]string{{"--as", o.As}, {"--keep-as", o.KeepAs}} {
+		if flag[1] == layout.MetadataTopic {
+			return fmt.Errorf("%s: %s is the name of the metadata log", flag[0], flag[1])
+		}
+		if err := controller.CheckTopicName(flag[1]); flag[1] != "" && err != nil {
+			return fmt.Errorf("%s: %w", flag[0], err)
+		}
+	}
+	if o.KeepAs != "" && !o.Replace {
+		return errors.New("--keep-as names the topic that is replaced: add --replace")
+	}
+	return nil
+}
+
 func (u *undeletion) check() error {
 	n := u.node
-	if err := controller.CheckTopicName(u.As); u.As != "" && err != nil {
-		return fmt.Errorf("--as: %w", err)
-	}
 	switch err := n.checkOneNode(); {
 	case err != nil:
 		return err
-	case u.As == layout.MetadataTopic:
-		return fmt.Errorf("--as: %s is the name of the metadata log", u.As)
+	case n.replacing != nil && !u.Replace:
+		return n.checkFinished()
 	case n.stored == nil:
 		return errNoMetadata
 	case n.inCluster():
@@ -116,14 +136,15 @@ func (u *undeletion) choose() error {
 			namesakes[t.name]++
 		}
 	}
-	if u.As != "" && len(namesakes) > 1 {
-		return fmt.Errorf("--as names one topic, but %d are selected: choose one with --topic", len(namesakes))
+	if u.As+u.KeepAs != "" && len(namesakes) > 1 {
+		return fmt.Errorf("--as and --keep-as name one topic, but %d are selected: choose one with --topic", len(namesakes))
 	}
-	if u.Wanted != nil && len(all) == 0 {
+	if u.Wanted != nil && len(all) == 0 && u.node.replacing == nil {
 		u.leave("not-found", "no deleted topic matches; without --topic and --topic-id, the command lists them all")
 	}
 	for _, t := range all {
-		switch t.newName = cmp.Or(u.As, t.name); {
+		t.newName = cmp.Or(u.As, t.name)
+		switch t.replaces = u.findReplaced(t, namesakes); {
 		case !t.hasFolders && u.Wanted != nil && namesakes[t.name] == 0:
 			u.leave("gone", "%s: the broker has already removed its files; restore a backup", u.title(t))
 		case !t.hasFolders:
@@ -131,8 +152,8 @@ func (u *undeletion) choose() error {
 			u.leave("ambiguous", "%s: several deleted topics had this name; choose one with --topic-id", u.title(t))
 		case len(t.states) > maxPartitions:
 			u.leave("too-large", "%s: more than %d partitions are not supported", u.title(t), maxPartitions)
-		case u.rival(t) != "":
-			u.leave("name-taken", "%s: %s is in the way; choose another name with --as", u.title(t), u.rival(t))
+		case u.obstacle(t) != "":
+			u.leave("name-taken", "%s: %s", u.title(t), u.obstacle(t))
 		default:
 			if err := u.take(t); err != nil {
 				return err
@@ -143,23 +164,39 @@ func (u *undeletion) choose() error {
 }
 
 func (u *undeletion) title(t *deletedTopic) string {
-	if t.deletedMs < 0 {
+	if t.deletedMs < 0 || t.exists {
 		return fmt.Sprintf("topic %s (id %v)", t.name, t.id)
 	}
 	return fmt.Sprintf("topic %s (id %v, deleted %s)", t.name, t.id, inspect.FormatTime(t.deletedMs, u.Zone))
 }
 
-// rival describes what already has the topic's new name, or returns "".
+// obstacle says why a topic cannot have its new name and what to do, or returns "".
+func (u *undeletion) obstacle(t *deletedTopic) string {
+	const rename = "choose another name with --as"
+	switch rival := u.rival(t); {
+	case t.replaces != nil && u.whyIrreplaceable(t.replaces) != "":
+		return u.whyIrreplaceable(t.replaces) + "; choose another name"
+	case rival == "":
+		return ""
+	case t.replaces == nil && u.node.stored.Image.Topic(t.newName) != nil:
+		return rival + " is in the way; add --replace, which keeps that one under another name, or " + rename
+	default:
+		return rival + " is in the way; " + rename
+	}
+}
+
+// rival describes what already has the topic's new name and keeps it, or returns "".
 func (u *undeletion) rival(t *deletedTopic) string {
-	image := u.node.stored.Image
-	if image.Topic(t.newName) != nil {
+	switch image := u.node.stored.Image; {
+	case t.replaces != nil:
+	case image.Topic(t.newName) != nil:
 		return "the existing topic " + t.newName
+	case image.MixedUpWith(t.newName) != "":
+		return "the existing topic " + image.MixedUpWith(t.newName)
 	}
-	if other := image.MixedUpWith(t.newName); other != "" {
-		return "the existing topic " + other
-	}
-	for _, f := range liveFolders(u.node.folders, t.newName) {
-		if f.id != t.id {
+	for _, f := range u.node.folders {
+		loaded := f.State == layout.Live || f.State == layout.Future
+		if loaded && f.Topic == t.newName && f.id != t.id && (t.replaces == nil || f.id != t.replaces.id) {
 			return "the folder " + f.path
 		}
 	}
@@ -168,136 +205,31 @@ func (u *undeletion) rival(t *deletedTopic) string {
 
 // take finds the folders of a topic and adds it to u.topics, unless some are missing.
 func (u *undeletion) take(t *deletedTopic) error {
-	var missing []int32
-	size := int64(0)
-	for number := range int32(len(t.states)) {
-		part, err := u.findPartition(t, number)
+	for _, one := range []*deletedTopic{t, t.replaces} {
+		if one == nil {
+			continue
+		}
+		missing, err := u.findPartitions(one)
 		if err != nil {
 			return err
 		}
-		if part.from == nil {
-			missing = append(missing, number)
+		if len(missing) > 0 && !u.Partial {
+			u.leave("gone", "%s: the folders of the partitions %v are gone; --partial restores them as empty",
+				u.title(one), missing)
+			return nil
 		}
-		t.partitions, size = append(t.partitions, part), size+part.size
 	}
-	if len(missing) > 0 && !u.Partial {
-		u.leave("gone", "%s: the folders of the partitions %v are gone; --partial restores them as empty", u.title(t),
-			missing)
-		return nil
-	}
-	u.topics, u.byName[t.name] = append(u.topics, t), t
+	u.topics = append(u.topics, t)
 	u.Report(Topic{Type: "topic", Topic: t.name, TopicID: t.id.String(), RestoredAs: t.newName, DeletedMs: t.deletedMs,
-		Partitions: len(t.partitions), SizeBytes: size, Configs: t.configs})
+		Partitions: len(t.partitions), SizeBytes: t.size, Configs: t.configs})
+	if newer := t.replaces; newer != nil {
+		u.replaced = append(u.replaced, newer)
+		u.Report(Replaced{Type: "replaced", Topic: newer.name, TopicID: newer.id.String(), KeptAs: newer.newName,
+			Partitions: len(newer.partitions), SizeBytes: newer.size})
+	}
 	if t.deletedMs < 0 {
 		u.warn("no-history", "%s is not in the metadata log: its folders give the number of partitions, and it gets "+
 			"unlimited retention in place of its configs", u.title(t))
 	}
 	return nil
-}
-
-func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedPartition, err error) {
-	if part.from, err = u.bestFolder(u.node, partitionID{t.id, number}); part.from == nil {
-		part.to = u.node.dataDirectory().liveFolder(t.newName, number, t.id)
-		return part, err
-	}
-	part.to = part.from.dir.liveFolder(t.newName, number, t.id)
-	err = u.readLog(part.from, func(l *storedLog) (err error) {
-		part.end, part.size = l.EndOffset(), sizeOf(l.segments)
-		part.start, err = l.deletedStart()
-		return err
-	})
-	return part, err
-}
-
-// planFolders recovers each log, because brokers do not close a deleted one. The checkpoints may still describe another
-// topic of the same name, so they are corrected before a folder takes that name.
-func (u *undeletion) planFolders() {
-	read := sync.OnceValues(func() (decisions, error) {
-		return u.readDecisions(u.node.folders, func(topic string, startMs int64) bool {
-			return u.byName[topic] != nil && startMs < u.byName[topic].reusedMs
-		})
-	})
-	var renames []step
-	for _, t := range u.topics {
-		for _, part := range t.partitions {
-			for _, d := range u.node.dirs {
-				d.dropCheckpoints(part.to.key())
-			}
-			if part.from == nil { // under a name that does no harm if the folder stays incomplete
-				name := layout.Folder{Topic: t.newName, Partition: part.to.Partition, State: layout.Deleted}
-				part.from = &folder{Folder: name, dir: part.to.dir, path: part.to.dir.file(name.Name(t.id)), id: t.id}
-				u.add(step{file: part.from.path, what: "create it empty", do: func() error { return u.createEmpty(part.from) }})
-			} else {
-				u.add(step{file: part.from.path, readBytes: part.size, do: func() error { return u.recoverLog(t, part, read) },
-					what: fmt.Sprintf("check the log (start %d, end %d) and rebuild its indexes", part.start, part.end)})
-			}
-			renames = append(renames, step{file: part.from.path, what: "rename it to " + part.to.key().String(),
-				do: func() error { return u.rename(part) }})
-		}
-	}
-	for _, d := range u.node.dirs {
-		u.add(step{file: d.path, what: "update the checkpoint files", do: func() error { return u.writeCheckpoints(d) }})
-	}
-	u.steps = append(u.steps, renames...)
-}
-
-func (u *undeletion) recoverLog(t *deletedTopic, part deletedPartition, read func() (decisions, error)) error {
-	defer u.advance(part.size)
-	return u.changeLog(part.from, t.configs, 0, func(log *commitlog.Log) error {
-		old := part.to.key()
-		old.Topic = t.name
-		if err := u.endTransactions(log, old, t.name == t.newName, read); err != nil {
-			return err
-		}
-		if offset, damaged := log.FirstDamage(); damaged {
-			u.warn("damage", "%v is damaged at offset %d; see tidemark log verify", part.to.key(), offset)
-		}
-		state := *t.states[old.Partition]
-		epoch, _ := log.LatestEpoch()
-		state.LeaderEpoch = max(state.LeaderEpoch, epoch)
-		t.states[old.Partition] = &state
-		part.to.dir.setCheckpoints(part.to.key(), log, part.start)
-		return nil
-	})
-}
-
-func (u *undeletion) rename(part deletedPartition) error {
-	if part.from.path != part.to.path {
-		if err := u.FS.Rename(part.from.path, part.to.path); err != nil {
-			return err
-		}
-	}
-	return u.FS.SyncDir(part.to.dir.path)
-}
-
-func (u *undeletion) planMetadata() {
-	stored, f := u.node.stored, u.node.home.metadataFolder()
-	appendAll := func(log *commitlog.Log) error {
-		if log.EndOffset() != stored.End {
-			return fmt.Errorf("the log ends at offset %d, but its snapshot at %d", log.EndOffset(), stored.End)
-		}
-		for _, t := range u.topics {
-			if err := u.appendMetadata(log, stored.Epoch, u.records(t)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	u.add(step{file: f.path, what: "append the topics with their ids and configs", do: func() error {
-		return u.withoutCleanMarker(f.dir, func() error { return u.changeLog(f, nil, 0, appendAll) })
-	}})
-}
-
-// records returns the metadata records that create a topic again.
-func (u *undeletion) records(t *deletedTopic) []metadata.Record {
-	records := []metadata.Record{{Body: &metadata.TopicRecord{Name: t.newName, TopicID: t.id}}}
-	for _, key := range slices.Sorted(maps.Keys(t.configs)) {
-		records = append(records, metadata.Record{Body: &metadata.ConfigRecord{
-			ResourceType: metadata.ResourceTopic, ResourceName: t.newName, Name: key, Value: new(t.configs[key])}})
-	}
-	broker, level := u.node.id(), u.node.stored.Image.MetadataVersion()
-	for i, part := range t.partitions {
-		records = append(records, soleReplica(t.states[i], broker, part.to.dir).Record(t.id, int32(i), level))
-	}
-	return records
 }

@@ -3,6 +3,7 @@ package rescue
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"tidemark/internal/checkpoint"
@@ -17,7 +18,7 @@ import (
 func (u *undeletion) planOffsets() error {
 	configs := topicConfigs(u.node.stored.Image, coordinator.OffsetsTopic)
 	for _, f := range liveFolders(u.node.folders, coordinator.OffsetsTopic) {
-		lost, err := u.lostCommits(f)
+		lost, err := u.offsetChanges(f)
 		if err != nil {
 			return err
 		}
@@ -28,6 +29,7 @@ func (u *undeletion) planOffsets() error {
 		for _, c := range lost {
 			groups = append(groups, c.key.Group)
 		}
+		slices.Sort(groups)
 		change := func() error {
 			return u.changeLog(f, configs, f.checkpointed(checkpoint.RecoveryPointFile), func(log *commitlog.Log) error {
 				return u.appendCommits(log, lost)
@@ -39,32 +41,75 @@ func (u *undeletion) planOffsets() error {
 	return nil
 }
 
-// lostCommits returns the offsets that the groups had when the topics were deleted, sorted by group.
-func (u *undeletion) lostCommits(f *folder) (lost []commit, err error) {
-	latest, removed := latestCommits{}, latestCommits{}
-	_, err = u.eachCommit(f, func(c commit) {
-		if t := u.byName[c.key.Topic]; t != nil && t.owns(c) {
-			latest.put(c)
-		} else if t != nil && c.offset == nil && c.position < f.checkpointed(checkpoint.CleanerOffsetFile) {
-			removed.put(c)
+// offsetHistory holds the records of a partition of __consumer_offsets about the topics of an undeletion.
+type offsetHistory struct {
+	own       map[*deletedTopic]latestCommits // what each had last, under its old name
+	current   latestCommits                   // what counts now under the new names, or will if a transaction commits
+	compacted latestCommits                   // tombstones whose predecessors are gone
+}
+
+func (u *undeletion) readOffsets(f *folder) (offsetHistory, error) {
+	h := offsetHistory{map[*deletedTopic]latestCommits{}, latestCommits{}, latestCommits{}}
+	byName, newNames := map[string][]*deletedTopic{}, map[string]bool{}
+	for _, t := range slices.Concat(u.replaced, u.topics) {
+		h.own[t], byName[t.name], newNames[t.newName] = latestCommits{}, append(byName[t.name], t), true
+	}
+	pending, err := u.eachCommit(f, func(c commit) {
+		if newNames[c.key.Topic] {
+			h.current.put(c)
+		}
+		for _, t := range byName[c.key.Topic] {
+			if t.owns(c) {
+				h.own[t].put(c)
+			} else if c.offset == nil && c.position < f.checkpointed(checkpoint.CleanerOffsetFile) {
+				h.compacted.put(c)
+			}
 		}
 	})
-	for key := range removed {
-		if _, found := latest[key]; !found {
-			u.warn("compacted", "compaction has removed the offset of group %q in %s-%d; set it with kafka-consumer-groups",
-				key.Group, key.Topic, key.Partition)
+	for _, commits := range pending {
+		for _, c := range commits {
+			if newNames[c.key.Topic] {
+				h.current.put(c)
+			}
 		}
 	}
-	for _, c := range latest {
-		if c.offset != nil {
-			c.key.Topic = u.byName[c.key.Topic].newName
-			lost = append(lost, c)
+	return h, err
+}
+
+// offsetChanges returns the records that give each topic the offsets that it had, and no others. Those of a replaced
+// topic come first, so that they are safe before their old keys are removed.
+func (u *undeletion) offsetChanges(f *folder) (changes []commit, err error) {
+	h, err := u.readOffsets(f)
+	for _, t := range slices.Concat(u.replaced, u.topics) {
+		own := latestCommits{}
+		for key, c := range h.current {
+			foreign := c.topicID() != t.id && (t.replaces != nil || c.topicID() != metadata.ZeroUUID)
+			if key.Topic == t.newName && c.offset != nil && foreign {
+				own[key] = commit{key: key, position: c.position}
+			}
 		}
+		for _, c := range h.own[t] {
+			if c.offset == nil {
+				continue
+			}
+			if c.key.Topic = t.newName; t.replaces != nil { // by its new time, it would belong to the replaced topic
+				c.offset.TopicID, c.offset.ExpireMs = t.id, -1 // no version of the record has both
+			}
+			own[c.key] = c
+		}
+		for key := range h.compacted {
+			if _, found := h.own[t][key]; !found && key.Topic == t.name && !t.exists {
+				u.warn("compacted", "compaction has removed the offset of group %q in %s-%d; set it with "+
+					"kafka-consumer-groups", key.Group, key.Topic, key.Partition)
+			}
+		}
+		sorted := slices.Collect(maps.Values(own))
+		sorting.By(sorted, func(a, b commit) int {
+			return cmp.Or(cmp.Compare(a.key.Group, b.key.Group), cmp.Compare(a.position, b.position))
+		})
+		changes = append(changes, sorted...)
 	}
-	sorting.By(lost, func(a, b commit) int {
-		return cmp.Or(cmp.Compare(a.key.Group, b.key.Group), cmp.Compare(a.position, b.position))
-	})
-	return lost, err
+	return changes, err
 }
 
 // owns reports whether a record is about this topic and not a namesake, and is no result of the deletion.
@@ -72,7 +117,7 @@ func (t *deletedTopic) owns(c commit) bool {
 	if c.offset == nil {
 		return c.timeMs < t.deletedMs
 	}
-	if id := metadata.UUID(c.offset.TopicID); id != metadata.ZeroUUID {
+	if id := c.topicID(); id != metadata.ZeroUUID {
 		return id == t.id
 	}
 	return t.deletedMs >= 0 && t.createdMs <= c.timeMs && c.timeMs < t.reusedMs
@@ -80,8 +125,11 @@ func (t *deletedTopic) owns(c commit) bool {
 
 func (u *undeletion) appendCommits(log *commitlog.Log, commits []commit) error {
 	for _, c := range commits {
-		b := record.NewBuilder(nextBatch(log))
-		if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), c.offset.AppendTo(nil), nil); err != nil {
+		b, value := record.NewBuilder(nextBatch(log)), []byte(nil)
+		if c.offset != nil {
+			value = c.offset.AppendTo(nil)
+		}
+		if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
 			return err
 		}
 		if _, err := log.AppendAsFollower(b.Bytes()); err != nil {

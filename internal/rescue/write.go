@@ -3,6 +3,7 @@ package rescue
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
@@ -50,6 +51,16 @@ func (p *plan) createEmpty(f *folder) error {
 	return p.FS.SyncDir(f.dir.path)
 }
 
+// rename gives a folder another path in its log directory, durably.
+func (p *plan) rename(f *folder, path string) error {
+	if f.path != path {
+		if err := p.FS.Rename(f.path, path); err != nil {
+			return err
+		}
+	}
+	return p.FS.SyncDir(f.dir.path)
+}
+
 // nextBatch returns the options of a batch that continues a log.
 func nextBatch(log *commitlog.Log) record.BuilderOptions {
 	o := record.DefaultBuilderOptions()
@@ -63,23 +74,33 @@ const maxMetadataBatch = 8 << 20
 
 // appendMetadata appends records to a metadata log. They form one batch, so they take effect together or not at all.
 func (p *plan) appendMetadata(log *commitlog.Log, epoch int32, records []metadata.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
 	o := nextBatch(log)
 	o.LeaderEpoch = max(o.LeaderEpoch, epoch)
+	batch, err := p.metadataBatch(o, records)
+	if err == nil {
+		_, err = log.AppendAsFollower(batch)
+	}
+	return err
+}
+
+func (p *plan) metadataBatch(o record.BuilderOptions, records []metadata.Record) ([]byte, error) {
 	b, now := record.NewBuilder(o), p.Clock().UnixMilli()
 	for _, r := range records {
 		value, err := r.AppendTo(nil)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if err := b.Append(now, nil, value, nil); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if b.SizeBytes() > maxMetadataBatch {
-		return fmt.Errorf("the change exceeds the %s of a metadata batch", inspect.FormatBytes(maxMetadataBatch))
+		return nil, fmt.Errorf("the change exceeds the %s of a metadata batch", inspect.FormatBytes(maxMetadataBatch))
 	}
-	_, err := log.AppendAsFollower(b.Bytes())
-	return err
+	return b.Bytes(), nil
 }
 
 // planSnapshot plans a snapshot at the end of a metadata log. Kafka 4.3.1 replays the log after its newest snapshot in
@@ -113,9 +134,22 @@ func (d *directory) setCheckpoints(tp checkpoint.TopicPartition, log *commitlog.
 	}
 }
 
+func (d *directory) lists(tp checkpoint.TopicPartition) bool {
+	return slices.ContainsFunc(checkpointFiles, func(name string) bool {
+		_, listed := d.checkpoints[name][tp]
+		return listed
+	})
+}
+
 func (d *directory) dropCheckpoints(tp checkpoint.TopicPartition) {
 	for _, offsets := range d.checkpoints {
 		delete(offsets, tp)
+	}
+}
+
+func (n *node) dropCheckpoints(tp checkpoint.TopicPartition) {
+	for _, d := range n.dirs {
+		d.dropCheckpoints(tp)
 	}
 }
 

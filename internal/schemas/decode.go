@@ -66,6 +66,12 @@ func (r *Registry) Decode(topic string, header, data []byte) *Decoded {
 	return d
 }
 
+// NamesSchema reports whether data begins like the wire format. Other binary data can begin that way by chance.
+func NamesSchema(data []byte) bool {
+	return len(data) >= sizeID && data[0] == magicID && int32(binary.BigEndian.Uint32(data[1:])) > 0 ||
+		len(data) >= sizeGUID && data[0] == magicGUID
+}
+
 // schemaOf returns the compiled schema that data names, or nil if it names none.
 func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *schema, payload []byte, err error) {
 	r.mu.Lock()

@@ -16,6 +16,11 @@ const cutHelp = `Cut removes single records from the logs of a stopped broker: o
 all with one person's key. Without --apply it only lists them. With both --offset and --key, a
 record must match both.
 
+Keys that were written with a schema registry need --decode, which works as in "tidemark log
+cat". --key then takes the key's JSON as cat shows it, or the only value in it: customer-17
+matches "customer-17" and {"id":"customer-17"}. A line that begins with "left:" reports keys
+that could not be compared, and keys in which the value is only one field of several.
+
 All other records keep their offsets, and consumers skip the gaps as in a compacted topic. The
 log end, compression, producers' sequence numbers and transactions stay as they are. In a
 cluster, cut every replica. If the command is interrupted, run it again.
@@ -27,18 +32,20 @@ the files that the command lists as kept.
 
 const cutExample = `  tidemark log cut --offset 4711 /var/lib/kafka/orders-3
   tidemark log cut --apply --offset 4711,4800-4810 /var/lib/kafka/orders-3
-  tidemark log cut --apply --key customer-17 --topic 'orders*' /var/lib/kafka`
+  tidemark log cut --apply --key customer-17 --topic 'orders*' /var/lib/kafka
+  tidemark log cut --apply --decode --key '{"shop":3,"customer":17}' /var/lib/kafka`
 
 type cutFlags struct {
 	offsets, keys, encodedKeys []string
-	apply, noBroker            bool
+	apply, noBroker, plainKeys bool
+	decodeFlags
 }
 
 func cutCommand(o *options) *cobra.Command {
 	var f cutFlags
 	c := &cobra.Command{
 		Use: "cut DIR...", Short: "Remove records by offset or key (a dry run without --apply)",
-		Long: cutHelp, Example: cutExample, PreRunE: o.refuseEmpty("topic", "offset", "key"),
+		Long: cutHelp, Example: cutExample, PreRunE: o.refuseEmpty("topic", "offset", "key", "schemas"),
 		RunE: func(c *cobra.Command, args []string) error { return o.cut(c.Context(), args, f) },
 	}
 	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
@@ -46,11 +53,13 @@ func cutCommand(o *options) *cobra.Command {
 	c.Flags().StringArrayVar(&f.keys, "key", nil, "the records with exactly this `KEY`; may be repeated")
 	c.Flags().StringArrayVar(&f.encodedKeys, "key-base64", nil, "like --key, for a binary or empty `KEY` in Base64")
 	c.Flags().BoolVar(&f.noBroker, "no-broker", false, "allow folders outside a log directory, which no broker uses")
+	c.Flags().BoolVar(&f.plainKeys, "plain-keys", false, "no key has a schema, even if it begins with a zero byte")
+	f.addTo(c)
 	return c
 }
 
 func (f cutFlags) selection() (which rescue.CutOptions, err error) {
-	which.NoBroker = f.noBroker
+	which.NoBroker, which.PlainKeys = f.noBroker, f.plainKeys
 	for _, item := range f.offsets {
 		ends := strings.SplitN(item, "-", 2)
 		first, errFirst := strconv.ParseInt(strings.TrimSpace(ends[0]), 10, 64)
@@ -78,11 +87,14 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args)
+	in, err := o.openTargets(args)
 	if err != nil {
 		return err
 	}
+	if which.Schemas, err = o.loadSchemas(f.decodeFlags, args, in); err != nil {
+		return err
+	}
 	return o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
-		return rescue.Cut(ctx, targets, r, which)
+		return rescue.Cut(ctx, in.targets, r, which)
 	})
 }

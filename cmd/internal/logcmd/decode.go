@@ -12,7 +12,7 @@ import (
 
 const schemasFolder = schemas.Topic + "-0"
 
-// decodeFlags are shared by cat and export.
+// decodeFlags are shared by cat, export and cut.
 type decodeFlags struct {
 	decode  bool
 	schemas string

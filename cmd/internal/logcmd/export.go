@@ -3,12 +3,14 @@ package logcmd
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/inspect"
+	"tidemark/internal/layout"
 	"tidemark/internal/secretfile"
 )
 
@@ -79,7 +81,9 @@ func (o *options) export(args []string, a catOptions, out string) error {
 }
 
 func (o *options) exportFolder(from scan, out string) error {
-	s, err := inspect.Export(o.fs, from.target, from.config, from.wanted.Range, out, o.env.Now(), from.wanted.Progress)
+	_, err := o.fs.Stat(filepath.Join(out, layout.MetaPropertiesFile))
+	fsys := o.writing(err == nil) // elsewhere the result belongs to the user
+	s, err := inspect.Export(fsys, from.target, from.config, from.wanted.Range, out, o.env.Now(), from.wanted.Progress)
 	if err != nil {
 		return fmt.Errorf("export %s: %w", from.target.Name(), err)
 	}

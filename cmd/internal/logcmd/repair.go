@@ -78,7 +78,7 @@ func (o *options) repair(ctx context.Context, args []string, apply bool) error {
 	}
 	settings.Near(inspect.LogDirs(o.fs, args))
 	bar := o.startProgress("repair", targets)
-	summary, err := inspect.Repair(ctx, o.fs, targets, inspect.RepairOptions{
+	summary, err := inspect.Repair(ctx, o.writing(apply), targets, inspect.RepairOptions{
 		Settings: settings, Apply: apply, Progress: bar.add,
 		Report: func(a inspect.Action) {
 			if o.json {

@@ -3,9 +3,7 @@ package logcmd
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,9 +11,11 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/inspect"
+	"tidemark/internal/owner"
 	"tidemark/internal/printable"
 	"tidemark/internal/rescue"
 	"tidemark/internal/secretfile"
+	"tidemark/vfs"
 )
 
 const rescueExit = `
@@ -37,7 +37,7 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	}
 	settings.Near(inspect.LogDirs(o.fs, dirs))
 	summary, err := tool(rescue.Options{
-		FS: o.fs, Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,
+		FS: o.writing(apply), Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,
 		Report: func(v any) { o.printRescue(v, zone) },
 		Progress: func(what string, total int64) (func(int64), func()) {
 			bar := noProgress()
@@ -47,9 +47,6 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 			return bar.add, bar.end
 		},
 	})
-	if summary != nil && summary.Actions > 0 {
-		o.warnOfOwner(dirs[0])
-	}
 	if err != nil {
 		return err
 	}
@@ -64,16 +61,12 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	return nil
 }
 
-// warnOfOwner warns if the broker's user may be unable to open the files that this process creates.
-func (o *options) warnOfOwner(dir string) {
-	info, err := o.fs.Stat(dir)
-	if err != nil {
-		return
+// writing returns the file system for a command that may change a log directory.
+func (o *options) writing(apply bool) vfs.FS {
+	if !apply {
+		return o.fs
 	}
-	if s, ok := info.Sys().(*syscall.Stat_t); ok && int(s.Uid) != os.Geteuid() {
-		fmt.Fprintf(o.env.Stderr, "warning: %s belongs to user %d, but new files belong to you; run the command as that "+
-			"user, or run chown -R %d:%d on the result before you start the broker\n", dir, s.Uid, s.Uid, s.Gid)
-	}
+	return owner.Keep(o.fs, func(err error) { fmt.Fprintln(o.env.Stderr, "warning:", err) })
 }
 
 func (o *options) printRescue(v any, zone *time.Location) {
@@ -101,9 +94,14 @@ func (o *options) printRescue(v any, zone *time.Location) {
 		for _, key := range slices.Sorted(maps.Keys(v.Configs)) {
 			fmt.Fprintf(w, "  %s=%q\n", key, v.Configs[key])
 		}
+	case rescue.Replaced:
+		fmt.Fprintf(w, "the existing topic %s, id %s, is kept as %s: %s, %s\n", v.Topic, v.TopicID, v.KeptAs,
+			phrase.Count(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
 	case rescue.Removed:
 		key, value := "no key", "no value"
-		if v.Key != nil {
+		if v.DecodedKey != nil && v.DecodedKey.Error == "" {
+			key = fmt.Sprintf("key %.200s", plain(inspect.Text(v.DecodedKey.JSON)))
+		} else if v.Key != nil {
 			key = fmt.Sprintf("key %.200q", []byte(v.Key))
 		}
 		if v.ValueBytes >= 0 {

@@ -2,6 +2,7 @@ package logcmd
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"regexp"
 	"strings"
@@ -44,6 +45,7 @@ func TestRescueCommands(t *testing.T) {
 		{"undelete DIR", 1, `retention.ms="-1"`},
 		{"undelete --topic other DIR", 1, "left: no deleted topic matches"},
 		{"undelete --partition 0 DIR", 2, "works on whole topics"},
+		{"undelete --keep-as x DIR", 2, "add --replace"},
 		{"undelete --apply --json --topic ord* DIR", 0, `"restoredAs":"orders"`},
 		{"undelete DIR", 0, "no deleted topic has files left"},
 		{"cut DIR", 2, "--offset or --key"},
@@ -70,6 +72,19 @@ func TestRescueCommands(t *testing.T) {
 			checkRescueFields(t, out)
 		}
 	}
+}
+
+func TestUndeleteReplaceCommand(t *testing.T) {
+	dir := withDeletedTopic(t)
+	b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir,
+		Config: map[string]string{"tidemark.deleted.topics.keep.ms": "86400000"}})
+	if err := errors.Join(b.CreateTopic(t.Context(), "orders", 2, nil), b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	expectLog(t, "undelete --apply --topic orders "+dir, 1, "left: ", "add --replace")
+	expectLog(t, "undelete --replace "+dir, 1, "is kept as orders-newer: 2 partitions", "run with --apply")
+	checkRescueFields(t, expectLog(t, "undelete --apply --json --replace --keep-as second "+dir, 0, `"keptAs":"second"`))
+	expectLog(t, "cat --topic orders "+dir, 0, "eve")
 }
 
 // checkRescueFields compares the fields of JSON lines with the table "Output with --json" in doc/rescue.md.

@@ -1,0 +1,103 @@
+package logcmd
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/record"
+)
+
+// withKeys returns a directory with a schema registry and one partition of each topic. Schema 1 and 2 are Avro strings,
+// and schema 3 is a JSON Schema.
+func withKeys(t *testing.T, topics map[string][]record.Record) string {
+	dir := t.TempDir()
+	for i, s := range [][2]string{{"AVRO", `"string"`}, {"AVRO", `{"type":"string"}`}, {"JSON", "{}"}} {
+		topics["_schemas"] = append(topics["_schemas"], record.Record{Key: []byte(`{"keytype":"SCHEMA"}`),
+			Value: fmt.Appendf(nil, `{"subject":"s","version":%d,"id":%[1]d,"schemaType":%q,"schema":%q}`, i+1, s[0], s[1])})
+	}
+	for topic, records := range topics {
+		for i := range records {
+			records[i].Offset = int64(i)
+		}
+		writeRecords(t, filepath.Join(dir, topic+"-0"), record.BuilderOptions{}, 2, records)
+	}
+	return dir
+}
+
+func wireKey(id byte, payload string) record.Record {
+	return record.Record{Key: append([]byte{0, 0, 0, 0, id}, payload...)}
+}
+
+func TestCutDecodesKeys(t *testing.T) {
+	const avro = "\x16customer-17"
+	dir := withKeys(t, map[string][]record.Record{
+		"people": {wireKey(1, avro), wireKey(1, "\x18customer-170"), wireKey(2, avro), {Key: []byte("customer-17")}, {},
+			wireKey(3, `{"id": "customer-17"}`), wireKey(3, `{"id":9007199254740993}`), wireKey(3, `{"id":9007199254740992}`)},
+		"headed": {{Key: []byte(avro),
+			Headers: []record.RecordHeader{{Key: []byte("__key_schema_id"), Value: wireKey(1, "").Key}}}},
+		"pairs":   {wireKey(3, `{"shop":3,"id":"customer-17"}`)},
+		"broken":  {wireKey(9, avro), wireKey(1, "\x7f")},
+		"numbers": {{Key: binary.BigEndian.AppendUint64(nil, 1<<30)}},
+		// The keys of committed offsets begin like the wire format.
+		"__consumer_offsets": {{Key: []byte("\x00\x01\x00\x07billing")}},
+	})
+	wire := base64.StdEncoding.EncodeToString(wireKey(1, avro).Key)
+	for _, c := range []struct {
+		topic, flags string
+		removed      []int64
+		left         []string
+	}{
+		{"people", "--key customer-17", []int64{3}, []string{"undecoded"}},
+		{"people", "--key-base64 " + wire, []int64{0}, []string{"undecoded"}},
+		{"people", "--key customer-17 --offset 3-4", []int64{3}, nil},
+		{"people", "--offset 0", []int64{0}, nil},
+		{"people", "--decode --key customer-17", []int64{0, 2, 3, 5}, nil},
+		{"people", `--schemas ` + dir + ` --key "customer-17"`, []int64{0, 2}, nil},
+		{"people", "--decode --key-base64 " + wire, []int64{0, 2}, nil},
+		{"people", `--decode --key {"id":9007199254740993}`, []int64{6}, nil},
+		{"headed", "--key customer-17", nil, []string{"undecoded"}},
+		{"headed", "--decode --key customer-17", []int64{0}, nil},
+		{"pairs", "--decode --key customer-17", nil, []string{"part-of-key"}},
+		{"pairs", `--decode --key {"id":"customer-17","shop":3}`, []int64{0}, nil},
+		{"broken", "--decode --key customer-17", nil, []string{"undecoded"}},
+		{"numbers", "--key customer-17", nil, []string{"undecoded"}},
+		{"numbers", "--plain-keys --key customer-17", nil, nil},
+		{"__consumer_offsets", "--key customer-17", nil, nil},
+	} {
+		out, errs, _ := callLog(t, "cut --json --topic "+c.topic+" "+c.flags, dir)
+		var removed []int64
+		var left []string
+		for line := range strings.Lines(out) {
+			var v struct {
+				Type, Kind string
+				Offset     int64
+				Left       any
+			}
+			if err := json.Unmarshal([]byte(line), &v); err != nil {
+				t.Fatal(err)
+			}
+			if v.Type == "removed" {
+				removed = append(removed, v.Offset)
+			} else if v.Left == true {
+				left = append(left, v.Kind)
+			}
+		}
+		if errs != "" || !slices.Equal(removed, c.removed) || !slices.Equal(left, c.left) {
+			t.Errorf("%s %s: want %v and %q, got\n%s%s", c.topic, c.flags, c.removed, c.left, out, errs)
+		}
+	}
+
+	cut := "cut --apply --no-broker --topic people,headed --key customer-17 "
+	expectLog(t, cut+dir, 1, "left: people-0: 6 keys, the first at offset 0", "add --decode")
+	expectLog(t, cut+"--decode "+dir, 0, `key {"id":"customer-17"}`)
+	out := expectLog(t, "cat --decode --topic people,headed --key customer-17 "+dir, 0, "customer-170")
+	if strings.Count(out, "\n") != 1 {
+		t.Errorf("records are left:\n%s", out)
+	}
+}
