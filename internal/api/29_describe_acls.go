@@ -1,6 +1,8 @@
 package api
 
 import (
+	"iter"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,9 +37,9 @@ func (a *API) describeACLs(c *call, request *kmsg.DescribeACLsRequest) kmsg.Resp
 }
 
 // describedACLs groups the ACLs that match a filter by their pattern.
-func describedACLs(sorted []auth.ACL, filter auth.Filter) (out []kmsg.DescribeACLsResponseResource) {
+func describedACLs(sorted iter.Seq[auth.ACL], filter auth.Filter) (out []kmsg.DescribeACLsResponseResource) {
 	var previous auth.Pattern
-	for _, acl := range sorted {
+	for acl := range sorted {
 		if !filter.Matches(acl) {
 			continue
 		}

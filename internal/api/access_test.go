@@ -23,7 +23,7 @@ func (w *world) useACLs() {
 	w.Authorizer = auth.NewAuthorizer(auth.Options{Settings: &auth.Settings{},
 		Audit:   auth.NewAudit(slog.New(slog.NewTextHandler(w.t.Output(), nil)), idle{}.After),
 		Refused: func(int16) { w.t.Fatal("refused") }})
-	w.Authorizer.Load(acls, false)
+	w.Authorizer.Change(nil, acls, false)
 }
 
 // BenchmarkACLs measures the handlers alone. A real request also pays for its socket and its disk.

@@ -23,7 +23,7 @@ func watch(level slog.Level, acls ...ACL) *watched {
 	w.Authorizer = NewAuthorizer(Options{Settings: &Settings{SuperUsers: []Principal{root}},
 		Audit:   NewAudit(log, func(_ time.Duration, task func()) { w.endWindow = task }),
 		Refused: func(int16) { w.refusals++ }})
-	w.Load(acls, false)
+	w.Change(nil, acls, false)
 	return w
 }
 

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"iter"
 	"log/slog"
 	"sync/atomic"
 
@@ -25,27 +26,46 @@ type Authorizer struct {
 	policy atomic.Pointer[policy]
 }
 
-// NewAuthorizer returns an authorizer. With ACLs turned on, it admits only super users until the first call of Load.
+// NewAuthorizer returns an authorizer. With ACLs turned on, it admits only super users until the first call of Change.
 func NewAuthorizer(o Options) *Authorizer {
 	a := &Authorizer{o: o}
 	if a.UsesACLs() {
-		a.policy.Store(newPolicy(Settings{SuperUsers: o.Settings.SuperUsers}, nil, false))
+		a.policy.Store(newPolicy(Settings{SuperUsers: o.Settings.SuperUsers}))
 	}
 	return a
 }
 
-// UsesACLs reports whether ACLs are turned on. Load, ACLs and CanMatch require that.
+// UsesACLs reports whether ACLs are turned on. Change, ACLs, NumACLs and CanMatch require that.
 func (a *Authorizer) UsesACLs() bool { return a.o.Settings != nil }
 
-// Load replaces all ACLs at once, and keeps the slice. With ranges, a host may be a network such as 10.0.0.0/8.
-func (a *Authorizer) Load(acls []ACL, ranges bool) {
-	p := newPolicy(*a.o.Settings, acls, ranges)
-	p.ballast = ballastFor(len(acls), a.policy.Load().ballast)
-	a.policy.Store(p)
+// Change removes and adds ACLs, all at once. Its cost hardly depends on the other ACLs. With ranges, a host may be a
+// network such as 10.0.0.0/8. Calls must not overlap.
+func (a *Authorizer) Change(removed, added []ACL, ranges bool) {
+	p := *a.policy.Load()
+	p.Settings, p.ranges = *a.o.Settings, ranges
+	for _, acl := range added { // first, so that an ACL in both lists leaves the index alone
+		p.count(acl, 1)
+	}
+	for _, acl := range removed {
+		p.count(acl, -1)
+	}
+	a.policy.Store(&p)
 }
 
-// ACLs returns the ACLs in force, sorted. The caller must not change them.
-func (a *Authorizer) ACLs() []ACL { return a.policy.Load().acls }
+// ACLs yields the ACLs in force, sorted.
+func (a *Authorizer) ACLs() iter.Seq[ACL] {
+	all := a.policy.Load().acls
+	return func(yield func(ACL) bool) {
+		for r := range all.All() {
+			if !yield(r.ACL) {
+				return
+			}
+		}
+	}
+}
+
+// NumACLs returns the number of ACLs in force.
+func (a *Authorizer) NumACLs() int { return a.policy.Load().acls.Len() }
 
 // CanMatch reports whether the host of an ACL can match any client.
 func (a *Authorizer) CanMatch(host string) bool {

@@ -26,7 +26,7 @@ func TestOnlySuperUsersBeforeLoad(t *testing.T) {
 	if a.Allowed(fetchBy(alice), Read, Topic("t")) || !a.Allowed(fetchBy(root), Read, Topic("t")) {
 		t.Error("wrong decision before the ACLs are known")
 	}
-	if a.Load(nil, false); !a.Allowed(fetchBy(alice), Read, Topic("t")) {
+	if a.Change(nil, nil, false); !a.Allowed(fetchBy(alice), Read, Topic("t")) {
 		t.Error("refused although there is no ACL")
 	}
 }
@@ -41,21 +41,6 @@ func TestPanicRefuses(t *testing.T) {
 func TestUserNamedLikeTheWildcardHasNoOtherRights(t *testing.T) {
 	if watch(slog.LevelInfo, reading("t", "*", Allow)).Allowed(fetchBy(everyone), Read, Topic("t")) {
 		t.Error("allowed")
-	}
-}
-
-func TestNamesWithTheSameKeyShareNoRights(t *testing.T) {
-	seen, name := map[uint32]string{}, "first"
-	for i := 0; seen[keyOf(name)] == ""; i++ {
-		seen[keyOf(name)] = name
-		name = fmt.Sprint(i)
-	}
-	acl := reading("t", "*", Allow)
-	acl.Principal = "User:" + name
-	w, other := watch(slog.LevelInfo, acl), fetchBy(Principal{"User", seen[keyOf(name)]})
-	if !w.Allowed(fetchBy(Principal{"User", name}), Read, Topic("t")) || w.Allowed(other, Read, Topic("t")) ||
-		w.AllowedOnAny(other, Read, TopicType) {
-		t.Errorf("%s and %s are confused", acl.Principal, other.Principal)
 	}
 }
 
@@ -77,7 +62,7 @@ func TestEachOfManyUsersIsFound(t *testing.T) {
 func TestNetworksMatchOnlyWithRanges(t *testing.T) {
 	for _, ranges := range []bool{false, true} {
 		a := NewAuthorizer(Options{Settings: &Settings{}})
-		a.Load([]ACL{reading("t", "*", Allow), reading("t", "10.0.0.0/8", Deny)}, ranges)
+		a.Change(nil, []ACL{reading("t", "*", Allow), reading("t", "10.0.0.0/8", Deny)}, ranges)
 		if a.Allowed(fetchBy(alice), Read, Topic("t")) == ranges || a.CanMatch("10.0.0.0/8") != ranges {
 			t.Errorf("ranges %v: wrong decision", ranges)
 		}

@@ -58,7 +58,14 @@ func compareDecisions(t *testing.T, kafka []string) {
 	for seed, answers := range kafka {
 		s := randomSet(seed)
 		a := NewAuthorizer(Options{Settings: &s.settings})
-		a.Load(s.acls, false)
+		// The set is reached through another one, and some of its ACLs are stored twice in between.
+		other := append(randomSet(seed+1).acls, s.acls[:len(s.acls)/2]...)
+		a.Change(nil, other, false)
+		a.Change(other[:len(other)/2], s.acls, false)
+		a.Change(other[len(other)/2:], nil, false)
+		if got := slices.Collect(a.ACLs()); !slices.Equal(got, slices.SortedFunc(slices.Values(s.acls), ACL.Compare)) {
+			t.Fatalf("set %d: in force are %q", seed, got)
+		}
 		for i, q := range s.questions {
 			got := a.Allowed(&q.caller, q.op, q.resource)
 			if q.onAny {

@@ -1,156 +1,127 @@
 package auth
 
 import (
-	"slices"
 	"strings"
+
+	"tidemark/internal/ordered"
 )
 
-// node holds the rules of one pattern.
-type node struct {
-	pattern Pattern
-	rules   rules
-	// wider is the narrowest other pattern that covers all names of this one: a prefix, or else the wildcard. The
-	// chain of these links therefore visits exactly the patterns that apply to a name.
-	wider *node
-}
-
-// index holds the ACLs of one resource type.
+// index holds the ACLs of one resource type. It never changes. The zero value is empty.
 type index struct {
-	acls     []ACL
-	hosts    []hosts
-	literals map[string]*node
-	prefixes []*node // sorted by name
-	wildcard *node
-	all      rules
+	literals, prefixes patterns // literals without the wildcard
+	wildcard           rules
+	all                rules
 }
 
-// newIndex indexes ACLs of one type, which must be in the order of [ACL.Compare].
-func newIndex(acls []ACL, ranges bool) index {
-	x := index{acls: acls, literals: map[string]*node{}}
-	byPattern, first := x.makeRules(ranges), 0
-	x.all = slices.Clone(byPattern)
-	x.all.sort()
-	for i, acl := range acls {
-		if i+1 < len(acls) && acls[i+1].Pattern == acl.Pattern {
-			continue
-		}
-		n := &node{pattern: acl.Pattern, rules: byPattern[first : i+1]}
-		n.rules.sort()
-		if first = i + 1; acl.PatternType == Prefixed {
-			x.prefixes = append(x.prefixes, n)
-		} else {
-			x.literals[acl.Name] = n
-		}
+// patterns holds rules by the name of their pattern.
+type patterns = ordered.Map[string, rules]
+
+// changed returns the index with r added, or else removed.
+func (x index) changed(r *rule, add bool) index {
+	switch x.all = x.all.changed(r, add); {
+	case r.PatternType == Prefixed:
+		x.prefixes = changePattern(x.prefixes, r, add)
+	case r.Name == Wildcard:
+		x.wildcard = x.wildcard.changed(r, add)
+	default:
+		x.literals = changePattern(x.literals, r, add)
 	}
-	x.link()
 	return x
 }
 
-// makeRules returns a rule for each ACL, in their order, and fills x.hosts.
-func (x *index) makeRules(ranges bool) rules {
-	made, positions := make(rules, len(x.acls)), map[string]int32{}
-	for i, acl := range x.acls {
-		if _, known := positions[acl.Host]; !known {
-			positions[acl.Host] = int32(len(x.hosts))
-			x.hosts = append(x.hosts, parseHosts(acl.Host, ranges))
-		}
-		made[i] = rule{forEveryone, impliedOperations(acl.Entry), int32(i), positions[acl.Host]}
-		if kind, name, _ := strings.Cut(acl.Principal, ":"); everyone != (Principal{kind, name}) {
-			made[i].who = keyOf(name)
-		}
+func changePattern(all patterns, r *rule, add bool) patterns {
+	if all.Len() == 0 {
+		all = ordered.New[string, rules](strings.Compare)
 	}
-	return made
+	own, _ := all.Get(r.Name)
+	if own = own.changed(r, add); own.empty() {
+		return all.Delete(r.Name)
+	}
+	return all.Set(r.Name, own)
 }
 
-// link sets the wider pattern of every node.
-func (x *index) link() {
-	x.wildcard = x.literals[Wildcard]
-	delete(x.literals, Wildcard)
-	previous := x.wildcard
-	for _, n := range x.prefixes {
-		n.wider, previous = previous.widenTo(n.pattern.Name), n
-	}
-	for name, n := range x.literals {
-		n.wider = x.longestPrefix(name)
-	}
+// verdict sums up the patterns that apply to a resource, from the narrowest to the widest.
+type verdict struct {
+	acl     *ACL // the one that decides, or nil; a DENY wins over every ALLOW
+	guarded bool // some ACL applies to the resource, for whatever principal
 }
 
-// chain returns the patterns that apply to a name, as the range from first to just before end.
-//
-// Kafka: the wildcard does not apply to longer names that begin with an asterisk.
-func (x *index) chain(name string) (first, end *node) {
-	if name != Wildcard && strings.HasPrefix(name, Wildcard) {
-		end = x.wildcard
+func (v *verdict) add(c check, pattern rules) {
+	if pattern.empty() || v.acl != nil && v.acl.Permission != Allow {
+		return
 	}
-	if n := x.literals[name]; n != nil {
-		return n, end
-	}
-	return x.longestPrefix(name), end
-}
-
-// longestPrefix returns the longest prefix of a name, or else the wildcard, or nil. Every prefix of the name is also a
-// prefix of the name's predecessor in sort order, so it lies on that node's chain.
-func (x *index) longestPrefix(name string) *node {
-	i, found := slices.BinarySearchFunc(x.prefixes, name, func(n *node, name string) int {
-		return strings.Compare(n.pattern.Name, name)
-	})
-	switch {
-	case found:
-		return x.prefixes[i]
-	case i == 0:
-		return x.wildcard
-	}
-	return x.prefixes[i-1].widenTo(name)
-}
-
-// widenTo returns the first node on the chain from n that covers a name, or nil.
-func (n *node) widenTo(name string) *node {
-	for n != nil && !n.pattern.covers(name) {
-		n = n.wider
-	}
-	return n
-}
-
-// find returns the ACL that decides an operation, on the chain from n to just before end. A DENY wins over every ALLOW.
-func (x *index) find(c *Context, op Operation, n, end *node) (found *ACL) {
-	who := keyOf(c.Principal.Name)
-	for ; n != end; n = n.wider {
-		for _, list := range [...]rules{n.rules.of(who), n.rules.of(forEveryone)} {
-			for _, r := range list {
-				if !x.appliesTo(r, c, op) {
-					continue
-				}
-				if found = &x.acls[r.acl]; found.Permission != Allow {
-					return found
-				}
+	v.guarded = true
+	for _, set := range pattern.of(c.Principal) {
+		for r := range set.All() {
+			if !r.decides(c) {
+				continue
+			}
+			if v.acl = &r.ACL; r.Permission != Allow {
+				return
 			}
 		}
 	}
-	return found
+}
+
+// addPrefixes adds every prefix of a name. None of them is longer than what the name has in common with its
+// predecessor in sort order, so a few look-ups find them all.
+func (v *verdict) addPrefixes(c check, prefixes patterns, name string) {
+	for {
+		previous, pattern, found := prefixes.Floor(name)
+		if !found {
+			return
+		}
+		common := 0
+		for common < min(len(name), len(previous)) && name[common] == previous[common] {
+			common++
+		}
+		if common == len(previous) {
+			v.add(c, pattern)
+			common--
+		}
+		if common < 0 {
+			return
+		}
+		name = name[:common]
+	}
+}
+
+// find decides a check on a name.
+//
+// Kafka: the wildcard does not apply to longer names that begin with an asterisk.
+func (x *index) find(c check, name string) (v verdict) {
+	literal, _ := x.literals.Get(name)
+	v.add(c, literal)
+	v.addPrefixes(c, x.prefixes, name)
+	if name == Wildcard || !strings.HasPrefix(name, Wildcard) {
+		v.add(c, x.wildcard)
+	}
+	return v
+}
+
+// findFor decides a check on all names of a pattern.
+func (x *index) findFor(c check, p Pattern) (v verdict) {
+	if p.PatternType != Prefixed {
+		literal, _ := x.literals.Get(p.Name)
+		v.add(c, literal)
+	}
+	if !p.isWildcard() {
+		v.addPrefixes(c, x.prefixes, p.Name)
+	}
+	v.add(c, x.wildcard)
+	return v
 }
 
 // findAny returns an ALLOW of an operation that no DENY covers completely, or nil. As in Kafka, implied operations do
 // not count here.
-func (x *index) findAny(c *Context, op Operation) *ACL {
-	for _, list := range [...]rules{x.all.of(keyOf(c.Principal.Name)), x.all.of(forEveryone)} {
-		for _, r := range list {
-			acl := &x.acls[r.acl]
-			if x.appliesTo(r, c, op) && (acl.Operation == op || acl.Operation == All) &&
-				x.find(c, op, x.existing(acl.Pattern), nil).Permission == Allow {
-				return acl
+func (x *index) findAny(c check) *ACL {
+	for _, set := range x.all.of(c.Principal) {
+		for r := range set.All() {
+			if r.decides(c) && (r.Operation == c.op || r.Operation == All) &&
+				x.findFor(c, r.Pattern).acl.Permission == Allow {
+				return &r.ACL
 			}
 		}
 	}
 	return nil
-}
-
-// existing returns the node of a pattern that is in the index.
-func (x *index) existing(p Pattern) *node {
-	switch {
-	case p.isWildcard():
-		return x.wildcard
-	case p.PatternType == Prefixed:
-		return x.longestPrefix(p.Name)
-	}
-	return x.literals[p.Name]
 }

@@ -3,7 +3,7 @@ package auth
 import (
 	"slices"
 
-	"tidemark/internal/sorting"
+	"tidemark/internal/ordered"
 )
 
 // Settings are the settings of Kafka's StandardAuthorizer.
@@ -14,40 +14,31 @@ type Settings struct {
 	AllowIfNoACL bool
 }
 
-// policy decides from one set of ACLs. It never changes.
+// policy decides from one set of ACLs. It never changes once it is in force.
 type policy struct {
 	Settings
-	acls   []ACL // sorted
+	acls   ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
 	ranges bool
 	byType [UserType + 1]index
-
-	// ballast is never read. A broker's heap is so small that it is collected many times a second, and 1 000 ACLs
-	// nearly double the work each time. A heap that looks larger is collected less often, which makes up for that.
-	ballast []byte
 }
 
-// ballastFor returns 2 KiB for each ACL, in whole MiB and at most 4 MiB. It keeps the previous ballast if that fits.
-func ballastFor(acls int, previous []byte) []byte {
-	if size := min((acls+256)/512, 4) << 20; size != len(previous) {
-		return make([]byte, size)
-	}
-	return previous
+func newPolicy(s Settings) *policy {
+	return &policy{Settings: s, acls: ordered.New[*rule, int]((*rule).compare)}
 }
 
-func newPolicy(s Settings, acls []ACL, ranges bool) *policy {
-	sorting.By(acls, ACL.Compare)
-	p := &policy{Settings: s, acls: acls, ranges: ranges}
-	first := 0
-	for i, acl := range acls {
-		if i+1 < len(acls) && acls[i+1].Type == acl.Type {
-			continue
-		}
-		if Known(acl.Type) { // a later Kafka may add types, which no request here uses
-			p.byType[acl.Type] = newIndex(acls[first:i+1], ranges)
-		}
-		first = i + 1
+// count changes how often an ACL is stored.
+func (p *policy) count(acl ACL, change int) {
+	r := newRule(acl)
+	before, _ := p.acls.Get(r)
+	after := before + change
+	if after > 0 {
+		p.acls = p.acls.Set(r, after)
+	} else {
+		p.acls = p.acls.Delete(r)
 	}
-	return p
+	if (before > 0) != (after > 0) && Known(acl.Type) { // a later Kafka may add types, which no request here uses
+		p.byType[acl.Type] = p.byType[acl.Type].changed(r, after > 0)
+	}
 }
 
 // decision is the answer to a check, with its cause for the audit log.
@@ -68,12 +59,11 @@ func (p *policy) decide(c *Context, op Operation, r Resource) decision {
 	if slices.Contains(p.SuperUsers, c.Principal) {
 		return decision{allowed: true, rule: "super-user"}
 	}
-	x := &p.byType[r.Type]
-	first, end := x.chain(r.Name)
-	if acl := x.find(c, op, first, end); acl != nil {
-		return decision{allowed: acl.Permission == Allow, acl: acl}
+	v := p.byType[r.Type].find(check{c, op, p.ranges}, r.Name)
+	if v.acl != nil {
+		return decision{allowed: v.acl.Permission == Allow, acl: v.acl}
 	}
-	return decision{allowed: first == end && p.AllowIfNoACL, rule: "default"}
+	return decision{allowed: !v.guarded && p.AllowIfNoACL, rule: "default"}
 }
 
 // decideAny decides whether op is allowed on some resource of r's type.
@@ -84,7 +74,7 @@ func (p *policy) decideAny(c *Context, op Operation, r Resource) decision {
 	if d.allowed {
 		return d
 	}
-	if acl := p.byType[r.Type].findAny(c, op); acl != nil {
+	if acl := p.byType[r.Type].findAny(check{c, op, p.ranges}); acl != nil {
 		return decision{allowed: true, acl: acl}
 	}
 	return d

@@ -1,61 +1,84 @@
 package auth
 
 import (
-	"cmp"
-	"hash/maphash"
 	"strings"
 
-	"tidemark/internal/sorting"
+	"tidemark/internal/ordered"
 )
 
 // everyone is the principal of an ACL that applies to all principals, of any type.
 var everyone = Principal{Type: "User", Name: Wildcard}
 
-// rule is an ACL in the form that is quick to check. It has no pointer, because in a broker with a small heap the
-// garbage collector would spend more time on the rules than the checks do.
+func comparePrincipals(a, b Principal) int {
+	if a.Name != b.Name {
+		return strings.Compare(a.Name, b.Name)
+	}
+	return strings.Compare(a.Type, b.Type)
+}
+
+// rule is an ACL in the form that is quick to check.
 type rule struct {
-	who        uint32 // the key of the principal's name, or forEveryone
+	ACL
+	who        Principal
 	operations uint32 // bit n stands for operation n
-	acl, hosts int32  // positions in the index
+	hosts      hosts
+	network    bool // the host matches only if ranges are allowed
 }
 
-const forEveryone = 0
-
-var keySeed = maphash.MakeSeed()
-
-// keyOf never returns forEveryone. Different names can have the same key.
-func keyOf(name string) uint32 { return uint32(maphash.String(keySeed, name)) | 1 }
-
-// rules are sorted by who.
-type rules []rule
-
-func (s rules) sort() {
-	sorting.By(s, func(a, b rule) int { return cmp.Or(cmp.Compare(a.who, b.who), cmp.Compare(a.acl, b.acl)) })
+func newRule(acl ACL) *rule {
+	r := &rule{ACL: acl, operations: impliedOperations(acl.Entry), hosts: parseHosts(acl.Host, true)}
+	r.who.Type, r.who.Name, _ = strings.Cut(acl.Principal, ":")
+	r.network = r.hosts != parseHosts(acl.Host, false)
+	return r
 }
 
-// of returns the rules with a key.
-func (s rules) of(who uint32) rules {
-	for n := len(s); n > 0 && s[0].who < who; {
-		if half := n / 2; s[half].who < who {
-			s, n = s[half+1:], n-half-1
-		} else {
-			n = half
-		}
-	}
-	end := 0
-	for end < len(s) && s[end].who == who {
-		end++
-	}
-	return s[:end]
+func (r *rule) compare(other *rule) int { return r.Compare(other.ACL) }
+
+// check is what a client wants to do.
+type check struct {
+	*Context
+	op     Operation
+	ranges bool
 }
 
-// appliesTo reports whether a rule decides an operation of c.
-func (x *index) appliesTo(r rule, c *Context, op Operation) bool {
-	if r.operations&(1<<op) == 0 || !x.hosts[r.hosts].contains(c.Client) {
-		return false
+// decides reports whether a rule of the client's principal, or for everyone, decides a check.
+func (r *rule) decides(c check) bool {
+	return r.operations&(1<<c.op) != 0 && (c.ranges || !r.network) && r.hosts.contains(c.Client)
+}
+
+// ruleSet is a sorted set of rules.
+type ruleSet = ordered.Map[*rule, struct{}]
+
+// rules holds rules by their principal. It never changes. The zero value is empty.
+type rules struct {
+	byPrincipal ordered.Map[Principal, ruleSet]
+}
+
+func (s rules) empty() bool { return s.byPrincipal.Len() == 0 }
+
+// changed returns the rules with r added, or else removed.
+func (s rules) changed(r *rule, add bool) rules {
+	if s.empty() {
+		s.byPrincipal = ordered.New[Principal, ruleSet](comparePrincipals)
 	}
-	kind, name, _ := strings.Cut(x.acls[r.acl].Principal, ":")
-	return r.who == forEveryone || c.Principal == Principal{kind, name}
+	own, found := s.byPrincipal.Get(r.who)
+	if !found {
+		own = ordered.New[*rule, struct{}]((*rule).compare)
+	}
+	if add {
+		return rules{s.byPrincipal.Set(r.who, own.Set(r, struct{}{}))}
+	}
+	if own = own.Delete(r); own.Len() == 0 {
+		return rules{s.byPrincipal.Delete(r.who)}
+	}
+	return rules{s.byPrincipal.Set(r.who, own)}
+}
+
+// of returns the rules that name a principal, and those for everyone.
+func (s rules) of(who Principal) (sets [2]ruleSet) {
+	sets[0], _ = s.byPrincipal.Get(who)
+	sets[1], _ = s.byPrincipal.Get(everyone)
+	return sets
 }
 
 // impliedOperations returns the operations that an ACL decides. Only an ALLOW implies other operations.

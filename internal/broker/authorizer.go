@@ -24,7 +24,7 @@ func (b *Broker) makeAuthorizer(context.Context) error {
 	b.authorizer = auth.NewAuthorizer(auth.Options{Settings: settings, ReadOnly: b.readOnly() || b.standby(),
 		Audit: b.audit, Refused: b.metrics.refusalCounter()})
 	if settings != nil {
-		b.metrics.set.NewGauge("tidemark_acls", func() float64 { return float64(len(b.authorizer.ACLs())) })
+		b.metrics.set.NewGauge("tidemark_acls", func() float64 { return float64(b.authorizer.NumACLs()) })
 		return nil
 	}
 	for _, key := range b.static.AuthorizerKeys() {
@@ -50,21 +50,23 @@ func (b *Broker) followACLs(context.Context) error {
 		if err := cmp.Or(b.checkACLsAreFound(settings), b.checkACLsAreComplete()); err != nil {
 			return err
 		}
-		b.loadACLs(b.found.stored)
+		b.changeACLs(metadata.NewImage(), b.found.stored)
 	} else {
-		b.newest().Subscribe(func(d *metadata.Delta, image *metadata.Image) {
-			if d.SecurityChanged() || d.FeaturesChanged() {
-				b.loadACLs(image)
-			}
+		inForce := metadata.NewImage()
+		b.newest().Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
+			b.changeACLs(inForce, image)
+			inForce = image
 		})
 	}
 	b.warnOfAccess(settings)
 	return nil
 }
 
-// loadACLs puts the ACLs of an image in force. In a cluster of Kafka 4.4, their hosts may be networks (KIP-1276).
-func (b *Broker) loadACLs(image *metadata.Image) {
-	b.authorizer.Load(controller.StoredACLs(image), image.MetadataVersion() > metadata.MaxMetadataVersion)
+// changeACLs puts the ACLs of the image after in force, in place of those of before. In a cluster of Kafka 4.4, their
+// hosts may be networks (KIP-1276).
+func (b *Broker) changeACLs(before, after *metadata.Image) {
+	removed, added := controller.ACLChanges(before, after)
+	b.authorizer.Change(removed, added, after.MetadataVersion() > metadata.MaxMetadataVersion)
 }
 
 // checkACLsAreFound stops a read-only broker that would open every topic because it has no metadata log.
@@ -88,12 +90,12 @@ func (b *Broker) checkACLsAreComplete() error {
 
 // warnOfAccess logs settings that lock out the operator or that protect nothing.
 func (b *Broker) warnOfAccess(s *auth.Settings) {
-	acls := b.authorizer.ACLs()
-	if len(acls) == 0 && len(s.SuperUsers) == 0 && !s.AllowIfNoACL {
+	if b.authorizer.NumACLs() == 0 && len(s.SuperUsers) == 0 && !s.AllowIfNoACL {
 		b.log.Warn("there is no super user and no ACL, so every client is refused and none can create the first ACL",
 			"add", "super.users=User:NAME")
 	}
-	if s.AllowIfNoACL && !slices.ContainsFunc(acls, func(a auth.ACL) bool { return a.Type == auth.ClusterType }) {
+	onCluster := func(a auth.ACL) bool { return a.Type == auth.ClusterType }
+	if s.AllowIfNoACL && !slices.ContainsFunc(slices.Collect(b.authorizer.ACLs()), onCluster) {
 		b.log.Warn("allow.everyone.if.no.acl.found is true and the cluster has no ACL, so every client has the rights " +
 			"of an administrator; add one with kafka-acls --add --cluster")
 	}

@@ -26,10 +26,8 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 	}
 	b.notifyGroups(d, image)
 	b.notifyShareState(d)
-	if d.QuotasChanged() {
-		b.quotas.Apply(image)
-	}
-	if d.QuotasChanged() && b.ready.Load() {
+	b.quotas.Apply(image)
+	if d.QuotasChangedFor(ipQuotas) && b.ready.Load() {
 		b.scheduler.Soon(b.limitConnections)
 	}
 	if b.member != nil {

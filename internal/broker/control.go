@@ -93,9 +93,7 @@ func (b *Broker) followAsController(context.Context) error {
 		if len(d.Configs()) > 0 {
 			b.storeConfigs(image)
 		}
-		if d.QuotasChanged() {
-			b.quotas.Apply(image)
-		}
+		b.quotas.Apply(image)
 	})
 	if n := count(b.ownReplicas(b.quorum.Image())); n > 0 {
 		b.log.Warn("this node still has replicas, which are offline without the broker role", "replicas", n)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -10,10 +11,14 @@ import (
 	"tidemark/internal/sorting"
 )
 
-// StoredACLs returns the ACLs of an image, in no particular order.
-func StoredACLs(image *metadata.Image) []auth.ACL {
-	var all []auth.ACL
-	for r := range image.ACLs() {
+// ACLChanges returns the ACLs that were removed and added between two images.
+func ACLChanges(before, after *metadata.Image) (removed, added []auth.ACL) {
+	gone, fresh := after.ACLsSince(before)
+	return aclsOf(gone), aclsOf(fresh)
+}
+
+func aclsOf(records []*metadata.AccessControlEntryRecord) (all []auth.ACL) {
+	for _, r := range records {
 		all = append(all, aclOf(r))
 	}
 	return all
@@ -42,27 +47,21 @@ func (c CreateACLs) decide(d *decider) (any, error) {
 	if slices.ContainsFunc(c.ACLs, isFilter) {
 		return nil, &Error{Reason: ErrUnknownServerError} // Kafka: an exception ends the whole request
 	}
-	// Kafka cannot load a log with two equal ACLs.
-	missing := make(map[auth.ACL]bool, len(c.ACLs))
-	for _, acl := range c.ACLs {
-		missing[acl] = true
-	}
-	for r := range d.Image.ACLs() {
-		delete(missing, aclOf(r))
-	}
-	res := CreateACLsResult{Errs: make([]*Error, len(c.ACLs))}
+	res, created := CreateACLsResult{Errs: make([]*Error, len(c.ACLs))}, map[auth.ACL]bool{}
 	for i, acl := range c.ACLs {
-		if res.Errs[i] = checkACL(acl); res.Errs[i] != nil || !missing[acl] {
+		r := metadata.AccessControlEntryRecord{ResourceType: int8(acl.Type), ResourceName: acl.Name,
+			PatternType: int8(acl.PatternType), Principal: acl.Principal, Host: acl.Host,
+			Operation: int8(acl.Operation), PermissionType: int8(acl.Permission)}
+		// Kafka cannot load a log with two equal ACLs.
+		if res.Errs[i] = checkACL(acl); res.Errs[i] != nil || created[acl] || d.Image.HasACL(r) {
 			continue
 		}
-		id, err := d.randomID()
-		if err != nil {
+		var err error
+		if r.ID, err = d.randomID(); err != nil {
 			return nil, err
 		}
-		d.add(0, &metadata.AccessControlEntryRecord{ID: id, ResourceType: int8(acl.Type), ResourceName: acl.Name,
-			PatternType: int8(acl.PatternType), Principal: acl.Principal, Host: acl.Host,
-			Operation: int8(acl.Operation), PermissionType: int8(acl.Permission)})
-		delete(missing, acl)
+		d.add(0, &r)
+		created[acl] = true
 		res.Created = append(res.Created, acl)
 	}
 	return res, nil
@@ -115,36 +114,31 @@ type MatchedACLs struct {
 	Err  *Error
 }
 
-// maxMatches limits the result of one deletion, in which each of many filters may repeat the same ACLs.
-const maxMatches = 10 * MaxRecords
+// maxMatches limits the result of one deletion, in which each of many filters may repeat the same ACLs. A repeated ACL
+// counts once more for each bytesPerMatch of its texts.
+const (
+	maxMatches    = 10 * MaxRecords
+	bytesPerMatch = 256
+)
 
 func (c DeleteACLs) decide(d *decider) (any, error) {
-	stored := slices.Collect(d.Image.ACLs())
-	byName := map[string][]*metadata.AccessControlEntryRecord{}
-	for _, r := range stored {
-		byName[r.ResourceName] = append(byName[r.ResourceName], r)
-	}
 	res := DeleteACLsResult{Filters: make([]MatchedACLs, len(c.Filters))}
 	removed, matches := map[metadata.UUID]bool{}, 0
 	for i, f := range c.Filters {
-		out, candidates := &res.Filters[i], stored
+		out := &res.Filters[i]
 		if out.Err = checkFilter(f); out.Err != nil {
 			continue
 		}
-		if f.Name != nil && f.PatternType != auth.Match {
-			candidates = byName[*f.Name]
-		}
-		for _, r := range candidates {
+		for _, r := range matching(d.Image, f) {
 			acl := aclOf(r)
-			if !f.Matches(acl) {
+			out.ACLs = append(out.ACLs, acl)
+			if removed[r.ID] {
+				matches += (len(acl.Name) + len(acl.Principal) + len(acl.Host)) / bytesPerMatch
 				continue
 			}
-			out.ACLs = append(out.ACLs, acl)
-			if !removed[r.ID] {
-				removed[r.ID] = true
-				res.Deleted = append(res.Deleted, acl)
-				d.add(0, &metadata.RemoveAccessControlEntryRecord{ID: r.ID})
-			}
+			removed[r.ID] = true
+			res.Deleted = append(res.Deleted, acl)
+			d.add(0, &metadata.RemoveAccessControlEntryRecord{ID: r.ID})
 		}
 		if matches += len(out.ACLs); len(removed) > MaxRecords || matches > maxMatches {
 			return nil, refuse(ErrInvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
@@ -153,6 +147,35 @@ func (c DeleteACLs) decide(d *decider) (any, error) {
 		sorting.By(out.ACLs, auth.ACL.Compare)
 	}
 	return res, nil
+}
+
+// matching returns the stored ACLs that a filter selects, by id. It looks at all of them only if the filter has neither
+// a name nor a principal.
+func matching(image *metadata.Image, f auth.Filter) (found []*metadata.AccessControlEntryRecord) {
+	search := func(candidates iter.Seq[*metadata.AccessControlEntryRecord]) {
+		for r := range candidates {
+			if f.Matches(aclOf(r)) {
+				found = append(found, r)
+			}
+		}
+	}
+	switch {
+	case f.Name != nil && f.PatternType == auth.Match:
+		for end := range len(*f.Name) + 1 {
+			search(image.ACLsNamed((*f.Name)[:end], f.Principal))
+		}
+		if !strings.HasPrefix(*f.Name, auth.Wildcard) {
+			search(image.ACLsNamed(auth.Wildcard, f.Principal))
+		}
+	case f.Name != nil:
+		search(image.ACLsNamed(*f.Name, f.Principal))
+	case f.Principal != nil:
+		search(image.ACLsOf(*f.Principal))
+	default:
+		search(image.ACLs())
+	}
+	slices.SortFunc(found, func(a, b *metadata.AccessControlEntryRecord) int { return a.ID.Compare(b.ID) })
+	return found
 }
 
 func checkFilter(f auth.Filter) *Error {

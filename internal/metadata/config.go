@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"strings"
+
+	"tidemark/internal/ordered"
 )
 
 // ResourceType says what a configuration is for.
@@ -56,17 +58,17 @@ var ClusterConfigs = ConfigResource{Type: ResourceBroker}
 
 // Config holds the stored configs of one resource, without defaults. It is read-only, and the zero value is empty.
 type Config struct {
-	entries tree[string, string]
+	entries ordered.Map[string, string]
 }
 
 // Get returns the value of a key.
-func (c Config) Get(key string) (string, bool) { return c.entries.get(key) }
+func (c Config) Get(key string) (string, bool) { return c.entries.Get(key) }
 
 // Len returns the number of keys.
-func (c Config) Len() int { return c.entries.len() }
+func (c Config) Len() int { return c.entries.Len() }
 
 // All yields keys and values, by key.
-func (c Config) All() iter.Seq2[string, string] { return c.entries.all() }
+func (c Config) All() iter.Seq2[string, string] { return c.entries.All() }
 
 // Map returns a copy, never nil.
 func (c Config) Map() map[string]string {
@@ -78,13 +80,13 @@ func (c Config) Map() map[string]string {
 }
 
 func (c Config) with(key string, value *string) Config {
-	if c.entries.compare == nil {
-		c.entries = newTree[string, string](strings.Compare)
+	if c.entries.Len() == 0 {
+		c.entries = ordered.New[string, string](strings.Compare)
 	}
 	if value == nil {
-		c.entries = c.entries.delete(key)
+		c.entries = c.entries.Delete(key)
 	} else {
-		c.entries = c.entries.set(key, *value)
+		c.entries = c.entries.Set(key, *value)
 	}
 	return c
 }

@@ -125,6 +125,14 @@ func (d *Delta) SecurityChanged() bool { return d.security }
 // QuotasChanged reports whether a client quota was touched.
 func (d *Delta) QuotasChanged() bool { return d.quotas }
 
+// QuotasChangedFor reports whether the quotas of an entity with a part of this type have changed.
+func (d *Delta) QuotasChangedFor(entityType string) bool {
+	before, after := d.next.ClientQuotasSince(d.base)
+	return slices.ContainsFunc(append(before, after...), func(q *ClientQuota) bool {
+		return slices.ContainsFunc(q.Entity, func(e QuotaEntity) bool { return e.Type == entityType })
+	})
+}
+
 // LocalPartition is one partition that a broker has, or had, a replica of.
 type LocalPartition struct {
 	Topic     *Topic

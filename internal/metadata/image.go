@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"strings"
+
+	"tidemark/internal/ordered"
 )
 
 // Image is the state of the cluster after a prefix of the metadata log. It
@@ -14,37 +16,37 @@ type Image struct {
 	epoch       int32
 	timestampMs int64
 
-	features       tree[string, int16]
-	brokers        tree[int32, *Broker]
-	controllers    tree[int32, *Controller]
-	topicIDs       tree[string, UUID]
-	mixable        tree[string, []string] // names with a period or an underscore, by metricName
-	topics         tree[UUID, *Topic]
+	features       ordered.Map[string, int16]
+	brokers        ordered.Map[int32, *Broker]
+	controllers    ordered.Map[int32, *Controller]
+	topicIDs       ordered.Map[string, UUID]
+	mixable        ordered.Map[string, []string] // names with a period or an underscore, by metricName
+	topics         ordered.Map[UUID, *Topic]
 	numPartitions  int
-	configs        tree[ConfigResource, Config]
+	configs        ordered.Map[ConfigResource, Config]
 	nextProducerID int64 // -1 before the first block
 
-	quotas tree[string, *ClientQuota]
-	acls   tree[UUID, *AccessControlEntryRecord]
-	scram  tree[scramKey, *UserScramCredentialRecord]
-	tokens tree[string, *DelegationTokenRecord]
+	quotas ordered.Map[string, *ClientQuota]
+	acls   aclSet
+	scram  ordered.Map[scramKey, *UserScramCredentialRecord]
+	tokens ordered.Map[string, *DelegationTokenRecord]
 }
 
 // NewImage returns the image of an empty log.
 func NewImage() *Image {
 	return &Image{
 		offset: -1, epoch: -1, timestampMs: -1, nextProducerID: -1,
-		features:    newTree[string, int16](strings.Compare),
-		brokers:     newTree[int32, *Broker](cmp.Compare[int32]),
-		controllers: newTree[int32, *Controller](cmp.Compare[int32]),
-		topicIDs:    newTree[string, UUID](strings.Compare),
-		mixable:     newTree[string, []string](strings.Compare),
-		topics:      newTree[UUID, *Topic](UUID.Compare),
-		configs:     newTree[ConfigResource, Config](ConfigResource.Compare),
-		quotas:      newTree[string, *ClientQuota](strings.Compare),
-		acls:        newTree[UUID, *AccessControlEntryRecord](UUID.Compare),
-		scram:       newTree[scramKey, *UserScramCredentialRecord](scramKey.compare),
-		tokens:      newTree[string, *DelegationTokenRecord](strings.Compare),
+		features:    ordered.New[string, int16](strings.Compare),
+		brokers:     ordered.New[int32, *Broker](cmp.Compare[int32]),
+		controllers: ordered.New[int32, *Controller](cmp.Compare[int32]),
+		topicIDs:    ordered.New[string, UUID](strings.Compare),
+		mixable:     ordered.New[string, []string](strings.Compare),
+		topics:      ordered.New[UUID, *Topic](UUID.Compare),
+		configs:     ordered.New[ConfigResource, Config](ConfigResource.Compare),
+		quotas:      ordered.New[string, *ClientQuota](strings.Compare),
+		acls:        newACLSet(),
+		scram:       ordered.New[scramKey, *UserScramCredentialRecord](scramKey.compare),
+		tokens:      ordered.New[string, *DelegationTokenRecord](strings.Compare),
 	}
 }
 
@@ -59,7 +61,7 @@ func (i *Image) TimestampMs() int64 { return i.timestampMs }
 
 // Topic returns the topic of that name, or nil.
 func (i *Image) Topic(name string) *Topic {
-	id, ok := i.topicIDs.get(name)
+	id, ok := i.topicIDs.Get(name)
 	if !ok {
 		return nil
 	}
@@ -72,7 +74,7 @@ func (i *Image) MixedUpWith(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
-	if names, _ := i.mixable.get(metricName(name)); len(names) > 0 {
+	if names, _ := i.mixable.Get(metricName(name)); len(names) > 0 {
 		return names[0]
 	}
 	return ""
@@ -83,26 +85,26 @@ func metricName(topic string) string { return strings.ReplaceAll(topic, ".", "_"
 
 // TopicByID returns the topic of that id, or nil.
 func (i *Image) TopicByID(id UUID) *Topic {
-	t, _ := i.topics.get(id)
+	t, _ := i.topics.Get(id)
 	return t
 }
 
 // Topics yields all topics, by name.
 func (i *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topicIDs.root.each(func(_ string, id UUID) bool { return yield(i.TopicByID(id)) })
+		i.topicIDs.All()(func(_ string, id UUID) bool { return yield(i.TopicByID(id)) })
 	}
 }
 
 // NumTopics returns the number of topics.
-func (i *Image) NumTopics() int { return i.topics.len() }
+func (i *Image) NumTopics() int { return i.topics.Len() }
 
 // NumPartitions returns the number of partitions of all topics.
 func (i *Image) NumPartitions() int { return i.numPartitions }
 
 // Broker returns the registration of a broker, or nil.
 func (i *Image) Broker(id int32) *Broker {
-	b, _ := i.brokers.get(id)
+	b, _ := i.brokers.Get(id)
 	return b
 }
 
@@ -114,13 +116,13 @@ func (i *Image) Controllers() iter.Seq[*Controller] { return values(i.controller
 
 // Config returns the stored configs of a resource, which may be empty.
 func (i *Image) Config(r ConfigResource) Config {
-	c, _ := i.configs.get(r)
+	c, _ := i.configs.Get(r)
 	return c
 }
 
 // ConfigResources yields every resource with a stored configuration, by type
 // and name.
-func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return i.configs.all() }
+func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return i.configs.All() }
 
 // MetadataVersionFeature is the feature whose level says which records exist.
 const MetadataVersionFeature = "metadata.version"
@@ -136,11 +138,11 @@ const (
 
 // Features yields the finalized features with their levels, by name,
 // metadata.version among them. Features at level 0 are left out.
-func (i *Image) Features() iter.Seq2[string, int16] { return i.features.all() }
+func (i *Image) Features() iter.Seq2[string, int16] { return i.features.All() }
 
 // FeatureLevel returns the finalized level of a feature, or 0 when it has none.
 func (i *Image) FeatureLevel(name string) int16 {
-	level, _ := i.features.get(name)
+	level, _ := i.features.Get(name)
 	return level
 }
 
@@ -151,13 +153,10 @@ func (i *Image) MetadataVersion() int16 { return i.FeatureLevel(MetadataVersionF
 // then begins at 0).
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
-// ACLs yields all access control entries, by id.
-func (i *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return values(i.acls) }
-
 // ScramCredential returns the credential of a user for a mechanism (1
 // SCRAM-SHA-256, 2 SCRAM-SHA-512), or nil.
 func (i *Image) ScramCredential(user string, mechanism int8) *UserScramCredentialRecord {
-	c, _ := i.scram.get(scramKey{mechanism, user})
+	c, _ := i.scram.Get(scramKey{mechanism, user})
 	return c
 }
 
@@ -166,7 +165,7 @@ func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return
 
 // DelegationToken returns the token with that id, or nil.
 func (i *Image) DelegationToken(id string) *DelegationTokenRecord {
-	token, _ := i.tokens.get(id)
+	token, _ := i.tokens.Get(id)
 	return token
 }
 
@@ -175,12 +174,18 @@ func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return val
 
 // ClientQuota returns the quotas of an entity, or nil when it has none.
 func (i *Image) ClientQuota(entity []QuotaEntity) *ClientQuota {
-	q, _ := i.quotas.get(QuotaKey(entity))
+	q, _ := i.quotas.Get(QuotaKey(entity))
 	return q
 }
 
 // ClientQuotas yields all entities with quotas.
 func (i *Image) ClientQuotas() iter.Seq[*ClientQuota] { return values(i.quotas) }
+
+// ClientQuotasSince returns the entities whose quotas have changed since an earlier image, as they were and as they
+// are. One without quotas is left out.
+func (i *Image) ClientQuotasSince(earlier *Image) (before, after []*ClientQuota) {
+	return ordered.Diff(earlier.quotas, i.quotas)
+}
 
 type scramKey struct {
 	mechanism int8
@@ -191,8 +196,8 @@ func (k scramKey) compare(o scramKey) int {
 	return cmp.Or(cmp.Compare(k.mechanism, o.mechanism), strings.Compare(k.user, o.user))
 }
 
-func values[K, V any](t tree[K, V]) iter.Seq[V] {
+func values[K, V any](t ordered.Map[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		t.root.each(func(_ K, v V) bool { return yield(v) })
+		t.All()(func(_ K, v V) bool { return yield(v) })
 	}
 }

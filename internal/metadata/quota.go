@@ -6,24 +6,25 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/ordered"
 	"tidemark/internal/sorting"
 )
 
 // ClientQuota holds the quotas of one entity; read only.
 type ClientQuota struct {
 	Entity []QuotaEntity // by type
-	values tree[string, float64]
+	values ordered.Map[string, float64]
 }
 
 // Values yields the quotas, by key.
-func (q *ClientQuota) Values() iter.Seq2[string, float64] { return q.values.all() }
+func (q *ClientQuota) Values() iter.Seq2[string, float64] { return q.values.All() }
 
 // Get returns one quota. A nil ClientQuota has none.
 func (q *ClientQuota) Get(key string) (float64, bool) {
 	if q == nil {
 		return 0, false
 	}
-	return q.values.get(key)
+	return q.values.Get(key)
 }
 
 // QuotaKey returns a key for an entity that does not depend on the order of its parts.
@@ -51,16 +52,16 @@ func quotaKey(entity []QuotaEntity) (string, []QuotaEntity) {
 // with returns the quotas after a record; q may be nil. The result is nil when
 // no quota is left.
 func (q *ClientQuota) with(r *ClientQuotaRecord, entity []QuotaEntity) *ClientQuota {
-	next := &ClientQuota{Entity: entity, values: newTree[string, float64](strings.Compare)}
+	next := &ClientQuota{Entity: entity, values: ordered.New[string, float64](strings.Compare)}
 	if q != nil {
 		next.values = q.values
 	}
 	if r.Remove {
-		next.values = next.values.delete(r.Key)
+		next.values = next.values.Delete(r.Key)
 	} else {
-		next.values = next.values.set(r.Key, r.Value)
+		next.values = next.values.Set(r.Key, r.Value)
 	}
-	if next.values.len() == 0 {
+	if next.values.Len() == 0 {
 		return nil
 	}
 	return next

@@ -52,7 +52,7 @@ func (d *Delta) replay(body Body) error {
 		d.setBroker(newBroker(r))
 	case *UnregisterBrokerRecord:
 		d.brokers[r.BrokerID] = struct{}{}
-		d.next.brokers = d.next.brokers.delete(r.BrokerID)
+		d.next.brokers = d.next.brokers.Delete(r.BrokerID)
 	case *BrokerRegistrationChangeRecord:
 		return d.changeBroker(r)
 	case *FenceBrokerRecord:
@@ -60,9 +60,9 @@ func (d *Delta) replay(body Body) error {
 	case *UnfenceBrokerRecord:
 		return d.changeBroker(&BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: r.Epoch, Fenced: Unfence})
 	case *RegisterControllerRecord:
-		d.next.controllers = d.next.controllers.set(r.ControllerID, newController(r))
+		d.next.controllers = d.next.controllers.Set(r.ControllerID, newController(r))
 	case *UnregisterControllerRecord:
-		d.next.controllers = d.next.controllers.delete(r.ControllerID)
+		d.next.controllers = d.next.controllers.Delete(r.ControllerID)
 	case *FeatureLevelRecord:
 		return d.replayFeature(r)
 	case *ProducerIDsRecord:
@@ -82,25 +82,26 @@ func (d *Delta) replaySecurity(body Body) error {
 		d.replayQuota(r)
 	case *AccessControlEntryRecord:
 		d.security = true
-		d.next.acls = d.next.acls.set(r.ID, r)
+		d.next.acls = d.next.acls.with(r)
 	case *RemoveAccessControlEntryRecord:
-		if _, ok := d.next.acls.get(r.ID); !ok {
+		rest, found := d.next.acls.without(r.ID)
+		if !found {
 			return fmt.Errorf("there is no ACL %v", r.ID)
 		}
 		d.security = true
-		d.next.acls = d.next.acls.delete(r.ID)
+		d.next.acls = rest
 	case *UserScramCredentialRecord:
 		d.security = true
-		d.next.scram = d.next.scram.set(scramKey{r.Mechanism, r.Name}, r)
+		d.next.scram = d.next.scram.Set(scramKey{r.Mechanism, r.Name}, r)
 	case *RemoveUserScramCredentialRecord:
 		d.security = true
-		d.next.scram = d.next.scram.delete(scramKey{r.Mechanism, r.Name})
+		d.next.scram = d.next.scram.Delete(scramKey{r.Mechanism, r.Name})
 	case *DelegationTokenRecord:
 		d.security = true
-		d.next.tokens = d.next.tokens.set(r.TokenID, r)
+		d.next.tokens = d.next.tokens.Set(r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
 		d.security = true
-		d.next.tokens = d.next.tokens.delete(r.TokenID)
+		d.next.tokens = d.next.tokens.Delete(r.TokenID)
 	default:
 		panic(fmt.Sprintf("metadata: no replay of %v", body.Kind()))
 	}
@@ -123,11 +124,11 @@ func (d *Delta) setTopic(t *Topic) {
 	if old := d.next.TopicByID(t.ID); old != nil {
 		d.next.numPartitions -= old.NumPartitions()
 	} else {
-		d.next.topicIDs = d.next.topicIDs.set(t.Name, t.ID)
+		d.next.topicIDs = d.next.topicIDs.Set(t.Name, t.ID)
 		d.setMixable(t.Name, true)
 	}
 	d.next.numPartitions += t.NumPartitions()
-	d.next.topics = d.next.topics.set(t.ID, t)
+	d.next.topics = d.next.topics.Set(t.ID, t)
 }
 
 // setMixable adds a topic to the index for [Image.MixedUpWith], or removes it.
@@ -136,15 +137,15 @@ func (d *Delta) setMixable(topic string, there bool) {
 		return
 	}
 	key := metricName(topic)
-	old, _ := d.next.mixable.get(key)
+	old, _ := d.next.mixable.Get(key)
 	names := slices.DeleteFunc(slices.Clone(old), func(name string) bool { return name == topic })
 	if there {
 		names = append(names, topic)
 	}
 	if len(names) == 0 {
-		d.next.mixable = d.next.mixable.delete(key)
+		d.next.mixable = d.next.mixable.Delete(key)
 	} else {
-		d.next.mixable = d.next.mixable.set(key, names)
+		d.next.mixable = d.next.mixable.Set(key, names)
 	}
 }
 
@@ -185,12 +186,12 @@ func (d *Delta) replayRemoveTopic(r *RemoveTopicRecord) error {
 	}
 	d.topics[t.ID] = struct{}{}
 	d.next.numPartitions -= t.NumPartitions()
-	d.next.topics = d.next.topics.delete(t.ID)
-	d.next.topicIDs = d.next.topicIDs.delete(t.Name)
+	d.next.topics = d.next.topics.Delete(t.ID)
+	d.next.topicIDs = d.next.topicIDs.Delete(t.Name)
 	d.setMixable(t.Name, false)
 	if res := TopicConfigs(t.Name); d.next.Config(res).Len() > 0 {
 		d.configs[res] = struct{}{}
-		d.next.configs = d.next.configs.delete(res)
+		d.next.configs = d.next.configs.Delete(res)
 	}
 	return nil
 }
@@ -227,15 +228,15 @@ func (d *Delta) replayConfig(r *ConfigRecord) {
 	d.configs[res] = struct{}{}
 	c := d.next.Config(res).with(r.Name, r.Value)
 	if c.Len() == 0 {
-		d.next.configs = d.next.configs.delete(res)
+		d.next.configs = d.next.configs.Delete(res)
 	} else {
-		d.next.configs = d.next.configs.set(res, c)
+		d.next.configs = d.next.configs.Set(res, c)
 	}
 }
 
 func (d *Delta) setBroker(b *Broker) {
 	d.brokers[b.ID] = struct{}{}
-	d.next.brokers = d.next.brokers.set(b.ID, b)
+	d.next.brokers = d.next.brokers.Set(b.ID, b)
 }
 
 func (d *Delta) changeBroker(r *BrokerRegistrationChangeRecord) error {
@@ -268,9 +269,9 @@ func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 	}
 	d.features = true
 	if level == 0 {
-		d.next.features = d.next.features.delete(r.Name)
+		d.next.features = d.next.features.Delete(r.Name)
 	} else {
-		d.next.features = d.next.features.set(r.Name, level)
+		d.next.features = d.next.features.Set(r.Name, level)
 	}
 	return nil
 }
@@ -278,10 +279,10 @@ func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 func (d *Delta) replayQuota(r *ClientQuotaRecord) {
 	d.quotas = true
 	key, entity := quotaKey(r.Entity)
-	old, _ := d.next.quotas.get(key)
+	old, _ := d.next.quotas.Get(key)
 	if q := old.with(r, entity); q == nil {
-		d.next.quotas = d.next.quotas.delete(key)
+		d.next.quotas = d.next.quotas.Delete(key)
 	} else {
-		d.next.quotas = d.next.quotas.set(key, q)
+		d.next.quotas = d.next.quotas.Set(key, q)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"tidemark/internal/ordered"
 )
 
 // Topic is a topic with its partitions; read only.
@@ -12,28 +14,28 @@ type Topic struct {
 	Name string
 	ID   UUID
 
-	partitions tree[int32, *Partition]
+	partitions ordered.Map[int32, *Partition]
 }
 
 func newTopic(name string, id UUID) *Topic {
-	return &Topic{Name: name, ID: id, partitions: newTree[int32, *Partition](cmp.Compare[int32])}
+	return &Topic{Name: name, ID: id, partitions: ordered.New[int32, *Partition](cmp.Compare[int32])}
 }
 
 // Partition returns a partition, or nil.
 func (t *Topic) Partition(id int32) *Partition {
-	p, _ := t.partitions.get(id)
+	p, _ := t.partitions.Get(id)
 	return p
 }
 
 // Partitions yields all partitions, by number.
-func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.all() }
+func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.All() }
 
 // NumPartitions returns the number of partitions.
-func (t *Topic) NumPartitions() int { return t.partitions.len() }
+func (t *Topic) NumPartitions() int { return t.partitions.Len() }
 
 func (t *Topic) with(id int32, p *Partition) *Topic {
 	next := *t
-	next.partitions = t.partitions.set(id, p)
+	next.partitions = t.partitions.Set(id, p)
 	return &next
 }
 

@@ -1,9 +1,12 @@
 package quota
 
 import (
+	"cmp"
 	"math"
+	"strings"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/ordered"
 )
 
 // Kind names the resource that a quota limits.
@@ -52,28 +55,41 @@ type entity struct {
 	names Client
 }
 
-// limits are the quotas of one kind. They are immutable.
-type limits map[entity]float64
+func (e entity) compare(o entity) int {
+	if e.level != o.level {
+		return cmp.Or(cmp.Compare(e.level.user, o.level.user), cmp.Compare(e.level.id, o.level.id))
+	}
+	return cmp.Or(strings.Compare(e.names.User, o.names.User), strings.Compare(e.names.ID, o.names.ID))
+}
 
-// limitsOf returns the quotas of users and clients in an image, or nil if it has none.
-func limitsOf(image *metadata.Image) *[Kinds]limits {
-	var all *[Kinds]limits
-	for q := range image.ClientQuotas() {
-		for kind := range Kinds {
-			limit, ok := q.Get(kind.String())
-			if !ok {
-				continue
-			}
-			if all == nil {
-				all = &[Kinds]limits{{}, {}, {}, {}}
-			}
-			if math.IsNaN(limit) || math.IsInf(limit, 0) { // Kafka stores these, and no rate exceeds them
-				limit = 0
-			}
-			all[kind][entityOf(q.Entity)] = limit
-		}
+// limits are the quotas of one kind.
+type limits struct{ ordered.Map[entity, float64] }
+
+func noLimits() (all [Kinds]limits) {
+	for kind := range Kinds {
+		all[kind].Map = ordered.New[entity, float64](entity.compare)
 	}
 	return all
+}
+
+// changed returns the limits of a kind with the entities before replaced by those after.
+func (l limits) changed(kind Kind, before, after []*metadata.ClientQuota) limits {
+	for _, q := range before {
+		if _, ok := q.Get(kind.String()); ok {
+			l.Map = l.Delete(entityOf(q.Entity))
+		}
+	}
+	for _, q := range after {
+		limit, ok := q.Get(kind.String())
+		if !ok {
+			continue
+		}
+		if math.IsNaN(limit) || math.IsInf(limit, 0) { // Kafka stores these, and no rate exceeds them
+			limit = 0
+		}
+		l.Map = l.Set(entityOf(q.Entity), limit)
+	}
+	return l
 }
 
 func entityOf(parts []metadata.QuotaEntity) (e entity) {
@@ -96,14 +112,14 @@ func entityOf(parts []metadata.QuotaEntity) (e entity) {
 //
 // Kafka: the default for client ids does not apply to a client without an id.
 func (l limits) find(c Client) (limit float64, owner Client) {
-	if len(l) == 0 {
+	if l.Len() == 0 {
 		return 0, Client{}
 	}
 	for _, at := range levels {
 		if c.ID == "" && at.id != absent {
 			continue
 		}
-		if limit, ok := l[entity{at, c.only(at.user == byName, at.id == byName)}]; ok {
+		if limit, ok := l.Get(entity{at, c.only(at.user == byName, at.id == byName)}); ok {
 			return limit, c.only(at.user != absent, at.id != absent)
 		}
 	}

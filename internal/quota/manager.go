@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,14 +17,17 @@ type Options struct {
 
 // Manager holds the quotas and the accounts of a broker. It is safe for concurrent use.
 type Manager struct {
-	limits  atomic.Pointer[[Kinds]limits]
+	limits  atomic.Pointer[[Kinds]limits] // nil: there are none
 	ledgers [Kinds]ledger
 	stats   stats
+
+	applying sync.Mutex
+	applied  *metadata.Image
 }
 
 // NewManager returns a manager without quotas.
 func NewManager(o Options) *Manager {
-	m := &Manager{}
+	m := &Manager{applied: metadata.NewImage()}
 	began := o.Clock()
 	for kind := range Kinds {
 		m.ledgers[kind].windows = o.Windows
@@ -33,12 +37,28 @@ func NewManager(o Options) *Manager {
 	return m
 }
 
-// Apply replaces the quotas with those of an image. What clients have already used counts against the new limits.
+// Apply replaces the quotas with those of an image. What clients have already used counts against the new limits. It
+// costs as much as the changes since the last call, and keeps the image until the next.
 func (m *Manager) Apply(image *metadata.Image) {
-	all := limitsOf(image)
-	m.limits.Store(all)
+	m.applying.Lock()
+	defer m.applying.Unlock()
+	before, after := image.ClientQuotasSince(m.applied)
+	if m.applied = image; before == nil && after == nil {
+		return
+	}
+	all := noLimits()
+	if earlier := m.limits.Load(); earlier != nil {
+		all = *earlier
+	}
+	var active *[Kinds]limits
 	for kind := range Kinds {
-		if all == nil || len(all[kind]) == 0 {
+		if all[kind] = all[kind].changed(kind, before, after); all[kind].Len() > 0 {
+			active = &all
+		}
+	}
+	m.limits.Store(active)
+	for kind := range Kinds {
+		if all[kind].Len() == 0 {
 			m.ledgers[kind].clear()
 		}
 	}

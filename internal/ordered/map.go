@@ -1,14 +1,12 @@
-package metadata
+// Package ordered has a sorted map that never changes. A change makes a new map in logarithmic time, so readers need no
+// lock, and [Diff] finds what has changed without a look at the rest.
+package ordered
 
-import (
-	"iter"
-)
+import "iter"
 
-// tree is a persistent ordered map: set and delete return a new tree and leave
-// the old one as it was, sharing all nodes off the path that changed. It is a
-// height-balanced (AVL) tree. The zero value is an empty map without an order;
-// make one with newTree.
-type tree[K, V any] struct {
+// Map is a height-balanced (AVL) tree. Set and Delete return a new one that shares all nodes off the changed path. The
+// zero value is an empty map that can only be read; [New] makes one with an order.
+type Map[K, V any] struct {
 	root    *node[K, V]
 	compare func(a, b K) int
 }
@@ -22,13 +20,16 @@ type node[K, V any] struct {
 	size        int
 }
 
-func newTree[K, V any](compare func(a, b K) int) tree[K, V] {
-	return tree[K, V]{compare: compare}
+// New returns an empty map with an order.
+func New[K, V any](compare func(a, b K) int) Map[K, V] {
+	return Map[K, V]{compare: compare}
 }
 
-func (t tree[K, V]) len() int { return t.root.len() }
+// Len returns the number of keys.
+func (t Map[K, V]) Len() int { return t.root.len() }
 
-func (t tree[K, V]) get(key K) (v V, ok bool) {
+// Get returns the value of a key, and whether the key is there.
+func (t Map[K, V]) Get(key K) (v V, ok bool) {
 	for n := t.root; n != nil; {
 		switch c := t.compare(key, n.key); {
 		case c < 0:
@@ -42,26 +43,50 @@ func (t tree[K, V]) get(key K) (v V, ok bool) {
 	return v, false
 }
 
-// set returns the map with key bound to value.
-func (t tree[K, V]) set(key K, value V) tree[K, V] {
+// Set returns the map with key bound to value.
+func (t Map[K, V]) Set(key K, value V) Map[K, V] {
 	t.root = t.insert(t.root, key, value)
 	return t
 }
 
-// delete returns the map without key.
-func (t tree[K, V]) delete(key K) tree[K, V] {
-	if _, ok := t.get(key); ok {
+// Delete returns the map without key.
+func (t Map[K, V]) Delete(key K) Map[K, V] {
+	if _, ok := t.Get(key); ok {
 		t.root = t.remove(t.root, key)
 	}
 	return t
 }
 
-// all yields keys in order.
-func (t tree[K, V]) all() iter.Seq2[K, V] {
+// All yields keys in order.
+func (t Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) { t.root.each(yield) }
 }
 
-func (t tree[K, V]) insert(n *node[K, V], key K, value V) *node[K, V] {
+// From yields the keys that are not below first, in order.
+func (t Map[K, V]) From(first K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { t.eachFrom(t.root, first, yield) }
+}
+
+func (t Map[K, V]) eachFrom(n *node[K, V], first K, yield func(K, V) bool) bool {
+	for n != nil && t.compare(n.key, first) < 0 {
+		n = n.right
+	}
+	return n == nil || t.eachFrom(n.left, first, yield) && yield(n.key, n.value) && n.right.each(yield)
+}
+
+// Floor returns the greatest key that is not above limit, with its value.
+func (t Map[K, V]) Floor(limit K) (key K, v V, ok bool) {
+	for n := t.root; n != nil; {
+		if t.compare(n.key, limit) > 0 {
+			n = n.left
+		} else {
+			key, v, ok, n = n.key, n.value, true, n.right
+		}
+	}
+	return key, v, ok
+}
+
+func (t Map[K, V]) insert(n *node[K, V], key K, value V) *node[K, V] {
 	if n == nil {
 		return link(key, value, nil, nil)
 	}
@@ -76,7 +101,7 @@ func (t tree[K, V]) insert(n *node[K, V], key K, value V) *node[K, V] {
 }
 
 // remove requires that key is there.
-func (t tree[K, V]) remove(n *node[K, V], key K) *node[K, V] {
+func (t Map[K, V]) remove(n *node[K, V], key K) *node[K, V] {
 	switch c := t.compare(key, n.key); {
 	case c < 0:
 		return balance(n.key, n.value, t.remove(n.left, key), n.right)
