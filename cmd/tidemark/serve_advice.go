@@ -7,12 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/config"
 	"tidemark/internal/layout"
 	"tidemark/vfs"
 )
@@ -28,6 +28,7 @@ func explainStart(err error, readOnly bool, dirs []string) error {
 func startAdvice(err error, readOnly bool, dirs []string) string {
 	var locked *vfs.LockedError
 	var file *fs.PathError
+	var setting *config.Error
 	switch {
 	case errors.As(err, new(*broker.RefusedError)): // it already includes advice
 	case errors.As(err, &locked) && namedTwice(dirs):
@@ -41,10 +42,9 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 		return "the file system is read-only: choose another --data" + readOnlyAdvice(readOnly, dirs)
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file):
 		return ownerAdvice(file.Path) + readOnlyAdvice(readOnly, dirs)
-	// Kafka's next two texts complain about keys that the file usually does not set.
-	case strings.Contains(fmt.Sprint(err), "inter.broker.listener.name must be a listener name"):
+	case errors.As(err, &setting) && setting.Key == config.InterBrokerListenerKey:
 		return "set inter.broker.listener.name to one of them; its default is PLAINTEXT"
-	case strings.Contains(fmt.Sprint(err), "sasl.mechanism.inter.broker.protocol must be included"):
+	case errors.As(err, &setting) && setting.Key == config.InterBrokerMechanismKey:
 		return "set sasl.mechanism.inter.broker.protocol to an enabled mechanism; its default is GSSAPI"
 	case !errors.Is(err, broker.ErrListener): // the error of the admin port names its own key
 	case errors.Is(err, syscall.EADDRINUSE):

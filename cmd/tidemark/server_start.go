@@ -73,7 +73,7 @@ func serverStart(ctx context.Context, env *cli.Env, args []string) int {
 		return exitStatus(env, err)
 	}
 	if errors.As(err, new(*config.Error)) {
-		logFatal(env, "", configFailure(err))
+		logFatal(env, "", cli.ConfigFailure(err))
 	} else {
 		logFatal(env, " during startup.", cli.AsFailure(err))
 	}
@@ -84,24 +84,6 @@ func serverStart(ctx context.Context, env *cli.Env, args []string) int {
 func logFatal(env *cli.Env, when string, f *cli.Failure) {
 	cli.Log(env.Stdout, env.Now(), "ERROR", "kafka.Kafka$", "Exiting Kafka due to fatal exception"+when)
 	fmt.Fprint(env.Stdout, f.Trace())
-}
-
-// configFailure gives the error of a setting the class that it has in Kafka.
-func configFailure(err error) *cli.Failure {
-	switch text := err.Error(); {
-	case strings.HasPrefix(text, "requirement failed"):
-		return cli.BadArgument("%s", text)
-	case strings.HasPrefix(text, "Error creating broker listeners"):
-		f := cli.BadArgument("%s", text)
-		if _, cause, found := strings.Cut(text, "': "); found {
-			f.Cause = configFailure(errors.New(cause))
-		}
-		return f
-	case strings.HasPrefix(text, "Unable to parse"):
-		return cli.AsFailure(err)
-	default:
-		return cli.Fail(cli.ClassConfigException, "%s", text)
-	}
 }
 
 // loadServer returns the settings that a command line asks for.
@@ -123,7 +105,7 @@ func loadServer(env *cli.Env, args []string) (settings, error) {
 func checkFormatted(env *cli.Env, given map[string]string) error {
 	props, err := provider.Resolve(given, provider.Local())
 	if err != nil {
-		return configFailure(err)
+		return cli.ConfigFailure(err)
 	}
 	dirs := append(config.LogDirs(props), config.Trim(props["metadata.log.dir"]))
 	if props["process.roles"] == "" || slices.ContainsFunc(dirs, func(dir string) bool {
@@ -134,7 +116,7 @@ func checkFormatted(env *cli.Env, given map[string]string) error {
 	}
 	config.FillDefaults(props)
 	if _, err := config.NewNode(props); err != nil { // Kafka reports this first
-		return configFailure(err)
+		return cli.ConfigFailure(err)
 	}
 	env.Advise("%s is not formatted: run kafka-storage format, or use tidemark serve --config, which formats it", dirs[0])
 	return cli.Fail("java.lang.RuntimeException", "No readable meta.properties files found.")

@@ -24,7 +24,7 @@ func require(ok bool, format string, args ...any) error {
 	if ok {
 		return nil
 	}
-	return invalidConfig("requirement failed: %s", fmt.Sprintf(format, args...))
+	return invalidConfig("requirement failed: %s", fmt.Sprintf(format, args...)).as(IllegalArgumentException)
 }
 
 // firstError returns the first error that is not nil.
@@ -136,9 +136,9 @@ func (n *Node) checkBrokerListeners() error {
 	return firstError(
 		require(len(advertised) > 0, "There must be at least one broker advertised listener. Perhaps all listeners "+
 			"appear in controller.listener.names?"),
-		require(slices.Contains(advertised, b.InterBrokerListenerName), "inter.broker.listener.name must be a listener "+
-			"name defined in advertised.listeners. The valid options based on currently configured listeners are %s",
-			strings.Join(advertised, ",")),
+		about(InterBrokerListenerKey, require(slices.Contains(advertised, b.InterBrokerListenerName),
+			"inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based "+
+				"on currently configured listeners are %s", strings.Join(advertised, ","))),
 		require(subset(advertised, names), "advertised.listeners listener names must be equal to or a subset of the "+
 			"ones defined in listeners. Found %s. The valid options based on the current configuration are %s",
 			strings.Join(advertised, ","), strings.Join(names, ",")),

@@ -112,7 +112,7 @@ func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, cha
 		}
 	}
 	if err := n.checkBrokerProps(perBroker, props, keys); err != nil {
-		return &Error{ErrInvalidRequest, err.Error()}
+		return &Error{Kind: ErrInvalidRequest, Message: err.Error()}
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (n *Node) CheckBrokerChanges(perBroker bool, current map[string]string, cha
 // request.
 func (n *Node) CheckBrokerConfigs(perBroker bool, props map[string]string) error {
 	if err := n.checkBrokerProps(perBroker, props, slices.Sorted(maps.Keys(props))); err != nil {
-		return &Error{ErrInvalidRequest, err.Error()}
+		return &Error{Kind: ErrInvalidRequest, Message: err.Error()}
 	}
 	return nil
 }

@@ -19,6 +19,42 @@ var (
 type Error struct {
 	Kind    error // ErrInvalidConfig, ErrInvalidRequest or ErrInvalidTopic
 	Message string
+	// Kafka throws Exception if it meets the mistake in a file or on a command line. Cause is the reason that it
+	// attaches, or nil.
+	Exception Exception
+	Cause     *Error
+	// Key is set if the message complains about a key that files usually leave at its default.
+	Key string
+}
+
+// Exception is a class of Java exceptions.
+type Exception int8
+
+// The exceptions, by their names in Java.
+const (
+	ConfigException Exception = iota
+	InvalidConfigurationException
+	IllegalArgumentException
+	KafkaException
+)
+
+func (e *Error) as(exception Exception) *Error {
+	e.Exception = exception
+	return e
+}
+
+// The values of Error.Key.
+const (
+	InterBrokerListenerKey  = "inter.broker.listener.name"
+	InterBrokerMechanismKey = "sasl.mechanism.inter.broker.protocol"
+)
+
+// about sets the key of an [*Error]. err may be nil.
+func about(key string, err error) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Key = key
+	}
+	return err
 }
 
 // Error returns the message alone.
@@ -28,11 +64,11 @@ func (e *Error) Error() string { return e.Message }
 func (e *Error) Unwrap() error { return e.Kind }
 
 func invalidConfig(format string, args ...any) *Error {
-	return &Error{ErrInvalidConfig, fmt.Sprintf(format, shown(args)...)}
+	return &Error{Kind: ErrInvalidConfig, Message: fmt.Sprintf(format, shown(args)...)}
 }
 
 func invalidRequest(format string, args ...any) *Error {
-	return &Error{ErrInvalidRequest, fmt.Sprintf(format, shown(args)...)}
+	return &Error{Kind: ErrInvalidRequest, Message: fmt.Sprintf(format, shown(args)...)}
 }
 
 // strayPassword matches a secret that was joined to another value by mistake, for example by a backslash at the end of

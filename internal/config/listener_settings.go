@@ -152,9 +152,9 @@ func (n *Node) checkInterBrokerLogin() error {
 	name := n.broker.InterBrokerListenerName
 	usesSASL := slices.ContainsFunc(n.broker.Listeners, func(l Listener) bool { return l.Name == name && l.UsesSASL() })
 	enabled := n.OfListener(name).List(MechanismsKey)
-	return require(!usesSASL || slices.Contains(enabled, n.text("sasl.mechanism.inter.broker.protocol")),
+	return about(InterBrokerMechanismKey, require(!usesSASL || slices.Contains(enabled, n.text(InterBrokerMechanismKey)),
 		"sasl.mechanism.inter.broker.protocol must be included in sasl.enabled.mechanisms when SASL is used for "+
-			"inter-broker communication")
+			"inter-broker communication"))
 }
 
 // MisdirectedKeys returns the TLS and login keys whose prefixes name no listener, or none of its mechanisms, sorted.

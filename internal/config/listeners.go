@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -114,7 +115,7 @@ func (n *Node) namesSecureListener() (bool, error) {
 	for _, l := range n.list("listeners") {
 		name, _, ok := strings.Cut(l, ":")
 		if !ok {
-			return false, invalidConfig("Unable to parse a listener name from %s", l)
+			return false, invalidConfig("Unable to parse a listener name from %s", l).as(KafkaException)
 		}
 		if secure(strings.ToUpper(name)) {
 			return true, nil
@@ -177,7 +178,11 @@ func parseListeners(entries []string, protocols map[string]string, distinctPorts
 }
 
 func listenersError(entries []string, err error) error {
-	return invalidConfig("Error creating broker listeners from '%s': %s", javaList(entries), err)
+	e := invalidConfig("Error creating broker listeners from '%s': %s", javaList(entries), err)
+	if e.Cause, _ = errors.AsType[*Error](err); e.Cause == nil {
+		e.Cause = invalidConfig("%s", err)
+	}
+	return e.as(IllegalArgumentException)
 }
 
 func javaList(elements []string) string { return "[" + strings.Join(elements, ", ") + "]" }
@@ -186,7 +191,7 @@ func parseListener(entry string, protocols map[string]string) (Listener, error) 
 	protocol := max(strings.LastIndex(entry, "://"), 0)
 	host, portText, ok := splitAddress(strings.TrimPrefix(entry[protocol:], "://"))
 	if !ok || !strings.HasPrefix(entry[protocol:], "://") {
-		return Listener{}, fmt.Errorf("Unable to parse %s to a broker endpoint", entry) //nolint:staticcheck // Kafka's text
+		return Listener{}, invalidConfig("Unable to parse %s to a broker endpoint", entry).as(KafkaException)
 	}
 	port, err := strconv.ParseInt(portText, 10, 32)
 	if err != nil {

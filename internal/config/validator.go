@@ -87,7 +87,7 @@ func CheckTopicName(name string) error {
 	default:
 		return nil
 	}
-	return &Error{ErrInvalidTopic, "Topic name is invalid: " + reason}
+	return &Error{Kind: ErrInvalidTopic, Message: "Topic name is invalid: " + reason}
 }
 
 // utf16Len returns the length of a text as Java counts it.
@@ -118,7 +118,7 @@ func CheckTopicConfigs(configs map[string]string) error {
 func checkTopicNames(configs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if topicDefinitions().Lookup(name) == nil {
-			return invalidConfig("Unknown topic config name: %s", name)
+			return invalidConfig("Unknown topic config name: %s", name).as(InvalidConfigurationException)
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func checkTopicNames(configs map[string]string) error {
 func checkCompactionLags(values map[string]value) error {
 	if low, high := values["min.compaction.lag.ms"].i, values["max.compaction.lag.ms"].i; low > high {
 		return invalidConfig("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",
-			low, high)
+			low, high).as(InvalidConfigurationException)
 	}
 	return nil
 }

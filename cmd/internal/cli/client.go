@@ -321,10 +321,20 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 // Unsupported reports whether the broker does not know the request at all, or not in
 // any version that the client knows.
 func Unsupported(err error) bool {
-	text := err.Error()
-	return strings.Contains(text, "unsupported") || strings.Contains(text, "too old") ||
-		strings.Contains(text, "request key is unknown")
+	for ; err != nil; err = errors.Unwrap(err) {
+		if text := err.Error(); text == kgoUnknownKey || text == kgoBrokerTooOld {
+			return true
+		}
+	}
+	return false
 }
+
+// The client library does not export these errors.
+const (
+	kgoUnknownKey   = "request key is unknown"
+	kgoBrokerTooOld = "broker is too old; the broker has already indicated it will not know how to handle the request"
+	kgoTLSAlert     = "the first three bytes received appear to be a tls alert record"
+)
 
 const adminClientClass = "org.apache.kafka.clients.admin.KafkaAdminClient"
 

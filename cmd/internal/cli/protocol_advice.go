@@ -38,7 +38,7 @@ func (a *protocolAdvice) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int,
 	switch {
 	case err == nil:
 		a.served.CompareAndSwap(false, !first)
-	case first && !a.usesTLS() && (hungUp(err) || strings.Contains(err.Error(), "tls")): // kgo recognizes an alert
+	case first && !a.usesTLS() && (hungUp(err) || strings.Contains(err.Error(), kgoTLSAlert)):
 		a.note(meta, "uses TLS", "SSL or SASL_SSL")
 	case !first && hungUp(err) && !strings.HasPrefix(a.protocol, "SASL_"):
 		a.note(meta, "needs a login", "SASL_"+a.protocol+", with sasl.mechanism and sasl.jaas.config. "+

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -48,11 +47,8 @@ func refusalText(err error, code *kerr.Error) *Failure {
 }
 
 func tlsRefused(err error) bool {
-	var certificate *tls.CertificateVerificationError
-	var alert tls.AlertError
-	var notTLS tls.RecordHeaderError
 	var remote *net.OpError
-	return errors.As(err, &certificate) || errors.As(err, &alert) || errors.As(err, &notTLS) ||
+	return errors.As(err, new(handshakeError)) ||
 		errors.As(err, &remote) && remote.Op == "remote error" // an alert that the broker sent
 }
 

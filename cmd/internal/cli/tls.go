@@ -47,6 +47,16 @@ func dialTLS(config *keystore.Client) kgo.Opt {
 			return nil, err
 		}
 		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: config.ForHost(host)}
-		return dialer.DialContext(ctx, network, address)
+		conn, err := dialer.DialContext(ctx, network, address)
+		if err != nil && !errors.As(err, new(net.Error)) && !hungUp(err) && ctx.Err() == nil {
+			err = handshakeError{err}
+		}
+		return conn, err
 	})
 }
+
+// handshakeError is a TLS handshake that this side has ended, for example because the server offers only TLS 1.0.
+// Package tls gives most of those errors no type.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }

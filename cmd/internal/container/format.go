@@ -2,8 +2,6 @@ package container
 
 import (
 	"crypto/rand"
-	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,16 +23,12 @@ func (c *commands) format(cmd *cobra.Command, args []string) error {
 		}
 		args = append(args, id.String())
 	}
-	var problems strings.Builder
-	env := *c.env
-	env.Stderr = &problems
-	status := storage.Tool.Run(cmd.Context(), &env, []string{"format", "--ignore-formatted", "-t", args[1], "-c", args[0]})
-	if strings.Contains(problems.String(), "Invalid cluster.id") {
-		fmt.Fprintln(env.Stdout, "The log directories are already formatted and keep their id.")
-		return nil
-	}
-	fmt.Fprint(c.env.Stderr, problems.String())
-	if status != 0 {
+	return c.storage(cmd, []string{"format", "--ignore-formatted", "-t", args[1], "-c", args[0]})
+}
+
+// storage is kafka-storage for the start sequences that format with a new random id at every start.
+func (c *commands) storage(_ *cobra.Command, args []string) error {
+	if status := storage.RunKeepingID(c.env, args); status != 0 {
 		return &cli.Exit{Code: status}
 	}
 	return nil

@@ -59,6 +59,11 @@ func format(env *cli.Env, n node, values argparse.Values) (err error) {
 	return nil
 }
 
+// otherCluster means that a directory is formatted with another cluster id.
+type otherCluster struct{ error }
+
+func (e otherCluster) Unwrap() error { return e.error }
+
 // unformatted returns the directories to format, in Kafka's order. The others must belong to this cluster and node.
 func (n node) unformatted(cluster string, ignoreFormatted bool) (empty []string, err error) {
 	var formatted []string
@@ -69,8 +74,8 @@ func (n node) unformatted(cluster string, ignoreFormatted bool) (empty []string,
 		case err != nil:
 			return nil, err
 		case m.ClusterID != cluster:
-			return nil, cli.Fail(classRuntime, "Invalid cluster.id in: %s. Expected %s, but read %s", metaFile(dir), cluster,
-				m.ClusterID)
+			return nil, otherCluster{cli.Fail(classRuntime, "Invalid cluster.id in: %s. Expected %s, but read %s",
+				metaFile(dir), cluster, m.ClusterID)}
 		case m.NodeID != n.NodeID:
 			return nil, cli.Fail(classRuntime, "Stored node id %d doesn't match previous node id %d in %s. If you moved your "+
 				"data, make sure your configured node id matches. If you intend to create a new node, you should remove all "+

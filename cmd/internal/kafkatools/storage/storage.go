@@ -77,7 +77,12 @@ func (t terse) Error() string { return string(t) }
 
 func tersef(format string, args ...any) error { return terse(fmt.Sprintf(format, args...)) }
 
-func run(_ context.Context, env *cli.Env, args []string) int {
+func run(_ context.Context, env *cli.Env, args []string) int { return runWith(env, args, false) }
+
+// RunKeepingID runs the tool, but lets format succeed without a change if the directories have another cluster id.
+func RunKeepingID(env *cli.Env, args []string) int { return runWith(env, args, true) }
+
+func runWith(env *cli.Env, args []string, keepID bool) int {
 	args, err := expandFiles(args)
 	if err != nil {
 		fmt.Fprintln(env.Stderr, err)
@@ -91,6 +96,9 @@ func run(_ context.Context, env *cli.Env, args []string) int {
 	var failure *cli.Failure
 	switch {
 	case err == nil:
+		return 0
+	case keepID && errors.As(err, new(otherCluster)):
+		fmt.Fprintln(env.Stdout, "The log directories are already formatted and keep their id.")
 		return 0
 	case errors.As(err, new(*cli.Exit)):
 	case errors.As(err, &failure):

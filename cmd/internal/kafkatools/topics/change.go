@@ -63,14 +63,10 @@ func checkTopicConfigs(env *cli.Env, configs []kmsg.CreateTopicsRequestTopicConf
 		texts[entry.Name] = *entry.Value
 		cli.SuggestTopicConfig(env, entry.Name)
 	}
-	err := config.CheckTopicConfigs(texts)
-	switch {
-	case err == nil:
-		return nil
-	case strings.HasPrefix(err.Error(), "Invalid value "):
-		return cli.Fail("org.apache.kafka.common.config.ConfigException", "%v", err)
+	if err := config.CheckTopicConfigs(texts); err != nil {
+		return cli.ConfigFailure(err)
 	}
-	return cli.Fail(cli.ClassInvalidConfig, "%v", err)
+	return nil
 }
 
 // newTopic is the topic that the options describe; −1 stands for the broker's default.

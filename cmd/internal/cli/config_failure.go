@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"errors"
+
+	"tidemark/internal/config"
+)
+
+// ConfigFailure gives the error of a setting the exception that it has in Kafka.
+func ConfigFailure(err error) *Failure {
+	f := Fail(ClassConfigException, "%s", err)
+	refused, ok := errors.AsType[*config.Error](err)
+	if !ok {
+		return f
+	}
+	switch refused.Exception {
+	case config.InvalidConfigurationException:
+		f.Class = ClassInvalidConfig
+	case config.IllegalArgumentException:
+		f.Class = classIllegalArgument
+	case config.KafkaException:
+		f.Class = classKafka
+	case config.ConfigException:
+	}
+	if refused.Cause != nil {
+		f.Cause = ConfigFailure(refused.Cause)
+	}
+	return f
+}
