@@ -1,5 +1,5 @@
-// Package provider replaces the placeholders of Kafka's config.providers, such as ${env:NAME} and ${file:PATH:KEY}, in
-// the settings of a broker or a client. No error quotes a value.
+// Package provider replaces the placeholders of Kafka's config.providers, such as ${env:NAME}, ${file:PATH:KEY} and
+// ${dir:FOLDER:FILE}, in the settings of a broker or a client. No error quotes a value.
 package provider
 
 import (
@@ -20,8 +20,9 @@ import (
 const Key = "config.providers"
 
 const (
-	envClass  = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
-	fileClass = "org.apache.kafka.common.config.provider.FileConfigProvider"
+	envClass       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+	fileClass      = "org.apache.kafka.common.config.provider.FileConfigProvider"
+	directoryClass = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
 )
 
 // maxFilled limits the bytes that one Set fills in, since a few placeholders could repeat a large value.
@@ -43,7 +44,7 @@ type missingError string
 
 func (e missingError) Error() string { return string(e) }
 
-// Set holds the providers that some settings declare. It reads each file once, and is not safe for concurrent use.
+// Set holds the providers that some settings declare. It is not safe for concurrent use.
 type Set struct {
 	sources map[string]source
 	filled  int
@@ -63,10 +64,13 @@ func New(props map[string]string, system System) (*Set, error) {
 			from, err = variables(props, prefix+"param.allowlist.pattern", system)
 		case fileClass:
 			from, err = files(props, prefix+"param.allowed.paths", system)
+		case directoryClass:
+			from, err = directories(props, prefix+"param.allowed.paths", system)
 		case "":
 			from = func(_, _ string) (string, error) { return "", missingError(prefix + "class is not set") }
 		default:
-			err = fmt.Errorf("%sclass=%s is not supported: use %s or %s", prefix, class, envClass, fileClass)
+			err = fmt.Errorf("%sclass=%s is not supported: use %s, %s or %s", prefix, class, envClass, fileClass,
+				directoryClass)
 		}
 		if first = cmp.Or(first, err); err == nil && name != "" {
 			s.sources[name] = from

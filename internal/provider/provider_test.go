@@ -2,6 +2,8 @@ package provider
 
 import (
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -65,5 +67,40 @@ func TestHoldsSecrets(t *testing.T) {
 		if got := HoldsSecrets(declared(t, line)); got != want {
 			t.Errorf("%s: got %v", line, got)
 		}
+	}
+}
+
+func TestDirectories(t *testing.T) {
+	root := t.TempDir()
+	for name, text := range map[string]string{"in/..data/rack": "zone-a", "in/line": "a\\b\n", "in/binary": "\xff",
+		"inner/other": "topsecret"} {
+		name = filepath.Join(root, name)
+		if os.MkdirAll(filepath.Dir(name), 0o755) != nil || os.WriteFile(name, []byte(text), 0o600) != nil {
+			t.Fatal("cannot write", name)
+		}
+	}
+	if err := os.Symlink("..data/rack", root+"/in/rack"); err != nil {
+		t.Fatal(err)
+	}
+	resolve := func(key, text string) (string, error) {
+		got, err := Resolve(map[string]string{Key: "dir", Key + ".dir.class": directoryClass,
+			Key + ".dir.param.allowed.paths": root + "/in", key: strings.ReplaceAll(text, "ROOT", root)}, Local())
+		return strings.ReplaceAll(got[key], root, "ROOT"), err
+	}
+	if got, err := resolve("a", "${dir:ROOT/in:rack} ${dir:ROOT/in/:line}"); got != "zone-a a\\b\n" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	for _, text := range []string{"${dir:ROOT/in:missing}", "${dir:ROOT/in/missing:a}", "${dir:ROOT/in:..data}",
+		"${dir:ROOT/in/line:a}", "${dir:rack}", "${dir:ROOT/inner:other}", "${dir:ROOT/in/../inner:other}",
+		"${dir:ROOT/in:../inner/other}"} {
+		if got, err := resolve("a", text); got != text || err != nil {
+			t.Errorf("%s: got %q, %v", text, got, err)
+		}
+		if _, err := resolve("password", text); err == nil {
+			t.Errorf("%s has become a password", text)
+		}
+	}
+	if _, err := resolve("a", "${dir:ROOT/in:binary}"); err == nil {
+		t.Error("bytes that are no text were accepted")
 	}
 }

@@ -1,13 +1,18 @@
 package provider
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
+	"unicode/utf8"
 
 	"tidemark/internal/properties"
+	"tidemark/internal/secretfile"
 )
 
 // variables supplies the environment variables whose whole names match the pattern in allowKey.
@@ -41,20 +46,18 @@ const maxFiles = 64
 
 // files supplies the values of the properties files at or below the paths in allowKey.
 func files(props map[string]string, allowKey string, system System) (source, error) {
-	allowed, err := allowedPaths(props[allowKey])
+	admit, err := allowedPaths(props, allowKey)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", allowKey, err)
+		return nil, err
 	}
 	read := map[string]file{}
 	return func(path, name string) (string, error) {
 		if path == "" {
 			return "", missingError("the placeholder needs a file and a key, as in ${file:/etc/secrets.properties:password}")
 		}
-		if allowed != nil {
-			path = filepath.Clean(path)
-			if !slices.ContainsFunc(allowed, func(prefix string) bool { return strings.HasPrefix(path+"/", prefix) }) {
-				return "", missingError(fmt.Sprintf("%s does not allow the file %q", allowKey, path))
-			}
+		path, err := admit(path)
+		if err != nil {
+			return "", err
 		}
 		if _, done := read[path]; !done {
 			if len(read) == maxFiles {
@@ -70,18 +73,55 @@ func files(props map[string]string, allowKey string, system System) (source, err
 	}, nil
 }
 
-// allowedPaths returns each path of a list with a slash at its end.
-func allowedPaths(list string) (prefixes []string, err error) {
-	if list == "" {
-		return nil, nil
+// directories supplies the whole content of the files in the folders at or below the paths in allowKey, as Kubernetes
+// mounts a secret. As in Kafka, a line break at the end belongs to the value.
+func directories(props map[string]string, allowKey string, system System) (source, error) {
+	admit, err := allowedPaths(props, allowKey)
+	if err != nil {
+		return nil, err
 	}
-	for path := range strings.SplitSeq(strings.TrimRight(list, ","), ",") {
+	return func(path, name string) (string, error) {
+		if path == "" || strings.Contains(name, "/") {
+			return "", missingError("the placeholder needs a folder and a file in it, as in ${dir:/etc/secrets:password}")
+		}
+		path, err := admit(path)
+		if err != nil {
+			return "", err
+		}
+		data, err := system.ReadFile(strings.TrimSuffix(path, "/") + "/" + name)
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, secretfile.ErrNotRegular):
+			return "", missingError(fmt.Sprintf("the folder %q has no file %q", path, name))
+		case err == nil && !utf8.Valid(data):
+			err = errors.New("it is not UTF-8 text")
+		case err == nil:
+			return string(data), nil
+		}
+		//nolint:staticcheck // Kafka's text
+		return "", fmt.Errorf("Could not read file %s for property %s: %w", filepath.Join(path, name), name, err)
+	}, nil
+}
+
+// allowedPaths returns a function that checks a path against the list in allowKey. The caller must read the path that
+// it returns, because a ".." after a link would lead elsewhere.
+func allowedPaths(props map[string]string, allowKey string) (admit func(path string) (string, error), err error) {
+	if props[allowKey] == "" {
+		return func(path string) (string, error) { return path, nil }, nil
+	}
+	var prefixes []string
+	for path := range strings.SplitSeq(strings.TrimRight(props[allowKey], ","), ",") {
 		if path = filepath.Clean(strings.TrimSpace(path)); !filepath.IsAbs(path) {
-			return nil, fmt.Errorf("Path %s is not absolute", path) //nolint:staticcheck // Kafka's text
+			return nil, fmt.Errorf("%s: Path %s is not absolute", allowKey, path)
 		}
 		prefixes = append(prefixes, strings.TrimSuffix(path, "/")+"/")
 	}
-	return prefixes, nil
+	return func(path string) (string, error) {
+		path = filepath.Clean(path)
+		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path+"/", prefix) }) {
+			return "", missingError(fmt.Sprintf("%s does not allow the file or folder %q", allowKey, path))
+		}
+		return path, nil
+	}, nil
 }
 
 // file is the result of reading a properties file.

@@ -4,6 +4,7 @@
 package secretfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"syscall"
@@ -14,6 +15,9 @@ import (
 // maxSize limits a file. Java's store of all public authorities takes 200 KiB.
 const maxSize = 4 << 20
 
+// ErrNotRegular means that a path names a folder, a pipe or a device.
+var ErrNotRegular = errors.New("not a regular file")
+
 // Read returns the content of a file. It refuses pipes and devices, on which a running broker could wait forever.
 func Read(path string) ([]byte, error) {
 	info, err := vfs.OS().Stat(path)
@@ -21,7 +25,7 @@ func Read(path string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is not a regular file", path)
+		return nil, fmt.Errorf("%s is %w", path, ErrNotRegular)
 	case info.Size() > maxSize:
 		return nil, fmt.Errorf("%s has %d bytes, and the limit is %d MiB", path, info.Size(), maxSize>>20)
 	}
