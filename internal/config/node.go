@@ -112,6 +112,21 @@ func (n *Node) Unknown() []string {
 	return unknown
 }
 
+// IsSetting reports whether a broker or one of its config providers reads a key.
+func IsSetting(name string) bool {
+	return isBrokerKey(name) || isMechanismKey(name) || strings.HasPrefix(name, "config.providers.")
+}
+
+// TakesEmpty reports whether the empty text is a value of a setting. It is none for a number, for example.
+func TakesEmpty(name string) bool {
+	def := brokerDefinition(name)
+	if def == nil {
+		return IsSetting(name)
+	}
+	_, err := def.value(map[string]string{def.Name: ""})
+	return err == nil && def.Type != Class
+}
+
 func isBrokerKey(name string) bool {
 	return brokerDefinition(name) != nil || guardKeyOf(name) != nil || slices.Contains(authorizerKeys, name)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -79,6 +80,23 @@ func parse(data []byte, isUTF8 bool) ([]Entry, error) {
 		}
 		entries = append(entries, e)
 	}
+}
+
+// ParseValue reads a text that a script has pasted into a file after "KEY=". The first element is the value. The others
+// are the lines that no backslash joins to it, without escapes.
+func ParseValue(text string) (decoded []string, err error) {
+	l := lines{rest: []byte("=" + strings.ReplaceAll(text, "\r\n", "\n"))}
+	for line, number, ok := l.logical(); ok; line, number, ok = l.logical() {
+		if decoded == nil {
+			line = bytes.TrimLeft(line[len("="):], blanks)
+		}
+		text, err := unescape(line, utf8.Valid(line))
+		if err != nil {
+			return nil, &Error{Line: number, Reason: err.Error()}
+		}
+		decoded = append(decoded, text)
+	}
+	return decoded, nil
 }
 
 // lines takes a text apart.

@@ -107,14 +107,19 @@ func (p *plan) listenerNames(key string) []string {
 	return names
 }
 
-// listenersWith returns the names of the listeners whose protocol includes "ssl" or "sasl", in lower case.
+// listenersWith returns the names of the listeners whose protocol includes "ssl" or "sasl", in lower case. For a
+// broker that joins a cluster, they include the listener of its controllers.
 func (p *plan) listenersWith(layer string) (names []string) {
 	protocols := map[string]string{}
 	for _, pair := range p.list(protocolsKey) {
 		name, protocol, _ := strings.Cut(strings.ToLower(pair), ":")
 		protocols[strings.TrimSpace(name)] = protocol
 	}
-	for _, listener := range p.list(listenersKey) {
+	listeners := p.list(listenersKey)
+	if remote := p.list("controller.listener.names"); config.BrokerOnly(p.properties) && len(remote) > 0 {
+		listeners = append(listeners, remote[0])
+	}
+	for _, listener := range listeners {
 		name, _, _ := strings.Cut(strings.ToLower(listener), "://")
 		if strings.Contains(cmp.Or(protocols[name], name), layer) {
 			names = append(names, name)

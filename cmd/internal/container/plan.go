@@ -54,7 +54,9 @@ func translate(in input) (*plan, error) {
 	if err := p.runCommands(variables, in.shell); err != nil {
 		return nil, err
 	}
-	p.readVariables(variables)
+	if err := p.readVariables(variables); err != nil {
+		return nil, err
+	}
 	p.overrideVariables(in.fixed)
 	if err := p.takeImageSettings(); err != nil {
 		return nil, err
@@ -118,6 +120,7 @@ const (
 	separatorKey    = "create.topics.separator"
 	votersKey       = "controller.quorum.voters"
 	controllersKey  = "controller.quorum.bootstrap.servers"
+	initialKey      = "initial.controllers"
 )
 
 var logLevels = map[string]slog.Level{

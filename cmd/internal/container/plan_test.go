@@ -26,7 +26,10 @@ func TestTranslate(t *testing.T) {
 			return "error: " + err.Error()
 		}
 		if d.Input != "" {
-			maps.DeleteFunc(p.properties, func(key, value string) bool { return bare.properties[key] == value })
+			maps.DeleteFunc(p.properties, func(key, value string) bool {
+				usual, set := bare.properties[key]
+				return set && usual == value
+			})
 		}
 		return describe(p)
 	})
@@ -98,5 +101,28 @@ func TestFormattedPropertiesReadBack(t *testing.T) {
 	entries, err := properties.Parse(formatProperties(want))
 	if got := properties.Map(entries); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// The other images paste a variable into a properties file.
+func TestValuesAreReadLikeProperties(t *testing.T) {
+	for text, want := range map[string]string{
+		"M required \\\n  a=\"1\" \\\r\n  b=\"2\";\n": `M required a="1" b="2";`,
+		`M required \ a="1";`:                         `M required  a="1";`,
+		`a\nb\\c\d\u00fc\=`:                           "a\nb\\cdü=",
+		"#grün":                                       "#grün",
+		"BEGIN\nAAA=\nEND":                            "BEGIN\nAAA=\nEND",
+		"a\nnum.partitions=3":                         "a",
+	} {
+		for _, name := range []string{"KAFKA_SSL_KEYSTORE_KEY", "KAFKA_CFG_SSL_KEYSTORE_KEY"} {
+			p, err := translate(input{exists: noFile, variables: map[string]string{name: text}})
+			if err != nil || p.properties["ssl.keystore.key"] != want {
+				t.Errorf("%s=%q: got %+v, %v", name, text, p, err)
+			}
+		}
+	}
+	_, err := translate(input{exists: noFile, variables: map[string]string{"KAFKA_SSL_KEY_PASSWORD": `top\usecret`}})
+	if text := fmt.Sprint(err); !strings.Contains(text, "KAFKA_SSL_KEY_PASSWORD") || strings.Contains(text, "secret") {
+		t.Errorf("a bad escape: %v", err)
 	}
 }

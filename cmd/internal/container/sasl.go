@@ -15,11 +15,18 @@ import (
 // bitnamiJAASFiles are where Bitnami's image looks for a JAAS file.
 var bitnamiJAASFiles = []string{"/bitnami/kafka/config/kafka_jaas.conf", "/opt/bitnami/kafka/config/kafka_jaas.conf"}
 
+const controllerMechanismKey = "sasl.mechanism.controller.protocol"
+
+// login is the name and password with which a node logs in to other nodes. It is zero if no password is given.
+type login struct{ user, password string }
+
 // fillSASL turns Bitnami's variables for users into settings, if a listener uses SASL. The other images have no such
 // variables. Unlike Bitnami's image, this one has no default user with a well-known password.
 func (p *plan) fillSASL(in input) error {
 	listeners := p.listenersWith("sasl")
-	if len(listeners) == 0 {
+	servesUsers := config.ControllerOnly(p.properties) &&
+		p.properties["client.passwords"]+p.properties["inter.broker.password"] != ""
+	if len(listeners) == 0 && !servesUsers {
 		return nil
 	}
 	file := jaas.SystemProperties(p.properties["opts"])[jaas.FileProperty]
@@ -39,14 +46,21 @@ func (p *plan) fillSASL(in input) error {
 	if i := slices.IndexFunc(files, in.exists); i >= 0 {
 		p.setDefault(config.JAASFileKey, files[i])
 	}
+	if servesUsers && strings.Contains(p.properties[config.MechanismsKey], "SCRAM-") {
+		// Only the controller can create the users of the brokers' listeners.
+		p.scramUsers = p.takeLogin("inter.broker", "user").addedTo(clients)
+	}
 	for _, name := range listeners {
-		p.fillLogins(name, maps.Clone(clients))
+		p.fillUsers(name, clients)
 	}
 	return nil
 }
 
 func (p *plan) takeClients() (map[string]string, error) {
 	users, passwords := split(p.take("client.users"), ",;"), split(p.take("client.passwords"), ",;")
+	if len(users) == 0 && len(passwords) == 1 {
+		users = []string{"user"}
+	}
 	if len(users) != len(passwords) {
 		return nil, errors.New("KAFKA_CLIENT_PASSWORDS must have one password for each name in KAFKA_CLIENT_USERS, " +
 			"separated by commas")
@@ -58,23 +72,51 @@ func (p *plan) takeClients() (map[string]string, error) {
 	return clients, nil
 }
 
-// fillLogins lets users log in on a listener, with each of its mechanisms that checks a password.
-func (p *plan) fillLogins(listener string, users map[string]string) {
-	prefix := "listener.name." + listener + "."
-	interBroker := cmp.Or(p.properties["inter.broker.listener.name"], p.properties["security.inter.broker.protocol"])
+func (p *plan) takeLogin(prefix, defaultUser string) login {
+	if p.properties[prefix+".password"] == "" {
+		return login{}
+	}
+	return login{cmp.Or(p.take(prefix+".user"), defaultUser), p.take(prefix + ".password")}
+}
+
+// addedTo returns a copy of users that includes the login.
+func (l login) addedTo(users map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, users)
+	if l != (login{}) {
+		all[l.user] = l.password
+	}
+	return all
+}
+
+// fillUsers chooses the users of a listener by its role. Between nodes, one user is both this node's own login and
+// an accepted one.
+func (p *plan) fillUsers(listener string, clients map[string]string) {
+	interBroker := cmp.Or(p.properties[config.InterBrokerListenerKey], p.properties["security.inter.broker.protocol"],
+		"PLAINTEXT")
 	switch {
 	case slices.Contains(p.listenerNames("controller.listener.names"), strings.ToUpper(listener)):
-		clear(users)
-	case strings.EqualFold(listener, interBroker) && p.properties["inter.broker.password"] != "":
-		users[cmp.Or(p.take("inter.broker.user"), "user")] = p.take("inter.broker.password")
+		if mechanism := p.properties[controllerMechanismKey]; mechanism != "" {
+			p.setDefault("listener.name."+listener+"."+config.MechanismsKey, mechanism)
+		}
+		p.fillLogins(listener, p.takeLogin("controller", "controller_user"), nil)
+	case strings.EqualFold(listener, interBroker):
+		p.fillLogins(listener, p.takeLogin("inter.broker", "user"), clients)
+	default:
+		p.fillLogins(listener, login{}, clients)
 	}
+}
+
+// fillLogins lets users log in on a listener, with each of its mechanisms that checks a password.
+func (p *plan) fillLogins(listener string, own login, others map[string]string) {
+	prefix, users := "listener.name."+listener+".", own.addedTo(others)
 	mechanisms := cmp.Or(p.properties[prefix+config.MechanismsKey], p.properties[config.MechanismsKey])
 	for _, mechanism := range split(strings.ToLower(mechanisms), ",") {
 		var text string
 		if mechanism == "plain" {
-			text = plainJAAS(users)
+			text = jaasText("plain.PlainLoginModule", own, users)
 		} else if strings.HasPrefix(mechanism, "scram-") {
-			text = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+			text = jaasText("scram.ScramLoginModule", own, nil)
 			maps.Copy(p.scramUsers, users)
 		}
 		if text != "" && p.properties[config.JAASFileKey] == "" {
@@ -83,9 +125,12 @@ func (p *plan) fillLogins(listener string, users map[string]string) {
 	}
 }
 
-func plainJAAS(users map[string]string) string {
+func jaasText(module string, own login, users map[string]string) string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
-	text := []byte("org.apache.kafka.common.security.plain.PlainLoginModule required")
+	text := []byte("org.apache.kafka.common.security." + module + " required")
+	if own != (login{}) {
+		text = fmt.Appendf(text, ` username="%s" password="%s"`, escape(own.user), escape(own.password))
+	}
 	for _, user := range slices.Sorted(maps.Keys(users)) {
 		text = fmt.Appendf(text, ` "user_%s"="%s"`, escape(user), escape(users[user]))
 	}

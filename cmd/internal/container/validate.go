@@ -20,10 +20,14 @@ func (p *plan) refuseCluster() error {
 		return nil
 	}
 	var signs []string
-	for _, key := range []string{votersKey, controllersKey, "initial.controllers"} {
+	for _, key := range []string{votersKey, controllersKey, initialKey} {
 		if n := len(p.list(key)); n > 1 {
 			signs = append(signs, fmt.Sprintf("%s lists %d controllers", p.name(key), n))
 		}
+	}
+	first, _, _ := strings.Cut(p.properties[initialKey], "@")
+	if own := p.properties["node.id"]; len(p.list(initialKey)) == 1 && own != "" && own != first {
+		signs = append(signs, p.name(initialKey)+" names another controller")
 	}
 	// In ZooKeeper mode, the number of replicas is the only sign of other brokers.
 	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor"} {

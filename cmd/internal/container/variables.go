@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
+	"tidemark/internal/properties"
 )
 
 const bitnamiPrefix = "KAFKA_CFG_"
@@ -25,7 +26,7 @@ var unsupported = []struct{ patterns, reason string }{
 	{"KAFKA_CONFLUENT_* CONFLUENT_* KAFKA_REST_*", "Confluent's additions to Kafka are not included"},
 	{"ALLOW_PLAINTEXT_LISTENER", "plaintext listeners are always allowed"},
 	{"KAFKA_*SSL_* KAFKA_TLS_* KAFKA_*SASL_* KAFKA_CLIENT_* KAFKA_*_USER KAFKA_*_PASSWORD",
-		"no client listener with SSL or SASL uses it"},
+		"no listener with SSL or SASL uses it"},
 	{"KAFKA_*PORT_*_TCP* KAFKA_*SERVICE_HOST KAFKA_*SERVICE_PORT*", fromKubernetes},
 	{"TIDEMARK_*PORT_*_TCP* TIDEMARK_*SERVICE_HOST TIDEMARK_*SERVICE_PORT*", fromKubernetes},
 	{"KAFKA_VERSION KAFKA_INITIAL_CONTROLLERS CUSTOM_INIT_SCRIPT START_TIMEOUT", "this image does not use it"},
@@ -38,7 +39,8 @@ var (
 	aliases        = map[string]string{"KAFKA_KRAFT_CLUSTER_ID": "cluster.id"}
 	bitnamiAliases = map[string]string{
 		"KAFKA_LOGS_DIRS": "log.dirs", "KAFKA_SEGMENT_BYTES": "log.segment.bytes", "KAFKA_PORT_NUMBER": "port",
-		"KAFKA_MAX_MESSAGE_BYTES": "message.max.bytes",
+		"KAFKA_MAX_MESSAGE_BYTES": "message.max.bytes", "KAFKA_BROKER_USER": "client.users",
+		"KAFKA_BROKER_PASSWORD": "client.passwords",
 	}
 )
 
@@ -46,7 +48,8 @@ var (
 var commandKeys = map[string]string{
 	"HOSTNAME_COMMAND": "advertised.host.name", "PORT_COMMAND": "advertised.port", "RACK_COMMAND": "broker.rack",
 	"BROKER_ID_COMMAND": "broker.id", "KAFKA_BROKER_ID_COMMAND": "broker.id", "KAFKA_NODE_ID_COMMAND": "node.id",
-	"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND": votersKey,
+	"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND": votersKey, "KAFKA_INITIAL_CONTROLLERS_COMMAND": initialKey,
+	"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS_COMMAND": controllersKey,
 }
 
 func matches(patterns, name string) bool {
@@ -109,7 +112,7 @@ func (p *plan) runCommands(variables map[string]string, shell func(string) (stri
 }
 
 // readVariables sets a key for each variable. If two variables set the same key, the one with KAFKA_CFG_ wins.
-func (p *plan) readVariables(variables map[string]string) {
+func (p *plan) readVariables(variables map[string]string) error {
 	var plain, prefixed []string
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		if strings.HasPrefix(name, bitnamiPrefix) {
@@ -124,16 +127,53 @@ func (p *plan) readVariables(variables map[string]string) {
 		switch {
 		case key == separatorKey: // often a newline, or bash's way to write one
 			p.set(key, strings.ReplaceAll(cmp.Or(value, variables[name]), `$'\n'`, "\n"), name)
-		case value == "" && !strings.HasPrefix(key, "tidemark."): // Compose turns an unset ${NAME} into ""
+		case value == "" && (!takesEmpty(key) || p.origin[key] != ""):
 			p.ignored[name] = "it is empty"
 		case !matches(settingVariables, name):
 			p.ignored[name] = whyUnsupported(name)
 		case strings.HasSuffix(key, "port") && strings.HasPrefix(value, "tcp://"):
 			p.ignored[name] = fromKubernetes
-		default:
+		case !config.IsSetting(key) || strings.HasPrefix(key, "tidemark."): // no image writes these into a file
 			p.set(key, value, name)
+		default:
+			if err := p.paste(key, value, name); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
+}
+
+// neverEmpty matches the keys whose type allows the empty text, although no broker can work with it.
+const neverEmpty = "process.roles listeners advertised.listeners listener.security.protocol.map " +
+	"controller.listener.names controller.quorum.* *inter.broker.* sasl.mechanism.* *log.dir log.dirs " +
+	"*store.location *store.type *sasl.enabled.mechanisms *sasl.jaas.config"
+
+// takesEmpty reports whether an empty variable sets its key. Where Kafka would not start with that, it counts as unset,
+// because Compose turns an unset ${NAME} into "".
+func takesEmpty(key string) bool {
+	return strings.HasPrefix(key, "tidemark.") || config.TakesEmpty(key) && !matches(neverEmpty, key)
+}
+
+// paste sets a key as the other images do: they write the text unchanged into a properties file, so backslashes join
+// lines and begin escapes. A further line sets another key if it names one. Otherwise it stays a part of the value,
+// where Kafka would drop it.
+func (p *plan) paste(key, text, variable string) error {
+	lines, err := properties.ParseValue(text)
+	if err != nil {
+		return fmt.Errorf("%s is read like a value in a properties file: %w; double each backslash that stands for itself",
+			variable, err)
+	}
+	p.set(key, lines[0], variable)
+	for _, line := range lines[1:] {
+		if other, value, found := strings.Cut(line, "="); found && config.IsSetting(strings.TrimSpace(other)) {
+			key = strings.TrimSpace(other)
+			p.set(key, strings.TrimSpace(value), variable)
+		} else {
+			p.properties[key] += "\n" + line
+		}
+	}
+	return nil
 }
 
 func (p *plan) set(key, value, variable string) {
