@@ -3,6 +3,7 @@ package group
 import (
 	"unicode/utf16"
 
+	"tidemark/internal/metadata"
 	"tidemark/internal/wire"
 )
 
@@ -136,6 +137,7 @@ type keptOffset struct {
 
 func (m *Machine) commit(r *CommitRequest, producer int64) (each []error, w *Write) {
 	now, longest := m.host.NowMs(), int(m.o.Config().MetadataMaxBytes)
+	rigid := metadata.NeedsRigidOffsets(m.o.Image().MetadataVersion())
 	n := 0
 	for _, t := range r.Topics {
 		n += len(t.Partitions)
@@ -150,11 +152,12 @@ func (m *Machine) commit(r *CommitRequest, producer int64) (each []error, w *Wri
 				continue
 			}
 			o := p.offset(now)
-			if producer == noProducer {
+			o.rigid = rigid
+			if producer == noProducer && !rigid {
 				o.TopicID = t.TopicID
-				if r.RetentionMs != -1 {
-					o.ExpireMs = now + r.RetentionMs
-				}
+			}
+			if producer == noProducer && r.RetentionMs != -1 {
+				o.ExpireMs = now + r.RetentionMs
 			}
 			each = append(each, nil)
 			records = append(records, offsetRecord(r.Group, t.Topic, p.Partition, o))

@@ -17,6 +17,7 @@ type Offset struct {
 
 	record  int64 // offset of the record in __consumer_offsets
 	movedMs int64 // when this offset was first committed
+	rigid   bool  // the record must do without tagged fields, because an old Kafka may read it
 }
 
 // Versions of an offset's value.
@@ -30,8 +31,8 @@ const (
 	noExpiry           = -1
 )
 
-// AppendTo appends the value of an offset's record. It writes version 1 if the offset has an expiry time, otherwise
-// version 4:
+// AppendTo appends the value of an offset's record. It writes version 1 if the offset has an expiry time, version 3 if
+// an old Kafka may read it, and otherwise version 4:
 //
 //	int16 1 | int64 offset | STRING metadata | int64 commit ms | int64 expire ms
 //	int16 4 | int64 offset | int32 leader epoch | COMPACT_STRING metadata | int64 commit ms | tag 0: UUID topic id
@@ -44,6 +45,13 @@ func (o Offset) AppendTo(b []byte) []byte {
 		b = wire.AppendString(b, o.Metadata)
 		b = wire.AppendInt64(b, o.CommitMs)
 		return wire.AppendInt64(b, o.ExpireMs)
+	}
+	if o.rigid {
+		b = wire.AppendInt16(b, offsetWithEpoch)
+		b = wire.AppendInt64(b, o.Offset)
+		b = wire.AppendInt32(b, o.LeaderEpoch)
+		b = wire.AppendString(b, o.Metadata)
+		return wire.AppendInt64(b, o.CommitMs)
 	}
 	b = wire.AppendInt16(b, newestOffset)
 	b = wire.AppendInt64(b, o.Offset)
@@ -66,6 +74,7 @@ func DecodeOffset(b []byte) (Offset, error) {
 	if r.Err() == nil && (version < 0 || version > newestOffset) {
 		return o, fmt.Errorf("version %d of an offset's record is not known", version)
 	}
+	o.rigid = version < offsetFlexible && version != offsetWithExpiry
 	o.Offset = r.Int64()
 	if version >= offsetWithEpoch {
 		o.LeaderEpoch = r.Int32()

@@ -260,7 +260,11 @@ const kraftVersionFeature = "kraft.version"
 
 func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 	level := r.FeatureLevel
-	if r.Name == MetadataVersionFeature && (level < MinMetadataVersion || level > MaxFollowedMetadataVersion) {
+	if r.Name == MetadataVersionFeature && level < MinMetadataVersion {
+		return fmt.Errorf("%s %d is outside of %d to %d: %s",
+			r.Name, level, MinMetadataVersion, MaxFollowedMetadataVersion, upgradeAdvice)
+	}
+	if r.Name == MetadataVersionFeature && level > MaxFollowedMetadataVersion {
 		return fmt.Errorf("%s %d is outside of %d to %d",
 			r.Name, level, MinMetadataVersion, MaxFollowedMetadataVersion)
 	}

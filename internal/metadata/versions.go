@@ -1,6 +1,23 @@
 package metadata
 
+import "errors"
+
 // Versions of records by level of metadata.version, as Kafka 4.3.1 writes them.
+
+const upgradeAdvice = "start Kafka 3.9 on these directories, and run: kafka-features.sh --bootstrap-server HOST:PORT " +
+	"upgrade --metadata 3.9"
+
+// CheckVersioned returns an error if the image has content but no metadata.version. Kafka 3.2 and older leave such
+// metadata, and can read no record of any level.
+func (i *Image) CheckVersioned() error {
+	if i.MetadataVersion() > 0 {
+		return nil
+	}
+	for range i.Records() {
+		return errors.New("the metadata has no metadata.version, so Kafka 3.2 or older wrote it: " + upgradeAdvice)
+	}
+	return nil
+}
 
 // RegisterBrokerVersion returns the version of a [RegisterBrokerRecord].
 func RegisterBrokerVersion(level int16) int16 {
@@ -35,6 +52,10 @@ func SupportsDirectories(level int16) bool { return level >= 17 }
 // SupportsCordonedDirectories reports whether registrations carry cordoned log
 // directories at that level.
 func SupportsCordonedDirectories(level int16) bool { return level >= 30 }
+
+// NeedsRigidOffsets reports whether a Kafka that cannot read version 4 of a committed offset may run at that level. Up
+// to 3.4.0, Kafka loads no offsets from a partition that holds such a record (KAFKA-14869).
+func NeedsRigidOffsets(level int16) bool { return level == 7 || level == 8 } // 3.3-IV3, 3.4-IV0
 
 // SupportsScram reports whether SCRAM credentials exist at that level.
 func SupportsScram(level int16) bool { return level >= 11 } // 3.5-IV2

@@ -56,6 +56,11 @@ func Dir() string {
 	if d := os.Getenv(Env); d != "" {
 		return d
 	}
+	return filepath.Join(ownDir(), "data")
+}
+
+// ownDir returns the folder of this package.
+func ownDir() string {
 	dir, err := os.Getwd() // a test runs in the folder of its package
 	for err == nil && dir != filepath.Dir(dir) {
 		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
@@ -63,7 +68,7 @@ func Dir() string {
 		}
 		dir = filepath.Dir(dir)
 	}
-	return filepath.Join(dir, "test", "golden", "data")
+	return filepath.Join(dir, "test", "golden")
 }
 
 // Cases returns the cases whose name starts with one of the prefixes, sorted by name; all cases when none is given.
