@@ -207,24 +207,7 @@ func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicC
 	log, err := b.topicConfigs.resolve(node, overrides)
 	if err != nil {
 		b.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
-		log, _ = node.Topic(validOverrides(node, overrides))
+		log, _ = node.Topic(node.ValidOverrides(overrides))
 	}
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
-}
-
-// validOverrides drops the invalid values. If one of them concerns retention, the topic keeps all its records, because
-// the broker's default might delete some that it was meant to keep.
-func validOverrides(node *config.Node, overrides map[string]string) map[string]string {
-	valid, keep := map[string]string{}, false
-	for key, value := range overrides {
-		if _, err := node.Topic(map[string]string{key: value}); err == nil {
-			valid[key] = value
-		} else if key == "cleanup.policy" || key == "retention.ms" || key == "retention.bytes" {
-			keep = true
-		}
-	}
-	if keep {
-		valid["retention.ms"], valid["retention.bytes"] = "-1", "-1"
-	}
-	return valid
 }

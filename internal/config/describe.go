@@ -43,9 +43,9 @@ type Synonym struct {
 }
 
 // DescribeTopic returns the configs of a topic whose own configs are overrides, sorted by name. The error is an
-// [*Error] if an override is invalid.
+// [*Error] if an override is not of its key's type.
 func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
-	values, err := n.topicValues(overrides)
+	values, err := overridden(topicDefinitions(), n.topicDefaults, overrides)
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +59,12 @@ func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
 }
 
 // DescribeGroup returns the configs of a group whose own configs are overrides, sorted by name. The error is an
-// [*Error] if an override is invalid.
+// [*Error] if an override is not of its key's type.
 func (n *Node) DescribeGroup(overrides map[string]string) ([]Entry, error) {
-	values, err := parseAll(groupDefinitions(), n.groupProps(overrides))
+	values, err := parseAll(groupDefinitions(), n.groupProps(nil))
+	if err == nil {
+		values, err = overridden(groupDefinitions(), values, overrides)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +97,21 @@ func DescribeClientMetrics(overrides map[string]string) ([]Entry, error) {
 	}
 	none := func(string) []Synonym { return nil }
 	return describe(clientMetricsDefinitions(), values, overrides, SourceClientMetrics, none), nil
+}
+
+// overridden applies stored values without checking their range, so that an operator can see one that is out of it.
+func overridden(d *Definitions, defaults map[string]value, overrides map[string]string) (map[string]value, error) {
+	values := maps.Clone(defaults)
+	for _, def := range d.ordered {
+		if text, set := overrides[def.Name]; set {
+			v, err := def.parse(text)
+			if err != nil {
+				return nil, err
+			}
+			values[def.Name] = v
+		}
+	}
+	return values, nil
 }
 
 // describe turns values into entries. Internal and unknown keys appear only if they are set, and unknown keys are

@@ -16,6 +16,11 @@ type Validator struct {
 
 // Validate checks configs as the complete new set for r. old is the current set. The error is an [*Error].
 func (v Validator) Validate(r Resource, configs, old map[string]string) error {
+	configs, old = v.withoutLeftovers(r, configs, old)
+	return v.check(r, configs, old)
+}
+
+func (v Validator) check(r Resource, configs, old map[string]string) error {
 	switch r.Type {
 	case TopicResource:
 		if r.Name == "" {

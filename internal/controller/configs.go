@@ -202,7 +202,7 @@ func (d *decider) replaceConfig(r metadata.ConfigResource, ops []ConfigOp) ([]me
 		}
 	}
 	for key := range d.Image.Config(r).All() {
-		if !named[key] {
+		if !named[key] && !config.ResourceType(r.Type).Foreign(key) { // no client can read such a value to repeat it
 			removals = append(removals, configRecord(r, key, nil))
 		}
 	}

@@ -89,7 +89,7 @@ func TestAlterConfigsOfSeveralResources(t *testing.T) {
 	k := newCluster(t)
 	k.addBroker(1)
 	k.create(NewTopic{Name: "a", Partitions: 1, ReplicationFactor: 1,
-		Configs: []ConfigEntry{{"x", text("1")}, {"y", text("2")}}})
+		Configs: []ConfigEntry{{"x", text("1")}, {"flush.ms", text("2")}}})
 	k.create(simple("b"))
 	replace := func(topic string, entries ...ConfigEntry) ReplaceConfigs {
 		return ReplaceConfigs{metadata.TopicConfigs(topic), entries}
@@ -101,7 +101,7 @@ func TestAlterConfigsOfSeveralResources(t *testing.T) {
 	}}
 	cmd.ValidateOnly = true
 	k.do(cmd)
-	if got := stored(k.image, metadata.TopicConfigs("a")); got != "x=1,y=2" {
+	if got := stored(k.image, metadata.TopicConfigs("a")); got != "flush.ms=2,x=1" {
 		t.Errorf("validation only changed it: %s", got)
 	}
 	cmd.ValidateOnly = false

@@ -62,8 +62,8 @@ func (s *Settings) With(stored map[string]string) (commitlog.Config, map[string]
 	maps.Copy(set, stored)
 	maps.Copy(set, s.overrides)
 	cfg, err := s.node.Topic(set)
-	if err != nil { // probably written by a newer Kafka: ignore the stored configs
-		set = maps.Clone(s.overrides)
+	if err != nil { // another version of Kafka has stored a value that the broker would ignore too
+		set = s.node.ValidOverrides(set)
 		if cfg, err = s.node.Topic(set); err != nil {
 			cfg = commitlog.DefaultConfig()
 		}

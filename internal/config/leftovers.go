@@ -1,0 +1,56 @@
+package config
+
+import "maps"
+
+// Another version of Kafka may have stored keys that this one does not know, and values that it would refuse. They stay
+// in the metadata for the way back, have no effect here, and never stand in the way of a change (KAFKA-19851).
+
+// Foreign reports whether a key is one that resources of this kind do not have here. Brokers take every key, because a
+// plugin might read it.
+func (t ResourceType) Foreign(name string) bool {
+	switch t {
+	case TopicResource:
+		return topicDefinitions().Lookup(name) == nil
+	case GroupResource:
+		return groupDefinitions().Lookup(name) == nil
+	case ClientMetricsResource:
+		return clientMetricsDefinitions().Lookup(name) == nil
+	}
+	return false
+}
+
+// withoutLeftovers returns the new and the old configs of a resource without the leftovers that the change leaves
+// alone. A value that is valid only together with others is no leftover.
+func (v Validator) withoutLeftovers(r Resource, configs, old map[string]string) (_, _ map[string]string) {
+	known := maps.Clone(old)
+	maps.DeleteFunc(known, func(name, _ string) bool { return r.Type.Foreign(name) })
+	sound := len(known) == 0 || v.check(r, known, nil) == nil
+	configs, old = maps.Clone(configs), maps.Clone(old)
+	for name, text := range old {
+		if now, kept := configs[name]; !kept || now != text {
+			continue
+		}
+		if r.Type.Foreign(name) || !sound && v.check(r, map[string]string{name: text}, nil) != nil {
+			delete(configs, name)
+			delete(old, name)
+		}
+	}
+	return configs, old
+}
+
+// ValidOverrides returns a topic's configs without the invalid values. If one of them concerns retention, the topic
+// keeps all its records, because the broker's default might delete some that it was meant to keep.
+func (n *Node) ValidOverrides(overrides map[string]string) map[string]string {
+	valid, keep := map[string]string{}, false
+	for key, value := range overrides {
+		if _, err := n.Topic(map[string]string{key: value}); err == nil {
+			valid[key] = value
+		} else if key == "cleanup.policy" || key == "retention.ms" || key == "retention.bytes" {
+			keep = true
+		}
+	}
+	if keep {
+		valid["retention.ms"], valid["retention.bytes"] = "-1", "-1"
+	}
+	return valid
+}
