@@ -220,6 +220,9 @@ func (osFS) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	l, err := lockOpen(f)
+	if now, gone := os.Stat(name); err == nil && (gone != nil || !os.SameFile(l.info, now)) {
+		err = &LockedError{Name: name} // the last holder has removed the file, so this lock would not keep the next process out
+	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -47,7 +47,8 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		return adminPortError(err)
+		return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
+			adminKey, err)
 	}
 	b.log.Info("admin port is open", "address", listener.Addr().String(), "paths", "/ /metrics /ready /live")
 	b.warnOfOpenAdmin(listener.Addr())
@@ -74,11 +75,6 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		}
 	}()
 	return nil
-}
-
-func adminPortError(err error) error {
-	return fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
-		adminKey, err)
 }
 
 // answerReady answers 200 while the broker serves clients, and lists offline log directories and broken links. It

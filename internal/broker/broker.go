@@ -83,6 +83,8 @@ type Broker struct {
 	member    *member          // nil unless the node is a broker of a cluster
 	control   *control         // nil unless other brokers can join this node
 	preview   *quorum.Replay   // from previewMetadata until openMetadata
+	expected  *metadata.Image  // the result of the preview, until identify
+	writing   bool             // identify has begun
 	quorum    cluster
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
@@ -194,7 +196,7 @@ func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
 	return nil
 }
 
-// steps returns the steps of a start, in order.
+// steps returns the steps of a start, in order. preflight.go explains that order.
 func (b *Broker) steps() []func(context.Context) error {
 	if b.readOnly() {
 		return []func(context.Context) error{b.findPartitions, b.configure, b.makeAuthorizer, b.checkFound,
@@ -207,10 +209,10 @@ func (b *Broker) steps() []func(context.Context) error {
 	if config.BrokerOnly(b.opts.Properties) || config.ServesBrokers(b.opts.Properties) {
 		return []func(context.Context) error{b.join}
 	}
-	return []func(context.Context) error{b.configure, b.makeAuthorizer, b.openDirectories, b.checkOwnership,
-		b.identify, b.openMetadata, b.followACLs, b.warnOfUsers, b.makeCoordinators, b.makeReplicas,
-		b.secureListeners, b.startAdmin, b.loadPartitions, b.listen, b.addFirstUsers,
-		b.register, b.serve, b.watchTokens}
+	return []func(context.Context) error{b.configure, b.checkSoleVoter, b.makeAuthorizer, b.openDirectories,
+		b.checkOwnership, b.checkNotJoining, b.preflight, b.startAdmin, b.checkPorts,
+		b.identify, b.openMetadata, b.followACLs, b.makeCoordinators, b.makeReplicas,
+		b.loadPartitions, b.listen, b.addFirstUsers, b.register, b.serve, b.watchTokens}
 }
 
 func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }
@@ -252,7 +254,11 @@ const schedulerThreads = 10
 
 // abort releases everything that a failed start has acquired.
 func (b *Broker) abort() error {
-	return b.stop(context.Background(), false)
+	var err error
+	if !b.writing {
+		err = b.withdraw()
+	}
+	return errors.Join(err, b.stop(context.Background(), false))
 }
 
 // Stop shuts the broker down cleanly: it stops reading requests, answers those in flight, fences the broker, flushes

@@ -40,14 +40,19 @@ func (b *Broker) newest() cluster {
 func (b *Broker) startControllerOnly(ctx context.Context) error {
 	b.control = &control{}
 	b.control.life, b.control.fail = context.WithCancelCause(context.Background())
-	return runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.lead, b.followAsController, b.followACLs,
-		b.secureListeners, b.startAdmin, b.serveController, b.watchTokens)
+	return runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.checkController, b.preflight,
+		b.startAdmin, b.lead, b.followAsController, b.followACLs, b.serveController, b.watchTokens)
 }
 
-// lead makes this node the controller. Nothing is written before the checks have passed and the ports are bound.
+// checkController finds out whether this node can be the controller, and binds its ports.
+func (b *Broker) checkController(ctx context.Context) error {
+	return runSteps(ctx, b.checkSoleVoter, b.checkControllerSettings, b.checkControllerDirectories,
+		b.listenAsController, b.checkOwnBrokerFits)
+}
+
+// lead makes this node the controller.
 func (b *Broker) lead(ctx context.Context) error {
-	return runSteps(ctx, b.checkQuorumSettings, b.checkControllerDirectories, b.listenAsController, b.identify,
-		b.openMetadata, b.takeOffice, b.adaptFeatures, b.addFirstUsers)
+	return runSteps(ctx, b.identify, b.openMetadata, b.takeOffice, b.adaptFeatures, b.addFirstUsers)
 }
 
 func (b *Broker) takeOffice(context.Context) error {
@@ -58,7 +63,7 @@ func (b *Broker) takeOffice(context.Context) error {
 		b.quorum = b.member.observer
 	}
 	b.warnOfStoredMinISR(leader.Image())
-	return checkControllerLevel(leader.Image())
+	return nil
 }
 
 // adaptFeatures prepares a single node's metadata for other brokers. Without controller.quorum.voters it makes the
@@ -66,9 +71,6 @@ func (b *Broker) takeOffice(context.Context) error {
 func (b *Broker) adaptFeatures(ctx context.Context) error {
 	const name = "kraft.version"
 	leader := b.control.leader
-	if err := b.checkOwnBrokerFits(leader.Image()); err != nil {
-		return err
-	}
 	for other := range leader.Image().Brokers() {
 		if other.ID != b.config().NodeID {
 			return nil

@@ -4,55 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net"
-	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 
-	"tidemark/internal/config"
-	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
 )
 
-// checkQuorumSettings refuses settings that are meant for one of several controllers. Each of them would lead a cluster
-// of its own, under the same cluster id.
-func (b *Broker) checkQuorumSettings(context.Context) error {
-	const several = "a quorum of several controllers is not supported"
+// checkControllerSettings refuses listeners and addresses with which brokers would not find this controller.
+func (b *Broker) checkControllerSettings(context.Context) error {
 	c, own := b.config(), b.static.Controller()
-	switch {
+	switch others := b.otherAddresses(); {
 	case len(own.Listeners) == 0:
 		return errors.New("the controller has no listener: pass --controller HOST:PORT, or add one of " +
 			"controller.listener.names to listeners")
 	case b.controllerOnly() && len(c.ClientListeners()) > 0:
 		return fmt.Errorf("a node with process.roles=controller serves no clients: remove %s from listeners",
 			c.ClientListeners()[0].Name)
-	case len(c.QuorumVoters) > 1:
-		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s: run one Tidemark controller and give "+
-			"the other nodes process.roles=broker, or keep Kafka's controllers", len(c.QuorumVoters), several)
-	case len(c.QuorumVoters) == 1:
-		return nil
-	}
-	for _, address := range b.remote().Bootstrap {
-		if !slices.ContainsFunc(slices.Concat(own.Listeners, own.Advertised), isReachedAt(address)) {
-			return fmt.Errorf("controller.quorum.bootstrap.servers names %s, which is not a listener of this node, and %s: "+
-				"if the address leads here, add %s://%[1]s to advertised.listeners", address, several, own.Listeners[0].Name)
-		}
+	case len(others) > 0:
+		return b.otherController(others[0])
 	}
 	return nil
 }
-
-func isReachedAt(address string) func(config.Listener) bool {
-	host, port, _ := net.SplitHostPort(address) // a malformed address matches no listener
-	local := config.Listener{Host: host}.Local()
-	return func(l config.Listener) bool {
-		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) || local && l.Local() ||
-			isWildcard(l.Host) && (local || strings.EqualFold(host, hostName())))
-	}
-}
-
-func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
 // checkControllerDirectories is checkOwnership for a controller whose partitions may have replicas on other brokers.
 func (b *Broker) checkControllerDirectories(ctx context.Context) error {
@@ -66,13 +37,10 @@ func (b *Broker) checkControllerDirectories(ctx context.Context) error {
 	if err := b.checkMemberDirectories(ctx); err != nil {
 		return err
 	}
-	if _, err := b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder)); errors.Is(err, fs.ErrNotExist) {
-		return b.checkUnused(home)
-	}
-	image, err := b.previewMetadata(home)
-	if err != nil {
+	if err := b.checkHome(home); err != nil {
 		return err
 	}
+	image := b.expected
 	if err := errors.Join(b.checkSoleController(image), checkControllerLevel(image)); err != nil {
 		return err
 	}
@@ -92,8 +60,8 @@ func checkControllerLevel(image *metadata.Image) error {
 }
 
 // checkOwnBrokerFits refuses features that the other brokers may be using and this node's broker lacks.
-func (b *Broker) checkOwnBrokerFits(image *metadata.Image) error {
-	if err := b.checkFeatures(image); err != nil && b.member != nil {
+func (b *Broker) checkOwnBrokerFits(context.Context) error {
+	if err := b.checkFeatures(b.expected); err != nil && b.member != nil {
 		return fmt.Errorf("%w\nthat needs a controller, so run this node with Kafka or with process.roles=controller "+
 			"meanwhile", err)
 	}

@@ -34,6 +34,19 @@ func (b *Broker) listenAsController(ctx context.Context) error {
 	return nil
 }
 
+// secureController is secureListeners for the listeners of a controller that other brokers can join.
+func (b *Broker) secureController(context.Context) error {
+	if b.control == nil {
+		return nil
+	}
+	for _, l := range b.control.listeners {
+		if err := b.secure(l); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	return nil
+}
+
 // advertisedController returns the address at which brokers reach a listener: that in advertised.listeners, else that
 // in controller.quorum.voters, else the listener's own.
 func (b *Broker) advertisedController(l config.Listener, port int) metadata.Endpoint {
@@ -88,11 +101,6 @@ func (b *Broker) serveController(context.Context) (err error) {
 	c := b.control
 	if c == nil {
 		return nil
-	}
-	for _, l := range c.listeners {
-		if err := b.secure(l); err != nil {
-			return fmt.Errorf("listener %s: %w", l.Name, err)
-		}
 	}
 	handler := api.New(api.Options{NodeID: b.config().NodeID, ClusterID: b.clusterID(), Profile: protocol.Controller,
 		Metadata: c.leader, Leader: c.leader, Quorum: b.quorumState, Features: b.controllerFeatures, Node: b.node.Load,

@@ -102,7 +102,10 @@ func (b *Broker) checkFound(context.Context) error { return b.checkStoredGuards(
 
 // warnOfUsers logs credentials that the metadata holds but the broker does not enforce, and the reverse.
 func (b *Broker) warnOfUsers(context.Context) error {
-	image, listeners := b.quorum.Image(), b.config().ClientListeners()
+	if b.controllerOnly() {
+		return nil
+	}
+	image, listeners := b.expected, b.config().ClientListeners()
 	if !slices.ContainsFunc(listeners, b.worksWithoutSCRAM) && count(image.ScramCredentials()) == 0 {
 		b.log.Warn("all listeners need a SCRAM login, but there is no user: create one with kafka-configs through a " +
 			"PLAINTEXT listener on loopback, or format an empty directory with kafka-storage format --add-scram")

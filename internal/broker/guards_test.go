@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"strings"
 	"testing"
 
@@ -21,10 +20,6 @@ import (
 // error means that the start passed every check.
 func startsWith(t *testing.T, o Options, more map[string]string) (log string, err error) {
 	t.Helper()
-	// A first start checks its ports before most other things, so an empty directory gets a cluster beforehand.
-	if entries, err := os.ReadDir(more["log.dirs"]); err == nil && len(entries) == 0 {
-		stopBroker(t, startBroker(t, more["log.dirs"], nil))
-	}
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
 	"tidemark/internal/controller"
+	"tidemark/internal/logdir"
+	"tidemark/internal/metadata"
 )
 
 // firstNodeID is the node id for new log directories if none is configured.
@@ -52,31 +54,36 @@ func newID() [16]byte {
 	return id
 }
 
-// identify formats new log directories for this node.
-func (b *Broker) identify(ctx context.Context) error {
+// identify formats new log directories for this node. It is the first step of a start that writes to them.
+func (b *Broker) identify(context.Context) error {
+	needsIDs := metadata.SupportsDirectories(b.expected.MetadataVersion())
+	b.writing, b.expected = true, nil
 	b.handleLost()
-	m, found := b.dirs.Identity()
-	if !found {
-		if err := runSteps(ctx, b.checkPorts, b.checkSecurity); err != nil {
-			return err
-		}
-		m.ClusterID = cmp.Or(b.opts.ClusterID, checkpoint.FormatID(newID()))
-	} else if b.opts.ClusterID != "" && b.opts.ClusterID != m.ClusterID {
+	cluster := cmp.Or(b.clusterID(), checkpoint.FormatID(newID()))
+	if b.opts.ClusterID != "" && b.opts.ClusterID != cluster {
 		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
-			"configured", b.opts.ClusterID, "stored", m.ClusterID)
+			"configured", b.opts.ClusterID, "stored", cluster)
 	}
-	if b.metadataDir != nil {
-		if err := b.metadataDir.Format(m.ClusterID, b.config().NodeID); err != nil {
+	for _, dirs := range []*logdir.Set{b.metadataDir, b.dirs} {
+		if dirs == nil {
+			continue
+		}
+		err := dirs.Format(cluster, b.config().NodeID)
+		if err == nil && needsIDs {
+			err = dirs.AddIDs()
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return b.dirs.Format(m.ClusterID, b.config().NodeID)
+	return nil
 }
 
+// clusterID returns the id in the log directories, or else the one that they are to get.
 func (b *Broker) clusterID() string {
 	if b.readOnly() {
 		return b.found.cluster
 	}
 	m, _ := b.dirs.Identity()
-	return m.ClusterID
+	return cmp.Or(m.ClusterID, b.opts.ClusterID)
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
@@ -93,7 +94,8 @@ func (b *Broker) mechanism(name string, settings config.ListenerSettings,
 }
 
 func (b *Broker) scram(mechanism int8) sasl.Mechanism {
-	return &sasl.Scram{Mechanism: mechanism, Credentials: b.scramCredential, Nonce: rand.Text, DecoyKey: b.decoyKey()}
+	return &sasl.Scram{Mechanism: mechanism, Credentials: b.scramCredential, Nonce: rand.Text,
+		DecoyKey: sync.OnceValue(b.decoyKey)} // new log directories get their ids after the listeners are prepared
 }
 
 // decoyKey returns a secret that is the same on all listeners and after a restart, as the salts of real users are. The

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -122,9 +121,9 @@ func (b *Broker) join(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(b.member.life, cancel)()
-	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.reachController,
-		b.startAdmin, b.catchUp, b.checkCluster, b.followACLs, b.warnOfUsers, b.secureListeners, b.serveController,
-		b.makeBrokerDialer, b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
+	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.findCluster, b.checkCluster,
+		b.preflight, b.makeBrokerDialer, b.checkPorts, b.reachController, b.catchUp, b.followACLs, b.serveController,
+		b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
 		b.registerMember, b.reportLostLogs, b.loadReplicas, b.openStandby, b.serve, b.unfence, b.watchTokens)
 	if cause := context.Cause(b.member.life); cause != nil {
 		return cause
@@ -132,11 +131,19 @@ func (b *Broker) join(ctx context.Context) error {
 	return err
 }
 
+// findCluster previews the metadata of the cluster. The admin port is open while a broker waits for its controllers.
+func (b *Broker) findCluster(ctx context.Context) error {
+	if b.control != nil {
+		return runSteps(ctx, b.checkController, b.startAdmin)
+	}
+	return runSteps(ctx, b.checkMemberDirectories, b.startAdmin, b.findControllers, b.previewCluster)
+}
+
 func (b *Broker) reachController(ctx context.Context) error {
 	if b.control != nil {
 		return b.lead(ctx)
 	}
-	return runSteps(ctx, b.checkMemberDirectories, b.identifyMember, b.observe)
+	return runSteps(ctx, b.identify, b.observe)
 }
 
 // remote says where the controllers are.
@@ -157,22 +164,24 @@ func (b *Broker) remote() quorum.Remote {
 	return r
 }
 
-// observe begins to fetch the metadata log.
-func (b *Broker) observe(context.Context) error {
-	home, err := b.metadataDirectory()
-	if err != nil {
-		return err
-	}
-	options, err := b.quorumOptions(home)
-	if err != nil {
-		return err
-	}
+func (b *Broker) observerOptions() (quorum.Options, quorum.Remote, error) {
 	remote := b.remote()
 	remote.ClusterID, remote.Dialer, remote.Stopped = b.clusterID(), b.member.controllers, b.member.fail
-	o, err := quorum.Observe(options, remote)
-	if errors.Is(err, quorum.ErrVoter) {
-		return b.refuse("a broker without the controller role cannot use them: %w", err)
+	home, err := b.metadataDirectory()
+	if err != nil {
+		return quorum.Options{}, remote, err
 	}
+	options, err := b.quorumOptions(home)
+	return options, remote, err
+}
+
+// observe begins to fetch the metadata log.
+func (b *Broker) observe(context.Context) error {
+	options, remote, err := b.observerOptions()
+	if err != nil {
+		return err
+	}
+	o, err := quorum.Observe(options, remote)
 	if err != nil {
 		return err
 	}
@@ -186,11 +195,15 @@ func (b *Broker) observe(context.Context) error {
 }
 
 func (b *Broker) catchUp(ctx context.Context) error {
-	c := b.config().Member
-	b.log.Info("joining the cluster", "cluster", b.clusterID(), "membership", c.Membership)
-	limited, cancel := context.WithTimeout(ctx, c.RegistrationTimeout)
+	b.log.Info("joining the cluster", "cluster", b.clusterID(), "membership", b.config().Member.Membership)
+	return b.awaitController(ctx, b.member.observer.CaughtUp)
+}
+
+// awaitController limits a wait for the controllers.
+func (b *Broker) awaitController(ctx context.Context, wait func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, b.config().Member.RegistrationTimeout)
 	defer cancel()
-	err := b.member.observer.CaughtUp(limited)
+	err := wait(limited)
 	if err != nil && limited.Err() != nil {
 		return b.noController(ctx, err)
 	}

@@ -51,13 +51,12 @@ func featuresOf(supported []metadata.FeatureRange, image *metadata.Image, kraftV
 	return f
 }
 
-// checkCluster refuses a cluster in which this broker could not do its part. It runs before the registration.
+// checkCluster refuses a cluster in which this broker could not do its part.
 func (b *Broker) checkCluster(context.Context) error {
-	image := b.quorum.Image()
+	image := b.expected
 	if err := b.checkStoredGuards(image); err != nil {
 		return err
 	}
-	b.applyConfigs(image)
 	err := errors.Join(b.checkFeatures(image), b.checkMembership(image), b.checkInterBrokerListener(image),
 		b.checkNotTiered(image, tieredTopics(image)))
 	if err != nil {

@@ -42,7 +42,7 @@ func (b *Broker) checkMemberDirectories(context.Context) error {
 		m.ClusterID = "ID"
 	}
 	for _, d := range b.dirs.Directories() {
-		if d.Err == nil && (d.ID == [16]byte{} || d.IdentityErr != nil) {
+		if d.Err == nil && (!d.Formatted || d.IdentityErr != nil) {
 			return b.refuseUnformatted(d.Path, m.ClusterID)
 		}
 	}
@@ -58,20 +58,18 @@ func formatCommand(clusterID string) string {
 	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
 }
 
-// identifyMember formats new log directories for the cluster of the controllers.
-func (b *Broker) identifyMember(ctx context.Context) (err error) {
+// findControllers prepares the connections to the controllers. It asks them for the cluster id if none is known.
+func (b *Broker) findControllers(ctx context.Context) (err error) {
 	if len(b.config().ControllerListenerNames) == 0 {
 		return errors.New("controller.listener.names is empty: name the listener of the controllers, such as CONTROLLER")
 	}
 	if b.member.controllers, err = b.controllerDialer(); err != nil {
 		return err
 	}
-	if _, formatted := b.dirs.Identity(); !formatted && b.opts.ClusterID == "" {
-		if b.opts.ClusterID, err = b.findClusterID(ctx); err != nil {
-			return err
-		}
+	if b.clusterID() == "" {
+		b.opts.ClusterID, err = b.findClusterID(ctx)
 	}
-	return b.identify(ctx)
+	return err
 }
 
 func (b *Broker) controllerAddresses() []string {

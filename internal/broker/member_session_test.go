@@ -18,7 +18,7 @@ func TestHeartbeatsEndWithTheObserver(t *testing.T) {
 		opts: Options{FS: vfs.OS(), ClusterID: "4L6g3nShT-eMCtK--X86sw",
 			Properties: memberProperties(t, fmt.Sprint("127.0.0.1:", proc.FreePorts(t, 1)[0]))}}
 	defer func() { _ = b.abort() }()
-	err := runSteps(t.Context(), b.configure, b.openDirectories, b.identifyMember, b.observe,
+	err := runSteps(t.Context(), b.configure, b.openDirectories, b.findControllers, b.observe,
 		func(context.Context) error { return b.quorum.Close() })
 	if err != nil {
 		t.Fatal(err)

@@ -51,7 +51,7 @@ func (b *Broker) refuse(format string, args ...any) error {
 	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause)}
 	for _, d := range b.dirs.Directories() {
 		// An offline directory may still be readable, as on a read-only mount.
-		if _, err := findFolders(b.opts.FS, d.Path); err == nil {
+		if found, err := findFolders(b.opts.FS, d.Path); err == nil && (d.Formatted || len(found) > 0) {
 			e.Dirs = append(e.Dirs, d.Path)
 		}
 	}
@@ -59,8 +59,7 @@ func (b *Broker) refuse(format string, args ...any) error {
 }
 
 // checkOwnership makes sure that the log directories belong to this node alone: the metadata log, if there is one,
-// names it as the only voter, and no partition has a replica elsewhere. It runs before the first write, so it replays
-// the metadata on a file system that keeps changes in memory.
+// names it as the only voter, and no partition has a replica elsewhere.
 func (b *Broker) checkOwnership(context.Context) error {
 	if err := b.checkNodeID(); err != nil {
 		return err
@@ -76,20 +75,10 @@ func (b *Broker) checkOwnership(context.Context) error {
 		return b.refuseWithoutMetadata(home, fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v",
 			home.Path, home.Err))
 	}
-	_, err = b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder))
-	if errors.Is(err, fs.ErrNotExist) {
-		return b.checkUnused(home)
-	}
-	if err != nil {
+	if err := b.checkHome(home); err != nil {
 		return err
 	}
-	if _, found := b.dirs.Identity(); !found {
-		return b.refuse("%s has a metadata log but no meta.properties that identifies its node", home.Path)
-	}
-	image, err := b.previewMetadata(home)
-	if err != nil {
-		return err
-	}
+	image := b.expected
 	if err := b.checkSingleNode(image); err != nil {
 		return err
 	}
@@ -104,6 +93,22 @@ func (b *Broker) checkOwnership(context.Context) error {
 	}
 	b.lost, err = b.findLost(image)
 	return err
+}
+
+// checkHome checks the directory of the metadata log on a node that is its voter, and previews the metadata.
+func (b *Broker) checkHome(home logdir.Directory) error {
+	_, formatted := b.dirs.Identity()
+	switch _, err := b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder)); {
+	case errors.Is(err, fs.ErrNotExist):
+		if err := b.checkUnused(home); err != nil {
+			return err
+		}
+	case err != nil:
+		return err
+	case !formatted:
+		return b.refuse("%s has a metadata log but no meta.properties that identifies its node", home.Path)
+	}
+	return b.previewMetadata(home)
 }
 
 // checkNoStrays refuses folders that the metadata does not know, because the start would rename them to *-stray. It
@@ -216,29 +221,12 @@ func (b *Broker) checkUnused(home logdir.Directory) error {
 	}
 	for _, d := range b.dirs.Directories() {
 		_, err := b.opts.FS.Stat(filepath.Join(d.Path, checkpoint.RecoveryPointFile))
-		if home.ID == [16]byte{} && d.ID != [16]byte{} && err == nil {
+		if !home.Formatted && d.Formatted && err == nil {
 			return b.refuseWithoutMetadata(home, fmt.Sprintf("%s is new, but a node has used %s: starting would "+
 				"create a new, empty cluster", home.Path, d.Path))
 		}
 	}
 	return nil
-}
-
-// previewMetadata replays the metadata log without changing anything on disk.
-func (b *Broker) previewMetadata(home logdir.Directory) (*metadata.Image, error) {
-	o, err := b.quorumOptions(home)
-	if err != nil {
-		return nil, err
-	}
-	image, replay, err := quorum.Preview(o)
-	if errors.Is(err, quorum.ErrNotSoleVoter) {
-		return nil, b.refuse("%w%s", err, joinAdvice)
-	}
-	if err != nil {
-		return nil, b.refuse("%w", err)
-	}
-	b.preview = replay
-	return image, nil
 }
 
 const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"
@@ -249,7 +237,7 @@ const controllerAdvice = "\nif it is the cluster's only controller, pass --contr
 func (b *Broker) checkSoleController(image *metadata.Image) error {
 	for c := range image.Controllers() {
 		if c.ID != b.config().NodeID {
-			return b.refuse("the metadata lists another controller, node %d%s", c.ID, joinAdvice)
+			return b.refuse("the metadata lists another controller, node %d\n%s%s", c.ID, severalControllers, joinAdvice)
 		}
 	}
 	return nil

@@ -215,10 +215,12 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 			write(t, path, string(text[:line])+"cluster.id=AAAAAAAAAAAAAAAAAAAAAQ\n")
 			return dirs, nil
 		}, "AAAAAAAAAAAAAAAAAAAAAQ"},
-		{"ZooKeeper mode", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
-			write(t, filepath.Join(dirs[0], "meta.properties"), "version=0\nbroker.id=1\ncluster.id=x\n")
-			return dirs, map[string]string{"node.id": "1"}
-		}, "version"},
+		{"ZooKeeper mode", nil, func(t *testing.T, _ []string) ([]string, map[string]string) {
+			return []string{golden.OlderKafka(t, "2.8.2")}, nil
+		}, "ZooKeeper mode"},
+		{"no metadata.version", nil, func(t *testing.T, _ []string) ([]string, map[string]string) {
+			return []string{golden.OlderKafka(t, "3.2.3")}, nil
+		}, "Kafka 3.2 or older"},
 		{"metadata without meta.properties", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
 			if err := os.Remove(filepath.Join(dirs[0], "meta.properties")); err != nil {
 				t.Fatal(err)

@@ -16,8 +16,7 @@ import (
 // ErrListener marks the failure to open the socket of a listener.
 var ErrListener = errors.New("open listener")
 
-// checkPorts finds out whether the listeners and the admin port can be opened. A first start asks before it formats
-// its directories, so that a port in use does not leave a new cluster on the disk.
+// checkPorts finds out whether the listeners for clients can be opened. That happens only after the logs are loaded.
 func (b *Broker) checkPorts(ctx context.Context) error {
 	c, probe := b.config(), net.ListenConfig{Control: bindOnly}
 	for _, l := range c.Listeners {
@@ -28,12 +27,6 @@ func (b *Broker) checkPorts(ctx context.Context) error {
 		if !errors.Is(err, errProbed) {
 			return fmt.Errorf("%w %s: %w", ErrListener, l.Name, err)
 		}
-	}
-	if c.AdminListener == "" || b.opts.Properties[adminKey] == "" { // the broker can do without the default port
-		return nil
-	}
-	if _, err := probe.Listen(ctx, "tcp", c.AdminListener); !errors.Is(err, errProbed) {
-		return adminPortError(err)
 	}
 	return nil
 }

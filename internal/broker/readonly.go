@@ -90,12 +90,18 @@ func (b *Broker) addDir(f *foundPartitions, dir string) error {
 		return nil
 	}
 	f.dirs = append(f.dirs, dir)
-	m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))
+	name := filepath.Join(dir, checkpoint.MetaPropertiesFile)
+	m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err != nil || m.ClusterID == "" {
+	if _, err := checkpoint.ReadMetaProperties(b.opts.FS, name); errors.As(err, new(*checkpoint.ZooKeeperError)) {
+		b.log.Warn("this directory is from ZooKeeper mode: its topic configs, users and ACLs are in ZooKeeper, and are "+
+			"not served", "dir", dir)
+	} else if m.ClusterID == "" {
 		b.log.Warn("cannot read a cluster id from meta.properties", "dir", dir, "error", err)
+	}
+	if m.ClusterID == "" {
 		return nil
 	}
 	if f.cluster != "" && m.ClusterID != f.cluster {

@@ -1,7 +1,9 @@
 package checkpoint
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
 	"time"
 	"unicode/utf16"
 
@@ -18,14 +20,28 @@ type MetaProperties struct {
 	DirectoryID [16]byte // of this log directory; zero: none given
 }
 
-// ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *MalformedError or
-// another I/O error.
+// ZooKeeperError reports a sound meta.properties of a broker in ZooKeeper mode. The partitions beside it have the usual
+// format, but their topics and configs are in ZooKeeper.
+type ZooKeeperError struct {
+	Dir string // the log directory
+}
+
+func (e *ZooKeeperError) Error() string {
+	return "a broker in ZooKeeper mode wrote " + e.Dir + ", so its topics and configs are in ZooKeeper: " +
+		"migrate it to KRaft with Kafka 3.9 first"
+}
+
+// ReadMetaProperties reads meta.properties and ignores unknown keys. The error is fs.ErrNotExist, a *ZooKeeperError, a
+// *MalformedError or another I/O error.
 func ReadMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 	data, err := vfs.ReadFile(fsys, name)
 	if err != nil {
 		return MetaProperties{}, fmt.Errorf("read meta properties: %w", err)
 	}
 	m, err := parseMetaProperties(data)
+	if err != nil && ofZooKeeperMode(data) {
+		return MetaProperties{}, &ZooKeeperError{Dir: filepath.Dir(name)}
+	}
 	if err != nil {
 		return MetaProperties{}, &MalformedError{File: name, Reason: err.Error()}
 	}
@@ -57,6 +73,13 @@ func ReadAnyMetaProperties(fsys vfs.FS, name string) (MetaProperties, error) {
 func loadProperties(data []byte) (map[string]string, error) {
 	entries, err := properties.Parse(data)
 	return properties.Map(entries), err
+}
+
+// ofZooKeeperMode recognizes version 0 of the file, which is also the default. Kafka before 2.4 stores no cluster id.
+func ofZooKeeperMode(data []byte) bool {
+	p, err := loadProperties(data)
+	_, badID := parseInt(p["broker.id"], 32)
+	return err == nil && badID == nil && cmp.Or(p["version"], "0") == "0"
 }
 
 func parseMetaProperties(data []byte) (m MetaProperties, err error) {

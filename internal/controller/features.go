@@ -56,8 +56,12 @@ func FollowedFeatures(image *metadata.Image) []metadata.FeatureRange {
 	return list
 }
 
-// CheckFeatures returns an error if a finalized feature or its level is unknown to this program.
+// CheckFeatures returns an error if a finalized feature or its level is unknown to this program, or if the metadata is
+// older than the features.
 func CheckFeatures(image *metadata.Image) error {
+	if err := image.CheckVersioned(); err != nil {
+		return err
+	}
 	for name, level := range image.Features() {
 		i := slices.IndexFunc(features, func(f feature) bool { return f.name == name })
 		if i < 0 {

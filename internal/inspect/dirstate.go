@@ -12,13 +12,14 @@ import (
 
 // dirState holds the content of the files at the top level of a log directory.
 type dirState struct {
-	path     string
-	clean    bool                       // the clean marker exists
-	node     *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
-	recovery checkpoint.Offsets
-	start    checkpoint.Offsets
-	high     checkpoint.Offsets
-	cleaner  checkpoint.Offsets
+	path      string
+	clean     bool                       // the clean marker exists
+	node      *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
+	zooKeeper bool                       // a broker in ZooKeeper mode wrote meta.properties; node is nil then
+	recovery  checkpoint.Offsets
+	start     checkpoint.Offsets
+	high      checkpoint.Offsets
+	cleaner   checkpoint.Offsets
 	// cleanerKnown is true if the cleaner's checkpoint exists. A partition that it does not list was never compacted.
 	cleanerKnown bool
 }
@@ -62,12 +63,30 @@ func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *chec
 	switch {
 	case errors.As(err, &bad):
 		malformed(checkpoint.MetaPropertiesFile, bad)
+	case errors.As(err, new(*checkpoint.ZooKeeperError)):
+		s.zooKeeper = true
 	case err == nil:
 		s.node = &node
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
 	return s, nil
+}
+
+// OfZooKeeperMode returns the log directories of the targets that a broker in ZooKeeper mode wrote.
+func OfZooKeeperMode(fsys vfs.FS, targets []Target) (dirs []string) {
+	seen := map[string]bool{"": true}
+	for _, t := range targets {
+		if seen[t.LogDir] {
+			continue
+		}
+		seen[t.LogDir] = true
+		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(t.LogDir, checkpoint.MetaPropertiesFile))
+		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
+			dirs = append(dirs, t.LogDir)
+		}
+	}
+	return dirs
 }
 
 // evidence names a file that shows how far a log once reached.

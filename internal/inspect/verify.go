@@ -65,6 +65,8 @@ type Summary struct {
 	// MetadataElsewhere is true if a node's metadata log was not found, but the node seems to have more log directories
 	// than were checked.
 	MetadataElsewhere bool `json:"metadataElsewhere"`
+	// ZooKeeperMode is true if a log directory is of that mode. Its list of topics is in ZooKeeper, and was not checked.
+	ZooKeeperMode bool `json:"zooKeeperMode,omitempty"`
 }
 
 // Found returns the total number of findings.
@@ -229,6 +231,7 @@ func (v *verifier) dir(path string) (*dirState, error) {
 			return nil, err
 		}
 		v.dirs[path], v.found[path] = state, found
+		v.summary.ZooKeeperMode = v.summary.ZooKeeperMode || state.zooKeeper
 	}
 	return v.dirs[path], nil
 }

@@ -21,6 +21,7 @@ type directory struct {
 	fs          vfs.FS
 	path        string
 	lock        io.Closer
+	made        []string  // the lock file and the directories that opening has created, innermost first
 	whole       vfs.Whole // nil if the file system cannot be synced as a whole
 	device      uint64    // device number of the file system; 0 if unknown
 	meta        checkpoint.MetaProperties
@@ -46,10 +47,15 @@ type directory struct {
 }
 
 // makeDirectory creates a missing log directory. It syncs the parent, because a power loss could otherwise remove the
-// directory together with data that was already synced.
-func makeDirectory(fsys vfs.FS, path string) error {
-	_, err := fsys.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
+// directory together with data that was already synced. It returns the directories that it created, innermost first.
+func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
+	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err = fsys.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		made = append(made, dir)
+	}
+	if made != nil {
 		if err = fsys.MkdirAll(path, 0o755); err == nil {
 			err = fsys.SyncDir(filepath.Dir(path))
 		} else if errors.Is(err, fs.ErrExist) {
@@ -57,14 +63,16 @@ func makeDirectory(fsys vfs.FS, path string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("create log directory: %w", err)
+		return nil, fmt.Errorf("create log directory: %w", err)
 	}
-	return nil
+	return made, nil
 }
 
 // openDirectory locks an existing directory and reads its meta.properties.
 func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
-	lock, err := fsys.Lock(filepath.Join(path, layout.LockFile))
+	lockFile := filepath.Join(path, layout.LockFile)
+	_, absent := fsys.Stat(lockFile)
+	lock, err := fsys.Lock(lockFile)
 	if err != nil && !errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("lock log directory: %w", err)
 	}
@@ -74,9 +82,12 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 			"thread is using this directory: %w", path, err)
 	}
 	d := &directory{fs: fsys, path: path, lock: lock}
+	if errors.Is(absent, fs.ErrNotExist) {
+		d.made = []string{lockFile}
+	}
 	if !readOnly {
 		if d.whole, err = vfs.OpenWhole(fsys, path); err != nil {
-			return nil, errors.Join(fmt.Errorf("open file system of log directory: %w", err), d.unlock())
+			return nil, errors.Join(fmt.Errorf("open file system of log directory: %w", err), d.withdraw())
 		}
 		if place, ok := placeOf(fsys, path); ok {
 			d.device = place.Device
@@ -85,10 +96,10 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(checkpoint.MetaPropertiesFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err != nil && readOnly:
-	case errors.As(err, new(*checkpoint.MalformedError)):
+	case errors.As(err, new(*checkpoint.MalformedError)), errors.As(err, new(*checkpoint.ZooKeeperError)):
 		d.identityErr = err
 	case err != nil:
-		return nil, errors.Join(fmt.Errorf("read identity of log directory %s: %w", path, err), d.unlock())
+		return nil, errors.Join(fmt.Errorf("read identity of log directory %s: %w", path, err), d.withdraw())
 	default:
 		d.formatted = true
 	}
@@ -96,6 +107,16 @@ func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) 
 }
 
 func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
+
+// withdraw removes what opening the directory has created, and then unlocks it. Whatever remains does no harm.
+func (d *directory) withdraw() error {
+	if d.lock != nil {
+		for _, path := range d.made {
+			_ = d.fs.Remove(path)
+		}
+	}
+	return d.unlock()
+}
 
 func (d *directory) unlock() error {
 	if d.lock == nil {

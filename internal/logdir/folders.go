@@ -49,18 +49,7 @@ func (s *Set) list() ([]found, error) {
 	if s.opts.ReadOnly != nil {
 		return s.listReadOnly(), nil
 	}
-	var folders []found
-	for _, d := range s.dirs {
-		if s.failed(d) {
-			continue
-		}
-		listed, err := s.listDirectory(d)
-		if err != nil {
-			return nil, err
-		}
-		folders = append(folders, listed...)
-	}
-	err := s.checkShared(folders)
+	folders, err := s.listAll()
 	if err == nil {
 		folders, err = s.withoutDuplicates(folders)
 	}
@@ -80,6 +69,41 @@ func (s *Set) list() ([]found, error) {
 		}
 	}
 	return folders, nil
+}
+
+func (s *Set) listAll() (folders []found, err error) {
+	for _, d := range s.dirs {
+		if s.failed(d) || d.lock == nil { // without a lock, the directory is yet to be created
+			continue
+		}
+		listed, err := s.listDirectory(d)
+		if err != nil {
+			return nil, err
+		}
+		folders = append(folders, listed...)
+	}
+	return folders, s.checkShared(folders)
+}
+
+// CheckFolders returns the error with which [Set.Load] would refuse the folders, and changes nothing on disk.
+func (s *Set) CheckFolders(assign Assign) error {
+	folders, err := s.listAll()
+	if err != nil {
+		return err
+	}
+	used := make(map[checkpoint.TopicPartition]found, len(folders))
+	for _, f := range folders {
+		if f.state != layout.Live {
+			continue
+		}
+		if earlier, twice := used[f.tp]; twice {
+			if f, _, err = s.choose(earlier, f, assign); err != nil {
+				return err
+			}
+		}
+		used[f.tp] = f
+	}
+	return nil
 }
 
 // listReadOnly returns the folders named in Options.ReadOnly.

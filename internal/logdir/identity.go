@@ -24,7 +24,7 @@ func (e *IdentityError) Error() string { return e.Reason }
 func (e *IdentityError) Unwrap() error { return e.Cause }
 
 // identityError builds an IdentityError. Together omits the directory except and the directories of other clusters.
-func identityError(dirs []*directory, cluster, except, format string, args ...any) error {
+func identityError(dirs []*directory, cluster, except, format string, args ...any) *IdentityError {
 	e := &IdentityError{Reason: fmt.Sprintf(format, args...)}
 	for _, d := range dirs {
 		if (!d.formatted || d.meta.ClusterID == cluster) && d.path != except {
@@ -37,6 +37,15 @@ func identityError(dirs []*directory, cluster, except, format string, args ...an
 // checkIdentities checks that all directories belong to one node of one cluster and have distinct ids.
 func checkIdentities(dirs []*directory) error {
 	first, found := identityOf(dirs)
+	for _, d := range dirs {
+		if errors.As(d.identityErr, new(*checkpoint.ZooKeeperError)) {
+			e := identityError(dirs, first.ClusterID, "", "%v", d.identityErr)
+			if e.Cause = d.identityErr; found {
+				e.Together = []string{d.path}
+			}
+			return e
+		}
+	}
 	if !found {
 		return nil
 	}
@@ -50,7 +59,7 @@ func checkIdentities(dirs []*directory) error {
 				"but another belongs to node %d of cluster %s: list only one node's directories in log.dirs",
 				d.path, d.meta.NodeID, d.meta.ClusterID, first.NodeID, first.ClusterID)
 		}
-		if other, twice := ids[d.meta.DirectoryID]; twice {
+		if other, twice := ids[d.meta.DirectoryID]; twice && d.meta.DirectoryID != [16]byte{} {
 			return identityError(dirs, first.ClusterID, d.path,
 				"log directories %s and %s have the same directory.id %s: one is a copy of the other",
 				other, d.path, checkpoint.FormatID(d.meta.DirectoryID))
@@ -142,6 +151,27 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 			"and the metadata log", "dir", d.path, "directory_id", checkpoint.FormatID(m.DirectoryID), "kept", kept,
 			"cause", d.identityErr)
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	d.meta, d.formatted, d.identityErr = m, true, nil
+	return nil
+}
+
+// AddIDs gives an id to each online directory that a Kafka before 3.7 has formatted. Call it after Format, and only if
+// the metadata records such ids: the older Kafkas refuse directories whose meta.properties differ in any key.
+func (s *Set) AddIDs() error {
+	for _, d := range s.all() {
+		if d.meta.DirectoryID != [16]byte{} || s.failed(d) {
+			continue
+		}
+		m := d.meta
+		m.DirectoryID = s.opts.NewID()
+		if err := checkpoint.WriteMetaProperties(d.fs, d.file(checkpoint.MetaPropertiesFile), m, s.opts.Clock()); err != nil {
+			return fmt.Errorf("give log directory %s an id: %w", d.path, err)
+		}
+		s.mu.Lock()
+		d.meta = m
+		s.mu.Unlock()
+	}
 	return nil
 }

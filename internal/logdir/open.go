@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/vfs"
@@ -18,7 +19,8 @@ import (
 // If one of several directories cannot be opened, that directory is offline; see [Set.Directories].
 //
 // Errors: vfs.ErrLocked; I/O errors if no directory can be opened; *IdentityError if the only meta.properties is
-// malformed (wrapping *checkpoint.MalformedError), or if two directories differ in cluster or node or share an id.
+// malformed (wrapping *checkpoint.MalformedError), if a directory is of ZooKeeper mode (wrapping
+// *checkpoint.ZooKeeperError), or if two directories differ in cluster or node or share an id.
 func Open(o Options) (*Set, error) {
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("open log directories: none given")
@@ -35,9 +37,19 @@ func Open(o Options) (*Set, error) {
 		open = s.openReadOnly
 	}
 	if err := open(); err != nil {
-		return nil, errors.Join(err, s.unlock())
+		return nil, errors.Join(err, s.Withdraw())
 	}
 	return s, nil
+}
+
+// Withdraw takes the place of Close if the start is refused before [Set.Format]. It removes the lock files and the
+// directories that Open has created.
+func (s *Set) Withdraw() error {
+	var errs []error
+	for _, d := range slices.Backward(s.all()) {
+		errs = append(errs, d.withdraw())
+	}
+	return errors.Join(errs...)
 }
 
 func (s *Set) openReadOnly() error {
@@ -47,7 +59,7 @@ func (s *Set) openReadOnly() error {
 			return fmt.Errorf("log directory %s: %w", path, err)
 		}
 		d := (*directory)(nil)
-		if err = makeDirectory(s.opts.FS, path); err == nil {
+		if _, err = makeDirectory(s.opts.FS, path); err == nil {
 			d, err = openDirectory(s.opts.FS, path, true)
 		}
 		if err != nil {
@@ -129,18 +141,20 @@ func (s *Set) makeAbsent() error {
 			continue
 		}
 		made := (*directory)(nil)
-		err := makeDirectory(s.opts.FS, d.path)
+		created, err := makeDirectory(s.opts.FS, d.path)
 		if err == nil {
 			made, err = openDirectory(s.opts.FS, d.path, false)
 		}
-		switch {
-		case err == nil:
-			s.dirs[i] = made
-		case isDiskError(err) && len(s.dirs) > 1:
-			d.failure, d.retry = err, true
-		default:
+		if err != nil && (!isDiskError(err) || len(s.dirs) == 1) {
 			return err
 		}
+		s.mu.Lock()
+		if err == nil {
+			made.made, s.dirs[i] = append(made.made, created...), made
+		} else {
+			d.failure, d.retry = err, true
+		}
+		s.mu.Unlock()
 	}
 	return nil
 }

@@ -87,6 +87,7 @@ func (e *OfflineError) Unwrap() error { return e.Cause }
 type Directory struct {
 	Path        string
 	ID          [16]byte // zero before Format, or if unreadable
+	Formatted   bool     // it has a meta.properties
 	Err         error    // why the directory is offline, or nil
 	IdentityErr error    // why a used directory has no identity; see Set.RestoreID
 	Partitions  int
@@ -100,7 +101,7 @@ func (s *Set) Directories() []Directory {
 	out := make([]Directory, len(s.dirs))
 	for i, d := range s.dirs {
 		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, IdentityErr: d.identityErr,
-			Cordoned: slices.Contains(s.cordoned, d.path)}
+			Formatted: d.formatted, Cordoned: slices.Contains(s.cordoned, d.path)}
 	}
 	for _, e := range s.logs {
 		for i, d := range s.dirs {

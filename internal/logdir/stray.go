@@ -23,14 +23,9 @@ func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 			single = append(single, f)
 			continue
 		}
-		used, other, known := s.choose(single[i], f)
-		if !known {
-			//nolint:staticcheck // Kafka's text
-			return nil, fmt.Errorf("Duplicate log directories for %s are found in both %s and %s. It is likely "+
-				"because log directory failure happened while broker was replacing current replica with future "+
-				"replica. Recover broker from this failure by manually deleting one of the two directories for "+
-				"this partition. It is recommended to delete the partition in the log directory that is known "+
-				"to have failed recently.", f.tp, f.path(), single[i].path())
+		used, other, err := s.choose(single[i], f, s.assign)
+		if err != nil {
+			return nil, err
 		}
 		single[i] = used
 		stray, err := s.setReplacedStray(other, used.path())
@@ -43,27 +38,31 @@ func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
 	return single, nil
 }
 
-// choose picks the folder that matches the cluster metadata. If both match equally, known is false.
-func (s *Set) choose(a, b found) (used, other found, known bool) {
-	forA, forB := s.assignmentOf(a), s.assignmentOf(b)
+// choose picks the folder that matches the cluster metadata. It fails if both match equally.
+func (s *Set) choose(a, b found, assign Assign) (used, other found, err error) {
+	forA, forB := s.assignmentOf(a, assign), s.assignmentOf(b, assign)
 	inA := forA.Assigned && forA.Directory == a.dir.meta.DirectoryID
 	inB := forB.Assigned && forB.Directory == b.dir.meta.DirectoryID
 	switch {
 	case forB.Assigned && !forA.Assigned, inB && !inA:
-		return b, a, true
+		return b, a, nil
 	case !forB.Assigned, inA && !inB:
-		return a, b, true
+		return a, b, nil
 	}
-	return a, b, false
+	//nolint:staticcheck // Kafka's text
+	return a, b, fmt.Errorf("Duplicate log directories for %s are found in both %s and %s. It is likely because log "+
+		"directory failure happened while broker was replacing current replica with future replica. Recover broker "+
+		"from this failure by manually deleting one of the two directories for this partition. It is recommended to "+
+		"delete the partition in the log directory that is known to have failed recently.", b.tp, b.path(), a.path())
 }
 
 // assignmentOf returns the assignment of a folder that is not loaded yet.
-func (s *Set) assignmentOf(f found) Assignment {
-	a, err := s.assignment(f, s.assign)
-	if err != nil { // loading the folder reports the error
-		return s.assign(f.tp, [16]byte{})
+func (s *Set) assignmentOf(f found, assign Assign) Assignment {
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+	if err != nil { // loading the folder deals with the error
+		id = [16]byte{}
 	}
-	return a
+	return assign(f.tp, id)
 }
 
 // setStray closes the log of a partition that does not belong to this node and renames its folder to -stray.

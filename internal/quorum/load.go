@@ -78,13 +78,19 @@ type Replay struct {
 // Preview returns the image that [Open] would publish, and changes nothing on disk. Its errors are those of Open. As
 // long as the log directory stays locked, replay may be passed to Open once, as Options.Preview. It can be nil.
 func Preview(o Options) (image *metadata.Image, replay *Replay, err error) {
-	o.FS, o.Files, o.Pages, o.Logger = vfs.Overlay(o.FS), nil, nil, nil
-	o.Background, o.After, o.Metrics = nil, nil, nil
-	q := &Quorum{journal: newJournal(o), previewing: true}
+	o.Logger = nil
+	q := &Quorum{journal: newJournal(o.forPreview()), previewing: true}
 	if err := q.start(); err != nil {
 		return nil, nil, err
 	}
 	return q.Image(), q.replayed, q.Close()
+}
+
+// forPreview returns options that keep every change in memory, and that share nothing with a later real start.
+func (o Options) forPreview() Options {
+	o.FS, o.Files, o.Pages = vfs.Overlay(o.FS), nil, nil
+	o.Background, o.After, o.Metrics = nil, nil, nil
+	return o
 }
 
 // openLog opens the log and starts the loader at the newest snapshot. It returns the offset of the first record that

@@ -36,8 +36,9 @@ type Remote struct {
 // One goroutine fetches and another one publishes, so heartbeats find a new controller even while a subscriber is busy.
 type Observer struct {
 	journal
-	remote Remote
-	found  *metadata.Image // see TakeFound
+	found      *metadata.Image // see TakeFound
+	remote     Remote
+	previewing bool // the controllers must not list this node, which may never join
 
 	life    context.Context // its cause is ErrClosed, or the error that stopped the observer
 	end     context.CancelCauseFunc
@@ -66,13 +67,28 @@ type Observer struct {
 //
 // Errors: ErrVoter, I/O errors.
 func Observe(options Options, remote Remote) (*Observer, error) {
+	return observe(options, remote, false)
+}
+
+// PreviewCluster returns the first image that [Observe] would publish, and changes nothing on disk. Its errors are
+// those of Observe and of [Observer.CaughtUp].
+func PreviewCluster(ctx context.Context, options Options, remote Remote) (*metadata.Image, error) {
+	ob, err := observe(options.forPreview(), remote, true)
+	if err != nil {
+		return nil, err
+	}
+	err = ob.CaughtUp(ctx)
+	return ob.Image(), errors.Join(err, ob.Close())
+}
+
+func observe(options Options, remote Remote, previewing bool) (*Observer, error) {
 	setDefault(&remote.RequestTimeout, 2*time.Second)
 	setDefault(&remote.RetryBackoff, 20*time.Millisecond)
 	if len(remote.Voters)+len(remote.Bootstrap) == 0 {
 		return nil, errors.New("no controller is known: set controller.quorum.bootstrap.servers")
 	}
 	ob := &Observer{journal: newJournal(options), remote: remote, publishing: newLock(),
-		progress: make(chan struct{}, 1), reloaded: true}
+		progress: make(chan struct{}, 1), reloaded: true, previewing: previewing}
 	ob.image.Store(metadata.NewImage())
 	ob.applied.set(-1)
 	f, err := ob.open()
@@ -120,7 +136,7 @@ func (ob *Observer) Close() (err error) {
 func (ob *Observer) MaybeSnapshot() (SnapshotID, bool, error) {
 	<-ob.turn
 	defer ob.turn.release()
-	if ob.reloaded || ob.disk != nil || ob.loader.TransactionStart() >= 0 {
+	if ob.previewing || ob.reloaded || ob.disk != nil || ob.loader.TransactionStart() >= 0 {
 		return SnapshotID{}, false, ob.failure
 	}
 	return ob.snapshotIfDue()

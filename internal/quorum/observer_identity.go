@@ -29,7 +29,7 @@ func (ob *Observer) refuseVoter(voters []int32, source string) error {
 
 // replicaID returns the id under which it is safe to fetch.
 func (f *fetcher) replicaID() int32 {
-	if f.checkedEpoch != f.epoch || f.nameless {
+	if f.checkedEpoch != f.epoch || f.nameless || f.previewing {
 		return -1
 	}
 	return f.o.NodeID

@@ -139,14 +139,14 @@ func (q *Quorum) open() error {
 	if err := q.refuseOutdated(); err != nil {
 		return err
 	}
-	state, known, err := q.readState()
+	state, _, err := q.readState()
 	if err != nil {
 		return err
 	}
 	if err := q.load(); err != nil {
 		return err
 	}
-	if err := q.checkVoters(state, known); err != nil {
+	if err := q.checkVoters(state); err != nil {
 		return err
 	}
 	if err := controller.CheckFeatures(q.Image()); err != nil {

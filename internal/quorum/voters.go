@@ -75,10 +75,10 @@ func (q *Quorum) recordVoter() error {
 }
 
 // checkVoters returns an error unless this node is the only voter.
-func (q *Quorum) checkVoters(state electionState, known bool) error {
+func (q *Quorum) checkVoters(state electionState) error {
 	if q.voters.kraftVersion == 0 {
 		list := state.Voters
-		if !known {
+		if len(list) == 0 { // the file is missing, or an observer wrote it
 			list = q.voters.last
 		}
 		if len(list) > 0 && !slices.Equal(list, []int32{q.o.NodeID}) {
@@ -92,11 +92,12 @@ func (q *Quorum) checkVoters(state electionState, known bool) error {
 	if q.voters.kraftVersion > maxKRaftVersion {
 		return fmt.Errorf("kraft.version %d is not known: a newer Kafka has led this cluster", q.voters.kraftVersion)
 	}
+	if ids := q.voters.ids(); !slices.Equal(ids, []int32{q.o.NodeID}) {
+		return fmt.Errorf("%w: node %d, voters %v", ErrNotSoleVoter, q.o.NodeID, ids)
+	}
 	// A controller of several brokers gets a new directory id with a new disk, or when its own broker has lost a log.
-	for _, v := range q.voters.list.Voters {
-		if v.ID != q.o.NodeID || v.DirectoryID != q.o.DirectoryID && !q.o.Shared {
-			return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
-		}
+	if v := q.voters.list.Voters[0]; v.DirectoryID != q.o.DirectoryID && !q.o.Shared {
+		return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
 	}
 	return nil
 }

@@ -50,6 +50,9 @@ func Adopt(ctx context.Context, dirs []string, o Options, to AdoptOptions) (*Sum
 		if n.stored == nil || !n.adopting && n.id() == a.owner.NodeID && (!a.Standalone || a.isStandalone()) {
 			return a.planIdentityOnly()
 		}
+		if err := n.stored.Image.CheckVersioned(); err != nil {
+			return err
+		}
 		return a.planWithMetadata()
 	})
 }

@@ -110,6 +110,8 @@ func (u *undeletion) check() error {
 		return n.checkFinished()
 	case n.stored == nil:
 		return errNoMetadata
+	case n.stored.Image.MetadataVersion() == 0:
+		return cmp.Or(n.stored.Image.CheckVersioned(), errNoMetadata)
 	case n.inCluster():
 		return fmt.Errorf("%s belongs to a cluster of the nodes %v, whose metadata one node cannot change; to save the "+
 			"records, keep the brokers stopped, run tidemark log as-of on each with a time before the deletion, and "+

@@ -53,8 +53,8 @@ type Scram struct {
 	Credentials Credentials
 	// Nonce returns an unpredictable text of letters and digits.
 	Nonce func() string
-	// DecoyKey is the secret from which the salts of unknown users are derived.
-	DecoyKey []byte
+	// DecoyKey returns the secret from which the salts of unknown users are derived.
+	DecoyKey func() []byte
 }
 
 // Start implements [Mechanism].
@@ -84,7 +84,7 @@ func Salt(seed string) []byte {
 // lookUp returns the credential for a login. If there is no usable one, it returns the reason and a decoy, so that the
 // client fails only at its proof and cannot learn which users exist.
 func (s *Scram) lookUp(first clientFirst, now time.Time) (Credential, error) {
-	seed := s.sign(s.DecoyKey, fmt.Sprint(first.token, " ", first.name))
+	seed := s.sign(s.DecoyKey(), fmt.Sprint(first.token, " ", first.name))
 	decoy := Credential{Salt: Salt(string(seed)), Iterations: minIterations}
 	c, found := s.Credentials(s.Mechanism, first.name, first.token)
 	switch {

@@ -39,7 +39,8 @@ var rfcKeys = sync.OnceValues(func() (Credential, []byte) {
 
 // rfcScram knows "user", "weak" and the token "id", all with the password of the example.
 func rfcScram() *Scram {
-	return &Scram{Mechanism: ScramSHA256, DecoyKey: []byte("key"), Nonce: func() string { return rfcServerNonce },
+	return &Scram{Mechanism: ScramSHA256, DecoyKey: func() []byte { return []byte("key") },
+		Nonce: func() string { return rfcServerNonce },
 		Credentials: func(_ int8, name string, token bool) (Credential, bool) {
 			c, _ := rfcKeys()
 			if token {
@@ -102,7 +103,7 @@ func TestScramOutcomes(t *testing.T) {
 func TestDecoySaltsLookReal(t *testing.T) {
 	salt := func(key, name string) string {
 		s := rfcScram()
-		s.DecoyKey = []byte(key)
+		s.DecoyKey = func() []byte { return []byte(key) }
 		c, _ := s.lookUp(clientFirst{name: name}, noon)
 		return string(c.Salt)
 	}

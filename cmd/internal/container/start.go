@@ -14,6 +14,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
 )
 
@@ -59,16 +60,10 @@ func (c *commands) serve(ctx context.Context, p *plan, ready func(*broker.Broker
 			"the container as the volume's owner (user: 1001 if bitnami/kafka wrote it; user: root if wurstmeister/kafka "+
 			"wrote it or Docker created the folder)", err, os.Getuid(), strings.Join(config.LogDirs(p.properties), ", "))
 	}
-	if err != nil && slices.ContainsFunc(config.LogDirs(p.properties), writtenWithZooKeeper) {
-		return fmt.Errorf("%w\na broker in ZooKeeper mode wrote this data: migrate it to KRaft with Kafka 3.9, or use an "+
-			"empty volume", err)
+	if errors.As(err, new(*checkpoint.ZooKeeperError)) {
+		return fmt.Errorf("%w\nif the data is not needed, use an empty volume", err)
 	}
 	return err
-}
-
-func writtenWithZooKeeper(dir string) bool {
-	text, _ := os.ReadFile(dir + "/meta.properties") // the broker reports a file that it cannot read
-	return slices.Contains(strings.Fields(string(text)), "version=0")
 }
 
 // Announce prints the lines of Kafka's log that test libraries and scripts wait for.

@@ -47,7 +47,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	zone, zoneErr := o.location()
 	settings, settingsErr := o.settings()
 	_, patternErr := o.wanted(inspect.Target{})
-	named, err := inspect.Resolve(o.fs, args)
+	named, err := o.resolve(args)
 	if err := cmp.Or(zoneErr, settingsErr, patternErr, err); err != nil {
 		return err
 	}

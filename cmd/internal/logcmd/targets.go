@@ -34,7 +34,7 @@ func (o *options) openTargets(args []string) (in input, err error) {
 
 // targets returns the partitions in args that match --topic and --partition.
 func (o *options) targets(args []string) ([]inspect.Target, error) {
-	all, err := inspect.Resolve(o.fs, args)
+	all, err := o.resolve(args)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +58,15 @@ func (o *options) targets(args []string) ([]inspect.Target, error) {
 		return nil, noPartitionError{fmt.Errorf("no partition in %s%s", strings.Join(args, ", "), hint)}
 	}
 	return out, nil
+}
+
+// resolve returns all partitions in args. It points out directories that have no metadata to take configs from.
+func (o *options) resolve(args []string) ([]inspect.Target, error) {
+	all, err := inspect.Resolve(o.fs, args)
+	for _, dir := range inspect.OfZooKeeperMode(o.fs, all) {
+		o.env.Advise("%s is from ZooKeeper mode: its topic configs are in ZooKeeper, and are not known here", dir)
+	}
+	return all, err
 }
 
 // noPartitionError means that the paths are readable but hold no matching partition.

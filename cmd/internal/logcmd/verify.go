@@ -172,6 +172,9 @@ func (o *options) printVerdict(s *inspect.Summary) {
 	if s.MetadataElsewhere {
 		parts = append(parts, "the metadata log is not here: add the other log.dirs for a full check")
 	}
+	if s.ZooKeeperMode {
+		parts = append(parts, "from ZooKeeper mode, so there is no metadata log to check")
+	}
 	if s.InUse {
 		parts = append(parts, "a broker is using this directory")
 	}

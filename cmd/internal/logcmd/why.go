@@ -91,7 +91,7 @@ func (o *options) askDirectory(ctx context.Context, paths []string, q why.Questi
 	if err != nil {
 		return nil, err
 	}
-	targets, err := inspect.Resolve(o.fs, paths)
+	targets, err := o.resolve(paths)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,38 @@
+package logcmd
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark/test/golden"
+)
+
+func TestEveryCommandNamesZooKeeperMode(t *testing.T) {
+	dir := golden.OlderKafka(t, "2.8.2")
+	for command, want := range map[string]int{
+		"log verify": 0, "log repair": 0, "log ls": 0, "log groups": 0, "log txns": 0, "log stats": 0, "log top": 0,
+		"log histogram": 0, "log cat --topic orders": 0, "log diff " + dir: 0, "why": 0,
+		"log report --output " + filepath.Join(t.TempDir(), "report.html"): 0,
+		"log undelete": 2, "log adopt --node-id 5": 2,
+	} {
+		out, errs, status := call(t, append(strings.Fields(command), dir)...)
+		if status != want || !strings.Contains(errs, "ZooKeeper mode") || strings.Contains(out+errs, "malformed") {
+			t.Errorf("%s: exit status %d, want %d\n%s%s", command, status, want, out, errs)
+		}
+	}
+	mustWrite(t, filepath.Join(dir, "meta.properties"), []byte("version=0\nbroker.id=1\n")) // as before Kafka 2.4
+	if out, _, _ := callLog(t, "verify", dir); !strings.HasPrefix(out, "whole") || !strings.Contains(out, "ZooKeeper") {
+		t.Errorf("got %s", out)
+	}
+}
+
+// Kafka 3.2 could not read the records that these commands write.
+func TestUnversionedMetadataIsNotRewritten(t *testing.T) {
+	dir := golden.OlderKafka(t, "3.2.3")
+	for _, command := range []string{"adopt --node-id 5 --apply", "undelete --topic gone --apply"} {
+		if out, errs, status := callLog(t, command, dir); status != 2 || !strings.Contains(errs, "Kafka 3.2 or older") {
+			t.Errorf("%s: exit status %d\n%s%s", command, status, out, errs)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package broker
+
+import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/controller"
+	"tidemark/internal/metadata"
+	"tidemark/test/golden"
+)
+
+func raiseLevel(t *testing.T, b *Broker, level int16) {
+	t.Helper()
+	must(b.quorum.Submit(t.Context(), controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
+		{Name: metadata.MetadataVersionFeature, Level: level, Type: controller.Upgrade}}}, auth.Anonymous))
+}
+
+// Up to level 8, the directory may go back to a Kafka that cannot read version 4 of a committed offset.
+func TestOffsetsAreWrittenForTheLevel(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, golden.OlderKafka(t, "3.3.2"), map[string]string{"offsets.topic.num.partitions": "1",
+		"transaction.state.log.num.partitions": "1", "group.initial.rebalance.delay.ms": "0"})
+	session := must(kgo.NewGroupTransactSession(kgo.SeedBrokers(b.Addresses()...), kgo.TransactionalID("t"),
+		kgo.ConsumerGroup("in-transaction"), kgo.ConsumeTopics("orders")))
+	check(t, session.Begin())
+	check(t, session.PollFetches(t.Context()).Err())
+	if !must(session.End(t.Context(), kgo.TryCommit)) {
+		t.Fatal("the transaction was aborted")
+	}
+	session.Close()
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 1, -1)
+	for _, level := range []int16{7, 8, 9} {
+		raiseLevel(t, b, level)
+		check(t, kadm.NewClient(client(t, b)).CommitAllOffsets(t.Context(), "plain", offsets))
+	}
+
+	var versions []uint16
+	reader := client(t, b, kgo.ConsumeTopics("__consumer_offsets"))
+	for plain := 0; plain < 3; {
+		fetches := reader.PollFetches(t.Context())
+		check(t, fetches.Err())
+		for r := range fetches.RecordsAll() {
+			if key := string(r.Key); binary.BigEndian.Uint16(r.Key) == 1 && !strings.Contains(key, "old") {
+				versions = append(versions, binary.BigEndian.Uint16(r.Value))
+				plain += strings.Count(key, "plain")
+			}
+		}
+	}
+	if want := []uint16{3, 3, 3, 4}; !slices.Equal(versions, want) {
+		t.Errorf("versions in a transaction and at levels 7, 8 and 9: got %v, want %v", versions, want)
+	}
+}
+
+// Kafka before 3.7 gives its log directories no ids, and needs their meta.properties to be equal.
+func TestDirectoriesGetIDsWithTheLevel(t *testing.T) {
+	t.Parallel()
+	dirs := []string{golden.OlderKafka(t, "3.3.2"), t.TempDir()}
+	meta := func(i int) string { return string(must(os.ReadFile(filepath.Join(dirs[i], "meta.properties")))) }
+	original := meta(0)
+	write(t, filepath.Join(dirs[1], "meta.properties"), original)
+	b := startBroker(t, strings.Join(dirs, ","), nil)
+	if meta(0) != original || meta(1) != original {
+		t.Errorf("meta.properties changed at level 7:\n%s%s", meta(0), meta(1))
+	}
+	raiseLevel(t, b, metadata.MaxMetadataVersion)
+	stopBroker(t, b)
+
+	b = startBroker(t, strings.Join(dirs, ","), nil)
+	if ids := b.quorum.Image().Broker(1).LogDirs; len(ids) != 2 || !strings.Contains(meta(1), "directory.id") {
+		t.Errorf("registered directories %v, and meta.properties is:\n%s", ids, meta(1))
+	}
+	if got := consumeValues(t, b, "orders", 3); !slices.Equal(got, []string{"a", "b", "c"}) {
+		t.Errorf("got the records %v", got)
+	}
+}

@@ -1,0 +1,331 @@
+package broker
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/config"
+	"tidemark/internal/metadata"
+	"tidemark/internal/quorum"
+	"tidemark/record"
+	"tidemark/test/golden"
+	"tidemark/vfs"
+)
+
+// wholeTree describes everything below root, lock files and empty folders included.
+func wholeTree(t *testing.T, root string) map[string]string {
+	t.Helper()
+	tree := map[string]string{}
+	check(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if tree[path] = "no file"; err == nil && d.Type().IsRegular() {
+			tree[path] = fmt.Sprintf("%x %v", sha256.Sum256(must(os.ReadFile(path))), must(d.Info()).ModTime())
+		}
+		return err
+	}))
+	return tree
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// attempt is a start on the log directories d and e below root.
+type attempt struct {
+	*testing.T
+	Options
+	root, d, e string
+}
+
+func (a *attempt) set(pairs ...string) {
+	for _, pair := range pairs {
+		key, value, _ := strings.Cut(pair, "=")
+		a.Properties[key] = value
+	}
+}
+
+func (a *attempt) copy(to, from string) {
+	check(a.T, os.RemoveAll(to))
+	check(a.T, os.CopyFS(to, os.DirFS(from)))
+}
+
+func (a *attempt) takenPort() string {
+	taken := must(net.Listen("tcp", "127.0.0.1:0"))
+	a.Cleanup(func() { _ = taken.Close() })
+	return taken.Addr().String()
+}
+
+func (a *attempt) addListener(entry string) {
+	a.Properties["listeners"] += "," + entry
+	a.set("listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT")
+}
+
+// format leaves d as kafka-storage format does, and as the only log directory.
+func (a *attempt) format() {
+	check(a.T, os.RemoveAll(a.d))
+	check(a.T, os.MkdirAll(a.d, 0o755))
+	a.set("log.dirs=" + a.d)
+	check(a.T, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(a.d, "meta.properties"),
+		checkpoint.MetaProperties{ClusterID: "one", NodeID: 1, DirectoryID: newID()}, time.Now()))
+	check(a.T, quorum.WriteBootstrap(vfs.OS(), a.d, time.Now()))
+}
+
+func (a *attempt) formatAtLevel(level int16) {
+	a.format()
+	check(a.T, quorum.WriteBootstrapRecords(vfs.OS(), a.d, time.Now(), []metadata.Record{
+		{Body: &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: level}}}))
+}
+
+func (a *attempt) appendRecord(body metadata.Body) {
+	appendMetadata(a.T, a.d, must(metadata.Record{Body: body}.AppendTo(nil)))
+}
+
+// The kinds of nodes, as letters in refusal.of.
+const (
+	single, combined, controllerAlone, joining = 's', 'c', 'o', 'm'
+)
+
+// refusal is a reason not to start. Unless it needs used directories, it is also tried on absent ones.
+type refusal struct {
+	name, of  string
+	needsUsed bool
+	setUp     func(a *attempt)
+	want      string
+}
+
+func setting(pairs ...string) func(*attempt) { return func(a *attempt) { a.set(pairs...) } }
+
+var settingRefusals = []refusal{
+	{"bad value", "scom", false, setting("num.partitions=x"), "num.partitions"},
+	{"bad default of topics", "scom", false, setting("log.segment.bytes=5"), "segment.bytes"},
+	{"bad profile", "scom", false, setting("tidemark.api.versions=x"), "tidemark.api.versions"},
+	{"guard", "scom", false, setting("authorizer.class.name=a.Class"), "authorizer.class.name"},
+	{"port in use", "scm", false, func(a *attempt) {
+		a.Properties["listeners"] = strings.Replace(a.Properties["listeners"], "127.0.0.1:0", a.takenPort(), 1)
+	}, "address already in use"},
+	{"admin port in use", "scom", false, func(a *attempt) { a.set(adminKey + "=" + a.takenPort()) }, "admin port"},
+	{"admin token", "scom", false, func(a *attempt) {
+		a.set(adminKey+"=127.0.0.1:0", adminTokenKey+"="+a.root+"/missing")
+	}, adminTokenKey},
+	{"key store", "scm", false, func(a *attempt) {
+		a.addListener("SSL://127.0.0.1:0")
+		a.set("ssl.keystore.location="+a.root+"/missing.p12", "ssl.keystore.password=secret")
+	}, "missing.p12"},
+	{"JAAS", "scm", false, func(a *attempt) {
+		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
+		a.set("sasl.enabled.mechanisms=PLAIN")
+	}, "JAAS"},
+	{"OAuth without a validator", "scm", false, func(a *attempt) {
+		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
+		a.set("sasl.enabled.mechanisms=OAUTHBEARER", "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config="+
+			"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;")
+	}, "without a validator"},
+	{"key store of the controller", "co", false, func(a *attempt) {
+		a.set("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.keystore.password=secret",
+			"ssl.keystore.location="+a.root+"/missing.p12")
+	}, "missing.p12"},
+	{"login to other brokers", "cm", false, func(a *attempt) {
+		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
+		a.set("sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
+			"inter.broker.listener.name=SASL_PLAINTEXT",
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainLoginModule+" required;")
+	}, "SASL between nodes"},
+	{"static voters", "sco", false, setting("controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2"),
+		"lists 2 controllers"},
+	{"bootstrap servers", "sco", false, setting("controller.quorum.bootstrap.servers=127.0.0.1:0,127.0.0.1:2"),
+		"names 127.0.0.1:2"},
+	{"another bootstrap server with a cluster id", "sco", false, func(a *attempt) {
+		check(a.T, os.RemoveAll(a.root+"/logs"))
+		a.ClusterID = "one"
+		a.set("controller.quorum.bootstrap.servers=127.0.0.1:2")
+	}, "several controllers"},
+	{"formatted to join a quorum", "sco", false, func(a *attempt) {
+		a.format()
+		a.set("controller.quorum.bootstrap.servers=127.0.0.1:2")
+	}, "several controllers"},
+	{"initial controllers", "sco", false, func(a *attempt) {
+		a.format()
+		check(a.T, quorum.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{{Voter: record.Voter{ID: 1}},
+			{Voter: record.Voter{ID: 2}}}))
+	}, "several controllers"},
+	{"formatted by a newer Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(34) }, "metadata.version 34"},
+	{"formatted by an older Kafka", "sco", false, func(a *attempt) { a.formatAtLevel(4) }, "Kafka 3.9"},
+	{"too old for a cluster", "co", false, func(a *attempt) { a.formatAtLevel(21) }, "metadata.version=21"},
+	{"a foreign folder", "scm", false, func(a *attempt) { check(a.T, os.MkdirAll(a.e+"/backup", 0o755)) },
+		"is not in the form of topic-partition"},
+}
+
+var directoryRefusals = []refusal{
+	{"node id", "scom", true, setting("node.id=7"), "does not match node.id"},
+	{"cluster id", "m", true, func(a *attempt) {
+		for _, name := range []string{a.d + "/meta.properties", a.e + "/meta.properties"} {
+			write(a.T, name, string(must(os.ReadFile(name)))+"cluster.id=other\n")
+		}
+	}, "cluster"},
+	{"cluster id for new directories", "m", true, func(a *attempt) {
+		check(a.T, os.RemoveAll(a.root+"/logs"))
+		a.ClusterID = "other"
+	}, "cluster"},
+	{"second directory of another cluster", "scom", true, func(a *attempt) {
+		write(a.T, a.e+"/meta.properties", string(must(os.ReadFile(a.e+"/meta.properties")))+"cluster.id=other\n")
+	}, "cluster other"},
+	{"second directory is a copy", "scom", true, func(a *attempt) { a.copy(a.e, a.d) }, "is a copy"},
+	{"second directory of ZooKeeper mode", "scom", true, func(a *attempt) {
+		a.copy(a.e, golden.OlderKafka(a.T, "2.8.2"))
+		a.AcceptStrays = true
+	}, "ZooKeeper mode"},
+	{"no metadata.version", "sco", true, func(a *attempt) {
+		a.copy(a.d, golden.OlderKafka(a.T, "3.2.3"))
+		check(a.T, os.RemoveAll(a.e))
+		a.set("log.dirs=" + a.d)
+	}, "Kafka 3.2 or older"},
+	{"unknown feature", "sco", true, func(a *attempt) {
+		a.appendRecord(&metadata.FeatureLevelRecord{Name: "mirror.version", FeatureLevel: 1})
+	}, "mirror.version"},
+	{"feature that a member lacks", "c", true, func(a *attempt) {
+		a.appendRecord(&metadata.FeatureLevelRecord{Name: "share.version", FeatureLevel: 2})
+	}, "share.version=2"},
+	{"tiered storage", "sc", true, func(a *attempt) {
+		a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a", Name: tieredKey,
+			Value: new("true")})
+	}, "tiered storage"},
+	{"stored key store", "sc", true, func(a *attempt) {
+		a.addListener("SSL://127.0.0.1:0")
+		for key, value := range map[string]string{"location": a.root + "/stored.p12", "password": "secret"} {
+			a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: "1",
+				Name: "listener.name.ssl.ssl.keystore." + key, Value: &value})
+		}
+	}, "stored.p12"},
+	{"stored voters", "sco", true, func(a *attempt) {
+		write(a.T, a.d+"/__cluster_metadata-0/quorum-state", `{"leaderId":2,"leaderEpoch":9,`+
+			`"currentVoters":[{"voterId":1},{"voterId":2}],"data_version":0}`)
+	}, "several controllers"},
+	{"damaged metadata log", "sco", true, func(a *attempt) {
+		name := a.d + "/__cluster_metadata-0/00000000000000000000.log"
+		data := must(os.ReadFile(name))
+		data[70] ^= 1
+		write(a.T, name, string(data))
+	}, "damaged batch"},
+	{"no metadata log", "sco", true, func(a *attempt) { check(a.T, os.RemoveAll(a.d+"/__cluster_metadata-0")) },
+		"new, empty cluster"},
+	{"separate metadata.log.dir", "scom", true, func(a *attempt) { a.set("metadata.log.dir=" + a.root + "/new/meta") },
+		"has a metadata log"},
+	{"duplicate partition", "sc", true, func(a *attempt) {
+		from := must(filepath.Glob(a.root + "/logs/?/a-0"))[0]
+		third := filepath.Join(a.root, "third")
+		a.copy(third+"/a-0", from)
+		a.copy(map[bool]string{true: a.e, false: a.d}[filepath.Dir(from) == a.d]+"/a-0", from)
+		check(a.T, os.RemoveAll(from))
+		m := must(checkpoint.ReadMetaProperties(vfs.OS(), a.d+"/meta.properties"))
+		m.DirectoryID = newID()
+		check(a.T, checkpoint.WriteMetaProperties(vfs.OS(), third+"/meta.properties", m, time.Now()))
+		a.Properties["log.dirs"] += "," + third
+	}, "Duplicate log directories"},
+	{"one folder under two names", "sc", true, func(a *attempt) {
+		check(a.T, os.RemoveAll(must(filepath.Glob(a.root + "/logs/?/a-1"))[0]))
+		check(a.T, os.Symlink(must(filepath.Glob(a.root + "/logs/?/a-0"))[0], a.d+"/a-1"))
+	}, "a-1"},
+}
+
+func propertiesOf(kind rune, root, controller string) map[string]string {
+	props := bothRoles("127.0.0.1:0")
+	switch kind {
+	case single:
+		delete(props, config.OpenControllerKey)
+	case controllerAlone:
+		maps.Copy(props, map[string]string{"process.roles": "controller", "listeners": "CONTROLLER://127.0.0.1:0"})
+	case joining:
+		props = map[string]string{"process.roles": "broker", "node.id": "2", "listeners": "PLAINTEXT://127.0.0.1:0",
+			"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": controller, adminKey: ""}
+	}
+	props["log.dirs"] = root + "/logs/d," + root + "/logs/e"
+	return props
+}
+
+// Whatever the reason, and whatever the roles: a start that is refused leaves no trace.
+func TestRefusedStartsChangeNothing(t *testing.T) {
+	t.Parallel()
+	controller := startBroker(t, "", propertiesOf(controllerAlone, t.TempDir(), "")).Addresses()[0]
+	own, members := t.TempDir(), t.TempDir()
+	b := startBroker(t, "", propertiesOf(single, own, ""))
+	must(kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 2, 1, nil, "a"))
+	stopBroker(t, b)
+	stopBroker(t, startBroker(t, "", propertiesOf(joining, members, controller)))
+
+	for _, r := range append(settingRefusals, directoryRefusals...) {
+		for _, kind := range r.of {
+			used := map[bool]string{false: own, true: members}[kind == joining]
+			t.Run(fmt.Sprintf("%s/%c/used", r.name, kind), func(t *testing.T) { r.try(t, kind, used, controller) })
+			if !r.needsUsed {
+				t.Run(fmt.Sprintf("%s/%c/new", r.name, kind), func(t *testing.T) { r.try(t, kind, "", controller) })
+			}
+		}
+	}
+}
+
+func (r refusal) try(t *testing.T, kind rune, used, controller string) {
+	root := t.TempDir()
+	a := &attempt{T: t, root: root, d: root + "/logs/d", e: root + "/logs/e"}
+	a.Properties = propertiesOf(kind, root, controller)
+	if used != "" {
+		a.copy(root+"/logs", used+"/logs")
+		check(t, os.Remove(a.d+"/.lock")) // as Kafka 4 does when it stops
+	}
+	r.setUp(a)
+	before := wholeTree(t, root)
+	b, err := Start(t.Context(), a.Options)
+	if err == nil {
+		stopBroker(t, b)
+		t.Fatal("the node started")
+	}
+	if !strings.Contains(err.Error(), r.want) {
+		t.Errorf("got %q, want a reason with %q", err, r.want)
+	}
+	if diff := cmp.Diff(before, wholeTree(t, root)); diff != "" {
+		t.Errorf("the refused start left traces (-before +after):\n%s", diff)
+	}
+}
+
+// These settings of a single node name no other controller.
+func TestSoleVotersStart(t *testing.T) {
+	t.Parallel()
+	const servers = "controller.quorum.bootstrap.servers="
+	for name, setUp := range map[string]func(*attempt){
+		"two names of itself": setting(servers + "localhost:0,127.0.0.1:0"),
+		"no cluster id":       setting(servers + "127.0.0.1:2"),
+		"formatted as the only voter": func(a *attempt) {
+			a.format()
+			id := must(checkpoint.ReadMetaProperties(vfs.OS(), a.d+"/meta.properties")).DirectoryID
+			check(a.T, quorum.WriteVoters(vfs.OS(), a.d, time.Now(), []record.VoterInfo{
+				{Voter: record.Voter{ID: 1, DirectoryID: id}}}))
+			a.set(servers + "127.0.0.1:2")
+		},
+		"the name that clients use": func(a *attempt) {
+			a.format()
+			a.set(servers+"kafka:9093", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://:9093",
+				"advertised.listeners=PLAINTEXT://kafka:9092")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			a := &attempt{T: t, root: root, d: root + "/logs/d"}
+			a.Properties = propertiesOf(single, root, "")
+			setUp(a)
+			startBroker(t, "", a.Properties)
+		})
+	}
+}

@@ -1,0 +1,103 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/layout"
+)
+
+// A node with the controller role always elects itself. If its settings are meant for one of several controllers, each
+// of them would lead a cluster of its own under the same cluster id, so such settings are refused.
+
+const severalControllers = "a quorum of several controllers is not supported: give one node the controller role, " +
+	"with only itself in the quorum, and the others process.roles=broker; or keep Kafka's controllers"
+
+// checkSoleVoter refuses settings that list several controllers.
+func (b *Broker) checkSoleVoter(context.Context) error {
+	c := b.config()
+	if n := len(c.QuorumVoters); n > 1 {
+		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s", n, severalControllers)
+	}
+	if others := b.otherAddresses(); len(others) > 0 && len(c.QuorumBootstrapServers) > 1 {
+		return b.otherController(others[0])
+	}
+	return nil
+}
+
+// checkNotJoining refuses a single node that is meant to join the quorum at its one bootstrap server: it has been given
+// a cluster id, but has no metadata log that makes it a voter. Otherwise the address has no effect, as in Kafka.
+func (b *Broker) checkNotJoining(ctx context.Context) error {
+	others := b.otherAddresses()
+	if len(others) == 0 || b.clusterID() == "" {
+		return nil
+	}
+	_, err := b.opts.FS.Stat(filepath.Join(b.config().MetadataLogDir, layout.MetadataFolder))
+	if !errors.Is(err, fs.ErrNotExist) || b.mayLeadHere(ctx, others[0]) {
+		return nil
+	}
+	return b.otherController(others[0])
+}
+
+func (b *Broker) otherController(address string) error {
+	return fmt.Errorf("controller.quorum.bootstrap.servers names %s, which is not a listener of this node, and %s\n"+
+		"if the address leads here, add %s://%[1]s to advertised.listeners", address, severalControllers,
+		b.config().ControllerListenerNames[0])
+}
+
+// otherAddresses returns the bootstrap servers that the settings do not show to be this node. Static voters take
+// precedence over them.
+func (b *Broker) otherAddresses() []string {
+	if c := b.config(); len(c.QuorumVoters) > 0 || len(c.QuorumBootstrapServers) == 0 {
+		return nil
+	}
+	own := b.static.Controller()
+	return slices.DeleteFunc(b.remote().Bootstrap, func(address string) bool {
+		return slices.ContainsFunc(slices.Concat(own.Listeners, own.Advertised), isReachedAt(address))
+	})
+}
+
+func isReachedAt(address string) func(config.Listener) bool {
+	host, port, _ := net.SplitHostPort(address) // a malformed address matches no listener
+	local := config.Listener{Host: host}.Local()
+	return func(l config.Listener) bool {
+		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) || local && l.Local() ||
+			isWildcard(l.Host) && (local || strings.EqualFold(host, hostName())))
+	}
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+const resolveTimeout = 2 * time.Second
+
+// mayLeadHere reports whether an address has the port of a controller's listener on all interfaces, and another name of
+// this machine: one that it advertises to clients, or one that resolves to it, as the name of a container does.
+func (b *Broker) mayLeadHere(ctx context.Context, address string) bool {
+	host, port, _ := net.SplitHostPort(address)
+	own := b.static.Controller()
+	if !slices.ContainsFunc(own.Listeners, func(l config.Listener) bool {
+		return isWildcard(l.Host) && port == strconv.Itoa(l.Port)
+	}) {
+		return false
+	}
+	if slices.ContainsFunc(own.Advertised, func(l config.Listener) bool { return strings.EqualFold(host, l.Host) }) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is that of a node yet to start
+	interfaces, _ := net.InterfaceAddrs()
+	return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && slices.ContainsFunc(resolved, network.IP.Equal)
+	})
+}
