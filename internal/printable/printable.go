@@ -10,9 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// Controls reports whether r acts on the text around it: it starts an escape sequence, moves the cursor, breaks the
+// controls reports whether r acts on the text around it: it starts an escape sequence, moves the cursor, breaks the
 // line or changes the direction. Joiners do not count, because emoji and several scripts need them.
-func Controls(r rune) bool {
+func controls(r rune) bool {
 	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
 }
 
@@ -32,7 +32,7 @@ func Except(text, kept string) string {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			out, done = fmt.Appendf(append(out, text[done:at]...), `\x%02x`, text[at]), at+size
-		case Controls(r) && !strings.ContainsRune(kept, r):
+		case controls(r) && !strings.ContainsRune(kept, r):
 			out, done = fmt.Appendf(append(out, text[done:at]...), `\u%04x`, r), at+size
 		}
 		at += size

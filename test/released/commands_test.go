@@ -67,6 +67,7 @@ func TestJSONFields(t *testing.T) {
 	for _, command := range []string{
 		"log groups", "log undelete", "log cut --topic t-a --partition 0 --offset 1", "log adopt --node-id 7",
 		"why --about disks",
+		"log cat --control --topic __cluster_metadata", "log find --time 0 --topic __cluster_metadata",
 	} {
 		addOutput(t, fields, node, command)
 	}

@@ -2,7 +2,6 @@ package logcmd
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -155,11 +154,11 @@ func plain(b inspect.Text) string {
 	if b == nil {
 		return "null"
 	}
-	switch {
-	case !utf8.Valid(b):
+	if !utf8.Valid(b) {
 		return "0x" + hex.EncodeToString(b)
-	case !bytes.ContainsFunc(b, printable.Controls):
-		return string(b)
+	}
+	if text := string(b); printable.Line(text) == text {
+		return text
 	}
 	quoted := strconv.Quote(string(b))
 	if strings.Contains(quoted, `\x`) {
