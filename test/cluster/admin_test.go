@@ -78,6 +78,14 @@ func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 // CreateTopic creates one partition for each list of replicas, and waits for their leaders.
 func (c *Cluster) CreateTopic(t testing.TB, name string, configs map[string]string, replicas ...[]int32) {
 	t.Helper()
+	eventually(t, "the creation of "+name, func(ctx context.Context) error {
+		return c.requestTopic(ctx, name, configs, replicas...)
+	})
+	c.WaitFor(t, name, "leaders", func(p Partition) bool { return p.Leader >= 0 })
+}
+
+// requestTopic asks once for a topic. It is no error if the topic exists.
+func (c *Cluster) requestTopic(ctx context.Context, name string, configs map[string]string, replicas ...[]int32) error {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, ids := range replicas {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
@@ -86,15 +94,12 @@ func (c *Cluster) CreateTopic(t testing.TB, name string, configs map[string]stri
 	for key, value := range configs {
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
-	eventually(t, "the creation of "+name, func(ctx context.Context) error {
-		req := kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
-		resp, err := req.RequestWith(ctx, c)
-		if err != nil || resp.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code {
-			return err
-		}
-		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	})
-	c.WaitFor(t, name, "leaders", func(p Partition) bool { return p.Leader >= 0 })
+	req := kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil || resp.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
 // WaitFor waits until a condition holds for all partitions of a topic, on all live brokers. It returns the partitions.

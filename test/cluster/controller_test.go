@@ -3,11 +3,9 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,9 +37,7 @@ func controllerKillsScenario(t *testing.T, c *Cluster) {
 	w, controller, kills := c.StartLoad(t, "kills"), c.Controllers[0], 3**roundCount
 	w.UseCoordinators(t)
 	created := w.keepCreatingTopics(c.Broker(2))
-	seed := cmp.Or(*seedFlag, rand.Uint64())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := newDice(t)
 	for kill := range kills {
 		if kill%3 == 1 {
 			c.ElectPreferred(t, w.topic)

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -17,31 +16,43 @@ import (
 	"tidemark/test/proc"
 )
 
-// brokerFault is something that happens to a broker until [Cluster.restore].
-type brokerFault struct {
+// defaultSession is Kafka's broker.session.timeout.ms.
+const defaultSession = 9 * time.Second
+
+// fault is something that happens to a broker until [Cluster.restore].
+type fault struct {
 	name string
 	// survivable means that all partitions take records again while the fault lasts.
 	survivable bool
-	begin      func(*Node, testing.TB)
+	onlyGo     bool // it hits no Java broker
+	begin      func(*strike)
 }
 
-var brokerFaults = []brokerFault{
-	{"kill", true, (*Node).Kill},
-	{"stop", true, (*Node).stopCleanly},
-	{"freeze", true, (*Node).Freeze},
-	{"isolate", true, func(n *Node, _ testing.TB) { n.cluster.Isolate(n) }},
-	{"cut from controllers", true, func(n *Node, _ testing.TB) { n.cluster.Cut(n, n.cluster.Controllers...) }},
-	{"cut from leaders", false, func(n *Node, _ testing.TB) { n.cluster.Cut(n, n.cluster.Brokers...) }},
-	{"cut from followers", false, func(n *Node, _ testing.TB) {
-		for _, follower := range n.cluster.Brokers {
-			n.cluster.Cut(follower, n)
+var brokerFaults = []fault{
+	{name: "kill", survivable: true, begin: func(s *strike) { s.node.Kill(s.t) }},
+	{name: "stop", survivable: true, begin: func(s *strike) { s.node.stopCleanly(s.t) }},
+	{name: "freeze", survivable: true, begin: func(s *strike) { s.node.Freeze(s.t) }},
+	{name: "isolate", survivable: true, begin: func(s *strike) { s.cluster.Isolate(s.node) }},
+	{name: "cut from controllers", survivable: true,
+		begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Controllers...) }},
+	{name: "cut from leaders", begin: func(s *strike) { s.cluster.Cut(s.node, s.cluster.Brokers...) }},
+	{name: "cut from followers", begin: func(s *strike) {
+		for _, follower := range s.cluster.Brokers {
+			s.cluster.Cut(follower, s.node)
 		}
 	}},
-	{"kill two", false, func(n *Node, t testing.TB) {
-		n.Kill(t)
-		n.cluster.Broker(n.ID%3 + 1).Kill(t)
+	{name: "kill two", begin: func(s *strike) {
+		s.node.Kill(s.t)
+		s.cluster.Broker(s.node.ID%3 + 1).Kill(s.t)
 	}},
+	longFreeze,
 }
+
+// longFreeze also outlasts the timeouts of requests and the sessions of the groups' members.
+var longFreeze = fault{name: "long freeze", survivable: true, begin: func(s *strike) {
+	s.node.Freeze(s.t)
+	s.length += defaultSession + time.Second
+}}
 
 // restore ends all faults.
 func (c *Cluster) restore(t testing.TB) {
@@ -59,55 +70,6 @@ func (c *Cluster) restore(t testing.TB) {
 	}
 	for _, n := range c.Nodes() {
 		n.WaitReady(t)
-	}
-}
-
-// ledgerScenario hits random brokers with faults. The clusters share one sequence of faults, in which all kinds are
-// equally frequent, and each takes its own part of it.
-func ledgerScenario(part int) func(*testing.T, *Cluster) {
-	return func(t *testing.T, c *Cluster) {
-		seed := cmp.Or(*seedFlag, rand.Uint64())
-		t.Logf("seed %d", seed)
-		rng := rand.New(rand.NewPCG(seed, 0))
-		var sequence []int
-		for len(sequence) < (part+1)**faultCount {
-			sequence = append(sequence, rng.Perm(len(brokerFaults))...)
-		}
-		w, counts := c.StartLoad(t, "ledger"), map[string]int{}
-		w.UseCoordinators(t)
-		for round, kind := range sequence[part**faultCount:][:*faultCount] {
-			f, n := brokerFaults[kind], c.Brokers[rng.IntN(len(c.Brokers))]
-			length := time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond
-			t.Logf("%s round %d: %s, %v, %v", time.Now().Format(time.TimeOnly), round+1, f.name, n, length)
-			f.begin(n, t)
-			time.Sleep(length)
-			if f.survivable && length > sessionTimeout && c.canFailOver(t, w.topic, n) {
-				w.Flow(t)
-			}
-			c.restore(t)
-			c.awaitAgreement(t, w.topic)
-			if rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
-				c.WaitInSync(t, w.topic)
-				c.ElectPreferred(t, w.topic)
-				w.Progress(t)
-			}
-			counts[f.name]++
-		}
-		t.Logf("%d rounds: %v", *faultCount, counts)
-		w.Judge(t)
-	}
-}
-
-// awaitAgreement waits until all brokers know the same leader epochs. If the next fault left only a broker with old
-// metadata, the client library would return to a deposed leader, and reset its producer there.
-func (c *Cluster) awaitAgreement(t testing.TB, topic string) {
-	t.Helper()
-	newest := map[int32]int32{}
-	for range 2 { // the first pass finds the newest epochs
-		c.WaitFor(t, topic, "the same leader epochs", func(p Partition) bool {
-			newest[p.Partition] = max(newest[p.Partition], p.LeaderEpoch)
-			return p.LeaderEpoch == newest[p.Partition]
-		})
 	}
 }
 

@@ -55,13 +55,14 @@ type acknowledgement struct {
 	retried bool
 }
 
+var loadReplicas = [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}
+
 // StartLoad starts idempotent producers with acks=all, and a consumer. If the topic does not exist, it gets three
 // partitions on the first three brokers, and broker n leads partition n-1.
 func (c *Cluster) StartLoad(t testing.TB, topic string) *Load {
 	t.Helper()
 	c.allowApplication(t, topic)
-	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.bytes": "1048576"},
-		[]int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
+	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.bytes": "1048576"}, loadReplicas...)
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Load{cluster: c, topic: topic, ctx: ctx, clients: map[string]progress{},
 		partitions: int32(len(c.WaitFor(t, topic, "partitions", func(Partition) bool { return true }))),

@@ -4,13 +4,15 @@ package cluster
 
 import (
 	"flag"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
 
 var (
 	faultCount = flag.Int("faults", 4, "rounds of the ledger scenario, in each cluster")
-	roundCount = flag.Int("rounds", 1, "rounds of the relay and controllers scenarios")
+	roundCount = flag.Int("rounds", 1, "rounds of the relay and controllers scenarios, and of each fault that runs alone")
 	seedFlag   = flag.Uint64("seed", 1, "seed of the faults; 0 picks one")
 	fullFlag   = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
 )
@@ -64,6 +66,20 @@ func TestGoBrokers(t *testing.T) {
 		c.Run("tools", toolsScenario)
 	}
 	c.Run("ledger", ledgerScenario(2))
+	c.Finish(t)
+}
+
+// This cluster has no JVM, and Kafka's default session.
+func TestGoNodes(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controller: Go, Brokers: AllGo,
+		Settings: map[string]string{"broker.session.timeout.ms": fmt.Sprint(defaultSession.Milliseconds())}})
+	for i, f := range slices.Concat(dataFaults, []fault{longFreeze}) {
+		c.Run(f.name, repeatedFault(fmt.Sprint("alone-", i), f))
+	}
+	if *fullFlag {
+		c.Run("ledger", ledgerScenario(4))
+	}
 	c.Finish(t)
 }
 

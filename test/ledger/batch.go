@@ -13,12 +13,14 @@ type Batch struct {
 	Epoch      int16
 	Sequence   int32
 	Records    []Record // offsets and epochs are not looked at
+
+	Transactional bool
 }
 
 // Encode returns the bytes of a produce request.
 func (b Batch) Encode() ([]byte, error) {
 	o := record.DefaultBuilderOptions()
-	o.Codec = b.Codec
+	o.Codec, o.Transactional = b.Codec, b.Transactional
 	if b.ProducerID >= 0 {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = b.ProducerID, b.Epoch, b.Sequence
 	}

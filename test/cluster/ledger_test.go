@@ -1,0 +1,97 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// strike is one fault of the ledger scenario.
+type strike struct {
+	*Load
+	t      *testing.T
+	rng    *rand.Rand
+	node   *Node         // the broker that the fault hits
+	length time.Duration // how long the fault lasts once it has begun
+	after  func()        // what the fault has left to do and to check when all nodes run again
+}
+
+// ledgerScenario hits random brokers with faults. The clusters share one sequence of faults, in which all kinds are
+// equally frequent, and each takes its own part of it.
+func ledgerScenario(part int) func(*testing.T, *Cluster) {
+	return func(t *testing.T, c *Cluster) {
+		rng, kinds := newDice(t), slices.Concat(brokerFaults, dataFaults)
+		var sequence []fault
+		for len(sequence) < (part+1)**faultCount {
+			for _, kind := range rng.Perm(len(kinds)) {
+				sequence = append(sequence, kinds[kind])
+			}
+		}
+		c.runFaults(t, "ledger", rng, sequence[part**faultCount:][:*faultCount])
+	}
+}
+
+// repeatedFault runs one kind of fault alone, so that a failure names it.
+func repeatedFault(topic string, f fault) func(*testing.T, *Cluster) {
+	return func(t *testing.T, c *Cluster) {
+		c.runFaults(t, topic, newDice(t), slices.Repeat([]fault{f}, *roundCount))
+	}
+}
+
+func newDice(t *testing.T) *rand.Rand {
+	seed := cmp.Or(*seedFlag, rand.Uint64())
+	t.Logf("seed %d", seed)
+	return rand.New(rand.NewPCG(seed, 0))
+}
+
+func (c *Cluster) runFaults(t *testing.T, topic string, rng *rand.Rand, sequence []fault) {
+	c.allowApplication(t, topic)
+	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": "2000"}, loadReplicas...)
+	w, counts := c.StartLoad(t, topic), map[string]int{}
+	w.UseCoordinators(t)
+	for i, f := range sequence {
+		victims := slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return f.onlyGo && n.Kind != Go })
+		s := &strike{Load: w, t: t, rng: rng, node: victims[rng.IntN(len(victims))], after: func() {},
+			length: time.Duration(rng.Int64N(2*sessionTimeout.Milliseconds())) * time.Millisecond}
+		t.Logf("%s round %d: %s, %v", time.Now().Format(time.TimeOnly), i+1, f.name, s.node)
+		s.run(f)
+		counts[f.name]++
+	}
+	t.Logf("%d rounds: %v", len(sequence), counts)
+	w.Judge(t)
+}
+
+func (s *strike) run(f fault) {
+	c, t := s.cluster, s.t
+	f.begin(s)
+	t.Logf("it lasts %v", s.length)
+	time.Sleep(s.length)
+	if f.survivable && s.length > sessionTimeout && c.canFailOver(t, s.topic, s.node) {
+		s.Flow(t)
+	}
+	c.restore(t)
+	s.after()
+	c.awaitAgreement(t, s.topic)
+	if s.rng.IntN(3) > 0 { // otherwise the next fault meets replicas that are still catching up
+		c.WaitInSync(t, s.topic)
+		c.ElectPreferred(t, s.topic)
+		s.Progress(t)
+	}
+}
+
+// awaitAgreement waits until all brokers know the same leader epochs. If the next fault left only a broker with old
+// metadata, the client library would return to a deposed leader, and reset its producer there.
+func (c *Cluster) awaitAgreement(t testing.TB, topic string) {
+	t.Helper()
+	newest := map[int32]int32{}
+	for range 2 { // the first pass finds the newest epochs
+		c.WaitFor(t, topic, "the same leader epochs", func(p Partition) bool {
+			newest[p.Partition] = max(newest[p.Partition], p.LeaderEpoch)
+			return p.LeaderEpoch == newest[p.Partition]
+		})
+	}
+}
