@@ -57,7 +57,9 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 	}
 	m.previousEpoch = m.survey.PreviousEpoch()
 	var accepted []string
-	for r, why := range b.unfitToLead(image) {
+	unfit, fresh := b.unfitToLead(image)
+	m.survey.Disown(fresh)
+	for r, why := range unfit {
 		if r.directory != metadata.DirLost {
 			m.previousEpoch = checkpoint.UnknownBrokerEpoch
 		}
@@ -82,8 +84,9 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 	return nil
 }
 
-// unfitToLead returns the replicas that must not lead, each with the reason.
-func (b *Broker) unfitToLead(image *metadata.Image) map[ownReplica]string {
+// unfitToLead returns the replicas that must not lead, each with the reason. fresh are those that lack a log only
+// because they have never had one.
+func (b *Broker) unfitToLead(image *metadata.Image) (lost map[ownReplica]string, fresh []checkpoint.TopicPartition) {
 	node, lost := b.config().NodeID, map[ownReplica]string{}
 	last := image.Broker(node)
 	for r := range b.ownReplicas(image) {
@@ -102,11 +105,15 @@ func (b *Broker) unfitToLead(image *metadata.Image) map[ownReplica]string {
 		if !e.Sole && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
 			e.BrokerEpoch = last.Epoch
 		}
-		if err := b.member.survey.Check(e); err != nil && !b.neverHad(r, last) {
+		switch err := b.member.survey.Check(e); {
+		case err == nil:
+		case b.neverHad(r, last):
+			fresh = append(fresh, r.name)
+		default:
 			lost[r] = err.Error()
 		}
 	}
-	return lost
+	return lost, fresh
 }
 
 // neverHad reports whether a replica has had no log on this broker. The controller places new partitions on a broker
@@ -118,9 +125,11 @@ func (b *Broker) neverHad(r ownReplica, last *metadata.Broker) bool {
 	if !r.directory.Reserved() && !slices.Equal(last.LogDirs, []metadata.UUID{r.directory}) {
 		return false // among several directories, only the broker can have named one
 	}
-	seen := b.member.lastSeen.Topic(r.name.Topic)
-	nameWasTaken := seen != nil && seen.ID != r.id.topic
-	return !b.member.survey.Traces(logdir.Expected{Partition: r.name, TopicID: r.id.topic}, nameWasTaken)
+	var seenID metadata.UUID
+	if seen := b.member.lastSeen.Topic(r.name.Topic); seen != nil {
+		seenID = seen.ID
+	}
+	return !b.member.survey.Traces(r.name, r.id.topic, seenID)
 }
 
 // leftByLastRun reports whether the metadata log and the checkpoints of all log directories are those that the broker

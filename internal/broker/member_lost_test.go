@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/auth"
@@ -30,12 +33,16 @@ func newCrashing(t *testing.T, dirs string) *crashing {
 	return c
 }
 
-func (c *crashing) startSecond() {
+func (c *crashing) secondOptions() Options {
 	props := memberProperties(c.T, c.first.Addresses()[1])
 	maps.Copy(props, map[string]string{"log.dirs": c.dirs, "log.index.size.max.bytes": "1024",
 		"broker.heartbeat.interval.ms": "50", "controlled.shutdown.enable": "false",
 		"replica.high.watermark.checkpoint.interval.ms": "3600000"})
-	b := must(Start(c.Context(), Options{FS: c.disk, Properties: props}))
+	return Options{FS: c.disk, Properties: props}
+}
+
+func (c *crashing) startSecond() {
+	b := must(Start(c.Context(), c.secondOptions()))
 	c.Cleanup(func() { stopBroker(c.T, b) })
 	c.second = b
 }
@@ -62,9 +69,11 @@ func (c *crashing) crash() {
 
 // restart starts broker 2 again. Its session ends with a restart of the controller.
 func (c *crashing) restart() {
-	c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.epoch})
-	stopBroker(c.T, c.first)
-	c.first = startNode(c.T, c.firstDisk, bothRoles("127.0.0.1:0"))
+	for !c.first.newest().Image().Broker(2).Fenced { // a heartbeat that was under way can unfence it once more
+		c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.epoch})
+		stopBroker(c.T, c.first)
+		c.first = startNode(c.T, c.firstDisk, bothRoles("127.0.0.1:0"))
+	}
 	c.startSecond()
 }
 
@@ -112,6 +121,42 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 			produceValues(t, client(t, c.second), "again", 0, 1)
 		})
 	}
+}
+
+// The broker crashes while the checkpoints still name a deleted topic. Its next start learns of the new topic of that
+// name, and is ended while it waits for the old session.
+func TestATopicThatIsCreatedAgainOutlivesAFailedStart(t *testing.T) {
+	t.Parallel()
+	c := newCrashing(t, "/data")
+	c.create("a")
+	c.submit(controller.DeleteTopics{Names: []string{"a"}})
+	if err := c.second.member.observer.Await(t.Context(), c.first.newest().Image().Offset()); err != nil {
+		t.Fatal(err)
+	}
+	c.crash()
+	createOn(t, c.first, "a", 2)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	options := c.secondOptions()
+	options.Logger = slog.New(slog.NewTextHandler(cancelAt{"ends the last session", cancel}, nil))
+	if _, err := Start(ctx, options); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the start within the old session: %v", err)
+	}
+	c.restart()
+	c.wantLeaderless()
+}
+
+// cancelAt is a log that calls cancel at a line with some text.
+type cancelAt struct {
+	text   string
+	cancel func()
+}
+
+func (c cancelAt) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), c.text) {
+		c.cancel()
+	}
+	return len(line), nil
 }
 
 // The broker has had no partition at all. It sees the new ones, and crashes before it has created their logs.

@@ -453,7 +453,7 @@ func TestListIsInTheOrderOfIDs(t *testing.T) {
 	}
 }
 
-// Copying the list of partitions for each marker would allocate 2.4 GB.
+// Copying the list of partitions for each marker would allocate more than 1 GiB.
 func TestEndingALargeTransactionIsLinear(t *testing.T) {
 	w := newTxnWorld(t, 10_000)
 	var before, after runtime.MemStats

@@ -68,12 +68,6 @@ func surveyCheckpoints(d *directory, marker checkpoint.CleanShutdown) surveyed {
 		(exists(checkpoint.RecoveryPointFile) || exists(checkpoint.HighWatermarkFile))}
 }
 
-func (in surveyed) names(tp checkpoint.TopicPartition) bool {
-	_, flushed := in.recoveryPoints[tp]
-	_, replicated := in.highWatermarks[tp]
-	return flushed || replicated
-}
-
 func (in surveyed) closedBefore(brokerEpoch int64) bool {
 	return in.marker.BrokerEpoch >= 0 && in.marker.BrokerEpoch < brokerEpoch
 }
@@ -135,35 +129,6 @@ func (v *Survey) Check(e Expected) error {
 		o.FirstDirty = math.MaxInt64
 	}
 	return commitlog.CheckWhole(o)
-}
-
-// Covers reports whether the directory with this id is online and lists the logs that it had in a broker epoch. A wiped
-// directory and an old copy do not.
-func (v *Survey) Covers(id [16]byte, brokerEpoch int64) bool {
-	for d, in := range v.dirs {
-		if d.meta.DirectoryID == id {
-			return !v.set.failed(d) && in.listsLogs && !in.closedBefore(brokerEpoch)
-		}
-	}
-	return false
-}
-
-// Traces reports whether the directories show that a partition has had a log here. A member names a log in a checkpoint
-// before it takes a record; see [Set.CreateAll]. That line has no topic id, so the caller says whether it may describe
-// an earlier topic of the same name.
-func (v *Survey) Traces(e Expected, nameWasTaken bool) bool {
-	named := false
-	for _, in := range v.dirs {
-		named = named || in.names(e.Partition)
-	}
-	for _, f := range v.folders[e.Partition] {
-		id, err := checkpoint.ReadPartitionMetadata(f.dir.fs, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
-		// A live folder that no checkpoint names is a creation that a crash has interrupted.
-		if f.broken != nil || err == nil && id == e.TopicID && (named || f.state != layout.Live) {
-			return true
-		}
-	}
-	return named && !nameWasTaken
 }
 
 // folderOf returns the folder that Load will serve.
