@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +20,9 @@ import (
 )
 
 // ClientLogin prepares the client's side of a SASL mechanism from JAAS modules, sasl.* settings and system properties.
-type ClientLogin func(name string, modules []jaas.Module, settings, system map[string]string) (sasl.Mechanism, error)
+// Its background work ends with life.
+type ClientLogin func(life context.Context, log *slog.Logger, name string, modules []jaas.Module,
+	settings, system map[string]string) (sasl.Mechanism, error)
 
 // controllerDialer returns the settings for connections to the controllers.
 func (b *Broker) controllerDialer() (*peer.Dialer, error) {
@@ -59,7 +63,8 @@ func (b *Broker) clientLogin(l config.Listener, mechanismKey string) (login sasl
 	name := settings.Text(mechanismKey)
 	modules, err := b.supportedModules(node, l.Name, name)
 	if err == nil {
-		login, err = b.opts.ClientLogin(name, modules, settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
+		login, err = b.opts.ClientLogin(b.scheduler.ctx, b.log.With("listener", l.Name, "mechanism", name), name, modules,
+			settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)

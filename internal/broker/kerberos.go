@@ -15,7 +15,7 @@ import (
 
 const kerberosRulesKey = "sasl.kerberos.principal.to.local.rules"
 
-// gssapi sets up Kerberos logins. A keytab is enough to check tickets, so the broker never contacts the KDC.
+// gssapi sets up Kerberos logins. A keytab is enough to check tickets, so a listener never contacts the KDC.
 func (b *Broker) gssapi(settings config.ListenerSettings, modules []jaas.Module) (sasl.Mechanism, error) {
 	options, ok := moduleOptions(modules, kerberos.LoginModule)
 	if !ok {

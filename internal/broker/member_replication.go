@@ -15,7 +15,9 @@ import (
 )
 
 func (b *Broker) makeBrokerDialer(context.Context) (err error) {
-	b.member.brokers, err = b.brokerDialer()
+	if b.member.brokers, err = b.brokerDialer(); err == nil {
+		b.expectPeers()
+	}
 	return err
 }
 

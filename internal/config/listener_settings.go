@@ -139,11 +139,18 @@ func mechanismDefinition(key string) *Definition {
 	return brokerDefinition(bare)
 }
 
-// isMechanismKey reports whether name is a key of SASL with the prefixes of a listener and a mechanism.
+// isMechanismKey reports whether name is a key of logins with the prefixes of a listener and a mechanism.
 func isMechanismKey(name string) bool {
 	base, _ := listenerBase(name)
 	def := mechanismDefinition(base)
-	return def != nil && strings.HasPrefix(def.Name, "sasl.")
+	return def != nil && (strings.HasPrefix(def.Name, "sasl.") || def.Name == "tidemark.oauth.unsecured")
+}
+
+// isClientLoginKey recognizes the key that Kafka defines only for clients, but also applies to a broker's own login.
+func isClientLoginKey(name string) bool {
+	const key = "sasl.oauthbearer.header.urlencode"
+	base, _ := listenerBase(name)
+	return name == key || base == key || base == "oauthbearer."+key
 }
 
 // checkInterBrokerLogin applies Kafka's rule although a single node never logs in, so that a file that works here also
@@ -167,6 +174,9 @@ func (n *Node) MisdirectedKeys() []string {
 		for _, mechanism := range settings.List(MechanismsKey) {
 			prefixes = append(prefixes, settings.OfMechanism(mechanism).OwnKey(""))
 		}
+	}
+	for _, name := range n.broker.ControllerListenerNames { // a broker connects there without having the listener
+		prefixes = append(prefixes, n.OfListener(name).OfMechanism(n.text("sasl.mechanism.controller.protocol")).prefixes...)
 	}
 	return filter(SecurityKeys(n.effective), func(name string) bool {
 		read := slices.ContainsFunc(prefixes, func(prefix string) bool {

@@ -43,6 +43,29 @@ func TestIgnoredJAAS(t *testing.T) {
 	}
 }
 
+func TestKeysOfABrokersOwnLoginHaveAnEffect(t *testing.T) {
+	const prefix = "listener.name.controller."
+	props := settings("process.roles=broker;node.id=1;log.dirs=/data;controller.quorum.voters=2@localhost:9093;" +
+		"listeners=IN://localhost:9092;inter.broker.listener.name=IN;controller.listener.names=CONTROLLER;" +
+		"listener.security.protocol.map=IN:SASL_SSL,CONTROLLER:SASL_SSL;sasl.enabled.mechanisms=OAUTHBEARER;" +
+		"sasl.mechanism.controller.protocol=OAUTHBEARER;sasl.mechanism.inter.broker.protocol=OAUTHBEARER")
+	misdirected := []string{"listener.name.control.ssl.keystore.location",
+		prefix + "plain.sasl.login.callback.handler.class"}
+	for _, key := range append([]string{prefix + "ssl.truststore.location", prefix + "ssl.keystore.location",
+		prefix + "sasl.kerberos.service.name", prefix + "oauthbearer.sasl.login.callback.handler.class",
+		prefix + "oauthbearer.sasl.oauthbearer.token.endpoint.url", prefix + "oauthbearer.sasl.oauthbearer.header.urlencode",
+		"sasl.oauthbearer.header.urlencode", "listener.name.in.oauthbearer.tidemark.oauth.unsecured"}, misdirected...) {
+		props[key] = "true"
+	}
+	n, err := NewNode(props)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := n.MisdirectedKeys(); !slices.Equal(got, misdirected) || n.Unknown() != nil {
+		t.Errorf("misdirected are %v, unknown %v", got, n.Unknown())
+	}
+}
+
 func TestSecretIsNeverPrinted(t *testing.T) {
 	s := newSecret("topsecret")
 	holder := struct{ Public, private Secret }{s, s}

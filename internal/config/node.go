@@ -104,7 +104,7 @@ func (d *Definition) value(props map[string]string) (value, error) {
 func (n *Node) Unknown() []string {
 	var unknown []string
 	for name := range n.static {
-		if !isBrokerKey(name) && !n.isPluginKey(name) && !isMechanismKey(name) {
+		if !isBrokerKey(name) && !n.isPluginKey(name) && !isMechanismKey(name) && !isClientLoginKey(name) {
 			unknown = append(unknown, name)
 		}
 	}

@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,23 +14,53 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/gssapi"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/chksumtype"
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/flags"
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/nametype"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 )
 
-// Client holds the tickets of a user. It renews them in the background until it is closed.
-type Client struct{ tickets *client.Client }
+// Client is a user who has logged in.
+type Client struct {
+	kdc    *client.Client
+	grant  Ticket            // the ticket-granting ticket
+	cached map[string]Ticket // the valid tickets of a cache, by service
+}
+
+// Ticket serves for any number of logins at one service, without the KDC. The library hides the end of the tickets that
+// it manages, so a [Client] does that itself.
+type Ticket struct {
+	Expires time.Time
+
+	ticket messages.Ticket
+	key    types.EncryptionKey
+	realm  string // of the user
+	user   types.PrincipalName
+}
+
+func (c *Client) own(ticket messages.Ticket, key types.EncryptionKey, expires time.Time) Ticket {
+	return Ticket{expires, ticket, key, c.kdc.Credentials.Domain(), c.kdc.Credentials.CName()}
+}
 
 // LoginWithKeytab gets a ticket-granting ticket from the KDC.
 func LoginWithKeytab(c Config, k Keytab) (_ *Client, err error) {
 	defer survive("the answer of the KDC", &err)
 	name, realm, _ := strings.Cut(k.principal, "@")
 	// Active Directory does not answer the library's probe for FAST.
-	tickets := client.NewWithKeytab(name, realm, k.keys, c.asking(k.keyTypes()), client.DisablePAFXFAST(true))
-	if err := tickets.Login(); err != nil {
+	kdc := client.NewWithKeytab(name, realm, k.keys, c.asking(k.keyTypes()), client.DisablePAFXFAST(true))
+	if configured, err := kdc.IsConfigured(); !configured {
 		return nil, err
 	}
-	return &Client{tickets}, nil
+	request, err := messages.NewASReqForTGT(realm, kdc.Config, kdc.Credentials.CName())
+	if err != nil {
+		return nil, err
+	}
+	reply, err := kdc.ASExchange(realm, request, 0)
+	if err != nil {
+		return nil, err
+	}
+	user := &Client{kdc: kdc}
+	user.grant = user.own(reply.Ticket, reply.DecryptedEncPart.Key, reply.DecryptedEncPart.EndTime)
+	return user, nil
 }
 
 // LoginWithCache uses the tickets that kinit has stored. principal may be empty.
@@ -46,12 +77,26 @@ func LoginWithCache(c Config, data []byte, principal string, now time.Time) (_ *
 	if !slices.ContainsFunc(cache.GetEntries(), func(t *credentials.Credential) bool { return t.EndTime.After(now) }) {
 		return nil, errors.New("the tickets have expired")
 	}
-	tickets, err := client.NewFromCCache(&cache, c.asking(keyTypes))
+	kdc, err := client.NewFromCCache(&cache, c.asking(keyTypes))
 	if err != nil {
 		return nil, err
 	}
-	return &Client{tickets}, nil
+	user := &Client{kdc: kdc, cached: map[string]Ticket{}}
+	for _, entry := range cache.GetEntries() {
+		var ticket messages.Ticket
+		if ticket.Unmarshal(entry.Ticket) == nil && entry.EndTime.After(now) {
+			user.cached[ticket.SName.PrincipalNameString()] = user.own(ticket, entry.Key, entry.EndTime)
+		}
+	}
+	var found bool
+	if user.grant, found = user.cached[grantingService+cache.GetClientRealm()]; !found {
+		return nil, errors.New("the ticket-granting ticket has expired")
+	}
+	return user, nil
 }
+
+// grantingService, followed by a realm, names the KDC of that realm.
+const grantingService = "krbtgt/"
 
 // asking returns the settings of a client whose long-term keys have these types.
 func (c Config) asking(ownTypes []int32) *config.Config {
@@ -60,21 +105,42 @@ func (c Config) asking(ownTypes []int32) *config.Config {
 	return &settings
 }
 
-// Close forgets the tickets. Logins that have begun can still finish.
-func (c *Client) Close() { c.tickets.Destroy() }
+// Close ends the client. Its tickets stay usable.
+func (c *Client) Close() { c.kdc.Destroy() }
 
-// Initiate gets a ticket for a service such as kafka/HOST, and returns a login with its first message.
-func (c *Client) Initiate(service string) (_ *Initiation, _ []byte, err error) {
+// Ticket gets a ticket for a service such as kafka/HOST.
+func (c *Client) Ticket(service string) (_ Ticket, err error) {
 	defer survive("the answer of the KDC", &err)
-	ticket, key, err := c.tickets.GetServiceTicket(service)
+	if ticket, ok := c.cached[service]; ok {
+		return ticket, nil
+	}
+	_, host, _ := strings.Cut(service, "/")
+	grant, realm := c.grant, cmp.Or(c.kdc.Config.ResolveRealm(host), c.grant.realm)
+	if realm != grant.realm {
+		name := types.NewPrincipalName(nametype.KRB_NT_SRV_INST, grantingService+realm)
+		if grant, err = c.ask(name, grant.realm, grant); err != nil {
+			return Ticket{}, err
+		}
+	}
+	return c.ask(types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, service), realm, grant)
+}
+
+func (c *Client) ask(service types.PrincipalName, realm string, grant Ticket) (Ticket, error) {
+	_, reply, err := c.kdc.TGSREQGenerateAndExchange(service, realm, grant.ticket, grant.key, false)
+	if err != nil {
+		return Ticket{}, err
+	}
+	return c.own(reply.Ticket, reply.DecryptedEncPart.Key, reply.DecryptedEncPart.EndTime), nil
+}
+
+// Initiate returns a login with its first message.
+func (t Ticket) Initiate() (_ *Initiation, _ []byte, err error) {
+	defer survive("the ticket", &err)
+	proof, err := types.NewAuthenticator(t.realm, t.user)
 	if err != nil {
 		return nil, nil, err
 	}
-	proof, err := types.NewAuthenticator(c.tickets.Credentials.Domain(), c.tickets.Credentials.CName())
-	if err != nil {
-		return nil, nil, err
-	}
-	return initiate(ticket, key, proof)
+	return initiate(t.ticket, t.key, proof)
 }
 
 func initiate(ticket messages.Ticket, key types.EncryptionKey, proof types.Authenticator) (*Initiation, []byte, error) {

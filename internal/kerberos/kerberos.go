@@ -1,5 +1,5 @@
-// Package kerberos implements both sides of SASL/GSSAPI (RFC 4752): an [Acceptor] for the broker and a [Client] for the
-// tools. Like Kafka, it negotiates no security layer, and like Java 17 it accepts only AES keys.
+// Package kerberos implements both sides of SASL/GSSAPI (RFC 4752): an [Acceptor] for the broker and a [Client] for
+// tools and nodes. Like Kafka, it negotiates no security layer, and like Java 17 it accepts only AES keys.
 //
 // Only the client contacts a key distribution center (KDC). The caller reads all files.
 package kerberos

@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"tidemark/test/scripted"
@@ -134,7 +135,8 @@ func TestLoginIsRenewedBeforeTheSessionEnds(t *testing.T) {
 		return scripted.Usual(req)
 	}
 	const login = "SASLHandshake SASLAuthenticate"
-	l := newLink(t, Dialer{SASL: plain.Auth{User: "broker", Pass: "secret"}.AsMechanism()}, script)
+	mechanism := &renewer{Mechanism: plain.Auth{User: "broker", Pass: "secret"}.AsMechanism()}
+	l := newLink(t, Dialer{SASL: mechanism}, script)
 	refusals.Store(1)
 	l.expect(kerr.SaslAuthenticationFailed, "ApiVersions "+login)
 	l.expect(nil, "ApiVersions "+login+" Metadata")
@@ -146,7 +148,18 @@ func TestLoginIsRenewedBeforeTheSessionEnds(t *testing.T) {
 	l.now = l.now.Add(time.Minute)
 	refusals.Store(1)
 	l.expect(nil, login+" ApiVersions "+login+" Metadata")
+	if mechanism.refusals != 2 {
+		t.Errorf("the mechanism heard of %d refusals", mechanism.refusals)
+	}
 }
+
+type renewer struct {
+	sasl.Mechanism
+	refusals int
+}
+
+func (*renewer) Expect([]string)  {}
+func (r *renewer) Refused(string) { r.refusals++ }
 
 func TestTLS(t *testing.T) {
 	web := httptest.NewTLSServer(nil) // only for its certificate

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,14 @@ import (
 
 // maxSession keeps the lifetime of a session within the range of a time.Duration.
 const maxSession = 365 * 24 * time.Hour
+
+// Renewer is a SASL mechanism that gets its credentials from a third party, ahead of the logins. Its methods never wait.
+type Renewer interface {
+	// Expect replaces the addresses at which a login may become necessary.
+	Expect(addresses []string)
+	// Refused reports that a node did not accept the credentials. They may be for a key that it no longer has.
+	Refused(address string)
+}
 
 // renewLogin logs in again on the same connection when most of the session has passed (KIP-368).
 func (s *socket) renewLogin(ctx context.Context) error {
@@ -27,6 +36,9 @@ func (s *socket) login(ctx context.Context) error {
 	err := s.chooseMechanism(ctx)
 	if err == nil {
 		err = s.authenticate(ctx)
+	}
+	if renewer, ok := s.SASL.(Renewer); ok && errors.Is(err, kerr.SaslAuthenticationFailed) {
+		renewer.Refused(s.address)
 	}
 	if err != nil {
 		return fmt.Errorf("log in with %s: %w", s.SASL.Name(), err)

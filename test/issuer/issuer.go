@@ -90,8 +90,9 @@ type Issuer struct {
 	// Key signs the tokens. Clients sign their assertions with it too.
 	Key Key
 
-	mu   sync.Mutex
-	jwks []byte
+	mu      sync.Mutex
+	jwks    []byte
+	instead http.HandlerFunc
 }
 
 // Start starts a provider that ends with the test.
@@ -113,6 +114,13 @@ func (i *Issuer) Publish(keys ...Key) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.jwks = JWKS(keys...)
+}
+
+// Intercept lets a handler answer the requests for tokens. nil ends that.
+func (i *Issuer) Intercept(handler http.HandlerFunc) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.instead = handler
 }
 
 // Token returns a token that is valid for an hour.
@@ -143,6 +151,13 @@ func (i *Issuer) serveKeys(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (i *Issuer) serveToken(w http.ResponseWriter, r *http.Request) {
+	i.mu.Lock()
+	instead := i.instead
+	i.mu.Unlock()
+	if instead != nil {
+		instead(w, r)
+		return
+	}
 	subject := i.client(r)
 	if subject == "" {
 		http.Error(w, `{"error":"invalid_client","error_description":"wrong credentials"}`, http.StatusUnauthorized)

@@ -46,6 +46,7 @@ const configuration = `[libdefaults]
 
 // KDC is a running server. It ends with its test.
 type KDC struct {
+	*proc.Process
 	Config string // the path of its krb5.conf, for KRB5_CONFIG
 }
 
@@ -59,7 +60,8 @@ func Start(t testing.TB) *KDC {
 		t.Fatal(err)
 	}
 	k.run(t, "kdb5_util", "create", "-s", "-P", "test")
-	proc.Start(t, "krb5kdc", "env", k.command("krb5kdc", "-n")...).WaitListening(t, addr)
+	k.Process = proc.Start(t, "krb5kdc", "env", k.command("krb5kdc", "-n")...)
+	k.WaitListening(t, addr)
 	return k
 }
 

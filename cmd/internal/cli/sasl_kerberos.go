@@ -95,21 +95,37 @@ func (*gssapi) Name() string { return "GSSAPI" }
 
 // Authenticate implements sasl.Mechanism.
 func (g *gssapi) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
-	service := g.service + "/" + serviceHost(ctx, addr)
+	return gssapiLogin(g.ticket(ctx, hostOf(addr)))
+}
+
+// ticket logs in again each time, because a ticket for a host ends with the ticket that granted it.
+func (g *gssapi) ticket(ctx context.Context, host string) (kerberos.Ticket, error) {
+	service := g.service + "/" + serviceHost(ctx, host)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	client, err := g.login()
 	if err != nil {
-		return nil, nil, refusedLogin(err)
+		return kerberos.Ticket{}, err
 	}
 	defer client.Close()
-	initiation, first, err := client.Initiate(service)
+	return client.Ticket(service)
+}
+
+func gssapiLogin(ticket kerberos.Ticket, err error) (sasl.Session, []byte, error) {
+	if err != nil {
+		return nil, nil, refusedLogin(err)
+	}
+	initiation, first, err := ticket.Initiate()
 	return gssapiSession{initiation}, first, refusedLogin(err)
 }
 
-// serviceHost returns the host in a broker's principal. Like Java, it looks up the name of an IP address.
-func serviceHost(ctx context.Context, addr string) string {
+func hostOf(addr string) string {
 	host, _, _ := HostPort(addr)
+	return host
+}
+
+// serviceHost returns the host in a broker's principal. Like Java, it looks up the name of an IP address.
+func serviceHost(ctx context.Context, host string) string {
 	if net.ParseIP(host) != nil {
 		if names, _ := net.DefaultResolver.LookupAddr(ctx, host); len(names) > 0 {
 			host = names[0]

@@ -1,15 +1,22 @@
 package cli
 
 import (
+	"context"
+	"log/slog"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"tidemark/internal/jaas"
+	"tidemark/internal/kerberos"
+	"tidemark/internal/oauth"
 )
 
-// NodeLogin prepares the login of a broker at other nodes, with the same code as the login of a tool.
-func NodeLogin(name string, modules []jaas.Module, settings, system map[string]string) (sasl.Mechanism, error) {
+// NodeLogin prepares the login of a broker at other nodes, with the same code as the login of a tool. Unlike a tool, a
+// broker keeps its tokens and tickets, and renews them in the background until life ends.
+func NodeLogin(life context.Context, log *slog.Logger, name string, modules []jaas.Module,
+	settings, system map[string]string) (sasl.Mechanism, error) {
 	// A broker's JAAS section may begin with modules that only check the passwords of clients.
 	if i := slices.IndexFunc(modules, func(m jaas.Module) bool { return m.Options["username"] != "" }); i > 0 {
 		modules = append([]jaas.Module{modules[i]}, modules...)
@@ -18,5 +25,81 @@ func NodeLogin(name string, modules []jaas.Module, settings, system map[string]s
 	if err := l.checkSupported(name); err != nil {
 		return nil, err
 	}
-	return l.withModules(name, modules)
+	mechanism, err := l.withModules(name, modules)
+	switch m := mechanism.(type) {
+	case *bearer:
+		return keepToken(life, log, m, l.renewalWindow("sasl.login.refresh.window.factor")), nil
+	case *gssapi:
+		return &nodeGSSAPI{gssapi: m, tickets: &keeper[kerberos.Ticket]{life: life, log: log, fetch: m.fetchTicket,
+			window: l.renewalWindow("sasl.kerberos.ticket.renew.window.factor")}}, nil
+	}
+	return mechanism, err
 }
+
+// renewalWindow leaves at least a tenth of a credential's life for retries.
+func (l login) renewalWindow(key string) float64 {
+	const usual, latest = 0.8, 0.9
+	if factor, err := strconv.ParseFloat(l.setting(key), 64); err == nil && factor > 0 {
+		return min(factor, latest)
+	}
+	return usual
+}
+
+// nodeBearer logs in with one token at all nodes.
+type nodeBearer struct {
+	*bearer
+	tokens *keeper[string]
+}
+
+const tokenName = "token"
+
+func keepToken(life context.Context, log *slog.Logger, b *bearer, window float64) *nodeBearer {
+	tokens := &keeper[string]{life: life, log: log, window: window, expected: map[string]bool{tokenName: true},
+		fetch: func(ctx context.Context, _ string) (credential[string], error) {
+			token, err := b.source(ctx)
+			return credential[string]{token, oauth.Expiry(token)}, err
+		}}
+	tokens.put(tokenName, credential[string]{b.token, oauth.Expiry(b.token)})
+	return &nodeBearer{b, tokens}
+}
+
+// Authenticate implements sasl.Mechanism.
+func (n *nodeBearer) Authenticate(ctx context.Context, _ string) (sasl.Session, []byte, error) {
+	token, err := n.tokens.get(ctx, tokenName)
+	return n.bearer, n.firstMessage(token), refusedLogin(err)
+}
+
+// Expect implements peer.Renewer.
+func (*nodeBearer) Expect([]string) {}
+
+// Refused implements peer.Renewer.
+func (n *nodeBearer) Refused(string) { n.tokens.refused(tokenName) }
+
+// nodeGSSAPI logs in with a ticket for each host. The name of the host's principal is kept with it, so a login needs no
+// reverse look-up either.
+type nodeGSSAPI struct {
+	*gssapi
+	tickets *keeper[kerberos.Ticket]
+}
+
+func (g *gssapi) fetchTicket(ctx context.Context, host string) (credential[kerberos.Ticket], error) {
+	ticket, err := g.ticket(ctx, host)
+	return credential[kerberos.Ticket]{ticket, ticket.Expires}, err
+}
+
+// Authenticate implements sasl.Mechanism.
+func (n *nodeGSSAPI) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	return gssapiLogin(n.tickets.get(ctx, hostOf(address)))
+}
+
+// Expect implements peer.Renewer.
+func (n *nodeGSSAPI) Expect(addresses []string) {
+	hosts := make([]string, len(addresses))
+	for i, address := range addresses {
+		hosts[i] = hostOf(address)
+	}
+	n.tickets.expect(hosts...)
+}
+
+// Refused implements peer.Renewer.
+func (n *nodeGSSAPI) Refused(address string) { n.tickets.refused(hostOf(address)) }

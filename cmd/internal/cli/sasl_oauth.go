@@ -91,7 +91,11 @@ func (*bearer) Name() string { return "OAUTHBEARER" }
 // Authenticate implements sasl.Mechanism.
 func (b *bearer) Authenticate(ctx context.Context, _ string) (sasl.Session, []byte, error) {
 	token, err := b.current(ctx, time.Now())
-	return b, []byte("n,,\x01auth=Bearer " + token + "\x01" + b.extensions + "\x01"), refusedLogin(err)
+	return b, b.firstMessage(token), refusedLogin(err)
+}
+
+func (b *bearer) firstMessage(token string) []byte {
+	return []byte("n,,\x01auth=Bearer " + token + "\x01" + b.extensions + "\x01")
 }
 
 // Challenge implements sasl.Session. A message is the status of a refusal; once the client acknowledges it, the broker

@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// thirdParty hands out credentials of 100 minutes, which are named after the minute of their issue.
+type thirdParty struct {
+	*keeper[string]
+	t     *testing.T
+	began time.Time
+
+	mu       sync.Mutex
+	trouble  string // hang, fail, stale or ""
+	requests map[string]int
+	lines    strings.Builder
+}
+
+func newThirdParty(t *testing.T) *thirdParty {
+	p := &thirdParty{t: t, began: time.Now(), requests: map[string]int{}}
+	p.keeper = &keeper[string]{life: t.Context(), log: slog.New(slog.NewTextHandler(&p.lines, nil)), window: 0.8,
+		fetch: p.answer}
+	return p
+}
+
+func (p *thirdParty) answer(ctx context.Context, name string) (c credential[string], err error) {
+	p.mu.Lock()
+	trouble := p.trouble
+	p.requests[name]++
+	p.mu.Unlock()
+	switch trouble {
+	case "":
+		c = credential[string]{fmt.Sprintf("%s@%.0f", name, time.Since(p.began).Minutes()), time.Now().Add(100 * time.Minute)}
+	case "stale":
+		c = credential[string]{"stale", p.began}
+	case "hang":
+		select {
+		case <-ctx.Done():
+		case <-time.After(7 * time.Minute):
+		}
+		fallthrough
+	default:
+		err = errors.New("out of order")
+	}
+	return c, err
+}
+
+// at moves on to a minute, and sets the trouble from then on.
+func (p *thirdParty) at(minute time.Duration, trouble string) {
+	time.Sleep(time.Until(p.began.Add(minute * time.Minute)))
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.trouble = trouble
+}
+
+func (p *thirdParty) loginAtOnce(name, want string) {
+	p.t.Helper()
+	before := time.Now()
+	if got, err := p.get(p.t.Context(), name); got != want || err != nil || time.Since(before) > 0 {
+		p.t.Errorf("after %v: got %q, %v in %v; want %q", before.Sub(p.began), got, err, time.Since(before), want)
+	}
+}
+
+func TestNoLoginWaitsWhileItsCredentialIsValid(t *testing.T) {
+	for _, trouble := range []string{"hang", "fail", "stale"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newThirdParty(t)
+			p.expect("a", "never used")
+			for minute := range time.Duration(90) {
+				p.at(minute, trouble)
+				p.loginAtOnce("a", "a@0")
+			}
+			p.loginAtOnce("never used", "never used@0")
+			if got := strings.Count(p.lines.String(), "cannot renew"); got != 2 || p.requests["a"] > 20 {
+				t.Errorf("%s: %d requests, and this log:\n%s", trouble, p.requests["a"], &p.lines)
+			}
+			p.at(90, "")
+			p.at(99, trouble)
+			if got, err := p.get(t.Context(), "a"); !strings.HasPrefix(got, "a@9") || err != nil ||
+				!strings.Contains(p.lines.String(), "renewed the login") {
+				t.Errorf("%s: got %q, %v, and this log:\n%s", trouble, got, err, &p.lines)
+			}
+		})
+	}
+}
+
+func TestLoginWithoutACredentialAsksAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newThirdParty(t)
+		p.expect("a")
+		p.at(0, "fail")
+		p.at(101, "fail")
+		if _, err := p.get(t.Context(), "a"); err == nil {
+			t.Error("an expired credential is used")
+		}
+		p.at(101, "")
+		p.loginAtOnce("a", "a@101")
+		p.at(101, "hang")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := p.get(ctx, "new"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		p.loginAtOnce("a", "a@101")
+	})
+}
+
+func TestRefusedCredentialIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newThirdParty(t)
+		p.loginAtOnce("a", "a@0")
+		p.at(5, "")
+		for range 100 {
+			p.refused("a")
+			synctest.Wait()
+		}
+		if p.loginAtOnce("a", "a@5"); p.requests["a"] != 2 {
+			t.Errorf("%d requests", p.requests["a"])
+		}
+	})
+}
+
+func TestCredentialOfADepartedNodeIsDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newThirdParty(t)
+		p.expect("stays", "leaves")
+		p.at(1, "")
+		p.expect("stays")
+		if p.at(200, ""); p.requests["stays"] != 3 || p.requests["leaves"] != 1 {
+			t.Errorf("requests: %v", p.requests)
+		}
+	})
+}
