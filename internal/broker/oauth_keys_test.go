@@ -27,7 +27,7 @@ func TestRemoteKeys(t *testing.T) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			default:
-				return oauth.Keys{{KeyID: fmt.Sprint(n)}}, nil
+				return oauth.Keys{{ID: fmt.Sprint(n)}}, nil
 			}
 		}
 		expect := func(after time.Duration, count int32, id string) {

@@ -1,28 +1,25 @@
 package oauth
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"math"
 	"strings"
 	"time"
-
-	"github.com/go-jose/go-jose/v4/json" // refuses duplicate keys
 )
 
 // maxToken limits the JSON that a client can make the broker decode before a login.
 const maxToken = 128 << 10
 
-// object is the header or the claims of a token.
+// object is a key, or the header or the claims of a token.
 type object map[string]any
 
 // decoded is a token whose signature has not been checked.
 type decoded struct {
-	header, claims    object
-	signed            bool
-	expires           time.Time
-	issued, notBefore time.Time // zero if absent
+	header, claims        object
+	signedText, signature string // as the token has them
+	expires               time.Time
+	issued, notBefore     time.Time // zero if absent
 }
 
 func decode(token string) (d decoded, err error) {
@@ -33,7 +30,7 @@ func decode(token string) (d decoded, err error) {
 	if len(parts) != 3 || !d.header.decode(parts[0]) || !d.claims.decode(parts[1]) {
 		return d, errors.New("the token is not a JSON Web Token")
 	}
-	d.signed = parts[2] != ""
+	d.signedText, d.signature = parts[0]+"."+parts[1], parts[2]
 	if !d.claims.time("exp", &d.expires) || !d.claims.time("iat", &d.issued) || !d.claims.time("nbf", &d.notBefore) {
 		return d, errors.New("exp, iat or nbf of the token is not a time")
 	}
@@ -50,8 +47,9 @@ func Expiry(token string) time.Time {
 }
 
 func (o *object) decode(part string) bool {
-	data, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(part, "="))
-	return err == nil && json.Unmarshal(data, o) == nil
+	parsed, duplicate := parseObject(string(decodeBase64(part)))
+	*o = parsed
+	return parsed != nil && !duplicate
 }
 
 // time reads an optional claim in Unix seconds, and reports whether it is well-formed.
@@ -68,6 +66,12 @@ func (o object) time(name string, t *time.Time) bool {
 func (o object) text(name string) string {
 	text, _ := o[name].(string)
 	return text
+}
+
+// isText reports whether an optional member is a string.
+func (o object) isText(name string) bool {
+	_, ok := o[name].(string)
+	return ok || o[name] == nil
 }
 
 // texts reads a claim that is one string or a list of them.

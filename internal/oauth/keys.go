@@ -1,83 +1,89 @@
 package oauth
 
 import (
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rsa"
-	"encoding/json"
 	"errors"
-	"fmt"
+	"math/big"
 	"slices"
-
-	"github.com/go-jose/go-jose/v4"
 
 	"tidemark/internal/textfile"
 )
 
 const minRSABits = 2048
 
-// algorithms lists the accepted signatures. The library uses a key only for algorithms of that key's type.
-var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
-	jose.ES256, jose.ES384, jose.ES512, jose.EdDSA, jose.HS256, jose.HS384, jose.HS512}
-
 // Keys are the keys with which an identity provider signs tokens.
-type Keys []jose.JSONWebKey
+type Keys []Key
+
+// Key checks signatures.
+type Key struct {
+	ID     string
+	public any // a key of package rsa, ecdsa or ed25519, or the bytes of a shared secret
+}
 
 // ParseKeys reads a JSON Web Key Set. It skips the keys that cannot check a signature, because providers publish keys
 // for other purposes in the same set. The result may be empty.
+//
+// go-jose cannot be used: it holds keys and tokens to their standards, and some providers break those in ways that Kafka
+// accepts.
 func ParseKeys(data []byte) (Keys, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, err
 	}
-	var set struct{ Keys []object }
-	if err := json.Unmarshal([]byte(text), &set); err != nil || set.Keys == nil {
+	set, _ := parseObject(text)
+	list, ok := set["keys"].([]any)
+	if !ok {
 		return nil, errors.New(`it is not a JSON Web Key Set of the form {"keys":[…]}; use the provider's jwks_uri`)
 	}
 	var keys Keys
-	for _, fields := range set.Keys {
-		if key, ok := signingKey(fields); ok {
-			keys = append(keys, key)
+	for _, item := range list {
+		fields, _ := item.(object)
+		verifies := fields["key_ops"] == nil || slices.Contains(fields.texts("key_ops"), "verify")
+		signs := fields.isText("use") && (fields.text("use") == "" || fields.text("use") == "sig")
+		if public := publicKey(fields); public != nil && verifies && signs {
+			keys = append(keys, Key{fields.text("kid"), public})
 		}
 	}
 	return keys, nil
 }
 
-func signingKey(fields object) (key jose.JSONWebKey, ok bool) {
-	// Private halves and certificates play no part, so a flaw in them must not disqualify the key.
-	for _, name := range []string{"d", "x5c", "x5t", "x5t#S256", "x5u"} {
-		delete(fields, name)
+var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}
+
+// publicKey returns nil for an unusable key. Private halves and certificates play no part, so they may have flaws.
+func publicKey(fields object) any {
+	bytesOf := func(name string) []byte { return decodeBase64(fields.text(name)) }
+	number := func(name string) *big.Int { return new(big.Int).SetBytes(bytesOf(name)) }
+	switch kind, curve := fields.text("kty"), fields.text("crv"); {
+	case kind == "RSA" && number("n").BitLen() >= minRSABits && number("e").BitLen() > 1 && number("e").BitLen() < 32:
+		return &rsa.PublicKey{N: number("n"), E: int(number("e").Int64())}
+	case kind == "EC" && curves[curve] != nil:
+		return pointKey(curves[curve], number("x"), number("y"))
+	case kind == "OKP" && curve == "Ed25519" && len(bytesOf("x")) == ed25519.PublicKeySize:
+		return ed25519.PublicKey(bytesOf("x"))
+	case kind == "oct" && len(bytesOf("k")) > 0:
+		return bytesOf("k")
 	}
-	data, err := json.Marshal(fields)
-	if err != nil || key.UnmarshalJSON(data) != nil {
-		return key, false
+	return nil
+}
+
+func pointKey(curve elliptic.Curve, x, y *big.Int) any {
+	const uncompressed = 4
+	if max(x.BitLen(), y.BitLen()) > curve.Params().BitSize {
+		return nil
 	}
-	if public, ok := key.Key.(*rsa.PublicKey); ok && public.N.BitLen() < minRSABits {
-		return key, false
+	size := (curve.Params().BitSize + 7) / 8
+	point := slices.Concat([]byte{uncompressed}, x.FillBytes(make([]byte, size)), y.FillBytes(make([]byte, size)))
+	key, err := ecdsa.ParseUncompressedPublicKey(curve, point)
+	if err != nil {
+		return nil
 	}
-	verifies := fields["key_ops"] == nil || slices.Contains(fields.texts("key_ops"), "verify")
-	return key, verifies && (key.Use == "" || key.Use == "sig")
+	return key
 }
 
 // Has reports whether a key has this id.
 func (k Keys) Has(id string) bool {
-	return slices.ContainsFunc(k, func(key jose.JSONWebKey) bool { return key.KeyID == id })
-}
-
-// verify checks the signature with the keys that have this id, or with all keys if id is empty.
-func (k Keys) verify(token, id string) error {
-	signature, err := jose.ParseSignedCompact(token, algorithms)
-	if err != nil {
-		return errors.New("the token is not signed with a supported algorithm")
-	}
-	if id != "" && !k.Has(id) {
-		return fmt.Errorf("the key set has no usable key %.64q", id)
-	}
-	for _, key := range k {
-		if id != "" && key.KeyID != id {
-			continue
-		}
-		if _, err := signature.Verify(key.Key); err == nil {
-			return nil
-		}
-	}
-	return errors.New("the token's signature is wrong")
+	return slices.ContainsFunc(k, func(key Key) bool { return key.ID == id })
 }

@@ -27,7 +27,7 @@ func (s Signed) Validate(token string, now time.Time) (Identity, error) {
 		return id, err
 	}
 	keyID := d.header.text("kid")
-	if err = s.Keys(keyID).verify(token, keyID); err == nil {
+	if err = s.Keys(keyID).verify(d); err == nil {
 		err = s.checkClaims(d, id.Subject, now)
 	}
 	if err != nil {
@@ -42,6 +42,8 @@ func (s Signed) checkClaims(d decoded, subject string, now time.Time) error {
 	switch {
 	case subject == "":
 		return fmt.Errorf("the token has no %s claim", s.SubjectClaim)
+	case !d.claims.isText("sub") || !d.claims.isText("iss") || !d.claims.isText("jti"):
+		return errors.New("sub, iss or jti of the token is not a string")
 	case d.issued.IsZero():
 		return errors.New("the token has no iat claim")
 	case s.Issuer != "" && d.claims.text("iss") != s.Issuer:

@@ -40,7 +40,7 @@ func (u unsecured) validate(token string, now time.Time) (Identity, error) {
 	switch {
 	case err != nil:
 		return id, err
-	case d.signed || d.header.text("alg") != "none":
+	case d.signature != "" || d.header.text("alg") != "none":
 		return id, errors.New("the token is signed, but the listener has no keys to check it")
 	case trim(id.Subject) == "":
 		return id, fmt.Errorf("the token has no %s claim", u.subjectClaim)
