@@ -105,12 +105,11 @@ func (p *partitionPlan) goodSnapshot(needed []int64) (at int64, ok bool) {
 	return 0, p.folder.logs[0] == 0
 }
 
-// planTopicID rewrites partition.metadata if the metadata log has the topic's id. A deleted or stray folder may hold an
-// earlier topic of that name, which that id would turn into a part of the present one.
+// planTopicID rewrites partition.metadata if the metadata log has the topic's id. A stray folder may hold an earlier
+// topic of that name, which that id would turn into a part of the present one.
 func (p *partitionPlan) planTopicID() {
 	id, known := p.settings.topicID(p.target)
-	known = known && p.target.State != layout.Deleted && p.target.State != layout.Stray
-	if !known || !p.has(-1, MetadataWrong) || len(p.folder.logs) == 0 {
+	if !known || p.target.State == layout.Stray || !p.has(-1, MetadataWrong) || len(p.folder.logs) == 0 {
 		return
 	}
 	name := p.path(checkpoint.PartitionMetadataFile)

@@ -241,6 +241,9 @@ func TestStandaloneDoesNotServeAnEarlierTopic(t *testing.T) {
 func TestRepairGivesNoIDToAnEarlierTopic(t *testing.T) {
 	n, _ := newRecreatedNode(t, "/a")
 	old := n.folders(t, func(f *folder) bool { return f.State == layout.Deleted })[0]
+	stray := strings.Replace(old.path, "-delete", "-stray", 1)
+	check(t, n.fs.Rename(old.path, stray))
+	old.path = stray
 	check(t, vfs.WriteFileAtomic(n.fs, old.file(layout.PartitionMetadataFile), []byte("damaged")))
 	targets, err := inspect.Resolve(n.fs, []string{old.path})
 	check(t, err)
@@ -248,6 +251,6 @@ func TestRepairGivesNoIDToAnEarlierTopic(t *testing.T) {
 	_, err = inspect.Repair(t.Context(), n.fs, targets, o)
 	check(t, err)
 	if id, err := checkpoint.ReadPartitionMetadata(n.fs, old.file(layout.PartitionMetadataFile)); err == nil {
-		t.Errorf("the deleted folder got the id %x", id)
+		t.Errorf("the stray folder got the id %x", id)
 	}
 }

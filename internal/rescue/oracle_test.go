@@ -5,7 +5,9 @@ package rescue
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
@@ -90,6 +92,25 @@ func TestKafkaJudgesReplace(t *testing.T) {
 	d.serve(t, kafka.read, func(c *client) {
 		same(t, "Kafka's view", want, c.view())
 		same(t, "next offsets", []int64{3, 3}, []int64{c.produce("lost", 0, "next"), c.produce("lost-newer", 0, "next")})
+	})
+}
+
+// TestKafkaStoresNewRecordsOnACopy repeats on the copy what the source's first producer did after the time.
+func TestKafkaStoresNewRecordsOnACopy(t *testing.T) {
+	root, timeMs := t.TempDir(), int64(0)
+	d := disk{vfs.OS(), []string{root + "/a"}, "1"}
+	d.serve(t, startTidemark, func(c *client) {
+		c.create("t", 1)
+		timeMs = mark()
+		c.produceDated("t", -time.Hour)
+	})
+	d.apply(t, asOf(AsOfOptions{TimeMs: timeMs, To: root + "/copy"}))
+	d.copiedTo(root+"/copy").serve(t, newJudge(t).read, func(c *client) {
+		c.produce("t", 0, "new")
+		id, _, err := c.ProducerID(t.Context())
+		check(t, err)
+		key, _, _ := strings.Cut(c.view()["t 0 @0"], "=")
+		same(t, "first record and its producer", "new 1000", fmt.Sprint(key, " ", id))
 	})
 }
 

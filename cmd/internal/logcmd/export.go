@@ -20,7 +20,8 @@ them. Kafka's tools and these tools can read the new folders, and a broker can s
 
 --from and --to work as in "tidemark log cat". The copy starts with the batch that holds the
 first record of the range. Batches with a wrong checksum are skipped and counted. An existing
-folder is never overwritten. Until a new folder is complete, its name ends in .part.
+folder is never overwritten. Until a new folder is complete, its name ends in .part. If OUT is a
+log directory whose checkpoint would make a broker drop exported records, the export is refused.
 
 --format parquet writes one file TOPIC-PARTITION.parquet per partition instead, with exactly the
 records of the range. Its columns are topic, partition, offset, timestamp, key, value, headers and
