@@ -26,7 +26,7 @@ func (x *exchange) Reserve(n int64) bool {
 func (x *exchange) AwaitRoom(n int64) error {
 	c := x.conn
 	room := c.answerClaim(n)
-	err := room.await(c.ctx, n, false)
+	err := room.await(c.ctx, n, senderOf(&c.info, x.Header), false)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil && x.settled {

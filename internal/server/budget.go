@@ -16,9 +16,9 @@ const (
 
 // budget limits the memory of the requests and answers of all connections.
 //
-// Most of it is the pool, from which a request takes memory as its bytes arrive. Nobody waits for the pool, so slow
-// clients may stay in it. A frame that finds it full reserves all that it still needs in a [lane], and may wait for
-// that. It never waits a second time, so frames that are partly read cannot block each other.
+// Most of it is the pool, from which a request takes memory as its bytes arrive, so a slow client costs only what it
+// has sent. A frame that finds the pool full waits in a [lane] for all that it still needs. It never waits a second
+// time, so frames that are partly read cannot block each other.
 //
 // Usual frames have their own lanes, because a large one takes long even at a good pace. Answers have their own,
 // because a request keeps its memory while its answer waits.
@@ -28,7 +28,7 @@ type budget struct {
 	onWait func(time.Duration)
 
 	mu                sync.Mutex // also guards the lanes and all claims
-	poolLimit, pooled int64
+	pool              share
 	requests, answers lanes
 }
 
@@ -47,36 +47,73 @@ func newBudget(limit int64, now func() time.Time) *budget {
 		limit = math.MaxInt64
 	}
 	part := limit / 16
-	b := &budget{now: now, poolLimit: 10 * part}
-	b.requests = lanes{usual: newLane(b, 3*part), large: newLane(b, part)}
-	b.answers = lanes{usual: newLane(b, part), large: newLane(b, part)}
+	b := &budget{now: now, pool: newShare(10 * part)}
+	split := func(usual, large int64) lanes {
+		return lanes{lane{share: newShare(usual), budget: b, spills: true}, lane{share: newShare(large), budget: b}}
+	}
+	b.requests, b.answers = split(3*part, part), split(part, part)
 	return b
 }
 
-// claim is the memory that one request or answer holds.
-type claim struct {
-	budget *budget
-	lane   *lane // where it goes if the pool is full
-	client *pace
+// share is the memory of the pool or of a lane.
+type share struct {
+	limit, used int64
+	holders     map[*claim]int64
+}
 
-	pooled, reserved int64
-	evicted          bool
+func newShare(limit int64) share { return share{limit: limit, holders: map[*claim]int64{}} }
+
+func (s *share) hasRoom(n int64) bool { return s.used+n <= s.limit }
+
+func (s *share) hold(c *claim, n int64) {
+	s.used += n
+	s.holders[c] += n
+}
+
+func (s *share) free(c *claim) {
+	s.used -= s.holders[c]
+	delete(s.holders, c)
+}
+
+// makeRoom chooses holders that are behind, until n bytes would fit without them. The caller must evict them.
+func (s *share) makeRoom(n int64, now time.Time) (victims []*pace) {
+	missing := s.used + n - s.limit
+	for c, held := range s.holders {
+		if c.evicted {
+			missing -= held
+		}
+	}
+	for c, held := range s.holders {
+		if missing > 0 && !c.evicted && c.client.behind(now) {
+			c.evicted, missing = true, missing-held
+			victims = append(victims, c.client)
+		}
+	}
+	return victims
+}
+
+// claim stands for the memory of one request or answer.
+type claim struct {
+	budget  *budget
+	lane    *lane // where it goes if the pool is full
+	client  *pace
+	evicted bool
 }
 
 // take takes n bytes from the pool, if it has them.
-func (c *claim) take(n int64) bool { return c.takeBelow(n, c.budget.poolLimit) }
+func (c *claim) take(n int64) bool { return c.takeBelow(n, c.budget.pool.limit) }
 
 // takeAhead is like take, for bytes that have not arrived. They may fill only half of the pool.
-func (c *claim) takeAhead(n int64) bool { return c.takeBelow(n, c.budget.poolLimit/2) }
+func (c *claim) takeAhead(n int64) bool { return c.takeBelow(n, c.budget.pool.limit/2) }
 
 func (c *claim) takeBelow(n, limit int64) bool {
 	b := c.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.pooled+n > limit {
+	if b.pool.used+n > limit {
 		return false
 	}
-	b.pooled, c.pooled = b.pooled+n, c.pooled+n
+	b.pool.hold(c, n)
 	return true
 }
 
@@ -106,21 +143,18 @@ func (c *claim) force(n int64) {
 // producers thus takes turns.
 const slowWait = 5 * time.Second
 
-// await waits until the lane grants n bytes. If ctx ends first, it returns the error of ctx. The caller must release
+// await waits until the lane finds n bytes. If ctx ends first, it returns the error of ctx. The caller must release
 // the claim in both cases.
-func (c *claim) await(ctx context.Context, n int64, slow bool) error {
+func (c *claim) await(ctx context.Context, n int64, from sender, slow bool) error {
 	b, began := c.budget, c.budget.now()
-	w := &waiter{claim: c, n: n, urgentAt: began, finished: c.client.framesFinished(), granted: make(chan struct{})}
+	w := &waiter{claim: c, n: n, sender: from, urgentAt: began, finished: c.client.framesFinished(),
+		granted: make(chan struct{})}
 	if slow {
 		w.urgentAt = began.Add(slowWait)
 	}
 	b.mu.Lock()
 	c.lane.enter(w)
-	granted := c.reserved > 0
 	b.mu.Unlock()
-	if granted {
-		return nil
-	}
 	if b.onWait != nil {
 		defer func() { b.onWait(b.now().Sub(began)) }()
 	}
@@ -140,10 +174,12 @@ func (c *claim) release() {
 	if c == nil {
 		return
 	}
-	c.budget.mu.Lock()
-	defer c.budget.mu.Unlock()
-	c.budget.pooled, c.pooled = c.budget.pooled-c.pooled, 0
-	if c.reserved > 0 {
-		c.lane.free(c)
-	}
+	b := c.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pool.free(c)
+	c.lane.free(c)
+	c.lane.grant()
+	b.requests.usual.grant()
+	b.answers.usual.grant()
 }

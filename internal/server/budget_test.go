@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -29,13 +30,23 @@ func (c *steppedClock) withBudget(n int64) func(*Options) {
 	}
 }
 
-// stepWhileWaiting lets time pass until a waiter of l is served.
-func (c *steppedClock) stepWhileWaiting(t *testing.T, l *lane) {
+func (p *pace) fallBehind() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.due.IsZero() {
+		p.due = testsBegan
+	}
+}
+
+// outwaitHolders uses up the grace of the holders of l, until a waiter is served.
+func outwaitHolders(t *testing.T, l *lane) {
 	t.Helper()
 	l.budget.until(t, "a waiter", func() bool { return len(l.waiting) > 0 })
 	l.budget.until(t, "its turn", func() bool {
-		if len(l.waiting) > 0 {
-			c.step(paceGrace)
+		for c := range l.holders {
+			if len(l.waiting) > 0 && !c.evicted {
+				c.client.fallBehind()
+			}
 		}
 		return len(l.waiting) == 0
 	})
@@ -58,7 +69,7 @@ func (b *budget) until(t *testing.T, what string, cond func() bool) {
 func (b *budget) held() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.pooled + b.requests.usual.used + b.requests.large.used + b.answers.usual.used + b.answers.large.used
+	return b.pool.used + b.requests.usual.used + b.requests.large.used + b.answers.usual.used + b.answers.large.used
 }
 
 // stall sends a frame without its last byte, in the background. The channel is closed after that.
@@ -105,7 +116,7 @@ func TestBytesThatHaveNotArrivedMakeNobodyWait(t *testing.T) {
 			slow.send(begun)
 		}
 		want := int64(crowd.senders * 2 * smallFrame)
-		s.budget.until(t, "the memory of what has arrived", func() bool { return s.budget.pooled == want })
+		s.budget.until(t, "the memory of what has arrived", func() bool { return s.budget.pool.used == want })
 		for _, n := range []int{100, 200e3, 1e6, 5e6} {
 			s.dial(t).exchange(n)()
 		}
@@ -119,8 +130,7 @@ func TestBytesThatHaveNotArrivedMakeNobodyWait(t *testing.T) {
 
 func TestStalledSenderGivesWay(t *testing.T) {
 	for _, encrypted := range []bool{false, true} {
-		clock := new(steppedClock)
-		s := start(t, acknowledge, clock.withBudget(2<<20))
+		s := start(t, acknowledge, new(steppedClock).withBudget(2<<20))
 		dial, lane := func() *client { return s.dial(t) }, &s.budget.requests.usual
 		if encrypted {
 			var handshake Handshake
@@ -130,14 +140,14 @@ func TestStalledSenderGivesWay(t *testing.T) {
 		large := request(1, make([]byte, 1<<20)...)
 		inPool, inLane := dial(), dial()
 		sent := inPool.stall(large)
-		s.budget.until(t, "the first frame", func() bool { return s.budget.pooled == int64(len(large)-sizeBytes) })
+		s.budget.until(t, "the first frame", func() bool { return s.budget.pool.used == int64(len(large)-sizeBytes) })
 		inLane.stall(large)
 		s.budget.until(t, "the second frame", func() bool { return lane.used > 0 })
 		dial().exchange(100)()
 		s.nobodyClosed(t)
 
 		answered := dial().exchange(1e6)
-		clock.stepWhileWaiting(t, lane)
+		outwaitHolders(t, lane)
 		answered()
 		s.awaitClosed(t, StalledFrame)
 		<-sent
@@ -181,53 +191,56 @@ func TestManyFramesAtOnceAllArrive(t *testing.T) {
 	}
 }
 
-// queue is a lane that has room for one holder.
-type queue struct {
-	*lane
-	clock steppedClock
-}
-
-func newQueue() (q *queue, holder *claim) {
-	q = &queue{}
-	q.lane = &newBudget(1, q.clock.now).requests.usual
-	q.watched = true // the test sweeps
-	holder = q.join(0, 0)
-	return q, holder
-}
-
-func (q *queue) join(finished int, patience time.Duration) *claim {
-	c := &claim{budget: q.budget, lane: q.lane, client: &pace{finished: finished}}
-	q.enter(&waiter{claim: c, n: 1, urgentAt: q.clock.now().Add(patience), finished: finished,
-		granted: make(chan struct{})})
-	return c
-}
-
 func TestCrowdOfWaitersBuriesNobody(t *testing.T) {
-	q, holder := newQueue()
-	var crowd []*claim
-	for i := range 100 {
-		crowd = append(crowd, q.join(map[int]int{50: 9}[i], 0))
-	}
-	var served []int
-	for range 3 {
-		holder.release()
-		i := slices.IndexFunc(crowd, func(c *claim) bool { return c.reserved > 0 })
-		served, holder = append(served, i), crowd[i]
-	}
-	if want := []int{99, 50, 0}; !slices.Equal(served, want) {
-		t.Errorf("served %v, want %v", served, want)
+	for name, odd := range map[string]waiter{
+		"address":   {sender: sender{peer: peer{address: netip.IPv6Loopback()}}},
+		"user":      {sender: sender{peer: peer{principal: protocol.Anonymous}}},
+		"client id": {sender: sender{clientID: "other"}},
+		"record":    {finished: 1},
+	} {
+		var q queue
+		for i := range 100 {
+			if i == 50 {
+				q.add(&odd)
+			}
+			q.add(&waiter{})
+		}
+		all := slices.Clone(q.waiting)
+		var served []int
+		for ; len(q.waiting) > 0; q.turn++ {
+			w := q.next(testsBegan)
+			q.remove(w)
+			served = append(served, slices.Index(all, w))
+		}
+		if want := []int{50, 100, 99, 0}; !slices.Equal(served[:4], want) || len(q.peers)+len(q.senders) > 0 {
+			t.Errorf("with another %s: served %v, want %v first", name, served, want)
+		}
 	}
 }
 
-func TestSlowSendersTakeTurns(t *testing.T) {
-	q, holder := newQueue()
-	holder.client.start(q.clock.now())
-	q.join(0, slowWait)
-	if q.clock.step(slowWait - 1); len(q.victims(q.clock.now())) > 0 {
-		t.Error("a slow sender is closed for another slow one")
+func TestWhoIsClosedForAWaiter(t *testing.T) {
+	var clock steppedClock
+	b := newBudget(16, clock.now)
+	l := &b.requests.usual
+	l.watched = true // the test sweeps
+	inPool, inLane := &claim{budget: b, lane: l, client: &pace{}}, &claim{budget: b, lane: l, client: &pace{}}
+	inPool.take(b.pool.limit)
+	inLane.reserve(l.limit)
+	inPool.client.start(clock.now())
+	inLane.client.start(clock.now())
+	slow := &waiter{claim: &claim{}, n: 1, urgentAt: clock.now().Add(slowWait), granted: make(chan struct{})}
+	l.enter(slow)
+	for _, step := range []struct {
+		passed time.Duration
+		want   []*pace
+	}{{slowWait - 1, nil}, {1, []*pace{inLane.client}}, {paceGrace - 1, nil}, {1, []*pace{inPool.client}}} {
+		clock.step(step.passed)
+		if got := l.victims(clock.now()); !slices.Equal(got, step.want) {
+			t.Errorf("after %v: closed %v, want %v", clock.now().Sub(testsBegan), got, step.want)
+		}
 	}
-	if q.clock.step(1); len(q.victims(q.clock.now())) != 1 {
-		t.Error("a slow sender waits for ever")
+	if inPool.release(); b.pool.holders[slow.claim] != 1 {
+		t.Error("the waiter does not get the room in the pool")
 	}
 }
 
@@ -272,15 +285,14 @@ func answerSized(answer []byte) handlerFunc {
 }
 
 func TestUnreadAnswerGivesWay(t *testing.T) {
-	clock := new(steppedClock)
-	s := start(t, answerSized(make([]byte, largeAnswer)), clock.withBudget(1<<20))
+	s := start(t, answerSized(make([]byte, largeAnswer)), new(steppedClock).withBudget(1<<20))
 	lane := &s.budget.answers.large
 	s.dial(t).send(request(1, '?'))
 	s.budget.until(t, "the unread answer", func() bool { return lane.used == largeAnswer })
 	s.dial(t).exchange(0)()
 	s.nobodyClosed(t)
 	answered := s.dial(t).exchange(1)
-	clock.stepWhileWaiting(t, lane)
+	outwaitHolders(t, lane)
 	answered()
 	s.awaitClosed(t, WriteTimeout)
 	s.budget.until(t, "all memory back", func() bool { return lane.used == 0 })

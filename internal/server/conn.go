@@ -83,7 +83,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
 	c.frames = frameReader{
 		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: s.budget,
-		pace: &c.receiving, securityProtocol: c.info.SecurityProtocol,
+		pace: &c.receiving, client: &c.info, securityProtocol: c.info.SecurityProtocol,
 	}
 	c.receiving.evict = func() { c.fail(StalledFrame, errSlowSender) }
 	c.sending.evict = func() { c.fail(WriteTimeout, errSlowReader) }

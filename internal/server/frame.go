@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"tidemark/internal/protocol"
 )
 
 // A request on the wire:
@@ -58,6 +60,7 @@ type frameReader struct {
 	limit   int32
 	budget  *budget
 	pace    *pace
+	client  *protocol.Conn
 	upfront int  // the largest usual frame that the connection has completed
 	inside  bool // between the first byte of a frame and its last
 	counted bool // inside a frame that the budget counts
@@ -185,7 +188,8 @@ func (f *arrivingFrame) cover(ctx context.Context, n int) error {
 		return nil
 	}
 	now := f.r.budget.now
-	if err := f.claim.await(ctx, int64(f.size-f.held), f.r.pace.pause(now())); err != nil {
+	header, _, _ := protocol.ParseRequestHeaderNames(f.chunks[0].b, nil) // a bad one is refused later
+	if err := f.claim.await(ctx, int64(f.size-f.held), senderOf(f.r.client, header), f.r.pace.pause(now())); err != nil {
 		return err
 	}
 	f.r.pace.resume(now())

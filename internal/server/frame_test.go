@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"tidemark/internal/protocol"
 )
 
 // frames returns the complete frames of a stream and the error that ends it.
@@ -55,7 +57,8 @@ func FuzzFrame(f *testing.F) {
 		want, end := frames(stream, limit)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		r := frameReader{in: bufio.NewReaderSize(in, readBuffer), limit: limit, budget: b, pace: &pace{}}
+		r := frameReader{in: bufio.NewReaderSize(in, readBuffer), limit: limit, budget: b, pace: &pace{},
+			client: &protocol.Conn{}}
 		for _, w := range want {
 			got, err := r.next(context.Background())
 			if err != nil || !bytes.Equal(got.b, w) {
