@@ -1,0 +1,135 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"tidemark/internal/auth"
+	"tidemark/internal/checkpoint"
+	"tidemark/internal/controller"
+	"tidemark/internal/replica"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// startUnreachable starts a broker inside a bubble and closes its socket, which would keep the bubble's clock still.
+func startUnreachable(t *testing.T, fsys vfs.FS, dirs, metadataDir string) *Broker {
+	b, err := Start(t.Context(), Options{FS: fsys, Properties: map[string]string{"log.dirs": dirs,
+		"metadata.log.dir": metadataDir, "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = b.Stop(context.Background()) }) // it fails on a failed disk
+	if err := b.server.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		b := startUnreachable(t, mem, "/data", "/data")
+		expect := func(when string, want checkpoint.Offsets) {
+			t.Helper()
+			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
+			synctest.Wait()
+			got, err := checkpoint.ReadOffsets(mem, "/data/"+checkpoint.HighWatermarkFile)
+			if err != nil || !maps.Equal(got, want) {
+				t.Errorf("%s: got %v, want %v (%v)", when, got, want, err)
+			}
+		}
+		expect("at the start", nil)
+		_, err := b.quorum.Submit(t.Context(), controller.CreateTopics{
+			Topics: []controller.NewTopic{{Name: "a", Partitions: 1, ReplicationFactor: 1}}}, auth.Anonymous)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tp := checkpoint.TopicPartition{Topic: "a"}
+		expect("new partition", checkpoint.Offsets{tp: 0})
+		p, _ := b.replicas.Partition("a", 0)
+		batch := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})
+		if err = batch.Append(time.Now().UnixMilli(), nil, nil, nil); err == nil {
+			_, err = p.Append(batch.Bytes(), replica.AppendOptions{LeaderEpoch: replica.NoEpoch})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect("after an append", checkpoint.Offsets{tp: 1})
+	})
+}
+
+// laterBroken returns a disk on which one operation fails below a path, once well is cleared.
+func laterBroken(below string, fails faultfs.Op, err error) (vfs.FS, *brokenDisk) {
+	disk := &brokenDisk{below: below, err: err, only: func(op faultfs.Op) bool { return op == fails }}
+	disk.well.Store(true)
+	return faultfs.Wrap(vfs.NewMem(), disk), disk
+}
+
+func TestIdleNodeReportsADirectoryThatRefusesWrites(t *testing.T) {
+	for _, c := range []struct {
+		dirs, metadataDir, broken string
+		op                        faultfs.Op
+		err                       error
+		status                    int
+		offline                   bool
+	}{
+		{"/a", "/a", "/a", faultfs.Open, syscall.EACCES, http.StatusServiceUnavailable, true},
+		{"/a", "/a", "/a", faultfs.Sync, syscall.EIO, http.StatusServiceUnavailable, true},
+		{"/a,/b", "/a", "/b", faultfs.WriteAt, syscall.EROFS, http.StatusOK, true},
+		{"/a,/b", "/a", "/a", faultfs.WriteAt, syscall.EROFS, http.StatusServiceUnavailable, true},
+		{"/a", "/m", "/m", faultfs.Open, syscall.EACCES, http.StatusServiceUnavailable, true},
+		{"/a", "/a", "/a", faultfs.WriteAt, syscall.ENOSPC, http.StatusOK, false},
+		{"/a", "/a", "/a", faultfs.Sync, syscall.ENOSPC, http.StatusOK, false},
+		{"/a", "/m", "/m", faultfs.Open, syscall.EDQUOT, http.StatusOK, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys, disk := laterBroken(c.broken, c.op, c.err)
+			b := startUnreachable(t, fsys, c.dirs, c.metadataDir)
+			time.Sleep(2*time.Minute + time.Second) // every checkpoint has been written
+			disk.well.Store(false)
+			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
+			synctest.Wait()
+			answer := httptest.NewRecorder()
+			b.answerReady(answer, httptest.NewRequest(http.MethodGet, "/ready", nil))
+			if answer.Code != c.status || strings.Contains(answer.Body.String(), "directory "+c.broken) != c.offline {
+				t.Errorf("%+v: /ready answers %d %s", c, answer.Code, answer.Body)
+			}
+		})
+	}
+}
+
+func TestIdleNodeOfAClusterStopsWithoutItsMetadataDirectory(t *testing.T) {
+	t.Parallel()
+	first := startNode(t, vfs.NewMem(), bothRoles("127.0.0.1:0"))
+	member, separate := memberProperties(t, first.Addresses()[1]), memberProperties(t, first.Addresses()[1])
+	separate["node.id"], separate["metadata.log.dir"] = "3", "/metadata"
+	controllerOnly := bothRoles("127.0.0.1:0")
+	controllerOnly["process.roles"], controllerOnly["listeners"] = "controller", "CONTROLLER://127.0.0.1:0"
+	for _, props := range []map[string]string{member, separate, controllerOnly} {
+		props["log.dirs"], props["replica.high.watermark.checkpoint.interval.ms"] = "/data", "20"
+		props["broker.heartbeat.interval.ms"] = "50"
+		home := cmp.Or(props["metadata.log.dir"], "/data")
+		fsys, disk := laterBroken(home+"/"+checkpoint.HighWatermarkFile+".", faultfs.Open, syscall.EACCES)
+		b := must(Start(t.Context(), Options{FS: fsys, Properties: props}))
+		time.Sleep(60 * time.Millisecond) // past the first checkpoint
+		disk.well.Store(false)
+		select {
+		case <-b.Failed():
+		case <-time.After(30 * time.Second):
+		}
+		if err := b.Stop(t.Context()); !errors.Is(err, syscall.EACCES) {
+			t.Errorf("%v: the node ends with %v", props, err)
+		}
+	}
+}
