@@ -28,7 +28,7 @@ type Log struct {
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool
 	full               atomic.Bool           // the disk was full at the last append
-	retracted          atomic.Bool           // Options.Retract has succeeded since Open and since the last truncation
+	retracted          atomic.Bool           // retract has succeeded since Open and since the last truncation
 	holes              atomic.Pointer[holes] // nil if the log has none
 	failure            atomic.Pointer[failure]
 

@@ -145,6 +145,8 @@ func (l *Log) finishOpen(segments []*segment.Segment) error {
 		return err
 	}
 	if l.o.refetches() && l.o.StartOffset > 0 && (e.offset < l.o.StartOffset || len(segments) == 0) {
+		l.o.Logger.Warn("the log ends before its start offset; taking that offset from the leader",
+			"start", l.o.StartOffset)
 		return errEndsBeforeStart
 	}
 	if e.offset < l.o.StartOffset {

@@ -226,3 +226,20 @@ func TestRereadFailures(t *testing.T) {
 		return err
 	})
 }
+
+// An operator copies a damaged segment from another replica. It has the same fingerprint.
+func TestSealedDamageEndsWithItsBytes(t *testing.T) {
+	w := threeSegments(t)
+	w.after(t, 0)
+	w.spoilSealed(t)
+	w.after(t, month)
+	scrubAll(t, w.log)
+	if _, damaged := w.log.FirstDamage(); !damaged {
+		t.Fatal("the scrub finds no damage")
+	}
+	w.spoilSealed(t) // flips the bit back
+	w.after(t, 0)
+	if got, err := readAll(w.log); err != nil || len(got) != 9 {
+		t.Errorf("%d of 9 records are served: %v", len(got), err)
+	}
+}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"tidemark/internal/segment"
@@ -194,6 +196,17 @@ func (s *seals) put(seal segment.Seal, now int64) error {
 // void withdraws the seal of a segment.
 func (s *seals) void(base, now int64) error {
 	return s.append(base, appendFrame(nil, binary.BigEndian.AppendUint64(nil, uint64(base))), 1, now)
+}
+
+// voidFrom withdraws the seals of the segments from base on, which a truncation has removed or reopened.
+func (s *seals) voidFrom(base, now int64) error {
+	stored, err := ReadSeals(s.log.o.FS, s.log.Dir())
+	for _, one := range slices.Sorted(maps.Keys(stored)) {
+		if one >= base && err == nil {
+			err = s.void(one, now)
+		}
+	}
+	return err
 }
 
 // append writes data, which holds n entries for one segment, to the end of the file.

@@ -27,14 +27,21 @@ func (l *Log) TruncateTo(offset int64) error {
 	return nil
 }
 
-// retract must precede every append. The caller holds no lock. Waiting until then lets the truncations of many logs
-// share one write of the checkpoints.
+// retract withdraws what other files say about records beyond the log end. It must precede every append; waiting until
+// then lets the truncations of many logs share one write of the checkpoints. The caller holds no lock.
 func (l *Log) retract() error {
-	if l.o.Retract == nil || l.retracted.Load() || l.closed.Load() || l.failure.Load() != nil {
+	if l.retracted.Load() || l.closed.Load() || l.failure.Load() != nil {
 		return nil
 	}
-	if err := l.o.Retract(l); err != nil {
-		return l.failUnlessFull("correct the checkpoints of "+l.name, err)
+	var err error
+	if l.o.Replicated { // only a replica fills the same offsets again
+		err = l.seals.voidFrom(l.ActiveBaseOffset(), l.now())
+	}
+	if err == nil && l.o.Retract != nil {
+		err = l.o.Retract(l)
+	}
+	if err != nil {
+		return l.failUnlessFull("correct the checkpoints and seals of "+l.name, err)
 	}
 	l.retracted.Store(true)
 	return nil

@@ -3,6 +3,7 @@ package logdir
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // appendKey appends one record with a key.
@@ -196,3 +198,37 @@ func (w *waiting) After(time.Duration, func()) {
 	}
 }
 func (w *waiting) Every(_, _ time.Duration, _ func()) {}
+
+// Compaction merges segments and leaves gaps, and a crash may keep it from writing its checkpoint.
+func TestCompactedSegmentsAreNoHoles(t *testing.T) {
+	disk := vfs.NewMem()
+	var crashed []*vfs.Mem
+	o := testOptions(faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.Rename {
+			crashed = append(crashed, disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1))
+		}
+		return nil
+	})), &byHand{}, "/one")
+	o.Replicated, o.Settings.Cleaner = true, cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
+	s := openSet(t, o)
+	config := smallSegments()
+	config.CleanupPolicy = commitlog.CleanupCompact
+	log, err := s.Create(partitionA, [16]byte{1}, config)
+	must(t, err)
+	for _, key := range "abbbbbbbb" {
+		appendKey(t, log, string(key), "v")
+		must(t, log.Roll())
+	}
+	log.UpdateHighWatermark(log.EndOffset())
+	if crashed = nil; !s.Cleaner().Pass(t.Context()) {
+		t.Fatal("not compacted")
+	}
+	for i, disk := range append(crashed, disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1)) {
+		o := testOptions(disk, &byHand{}, "/one")
+		o.Replicated = true
+		log, err := openSet(t, o).Log(partitionA)
+		if must(t, err); log.HasHoles() {
+			t.Errorf("crash %d leaves holes", i)
+		}
+	}
+}

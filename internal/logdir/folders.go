@@ -24,6 +24,13 @@ type found struct {
 
 func (f found) path() string { return filepath.Join(f.dir.path, f.folder) }
 
+// closedCleanly reports whether the directory's clean marker covers a folder. A clean stop gives each log a recovery
+// point, so a partition without one was put there later, perhaps from a broker that was running.
+func (f found) closedCleanly() bool {
+	_, listed := f.dir.recoveryPoints[f.tp]
+	return f.dir.clean.Found && !f.unclean && (listed || len(f.dir.recoveryPoints) == 0 || f.state != layout.Live)
+}
+
 // NameError reports a folder in a log directory that is not named like a partition.
 type NameError struct{ Dir, Name string }
 

@@ -200,7 +200,7 @@ func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Optio
 		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
 		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
-		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.dir.clean.Found && !f.unclean,
+		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.closedCleanly(),
 		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated, Sole: a.Sole || !a.Assigned,
 		Background:             s.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },

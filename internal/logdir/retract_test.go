@@ -426,3 +426,19 @@ func TestOwnLinesSurviveACopy(t *testing.T) {
 	e.start()
 	e.expectHeir(ending{start: oldStart, kept: oldEnd}, oldEnd)
 }
+
+// An operator moves a folder from a directory that has crashed to one that was closed cleanly.
+func TestCleanMarkerDoesNotCoverALaterFolder(t *testing.T) {
+	e := newEstate(t, false)
+	disk := stoppedDisk(t, 1)
+	must(t, disk.MkdirAll("/data/b-0", 0o755))
+	for _, name := range names(t, e.disk, "/d/a-0") {
+		writeFile(t, disk, "/data/b-0/"+name, mustRead(t, e.disk, "/d/a-0/"+name))
+	}
+	o := testOptions(disk, &byHand{}, "/data")
+	o.Metrics = new(commitlog.Metrics)
+	openSet(t, o)
+	if got := o.Metrics.SegmentsRecovered.Load(); got != 4 {
+		t.Errorf("%d segments were recovered, want the 4 of b-0", got)
+	}
+}

@@ -227,3 +227,30 @@ func (n *node) onRename(call func()) {
 		return nil
 	})))
 }
+
+// A follower that fetches its log again gets the gaps of its leader, even where it had a segment of its own.
+func TestGapsOfTheLeaderAreNoHoles(t *testing.T) {
+	w, f := stopWithSegments(t, true)
+	leader := w.stop(0, true)
+	leader.remove(leader.path(1, ""))
+	w.elect(0, 0)
+	w.start(0, leader.disk)
+	f.remove("/data/a-0/0")
+	w.start(1, f.disk)
+	w.run(1)
+	if log := w.nodes[1].p.log; log.StartOffset() != 0 || log.EndOffset() != 38*5 {
+		t.Fatalf("the follower has the range %d to %d", log.StartOffset(), log.EndOffset())
+	}
+	w.must(w.stop(1, true).survey(false))
+}
+
+// The start offset belongs to an earlier topic of that name, and no other file shows that.
+func TestReplicaIgnoresAStartOffsetBeyondItsEnd(t *testing.T) {
+	w, f := stopWithSegments(t, false)
+	w.must(checkpoint.WriteOffsets(f.disk, "/data/"+checkpoint.LogStartOffsetFile, checkpoint.Offsets{{Topic: "a"}: 555}))
+	w.start(1, f.disk)
+	w.expectEqual()
+	if got := len(w.nodes[1].batches(0)); got != 38 {
+		t.Errorf("the replica has %d of 38 batches", got)
+	}
+}
