@@ -78,3 +78,15 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 		t.Error("the text is lost")
 	}
 }
+
+func TestKeysForTheControllersListenerAreRead(t *testing.T) {
+	n, err := NewNode(map[string]string{"process.roles": "broker", "node.id": "2", "listeners": "PLAINTEXT://:9092",
+		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@c:9093",
+		"listener.name.controller.ssl.truststore.location": "a", "listener.name.other.ssl.truststore.location": "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := n.MisdirectedKeys(); len(got) != 1 || got[0] != "listener.name.other.ssl.truststore.location" {
+		t.Errorf("got %v", got)
+	}
+}
