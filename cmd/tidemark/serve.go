@@ -45,7 +45,7 @@ it is gone for good, start once with --accept-lost-logs to recreate its partitio
 With --join, or with process.roles=broker and controller.quorum.bootstrap.servers or
 controller.quorum.voters, the broker joins a cluster of Tidemark or of Apache Kafka. With
 --controller, other brokers can join this node; with process.roles=controller, it serves
-only them. Give each node its own node.id.
+only them. Give each node its own node.id. A quorum of several controllers is refused.
 
 With --read-only, the broker serves a copy, a snapshot or a mounted disk without writing
 to it. Each DIR is a log directory, a partition's folder, or a folder that contains such

@@ -25,6 +25,7 @@ var below = []string{"vfs", "record", "internal/wire", "internal/index", "intern
 // neverAnswered are the errors that no client can meet, and why. UNKNOWN_SERVER_ERROR would be the answer.
 var neverAnswered = map[string]string{
 	"quorum.ErrVoter":                    "stops the broker",
+	"checkpoint.ZooKeeperError":          "start only",
 	"vfs.ErrLocked":                      "start only",
 	"vfs.LockedError":                    "start only",
 	"record.ErrOffset":                   "of the caller of a builder",
