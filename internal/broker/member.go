@@ -123,7 +123,7 @@ func (b *Broker) join(ctx context.Context) error {
 	defer context.AfterFunc(b.member.life, cancel)()
 	err := runSteps(ctx, b.configure, b.makeAuthorizer, b.openDirectories, b.findCluster, b.checkCluster,
 		b.preflight, b.makeBrokerDialer, b.checkPorts, b.reachController, b.catchUp, b.followACLs, b.serveController,
-		b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
+		b.expectPeers, b.makeStandbyView, b.makeCoordinators, b.makeReplicas, b.listen, b.findLostLogs,
 		b.registerMember, b.reportLostLogs, b.loadReplicas, b.openStandby, b.serve, b.unfence, b.watchTokens)
 	if cause := context.Cause(b.member.life); cause != nil {
 		return cause

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 
 // expectPeers lets the logins get their credentials for all known nodes before a connection needs them. After a failure
 // of one node, the broker turns to others that it may never have talked to, and the KDC may have failed too.
-func (b *Broker) expectPeers() {
+func (b *Broker) expectPeers(context.Context) error {
 	b.expectAt(b.member.controllers, func(image *metadata.Image) []string {
 		remote := b.remote()
 		addresses := slices.AppendSeq(remote.Bootstrap, maps.Values(remote.Voters))
@@ -26,6 +27,7 @@ func (b *Broker) expectPeers() {
 		}
 		return addresses
 	})
+	return nil
 }
 
 func (b *Broker) expectAt(d *peer.Dialer, addresses func(*metadata.Image) []string) {

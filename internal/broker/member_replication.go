@@ -15,9 +15,7 @@ import (
 )
 
 func (b *Broker) makeBrokerDialer(context.Context) (err error) {
-	if b.member.brokers, err = b.brokerDialer(); err == nil {
-		b.expectPeers()
-	}
+	b.member.brokers, err = b.brokerDialer()
 	return err
 }
 
