@@ -124,6 +124,19 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 	}
 }
 
+// Nine certificates that all sign each other form 15 000 paths.
+func TestSearchIsBounded(t *testing.T) {
+	ca := certs.NewCA(t)
+	chain := []*x509.Certificate{ca.Issue(t, "ann").Certificate}
+	for range 9 {
+		chain = append(chain, certs.NewCA(t, keyed(ca.Key)).Certificate)
+	}
+	s := newSearch(newTrustStore(nil), chain, time.Now())
+	if s.extend(chain[:1:1]) || s.steps < maxSearchSteps || s.steps > 2*maxSearchSteps {
+		t.Errorf("%d steps", s.steps)
+	}
+}
+
 // systemRoot stands in for the system's authorities, which a process can set only once.
 var systemRoot *certs.Certificate
 

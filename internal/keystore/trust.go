@@ -58,7 +58,7 @@ func (t *trustStore) verify(chain []*x509.Certificate, use purpose, now time.Tim
 func (t *trustStore) findPath(chain []*x509.Certificate, now time.Time) error {
 	path := t.orderedPath(chain)
 	if path == nil {
-		s := &search{trust: t, pool: chain, now: now}
+		s := newSearch(t, chain, now)
 		if s.extend([]*x509.Certificate{chain[0]}) {
 			return nil
 		}
@@ -115,16 +115,27 @@ func serialOf(c *x509.Certificate) []byte { return parseElement(c.RawTBSCertific
 
 // search looks for a path from a certificate to the trust store, depth first.
 type search struct {
-	trust   *trustStore
-	pool    []*x509.Certificate
-	now     time.Time
+	trust *trustStore
+	now   time.Time
+	// The names are prepared once, because a stranger can make them large.
+	bySubject map[string][]*x509.Certificate
+	issuers   map[*x509.Certificate]string
+
 	steps   int
 	refusal error // of the first path that reached the trust store
 }
 
+func newSearch(t *trustStore, chain []*x509.Certificate, now time.Time) *search {
+	s := &search{trust: t, now: now, bySubject: newTrustStore(chain).bySubject, issuers: map[*x509.Certificate]string{}}
+	for _, c := range chain {
+		s.issuers[c] = nameKey(c.RawIssuer)
+	}
+	return s
+}
+
 func (s *search) extend(path []*x509.Certificate) bool {
 	last := path[len(path)-1]
-	issuer := nameKey(last.RawIssuer)
+	issuer := s.issuers[last]
 	for _, anchor := range s.trust.bySubject[issuer] {
 		if s.signed(anchor, last) {
 			err := checkPath(anchor, path, s.now)
@@ -134,9 +145,8 @@ func (s *search) extend(path []*x509.Certificate) bool {
 			s.refusal = cmp.Or(s.refusal, err)
 		}
 	}
-	return len(path) <= maxIntermediates && slices.ContainsFunc(s.pool, func(c *x509.Certificate) bool {
-		return !slices.ContainsFunc(path, c.Equal) && nameKey(c.RawSubject) == issuer && s.signed(c, last) &&
-			s.extend(append(path, c))
+	return len(path) <= maxIntermediates && slices.ContainsFunc(s.bySubject[issuer], func(c *x509.Certificate) bool {
+		return !slices.Contains(path, c) && s.signed(c, last) && s.extend(append(path, c))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -51,12 +52,14 @@ func startWithLogins(t *testing.T, settings map[string]string) *Cluster {
 	return Start(t, Options{Controller: Go, Brokers: []Kind{Go, Go}, Settings: settings})
 }
 
-func TestNodesOutliveTheKDC(t *testing.T) {
-	realm := kdc.Start(t)
+// startWithKerberos returns when the brokers have their tickets.
+func startWithKerberos(t *testing.T) (c *Cluster, realm *kdc.KDC, keytab string) {
+	realm = kdc.Start(t)
 	t.Setenv("KAFKA_OPTS", realm.JavaOption())
 	t.Setenv("JAVA_TOOL_OPTIONS", realm.JavaOption())
-	jaas := kdc.JAAS(kdc.Service, realm.Keytab(t, kdc.Service))
-	c := startWithLogins(t, map[string]string{"sasl.kerberos.service.name": "kafka",
+	keytab = realm.Keytab(t, kdc.Service)
+	jaas := kdc.JAAS(kdc.Service, keytab)
+	c = startWithLogins(t, map[string]string{"sasl.kerberos.service.name": "kafka",
 		"listener.name.controller.gssapi.sasl.jaas.config": jaas, "listener.name.broker.gssapi.sasl.jaas.config": jaas})
 	eventually(t, "each broker to get a ticket for each listener", func(context.Context) error {
 		if n := strings.Count(realm.Log(), "TGS_REQ"); n < 4 {
@@ -64,7 +67,19 @@ func TestNodesOutliveTheKDC(t *testing.T) {
 		}
 		return nil
 	})
+	return c, realm, keytab
+}
+
+func TestNodesOutliveTheKDC(t *testing.T) {
+	c, realm, _ := startWithKerberos(t)
 	realm.Kill(t)
+	c.useNewConnections(t)
+}
+
+func TestNodesReplaceTicketsForAnOldKey(t *testing.T) {
+	c, realm, keytab := startWithKerberos(t)
+	realm.Rekey(t, kdc.Service, keytab+".new")
+	must(t, os.Rename(keytab+".new", keytab))
 	c.useNewConnections(t)
 }
 
