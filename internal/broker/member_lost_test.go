@@ -95,7 +95,7 @@ func (c *crashing) wantLeaderless(want ...string) {
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
-		c.Errorf("without a leader: got %q, want %q", got, want)
+		c.Fatalf("without a leader: got %q, want %q", got, want)
 	}
 }
 
