@@ -87,7 +87,7 @@ func (s *shareShard) Timeout(timer string) {
 	}
 }
 
-// dropOrphan returns the tombstone of a share partition, unless the metadata has its topic by now.
+// dropOrphan returns the tombstone of a share partition, unless its topic has arrived in the metadata.
 func (s *shareShard) dropOrphan(k sharestate.Key) *sharestate.Record {
 	if s.c.o.Image().TopicByID(k.TopicID) != nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/layout"
 )
 
-// A member names a log in a checkpoint before the log takes a record; see [Set.CreateAll]. So the checkpoints tell a
-// folder that was removed from one that never existed.
+// A member names a log in a checkpoint before the log takes a record; see [Set.CreateAll]. So the checkpoints
+// distinguish a folder that was removed from one that never existed.
 
 // Covers reports whether the directory with this id is online and lists the logs that it had in a broker epoch. A wiped
 // directory and an old copy do not.

@@ -238,7 +238,7 @@ func (p *Partition) checkEpoch(caller int32) error {
 	}
 }
 
-// setHighWatermark tells the log first. That waits for an append that has moved the log end but is not finished, so
+// setHighWatermark updates the log first. That waits for an append that has moved the log end but is not finished, so
 // readers never see a high watermark that the last stable offset or a flush has yet to catch up with.
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	log.UpdateHighWatermark(hw)
