@@ -13,7 +13,7 @@ import (
 // the logs of the directory are opened.
 func (s *Set) dropInherited(d *directory, folders []found) error {
 	if d.clean.Found {
-		return nil // a clean stop writes every line anew
+		return nil // a clean stop writes every line again
 	}
 	ended := map[checkpoint.TopicPartition]bool{}
 	for _, f := range folders {

@@ -19,8 +19,8 @@ import (
 	"tidemark/vfs/faultfs"
 )
 
-// The first log of partitionA has the offsets from oldStart to oldEnd, all from oldProducer in oldEpoch. It is compacted
-// up to oldDirty. Its heir has the same name.
+// The first log of partitionA has the offsets from oldStart to oldEnd, all from oldProducer in oldEpoch. It is
+// compacted up to oldDirty. Its heir has the same name.
 const (
 	oldStart, oldDirty, oldEnd = 13, 18, 20
 	oldProducer, oldEpoch      = 7, 2

@@ -114,7 +114,7 @@ func (w *world) stop(id int32, clean bool) folder {
 	return f
 }
 
-// survey returns what the broker would tell the controller about its log.
+// survey returns what the broker would report to the controller about its log.
 func (f folder) survey(sole bool) error {
 	dirs, err := logdir.Open(logdir.Options{FS: f.disk, Dirs: []string{"/data"}, Clock: f.w.clock})
 	f.w.must(err)
