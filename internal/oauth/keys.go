@@ -26,8 +26,8 @@ type Key struct {
 // ParseKeys reads a JSON Web Key Set. It skips the keys that cannot check a signature, because providers publish keys
 // for other purposes in the same set. The result may be empty.
 //
-// go-jose cannot be used: it holds keys and tokens to their standards, and some providers break those in ways that Kafka
-// accepts.
+// go-jose cannot be used: it holds keys and tokens to their standards, and some providers break those in ways that
+// Kafka accepts.
 func ParseKeys(data []byte) (Keys, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // maxSession keeps the lifetime of a session within the range of a time.Duration.
 const maxSession = 365 * 24 * time.Hour
 
-// Renewer is a SASL mechanism that gets its credentials from a third party, ahead of the logins. Its methods never wait.
+// Renewer is a SASL mechanism that gets credentials from a third party ahead of the logins. Its methods never wait.
 type Renewer interface {
 	// Expect replaces the addresses at which a login may become necessary.
 	Expect(addresses []string)
