@@ -91,8 +91,7 @@ type API struct {
 	table    *protocol.Table
 	handlers map[int16]handler
 	sessions *fetchSessions
-	// building holds, by API key, one token for each query that is being built.
-	building map[int16]chan struct{}
+	building builderLines
 	// creations tracks the automatic topic creations in progress.
 	creations creations
 	attempts  attempts // to create the internal topics of streams groups
@@ -118,8 +117,8 @@ type call struct {
 	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
 	waitsSince time.Time
 	waited     time.Duration
-	building   bool  // see becomeBuilder
-	repeated   int64 // see chargeRepeat
+	places     []func() // see becomeBuilder
+	repeated   int64    // see chargeRepeat
 	// unanswerable makes encode ignore the response, which may be nil, and close the connection.
 	unanswerable error
 }
@@ -152,11 +151,10 @@ func New(o Options) *API {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
-		building:  map[int16]chan struct{}{},
 		creations: creations{ends: map[string]chan struct{}{}}}
 	var built []protocol.Range
 	for _, h := range a.listenerHandlers() {
-		a.handlers[h.Key], a.building[h.Key] = h, make(chan struct{}, builders)
+		a.handlers[h.Key] = h
 		built = append(built, h.Range)
 	}
 	a.table = protocol.NewTable(o.Profile, built)

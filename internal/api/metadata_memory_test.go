@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/metadata"
+	"tidemark/internal/protocol"
 )
 
 // heldImage blocks every reader of the image until release is closed.
@@ -41,6 +42,33 @@ func TestFewMetadataResponsesAreBuiltAtOnce(t *testing.T) {
 		synctest.Wait()
 		if n := held.readers.Load(); n != clients {
 			t.Errorf("%d responses were built, want %d", n, clients)
+		}
+	})
+}
+
+func TestOneClientsQueriesDoNotBuryAnothers(t *testing.T) {
+	w := newWorld(t)
+	synctest.Test(t, func(t *testing.T) {
+		held := &heldImage{Metadata: w, release: make(chan struct{})}
+		w.Metadata = held
+		w.API = New(w.Options)
+		for range 100 {
+			go w.send(t.Context(), kmsg.NewPtrMetadataRequest())
+		}
+		synctest.Wait()
+		var answered atomic.Bool
+		go w.Handle(t.Context(), &protocol.Request{Header: protocol.RequestHeader{Key: 3, ClientID: new("other")},
+			Body: make([]byte, 4), Conn: w.conn}, func(protocol.Response) { answered.Store(true) })
+		for range 2 * builders {
+			synctest.Wait()
+			held.release <- struct{}{}
+		}
+		if synctest.Wait(); !answered.Load() {
+			t.Error("the other client still waits")
+		}
+		close(held.release)
+		if synctest.Wait(); len(w.building.lines) > 0 {
+			t.Errorf("lines are left: %v", w.building.lines)
 		}
 	})
 }

@@ -10,10 +10,6 @@ import (
 // A connection runs one at a time. If the memory budget has no room for the answer, it is dropped, and built again once
 // there is room. So a small answer never waits for memory, and a waiting client holds none.
 
-// builders is how many queries of one API key are built at a time. An answer takes several times its encoded size until
-// it is encoded.
-const builders = 4
-
 // query is like message, for a query.
 func query[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
 	return coordinatorQuery(key, minVersion, maxVersion, func(a *API, c *call, request Q) kmsg.Response {
@@ -53,27 +49,11 @@ func (a *API) answerQuery(c *call, build func() kmsg.Response) {
 }
 
 func (a *API) encodeQuery(c *call, build func() kmsg.Response) protocol.Response {
-	defer func() {
-		if c.building {
-			c.building = false
-			<-a.building[c.key()]
-		}
-	}()
+	defer c.stopBuilding()
 	if c.unanswerable != nil {
 		return c.encode(nil)
 	}
 	return c.encode(build())
-}
-
-// becomeBuilder waits until the answer of a query may be built. It returns false if the connection ends first.
-func (a *API) becomeBuilder(c *call) bool {
-	select {
-	case a.building[c.key()] <- struct{}{}:
-		c.building = true
-	case <-c.ctx.Done():
-		c.unanswerable = c.ctx.Err()
-	}
-	return c.building
 }
 
 // smallQuery is the size up to which a query for one name is no builder. Consumers send such queries, and a builder
@@ -83,7 +63,7 @@ const smallQuery = 16 << 10
 // answerEach answers the entries of a query, in their order. answer may call its second argument later and from any
 // goroutine. The first entries of all names run together; repeated ones follow singly, until they reach their limit.
 func answerEach[Q any, K comparable, R any](a *API, c *call, asked []Q, name func(Q) K, answer func(Q, func(R))) []R {
-	if (len(asked) > 1 || len(c.request.Body) > smallQuery) && !c.building && !a.becomeBuilder(c) {
+	if (len(asked) > 1 || len(c.request.Body) > smallQuery) && !a.becomeBuilder(c) {
 		return nil
 	}
 	answers, arrived := make([]R, len(asked)), make(chan struct{}, len(asked))
