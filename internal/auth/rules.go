@@ -34,7 +34,7 @@ func newRule(acl ACL) *rule {
 
 func (r *rule) compare(other *rule) int { return r.Compare(other.ACL) }
 
-// check is what a client wants to do.
+// check holds a client and the operation that it asks for.
 type check struct {
 	*Context
 	op     Operation

@@ -139,7 +139,7 @@ func withAdminConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, adminConnKey{}, c)
 }
 
-// noteHandling tells the connection of each request while its handler runs.
+// noteHandling marks the connection of each request while its handler runs.
 func noteHandling(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(adminConnKey{}).(*adminConn)

@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/config"
 )
 
-// Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests that are queued or in
-// progress (queued.max.request.bytes overrides this), a quarter for decompression, and an eighth for index pages and
+// Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests and their unsent
+// answers (queued.max.request.bytes overrides this), a quarter for decompression, and an eighth for index pages and
 // time steps. The last eighth is for fetch sessions.
 const (
 	requestShare    = 2 // each value divides the budget
@@ -53,7 +53,7 @@ func (b *Broker) freeStartGarbage() {
 	}
 }
 
-// queuedBytes returns the limit on the bytes of requests in memory.
+// queuedBytes returns the limit on the bytes of requests and answers in memory.
 func queuedBytes(c *config.Broker) int64 {
 	if c.QueuedMaxRequestBytes > 0 {
 		return c.QueuedMaxRequestBytes

@@ -24,7 +24,7 @@ const (
 // because a request keeps its memory while its answer waits.
 type budget struct {
 	now func() time.Time
-	// onWait, if set, is told how long each wait has taken.
+	// onWait, if set, is called with the duration of each wait.
 	onWait func(time.Duration)
 
 	mu                sync.Mutex // also guards the lanes and all claims
@@ -75,7 +75,7 @@ func (s *share) free(c *claim) {
 	delete(s.holders, c)
 }
 
-// makeRoom chooses holders that are behind, until n bytes would fit without them. The caller must evict them.
+// makeRoom chooses holders that do not keep pace, until n bytes would fit without them. The caller must evict them.
 func (s *share) makeRoom(n int64, now time.Time) (victims []*pace) {
 	missing := s.used + n - s.limit
 	for c, held := range s.holders {
@@ -117,7 +117,7 @@ func (c *claim) takeBelow(n, limit int64) bool {
 	return true
 }
 
-// reserve takes n bytes from the lane, if it has them and nobody waits. Otherwise the lane begins to make room.
+// reserve takes n bytes from the lane, if it has them and no claim waits. Otherwise the lane begins to make room.
 func (c *claim) reserve(n int64) bool {
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()

@@ -151,7 +151,7 @@ func TestStalledSenderGivesWay(t *testing.T) {
 		answered()
 		s.awaitClosed(t, StalledFrame)
 		<-sent
-		inPool.send([]byte{0}) // nobody needed its memory
+		inPool.send([]byte{0}) // no waiter needed its memory
 		inPool.receive()
 	}
 }
@@ -315,7 +315,7 @@ func TestAnswersWithoutReservationAreCounted(t *testing.T) {
 	})
 }
 
-// Behind a long poll, an answered request holds no memory, and unsent answers stop the reader.
+// While a long poll is parked, an answered request holds no memory, and unsent answers stop the reader.
 func TestRequestsBehindAParkedOne(t *testing.T) {
 	parked, handled := make(chan func(protocol.Response), 1), make(chan struct{}, 20)
 	s := start(t, func(_ context.Context, r *protocol.Request, reply func(protocol.Response)) {

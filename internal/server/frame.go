@@ -54,7 +54,7 @@ func (e *oversizedError) otherProtocol() string {
 
 // frameReader splits a stream into frames. A forged size must not take much memory, so a frame gets at most twice the
 // bytes that have arrived, or smallFrame. The exception saves producers a copy: a frame of up to upfront bytes gets all
-// its memory at once, if that keeps nobody waiting.
+// its memory at once, if the pool has plenty of room.
 type frameReader struct {
 	in      *bufio.Reader
 	limit   int32

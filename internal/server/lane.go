@@ -61,7 +61,7 @@ func (l *lane) watch(delay time.Duration) {
 
 func (l *lane) overfull() bool { return l.used > l.limit && len(l.holders) > 1 }
 
-// sweep closes as many of the holders that are behind as the waiters need.
+// sweep closes as many of the holders that do not keep pace as the waiters need.
 func (l *lane) sweep() {
 	l.budget.mu.Lock()
 	l.grant() // a waiter may have become urgent

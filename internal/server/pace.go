@@ -18,7 +18,7 @@ type pace struct {
 	evict func()
 
 	mu       sync.Mutex
-	due      time.Time     // from then on the client is behind; zero while the server does not wait for it
+	due      time.Time     // from then on the client does not keep pace; zero while the server does not wait for it
 	late     time.Duration // how much of paceGrace was used up when the last wait ended
 	finished int           // frames that needed the budget and came to their end
 }
@@ -50,7 +50,7 @@ func (p *pace) pause(now time.Time) (slow bool) {
 	return p.late > paceGrace*4/5
 }
 
-// resume begins a wait with at least half of the grace, so that a client that was behind can catch up.
+// resume begins a wait with at least half of the grace, so that a client that was slow can catch up.
 func (p *pace) resume(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,7 +15,7 @@ type peer struct {
 	principal protocol.Principal
 }
 
-// sender tells the connections of one application from those of others.
+// sender identifies the connections of one application.
 type sender struct {
 	peer
 	clientID string
@@ -34,7 +34,7 @@ type waiter struct {
 	claim    *claim
 	n        int64
 	sender   sender
-	urgentAt time.Time // before that, it lets others go first and has nobody closed
+	urgentAt time.Time // before that, it lets others go first and has no holder closed
 	finished int       // frames of its connection
 	granted  chan struct{}
 

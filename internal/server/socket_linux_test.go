@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"math/rand/v2"
+	"net"
 	"testing"
 	"time"
 )
@@ -33,4 +34,32 @@ func TestLargeAndSmallFrames(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Bytes that are too few to wake the reader still show that the client has not stalled.
+func TestFewBytesAreReadAtTheDeadline(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	sender := (&harness{addr: l.Addr().String()}).dial(t)
+	nc, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	s, into := newSocket(rawConn(nc)), make([]byte, largeRead)
+	sender.send([]byte("few"))
+	if _, err := s.Read(into); err != nil { // raises the threshold
+		t.Fatal(err)
+	}
+	sender.send([]byte("more"))
+	_ = nc.SetReadDeadline(time.Unix(1, 0))
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if n, err := s.Read(into); n > 0 && err == nil {
+			return
+		}
+	}
+	t.Error("the read times out although bytes have arrived")
 }
