@@ -221,7 +221,7 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	}
 	l, err := lockOpen(f)
 	if now, gone := os.Stat(name); err == nil && (gone != nil || !os.SameFile(l.info, now)) {
-		err = &LockedError{Name: name} // the last holder has removed the file, so this lock would not keep the next process out
+		err = &LockedError{Name: name} // the last holder has removed the file, so this lock keeps no process out
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
