@@ -51,8 +51,9 @@ type cutter struct {
 	builder record.Builder
 
 	// A cutter that works on one log has these.
-	keys *keyMatcher
-	left []leftKeys
+	keys   *keyMatcher
+	census keyCensus
+	left   []leftKeys
 }
 
 // Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
@@ -70,7 +71,8 @@ func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOpti
 		add, end := p.Progress("search", inspect.SizeBytes(p.FS, targets))
 		defer end()
 		for _, t := range targets {
-			one := &cutter{plan: p, CutOptions: which, keys: newKeyMatcher(t.Topic, which)}
+			keys := newKeyMatcher(t.Topic, which)
+			one := &cutter{plan: p, CutOptions: which, keys: keys, census: keyCensus{wanted: keys}}
 			if err := one.planLog(t, add); err != nil {
 				return err
 			}
@@ -144,6 +146,9 @@ func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
 		}
 	}
 	for _, d := range c.left {
+		if d.kind == undecoded && c.census.harmless() {
+			continue
+		}
 		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), inspect.SentenceStyle.Count(d.count, "key"),
 			d.first, d.reason)
 	}
@@ -183,6 +188,7 @@ func (c *cutter) search(t inspect.Target, s segmentFile) (n int, err error) {
 				c.leave("marker", "%s: offset %d is the marker that ends a transaction, and must stay", t.Name(), h.BaseOffset)
 			}
 			return c.eachCandidate(h, entry, func(r *record.Record) {
+				c.census.count(r)
 				if v := c.keys.judge(r); v.match {
 					n++
 					c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,

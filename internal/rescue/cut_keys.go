@@ -5,8 +5,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"reflect"
+	"maps"
 	"slices"
+	"strconv"
 
 	"tidemark/internal/schemas"
 	"tidemark/record"
@@ -19,7 +20,7 @@ type keyMatcher struct {
 	registry *schemas.Registry // nil if the user did not ask for decoding
 	keys     [][]byte
 	texts    []string // keys as single values
-	values   []any    // keys that are JSON, or have a schema themselves
+	values   []leaves // keys that are JSON, or have a schema themselves
 }
 
 // keyVerdict is the result of a comparison.
@@ -29,6 +30,9 @@ type keyVerdict struct {
 	// If the key may be a wanted one without matching, kind is that of the warning and reason says why and what to do.
 	kind, reason string
 }
+
+// undecoded is the kind of warning for keys that name a schema and were not compared.
+const undecoded = "undecoded"
 
 func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
 	m := &keyMatcher{topic: topic, plain: o.PlainKeys || isInternal(topic), registry: o.Schemas, keys: o.Keys}
@@ -52,71 +56,94 @@ func (m *keyMatcher) judge(r *record.Record) keyVerdict {
 	if m.plain || r.Key == nil {
 		return v
 	}
-	var header []byte
-	for _, h := range r.Headers {
-		if string(h.Key) == schemas.KeyHeader {
-			header = h.Value
-		}
-	}
+	header := keyHeader(r)
 	if m.registry != nil {
 		v.decoded = m.registry.Decode(m.topic, header, r.Key)
 	}
 	switch d := v.decoded; {
 	case v.match:
 	case m.registry == nil && (len(header) > 0 || schemas.NamesSchema(r.Key)):
-		v.kind, v.reason = "undecoded", "in a schema registry's wire format, so not compared; add --decode, or "+
+		v.kind, v.reason = undecoded, "in a schema registry's wire format, so not compared; add --decode, or "+
 			"--plain-keys if the topic has no schema"
 	case d == nil && len(header) > 0:
-		v.kind, v.reason = "undecoded", "not compared, because the header "+schemas.KeyHeader+" has an unknown form"
+		v.kind, v.reason = undecoded, "not compared, because the header "+schemas.KeyHeader+" has an unknown form"
 	case d != nil:
 		m.judgeDecoded(&v)
 	}
 	return v
 }
 
+func keyHeader(r *record.Record) (value []byte) {
+	for _, h := range r.Headers {
+		if string(h.Key) == schemas.KeyHeader {
+			value = h.Value
+		}
+	}
+	return value
+}
+
 // judgeDecoded matches the whole key, or its only value. One of several values does not identify the key: the number 17
 // may be a customer in one field and a shop in another.
 func (m *keyMatcher) judgeDecoded(v *keyVerdict) {
-	value, ok := parseJSON(v.decoded.JSON)
-	leaves := appendLeaves(nil, value)
-	holds := ok && slices.ContainsFunc(leaves, func(leaf string) bool { return slices.Contains(m.texts, leaf) })
+	key, ok := parseJSON(v.decoded.JSON)
+	holds := false
+	for _, value := range key {
+		holds = holds || slices.Contains(m.texts, value)
+	}
 	switch problem := cmp.Or(v.decoded.Error, v.decoded.Warning); {
-	case holds && len(leaves) == 1,
-		ok && slices.ContainsFunc(m.values, func(wanted any) bool { return reflect.DeepEqual(wanted, value) }):
+	case holds && len(key) == 1, ok && slices.ContainsFunc(m.values, key.equals):
 		v.match = true
 	case problem != "":
-		v.kind, v.reason = "undecoded", "not decoded, so not compared: "+problem+"; give the right --schemas, or select "+
+		v.kind, v.reason = undecoded, "not decoded, so not compared: "+problem+"; give the right --schemas, or select "+
 			"such records with --offset"
-	case holds:
-		v.kind, v.reason = "part-of-key", fmt.Sprintf("not removed, because only one of several fields matches; give the "+
+	case holds || slices.ContainsFunc(m.values, key.includes):
+		v.kind, v.reason = "part-of-key", fmt.Sprintf("not removed, because only some of the fields match; give the "+
 			"whole key with --key: %.200q", []byte(v.decoded.JSON))
 	}
 }
 
+// leaves holds the strings, numbers and booleans of a JSON value by their paths, without quotes. Nulls and quotes
+// depend on the schema: a new version adds optional fields, and Protobuf's 64-bit numbers appear as strings.
+type leaves map[string]string
+
 // parseJSON keeps numbers as they are written, because a float64 cannot tell large ids apart.
-func parseJSON(text []byte) (value any, ok bool) {
+func parseJSON(text []byte) (l leaves, ok bool) {
+	var value any
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	ok = json.Valid(text) && d.Decode(&value) == nil
-	return value, ok
+	if !json.Valid(text) || d.Decode(&value) != nil {
+		return nil, false
+	}
+	l = leaves{}
+	l.add("", value)
+	return l, true
 }
 
-// appendLeaves appends the strings, numbers and booleans in a JSON value, without quotes.
-func appendLeaves(leaves []string, value any) []string {
+func (l leaves) add(path string, value any) {
 	switch value := value.(type) {
 	case nil:
 	case []any:
-		for _, item := range value {
-			leaves = appendLeaves(leaves, item)
+		for i, item := range value {
+			l.add(path+"["+strconv.Itoa(i)+"]", item)
 		}
 	case map[string]any:
-		for _, item := range value {
-			leaves = appendLeaves(leaves, item)
+		for name, item := range value {
+			l.add(path+strconv.Quote(name), item)
 		}
 	default:
-		leaves = append(leaves, fmt.Sprint(value))
+		l[path] = fmt.Sprint(value)
 	}
-	return leaves
+}
+
+func (l leaves) equals(other leaves) bool { return maps.Equal(l, other) }
+
+func (l leaves) includes(part leaves) bool {
+	for path, value := range part {
+		if own, ok := l[path]; !ok || own != value {
+			return false
+		}
+	}
+	return len(part) > 0
 }
 
 // leftKeys counts the keys of one log that got a warning of one kind.

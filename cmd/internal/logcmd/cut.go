@@ -19,7 +19,7 @@ record must match both.
 Keys that were written with a schema registry need --decode, which works as in "tidemark log
 cat". --key then takes the key's JSON as cat shows it, or the only value in it: customer-17
 matches "customer-17" and {"id":"customer-17"}. A line that begins with "left:" reports keys
-that could not be compared, and keys in which the value is only one field of several.
+that could not be compared, and keys that have more fields than you gave.
 
 All other records keep their offsets, and consumers skip the gaps as in a compacted topic. The
 log end, compression, producers' sequence numbers and transactions stay as they are. In a

@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -36,6 +37,11 @@ func wireKey(id byte, payload string) record.Record {
 
 func TestCutDecodesKeys(t *testing.T) {
 	const avro = "\x16customer-17"
+	var hashes []record.Record
+	for i := range 1000 {
+		sum := sha256.Sum256([]byte{byte(i), byte(i >> 8)})
+		hashes = append(hashes, record.Record{Key: sum[:]})
+	}
 	dir := withKeys(t, map[string][]record.Record{
 		"people": {wireKey(1, avro), wireKey(1, "\x18customer-170"), wireKey(2, avro), {Key: []byte("customer-17")}, {},
 			wireKey(3, `{"id": "customer-17"}`), wireKey(3, `{"id":9007199254740993}`), wireKey(3, `{"id":9007199254740992}`)},
@@ -43,7 +49,11 @@ func TestCutDecodesKeys(t *testing.T) {
 			Headers: []record.RecordHeader{{Key: []byte("__key_schema_id"), Value: wireKey(1, "").Key}}}},
 		"pairs":   {wireKey(3, `{"shop":3,"id":"customer-17"}`)},
 		"broken":  {wireKey(9, avro), wireKey(1, "\x7f")},
-		"numbers": {{Key: binary.BigEndian.AppendUint64(nil, 1<<30)}},
+		"numbers": {{Key: binary.BigEndian.AppendUint64(nil, 1<<30)}, {Key: binary.BigEndian.AppendUint64(nil, 1<<30+1)}},
+		"short":   {wireKey(1, "\x04ab"), wireKey(2, "\x04ab")},
+		"hashes":  hashes,
+		"changed": append(slices.Clone(hashes), wireKey(1, avro)),
+		"forms":   {wireKey(3, `{"id":"17"}`), wireKey(3, `{"id":17,"shop":null}`), wireKey(3, `{"shop":17}`)},
 		// The keys of committed offsets begin like the wire format.
 		"__consumer_offsets": {{Key: []byte("\x00\x01\x00\x07billing")}},
 	})
@@ -66,8 +76,19 @@ func TestCutDecodesKeys(t *testing.T) {
 		{"pairs", "--decode --key customer-17", nil, []string{"part-of-key"}},
 		{"pairs", `--decode --key {"id":"customer-17","shop":3}`, []int64{0}, nil},
 		{"broken", "--decode --key customer-17", nil, []string{"undecoded"}},
-		{"numbers", "--key customer-17", nil, []string{"undecoded"}},
-		{"numbers", "--plain-keys --key customer-17", nil, nil},
+		{"pairs", `--decode --key {"id":"customer-17"}`, nil, []string{"part-of-key"}},
+		{"pairs", `--decode --key {"id":"customer-18","shop":3}`, nil, nil},
+		{"forms", `--decode --key {"id":17}`, []int64{0, 1}, nil},
+		{"numbers", "--key customer-17", nil, nil},
+		{"numbers", "--decode --key customer-17", nil, nil},
+		{"numbers", "--key-base64 AAAAAEAAAAA=", []int64{0}, nil},
+		{"numbers", "--key 10001", nil, []string{"undecoded"}},
+		{"numbers", "--plain-keys --key 10001", nil, nil},
+		{"short", "--key ab", nil, []string{"undecoded"}},
+		{"short", "--key-base64 AAAAAAEEYWI=", []int64{0}, []string{"undecoded"}},
+		{"hashes", "--key customer-17", nil, nil},
+		{"hashes", "--decode --key customer-17", nil, nil},
+		{"changed", "--key customer-17", nil, []string{"undecoded"}},
 		{"__consumer_offsets", "--key customer-17", nil, nil},
 	} {
 		out, errs, _ := callLog(t, "cut --json --topic "+c.topic+" "+c.flags, dir)
