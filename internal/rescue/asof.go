@@ -45,6 +45,8 @@ type rewind struct {
 	namedMs map[string]int64 // when each topic got its name, if the metadata log still says so
 	reused  map[string]bool  // names that another topic had before
 	later   laterProducers
+	// settledMs is a time of modification up to which a segment holds no batch from after TimeMs.
+	settledMs int64
 
 	metadata *logCopy          // nil without a metadata log
 	changes  []metadata.Record // follow its copy
@@ -58,7 +60,7 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 			return err
 		}
 		for _, prepare := range []func() error{r.node.checkOneNode, r.node.checkFinished, r.planTarget, r.readMetadata,
-			r.findLogs, r.findLaterProducers, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
+			r.findLogs, r.findLaterProducers, r.findSettled, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
 			if err := prepare(); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"math"
+	"slices"
 
 	"tidemark/internal/batchlog"
 	"tidemark/internal/coordinator"
@@ -104,14 +105,31 @@ func (c *logCopy) findEnd(l *storedLog, offset int64, include func(record.Header
 	return err
 }
 
+// fileClockSlackMs allows for file systems whose times are coarse, or come from the clock of another machine.
+const fileClockSlackMs = 10 * 60 * 1000
+
+// findSettled sets r.settledMs. Some archives give all files one time in the past; the metadata log shows that, since
+// its records have the broker's time.
+func (r *rewind) findSettled() error {
+	if r.settledMs = math.MinInt64; r.node.stored == nil {
+		return nil
+	}
+	segments, err := listSegments(r.FS, r.node.home.metadataFolder().path)
+	lastMs := r.node.stored.Image.TimestampMs()
+	if slices.ContainsFunc(segments, func(s segmentFile) bool { return s.modifiedMs > lastMs-fileClockSlackMs }) {
+		r.settledMs = r.TimeMs - fileClockSlackMs
+	}
+	return err
+}
+
 // searchStart returns an offset below which nothing suggests that a batch came after the time.
 func (r *rewind) searchStart(c *logCopy, l *storedLog) (int64, error) {
-	if r.later.any() { // no index leads to a producer's batches
-		return 0, nil
-	}
 	from, err := l.endOfEpoch(c.epoch)
 	if err != nil {
 		return 0, err
+	}
+	if r.later.any() { // no index leads to a producer's batches
+		from = min(from, firstWrittenAfter(l.segments, r.settledMs))
 	}
 	later, found, err := l.OffsetForTimeOnce(min(r.TimeMs, math.MaxInt64-1)+1, nil)
 	if from = min(from, l.EndOffset()); found || err != nil {

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/sharestate"
 	"tidemark/record"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 func newDisk() disk { return disk{vfs.NewMem(), []string{"/a"}, "1"} }
@@ -80,6 +81,45 @@ func TestAsOfEndsBeforeALaterProducerID(t *testing.T) {
 		same(t, "ends", map[string]int64{"t": 1}, d.endsAsOf(t, AsOfOptions{TimeMs: timeMs, KeepLate: late}))
 	}
 	same(t, "next producer id", d.nextProducerID(t), d.copiedTo("/copy").nextProducerID(t))
+}
+
+func TestAsOfSeeksLaterProducersOnlyInLaterSegments(t *testing.T) {
+	const early = 40 // several segments
+	d, timeMs := newDisk(), int64(0)
+	d.fs.(*vfs.Mem).SetClock(time.Now)
+	d.serve(t, startTidemark, func(c *client) {
+		c.create("t", 1)
+		plain := connect(t, c.addr, kgo.DisableIdempotentWrite())
+		defer plain.Close()
+		for range early {
+			plain.produceDated("t", -time.Hour)
+		}
+		timeMs = mark()
+		for range 20 {
+			c.produceDated("t", -time.Hour)
+		}
+	})
+	segments, err := listSegments(d.fs, d.folder(t, "t").path)
+	check(t, err)
+	reads := func() (n int) {
+		counted := d.on(faultfs.Wrap(d.fs, faultfs.Func(func(op faultfs.Op, name string) error {
+			if op == faultfs.ReadAt && name == segments[0].path(layout.Log) {
+				n++
+			}
+			return nil
+		})))
+		same(t, "ends", map[string]int64{"t": early}, counted.endsAsOf(t, AsOfOptions{TimeMs: timeMs}))
+		return n
+	}
+	recent := reads()
+	for _, s := range segments {
+		if s.limit <= early {
+			check(t, d.fs.Chtimes(s.path(layout.Log), time.Now().Add(-time.Hour)))
+		}
+	}
+	if old := reads(); old >= recent {
+		t.Errorf("a segment from long before the time is read %d times, a recent one %d times", old, recent)
+	}
 }
 
 func TestAsOfEndsBeforeALaterProducerEpoch(t *testing.T) {

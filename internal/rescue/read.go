@@ -23,6 +23,7 @@ type segmentFile struct {
 	dir         string
 	base, limit int64 // limit is the next base offset, or batchlog.NoLimit
 	size        int64
+	modifiedMs  int64
 }
 
 func (s segmentFile) path(suffix string) string {
@@ -46,9 +47,20 @@ func listSegments(fsys vfs.FS, dir string) (segments []segmentFile, err error) {
 		if n := len(segments); n > 0 {
 			segments[n-1].limit = base
 		}
-		segments = append(segments, segmentFile{dir: dir, base: base, limit: batchlog.NoLimit, size: info.Size()})
+		segments = append(segments, segmentFile{dir: dir, base: base, limit: batchlog.NoLimit, size: info.Size(),
+			modifiedMs: info.ModTime().UnixMilli()})
 	}
 	return segments, nil
+}
+
+// firstWrittenAfter returns the base offset of the first segment whose file changed after a time, or else of the last.
+func firstWrittenAfter(segments []segmentFile, timeMs int64) (base int64) {
+	for _, s := range segments {
+		if base = s.base; s.modifiedMs > timeMs {
+			break
+		}
+	}
+	return base
 }
 
 func sizeOf(segments []segmentFile) (bytes int64) {
