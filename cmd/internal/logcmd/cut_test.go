@@ -35,29 +35,36 @@ func wireKey(id byte, payload string) record.Record {
 	return record.Record{Key: append([]byte{0, 0, 0, 0, id}, payload...)}
 }
 
-func TestCutDecodesKeys(t *testing.T) {
-	const avro = "\x16customer-17"
+// avroKey is the string customer-17 in Avro.
+const avroKey = "\x16customer-17"
+
+func withKeysOfEveryKind(t *testing.T) string {
 	var hashes []record.Record
 	for i := range 1000 {
 		sum := sha256.Sum256([]byte{byte(i), byte(i >> 8)})
 		hashes = append(hashes, record.Record{Key: sum[:]})
 	}
-	dir := withKeys(t, map[string][]record.Record{
-		"people": {wireKey(1, avro), wireKey(1, "\x18customer-170"), wireKey(2, avro), {Key: []byte("customer-17")}, {},
+	return withKeys(t, map[string][]record.Record{
+		"people": {wireKey(1, avroKey), wireKey(1, "\x18customer-170"), wireKey(2, avroKey),
+			{Key: []byte("customer-17")}, {},
 			wireKey(3, `{"id": "customer-17"}`), wireKey(3, `{"id":9007199254740993}`), wireKey(3, `{"id":9007199254740992}`)},
-		"headed": {{Key: []byte(avro),
+		"headed": {{Key: []byte(avroKey),
 			Headers: []record.RecordHeader{{Key: []byte("__key_schema_id"), Value: wireKey(1, "").Key}}}},
 		"pairs":   {wireKey(3, `{"shop":3,"id":"customer-17"}`)},
-		"broken":  {wireKey(9, avro), wireKey(1, "\x7f")},
+		"broken":  {wireKey(9, avroKey), wireKey(1, "\x7f")},
 		"numbers": {{Key: binary.BigEndian.AppendUint64(nil, 1<<30)}, {Key: binary.BigEndian.AppendUint64(nil, 1<<30+1)}},
 		"short":   {wireKey(1, "\x04ab"), wireKey(2, "\x04ab")},
 		"hashes":  hashes,
-		"changed": append(slices.Clone(hashes), wireKey(1, avro)),
+		"changed": append(slices.Clone(hashes), wireKey(1, avroKey)),
 		"forms":   {wireKey(3, `{"id":"17"}`), wireKey(3, `{"id":17,"shop":null}`), wireKey(3, `{"shop":17}`)},
 		// The keys of committed offsets begin like the wire format.
 		"__consumer_offsets": {{Key: []byte("\x00\x01\x00\x07billing")}},
 	})
-	wire := base64.StdEncoding.EncodeToString(wireKey(1, avro).Key)
+}
+
+func TestCutDecodesKeys(t *testing.T) {
+	dir := withKeysOfEveryKind(t)
+	wire := base64.StdEncoding.EncodeToString(wireKey(1, avroKey).Key)
 	for _, c := range []struct {
 		topic, flags string
 		removed      []int64
