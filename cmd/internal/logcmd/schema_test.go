@@ -65,7 +65,7 @@ func namesIn(v any, names map[string]bool) {
 
 // rarelySeen lists documented fields that the directories in this test do not produce.
 var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
-	"tiered", "decodedKey", "decodedValue", "record", "fields"}
+	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
