@@ -24,7 +24,7 @@
 //
 // Unless its comment says otherwise, any method may be called from any goroutine. The lock order is Log.flushMu,
 // deletionQueues.renameMu, Log.mu, Reader.truncateMu, maxima.mu, and then the locks of lower packages.
-// Options.Background and Options.After are called without a lock; Clock, Rand and Failed may be called with one.
+// Options.Background, After and Retract are called without a lock; Clock, Rand and Failed may be called with one.
 //
 // # Durability
 //

@@ -70,6 +70,9 @@ func (l *Log) Scrub(budget int64) (read int64, done bool, err error) {
 	if l.closed.Load() {
 		return 0, true, ErrClosed
 	}
+	if l.HasHoles() {
+		return 0, true, nil // a new seal would remove their evidence
+	}
 	v := l.view.Load()
 	for _, s := range v.segments[:len(v.segments)-1] {
 		_, unreadable := l.scrub.unreadable.Load(s.BaseOffset())

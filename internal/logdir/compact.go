@@ -20,12 +20,14 @@ func (s *Set) newCleaner() *cleaner.Cleaner {
 // Cleaner returns the log cleaner, which runs from the end of [Set.Load] until [Set.Close].
 func (s *Set) Cleaner() *cleaner.Cleaner { return s.cleaner }
 
-// cleanable returns the logs that are online and on disk.
+// cleanable returns the logs that are online and on disk. It leaves out logs with holes, because compaction would remove
+// their evidence.
 func (s *Set) cleanable(onlyCompacted bool) (out []cleaner.Partition) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for tp, e := range s.logs {
-		if e.dir.failure == nil && e.memory == nil && (!onlyCompacted || e.log.Config().CleanupPolicy.Compact()) {
+		if e.dir.failure == nil && e.memory == nil && !e.log.HasHoles() &&
+			(!onlyCompacted || e.log.Config().CleanupPolicy.Compact()) {
 			out = append(out, cleaner.Partition{Name: tp, Log: e.log, Dir: e.dir.path})
 		}
 	}

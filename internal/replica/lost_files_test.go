@@ -171,7 +171,8 @@ func TestHolesWaitForARole(t *testing.T) {
 			w, f := stopWithSegments(t, true)
 			c.lose(f)
 			w.start(1, f.disk)
-			if w.stop(1, true).survey(false) == nil {
+			_, _, err := w.nodes[1].p.log.Scrub(1 << 30)
+			if w.must(err); w.stop(1, true).survey(false) == nil {
 				t.Error("the second start takes the log for whole")
 			}
 			w.elect(1, 1)
