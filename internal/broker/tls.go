@@ -119,7 +119,8 @@ func (l *tlsListener) handshake(ctx context.Context, plain net.Conn) (net.Conn, 
 		principal.Name, err = current.User(certificate)
 	}
 	client, _ := netip.ParseAddrPort(plain.RemoteAddr().String()) // a listener accepts only TCP
-	login := auth.Login{Listener: l.Name, Client: client, Mechanism: "SSL", User: certificate.Subject.String()}
+	login := auth.Login{Listener: l.Name, Client: client, Mechanism: "SSL",
+		User: keystore.DescribeName(certificate.Subject)}
 	if err != nil {
 		l.audit.LoginRefused(login, err.Error())
 		return nil, protocol.Anonymous, err

@@ -71,6 +71,11 @@ func (l nameLimits) check(c *x509.Certificate) error {
 	if len(l) == 0 {
 		return nil
 	}
+	for name := range extensionOf(c, extAlternativeNames).children {
+		if name.tag == 0 { // the list ends here, but crypto/x509 reads on, and its names count for the host
+			return errors.New("has a malformed alternative name, so name constraints cannot be applied")
+		}
+	}
 	names := constrainedNames(c)
 	for _, limits := range l {
 		if len(names)*(len(limits.permitted)+len(limits.excluded)) > maxComparisons {
@@ -124,7 +129,7 @@ func (base generalName) excludes(name generalName) bool {
 	case kindDirectory:
 		return strings.HasPrefix(name.loose, base.loose)
 	case kindDNS:
-		return base.value == "" || base.permits(name) || matchesHost(name.value, base.value)
+		return base.value == "" || base.permits(name) || reaches(name.value, base.value)
 	case kindURI:
 		return name.host() == "" || base.permits(name)
 	case kindEmail, kindIP:
@@ -132,6 +137,16 @@ func (base generalName) excludes(name generalName) bool {
 	default:
 		return true
 	}
+}
+
+// reaches reports whether a DNS name with asterisks can stand for a host in a subtree.
+func reaches(pattern, subtree string) bool {
+	domain, onlyBelow := strings.CutPrefix(subtree, ".")
+	start := len(pattern) // of the labels that correspond to the domain, with the dot before them
+	for range strings.Count(domain, ".") + 1 {
+		start = strings.LastIndexByte(pattern[:max(start, 0)], '.')
+	}
+	return (start >= 0 || !onlyBelow) && matchesHost(pattern[start+1:], domain)
 }
 
 // host returns the host of a URI, or "". A subtree of URIs is only a host.

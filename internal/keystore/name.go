@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"cmp"
+	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
@@ -29,6 +30,16 @@ type attributeSET []attribute
 func distinguishedName(der []byte) (string, error) {
 	parts, err := nameParts(der)
 	return strings.Join(parts, ","), err
+}
+
+// DescribeName formats a name that a stranger may have chosen. The work of pkix.Name.String grows with the square of
+// the number of attributes, and takes seconds for those that fit into a handshake.
+func DescribeName(name pkix.Name) string {
+	const maxAttributes = 64
+	if len(name.Names) > maxAttributes {
+		return fmt.Sprintf("(a name with %d attributes)", len(name.Names))
+	}
+	return name.String()
 }
 
 // nameParts returns the parts of a name in the form and order of RFC 2253, which puts the last one first.

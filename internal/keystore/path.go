@@ -22,7 +22,7 @@ func checkPath(anchor *x509.Certificate, path []*x509.Certificate, now time.Time
 		if err := w.step(c, i == 0); err != nil && i == 0 {
 			return fmt.Errorf("it %w", err)
 		} else if err != nil {
-			return fmt.Errorf("its issuer %.100q %w", c.Subject, err)
+			return fmt.Errorf("its issuer %.100q %w", DescribeName(c.Subject), err)
 		}
 	}
 	return nil

@@ -152,8 +152,8 @@ func (t *turns) Read(p []byte) (int, error) {
 
 // describeRefusal names a refused certificate. Names are cut, because the peer can choose them.
 func describeRefusal(role string, leaf *x509.Certificate, reason error) string {
-	return fmt.Sprintf("%s certificate %.200q from issuer %.200q is refused: %.400s", role, leaf.Subject, leaf.Issuer,
-		reason)
+	return fmt.Sprintf("%s certificate %.200q from issuer %.200q is refused: %.400s", role,
+		DescribeName(leaf.Subject), DescribeName(leaf.Issuer), reason)
 }
 
 // User returns the user name for a client certificate. It fails if no mapping rule applies.
