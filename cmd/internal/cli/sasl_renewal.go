@@ -42,7 +42,7 @@ type kept[T any] struct {
 	due     time.Time
 	wake    chan struct{} // due has changed
 	attempt chan struct{} // closed when the running or next fetch has ended
-	used    bool          // since the last fetch
+	used    bool          // since the last fetch that replaced the credential or found it expired
 
 	fetched, warned time.Time
 	err             error         // of the last fetch
@@ -158,7 +158,7 @@ var errExpired = errors.New("the new one has expired already, or does not state 
 // record stores the result of a fetch and plans the next one. The caller holds mu.
 func (k *keeper[T]) record(name string, e *kept[T], c credential[T], err error) {
 	now := time.Now()
-	e.fetched, e.err, e.used = now, err, false
+	e.fetched, e.err = now, err
 	close(e.attempt)
 	e.attempt = make(chan struct{})
 	if err == nil && (now.Before(c.expires) || !now.Before(e.expires)) { // the other node has the last word on its end
@@ -168,7 +168,7 @@ func (k *keeper[T]) record(name string, e *kept[T], c credential[T], err error) 
 		if e.backoff > 0 {
 			k.log.Info("renewed the login at other nodes", "credential", name, "expires", e.expires)
 		}
-		e.backoff, e.warned = 0, time.Time{}
+		e.backoff, e.warned, e.used = 0, time.Time{}, false
 		e.due = now.Add(max(time.Duration(float64(c.expires.Sub(now))*k.window), minRenewalPause))
 		return
 	}
@@ -176,6 +176,8 @@ func (k *keeper[T]) record(name string, e *kept[T], c credential[T], err error) 
 	left := max(e.expires.Sub(now), 0)
 	if left > 0 {
 		e.backoff = min(e.backoff, max(left/4, minRenewalPause))
+	} else {
+		e.used = false
 	}
 	e.due = now.Add(e.backoff)
 	if now.Sub(e.warned) >= warningPause && k.life.Err() == nil {

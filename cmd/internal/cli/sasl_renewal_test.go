@@ -140,3 +140,17 @@ func TestCredentialOfADepartedNodeIsDropped(t *testing.T) {
 		}
 	})
 }
+
+func TestFailedRenewalKeepsTheCredentialOfAnUnexpectedNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newThirdParty(t)
+		p.loginAtOnce("a", "a@0")
+		p.at(1, "fail")
+		p.loginAtOnce("a", "a@0")
+		p.at(90, "fail")
+		p.loginAtOnce("a", "a@0")
+		if p.at(102, "fail"); len(p.entries) > 0 {
+			t.Error("an expired credential that nothing needs is still renewed")
+		}
+	})
+}
