@@ -168,9 +168,8 @@ func (n *Node) checkInterBrokerLogin() error {
 // It leaves out the keys that [Node.Unknown] and [Node.IgnoredJAAS] report.
 func (n *Node) MisdirectedKeys() []string {
 	var prefixes []string
-	// A broker connects to the listener of its controllers without having it.
-	for _, name := range append(listenerNames(n.broker.Listeners), n.remoteControllers()...) {
-		settings := n.OfListener(name)
+	for _, l := range n.broker.Listeners {
+		settings := n.OfListener(l.Name)
 		prefixes = append(prefixes, settings.OwnKey(""))
 		for _, mechanism := range settings.List(MechanismsKey) {
 			prefixes = append(prefixes, settings.OfMechanism(mechanism).OwnKey(""))

@@ -10,13 +10,6 @@ func (n *Node) RemoteListener(name string) Listener {
 	return Listener{Name: name, Protocol: protocols[name]}
 }
 
-func (n *Node) remoteControllers() []string {
-	if !BrokerOnly(n.static) {
-		return nil
-	}
-	return n.broker.ControllerListenerNames
-}
-
 // SASL returns all sasl.* settings without their prefixes, as a client would have them. They may hold secrets.
 func (s ListenerSettings) SASL() map[string]string {
 	settings := map[string]string{}
