@@ -59,8 +59,8 @@ type Options struct {
 	// locked during the call, so Failed must not call back into it.
 	Failed func(error)
 
-	// Save, if set, is called when the recovery point has moved past damage. The caller should checkpoint it soon,
-	// because Kafka's recovery deletes everything from the first damage on. No lock is held during the call.
+	// Save, if set, is called when the recovery point has moved past damage, or past a leader's gap. The caller should
+	// checkpoint it, because a recovery may delete everything from there on. No lock is held during the call.
 	Save func()
 	// Retract, if set, is called before the first append after Open or a truncation. It must durably lower whatever the
 	// checkpoints say beyond the present state of the log, or they would seem to describe the new records. If it fails,

@@ -23,7 +23,11 @@ func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 		if err := l.rewindFor(w.first, leaderStart); err != nil {
 			return err
 		}
+		end := l.EndOffset()
 		if err := l.storeReplicated(&w); err != nil {
+			return err
+		}
+		if err := l.secureGap(end); err != nil {
 			return err
 		}
 		batches = batches[len(w.bytes):]
@@ -31,6 +35,20 @@ func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 	if start := min(leaderStart, l.EndOffset()); start > l.StartOffset() {
 		return l.SetStartOffset(start)
 	}
+	return nil
+}
+
+// secureGap saves a recovery point beyond a gap of the leader, if a write at end has put that gap between two segments.
+// After a crash it would otherwise look like lost records; see firstLostInCrash.
+func (l *Log) secureGap(end int64) error {
+	base := l.ActiveBaseOffset()
+	if base <= end || l.cfg.Load().CleanupPolicy.Compact() || l.o.Save == nil {
+		return nil
+	}
+	if err := l.flushTo(base, false); err != nil {
+		return err
+	}
+	l.o.Save()
 	return nil
 }
 
@@ -141,7 +159,7 @@ func (l *Log) cutAfterCrash() error {
 }
 
 // firstLostInCrash looks above the recovery point for damage, and for a gap between segments that compaction cannot
-// explain.
+// explain, not even under an earlier cleanup policy.
 func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 	v := l.view.Load()
 	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
@@ -152,7 +170,8 @@ func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
 				return d.From, true, nil
 			}
 		}
-		if s == v.active() || v.segments[i+1].BaseOffset() <= l.o.RecoveryPoint || l.cfg.Load().CleanupPolicy.Compact() {
+		if s == v.active() || v.segments[i+1].BaseOffset() <= max(l.o.RecoveryPoint, l.o.FirstDirty) ||
+			l.cfg.Load().CleanupPolicy.Compact() {
 			continue
 		}
 		size, err := s.Size()

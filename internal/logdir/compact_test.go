@@ -232,3 +232,28 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 		}
 	}
 }
+
+// The topic is no longer compacted when the broker is killed, and the recovery point lies below the compacted part.
+func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
+	disk := vfs.NewMem()
+	o := testOptions(disk, &byHand{}, "/one")
+	o.Replicated, o.Settings.Cleaner = true, cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
+	s := openSet(t, o)
+	config := smallSegments()
+	config.CleanupPolicy = commitlog.CleanupCompact
+	log, err := s.Create(partitionA, [16]byte{1}, config)
+	must(t, err)
+	for _, key := range "abbbbbbbbbbbbbbbbbbbbbbb" {
+		appendKey(t, log, string(key), strings.Repeat("v", 100))
+		must(t, log.Roll())
+	}
+	if log.UpdateHighWatermark(log.EndOffset()); !s.Cleaner().Pass(t.Context()) {
+		t.Fatal("not compacted")
+	}
+	o = testOptions(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1), &byHand{}, "/one")
+	o.Replicated = true
+	recovered, err := openSet(t, o).Log(partitionA)
+	if must(t, err); recovered.EndOffset() != log.EndOffset() {
+		t.Errorf("the log ends at %d, but had reached %d", recovered.EndOffset(), log.EndOffset())
+	}
+}

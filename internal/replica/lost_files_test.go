@@ -255,3 +255,20 @@ func TestReplicaIgnoresAStartOffsetBeyondItsEnd(t *testing.T) {
 		t.Errorf("the replica has %d of 38 batches", got)
 	}
 }
+
+// The follower's segments end at a gap of its leader, and it is the last replica in sync when it is killed.
+func TestCopiedGapsAreNoLossesOfACrash(t *testing.T) {
+	w, f := stopWithSegments(t, true)
+	leader := w.stop(0, true)
+	leader.remove(leader.path(1, ""))
+	w.elect(0, 0)
+	w.start(0, leader.disk)
+	f.remove("/data/a-0/0")
+	w.start(1, f.disk)
+	w.run(1)
+	w.elect(1, 1)
+	w.crash(1, 1)
+	if end := w.nodes[1].p.log.EndOffset(); end != 38*5 {
+		t.Errorf("the log ends at %d", end)
+	}
+}
