@@ -86,6 +86,6 @@ func (s *Set) discard(tp checkpoint.TopicPartition, e *entry) error {
 		return &OfflineError{Dir: e.dir.path, Cause: err}
 	}
 	e.log.SetDir(renamed)
-	s.keepDeleted(e.dir, renamed)
+	s.keepDeleted(e.dir, tp, renamed)
 	return nil
 }

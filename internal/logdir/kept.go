@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/vfs"
 )
@@ -34,16 +35,16 @@ type keptFolder struct {
 
 // keepDeleted removes the folder of a deleted partition after tidemark.deleted.topics.keep.ms, or as soon as its disk
 // runs out of space. Until then, "tidemark log undelete" can restore it.
-func (s *Set) keepDeleted(d *directory, folder string) {
+func (s *Set) keepDeleted(d *directory, tp checkpoint.TopicPartition, folder string) {
 	c := s.settings()
 	delay := c.DeleteDelay
 	if c.KeepDeleted != nil {
 		delay = *c.KeepDeleted
 	}
-	s.removeLater(d, folder, s.removalDelay(d, delay))
+	s.removeLater(d, tp, folder, s.removalDelay(d, delay))
 }
 
-func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
+func (s *Set) removeLater(d *directory, tp checkpoint.TopicPartition, folder string, delay time.Duration) {
 	k, f := &s.kept, &keptFolder{dir: d, path: folder}
 	k.mu.Lock()
 	place := k.waiting.PushBack(f)
@@ -51,6 +52,7 @@ func (s *Set) removeLater(d *directory, folder string, delay time.Duration) {
 		k.mu.Lock()
 		k.waiting.Remove(place)
 		k.mu.Unlock()
+		s.retractDeleted(d, tp)
 		if err := removeFolder(s.opts.FS, folder); err != nil {
 			s.fail(d, fmt.Errorf("remove deleted partition: %w", err))
 		}

@@ -220,7 +220,7 @@ func (s *Set) createCopy(tp checkpoint.TopicPartition, d *directory, a Assignmen
 		}
 	}
 	if err != nil {
-		s.removeLater(d, f.path(), 0)
+		s.removeLater(d, tp, f.path(), 0)
 		return nil, fmt.Errorf("create a copy of %s: %w", tp, err)
 	}
 	return log, nil

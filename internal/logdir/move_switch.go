@@ -39,7 +39,7 @@ func (s *Set) switchToCopy(m *move) error {
 		return err
 	}
 	from, to := original.dir, m.copy.dir
-	s.removeLater(from, original.log.Dir(), s.removalDelay(from, s.settings().DeleteDelay))
+	s.removeLater(from, m.tp, original.log.Dir(), s.removalDelay(from, s.settings().DeleteDelay))
 	s.cleaner.Moved(m.tp, from.path, to.path)
 	s.opts.Logger.Info("partition moved", "partition", m.tp.String(), "from", from.path, "to", to.path)
 	// An error takes the directory offline, or the periodic task repeats the work.

@@ -11,7 +11,7 @@ import (
 // log has that name. One rule keeps that right, however the earlier log or its last records went away: before a folder
 // is made, and before a log grows again, no line on the disk says more than is true of that log.
 //
-// So deletions and truncations write no checkpoint. They work on a full disk, and any number of them share one rewrite.
+// So deletions and truncations need no checkpoint. They work on a full disk, and any number of them share one rewrite.
 
 // checkpointFile is one of the four files with a line for each partition.
 type checkpointFile struct {
@@ -55,6 +55,17 @@ func (s *Set) retractFor(d *directory, tp checkpoint.TopicPartition, log *commit
 		}
 	}
 	return nil
+}
+
+// retractDeleted removes the lines of a deleted log before its folder goes. Without that folder, [Survey.Traces] would
+// take them for the lines of the next topic of that name.
+func (s *Set) retractDeleted(d *directory, tp checkpoint.TopicPartition) {
+	s.mu.RLock()
+	due := s.opts.Replicated && s.loaded && !s.closed && d.failure == nil && s.logs[tp] == nil
+	s.mu.RUnlock()
+	if due {
+		_ = s.retractFor(d, tp, nil) // a full disk needs the removal first, and the next checkpoint reports other errors
+	}
 }
 
 // retract removes the lines of the logs that a directory no longer has, and lowers those of logs that have shrunk. It

@@ -442,3 +442,17 @@ func TestCleanMarkerDoesNotCoverALaterFolder(t *testing.T) {
 		t.Errorf("%d segments were recovered, want the 4 of b-0", got)
 	}
 }
+
+// The topic is created again while the broker is dead, and its earlier folder was removed before the next checkpoint.
+func TestARemovedFolderLeavesNoTrace(t *testing.T) {
+	e := newEstate(t, true)
+	must(t, e.Delete(partitionA))
+	e.hand.runAfter()
+	e.kill()
+	s, err := Open(testOptions(e.disk, &byHand{}, "/d", "/e"))
+	must(t, err)
+	v, err := s.Survey()
+	if must(t, err); v.Traces(partitionA, [16]byte{2}, [16]byte{}) {
+		t.Error("the new topic seems to have had a log")
+	}
+}

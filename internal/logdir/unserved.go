@@ -52,7 +52,7 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 		switch {
 		case s.failed(f.dir):
 		case f.state == layout.Deleted:
-			s.keepDeleted(f.dir, f.path())
+			s.keepDeleted(f.dir, f.tp, f.path())
 		case f.broken != nil:
 			s.noteBroken(f)
 		case f.state == layout.Live:
