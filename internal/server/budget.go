@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
@@ -75,17 +77,22 @@ func (s *share) free(c *claim) {
 	delete(s.holders, c)
 }
 
-// makeRoom chooses holders that do not keep pace, until n bytes would fit without them. The caller must evict them.
+// makeRoom chooses holders that do not keep pace, until n bytes would fit without them. The largest go first, so that
+// few are closed. The caller must evict them.
 func (s *share) makeRoom(n int64, now time.Time) (victims []*pace) {
 	missing := s.used + n - s.limit
+	var slow []*claim
 	for c, held := range s.holders {
 		if c.evicted {
 			missing -= held
+		} else if c.staysLate(now) {
+			slow = append(slow, c)
 		}
 	}
-	for c, held := range s.holders {
-		if missing > 0 && !c.evicted && c.client.behind(now) {
-			c.evicted, missing = true, missing-held
+	slices.SortFunc(slow, func(a, b *claim) int { return cmp.Compare(s.holders[b], s.holders[a]) })
+	for _, c := range slow {
+		if missing > 0 {
+			c.evicted, missing = true, missing-s.holders[c]
 			victims = append(victims, c.client)
 		}
 	}
@@ -97,7 +104,21 @@ type claim struct {
 	budget  *budget
 	lane    *lane // where it goes if the pool is full
 	client  *pace
+	noticed time.Time // since when sweeps have found the client late; zero if the last one did not
 	evicted bool
+}
+
+// staysLate reports whether the client is late now, and already was a sweep ago. One look is not enough: after a
+// pause of the broker itself, every client is late until its socket has been served.
+func (c *claim) staysLate(now time.Time) bool {
+	if !c.client.behind(now) {
+		c.noticed = time.Time{}
+		return false
+	}
+	if c.noticed.IsZero() {
+		c.noticed = now
+	}
+	return now.Sub(c.noticed) >= sweepInterval
 }
 
 // take takes n bytes from the pool, if it has them.

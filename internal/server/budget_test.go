@@ -46,6 +46,7 @@ func outwaitHolders(t *testing.T, l *lane) {
 		for c := range l.holders {
 			if len(l.waiting) > 0 && !c.evicted {
 				c.client.fallBehind()
+				c.noticed = testsBegan.Add(-sweepInterval)
 			}
 		}
 		return len(l.waiting) == 0
@@ -233,7 +234,10 @@ func TestWhoIsClosedForAWaiter(t *testing.T) {
 	for _, step := range []struct {
 		passed time.Duration
 		want   []*pace
-	}{{slowWait - 1, nil}, {1, []*pace{inLane.client}}, {paceGrace - 1, nil}, {1, []*pace{inPool.client}}} {
+	}{
+		{slowWait - 1, nil}, {1, nil}, {sweepInterval, []*pace{inLane.client}},
+		{paceGrace - sweepInterval - 1, nil}, {1, nil}, {sweepInterval, []*pace{inPool.client}},
+	} {
 		clock.step(step.passed)
 		if got := l.victims(clock.now()); !slices.Equal(got, step.want) {
 			t.Errorf("after %v: closed %v, want %v", clock.now().Sub(testsBegan), got, step.want)
@@ -241,6 +245,49 @@ func TestWhoIsClosedForAWaiter(t *testing.T) {
 	}
 	if inPool.release(); b.pool.holders[slow.claim] != 1 {
 		t.Error("the waiter does not get the room in the pool")
+	}
+}
+
+// holding returns a claim on n bytes of the pool, for whose client the server waits.
+func (b *budget) holding(n int64) *claim {
+	c := &claim{budget: b, lane: &b.requests.usual, client: &pace{}}
+	c.take(n)
+	c.client.start(b.now())
+	return c
+}
+
+func TestNobodyIsClosedForAPauseOfTheBroker(t *testing.T) {
+	var clock steppedClock
+	b := newBudget(16<<20, clock.now)
+	honest, stalled := b.holding(2<<20), b.holding(1<<20)
+	clock.step(10 * time.Second)
+	if got := b.pool.makeRoom(b.pool.limit, clock.now()); len(got) > 0 {
+		t.Fatalf("%d clients are closed before their sockets were read", len(got))
+	}
+	for range 3 {
+		honest.client.moved(clock.now(), maxChunk)
+	}
+	clock.step(sweepInterval)
+	if got := b.pool.makeRoom(b.pool.limit, clock.now()); !slices.Equal(got, []*pace{stalled.client}) {
+		t.Errorf("closed %v, want only the stalled client", got)
+	}
+}
+
+// A paused consumer of many partitions holds a few kilobytes, because its records go out from their files.
+func TestLargestSlowHolderIsClosedFirst(t *testing.T) {
+	var clock steppedClock
+	b := newBudget(16<<20, clock.now)
+	for range 200 {
+		b.holding(2 * smallFrame)
+	}
+	large := b.holding(b.pool.limit - b.pool.used)
+	var closed []*pace
+	for range 2 {
+		clock.step(paceGrace)
+		closed = append(closed, b.pool.makeRoom(1<<20, clock.now())...)
+	}
+	if !slices.Equal(closed, []*pace{large.client}) {
+		t.Errorf("%d clients are closed, want only the largest", len(closed))
 	}
 }
 

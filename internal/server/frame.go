@@ -154,6 +154,9 @@ func (f *arrivingFrame) read(ctx context.Context) (*buffer, error) {
 			return nil, err
 		}
 	}
+	if f.got == f.size { // the time of the copy is not the client's
+		f.r.pace.pause(f.r.budget.now())
+	}
 	whole, n := newBuffer(f.size), 0
 	for _, c := range f.chunks {
 		n += copy(whole.b[n:], c.b)
