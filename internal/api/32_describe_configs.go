@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,6 +27,9 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 			return a.refuseDescription(c, request, kerr.InvalidRequest)
 		}
 	}
+	if a.countUnconfigured(request) > maxUnconfigured {
+		return a.refuseDescription(c, request, errUnconfigured)
+	}
 	seen := seenNames[metadata.ConfigResource]{}
 	for _, r := range request.Resources {
 		out := describedResource(r)
@@ -39,12 +43,39 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 				out.Configs = append(out.Configs, describedConfig(request, e))
 			}
 		}
-		if seen.again(resource) && !c.chargeRepeat(memoryOf(&out)) {
+		if seen.again(oneSpelling(resource)) && !c.chargeRepeat(memoryOf(&out)) {
 			return nil
 		}
 		response.Resources = append(response.Resources, out)
 	}
 	return response
+}
+
+// maxUnconfigured limits the groups and subscriptions without configs of their own in one request. They need not exist,
+// so any name of a few bytes gets all the defaults.
+const maxUnconfigured = 5000
+
+var errUnconfigured = wireError(kerr.InvalidRequest, fmt.Sprintf(
+	"More than %d groups or subscriptions without configs: split the request.", maxUnconfigured))
+
+func (a *API) countUnconfigured(request *kmsg.DescribeConfigsRequest) (n int) {
+	image := a.Metadata.Image()
+	for _, r := range request.Resources {
+		resource := metadata.ConfigResource{Type: metadata.ResourceType(r.ResourceType), Name: r.ResourceName}
+		anyName := resource.Type == metadata.ResourceGroup || resource.Type == metadata.ResourceClientMetrics
+		if anyName && image.Config(resource).Len() == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// oneSpelling drops the sign and the leading zeros of a node's id.
+func oneSpelling(r metadata.ConfigResource) metadata.ConfigResource {
+	if r.Type == metadata.ResourceBroker || r.Type == metadata.ResourceBrokerLogger {
+		r.Name = strings.TrimLeft(r.Name, "+-0")
+	}
+	return r
 }
 
 func describable(kind kmsg.ConfigResourceType) bool {

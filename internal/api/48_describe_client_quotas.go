@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/metadata"
 )
 
-// DescribeClientQuotas (48). Quotas of users and clients are stored and described, but not enforced.
+// DescribeClientQuotas (48).
 //
 // v0: KIP-546. v1: flexible.
 

@@ -2,8 +2,11 @@ package api
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/protocol"
@@ -43,6 +46,31 @@ func TestQueriesWaitForRoomForTheirAnswers(t *testing.T) {
 		if size == 0 || !slices.Equal(budget.awaited, []int64{size}) {
 			t.Errorf("%T: an answer of %d bytes after waits for %v", req, size, budget.awaited)
 		}
+	}
+}
+
+func describing(kind kmsg.ConfigResourceType, n int, name func(int) string) *kmsg.DescribeConfigsRequest {
+	req := &kmsg.DescribeConfigsRequest{Version: 4}
+	for i := range n {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name(i)})
+	}
+	return req
+}
+
+func TestMadeUpNamesGetConfigsUpToALimit(t *testing.T) {
+	w := newWorld(t)
+	kinds := []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics}
+	for _, kind := range kinds {
+		for n, want := range map[int]int16{maxUnconfigured: none, maxUnconfigured + 1: kerr.InvalidRequest.Code} {
+			got := ask[*kmsg.DescribeConfigsResponse](w, describing(kind, n, strconv.Itoa)).Resources[n-1]
+			if got.ErrorCode != want || (len(got.Configs) > 0) != (want == none) {
+				t.Errorf("%d of %v: code %d and %d configs", n, kind, got.ErrorCode, len(got.Configs))
+			}
+		}
+	}
+	padded := func(zeros int) string { return strings.Repeat("0", zeros) + strconv.Itoa(self) }
+	if answer := <-w.send(t.Context(), describing(kmsg.ConfigResourceTypeBroker, 500, padded)); !answer.Close {
+		t.Errorf("an answer of %d bytes to 500 spellings of the broker's id", answer.Body.SizeBytes())
 	}
 }
 
