@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -102,6 +100,7 @@ func (a *API) existing(c *call, t kmsg.OffsetCommitRequestTopic, topic *metadata
 // Kafka: a topic that is named twice is answered twice if no partition of the request was refused before.
 type commitAnswer struct {
 	response *kmsg.OffsetCommitResponse
+	entries  topicEntries[kmsg.OffsetCommitResponseTopic]
 }
 
 func (r *commitAnswer) set(topic string, id [16]byte, partition int32, code int16) {
@@ -111,16 +110,11 @@ func (r *commitAnswer) set(topic string, id [16]byte, partition int32, code int1
 
 // topic returns the entry for a topic, which is valid until the next call. If apart is set, it always adds a new entry.
 func (r *commitAnswer) topic(topic string, id [16]byte, apart bool) *kmsg.OffsetCommitResponseTopic {
-	i := slices.IndexFunc(r.response.Topics, func(t kmsg.OffsetCommitResponseTopic) bool {
-		return t.Topic == topic && (t.TopicID == id || r.response.Version < idsInOffsets)
-	})
-	if i < 0 || apart {
-		t := kmsg.NewOffsetCommitResponseTopic()
-		t.Topic, t.TopicID = topic, id
-		r.response.Topics = append(r.response.Topics, t)
-		i = len(r.response.Topics) - 1
+	key := topicKey{name: topic}
+	if r.response.Version >= idsInOffsets {
+		key.id = id
 	}
-	return &r.response.Topics[i]
+	return r.entries.find(&r.response.Topics, key, apart, kmsg.OffsetCommitResponseTopic{Topic: topic, TopicID: id})
 }
 
 func committedPartition(partition int32, code int16) kmsg.OffsetCommitResponseTopicPartition {

@@ -160,7 +160,7 @@ func (a *API) answerTxnOffsets(c *call, commit *group.CommitRequest, answer *txn
 // txnOffsetsAnswer gathers the outcome of partitions by topic, as commitAnswer does.
 type txnOffsetsAnswer struct {
 	response *kmsg.TxnOffsetCommitResponse
-	byTopic  map[string]int
+	entries  topicEntries[kmsg.TxnOffsetCommitResponseTopic]
 }
 
 func (r *txnOffsetsAnswer) set(topic string, partition int32, code int16) {
@@ -169,18 +169,8 @@ func (r *txnOffsetsAnswer) set(topic string, partition int32, code int16) {
 }
 
 func (r *txnOffsetsAnswer) topic(topic string, apart bool) *kmsg.TxnOffsetCommitResponseTopic {
-	i, ok := r.byTopic[topic]
-	if !ok || apart {
-		if r.byTopic == nil {
-			r.byTopic = map[string]int{}
-		}
-		t := kmsg.NewTxnOffsetCommitResponseTopic()
-		t.Topic = topic
-		i = len(r.response.Topics)
-		r.byTopic[topic] = i
-		r.response.Topics = append(r.response.Topics, t)
-	}
-	return &r.response.Topics[i]
+	return r.entries.find(&r.response.Topics, topicKey{name: topic}, apart,
+		kmsg.TxnOffsetCommitResponseTopic{Topic: topic})
 }
 
 func txnCommittedPartition(partition int32, code int16) kmsg.TxnOffsetCommitResponseTopicPartition {

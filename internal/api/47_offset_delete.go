@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,7 +17,8 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 		done(response)
 		return
 	}
-	valid := a.deletable(c, request, response)
+	answer := &deletionAnswer{response: response}
+	valid := a.deletable(c, request, answer)
 	a.Groups.DeleteOffsets(request.Group, valid, func(each []error, err error) {
 		if err != nil {
 			response.ErrorCode, response.Topics = a.failed(c, err), nil
@@ -28,7 +27,7 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 		}
 		i, apart := 0, len(response.Topics) == 0 // as in commitAnswer
 		for _, t := range valid {
-			out := deletedOffsets(response, t.Topic, apart)
+			out := answer.topic(t.Topic, apart)
 			for _, p := range t.Partitions {
 				addDeleted(out, p, a.failed(c, each[i]))
 				i++
@@ -39,8 +38,7 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 }
 
 // deletable returns the partitions that exist and that the caller may read; the others are refused.
-func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *kmsg.OffsetDeleteResponse,
-) []group.TopicPartitions {
+func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, answer *deletionAnswer) []group.TopicPartitions {
 	var valid []group.TopicPartitions
 	for _, t := range request.Topics {
 		one := group.TopicPartitions{Topic: t.Topic}
@@ -49,9 +47,9 @@ func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *km
 		for _, p := range t.Partitions {
 			switch {
 			case !allowed:
-				addDeleted(deletedOffsets(response, t.Topic, false), p.Partition, a.failed(c, kerr.TopicAuthorizationFailed))
+				answer.set(t.Topic, p.Partition, a.failed(c, kerr.TopicAuthorizationFailed))
 			case topic == nil || topic.Partition(p.Partition) == nil:
-				addDeleted(deletedOffsets(response, t.Topic, false), p.Partition, a.failed(c, kerr.UnknownTopicOrPartition))
+				answer.set(t.Topic, p.Partition, a.failed(c, kerr.UnknownTopicOrPartition))
 			default:
 				one.Partitions = append(one.Partitions, p.Partition)
 			}
@@ -63,17 +61,18 @@ func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, response *km
 	return valid
 }
 
-// deletedOffsets returns the entry for a topic, which is valid until the next call. If apart is set, it always adds a
-// new entry.
-func deletedOffsets(response *kmsg.OffsetDeleteResponse, topic string, apart bool) *kmsg.OffsetDeleteResponseTopic {
-	i := slices.IndexFunc(response.Topics, func(t kmsg.OffsetDeleteResponseTopic) bool { return t.Topic == topic })
-	if i < 0 || apart {
-		t := kmsg.NewOffsetDeleteResponseTopic()
-		t.Topic = topic
-		response.Topics = append(response.Topics, t)
-		i = len(response.Topics) - 1
-	}
-	return &response.Topics[i]
+// deletionAnswer gathers the outcome of partitions by topic, as commitAnswer does.
+type deletionAnswer struct {
+	response *kmsg.OffsetDeleteResponse
+	entries  topicEntries[kmsg.OffsetDeleteResponseTopic]
+}
+
+func (r *deletionAnswer) set(topic string, partition int32, code int16) {
+	addDeleted(r.topic(topic, false), partition, code)
+}
+
+func (r *deletionAnswer) topic(topic string, apart bool) *kmsg.OffsetDeleteResponseTopic {
+	return r.entries.find(&r.response.Topics, topicKey{name: topic}, apart, kmsg.OffsetDeleteResponseTopic{Topic: topic})
 }
 
 func addDeleted(t *kmsg.OffsetDeleteResponseTopic, partition int32, code int16) {

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,6 +40,7 @@ func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest) k
 
 // transactionFilter builds the filter of a request. It also returns the unknown state names, which the response lists.
 func transactionFilter(request *kmsg.ListTransactionsRequest) (f txn.Filter, unknown []string, err error) {
+	slices.Sort(request.ProducerIDFilters)
 	f = txn.Filter{ProducerIDs: request.ProducerIDFilters, MinDurationMs: -1, OnlyStates: len(request.StateFilters) > 0}
 	if request.Version >= 1 {
 		f.MinDurationMs = request.DurationFilterMillis

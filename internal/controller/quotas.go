@@ -2,7 +2,6 @@ package controller
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"tidemark/internal/metadata"
@@ -66,12 +65,12 @@ func (c AlterClientQuotas) decide(d *decider) (any, error) {
 // onceEach keeps only the last part of each type, as a map would.
 func onceEach(entity []metadata.QuotaEntity) []metadata.QuotaEntity {
 	var out []metadata.QuotaEntity
+	at := map[string]int{}
 	for _, e := range entity {
-		i := slices.IndexFunc(out, func(o metadata.QuotaEntity) bool { return o.Type == e.Type })
-		if i < 0 {
-			out = append(out, e)
-		} else {
+		if i, again := at[e.Type]; again {
 			out[i] = e
+		} else {
+			at[e.Type], out = len(out), append(out, e)
 		}
 	}
 	return out

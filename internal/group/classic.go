@@ -150,7 +150,9 @@ func (c *classic) remove(id string) {
 
 func (c *classic) count(one *member, n int) {
 	for _, name := range one.protocolNames() {
-		c.supporters[name] += n
+		if c.supporters[name] += n; c.supporters[name] == 0 {
+			delete(c.supporters, name)
+		}
 	}
 }
 
@@ -194,10 +196,10 @@ func (one *member) answerSync(r SyncResponse) bool {
 func (one *member) protocolNames() []string { return protocolNames(one.protocols) }
 
 func protocolNames(all []Protocol) []string {
-	names := make([]string, 0, len(all))
+	names, seen := make([]string, 0, len(all)), map[string]bool{}
 	for _, p := range all {
-		if !slices.Contains(names, p.Name) {
-			names = append(names, p.Name)
+		if !seen[p.Name] {
+			names, seen[p.Name] = append(names, p.Name), true
 		}
 	}
 	return names

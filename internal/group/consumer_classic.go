@@ -105,14 +105,17 @@ func (c *consumer) supportsClassic(r *JoinRequest) bool {
 	if r.ProtocolType != ConsumerProtocolType || len(r.Protocols) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(protocolNames(r.Protocols), func(name string) bool {
-		for _, m := range c.members {
-			if m.classic != nil && !slices.Contains(protocolNames(m.classic.protocols), name) {
-				return false
-			}
+	classics, supporters := 0, map[string]int{}
+	for _, m := range c.members {
+		if m.classic == nil {
+			continue
 		}
-		return true
-	})
+		classics++
+		for _, name := range protocolNames(m.classic.protocols) {
+			supporters[name]++
+		}
+	}
+	return slices.ContainsFunc(r.Protocols, func(p Protocol) bool { return supporters[p.Name] == classics })
 }
 
 // classicMemberFor finds or creates the joining member. replaced is the static member that it replaces, if any.

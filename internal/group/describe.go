@@ -38,9 +38,14 @@ func anyFold(all []string, one string) bool {
 // List returns the groups that match f, in no particular order.
 func (m *Machine) List(f Filter) []Listed {
 	var out []Listed
+	chosen := map[[2]string]bool{} // by state and kind, because a long filter must not be searched for each group
 	for id, g := range m.groups {
 		l := Listed{ID: id, ProtocolType: g.protocolTypeName(), State: g.stateName(), Kind: g.kind()}
-		if f.chooses(l) {
+		key := [2]string{l.State, l.Kind}
+		if _, known := chosen[key]; !known {
+			chosen[key] = f.chooses(l)
+		}
+		if chosen[key] {
 			out = append(out, l)
 		}
 	}

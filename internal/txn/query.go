@@ -38,7 +38,7 @@ type Filter struct {
 	States []State
 	// OnlyStates: applies States even if it is empty, which happens when all requested state names are unknown.
 	OnlyStates    bool
-	ProducerIDs   []int64
+	ProducerIDs   []int64        // sorted
 	MinDurationMs int64          // picks transactions that began longer ago; -1: all
 	Pattern       *regexp.Regexp // must match; nil: any; see CompilePattern
 }
@@ -64,8 +64,8 @@ func (m *Machine) List(f Filter, nowMs int64) []Listed {
 }
 
 func (f Filter) picks(id string, t *txn, nowMs int64) bool {
-	switch {
-	case len(f.ProducerIDs) > 0 && !slices.Contains(f.ProducerIDs, t.ID):
+	switch _, named := slices.BinarySearch(f.ProducerIDs, t.ID); {
+	case len(f.ProducerIDs) > 0 && !named:
 		return false
 	case (f.OnlyStates || len(f.States) > 0) && !slices.Contains(f.States, t.State):
 		return false
