@@ -18,7 +18,7 @@ func TestTheLogEndNeverPassesATransactionThatLooksStable(t *testing.T) {
 	abort, err := record.EndTxnMarker(record.BuilderOptions{ProducerID: 7}, baseTime, record.EndTxn{})
 	w.must(err)
 	data := transactional(t, 7, 0, 0)
-	record.Batch(abort).SetBaseOffset(1)
+	abort.SetBaseOffset(1)
 	record.Batch(data).SetLeaderEpoch(0)
 	n.fault.Store(new(faultfs.Func(func(_ faultfs.Op, name string) error {
 		if end := n.p.log.EndOffset(); end == 2 && strings.HasSuffix(name, ".txnindex") {
