@@ -26,7 +26,7 @@ type thirdParty struct {
 
 func newThirdParty(t *testing.T) *thirdParty {
 	p := &thirdParty{t: t, began: time.Now(), requests: map[string]int{}}
-	p.keeper = &keeper[string]{life: t.Context(), log: slog.New(slog.NewTextHandler(&p.lines, nil)), window: 0.8,
+	p.keeper = &keeper[string]{life: t.Context(), log: slog.New(slog.NewTextHandler(p, nil)), window: 0.8,
 		fetch: p.answer}
 	return p
 }
@@ -51,6 +51,25 @@ func (p *thirdParty) answer(ctx context.Context, name string) (c credential[stri
 		err = errors.New("out of order")
 	}
 	return c, err
+}
+
+// Write takes the keeper's log.
+func (p *thirdParty) Write(line []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lines.Write(line)
+}
+
+func (p *thirdParty) logged() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lines.String()
+}
+
+func (p *thirdParty) asked(name string) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.requests[name]
 }
 
 // at moves on to a minute, and sets the trouble from then on.
@@ -80,14 +99,14 @@ func TestNoLoginWaitsWhileItsCredentialIsValid(t *testing.T) {
 				p.loginAtOnce("a", "a@0")
 			}
 			p.loginAtOnce("never used", "never used@0")
-			if got := strings.Count(p.lines.String(), "cannot renew"); got != 2 || p.requests["a"] > 20 {
-				t.Errorf("%s: %d requests, and this log:\n%s", trouble, p.requests["a"], &p.lines)
+			if got := strings.Count(p.logged(), "cannot renew"); got != 2 || p.asked("a") > 20 {
+				t.Errorf("%s: %d requests, and this log:\n%s", trouble, p.asked("a"), p.logged())
 			}
 			p.at(90, "")
 			p.at(99, trouble)
 			if got, err := p.get(t.Context(), "a"); !strings.HasPrefix(got, "a@9") || err != nil ||
-				!strings.Contains(p.lines.String(), "renewed the login") {
-				t.Errorf("%s: got %q, %v, and this log:\n%s", trouble, got, err, &p.lines)
+				!strings.Contains(p.logged(), "renewed the login") {
+				t.Errorf("%s: got %q, %v, and this log:\n%s", trouble, got, err, p.logged())
 			}
 		})
 	}
@@ -123,8 +142,8 @@ func TestRefusedCredentialIsReplaced(t *testing.T) {
 			p.refused("a")
 			synctest.Wait()
 		}
-		if p.loginAtOnce("a", "a@5"); p.requests["a"] != 2 {
-			t.Errorf("%d requests", p.requests["a"])
+		if p.loginAtOnce("a", "a@5"); p.asked("a") != 2 {
+			t.Errorf("%d requests", p.asked("a"))
 		}
 	})
 }
@@ -135,8 +154,8 @@ func TestCredentialOfADepartedNodeIsDropped(t *testing.T) {
 		p.expect("stays", "leaves")
 		p.at(1, "")
 		p.expect("stays")
-		if p.at(200, ""); p.requests["stays"] != 3 || p.requests["leaves"] != 1 {
-			t.Errorf("requests: %v", p.requests)
+		if p.at(200, ""); p.asked("stays") != 3 || p.asked("leaves") != 1 {
+			t.Errorf("%d and %d requests", p.asked("stays"), p.asked("leaves"))
 		}
 	})
 }
