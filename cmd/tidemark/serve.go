@@ -186,8 +186,6 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	}
 	_, _ = fmt.Fprintf(env.Stdout, "tidemark is ready on %s\n", strings.Join(b.Addresses(), ", "))
 	ready(b)
-	defer time.AfterFunc(startSettled, unmapStartPages).Stop()
-	go spareIdleHeap(starting, idleAfter)
 	select {
 	case <-signals:
 	case <-b.Failed():
@@ -195,9 +193,6 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	}
 	return stopBroker(ctx, b, signals)
 }
-
-// startSettled delays unmapStartPages, so that clients that have waited for the start find the pages still mapped.
-const startSettled = 2 * time.Second
 
 // echoTime is the time in which further signals count as copies of the first. timeout(1) signals both its child and
 // the process group, and systemd may follow SIGTERM with SIGHUP.
