@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+	_ "time/tzdata" // time zones must also work in a container or chroot without /usr/share/zoneinfo
 
 	"github.com/spf13/cobra"
 
@@ -81,10 +82,12 @@ func rootCommand(env *cli.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "tidemark",
 		Short:         "A Kafka log broker that works in Kafka's own log directories",
+		Version:       versionText(buildInfo()),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	addVersionFlag(root)
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.Flags().BoolP("version", "v", false, "show the version of this binary")
 	root.SetIn(env.Stdin)
 	root.SetOut(env.Stdout)
 	root.SetErr(env.Stderr)

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -19,25 +18,11 @@ func versionCommand(env *cli.Env) *cobra.Command {
 		Use:   "version",
 		Short: "Show the version of this binary",
 		Args:  cobra.NoArgs,
-		RunE:  func(*cobra.Command, []string) error { return printVersion(env.Stdout) },
+		RunE: func(*cobra.Command, []string) error {
+			_, err := fmt.Fprintln(env.Stdout, versionText(buildInfo()))
+			return err
+		},
 	}
-}
-
-// addVersionFlag makes --version print the same line as the version command. It avoids cobra's version template,
-// which would link text/template and keep the linker from dropping unused methods.
-func addVersionFlag(root *cobra.Command) {
-	show := root.Flags().BoolP("version", "v", false, "show the version of this binary")
-	root.RunE = func(c *cobra.Command, _ []string) error {
-		if !*show {
-			return c.Help()
-		}
-		return printVersion(c.OutOrStdout())
-	}
-}
-
-func printVersion(w io.Writer) error {
-	_, err := fmt.Fprintln(w, versionText(buildInfo()))
-	return err
 }
 
 func releaseVersion(info *debug.BuildInfo) string {
