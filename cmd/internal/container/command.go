@@ -33,8 +33,6 @@ func Command(env *cli.Env, run Runner) *cobra.Command {
 	add("configure FILE", "Write the settings from environment variables to FILE", cobra.ExactArgs(1), c.configure)
 	add("advertise LISTENERS", "Change the advertised listeners in ZooKeeper mode", cobra.ExactArgs(1), c.advertise)
 	add("zookeeper-server-start FILE", "Keep ZooKeeper's port open", cobra.ExactArgs(1), c.holdZooKeeperPort)
-	root.AddCommand(&cobra.Command{Use: "format FILE [ID]", Short: "Configure, and format the log directories",
-		Args: cobra.RangeArgs(1, 2), RunE: c.format})
 	root.AddCommand(&cobra.Command{Use: "storage ARGUMENT...", DisableFlagParsing: true, RunE: c.storage,
 		Short: "Run kafka-storage, and let formatted log directories keep their cluster id"})
 	root.AddCommand(netcatCommand(env), cubCommand())
