@@ -123,7 +123,6 @@ type Broker struct {
 	replays   kerberos.Replays
 
 	decompression *decompression
-	topicConfigs  topicConfigs
 	explaining    sync.Mutex // serializes explain
 
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.

@@ -204,7 +204,7 @@ func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition,
 func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicConfig {
 	node := b.node.Load()
 	overrides := image.Config(metadata.TopicConfigs(topic)).Map()
-	log, err := b.topicConfigs.resolve(node, overrides)
+	log, err := node.Topic(overrides)
 	if err != nil {
 		b.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
 		log, _ = node.Topic(node.ValidOverrides(overrides))
