@@ -20,9 +20,9 @@ var sharedKeys = []kmsg.Key{kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.DescribeA
 // listenerHandlers returns the APIs of a broker's or of a controller's listener.
 func (a *API) listenerHandlers() []handler {
 	if !a.onController() {
-		return a.withForwarding(handlers())
+		return a.withForwarding(slices.Clone(handlers))
 	}
-	shared := slices.DeleteFunc(handlers(), func(h handler) bool {
+	shared := slices.DeleteFunc(slices.Clone(handlers), func(h handler) bool {
 		return !isForwardable(h.Key) && !slices.Contains(sharedKeys, kmsg.Key(h.Key))
 	})
 	return append(shared,

@@ -155,7 +155,7 @@ func TestEmptiedFetchKeepsSession(t *testing.T) {
 
 // The throttle time is set through an interface, which every response with that field must implement.
 func TestEveryResponseCanBeThrottled(t *testing.T) {
-	for _, h := range handlers() {
+	for _, h := range handlers {
 		r := kmsg.ResponseForKey(h.Key)
 		_, can := r.(kmsg.SetThrottleResponse)
 		if has := reflect.ValueOf(r).Elem().FieldByName("ThrottleMillis").IsValid(); has != can {
