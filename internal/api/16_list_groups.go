@@ -2,12 +2,12 @@ package api
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/auth"
 	"tidemark/internal/group"
-	"tidemark/internal/sorting"
 )
 
 // ListGroups (16).
@@ -20,7 +20,7 @@ func (a *API) listGroups(c *call, request *kmsg.ListGroupsRequest) kmsg.Response
 	filter := group.Filter{States: request.StatesFilter, Kinds: request.TypesFilter}
 	listed, err := awaitList(a, c, func(done func([]group.Listed, error)) { a.Groups.List(filter, done) })
 	response.ErrorCode = a.failed(c, err)
-	sorting.By(listed, func(a, b group.Listed) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(listed, func(a, b group.Listed) int { return cmp.Compare(a.ID, b.ID) })
 	for _, l := range listed {
 		if !all && !a.permits(c, auth.Describe, auth.Group(l.ID)) {
 			continue

@@ -13,7 +13,6 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/logdir"
-	"tidemark/internal/sorting"
 )
 
 // DescribeLogDirs (35).
@@ -79,7 +78,7 @@ func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kms
 	}
 	for _, name := range sortedKeys(topics) {
 		t := topics[name]
-		sorting.By(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
+		slices.SortFunc(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
 			return cmp.Compare(a.Partition, b.Partition)
 		})
 		out.Topics = append(out.Topics, *t)

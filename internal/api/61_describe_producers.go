@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,7 +11,6 @@ import (
 	"tidemark/internal/auth"
 	"tidemark/internal/config"
 	"tidemark/internal/producerstate"
-	"tidemark/internal/sorting"
 )
 
 // DescribeProducers (61), answered by the leader of a partition.
@@ -72,7 +72,7 @@ func (a *API) describePartitionProducers(c *call, topic string, out *kmsg.Descri
 
 func activeProducers(producers []producerstate.Entry,
 ) []kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
-	sorting.By(producers, func(a, b producerstate.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	slices.SortFunc(producers, func(a, b producerstate.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	out := make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(producers))
 	for i := range producers {
 		e := &producers[i]

@@ -16,7 +16,6 @@ import (
 	"tidemark/internal/replica"
 	"tidemark/internal/share"
 	"tidemark/internal/sharefetch"
-	"tidemark/internal/sorting"
 )
 
 // shareDeliveryCodes maps the errors of share sessions and share partitions to Kafka's error codes; see codes.
@@ -161,7 +160,7 @@ func (x *sharing) response(parts []sharefetch.Part) *protocol.ShareFetchResponse
 	compare := func(a, b protocol.SharePartitionResponse) int {
 		return cmp.Or(bytes.Compare(a.TopicID[:], b.TopicID[:]), cmp.Compare(a.Index, b.Index))
 	}
-	sorting.StableBy(all, compare)
+	slices.SortStableFunc(all, compare)
 	r.Partitions = all[:0]
 	for _, p := range all {
 		if n := len(r.Partitions) - 1; n < 0 || compare(r.Partitions[n], p) != 0 {

@@ -11,7 +11,6 @@ import (
 
 	"tidemark/internal/coordinator"
 	"tidemark/internal/inspect"
-	"tidemark/internal/sorting"
 	"tidemark/internal/txn"
 	"tidemark/internal/web"
 	"tidemark/internal/why"
@@ -82,7 +81,7 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 		}
 		out = append(out, one)
 	}
-	sorting.By(out, func(a, b web.Partition) int { return int(a.ID - b.ID) })
+	slices.SortFunc(out, func(a, b web.Partition) int { return int(a.ID - b.ID) })
 	return out
 }
 

@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -215,7 +214,7 @@ func (c *Cleaner) Uncleanable() []Uncleanable {
 	for _, u := range c.uncleanable {
 		out = append(out, u)
 	}
-	sorting.By(out, func(a, b Uncleanable) int {
+	slices.SortFunc(out, func(a, b Uncleanable) int {
 		return cmp.Or(cmp.Compare(a.Name.Topic, b.Name.Topic), cmp.Compare(a.Name.Partition, b.Name.Partition))
 	})
 	return out

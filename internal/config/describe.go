@@ -3,8 +3,6 @@ package config
 import (
 	"maps"
 	"slices"
-
-	"tidemark/internal/sorting"
 )
 
 // Source says where a value comes from; the numbers are those of a DescribeConfigs answer.
@@ -154,7 +152,7 @@ func (e Entry) withSource() Entry {
 }
 
 func sorted(entries []Entry) []Entry {
-	sorting.By(entries, func(a, b Entry) int {
+	slices.SortFunc(entries, func(a, b Entry) int {
 		switch {
 		case a.Name < b.Name:
 			return -1

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tidemark/internal/keystore"
-	"tidemark/internal/sorting"
 )
 
 // A guard keeps clients out or checks what they do. If the configs ask for an unsupported guard, the broker does not
@@ -97,7 +96,7 @@ func (n *Node) guards(props map[string]string) []Guard {
 			guards = append(guards, Guard{name, g.lost, g.changes})
 		}
 	}
-	sorting.By(guards, func(a, b Guard) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(guards, func(a, b Guard) int { return strings.Compare(a.Key, b.Key) })
 	return guards
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"tidemark/internal/auth"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 )
 
 // ACLChanges returns the ACLs that were removed and added between two images.
@@ -144,7 +143,7 @@ func (c DeleteACLs) decide(d *decider) (any, error) {
 			return nil, refuse(ErrInvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
 				MaxRecords)
 		}
-		sorting.By(out.ACLs, auth.ACL.Compare)
+		slices.SortFunc(out.ACLs, auth.ACL.Compare)
 	}
 	return res, nil
 }

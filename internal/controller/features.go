@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/javahash"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
-	"tidemark/internal/wire"
 )
 
 // feature describes a feature that Tidemark knows.
@@ -192,10 +191,10 @@ func inKafkaOrder(updates []FeatureUpdate) (distinct []FeatureUpdate) {
 		}
 	}
 	bucket := func(u FeatureUpdate) int {
-		h := uint32(wire.JavaHash(u.Name))
+		h := uint32(javahash.String(u.Name))
 		return int((h ^ h>>16) % 16)
 	}
-	sorting.StableBy(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
+	slices.SortStableFunc(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
 	return distinct
 }
 

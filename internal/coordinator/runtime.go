@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/javahash"
 	"tidemark/internal/replica"
-	"tidemark/internal/wire"
 	"tidemark/record"
 )
 
@@ -128,7 +128,7 @@ func (r *Runtime[S]) Do(id int32, c Command[S]) {
 //
 // Kafka: Utils.abs(key.hashCode) % n, where abs of the smallest number is 0.
 func PartitionFor(key string, n int32) int32 {
-	h := wire.JavaHash(key)
+	h := javahash.String(key)
 	if h == -h {
 		h = 0
 	}

@@ -3,13 +3,13 @@ package coordinator
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/metadata"
 	"tidemark/internal/replica"
-	"tidemark/internal/sorting"
 	"tidemark/internal/txn"
 )
 
@@ -209,7 +209,7 @@ func (t *Transactions) List(f txn.Filter, done func([]txn.Listed, error)) {
 				return
 			}
 		}
-		sorting.By(all, func(a, b txn.Listed) int { return strings.Compare(a.ID, b.ID) })
+		slices.SortFunc(all, func(a, b txn.Listed) int { return strings.Compare(a.ID, b.ID) })
 		done(all, nil)
 	})
 	for i, id := range partitions {

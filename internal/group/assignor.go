@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -72,7 +71,7 @@ func (s *assignmentSpec) topics() []topicToAssign {
 // one follow, sorted by member id.
 func assignRange(s *assignmentSpec) map[string]target {
 	members := slices.Clone(s.members)
-	sorting.By(members, func(a, b assignee) int {
+	slices.SortFunc(members, func(a, b assignee) int {
 		switch {
 		case a.instanceID != nil && b.instanceID != nil:
 			return strings.Compare(*a.instanceID, *b.instanceID)
@@ -137,7 +136,7 @@ func newUniform(s *assignmentSpec) *uniform {
 		u.owners[t.id] = owners
 	}
 	// Topics with most partitions for each subscriber come first: they leave least choice.
-	sorting.StableBy(u.topics, func(a, b topicToAssign) int {
+	slices.SortStableFunc(u.topics, func(a, b topicToAssign) int {
 		perMember := func(t topicToAssign) float64 { return float64(t.partitions) / float64(len(t.subscribers)) }
 		return cmp.Or(cmp.Compare(perMember(b), perMember(a)), cmp.Compare(len(a.subscribers), len(b.subscribers)))
 	})

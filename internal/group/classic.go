@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/javahash"
 )
 
 // State is the state of a classic group.
@@ -261,7 +261,7 @@ func (c *classic) selectProtocol() *string {
 // hashedBefore reports whether a comes before b in a small java.util.HashMap.
 func hashedBefore(a, b string) bool {
 	bucket := func(s string) uint32 {
-		h := uint32(wire.JavaHash(s))
+		h := uint32(javahash.String(s))
 		return (h ^ h>>16) & 15
 	}
 	if x, y := bucket(a), bucket(b); x != y {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -93,7 +92,7 @@ func (m *Machine) fetchAll(group string, stable bool) []FetchedTopic {
 			}
 			t.Partitions = append(t.Partitions, o.fetched(partition))
 		}
-		sorting.By(t.Partitions, func(a, b FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(t.Partitions, func(a, b FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 		out = append(out, t)
 	}
 	return out

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"tidemark/internal/sorting"
 	"tidemark/internal/wire"
 )
 
@@ -71,7 +70,7 @@ func (m *Machine) committedBy(id string) (all []Committed) {
 			}
 		}
 	}
-	sorting.By(all, func(a, b Committed) int { return a.compare(b.Topic, b.Partition) })
+	slices.SortFunc(all, func(a, b Committed) int { return a.compare(b.Topic, b.Partition) })
 	return all
 }
 

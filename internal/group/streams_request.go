@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/sorting"
 	"tidemark/internal/streams"
 )
 
@@ -150,7 +149,7 @@ func (r *StreamsHeartbeat) update(m *StreamsMember) {
 	}
 	if r.Tags != nil {
 		m.Tags = slices.Clone(r.Tags)
-		sorting.By(m.Tags, func(a, b streams.Pair) int { return strings.Compare(a.Key, b.Key) })
+		slices.SortFunc(m.Tags, func(a, b streams.Pair) int { return strings.Compare(a.Key, b.Key) })
 	}
 }
 

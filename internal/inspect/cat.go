@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -129,7 +128,7 @@ func (c *catter) prepareCommitted() error {
 	if err != nil {
 		return err
 	}
-	sorting.By(c.txns, func(a, b abortedTxn) int { return cmp.Compare(a.first, b.first) })
+	slices.SortFunc(c.txns, func(a, b abortedTxn) int { return cmp.Compare(a.first, b.first) })
 	c.to = min(c.to, s.LastStableOffset)
 	return nil
 }

@@ -2,8 +2,7 @@ package inspect
 
 import (
 	"cmp"
-
-	"tidemark/internal/sorting"
+	"slices"
 )
 
 // Severity ranks findings.
@@ -120,7 +119,7 @@ func (f *findings) add(n Finding) *Finding {
 
 // sorted returns the findings ordered by file and position.
 func (f *findings) sorted() []Finding {
-	sorting.StableBy(f.list, func(a, b Finding) int {
+	slices.SortStableFunc(f.list, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Pos, b.Pos))
 	})
 	return f.list

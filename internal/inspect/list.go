@@ -11,7 +11,6 @@ import (
 	"tidemark/internal/batchlog"
 	"tidemark/internal/commitlog"
 	"tidemark/internal/layout"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -285,7 +284,7 @@ func Sort(all []*PartitionInfo, key string) {
 
 // SortTargets orders targets by topic and partition.
 func SortTargets(all []Target) {
-	sorting.StableBy(all, func(a, b Target) int {
+	slices.SortStableFunc(all, func(a, b Target) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

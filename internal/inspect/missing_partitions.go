@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 	"tidemark/vfs"
 )
 
@@ -79,7 +78,7 @@ func (v *inventory) missingPartitions() []missingPartition {
 	if v.metadata.whole && v.state.node != nil {
 		out = v.missingByMetadata()
 	}
-	sorting.By(out, func(a, b missingPartition) int {
+	slices.SortFunc(out, func(a, b missingPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out

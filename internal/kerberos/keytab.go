@@ -10,8 +10,6 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
 	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
-
-	"tidemark/internal/sorting"
 )
 
 // anyPrincipal stands for all principals of a keytab.
@@ -46,7 +44,7 @@ func ParseKeytab(data []byte, principal string) (_ Keytab, err error) {
 			slices.Compact(names))
 	}
 	// Of several keys with the same timestamp, the library takes the first.
-	sorting.StableBy(keys.Entries, func(a, b keytab.Entry) int { return int(b.KVNO) - int(a.KVNO) })
+	slices.SortStableFunc(keys.Entries, func(a, b keytab.Entry) int { return int(b.KVNO) - int(a.KVNO) })
 	return Keytab{principal, keys}, nil
 }
 

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/layout"
-	"tidemark/internal/sorting"
 )
 
 // brokenLink is a partition that is offline because its folder was a broken link when its directory was loaded.
@@ -55,7 +55,7 @@ func (s *Set) BrokenLinks() (out []PartitionFolder) {
 	for _, l := range s.links {
 		out = append(out, PartitionFolder{Path: l.path(), Partition: l.tp, Err: l.broken})
 	}
-	sorting.By(out, func(a, b PartitionFolder) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(out, func(a, b PartitionFolder) int { return strings.Compare(a.Path, b.Path) })
 	return out
 }
 

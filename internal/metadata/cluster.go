@@ -3,8 +3,6 @@ package metadata
 import (
 	"slices"
 	"strings"
-
-	"tidemark/internal/sorting"
 )
 
 // Broker is the registration of a broker; read only.
@@ -134,7 +132,7 @@ func sortedFeatures(list []FeatureRange) []FeatureRange {
 func sortedBy[T any](list []T, compare func(a, b T) int) []T {
 	list = slices.Clone(list)
 	slices.Reverse(list)
-	sorting.StableBy(list, compare)
+	slices.SortStableFunc(list, compare)
 	return slices.CompactFunc(list, func(a, b T) bool { return compare(a, b) == 0 })
 }
 

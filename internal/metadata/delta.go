@@ -3,8 +3,6 @@ package metadata
 import (
 	"maps"
 	"slices"
-
-	"tidemark/internal/sorting"
 )
 
 // Delta holds records replayed on top of an image. [Delta.Image] returns the result at any time. Replaying costs in
@@ -82,7 +80,7 @@ func (d *Delta) Topics() []TopicChange {
 			list = append(list, c)
 		}
 	}
-	sorting.By(list, compareTopicChanges)
+	slices.SortFunc(list, compareTopicChanges)
 	return list
 }
 
@@ -109,7 +107,7 @@ func compareTopicChanges(a, b TopicChange) int {
 
 // Configs returns the resources whose configuration was touched, in order.
 func (d *Delta) Configs() []ConfigResource {
-	return sorting.Collect(maps.Keys(d.configs), ConfigResource.Compare)
+	return slices.SortedFunc(maps.Keys(d.configs), ConfigResource.Compare)
 }
 
 // Brokers returns the brokers whose registration was touched, in order.

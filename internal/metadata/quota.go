@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tidemark/internal/ordered"
-	"tidemark/internal/sorting"
 )
 
 // ClientQuota holds the quotas of one entity; read only.
@@ -36,7 +35,7 @@ func QuotaKey(entity []QuotaEntity) string {
 // quotaKey is like QuotaKey, but also returns the sorted parts.
 func quotaKey(entity []QuotaEntity) (string, []QuotaEntity) {
 	entity = slices.Clone(entity)
-	sorting.By(entity, func(a, b QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
+	slices.SortFunc(entity, func(a, b QuotaEntity) int { return strings.Compare(a.Type, b.Type) })
 	var key strings.Builder
 	for _, e := range entity {
 		fmt.Fprintf(&key, "%q", e.Type)

@@ -12,7 +12,6 @@ import (
 
 	"tidemark/internal/commitlog"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 )
 
 // Fetch is a broker's request for the records from Offset on.
@@ -162,7 +161,7 @@ func (l *Leader) Followers() []Follower {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forgetFollowers()
-	return sorting.Collect(maps.Values(l.followers), func(a, b Follower) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.SortedFunc(maps.Values(l.followers), func(a, b Follower) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // ReadSnapshot returns a piece of a snapshot and the size of its file. Errors: *kerr.Error, ErrFailed, ErrClosed, I/O

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"tidemark/internal/layout"
-	"tidemark/internal/sorting"
 	"tidemark/vfs"
 )
 
@@ -49,7 +49,7 @@ func snapshotsOf(entries []fs.DirEntry) (list []SnapshotID) {
 			list = append(list, SnapshotID{end, epoch})
 		}
 	}
-	sorting.By(list, func(a, b SnapshotID) int {
+	slices.SortFunc(list, func(a, b SnapshotID) int {
 		return cmp.Or(cmp.Compare(a.EndOffset, b.EndOffset), cmp.Compare(a.Epoch, b.Epoch))
 	})
 	return list

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"tidemark/internal/sorting"
 )
 
 // Throttle times are kept for trackedUsers users, and those of reportedUsers are reported.
@@ -53,7 +51,7 @@ func (m *Manager) Throttled(kind Kind, user string, wait time.Duration) {
 
 // most returns the n users with the largest sums, largest first.
 func (s *stats) most(n int) []UserTotal {
-	sorting.StableBy(s.users, func(a, b UserTotal) int { return cmp.Compare(b.Seconds, a.Seconds) })
+	slices.SortStableFunc(s.users, func(a, b UserTotal) int { return cmp.Compare(b.Seconds, a.Seconds) })
 	return s.users[:min(n, len(s.users))]
 }
 

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"tidemark/internal/javahash"
 
-	"tidemark/internal/wire"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Conn is a connection to another broker. Its requests fail after replica.socket.timeout.ms.
@@ -78,7 +78,7 @@ func (r *replication) place(p *Partition) {
 		r.withdraw(p)
 		return
 	}
-	hash := int64(31*wire.JavaHash(p.Topic) + p.ID)
+	hash := int64(31*javahash.String(p.Topic) + p.ID)
 	f := r.fetcher(fetcherID{state.Leader, int32(max(hash, -hash) % int64(max(r.settings.Load().Fetchers, 1)))})
 	if r.placed[p] != f {
 		r.withdraw(p)

@@ -1,10 +1,11 @@
 package rescue
 
 import (
+	"slices"
+
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
 	"tidemark/internal/sharestate"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -38,7 +39,7 @@ func (p *plan) readShareHistories(f *folder, past func(*record.Record, *sharesta
 			h.startOffset = r.StartOffset
 		}
 	})
-	sorting.By(all, func(a, b *shareHistory) int { return a.key.Compare(b.key) })
+	slices.SortFunc(all, func(a, b *shareHistory) int { return a.key.Compare(b.key) })
 	return all, err
 }
 

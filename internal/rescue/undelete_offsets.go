@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/commitlog"
 	"tidemark/internal/coordinator"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -104,7 +103,7 @@ func (u *undeletion) offsetChanges(f *folder) (changes []commit, err error) {
 			}
 		}
 		sorted := slices.Collect(maps.Values(own))
-		sorting.By(sorted, func(a, b commit) int {
+		slices.SortFunc(sorted, func(a, b commit) int {
 			return cmp.Or(cmp.Compare(a.key.Group, b.key.Group), cmp.Compare(a.position, b.position))
 		})
 		changes = append(changes, sorted...)

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -94,7 +93,7 @@ func (s *Segment) recordDamage(d Damage) {
 		}
 	}
 	list = append(list, d)
-	sorting.By(list, func(a, b Damage) int { return cmp.Compare(a.Pos, b.Pos) })
+	slices.SortFunc(list, func(a, b Damage) int { return cmp.Compare(a.Pos, b.Pos) })
 	s.damage.list.Store(&list)
 	s.damage.count.Add(1)
 	if s.disk.replaced.Load() {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-
-	"tidemark/internal/sorting"
 )
 
 // combine returns sorted batches without overlaps that cover the offsets of both lists from start on. Where batches
@@ -65,7 +63,7 @@ func newPile(old, added []Batch, start int64) pile {
 			}
 		}
 	}
-	sorting.By(p, descending)
+	slices.SortFunc(p, descending)
 	return slices.Compact(p)
 }
 

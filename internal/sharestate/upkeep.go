@@ -2,9 +2,9 @@ package sharestate
 
 import (
 	"math"
+	"slices"
 
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 )
 
 // Needed returns the first offset of the log that a replay needs.
@@ -77,6 +77,6 @@ func (m *Machine) keys(match func(*entry) bool) (keys []Key) {
 			keys = append(keys, k)
 		}
 	}
-	sorting.By(keys, Key.Compare)
+	slices.SortFunc(keys, Key.Compare)
 	return keys
 }

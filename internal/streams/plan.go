@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"tidemark/internal/sorting"
 )
 
 // PartitionCounter returns the number of partitions of a topic, or 0 if the topic does not exist.
@@ -234,7 +232,7 @@ func (t *Topology) Described(p *Plan) *Topology {
 			if *topics = slices.Clone(*topics); ready {
 				*topics = p.sized(*topics)
 			}
-			sorting.By(*topics, func(a, b InternalTopic) int { return strings.Compare(a.Name, b.Name) })
+			slices.SortFunc(*topics, func(a, b InternalTopic) int { return strings.Compare(a.Name, b.Name) })
 		}
 	}
 	return d

@@ -3,7 +3,7 @@ package streams
 import (
 	"slices"
 
-	"tidemark/internal/sorting"
+	"tidemark/internal/javahash"
 )
 
 // Member describes a member for the assignor.
@@ -48,7 +48,7 @@ func newSticky(members []Member) (*sticky, map[string]Assignment) {
 	s := &sticky{wasActive: map[Task]*worker{}, wasStandby: map[Task][]*worker{}}
 	targets, processes := map[string]Assignment{}, map[string]*worker{}
 	members = slices.Clone(members)
-	sorting.HashOrder(members, 0, func(m Member) uint32 { return hash(m.ID) })
+	javahash.Order(members, 0, func(m Member) uint32 { return hash(m.ID) })
 	for _, m := range members {
 		process := processes[m.Process]
 		if process == nil {
@@ -67,9 +67,9 @@ func newSticky(members []Member) (*sticky, map[string]Assignment) {
 		}
 	}
 	byID := func(w *worker) uint32 { return hash(w.id) }
-	sorting.HashOrder(s.processes, len(members), byID)
+	javahash.Order(s.processes, len(members), byID)
 	for _, process := range s.processes {
-		sorting.HashOrder(process.members, 0, byID)
+		javahash.Order(process.members, 0, byID)
 	}
 	return s, targets
 }
@@ -134,10 +134,10 @@ func (s *sticky) warmest(t Task) *worker {
 // placeActive keeps tasks in the order of partitions, so that a member over its quota loses some of each subtopology.
 // It spreads the others in the order of subtopologies, so that each member gets some of each.
 func (s *sticky) placeActive(tasks []Task) {
-	sorting.By(tasks, byPartition)
+	slices.SortFunc(tasks, byPartition)
 	tasks = slices.DeleteFunc(tasks, func(t Task) bool { return s.offer(s.wasActive[t], Duty{t, Active}, &s.active) })
 	tasks = slices.DeleteFunc(tasks, func(t Task) bool { return s.offer(s.warmest(t), Duty{t, Active}, &s.active) })
-	sorting.By(tasks, bySubtopology)
+	slices.SortFunc(tasks, bySubtopology)
 	processes := newQueue(s.processes)
 	for _, t := range tasks {
 		s.spread(&processes, Duty{t, Active})
@@ -146,7 +146,7 @@ func (s *sticky) placeActive(tasks []Task) {
 
 // placeStandbys works like placeActive, from the other end.
 func (s *sticky) placeStandbys(tasks []Task, standbys int) {
-	sorting.By(tasks, func(a, b Task) int { return byPartition(b, a) })
+	slices.SortFunc(tasks, func(a, b Task) int { return byPartition(b, a) })
 	kept := map[Task]int{}
 	for _, t := range tasks {
 		d := Duty{t, Standby}
@@ -154,7 +154,7 @@ func (s *sticky) placeStandbys(tasks []Task, standbys int) {
 			kept[t]++
 		}
 	}
-	sorting.By(tasks, func(a, b Task) int { return bySubtopology(b, a) })
+	slices.SortFunc(tasks, func(a, b Task) int { return bySubtopology(b, a) })
 	processes := newQueue(s.processes)
 	for _, t := range tasks {
 		for kept[t] < standbys && s.spread(&processes, Duty{t, Standby}) {

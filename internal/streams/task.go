@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"tidemark/internal/sorting"
 )
 
 // Task is the work of one subtopology on one partition number.
@@ -59,7 +57,7 @@ func (a Assignment) List() (l Listing) {
 		byRole[d.Role] = append(byRole[d.Role], d.Task)
 	}
 	for role, tasks := range byRole {
-		sorting.By(tasks, bySubtopology)
+		slices.SortFunc(tasks, bySubtopology)
 		list := []Tasks{}
 		for i, t := range tasks {
 			if i == 0 || tasks[i-1].Subtopology != t.Subtopology {

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/sorting"
-	"tidemark/internal/wire"
+	"tidemark/internal/javahash"
 )
 
 // Topology describes the topics that an application reads and keeps. It is not changed once a group has it.
@@ -154,7 +153,7 @@ func (t *Topology) subtopology(id string) *Subtopology {
 // Sorted returns a copy whose subtopologies are sorted by id.
 func (t *Topology) Sorted() *Topology {
 	all := slices.Clone(t.Subtopologies)
-	sorting.By(all, func(a, b Subtopology) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b Subtopology) int { return strings.Compare(a.ID, b.ID) })
 	return &Topology{t.Epoch, all}
 }
 
@@ -164,7 +163,7 @@ func (t *Topology) visited() []*Subtopology {
 	for i := range all {
 		all[i] = &t.Subtopologies[i]
 	}
-	sorting.HashOrder(all, 0, func(s *Subtopology) uint32 { return hash(s.ID) })
+	javahash.Order(all, 0, func(s *Subtopology) uint32 { return hash(s.ID) })
 	return all
 }
 
@@ -207,12 +206,12 @@ func distinct(names []string) (once []string) {
 	return once
 }
 
-func hash(s string) uint32 { return uint32(wire.JavaHash(s)) }
+func hash(s string) uint32 { return uint32(javahash.String(s)) }
 
 // hashOrder returns names as a Java set lists them.
 func hashOrder(names []string) []string {
 	names = distinct(names)
-	sorting.HashOrder(names, 0, hash)
+	javahash.Order(names, 0, hash)
 	return names
 }
 

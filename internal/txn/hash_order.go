@@ -4,8 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/checkpoint"
-	"tidemark/internal/sorting"
-	"tidemark/internal/wire"
+	"tidemark/internal/javahash"
 )
 
 // topicPartitions are the partitions of one topic in a record.
@@ -31,12 +30,12 @@ func byTopic(all []checkpoint.TopicPartition) []topicPartitions {
 		}
 		topics[i].partitions = append(topics[i].partitions, tp.Partition)
 	}
-	return inHashOrder(topics, func(t topicPartitions) int32 { return wire.JavaHash(t.name) })
+	return inHashOrder(topics, func(t topicPartitions) int32 { return javahash.String(t.name) })
 }
 
 // hashCode returns the Java hash code of Kafka's TopicPartition.
 func hashCode(tp checkpoint.TopicPartition) int32 {
-	return 31*(31+tp.Partition) + wire.JavaHash(tp.Topic)
+	return 31*(31+tp.Partition) + javahash.String(tp.Topic)
 }
 
 // inHashOrder sorts elements as java.util.HashMap walks them.
@@ -45,6 +44,6 @@ func inHashOrder[T any](elements []T, hash func(T) int32) []T {
 		return elements
 	}
 	out := slices.Clone(elements)
-	sorting.HashOrder(out, 0, func(e T) uint32 { return uint32(hash(e)) })
+	javahash.Order(out, 0, func(e T) uint32 { return uint32(hash(e)) })
 	return out
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/sorting"
 	"tidemark/internal/why"
 )
 
@@ -19,7 +18,7 @@ const (
 
 func (v *view) front(ctx context.Context) {
 	topics := v.source.Topics()
-	sorting.By(topics, func(a, b Topic) int {
+	slices.SortFunc(topics, func(a, b Topic) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
 	})
 	report, err := v.source.Attention(ctx)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tidemark/internal/monitor"
-	"tidemark/internal/sorting"
 	"tidemark/internal/timeline"
 )
 
@@ -69,7 +68,7 @@ func (v *view) loadReaders(ctx context.Context) (r readers) {
 	slices.SortFunc(r.groups, func(a, b *progress) int {
 		return cmp.Or(cmp.Compare(uint64(a.at), uint64(b.at)), cmp.Compare(a.group, b.group))
 	})
-	sorting.StableBy(r.posts, func(a, b post) int { return cmp.Compare(uint64(a.since), uint64(b.since)) })
+	slices.SortStableFunc(r.posts, func(a, b post) int { return cmp.Compare(uint64(a.since), uint64(b.since)) })
 	r.gap = err
 	return r
 }

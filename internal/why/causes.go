@@ -7,7 +7,6 @@ import (
 
 	"tidemark/internal/group"
 	"tidemark/internal/incident"
-	"tidemark/internal/sorting"
 )
 
 // A rule passes each of its findings to add, which ignores nil.
@@ -92,7 +91,7 @@ func judge(f *facts, q Question) []Finding {
 			})
 		}
 	}
-	sorting.StableBy(all, func(a, b Finding) int {
+	slices.SortStableFunc(all, func(a, b Finding) int {
 		order := cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Area, b.Area))
 		return cmp.Or(order, cmp.Compare(b.bytes, a.bytes))
 	})

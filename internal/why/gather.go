@@ -22,7 +22,6 @@ import (
 	"tidemark/internal/inspect"
 	"tidemark/internal/layout"
 	"tidemark/internal/metadata"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -94,7 +93,7 @@ func (g *gatherer) selectGroups() {
 		}
 		return s.ID != g.q.Group && (g.q.Group != "" || !reads)
 	})
-	sorting.By(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
 	if g.q.Group != "" && len(g.groups) > 0 {
 		g.groupTopics = topicsOf(&g.groups[0])
 		if g.groups[0].Kind == group.ShareType {
@@ -169,7 +168,7 @@ func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget i
 	for i := range all {
 		all[i].bytes = g.sizeOf(&all[i])
 	}
-	sorting.By(all, func(a, b candidate) int { return cmp.Compare(a.bytes, b.bytes) })
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.bytes, b.bytes) })
 	positions := g.positions()
 	for i, c := range all {
 		tp := checkpoint.TopicPartition{Topic: c.Topic, Partition: c.Partition}

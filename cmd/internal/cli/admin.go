@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"tidemark/internal/sorting"
 )
 
 // Topics asks for all topics, in the order of the broker's answer.
@@ -198,7 +196,7 @@ func Partitions(topics []kmsg.MetadataResponseTopic) []Partition {
 		for _, p := range t.Partitions {
 			all = append(all, Partition{Topic: strings.Clone(*t.Topic), ID: p.Partition, Leader: p.Leader})
 		}
-		sorting.By(all[from:], func(x, y Partition) int { return int(x.ID) - int(y.ID) })
+		slices.SortFunc(all[from:], func(x, y Partition) int { return int(x.ID) - int(y.ID) })
 	}
 	return all
 }

@@ -5,8 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/sorting"
-	"tidemark/internal/wire"
+	"tidemark/internal/javahash"
 )
 
 // HashOrder sorts items in place into the order in which a java.util.HashMap with
@@ -19,11 +18,11 @@ func HashOrder[T any](items []T, capacity int, key func(T) string) {
 
 // HashOrderBy is HashOrder for keys that are not strings; hash is their hashCode.
 func HashOrderBy[T any](items []T, capacity int, hash func(T) uint32) {
-	sorting.HashOrder(items, capacity, hash)
+	javahash.Order(items, capacity, hash)
 }
 
 // JavaHash computes Java's String.hashCode.
-func JavaHash(s string) uint32 { return uint32(wire.JavaHash(s)) }
+func JavaHash(s string) uint32 { return uint32(javahash.String(s)) }
 
 // JavaDouble formats d like Java's Double.toString.
 func JavaDouble(d float64) string { return javaFloat(d, 64) }

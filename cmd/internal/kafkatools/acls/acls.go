@@ -11,7 +11,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/auth"
-	"tidemark/internal/sorting"
 )
 
 // Tool is Kafka's AclCommand.
@@ -146,7 +145,7 @@ func (c *command) listACLs(ctx context.Context, kind auth.PatternType) error {
 		}
 		all = append(all, found...)
 	}
-	sorting.By(all, auth.ACL.Compare)
+	slices.SortFunc(all, auth.ACL.Compare)
 	all = slices.Compact(all)
 	principals := trimmed(c.principal)
 	if len(principals) == 0 {

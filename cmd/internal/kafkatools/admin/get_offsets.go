@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 // GetOffsetsTool is Kafka's GetOffsetShell: offsets of partitions by time.
@@ -293,7 +292,7 @@ func printOffsets(ctx context.Context, env *cli.Env, admin *cli.Admin, filter pa
 		}
 	}
 	name := func(f cli.Offset) string { return f.Topic + "-" + strconv.Itoa(int(f.ID)) }
-	sorting.By(lines, func(a, b cli.Offset) int { return strings.Compare(name(a), name(b)) })
+	slices.SortFunc(lines, func(a, b cli.Offset) int { return strings.Compare(name(a), name(b)) })
 	out := bufio.NewWriter(env.Stdout)
 	for _, f := range lines {
 		fmt.Fprintf(out, "%s:%d:%d\n", f.Topic, f.ID, f.Offset)

@@ -10,7 +10,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/sorting"
 )
 
 // A setting is a name and the value to give it.
@@ -66,7 +65,7 @@ func (c *configsCommand) added() ([]setting, error) {
 		for name, value := range loaded {
 			add = append(add, setting{name, value})
 		}
-		sorting.By(add, func(a, b setting) int { return strings.Compare(a.name, b.name) })
+		slices.SortFunc(add, func(a, b setting) int { return strings.Compare(a.name, b.name) })
 	}
 	if c.addConfig.Has() {
 		text, err := c.addConfig.Value()

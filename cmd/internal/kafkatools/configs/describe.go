@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 type configEntry = kmsg.DescribeConfigsResponseResourceConfig
@@ -245,7 +244,7 @@ func (c *configsCommand) resourceConfig(ctx context.Context, kind, name string, 
 			}
 		}
 	}
-	sorting.By(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
 	return entries, nil
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/producerstate"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -194,7 +193,7 @@ func lastOfEach(pairs [][2]int64) [][2]int64 {
 	for first, second := range byFirst {
 		unique = append(unique, [2]int64{first, second})
 	}
-	sorting.By(unique, func(a, b [2]int64) int { return slices.Compare(a[:], b[:]) })
+	slices.SortFunc(unique, func(a, b [2]int64) int { return slices.Compare(a[:], b[:]) })
 	return unique
 }
 

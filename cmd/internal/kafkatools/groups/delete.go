@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 func (c *groupsCommand) deleteGroups(ctx context.Context) error {
@@ -217,7 +216,7 @@ func (c *groupsCommand) printDeletion(id string, top *cli.Failure) {
 }
 
 func (c *groupsCommand) printDeleted(outcomes []deletedOffset) {
-	sorting.By(outcomes, func(a, b deletedOffset) int {
+	slices.SortFunc(outcomes, func(a, b deletedOffset) int {
 		name := func(o deletedOffset) string { return o.Topic + strconv.Itoa(int(o.ID)) }
 		return cmp.Compare(name(a), name(b))
 	})

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 func (c *groupsCommand) describeGroups(ctx context.Context) error {
@@ -35,7 +34,7 @@ func (c *groupsCommand) describeGroups(ctx context.Context) error {
 			}
 		}
 	}
-	sorting.By(groups, func(a, b describedGroup) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(groups, func(a, b describedGroup) int { return strings.Compare(a.id, b.id) })
 	for _, g := range groups {
 		switch {
 		case c.of == shareGroups:
@@ -89,7 +88,7 @@ func (c *groupsCommand) offsetRows(ctx context.Context, g describedGroup) ([]off
 		return nil, err
 	}
 	members := slices.DeleteFunc(slices.Clone(g.members), func(m describedMember) bool { return len(m.assigned) == 0 })
-	sorting.StableBy(members, func(a, b describedMember) int { return cmp.Compare(len(b.assigned), len(a.assigned)) })
+	slices.SortStableFunc(members, func(a, b describedMember) int { return cmp.Compare(len(b.assigned), len(a.assigned)) })
 	var rows []offsetRow
 	taken := map[cli.Partition]bool{}
 	for _, m := range members {
@@ -126,7 +125,7 @@ func (c *groupsCommand) partitionRows(ctx context.Context, partitions []cli.Part
 		return nil, err
 	}
 	sorted := slices.Clone(partitions)
-	sorting.By(sorted, comparePartitions)
+	slices.SortFunc(sorted, comparePartitions)
 	rows := make([]offsetRow, len(sorted))
 	for i, p := range sorted {
 		row := who

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 func (c *client) describeShare(ctx context.Context, id string) (describedGroup, error) {
@@ -89,7 +88,7 @@ func (c *groupsCommand) showShare(ctx context.Context, g describedGroup) error {
 			verbose("GROUP-EPOCH", 12), verbose("ASSIGNMENT-EPOCH", 17), fixed("#MEMBERS", 0))
 		return nil
 	}
-	sorting.By(g.members, func(a, b describedMember) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(g.members, func(a, b describedMember) int { return strings.Compare(a.id, b.id) })
 	var rows [][]string
 	for _, m := range g.members {
 		assignment := ""
@@ -115,7 +114,7 @@ func (c *groupsCommand) showShareOffsets(ctx context.Context, id string) error {
 		fmt.Fprintln(c.env.Stdout, "\nShare group '"+id+"' has no offset information.")
 		return nil
 	}
-	sorting.By(offsets, func(a, b shareOffset) int { return comparePartitions(a.Partition, b.Partition) })
+	slices.SortFunc(offsets, func(a, b shareOffset) int { return comparePartitions(a.Partition, b.Partition) })
 	var rows [][]string
 	for _, o := range offsets {
 		rows = append(rows, []string{id, o.Topic, known(int64(o.ID)), known(o.leaderEpoch), known(o.start), known(o.lag)})

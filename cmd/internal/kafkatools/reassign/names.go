@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 type partition struct {
@@ -40,11 +40,11 @@ func (r replica) compare(q replica) int {
 }
 
 func sortedPartitions[V any](m map[partition]V) []partition {
-	return sorting.Collect(maps.Keys(m), partition.compare)
+	return slices.SortedFunc(maps.Keys(m), partition.compare)
 }
 
 func sortedReplicas[V any](m map[replica]V) []replica {
-	return sorting.Collect(maps.Keys(m), replica.compare)
+	return slices.SortedFunc(maps.Keys(m), replica.compare)
 }
 
 func brokerHash(id int32) uint32 { return uint32(id) }

@@ -11,7 +11,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/sorting"
 )
 
 // FeaturesTool is Kafka's FeatureCommand.
@@ -139,7 +138,7 @@ func printFeatures(env *cli.Env, r *kmsg.ApiVersionsResponse) {
 	if r.FinalizedFeaturesEpoch >= 0 {
 		epoch = strconv.FormatInt(r.FinalizedFeaturesEpoch, 10)
 	}
-	sorting.By(r.SupportedFeatures,
+	slices.SortFunc(r.SupportedFeatures,
 		func(a, b kmsg.ApiVersionsResponseSupportedFeature) int { return cmp.Compare(a.Name, b.Name) })
 	for _, f := range r.SupportedFeatures {
 		text := func(level int16) string {

@@ -13,7 +13,6 @@ import (
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/checkpoint"
 	"tidemark/internal/controller"
-	"tidemark/internal/sorting"
 	"tidemark/record"
 )
 
@@ -57,7 +56,7 @@ func parseVoters(list, listener string) (voters []record.VoterInfo, err error) {
 	if len(voters) == 0 {
 		return nil, cli.BadArgument("No voters given.")
 	}
-	sorting.By(voters, func(a, b record.VoterInfo) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(voters, func(a, b record.VoterInfo) int { return cmp.Compare(a.ID, b.ID) })
 	hash := func(v record.VoterInfo) uint32 { return uint32(v.ID) }
 	cli.HashOrderBy(voters, 0, hash)
 	cli.HashOrderBy(voters, len(voters)*4/3+1, hash) // Kafka copies its map, and Java sizes the copy to fit

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 const defaultConfigSource = kmsg.ConfigSourceDefaultConfig
@@ -140,7 +139,7 @@ func metadataView(t kmsg.MetadataResponseTopic) topicView {
 }
 
 func (t topicView) sorted() topicView {
-	sorting.By(t.partitions, func(a, b partitionView) int { return int(a.id) - int(b.id) })
+	slices.SortFunc(t.partitions, func(a, b partitionView) int { return int(a.id) - int(b.id) })
 	return t
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sorting"
 )
 
 // openTransaction is a transaction that a partition holds open.
@@ -99,7 +98,7 @@ func partitionsOn(t cli.Topic, broker int32) (all []cli.Partition) {
 			all = append(all, cli.Partition{Topic: *t.Topic, ID: p.Partition})
 		}
 	}
-	sorting.By(all, func(a, b cli.Partition) int { return int(a.ID) - int(b.ID) })
+	slices.SortFunc(all, func(a, b cli.Partition) int { return int(a.ID) - int(b.ID) })
 	return all
 }
 

@@ -1,10 +1,10 @@
-package sorting
+package javahash
 
 import "slices"
 
-// HashOrder sorts distinct items from the order of their insertion into the order in which a java.util.HashMap lists
+// Order sorts distinct items from the order of their insertion into the order in which a java.util.HashMap lists
 // them. hash is their hashCode. capacity is the initial capacity of the map, 0 for Java's default.
-func HashOrder[T any](items []T, capacity int, hash func(T) uint32) {
+func Order[T any](items []T, capacity int, hash func(T) uint32) {
 	if capacity == 0 {
 		capacity = 16
 	}

@@ -1,4 +1,4 @@
-package sorting
+package javahash
 
 import (
 	"slices"
@@ -6,9 +6,9 @@ import (
 )
 
 // Of 16 buckets, 33, 1 and 17 share the second. 65 538 is in the fourth, because Java folds the upper half in.
-func TestHashOrderHashesOnce(t *testing.T) {
+func TestOrderHashesOnce(t *testing.T) {
 	items, calls := []uint32{65_538, 33, 15, 1, 2, 17, 16}, 0
-	HashOrder(items, 0, func(n uint32) uint32 {
+	Order(items, 0, func(n uint32) uint32 {
 		calls++
 		return n
 	})
