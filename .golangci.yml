@@ -1,5 +1,5 @@
 # Run by "make lint" with the version that tools/go.mod pins. The order of layers, sizes of functions and files, and
-# what may touch the clock or the disk are tests in internal/lint.
+# what may touch the clock or the disk are tests in test/lint.
 version: "2"
 
 run:
@@ -31,7 +31,7 @@ linters:
         wire-errors:
           list-mode: lax
           # A fetcher is a client of the protocol.
-          files: ["**/vfs/**", "**/record/**", "**/internal/index/**", "**/internal/segment/**", "**/internal/commitlog/**", "**/internal/cleaner/**", "**/internal/logdir/**", "**/internal/replica/**", "!**/internal/replica/fetcher*.go", "!$test"]
+          files: ["**/vfs/**", "**/record/**", "**/internal/storage/index/**", "**/internal/storage/segment/**", "**/internal/storage/commitlog/**", "**/internal/storage/cleaner/**", "**/internal/storage/logdir/**", "**/internal/cluster/replica/**", "!**/internal/cluster/replica/fetcher*.go", "!$test"]
           deny:
             - {pkg: github.com/twmb/franz-go/pkg/kerr, desc: the storage knows no error codes of the wire}
             - {pkg: github.com/twmb/franz-go/pkg/kmsg, desc: the storage knows no messages of the wire}
@@ -39,7 +39,7 @@ linters:
       require-explanation: true
       require-specific: true
     staticcheck:
-      # Not: comments that begin with the name (internal/lint asks for comments), and matters of taste.
+      # Not: comments that begin with the name (test/lint asks for comments), and matters of taste.
       checks: [all, -QF1001, -QF1008, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022]
   exclusions:
     presets: [std-error-handling]

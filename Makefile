@@ -18,7 +18,7 @@ STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
 ORACLE    = $(shell grep -rlE '^//go:build oracle' --include='*_test.go' . | xargs -n1 dirname | sort -u)
 # The race detector finds nothing in the checks of the source and of the released names, and makes them compile it all again.
-RACY      = $(filter-out %/internal/lint %/test/released,$(shell $(GO) list -tags long ./...))
+RACY      = $(filter-out %/test/lint %/test/released,$(shell $(GO) list -tags long ./...))
 
 help: ## list the verbs
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
@@ -44,13 +44,13 @@ test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the 
 .PHONY: test-rescue
 test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, and every interruption; needs Kafka
 	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 \
-	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/rescue
+	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/offline/rescue
 
 .PHONY: test-queues
 test-queues: ## compare share and streams groups with Kafka in long random histories; needs Kafka
 	TIDEMARK_MEMBERS_SEEDS=40 TIDEMARK_MEMBERS_STEPS=200 \
 	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run 'TestShareGroups$$' ./test/differential
-	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/share -seeds 20000
+	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/coordinators/share -seeds 20000
 	TIDEMARK_STATE_SEEDS=30 TIDEMARK_STATE_STEPS=500 \
 	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareState ./test/differential
 	TIDEMARK_DELIVERY_SEEDS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareDelivery ./test/differential

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/commitlog"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 

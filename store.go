@@ -14,12 +14,12 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
-	"tidemark/internal/filecache"
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 

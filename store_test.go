@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // BuilderOptions hold the header fields of a new batch. Start from [DefaultBuilderOptions], because 0 is a real epoch,

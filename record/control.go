@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // ControlType identifies the kind of a control record.

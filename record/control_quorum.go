@@ -1,6 +1,6 @@
 package record
 
-import "tidemark/internal/wire"
+import "tidemark/internal/kafka/wire"
 
 // Voter is a member of the metadata quorum.
 type Voter struct {

@@ -1,7 +1,7 @@
 package record
 
 import (
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // IterOptions configure an [Iterator].

@@ -3,7 +3,7 @@ package record
 import (
 	"encoding/binary"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // Record is one decoded record. Its byte slices alias the memory of the

@@ -3,7 +3,7 @@ package record
 import (
 	"errors"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // skimAbove is the size from which on a record that straddles pieces is skimmed: below it copying it is cheaper.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/broker"
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 )
 
 // decodeRequest returns nil for a malformed request. It decodes a copy, because the broker changes and reuses the

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // Package kmsg names the fields of a request and its response alike, so one walk over both builds the error response of

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/protocol"
 )
 
 func check(t *testing.T, err error) {

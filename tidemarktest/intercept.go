@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 )
 
 // interceptor applies faults between the server and the handlers, for one run of the broker.

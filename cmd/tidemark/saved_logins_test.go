@@ -15,8 +15,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"tidemark/internal/jaas"
-	"tidemark/internal/oauth"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/security/oauth"
 	"tidemark/test/certs"
 	"tidemark/test/issuer"
 	"tidemark/tidemarktest"

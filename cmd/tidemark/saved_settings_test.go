@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/kerberos"
-	"tidemark/internal/provider"
-	"tidemark/internal/textfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/kerberos"
 	"tidemark/tidemarktest"
 )
 

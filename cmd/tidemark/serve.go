@@ -17,8 +17,8 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/security/secretfile"
 )
 
 const (

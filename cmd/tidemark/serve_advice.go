@@ -13,7 +13,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

@@ -13,9 +13,9 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logcmd"
 	"tidemark/internal/config"
-	"tidemark/internal/provider"
-	"tidemark/internal/secretfile"
-	"tidemark/internal/textfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/secretfile"
 )
 
 // settings are the result of merging the options with the config file.

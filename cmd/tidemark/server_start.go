@@ -18,9 +18,9 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/container"
 	"tidemark/internal/broker"
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/storage/checkpoint"
 )
 
 const (

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
-	"tidemark/internal/layout"
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"tidemark/internal/logdir"
-	"tidemark/internal/web"
+	"tidemark/internal/observe/web"
+	"tidemark/internal/storage/logdir"
 )
 
 // admin is the HTTP port for operators: the page "Time", /live, /ready and /metrics.

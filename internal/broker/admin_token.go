@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strings"
 
-	"tidemark/internal/secretfile"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/secretfile"
 )
 
 const adminTokenKey = "tidemark.admin.token.file"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 )
 
 // assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single

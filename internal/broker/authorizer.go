@@ -9,10 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/auth"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 )
 
 // makeAuthorizer creates the authorizer. It gets its ACLs later, from followACLs.

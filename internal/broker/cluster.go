@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
 )
 
 // follow applies a new image. Configs come first, because new partitions are opened with them.

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"tidemark/internal/cleaner"
 	"tidemark/internal/config"
+	"tidemark/internal/storage/cleaner"
 )
 
 func cleanerConfig(c *config.Broker) cleaner.Config {

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/server"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/server"
 )
 
 // control is the state of a controller that other brokers can join. If the node has the broker role too, that broker is

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // checkControllerSettings refuses listeners and addresses with which brokers would not find this controller.

@@ -11,13 +11,13 @@ import (
 	"strconv"
 	"time"
 
-	"tidemark/internal/api"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
-	"tidemark/internal/quorum"
-	"tidemark/internal/server"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/server"
 )
 
 // listenAsController opens the controller's sockets. It comes early, because the metadata log records their ports.

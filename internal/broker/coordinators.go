@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/metadata"
-	"tidemark/internal/replica"
-	"tidemark/internal/txn"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
 )
 
 // markerRetryAfter is the pause before retrying a failed write of a marker or of the record that ends a transaction.

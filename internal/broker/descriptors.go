@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/filecache"
-	"tidemark/internal/server"
+	"tidemark/internal/serve/server"
+	"tidemark/internal/storage/filecache"
 	"tidemark/vfs"
 )
 

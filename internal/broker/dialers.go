@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/keystore"
-	"tidemark/internal/peer"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/secretfile"
 )
 
 // ClientLogin prepares the client's side of a SASL mechanism from JAAS modules, sasl.* settings and system properties.

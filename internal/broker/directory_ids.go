@@ -4,9 +4,9 @@ import (
 	"maps"
 	"path/filepath"
 
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
 )
 
 // nameDirectories restores the id of each log directory whose meta.properties is damaged or missing while other log

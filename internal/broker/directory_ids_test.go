@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 func TestBestIDDoesNotDependOnMapOrder(t *testing.T) {

@@ -3,7 +3,7 @@ package broker
 import (
 	"fmt"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // probeDirectories makes an idle node notice a failed disk as soon as Kafka does, which writes its high watermarks at

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"hash"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/quorum"
-	"tidemark/internal/sasl"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/sasl"
 )
 
 // addFirstUsers stores Options.FirstUsers if no broker has ever run. Later starts leave the users alone, so that a

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // flushSchedulerKey sets how often the broker looks for logs whose flush.ms has passed.

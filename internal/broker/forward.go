@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"tidemark/internal/api"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/serve/api"
 )
 
 // forwarder returns the way to the remote controller, or nil if the cluster has none.

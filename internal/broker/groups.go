@@ -5,11 +5,11 @@ import (
 	"strconv"
 	"time"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/group"
-	"tidemark/internal/metadata"
-	"tidemark/internal/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
 

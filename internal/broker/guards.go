@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // maxNamed limits how many keys get a warning of their own for the same problem.

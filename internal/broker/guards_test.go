@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // startsWith starts a broker whose admin port is taken, and returns its error. That port opens first, so a network

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
 )
 
 // firstNodeID is the node id for new log directories if none is configured.

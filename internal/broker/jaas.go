@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
 )
 
 const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"

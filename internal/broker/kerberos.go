@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/kerberos"
-	"tidemark/internal/sasl"
-	"tidemark/internal/secretfile"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/kerberos"
+	"tidemark/internal/security/sasl"
+	"tidemark/internal/security/secretfile"
 )
 
 const kerberosRulesKey = "sasl.kerberos.principal.to.local.rules"

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"tidemark/internal/secretfile"
+	"tidemark/internal/security/secretfile"
 )
 
 // keyFile holds the parsed content of a keytab or a key set. Each login checks whether the file has changed, because

@@ -6,10 +6,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 	"tidemark/test/golden"
 )
 

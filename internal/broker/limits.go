@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/server"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/serve/server"
 )
 
 // The quota entity type for IP addresses, and its only quota.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tidemark/internal/config"
-	"tidemark/internal/keystore"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/secretfile"
 )
 
 // checkDynamicChange refuses a change of configs that a listener could not work with. New listeners and SASL settings

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/server"
+	"tidemark/internal/serve/server"
 )
 
 // secureListeners reads the certificates and the login settings of all listeners. It runs before any socket opens and

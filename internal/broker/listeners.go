@@ -11,12 +11,12 @@ import (
 
 	"math/rand/v2"
 
-	"tidemark/internal/api"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
-	"tidemark/internal/quota"
-	"tidemark/internal/server"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/server"
 )
 
 // listener is a listener for clients. secureListeners creates it, and listen opens its socket.

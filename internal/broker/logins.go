@@ -8,14 +8,14 @@ import (
 	"strings"
 	"sync"
 
-	"tidemark/internal/auth"
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/metadata"
-	"tidemark/internal/monitor"
-	"tidemark/internal/protocol"
-	"tidemark/internal/sasl"
-	"tidemark/internal/server"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/sasl"
+	"tidemark/internal/serve/server"
 )
 
 // mechanismRanks holds Kafka's SASL mechanisms. Kafka lists them in the order of a hash table, which the ranks

@@ -7,14 +7,14 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/controller"
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/shell"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 )
 
 // lostDirectory is a log directory that the metadata lists for this node but that is not online.

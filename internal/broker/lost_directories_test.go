@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/peer"
-	"tidemark/internal/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
 )
 
 // observer is a member's way to the controller: a *quorum.Observer, or a *quorum.Local in the controller's process.

@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/controller"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

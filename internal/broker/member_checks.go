@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
-	"tidemark/internal/shell"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 )
 
 // oldestMemberLevel is the lowest metadata.version of a cluster that a broker joins, that of Kafka 4.2.

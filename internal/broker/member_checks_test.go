@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 func memberProperties(t *testing.T, controller string) map[string]string {

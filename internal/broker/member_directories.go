@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 )
 
 // misplaced returns the assignments that make the metadata agree with the disks. It leaves out a lost log until a

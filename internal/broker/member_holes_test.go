@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/layout"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

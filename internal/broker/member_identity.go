@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/layout"
-	"tidemark/internal/shell"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/storage/layout"
 )
 
 // checkMemberDirectories accepts log directories that are all new or all formatted for this node. An empty directory

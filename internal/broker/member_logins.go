@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/metadata"
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/metadata"
 )
 
 // expectPeers lets the logins get their credentials for all known nodes before a connection needs them. After a failure

@@ -6,10 +6,10 @@ import (
 	"iter"
 	"slices"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/controller"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
 )
 
 // The controller takes the id of a log directory as a promise that nothing is missing in it. If it elected a replica

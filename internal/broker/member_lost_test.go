@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
 

@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
-	"tidemark/internal/controller"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
 )
 
 // moveTimeout limits each wait of a move for the controller. During one of them, the partition and new images wait too.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // lostLogs holds the replicas whose logs this start found incomplete, until a leader takes them into the in-sync set.

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/peer"
-	"tidemark/internal/quorum"
-	"tidemark/internal/quota"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
 )
 
 func (b *Broker) makeBrokerDialer(context.Context) (err error) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/auth"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 )
 
 const (

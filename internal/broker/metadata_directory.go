@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 )
 
 var errSeparateMetadata = errors.New("metadata.log.dir is not one of log.dirs")

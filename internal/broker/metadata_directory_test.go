@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 )
 
 // startFails expects a start on dir to fail with a text.

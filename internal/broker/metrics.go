@@ -12,13 +12,13 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
-	"tidemark/internal/api"
-	"tidemark/internal/group"
-	"tidemark/internal/monitor"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/serve/api"
 )
 
 // brokerMetrics holds the metrics that the admin port serves. It implements server.Metrics. Each metric needs a line in
-// internal/monitor/catalog.txt.
+// internal/observe/monitor/catalog.txt.
 type brokerMetrics struct {
 	set     *metrics.Set
 	version string

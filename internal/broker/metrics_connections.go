@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tidemark/internal/server"
+	"tidemark/internal/serve/server"
 )
 
 func (m *brokerMetrics) ConnectionOpened(listener string) {

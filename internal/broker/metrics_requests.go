@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/api"
-	"tidemark/internal/server"
+	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/server"
 )
 
 // maxKey is a power of two above the largest API key.

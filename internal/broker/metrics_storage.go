@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/cleaner"
-	"tidemark/internal/logdir"
+	"tidemark/internal/storage/cleaner"
+	"tidemark/internal/storage/logdir"
 )
 
 func (m *brokerMetrics) watchStorage(b *Broker) {

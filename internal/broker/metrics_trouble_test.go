@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // warnOfMissing logs the partitions that existed before but that this start has to recreate, because their folders were

@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
-	"tidemark/internal/controller"
-	"tidemark/internal/logdir"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
 )
 
 // holdPartition implements logdir.Hold.

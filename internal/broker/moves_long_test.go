@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/logdir"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/oauth"
-	"tidemark/internal/sasl"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/security/oauth"
+	"tidemark/internal/security/sasl"
 )
 
 const (

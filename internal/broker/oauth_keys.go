@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tidemark/internal/config"
-	"tidemark/internal/oauth"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/security/oauth"
+	"tidemark/internal/security/secretfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tidemark/internal/oauth"
+	"tidemark/internal/security/oauth"
 )
 
 func TestRemoteKeys(t *testing.T) {

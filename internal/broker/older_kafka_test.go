@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 	"tidemark/test/golden"
 )
 

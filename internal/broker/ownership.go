@@ -10,14 +10,14 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/shell"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 )
 
 // RefusedError means that the broker must not write to the log directories, because they belong to a larger cluster or

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 )

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/auth"
 	"tidemark/internal/config"
-	"tidemark/internal/web"
+	"tidemark/internal/observe/web"
+	"tidemark/internal/security/auth"
 )
 
 // addPage adds the page "Time" to the admin port, which listens on address.

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/inspect"
-	"tidemark/internal/txn"
-	"tidemark/internal/web"
-	"tidemark/internal/why"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/observe/web"
+	"tidemark/internal/observe/why"
+	"tidemark/internal/offline/inspect"
 )
 
 // pageSource gives the page "Time" the partitions and coordinators of a broker that is ready.

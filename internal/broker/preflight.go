@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/logdir"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
 )
 
 // A start has two halves. The first one only reads the log directories, and holds every step that can refuse them or

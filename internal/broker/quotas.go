@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"tidemark/internal/monitor"
-	"tidemark/internal/quota"
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/security/quota"
 )
 
 // makeQuotas creates the manager of client quotas and registers its metrics.

@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/metadata"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // maxGap is the largest partition count up to which gaps in the numbering are filled.

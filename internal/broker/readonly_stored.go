@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/kafka/metadata"
 )
 
 // readStoredMetadata reads the metadata logs of all log directories and keeps the most recent one. It supplies the ids,

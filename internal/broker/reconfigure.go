@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
 )
 
 // reconfigure passes the current configs to the parts that keep their own copy.

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"tidemark/internal/provider"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/security/secretfile"
 )
 
 // resolveProviders fills in the placeholders of config.providers, before anything reads the static configs.

@@ -3,11 +3,11 @@ package broker
 import (
 	"time"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/replica"
-	"tidemark/internal/share"
-	"tidemark/internal/sharefetch"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka/metadata"
 )
 
 // makeShareFetches creates the manager of share sessions and share partitions.

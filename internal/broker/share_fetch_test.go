@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/share"
-	"tidemark/internal/sharefetch"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/coordinators/share/sharestate"
 )
 
 // queue is a broker whose share group "g" begins at offset 0 of the topic "a".

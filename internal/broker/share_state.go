@@ -3,9 +3,9 @@ package broker
 import (
 	"time"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/metadata"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharestate"
 )
 
 // firstShared returns the first offset of the topic "a" that the group "queue" gets, and acknowledges it.

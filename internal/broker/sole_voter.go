@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tidemark/internal/config"
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 )
 
 // A node with the controller role always elects itself. If its settings are meant for one of several controllers, each

@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 

@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/quorum"
-	"tidemark/internal/replica"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/security/auth"
 )
 
 // answerGrace limits how long a stop waits for clients to read their responses. It is short because Docker kills a

@@ -10,14 +10,14 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
-	"tidemark/internal/layout"
-	"tidemark/internal/logdir"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
-	"tidemark/internal/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 )
 
 // openDirectories locks the log directories and reads their identity.

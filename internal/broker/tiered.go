@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/commitlog"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
 )
 
 const tieredKey = "remote.storage.enable"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // setTopicConfig puts the config of a topic at the end of the metadata log.

@@ -13,13 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/auth"
 	"tidemark/internal/config"
-	"tidemark/internal/keystore"
-	"tidemark/internal/monitor"
-	"tidemark/internal/protocol"
-	"tidemark/internal/secretfile"
-	"tidemark/internal/server"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/secretfile"
+	"tidemark/internal/serve/server"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/secretfile"
+	"tidemark/internal/security/secretfile"
 	"tidemark/test/certs"
 )
 

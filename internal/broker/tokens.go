@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/controller"
-	"tidemark/internal/quorum"
-	"tidemark/internal/sasl"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/sasl"
 )
 
 // tokenLogin is a key of Broker.tokenKeys.

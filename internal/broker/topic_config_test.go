@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // Kafka 3 accepted segments of less than 1 MiB.

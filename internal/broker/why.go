@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"time"
 
-	"tidemark/internal/why"
+	"tidemark/internal/observe/why"
 )
 
 // explainTimeout ends a diagnosis in time for its partial answer to be sent.

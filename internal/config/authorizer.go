@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 // StandardAuthorizer is the only supported value of authorizer.class.name.

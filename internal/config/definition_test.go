@@ -87,7 +87,7 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	// What hands configs to the rest of the program; the other files define and check them.
 	var obeying strings.Builder
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
-		"transactions.go", "../keystore/settings.go", "../provider/provider.go",
+		"transactions.go", "../security/keystore/settings.go", "provider/provider.go",
 		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
 		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go",
 		"authorizer.go"} {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/keystore"
+	"tidemark/internal/security/keystore"
 )
 
 // A guard keeps clients out or checks what they do. If the configs ask for an unsupported guard, the broker does not

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
 )
 
 // Host gives dynamic configs access to a running broker and its machine.

@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
 )
 
 func TestProvidersOfDynamicConfigs(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/commitlog"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // ParseProperties reads the text of a server.properties file as Kafka does. ${…} is not expanded. remarks warns about

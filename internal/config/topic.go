@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/commitlog"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/proc"
 )
 

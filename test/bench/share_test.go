@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
 )
 
 var backlogFlag = flag.Int("backlog", 5_000_000, "`records` in the topic of the share groups")

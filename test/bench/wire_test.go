@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	protocol "tidemark/internal/wire"
+	protocol "tidemark/internal/kafka/wire"
 	"tidemark/record"
 )
 

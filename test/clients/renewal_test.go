@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/protocol"
 )
 
 func renewalTopic(client string) string { return user + "-" + client + "-renewal" }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/test/oracle"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 )
 
 // twin is one of two controllers that get the same requests. The test plays their brokers.

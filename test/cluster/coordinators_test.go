@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 )
 
 // coordinatorsScenario kills each broker in turn, so that every group and every transaction changes its coordinator.

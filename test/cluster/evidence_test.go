@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // evidence holds the facts about one topic on which the judge decides.

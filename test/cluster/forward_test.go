@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 	"tidemark/test/proc"
 )
 

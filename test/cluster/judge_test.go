@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 	"tidemark/test/ledger"
 	"tidemark/test/proc"
 )

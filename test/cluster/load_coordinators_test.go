@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/test/proc"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 	"tidemark/test/ledger"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"

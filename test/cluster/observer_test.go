@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/layout"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"tidemark/internal/peer"
+	"tidemark/internal/cluster/peer"
 	"tidemark/test/certs"
 )
 

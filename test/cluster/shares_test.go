@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/coordinator"
-	"tidemark/internal/peer"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/test/proc"
 )
 

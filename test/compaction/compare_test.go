@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/layout"
-	"tidemark/internal/segment"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 

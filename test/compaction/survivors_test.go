@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/segment"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/proc"

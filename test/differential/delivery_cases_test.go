@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/share"
+	"tidemark/internal/coordinators/share"
 )
 
 func hoursAgo(hours int64) int64 {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/share"
+	"tidemark/internal/coordinators/share"
 )
 
 // deliveryHistory is a random history of one share partition with three members and two transactional producers.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/share"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/record"
 	"tidemark/test/proc"
 )

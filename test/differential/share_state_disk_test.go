@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/commitlog"
-	"tidemark/internal/coordinator"
-	"tidemark/internal/inspect"
-	"tidemark/internal/sharestate"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/vfs"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // membersWorld follows each side's __consumer_offsets, which has one partition.

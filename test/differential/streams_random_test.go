@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/streams"
+	"tidemark/internal/coordinators/streams"
 )
 
 // streamsHistory is the random life of one application.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/group"
+	"tidemark/internal/coordinators/group"
 )
 
 type (

@@ -74,5 +74,5 @@ func TestRename(t *testing.T) {
 	user.run(t, "go", "mod", "tidy")
 	contains(t, user.run(t, "go", "test", "-v", "-vet=off"), "--- PASS: TestProduceThenLookUp")
 	repository.env = []string{quickFlags(gitURL)}
-	repository.run(t, "go", "test", "-vet=off", "./internal/lint")
+	repository.run(t, "go", "test", "-vet=off", "./test/lint")
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 	"tidemark/test/proc"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"tidemark/internal/broker"
-	"tidemark/internal/htmlreport"
-	"tidemark/internal/inspect"
+	"tidemark/internal/observe/htmlreport"
+	"tidemark/internal/offline/inspect"
 	"tidemark/vfs"
 )
 

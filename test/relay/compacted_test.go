@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 	"tidemark/test/ledger"
 )

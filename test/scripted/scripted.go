@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/protocol"
 )
 
 // Script answers a request on the connection's goroutine. It returns nil to close the connection.

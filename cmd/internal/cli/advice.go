@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // Advise prints a line that Kafka's tool does not have. It leaves Kafka's own output and the exit status alone.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
 )
 
 // ReadText reads a text file with [textfile.Read]. The error is the Failure of Kafka's tools, with the cause.

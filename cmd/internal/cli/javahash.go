@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/javahash"
+	"tidemark/internal/java/javahash"
 )
 
 // HashOrder sorts items in place into the order in which a java.util.HashMap with

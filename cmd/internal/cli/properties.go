@@ -6,9 +6,9 @@ import (
 	"maps"
 	"strings"
 
-	"tidemark/internal/properties"
-	"tidemark/internal/provider"
-	"tidemark/internal/textfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/properties"
+	"tidemark/internal/java/textfile"
 )
 
 // Properties are Kafka client settings by name.

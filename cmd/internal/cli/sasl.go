@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
-	"tidemark/internal/kerberos"
-	"tidemark/internal/oauth"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/kerberos"
+	"tidemark/internal/security/oauth"
 )
 
 const securityPackage = "org.apache.kafka.common.security."

@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"tidemark/internal/keystore"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/keystore"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/internal/kerberos"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/kerberos"
 )
 
 // gssapi logs in with Kerberos. It reads the credentials for each connection, so a tool can outlive its first ticket.

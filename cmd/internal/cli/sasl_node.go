@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/internal/jaas"
-	"tidemark/internal/kerberos"
-	"tidemark/internal/oauth"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/security/kerberos"
+	"tidemark/internal/security/oauth"
 )
 
 // NodeLogin prepares the login of a broker at other nodes, with the same code as the login of a tool. Unlike a tool, a

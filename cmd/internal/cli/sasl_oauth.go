@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/internal/oauth"
+	"tidemark/internal/security/oauth"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/oauth"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/oauth"
 )
 
 const (

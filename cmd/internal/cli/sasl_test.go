@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"tidemark/internal/kerberos"
-	"tidemark/internal/oauth"
+	"tidemark/internal/security/kerberos"
+	"tidemark/internal/security/oauth"
 	"tidemark/test/certs"
 	"tidemark/test/issuer"
 )

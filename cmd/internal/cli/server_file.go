@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // CheckServerFile points out the mistakes in a server.properties that a tool would otherwise pass over in silence.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/jaas"
-	"tidemark/internal/keystore"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/keystore"
 )
 
 // tlsConfig reads the ssl.* settings and the stores that they name.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
 )
 
 // alwaysUsed lists the settings that every tool supports.

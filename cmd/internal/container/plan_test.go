@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // TestTranslate prints the settings that differ from those of a container without variables. An input line is a

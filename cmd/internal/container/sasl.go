@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/jaas"
+	"tidemark/internal/java/jaas"
 )
 
 // bitnamiJAASFiles are where Bitnami's image looks for a JAAS file.

@@ -14,8 +14,8 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
-	"tidemark/internal/checkpoint"
 	"tidemark/internal/config"
+	"tidemark/internal/storage/checkpoint"
 )
 
 func (c *commands) start(ctx context.Context, edited string) error {

@@ -16,7 +16,7 @@ import (
 	"unicode/utf16"
 
 	"tidemark/internal/config"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
 )
 
 // load makes the plan for this container. edited is the file that "configure" wrote, or "".

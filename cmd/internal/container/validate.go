@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/provider"
+	"tidemark/internal/config/provider"
 )
 
 // refuseCluster refuses settings for a quorum of several controllers or for a cluster under ZooKeeper. Each container

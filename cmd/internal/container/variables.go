@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 const bitnamiPrefix = "KAFKA_CFG_"

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker"
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // Several Testcontainers modules start ZooKeeper and a broker in one container. Their users only talk to the broker,

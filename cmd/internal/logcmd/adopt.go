@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/rescue"
+	"tidemark/internal/offline/rescue"
 )
 
 const adoptHelp = `Adopt gives the log directories of a stopped node another cluster id or node id, so that a broker

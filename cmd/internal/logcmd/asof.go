@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/rescue"
+	"tidemark/internal/offline/rescue"
 )
 
 const asOfHelp = `As-of copies a stopped node as it was at TIME: its topics, configs, records, transactions and

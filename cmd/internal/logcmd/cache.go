@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const cacheHelp = `Cache shows how much of the files is in the page cache, by kind of file or, with --files, for

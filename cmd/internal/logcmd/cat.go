@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/printable"
-	"tidemark/internal/schemas"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
 )
 
 const catHelp = `Cat prints records, starting at --from and stopping before --to. Each of the two is an offset,

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/printable"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
 )
 
 // completeTopics offers the topics in the directories that are already on the command line.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/rescue"
+	"tidemark/internal/offline/rescue"
 )
 
 const cutHelp = `Cut removes single records from the logs of a stopped broker: one that breaks its consumers, or

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/schemas"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
 )
 
 const schemasFolder = schemas.Topic + "-0"

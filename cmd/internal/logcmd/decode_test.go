@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 
@@ -49,7 +49,7 @@ func expectLog(t *testing.T, command string, status int, parts ...string) string
 // registryDir returns a directory with _schemas and with records from Confluent's serializers.
 func registryDir(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../internal/schemas/testdata/records.jsonl")
+	text, err := os.ReadFile("../../../internal/offline/schemas/testdata/records.jsonl")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
-	"tidemark/internal/layout"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
 )
 
 const diffHelp = `Diff compares two replicas or copies and shows the first offset at which each partition differs.

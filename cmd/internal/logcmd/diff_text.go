@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 func diffText(c *inspect.Comparison, zone *time.Location) string {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/layout"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/security/secretfile"
+	"tidemark/internal/storage/layout"
 )
 
 const exportHelp = `Export copies a range of each partition into a new folder. It copies whole batches unchanged,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const findHelp = `Find looks a record up by its time or its offset, as a broker does for a client.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 

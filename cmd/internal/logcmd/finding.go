@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/printable"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
 )
 
 var severityColors = map[inspect.Severity]int{inspect.Error: 31, inspect.Warning: 33, inspect.Note: 2}

@@ -11,9 +11,9 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/inspect"
-	"tidemark/internal/provider"
-	"tidemark/internal/textfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/offline/inspect"
 )
 
 // settings reads --config and --set.

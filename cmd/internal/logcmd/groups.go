@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const groupsHelp = `Groups shows where the consumer groups stood: each committed offset, when it was committed,

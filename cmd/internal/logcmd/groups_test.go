@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 	"tidemark/test/golden"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
-	"tidemark/internal/layout"
-	"tidemark/internal/timeline"
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
 )
 
 const histogramHelp = `Histogram prints how much was written to each topic per minute, hour or day. These are the bars

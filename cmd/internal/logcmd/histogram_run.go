@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/timeline"
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/inspect"
 )
 
 // histogramRun makes the histogram of one topic. It passes over the partitions twice, to find the span and to fill the

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/commitlog"
-	"tidemark/internal/inspect"
-	"tidemark/internal/layout"
-	"tidemark/internal/printable"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 )
 
 const listHelp = `List partitions, or with --segments their segments too: offsets, sizes, times, codecs.

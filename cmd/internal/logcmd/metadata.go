@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/layout"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
 )
 
 // metadataHelp belongs to the help of each command that calls openRecords.

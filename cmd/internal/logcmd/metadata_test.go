@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 

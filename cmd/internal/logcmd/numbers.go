@@ -3,7 +3,7 @@ package logcmd
 import (
 	"strconv"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const phrase = inspect.TerminalStyle

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/printable"
+	"tidemark/internal/human/printable"
 )
 
 // output is the standard output or error. Nearly every message can hold a name or a record that someone else chose, so

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 )
 
 func eachPath(t *testing.T, dir string, each func(path string, info fs.FileInfo) error) {

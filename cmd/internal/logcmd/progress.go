@@ -7,7 +7,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 // progress shows a bar of the bytes read so far, if standard error is a terminal.

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
-	"tidemark/internal/printable"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/security/secretfile"
 )
 
 const repairHelp = `Repair fixes the problems that "tidemark log verify" finds, as far as the data allows. Without

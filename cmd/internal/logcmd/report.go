@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/htmlreport"
-	"tidemark/internal/inspect"
+	"tidemark/internal/observe/htmlreport"
+	"tidemark/internal/offline/inspect"
 )
 
 const reportHelp = `Report writes the page "Time" of a directory: what needs attention, and for each partition its

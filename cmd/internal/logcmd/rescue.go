@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
-	"tidemark/internal/owner"
-	"tidemark/internal/printable"
-	"tidemark/internal/rescue"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/owner"
+	"tidemark/internal/offline/rescue"
+	"tidemark/internal/security/secretfile"
 	"tidemark/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )

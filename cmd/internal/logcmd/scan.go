@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"time"
 
-	"tidemark/internal/commitlog"
-	"tidemark/internal/inspect"
-	"tidemark/internal/schemas"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
+	"tidemark/internal/storage/commitlog"
 )
 
 // scan holds what a subcommand needs to read the selected records of one partition.

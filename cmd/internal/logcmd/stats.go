@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const statsHelp = `Stats shows why look-ups are fast or slow, and what retention will do:

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 // input holds the partitions that a subcommand works on, their settings, and the zone for their times.

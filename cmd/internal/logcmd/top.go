@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
-	"tidemark/internal/printable"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
 )
 
 const topHelp = `Top lists the largest records of all given partitions, largest first. --by ranks them by the size

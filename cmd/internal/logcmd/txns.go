@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const txnsHelp = `Txns lists the transactions in each partition's log: the producer, the offsets of the first

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/rescue"
+	"tidemark/internal/offline/rescue"
 )
 
 const undeleteHelp = `Undelete restores deleted topics with their records, ids, configs and committed offsets. Without

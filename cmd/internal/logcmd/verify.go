@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 )
 
 const verifyHelp = `Verify answers the question "is this copy whole?". It checks every batch (framing, checksum,

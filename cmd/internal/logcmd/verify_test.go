@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
+	"tidemark/internal/offline/inspect"
 	"tidemark/test/golden"
 )
 

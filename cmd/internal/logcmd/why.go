@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/inspect"
-	"tidemark/internal/why"
+	"tidemark/internal/observe/why"
+	"tidemark/internal/offline/inspect"
 )
 
 const whyHelp = `Why names the cause of a consumer that stands still, a disk that fills up, or a slow look-up.

@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode"
 
-	"tidemark/internal/textfile"
-	"tidemark/internal/why"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/observe/why"
 )
 
 // adminPort is the admin port of a running broker.

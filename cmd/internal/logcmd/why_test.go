@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/why"
+	"tidemark/internal/observe/why"
 	"tidemark/test/golden"
 )
 

@@ -15,7 +15,7 @@ import (
 	"strconv"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // ErrVersion means that a message has a version that Kafka 4.3.1 does not know.

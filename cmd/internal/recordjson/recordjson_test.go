@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/metadata"
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/wire"
 )
 
 func TestSchema(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"tidemark/internal/config"
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // Metadata is a record of the cluster's metadata: {"type":…,"version":…,"data":…}, without passwords and keys.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/auth"
 	"tidemark/internal/broker"
+	"tidemark/internal/security/auth"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 	"tidemark/record"
 )
 

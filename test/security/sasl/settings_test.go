@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/internal/broker"
-	"tidemark/internal/jaas"
+	"tidemark/internal/java/jaas"
 	"tidemark/test/certs"
 )
 

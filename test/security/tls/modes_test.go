@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/secretfile"
+	"tidemark/internal/security/secretfile"
 	"tidemark/test/certs"
 	"tidemark/test/proc"
 )

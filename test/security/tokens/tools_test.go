@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/jaas"
+	"tidemark/internal/java/jaas"
 	"tidemark/test/certs"
 	"tidemark/test/issuer"
 	"tidemark/test/kdc"

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 // Tool is Kafka's AclCommand.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 const patternTypes = "ANY|MATCH|LITERAL|PREFIXED"

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 var everyPattern = auth.Pattern{Type: auth.AnyType, PatternType: auth.AnyPattern}

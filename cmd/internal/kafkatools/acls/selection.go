@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 // operationNames are the values of --operation, in the order of their numbers from auth.All on.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/protocol"
+	"tidemark/internal/kafka/protocol"
 )
 
 // APIVersionsTool is Kafka's BrokerApiVersionsCommand. Health checks rely on it to fail at once if no broker listens.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/controller"
+	"tidemark/internal/cluster/controller"
 )
 
 // ClientMetricsTool is Kafka's ClientMetricsCommand.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/auth"
+	"tidemark/internal/security/auth"
 )
 
 // DelegationTokensTool is Kafka's DelegationTokenCommand.

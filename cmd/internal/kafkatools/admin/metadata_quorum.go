@@ -13,7 +13,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 )
 
 // QuorumTool is Kafka's MetadataQuorumCommand. Only its command describe is built.

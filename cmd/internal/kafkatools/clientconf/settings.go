@@ -12,7 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/properties"
+	"tidemark/internal/java/properties"
 )
 
 // Settings holds the checked settings of a client, with Kafka's defaults.

@@ -9,7 +9,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/shell"
+	"tidemark/internal/human/shell"
 )
 
 // NewShareConsumer is [NewConsumer] for a member of a share group.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/sasl"
+	"tidemark/internal/security/sasl"
 )
 
 // quotaTypes are the names that quotas use for the kinds of entity, and how they are shown.

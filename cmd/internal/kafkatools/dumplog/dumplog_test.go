@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/internal/layout"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/producerstate"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 )
 

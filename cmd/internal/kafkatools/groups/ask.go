@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/wire"
+	"tidemark/internal/kafka/wire"
 )
 
 // client sends the requests that the tools of this package share.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 
-	"tidemark/internal/auth"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
 )
 
 // The files hold the texts that Java prints for Kafka's objects.

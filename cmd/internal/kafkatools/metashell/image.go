@@ -7,7 +7,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 func file(format string, args ...any) node { return node{text: fmt.Sprintf(format, args...)} }

@@ -12,9 +12,9 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/layout"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

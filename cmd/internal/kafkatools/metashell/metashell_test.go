@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/tidemarktest"
 )
 

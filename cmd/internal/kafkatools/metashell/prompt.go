@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
 )
 
 const prompt = ">> "

@@ -15,8 +15,8 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/metadata"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/kafka/metadata"
 )
 
 // PerfTool is Kafka's ProducerPerformance: how fast a topic takes records.

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/textfile"
+	"tidemark/internal/java/textfile"
 	"tidemark/record"
 )
 

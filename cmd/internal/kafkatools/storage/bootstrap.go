@@ -9,7 +9,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // bootstrap is the metadata that a new cluster begins with.

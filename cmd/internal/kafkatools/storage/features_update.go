@@ -10,7 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/controller"
+	"tidemark/internal/cluster/controller"
 )
 
 // update is a call of kafka-features upgrade, downgrade or disable.

@@ -9,10 +9,10 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/controller"
-	"tidemark/internal/logdir"
-	"tidemark/internal/quorum"
-	"tidemark/internal/secretfile"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/secretfile"
+	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/vfs"
 )

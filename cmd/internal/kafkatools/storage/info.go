@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/storage/checkpoint"
 )
 
 // info prints the directories, the identity of the first formatted one, and any problems.

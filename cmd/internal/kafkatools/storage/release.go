@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/metadata"
+	"tidemark/internal/kafka/metadata"
 )
 
 // release is a level of metadata.version.

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/controller"
-	"tidemark/internal/metadata"
-	"tidemark/internal/sasl"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/sasl"
 )
 
 type scramMechanism struct {

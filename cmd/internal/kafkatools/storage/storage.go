@@ -15,11 +15,11 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/checkpoint"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/controller"
-	"tidemark/internal/provider"
-	"tidemark/internal/textfile"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/metadata"
-	"tidemark/internal/quorum"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )

@@ -11,8 +11,8 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/checkpoint"
-	"tidemark/internal/controller"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 )
 

@@ -1,0 +1,195 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// MaxRecords is how many records one command may produce.
+const MaxRecords = 10000
+
+// Options describes a Controller's node; [NodeOptions] fills it in from the node's settings.
+type Options struct {
+	ClusterID                string
+	NodeID                   int32
+	DefaultPartitions        int32                   // num.partitions
+	DefaultReplicationFactor int16                   // default.replication.factor
+	MinInsyncReplicas        int32                   // min.insync.replicas, without dynamic configuration
+	UncleanLeaderElection    bool                    // unclean.leader.election.enable, likewise
+	NoTopicDeletion          bool                    // delete.topic.enable=false
+	Features                 []metadata.FeatureRange // the levels that this node supports
+	Tokens                   config.Tokens
+	// Validate checks a resource's whole configuration after a change; before is the current one. Any error other than
+	// an *Error becomes ErrInvalidConfig with the same text.
+	Validate func(r metadata.ConfigResource, after, before map[string]string) error
+}
+
+// NodeOptions returns the options for a node. static holds its settings without dynamic configuration, and current
+// returns the effective settings. It fails if static's topic defaults are invalid.
+func NodeOptions(clusterID string, static *config.Node, current func() *config.Node) (Options, error) {
+	b := static.Broker()
+	topic, err := static.Topic(nil)
+	if err != nil {
+		return Options{}, err
+	}
+	v := config.Validator{Node: current}
+	return Options{
+		ClusterID: clusterID, NodeID: b.NodeID,
+		DefaultPartitions: b.NumPartitions, DefaultReplicationFactor: int16(b.DefaultReplicationFactor),
+		MinInsyncReplicas: topic.MinInsyncReplicas, UncleanLeaderElection: topic.UncleanLeaderElectionEnable,
+		NoTopicDeletion: !b.DeleteTopicEnable,
+		Features:        SupportedFeatures(),
+		Tokens:          static.Tokens(),
+		Validate: func(r metadata.ConfigResource, after, before map[string]string) error {
+			return refusal(v.Validate(config.Resource{Type: config.ResourceType(r.Type), Name: r.Name}, after, before))
+		},
+	}, nil
+}
+
+// refusal converts a *config.Error to an *Error.
+func refusal(err error) error {
+	var e *config.Error
+	if !errors.As(err, &e) {
+		return err
+	}
+	reason := ErrInvalidConfig
+	switch {
+	case errors.Is(e, config.ErrInvalidRequest):
+		reason = ErrInvalidRequest
+	case errors.Is(e, config.ErrInvalidTopic):
+		reason = ErrInvalidTopic
+	}
+	return &Error{Reason: reason, Message: e.Message}
+}
+
+// Controller decides commands.
+type Controller struct {
+	o Options
+}
+
+// New returns a Controller.
+func New(o Options) *Controller { return &Controller{o: o} }
+
+// State is the input of a decision.
+type State struct {
+	Image *metadata.Image
+	// NextOffset is the offset that the first record of the decision will have.
+	NextOffset int64
+	// Random gives the ids of new topics.
+	Random io.Reader
+	// KRaftVersion is the level of kraft.version, which the quorum keeps outside the image.
+	KRaftVersion int16
+}
+
+// Decision is the outcome of a command.
+type Decision struct {
+	Records []metadata.Record
+	// Atomic means that the records must be in one batch.
+	Atomic bool
+	// DryRun means that the client only asked for validation, so the records must not be appended.
+	DryRun bool
+	// UpgradeKRaft asks the quorum to raise kraft.version to 1 before it appends the records.
+	UpgradeKRaft bool
+	// Result is the command's result, of the type that the command names.
+	Result any
+}
+
+// Command is one of this package's command structs.
+type Command interface {
+	decide(*decider) (any, error)
+}
+
+// Decide computes the records and the result of a command. An error is an *[Error] or comes from State.Random. After an
+// error, nothing must be appended.
+func (c *Controller) Decide(s State, cmd Command) (Decision, error) {
+	d := decider{Options: &c.o, State: s, level: s.Image.MetadataVersion(), atomic: true}
+	result, err := cmd.decide(&d)
+	if err != nil {
+		return Decision{}, err
+	}
+	if d.atomic && len(d.records) > MaxRecords {
+		return Decision{}, refuse(ErrPolicyViolation, "Unable to perform excessively large batch operation.")
+	}
+	return Decision{Records: d.records, Atomic: d.atomic, DryRun: d.dryRun, UpgradeKRaft: d.upgradeKRaft,
+		Result: result}, nil
+}
+
+// decider is the state of one decision.
+type decider struct {
+	*Options
+	State
+	level   int16 // of metadata.version
+	records []metadata.Record
+	atomic  bool
+	dryRun  bool // the records are not to be appended
+
+	upgradeKRaft bool
+	// returned holds the log directories that the command brings back online. The image does not list them yet.
+	returned []metadata.UUID
+}
+
+func (d *decider) add(version int16, body metadata.Body) {
+	d.records = append(d.records, metadata.Record{Version: version, Body: body})
+}
+
+func (d *decider) randomID() (metadata.UUID, error) {
+	return NewUUID(d.Random)
+}
+
+// NewUUID draws a version 4 id that is not reserved and does not begin with a hyphen in its text form, as in Kafka, so
+// that it can be used on a command line.
+func NewUUID(random io.Reader) (metadata.UUID, error) {
+	for range 1000 {
+		var id metadata.UUID
+		if _, err := io.ReadFull(random, id[:]); err != nil {
+			return id, fmt.Errorf("draw a random id: %w", err)
+		}
+		id[6] = id[6]&0x0f | 0x40
+		id[8] = id[8]&0x3f | 0x80
+		if !id.Reserved() && id.String()[0] != '-' {
+			return id, nil
+		}
+	}
+	return metadata.UUID{}, fmt.Errorf("draw a random id: the source repeats itself")
+}
+
+const elrFeature = "eligible.leader.replicas.version"
+
+func (d *decider) elrEnabled() bool { return d.Image.FeatureLevel(elrFeature) >= 1 }
+
+// isActive reports whether a broker may lead and count as in sync.
+func (d *decider) isActive(broker int32) bool {
+	b := d.Image.Broker(broker)
+	return b != nil && b.Active()
+}
+
+// topicConfig resolves a topic configuration that has the same name as its broker key. It returns false if there is no
+// dynamic value, in which case the node's properties apply.
+func (d *decider) topicConfig(topic, key string) (string, bool) {
+	for _, r := range []metadata.ConfigResource{
+		metadata.TopicConfigs(topic),
+		{Type: metadata.ResourceBroker, Name: fmt.Sprint(d.NodeID)},
+		metadata.ClusterConfigs,
+	} {
+		if v, ok := d.Image.Config(r).Get(key); ok {
+			return config.Trim(v), true
+		}
+	}
+	return "", false
+}
+
+// checkEpoch refuses a broker that is not registered, or not with that epoch.
+func (d *decider) checkEpoch(broker int32, epoch int64) (*metadata.Broker, error) {
+	b := d.Image.Broker(broker)
+	if b == nil {
+		return nil, refuse(ErrStaleBrokerEpoch, "No broker registration found for broker id %d", broker)
+	}
+	if b.Epoch != epoch {
+		return nil, refuse(ErrStaleBrokerEpoch, "Expected broker epoch %d, but got broker epoch %d", b.Epoch, epoch)
+	}
+	return b, nil
+}

@@ -1,0 +1,245 @@
+package controller
+
+import (
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// partitionChange builds the record that gives a partition a new in-sync set. If the current leader cannot stay, it
+// elects another.
+type partitionChange struct {
+	d         *decider
+	topic     *metadata.Topic
+	id        int32
+	partition *metadata.Partition
+	// acceptable says which brokers may lead.
+	acceptable func(broker int32) bool
+	// isr is the new in-sync set.
+	isr []int32
+	// directories, if not nil, holds the replicas' new directories.
+	directories []metadata.UUID
+	// uncleanlyStopped are brokers that may have lost records.
+	uncleanlyStopped []int32
+	election         electionKind
+	// assignment, if not nil, holds the new replicas.
+	assignment *assignment
+	// recovered means that the leader has recovered from an unclean election.
+	recovered bool
+
+	elr, lastKnown []int32
+	record         *metadata.PartitionChangeRecord
+}
+
+// electionKind selects the candidates for leader, and their order.
+type electionKind uint8
+
+const (
+	asConfigured   electionKind = iota // electUnclean if unclean.leader.election.enable is set, else electClean
+	electPreferred                     // the first of the replicas, else one in sync
+	electClean                         // the current leader, else a replica in sync
+	electUnclean                       // like electClean, else any replica
+)
+
+// change adds the record for c, and returns it, or nil if nothing changes.
+func (d *decider) change(c partitionChange) *metadata.PartitionChangeRecord {
+	c.d = d
+	c.record = metadata.NewPartitionChange(c.topic.ID, c.id)
+	c.elr, c.lastKnown = c.partition.ELR, c.partition.LastKnownELR
+	if p := c.partition; c.assignment == nil && reassigning(p) { // any change may complete it
+		c.assignment = &assignment{replicas: p.Replicas, removing: p.RemovingReplicas, adding: p.AddingReplicas}
+	}
+	if c.assignment != nil {
+		c.completeAssignment()
+	}
+	if d.elrEnabled() {
+		c.targetELR()
+	}
+	c.elect()
+	if c.assignment != nil {
+		c.bumpEpochOnRemoval()
+	}
+	c.setELR()
+	if c.record.ISR == nil && (len(c.isr) > 0 || d.elrEnabled()) && !slices.Equal(c.isr, c.partition.ISR) {
+		c.record.ISR = notNil(c.isr)
+	}
+	c.bumpEpochOnShrink()
+	if d.elrEnabled() {
+		c.setLastKnownLeader()
+	}
+	if c.directories != nil && !slices.Equal(c.directories, c.partition.Directories) {
+		c.record.Directories = c.directories
+	}
+	if c.assignment != nil {
+		c.setAssignment()
+	}
+	if c.recovered {
+		c.record.LeaderRecoveryState = metadata.LeaderRecovered
+	}
+	if c.record.IsNoOp() {
+		return nil
+	}
+	d.add(metadata.PartitionVersion(d.level), c.record)
+	return c.record
+}
+
+// targetELR moves brokers that leave the in-sync set below min.insync.replicas to the eligible leader replicas, because
+// they have all committed records (KIP-966).
+func (c *partitionChange) targetELR() {
+	if len(c.isr) >= c.d.minISR(c.topic) {
+		c.elr, c.lastKnown = nil, nil
+		return
+	}
+	all := union(c.elr, c.partition.ISR)
+	c.elr = without(without(all, c.isr), c.uncleanlyStopped)
+	c.lastKnown = without(without(union(all, c.lastKnown), c.isr), c.elr)
+}
+
+// eligible reports whether a broker can be elected cleanly.
+func (c *partitionChange) eligible(broker int32) bool {
+	in := slices.Contains(c.isr, broker) || len(c.isr) == 0 && slices.Contains(c.elr, broker)
+	return in && c.accepts(broker)
+}
+
+// accepts reports whether a broker may lead and has its log directory online.
+func (c *partitionChange) accepts(broker int32) bool {
+	if !c.acceptable(broker) {
+		return false
+	}
+	b := c.d.Image.Broker(broker)
+	dir, ok := c.partition.Directory(broker)
+	return ok && b != nil && (b.HasLogDir(dir) || slices.Contains(c.d.returned, dir))
+}
+
+// leader returns the new leader, or NoLeader if no replica qualifies, and whether the election is unclean.
+func (c *partitionChange) leader() (broker int32, unclean bool) {
+	replicas := c.replicas()
+	if c.election == electPreferred && len(replicas) > 0 && c.eligible(replicas[0]) {
+		return replicas[0], false
+	}
+	if c.eligible(c.partition.Leader) {
+		return c.partition.Leader, false
+	}
+	for _, b := range replicas {
+		if c.eligible(b) {
+			return b, false
+		}
+	}
+	if c.d.elrEnabled() && len(c.isr) == 0 && len(c.elr) == 0 && len(c.partition.LastKnownELR) == 1 {
+		if last := c.partition.LastKnownELR[0]; c.accepts(last) {
+			return last, true
+		}
+	}
+	if c.election == electUnclean || c.election == asConfigured && c.d.unclean(c.topic) {
+		for _, b := range replicas {
+			if c.accepts(b) {
+				return b, true
+			}
+		}
+	}
+	return metadata.NoLeader, false
+}
+
+func (c *partitionChange) elect() {
+	leader, unclean := c.leader()
+	if leader == c.partition.Leader {
+		return
+	}
+	if slices.Contains(c.elr, leader) {
+		c.isr = []int32{leader}
+		c.elr = without(c.elr, c.isr)
+	}
+	c.record.Leader = leader
+	if unclean {
+		c.record.ISR = []int32{leader}
+		if c.partition.LeaderRecoveryState != metadata.LeaderRecovering {
+			c.record.LeaderRecoveryState = metadata.LeaderRecovering
+		}
+	}
+}
+
+func (c *partitionChange) setELR() {
+	if c.record.ISR != nil || !c.d.elrEnabled() { // an unclean election, or ELR is disabled
+		c.elr = nil
+	}
+	if !slices.Equal(c.elr, c.partition.ELR) {
+		c.record.EligibleLeaderReplicas = notNil(c.elr)
+	}
+}
+
+// bumpEpochOnShrink raises the leader epoch when the in-sync set shrinks, in
+// clusters whose brokers rely on it.
+//
+// Kafka: KAFKA-15021, levels below 3.6-IV0.
+func (c *partitionChange) bumpEpochOnShrink() {
+	if c.d.level >= 12 || c.record.Leader != metadata.NoLeaderChange || c.record.ISR == nil {
+		return
+	}
+	if len(without(c.partition.ISR, c.record.ISR)) > 0 {
+		c.record.Leader = c.partition.Leader
+	}
+}
+
+// setLastKnownLeader records the previous leader when a partition loses its leader, and clears it after an election.
+//
+// Kafka: while unclean recovery relies on the last known leader, the field "last known ELR" holds only that leader.
+func (c *partitionChange) setLastKnownLeader() {
+	had, r := c.partition, c.record
+	switch {
+	case r.Leader == metadata.NoLeader && len(had.LastKnownELR) == 0:
+		r.LastKnownELR = []int32{had.Leader}
+	case r.Leader >= 0 && len(had.LastKnownELR) > 0:
+		r.LastKnownELR = []int32{}
+	}
+}
+
+// without returns list less the elements of remove.
+func without(list, remove []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(v int32) bool { return slices.Contains(remove, v) })
+}
+
+// union returns the sorted set of both.
+func union(a, b []int32) []int32 {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func notNil(list []int32) []int32 {
+	if list == nil {
+		return []int32{}
+	}
+	return list
+}
+
+// reassess recomputes every partition for which affected returns true. The broker remove leaves the in-sync sets,
+// candidate counts as active although it is fenced, and stopped leaves the in-sync and eligible sets. Pass NoLeader for
+// an unused argument.
+func (d *decider) reassess(remove, candidate, stopped int32, affected func(*metadata.Partition) bool) {
+	acceptable := func(b int32) bool {
+		return b != remove && b != stopped && (b == candidate || d.isActive(b))
+	}
+	for t := range d.Image.Topics() {
+		for id, p := range t.Partitions() {
+			if !affected(p) {
+				continue
+			}
+			c := partitionChange{topic: t, id: id, partition: p, acceptable: acceptable}
+			c.isr = without(p.ISR, []int32{remove, stopped})
+			if stopped != metadata.NoLeader {
+				c.uncleanlyStopped = []int32{stopped}
+			}
+			d.change(c)
+		}
+	}
+}
+
+func inISR(broker int32) func(*metadata.Partition) bool {
+	return func(p *metadata.Partition) bool { return slices.Contains(p.ISR, broker) }
+}
+
+func inELR(broker int32) func(*metadata.Partition) bool {
+	return func(p *metadata.Partition) bool { return slices.Contains(p.ELR, broker) }
+}
+
+func leaderless(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }

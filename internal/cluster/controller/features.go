@@ -1,0 +1,326 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"tidemark/internal/java/javahash"
+	"tidemark/internal/kafka/metadata"
+)
+
+// feature describes a feature that Tidemark knows.
+type feature struct {
+	name     string
+	min, max int16
+	initial  int16 // the level in a new cluster; 0 means not finalized
+	follows  int16 // levels above max and up to this one are accepted if already finalized
+	// needs maps a level of the feature to the metadata.version that it requires.
+	needs map[int16]int16
+}
+
+// features lists the features of Kafka 4.3.1, sorted by name.
+var features = []feature{
+	{name: elrFeature, max: 1, initial: 1, needs: map[int16]int16{1: 23}},
+	{name: "group.version", max: 1, initial: 1},
+	{name: kraftVersion, max: 1},
+	{name: metadata.MetadataVersionFeature,
+		min: metadata.MinMetadataVersion, max: metadata.MaxMetadataVersion, initial: metadata.MaxMetadataVersion,
+		follows: metadata.MaxFollowedMetadataVersion},
+	{name: "share.version", max: 1, initial: 1, follows: 2}, // level 2 is of Kafka 4.4
+	{name: "streams.version", max: 1, initial: 1},
+	{name: "transaction.version", max: 2, initial: 2},
+}
+
+const kraftVersion = "kraft.version"
+
+// SupportedFeatures returns the feature ranges that a Kafka 4.3.1 node declares, sorted by name.
+func SupportedFeatures() []metadata.FeatureRange {
+	list := make([]metadata.FeatureRange, len(features))
+	for i, f := range features {
+		list[i] = metadata.FeatureRange{Name: f.name, Min: f.min, Max: f.max}
+	}
+	return list
+}
+
+// FollowedFeatures is like SupportedFeatures, but extends a range if a newer Kafka has finalized a level that Tidemark
+// can follow.
+func FollowedFeatures(image *metadata.Image) []metadata.FeatureRange {
+	list := SupportedFeatures()
+	for i, f := range features {
+		if level := image.FeatureLevel(f.name); level > f.max && level <= f.follows {
+			list[i].Max = level
+		}
+	}
+	return list
+}
+
+// CheckFeatures returns an error if a finalized feature or its level is unknown to this program, or if the metadata is
+// older than the features.
+func CheckFeatures(image *metadata.Image) error {
+	if err := image.CheckVersioned(); err != nil {
+		return err
+	}
+	for name, level := range image.Features() {
+		i := slices.IndexFunc(features, func(f feature) bool { return f.name == name })
+		if i < 0 {
+			return fmt.Errorf("feature %s (level %d) is not known: a newer Kafka has run this cluster", name, level)
+		}
+		if f := features[i]; level < f.min || level > max(f.max, f.follows) {
+			return fmt.Errorf("feature %s has level %d, but only levels %d to %d are known: a newer Kafka has run "+
+				"this cluster",
+				name, level, f.min, max(f.max, f.follows))
+		}
+	}
+	return nil
+}
+
+// BootstrapFeatures returns the records that a new cluster begins with: the
+// features at the levels of Kafka 4.3.1, metadata.version first.
+func BootstrapFeatures() []metadata.Record {
+	level := func(name string, level int16) metadata.Record {
+		return metadata.Record{Body: &metadata.FeatureLevelRecord{Name: name, FeatureLevel: level}}
+	}
+	records := []metadata.Record{level(metadata.MetadataVersionFeature, metadata.MaxMetadataVersion)}
+	for _, f := range features {
+		if f.initial > 0 && f.name != metadata.MetadataVersionFeature {
+			records = append(records, level(f.name, f.initial))
+		}
+	}
+	return records
+}
+
+// Activate makes a node the controller of its cluster. On an empty image it
+// writes Bootstrap in a metadata transaction; otherwise it aborts a transaction
+// that was left open. It has no result.
+type Activate struct {
+	Bootstrap       []metadata.Record // from [BootstrapFeatures] or from a bootstrap file
+	TransactionOpen bool
+}
+
+func (c Activate) decide(d *decider) (any, error) {
+	d.atomic = false
+	if c.TransactionOpen {
+		d.add(0, &metadata.AbortTransactionRecord{Reason: ptr("Controller failover")})
+	}
+	if d.level > 0 {
+		return nil, nil
+	}
+	var level, elr int16
+	for _, rec := range c.Bootstrap {
+		if f, ok := rec.Body.(*metadata.FeatureLevelRecord); ok {
+			switch f.Name {
+			case metadata.MetadataVersionFeature:
+				level = f.FeatureLevel
+			case elrFeature:
+				elr = f.FeatureLevel
+			}
+		}
+	}
+	if metadata.SupportsTransactions(level) {
+		d.add(0, &metadata.BeginTransactionRecord{Name: ptr("Bootstrap records")})
+	}
+	d.records = append(d.records, c.Bootstrap...)
+	if elr > 0 {
+		d.add(0, &metadata.ConfigRecord{
+			ResourceType: metadata.ResourceBroker, Name: minISRKey, Value: ptr(strconv.Itoa(int(d.MinInsyncReplicas))),
+		})
+	}
+	if metadata.SupportsTransactions(level) {
+		d.add(0, &metadata.EndTransactionRecord{})
+	}
+	return nil, nil
+}
+
+func ptr[T any](v T) *T { return &v }
+
+// UpgradeType says whether a feature may be downgraded.
+type UpgradeType int8
+
+// The upgrade types, with their numbers on the wire.
+const (
+	Upgrade         UpgradeType = 1
+	SafeDowngrade   UpgradeType = 2
+	UnsafeDowngrade UpgradeType = 3
+)
+
+// FeatureUpdate is a feature with its new level; 0 disables it.
+type FeatureUpdate struct {
+	Name  string
+	Level int16
+	Type  UpgradeType
+}
+
+// UpdateFeatures changes finalized features, all of them or none. It has no
+// result; the error says which update was refused.
+type UpdateFeatures struct {
+	Updates      []FeatureUpdate
+	ValidateOnly bool
+}
+
+func (c UpdateFeatures) decide(d *decider) (any, error) {
+	proposed := map[string]int16{}
+	for name, level := range d.Image.Features() {
+		proposed[name] = level
+	}
+	for _, u := range c.Updates {
+		proposed[u.Name] = u.Level
+	}
+	for _, u := range inKafkaOrder(c.Updates) {
+		if err := d.updateFeature(u, proposed); err != nil {
+			return nil, refuse(err.Reason,
+				"The update failed for all features since the following feature had an error: %s", err.Message)
+		}
+	}
+	if !d.elrEnabled() && proposed[elrFeature] > 0 {
+		d.records = append(d.elrSafetyRecords(), d.records...)
+	}
+	d.dryRun = c.ValidateOnly
+	return nil, nil
+}
+
+// inKafkaOrder keeps the last update of each feature and sorts them as a small java.util.HashMap does. The order
+// decides which of several errors the client sees.
+func inKafkaOrder(updates []FeatureUpdate) (distinct []FeatureUpdate) {
+	at := map[string]int{}
+	for _, u := range updates {
+		if i, seen := at[u.Name]; seen {
+			distinct[i] = u
+		} else {
+			at[u.Name], distinct = len(distinct), append(distinct, u)
+		}
+	}
+	bucket := func(u FeatureUpdate) int {
+		h := uint32(javahash.String(u.Name))
+		return int((h ^ h>>16) % 16)
+	}
+	slices.SortStableFunc(distinct, func(a, b FeatureUpdate) int { return bucket(a) - bucket(b) })
+	return distinct
+}
+
+// elrSafetyRecords returns records that make min.insync.replicas the same for all brokers, on which eligible leader
+// replicas rely.
+func (d *decider) elrSafetyRecords() []metadata.Record {
+	var out []metadata.Record
+	if storedValue(d.Image, metadata.ClusterConfigs, minISRKey) == nil {
+		out = append(out, metadata.Record{Body: configRecord(metadata.ClusterConfigs, minISRKey,
+			ptr(strconv.Itoa(int(d.MinInsyncReplicas))))})
+	}
+	for r, c := range d.Image.ConfigResources() {
+		if _, ok := c.Get(minISRKey); ok && r.Type == metadata.ResourceBroker && r.Name != "" {
+			out = append(out, metadata.Record{Body: configRecord(r, minISRKey, nil)})
+		}
+	}
+	return out
+}
+
+func (d *decider) updateFeature(u FeatureUpdate, proposed map[string]int16) *Error {
+	invalid := func(format string, args ...any) *Error {
+		return refuse(ErrInvalidUpdateVersion, "Invalid update version %d for feature %s. %s",
+			u.Level, u.Name, fmt.Sprintf(format, args...))
+	}
+	current := d.featureLevel(u.Name)
+	switch {
+	case u.Type < Upgrade || u.Type > UnsafeDowngrade:
+		return invalid("The controller does not support the given upgrade type.")
+	case u.Level < 0:
+		return invalid("A feature version cannot be less than 0.")
+	}
+	if reason := d.notSupported(u.Name, u.Level); reason != "" {
+		return invalid("%s", reason)
+	}
+	switch {
+	case u.Level < current && u.Type == Upgrade:
+		return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe " +
+			"or unsafe downgrade.")
+	case u.Level > current && u.Type != Upgrade:
+		return invalid("Can't downgrade to a newer version.")
+	case u.Name == metadata.MetadataVersionFeature:
+		if err := d.checkMetadataVersion(u); err != nil {
+			return err
+		}
+	case u.Name == kraftVersion && u.Level < current:
+		return invalid("Can't downgrade the version of this feature.")
+	case u.Name == kraftVersion:
+		if d.upgradeKRaft = u.Level > current; d.upgradeKRaft {
+			d.add(0, &metadata.NoOpRecord{}) // so that the image, and with it the epoch of the features, moves on
+		}
+		return nil
+	default:
+		if err := checkDependencies(u, proposed); err != nil {
+			return invalid("%s", err.Error())
+		}
+	}
+	d.add(0, &metadata.FeatureLevelRecord{Name: u.Name, FeatureLevel: u.Level})
+	return nil
+}
+
+// notSupported returns a message that names a node without support for the level, or "" if all nodes support it.
+func (d *decider) notSupported(name string, level int16) string {
+	var local metadata.FeatureRange
+	for _, f := range d.Features {
+		if f.Name == name {
+			local = f
+		}
+	}
+	if reason := outOfRange("Local controller "+strconv.Itoa(int(d.NodeID)), local, level); reason != "" {
+		return reason
+	}
+	for b := range d.Image.Brokers() {
+		if reason := outOfRange("Broker "+strconv.Itoa(int(b.ID)), b.Feature(name), level); reason != "" {
+			return reason
+		}
+	}
+	return ""
+}
+
+func outOfRange(who string, r metadata.FeatureRange, level int16) string {
+	switch {
+	case level >= r.Min && level <= r.Max:
+		return ""
+	case r.Max == 0:
+		return who + " does not support this feature."
+	case r.Min == r.Max:
+		return fmt.Sprintf("%s only supports versions %d", who, r.Min)
+	default:
+		return fmt.Sprintf("%s only supports versions %d-%d", who, r.Min, r.Max)
+	}
+}
+
+// changesRecords holds the levels of metadata.version that changed the record formats. A downgrade below such a level
+// could lose data.
+var changesRecords = map[int16]bool{
+	7: true, 8: true, 11: true, 13: true, 14: true, 15: true, 17: true, 23: true, 30: true,
+}
+
+func (d *decider) checkMetadataVersion(u FeatureUpdate) *Error {
+	if u.Level >= d.level {
+		return nil
+	}
+	for level := d.level; level > u.Level; level-- {
+		if !changesRecords[level] {
+			continue
+		}
+		text := "Refusing to perform the requested downgrade because it might delete metadata information."
+		if u.Type == UnsafeDowngrade {
+			text = "Unsafe metadata downgrade is not supported in this version."
+		}
+		return refuse(ErrInvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s",
+			d.level, u.Level, text)
+	}
+	return nil
+}
+
+func checkDependencies(u FeatureUpdate, proposed map[string]int16) error {
+	for _, f := range features {
+		if f.name != u.Name {
+			continue
+		}
+		if need := f.needs[u.Level]; need > proposed[metadata.MetadataVersionFeature] {
+			return fmt.Errorf("%s could not be set to %d because it depends on metadata.version level %d",
+				u.Name, u.Level, need)
+		}
+		return nil
+	}
+	return fmt.Errorf("Feature %s not found.", u.Name) //nolint:staticcheck // Kafka's text
+}

@@ -1,0 +1,57 @@
+package controller
+
+import "tidemark/internal/kafka/metadata"
+
+// maxElections limits one round of periodic elections, so that heartbeats get their turn in between.
+const maxElections = 1000
+
+// ReviewLeaders runs the elections that need no request. Its result is a bool that says whether more may be due.
+type ReviewLeaders struct {
+	// Unclean gives leaders to partitions whose topics allow unclean elections. Otherwise preferred replicas take over.
+	Unclean bool
+}
+
+func (c ReviewLeaders) decide(d *decider) (any, error) {
+	d.atomic = false
+	kind := electPreferred
+	if c.Unclean {
+		kind = electUnclean
+	}
+	for t := range d.Image.Topics() {
+		if c.Unclean && !d.unclean(t) {
+			continue
+		}
+		for id, p := range t.Partitions() {
+			if needsElection(p, kind) {
+				d.change(partitionChange{topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, election: kind})
+			}
+			if len(d.records) == maxElections {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+func needsElection(p *metadata.Partition, kind electionKind) bool {
+	if kind == electUnclean {
+		return leaderless(p)
+	}
+	return len(p.Replicas) == 0 || p.Leader != p.Replicas[0]
+}
+
+// FenceBroker fences a broker whose session has expired. Its result is a bool that says whether it was unfenced.
+type FenceBroker struct {
+	BrokerID    int32
+	BrokerEpoch int64
+}
+
+func (c FenceBroker) decide(d *decider) (any, error) {
+	d.atomic = false
+	b := d.Image.Broker(c.BrokerID)
+	if b == nil || b.Epoch != c.BrokerEpoch || b.Fenced {
+		return false, nil
+	}
+	d.fence(b)
+	return true, nil
+}

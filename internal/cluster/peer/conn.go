@@ -1,0 +1,124 @@
+// Package peer connects this node to other nodes of its cluster.
+//
+// A Kafka server answers the requests of a connection one by one, so each purpose needs its own [Conn]: a slow request
+// must not delay a heartbeat. A Conn never repeats a request, because only the caller knows whether that is safe.
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// maxIdle is shorter than the default of connections.max.idle.ms, after which the other node closes a connection.
+const maxIdle = 9 * time.Minute
+
+// Dialer holds the settings for connections to one listener of the other nodes.
+type Dialer struct {
+	ClientID string
+	Clock    func() time.Time
+	// TLS returns the config for a new connection to host. If it is nil, connections are not encrypted.
+	TLS func(host string) *tls.Config
+	// SASL logs in. It may be nil.
+	SASL sasl.Mechanism
+}
+
+// Conn sends requests to one address. It connects when needed, also after an error. It is safe for concurrent use, and
+// requests take turns.
+type Conn struct {
+	dialer  *Dialer
+	address string
+	timeout time.Duration
+
+	life     context.Context
+	end      context.CancelFunc
+	versions atomic.Pointer[[]protocol.Range]
+
+	turn   chan struct{} // a lock that a context can interrupt; it guards socket
+	socket *socket       // nil while disconnected
+}
+
+// To returns a Conn to host:port. The timeout limits each request, and each step of connecting.
+func (d *Dialer) To(address string, timeout time.Duration) *Conn {
+	c := &Conn{dialer: d, address: address, timeout: timeout, turn: make(chan struct{}, 1)}
+	c.life, c.end = context.WithCancel(context.Background())
+	c.versions.Store(new([]protocol.Range))
+	return c
+}
+
+// Request sets req to the highest version that both nodes know, sends it, and returns the response. If there is no such
+// version, the error wraps kerr.UnsupportedVersion. After any other error, the node may have executed the request.
+func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.send(ctx, req, (*socket).request)
+}
+
+// RequestPinned is like Request, but keeps the version of req.
+func (c *Conn) RequestPinned(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.send(ctx, req, (*socket).exchange)
+}
+
+// Versions returns the versions that the node advertised on the last connection. The result must not be changed.
+func (c *Conn) Versions() []protocol.Range { return *c.versions.Load() }
+
+// Close interrupts the current request. It and all later requests fail with net.ErrClosed.
+func (c *Conn) Close() {
+	c.end()
+	c.turn <- struct{}{}
+	c.disconnect()
+	<-c.turn
+}
+
+func (c *Conn) send(ctx context.Context, req kmsg.Request,
+	how func(*socket, context.Context, kmsg.Request) (kmsg.Response, error)) (resp kmsg.Response, err error) {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.life, cancel)()
+	if err = c.prepare(ctx); err == nil {
+		resp, err = how(c.socket, ctx, req)
+	}
+	if err == nil {
+		return resp, nil
+	}
+	c.disconnect()
+	if c.life.Err() != nil {
+		err = net.ErrClosed
+	}
+	return nil, fmt.Errorf("send %s to %s: %w", kmsg.NameForKey(req.Key()), c.address, err)
+}
+
+// prepare leaves c with a socket whose session lasts for the next request.
+func (c *Conn) prepare(ctx context.Context) (err error) {
+	if err := c.life.Err(); err != nil {
+		return err
+	}
+	if s := c.socket; s != nil && c.dialer.Clock().Sub(s.used) < maxIdle && s.renewLogin(ctx) == nil {
+		return nil
+	}
+	c.disconnect()
+	if c.socket, err = c.dialer.open(ctx, c.address, c.timeout); err != nil {
+		return err
+	}
+	c.versions.Store(&c.socket.versions)
+	return nil
+}
+
+func (c *Conn) disconnect() {
+	if c.socket != nil {
+		c.socket.close()
+		c.socket = nil
+	}
+}

@@ -1,0 +1,139 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// socket is one network connection. It cannot be used after an error.
+type socket struct {
+	*Dialer
+	address string
+	timeout time.Duration
+
+	tcp     net.Conn
+	stream  io.Writer     // tcp, or TLS on top of it
+	reader  *bufio.Reader // of stream; a small response takes one system call
+	format  *kmsg.RequestFormatter
+	lent    *[]byte   // see Conn.Borrow
+	scratch [512]byte // holds most requests
+
+	correlationID int32
+	versions      []protocol.Range // of the other node
+	used          time.Time
+	renewal       time.Time // when to log in again; zero if the session has no end
+}
+
+// open connects, asks for the node's versions, and logs in.
+func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration) (*socket, error) {
+	tcp, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
+		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {
+		if err := step(ctx); err != nil {
+			s.close()
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// close skips the last message of TLS, because writing to a frozen node can block.
+func (s *socket) close() { _ = s.tcp.Close() }
+
+func (s *socket) encrypt(ctx context.Context) error {
+	if s.TLS == nil {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(s.address) // the dial has accepted it
+	conn := tls.Client(s.tcp, s.TLS(host))
+	s.stream = conn
+	s.reader.Reset(conn)
+	if err := s.limit(ctx, conn.Handshake); err != nil {
+		return fmt.Errorf("TLS handshake: %w", err)
+	}
+	return nil
+}
+
+// limit runs I/O, and interrupts it when ctx ends or the timeout passes.
+func (s *socket) limit(ctx context.Context, run func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	limited, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	stop := context.AfterFunc(limited, s.close)
+	switch err := run(); {
+	case stop():
+		return err
+	case ctx.Err() != nil:
+		return ctx.Err()
+	default:
+		return fmt.Errorf("no answer within %v: %w", s.timeout, context.DeadlineExceeded)
+	}
+}
+
+// exchange sends a request in the version that it has.
+func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return s.exchangeInto(ctx, req, func(size int) []byte { return make([]byte, size) })
+}
+
+func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate func(int) []byte) (kmsg.Response, error) {
+	dropNewerTags(req)
+	s.correlationID++
+	var frame []byte
+	err := s.limit(ctx, func() (err error) {
+		if _, err = s.stream.Write(s.format.AppendRequest(s.scratch[:0], req, s.correlationID)); err == nil {
+			frame, err = s.readFrame(allocate)
+		}
+		return err
+	})
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
+		return nil, fmt.Errorf("the node closed the connection; if it is running, compare the listener's security "+
+			"protocol on both nodes: %w", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.used = s.Clock()
+	resp := req.ResponseKind()
+	body, err := protocol.ResponseBody(frame, req.Key(), req.GetVersion())
+	if err == nil {
+		err = resp.ReadFrom(body)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("decode the response: %w", err)
+	}
+	return resp, nil
+}
+
+// readFrame checks the correlation id before it allocates, because the bytes of another protocol read as a huge size.
+func (s *socket) readFrame(allocate func(int) []byte) ([]byte, error) {
+	var head [8]byte
+	if _, err := io.ReadFull(s.reader, head[:]); err != nil {
+		return nil, err
+	}
+	size, id := int32(binary.BigEndian.Uint32(head[:])), int32(binary.BigEndian.Uint32(head[4:]))
+	if size < 4 || id != s.correlationID {
+		return nil, fmt.Errorf("the answer begins with %q and is not a Kafka response to this request; check the port "+
+			"and the listener's security protocol", head[:])
+	}
+	frame := allocate(int(size))
+	_, err := io.ReadFull(s.reader, frame[copy(frame, head[4:]):])
+	return frame, err
+}

@@ -1,0 +1,92 @@
+package quorum
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// WriteBootstrap writes the default bootstrap file, as `kafka-storage format` does in every log directory. It keeps an
+// existing file.
+func WriteBootstrap(fsys vfs.FS, logDir string, now time.Time) error {
+	name := filepath.Join(logDir, BootstrapFile)
+	if _, err := fsys.Stat(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return WriteBootstrapRecords(fsys, logDir, now, controller.BootstrapFeatures())
+}
+
+// WriteBootstrapRecords writes the bootstrap file with the given records, replacing an existing file.
+func WriteBootstrapRecords(fsys vfs.FS, logDir string, now time.Time, records []metadata.Record) error {
+	return writeSnapshot(fsys, filepath.Join(logDir, BootstrapFile), 0, 0, now, voters{}, slices.Values(records))
+}
+
+// WriteVoters writes the first snapshot of a dynamic quorum (KIP-853).
+func WriteVoters(fsys vfs.FS, logDir string, now time.Time, list []record.VoterInfo) error {
+	dir := filepath.Join(logDir, folder)
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].MaxKRaftVersion = maxKRaftVersion
+	}
+	return writeSnapshot(fsys, filepath.Join(dir, SnapshotID{}.FileName()), 0, now.UnixMilli(), now,
+		voters{kraftVersion: 1, list: &record.Voters{Voters: list}}, slices.Values([]metadata.Record(nil)))
+}
+
+// readBootstrap returns the records of the bootstrap file, or Kafka's defaults if the file is missing.
+func readBootstrap(fsys vfs.FS, logDir string) ([]metadata.Record, error) {
+	c, err := readSnapshot(fsys, filepath.Join(logDir, BootstrapFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return controller.BootstrapFeatures(), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(c.records) == 0 {
+		return nil, &record.CorruptError{File: filepath.Join(logDir, BootstrapFile), Offset: -1, Reason: "it has no records"}
+	}
+	return c.records, nil
+}
+
+// BootstrapFile is the file in each log directory that holds the first records of a new cluster.
+const BootstrapFile = layout.BootstrapFile
+
+// bootstrap returns the first records of a new cluster. If the bootstrap file is damaged, it is replaced by a copy from
+// another log directory, or else by Kafka's defaults.
+func (q *Quorum) bootstrap() ([]metadata.Record, error) {
+	records, err := readBootstrap(q.o.FS, q.o.LogDir)
+	if !isDamage(err) {
+		return records, err
+	}
+	name := filepath.Join(q.o.LogDir, BootstrapFile)
+	if err := q.setAside(name, err); err != nil {
+		return nil, err
+	}
+	for _, dir := range q.o.OtherDirs {
+		data, err := vfs.ReadFile(q.o.FS, filepath.Join(dir, BootstrapFile))
+		if err != nil {
+			continue
+		}
+		if records, err = readBootstrap(q.o.FS, dir); err != nil {
+			continue
+		}
+		if err := vfs.WriteFileAtomic(q.o.FS, name, data); err != nil && !vfs.IsFull(err) {
+			return nil, err
+		}
+		return records, nil
+	}
+	if err := WriteBootstrap(q.o.FS, q.o.LogDir, q.o.Clock()); err != nil && !vfs.IsFull(err) {
+		return nil, err
+	}
+	return readBootstrap(q.o.FS, q.o.LogDir)
+}

@@ -1,0 +1,38 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// Forward sends a client's request to the active controller and returns the body of the response. The controller
+// decides on access and quotas by the client's principal and address.
+//
+// Errors: *[controller.Error] if the controller refuses the envelope; context.DeadlineExceeded after a minute without
+// an answer; ErrFailed; ErrClosed; the error of ctx.
+func (ob *Observer) Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader,
+	body []byte) ([]byte, error) {
+	user := client.Principal()
+	principal := kmsg.DefaultPrincipalData{Type: user.Type, Name: user.Name, TokenAuthenticated: client.UsesToken()}
+	resp, err := send(ctx, ob, forwardLane, &kmsg.EnvelopeRequest{
+		RequestData:       append(h.AppendTo(nil), body...),
+		RequestPrincipal:  principal.AppendTo(nil),
+		ClientHostAddress: client.Remote.Addr().Unmap().AsSlice(),
+	}, func(r *kmsg.EnvelopeResponse) int16 { return r.ErrorCode })
+	if err != nil {
+		return nil, fmt.Errorf("forward %s to the controller: %w", kmsg.NameForKey(h.Key), err)
+	}
+	return protocol.ResponseBody(resp.ResponseData, h.Key, h.Version)
+}
+
+// ControllerVersions returns the versions that the last known active controller serves, or nil.
+func (ob *Observer) ControllerVersions() []protocol.Range {
+	if active := ob.active.get(); active != nil {
+		return active.versions
+	}
+	return nil
+}

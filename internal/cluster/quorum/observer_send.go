@@ -1,0 +1,91 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/protocol"
+)
+
+// lane names one of the connections to the active controller. Requests wait only for those in the same lane.
+type lane int
+
+const (
+	heartbeatLane lane = iota
+	isrLane
+	commandLane
+	forwardLane
+	numLanes
+)
+
+const (
+	sendTimeout = time.Minute // for all attempts of a request
+	sendBackoff = 100 * time.Millisecond
+)
+
+// laneTimeouts limit one attempt. A heartbeat needs a second attempt within the default session of 9 s.
+var laneTimeouts = [numLanes]time.Duration{heartbeatLane: 4500 * time.Millisecond, isrLane: 30 * time.Second,
+	commandLane: 30 * time.Second, forwardLane: sendTimeout}
+
+// activeController is the leader of one epoch. Its successor closes it, which moves waiting requests over at once.
+type activeController struct {
+	epoch    int32
+	address  string // empty while another cluster has taken the address; only versions is set then
+	versions []protocol.Range
+	lanes    [numLanes]*peer.Conn
+}
+
+func (f *fetcher) newActiveController() *activeController {
+	a := &activeController{epoch: f.epoch, address: f.address, versions: f.conn.Versions()}
+	for l, timeout := range laneTimeouts {
+		a.lanes[l] = f.remote.Dialer.To(f.address, timeout)
+	}
+	return a
+}
+
+func (a *activeController) usable() bool { return a != nil && a.address != "" }
+
+func (a *activeController) close() {
+	if !a.usable() {
+		return
+	}
+	for _, conn := range a.lanes {
+		conn.Close()
+	}
+}
+
+// send repeats a request until the active controller answers it. code returns the error code of the whole response,
+// which send converts to a *controller.Error.
+func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.Request, code func(R) int16) (R, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	ctx, release := ob.whileRunning(ctx)
+	defer release()
+	var none R
+	var last error
+	for ; ctx.Err() == nil; pause(ctx, sendBackoff) {
+		active, err := ob.active.await(ctx, (*activeController).usable)
+		if err != nil {
+			return none, explain(err, ob.trouble.get())
+		}
+		resp, err := active.lanes[l].Request(ctx, req)
+		switch {
+		case errors.Is(err, kerr.UnsupportedVersion):
+			return none, err
+		case err != nil:
+			last = err
+		case code(resp.(R)) == kerr.NotController.Code:
+			last = kerr.NotController
+		case code(resp.(R)) != 0:
+			return none, RemoteError(code(resp.(R)), nil)
+		default:
+			return resp.(R), nil
+		}
+	}
+	return none, explain(context.Cause(ctx), last)
+}

@@ -1,0 +1,68 @@
+package quorum
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+func TestOpenContinuesAPreview(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after func(*Quorum) // the preview
+		reused        bool
+	}{
+		"plain":      {reused: true},
+		"longer log": {after: func(q *Quorum) { create(t, q, "later", 1) }},
+		"snapshot": {reused: true, before: func(q *Quorum) {
+			_, _, err := q.snapshot(q.o.Clock())
+			must(t, err)
+			create(t, q, "later", 1)
+		}},
+		"open transaction": {before: func(q *Quorum) {
+			value, err := metadata.Record{Body: &metadata.BeginTransactionRecord{}}.AppendTo(nil)
+			must(t, err)
+			batch := record.NewBuilder(q.batchOptions())
+			must(t, batch.Append(q.o.Clock().UnixMilli(), nil, value, nil))
+			_, err = q.log.AppendAsLeader(batch.Bytes(), appendOptions(q))
+			must(t, err)
+		}},
+	} {
+		disks := [2]*vfs.Mem{vfs.NewMem()}
+		change := func(do func(*Quorum)) {
+			if do != nil {
+				q := mustOpen(t, testOptions(disks[0], newClock()))
+				do(q)
+				mustClose(t, q)
+			}
+		}
+		change(func(q *Quorum) { start(t, q, -1); create(t, q, "a", 2) })
+		change(c.before)
+		previewed, replay, err := Preview(testOptions(disks[0], newClock()))
+		must(t, err)
+		change(c.after)
+		disks[1] = disks[0].CrashClone(rand.New(rand.NewPCG(1, 2)), 1)
+		var both [2]*Quorum
+		for i, preview := range []*Replay{replay, nil} {
+			o := testOptions(disks[i], newClock())
+			o.Preview, o.Random = preview, rand.NewChaCha8([32]byte{})
+			both[i] = mustOpen(t, o)
+			mustClose(t, both[i])
+		}
+		got, want := both[0], both[1]
+		if diff := diffContent(got.Image(), want.Image()); diff != "" || got.Image().Offset() != want.Image().Offset() ||
+			!reflect.DeepEqual(got.voters, want.voters) || !reflect.DeepEqual(got.snapshots, want.snapshots) {
+			t.Errorf("%s: the preview changes the result: %s\n%+v\n%+v", name, diff, got.snapshots, want.snapshots)
+		}
+		last := "a"
+		if previewed.Topic("later") != nil {
+			last = "later"
+		}
+		if reused := got.Image().Topic(last) == previewed.Topic(last); reused != c.reused {
+			t.Errorf("%s: the preview's records were reused: %v, want %v", name, reused, c.reused)
+		}
+	}
+}

@@ -1,0 +1,257 @@
+package quorum
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+	"tidemark/test/scripted"
+	"tidemark/vfs"
+)
+
+const (
+	observerID = 1
+	patience   = time.Minute
+)
+
+// stage is a scripted quorum of the controllers 100 and 101. Tests change it inside do.
+type stage struct {
+	t         *testing.T
+	addresses map[int32]string
+
+	mu            sync.Mutex
+	leader, epoch int32
+	voters        []int32
+	batches       []record.Batch // one record each, so the index is the offset
+	highWatermark int64
+	snapshotID    SnapshotID // the log begins here
+	snapshot      []byte
+	// amend may change or replace an answer.
+	amend func(node int32, req kmsg.Request, resp kmsg.Response) kmsg.Response
+
+	fetches int // answered by the leader at its log end
+	lastID  int32
+}
+
+// newStage returns a quorum that has committed these topics.
+func newStage(t *testing.T, topics ...string) *stage {
+	s := &stage{t: t, addresses: map[int32]string{}, leader: 101, epoch: 1, voters: []int32{100, 101}}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.add(&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: 30})
+	s.create(topics...).commit()
+	for _, id := range s.voters {
+		s.addresses[id] = scripted.Serve(t, scripted.Listen(t), func(req kmsg.Request) kmsg.Response {
+			time.Sleep(100 * time.Microsecond) // in place of a long poll
+			return s.answer(id, req)
+		})
+	}
+	return s
+}
+
+func (s *stage) do(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.fetches = 0
+	change()
+}
+
+func (s *stage) end() int64 { return int64(len(s.batches)) }
+func (s *stage) commit()    { s.highWatermark = s.end() }
+
+func (s *stage) batchOptions() record.BuilderOptions {
+	o := record.DefaultBuilderOptions()
+	o.BaseOffset, o.LeaderEpoch = s.end(), s.epoch
+	return o
+}
+
+func (s *stage) add(body metadata.Body) *stage {
+	b := record.NewBuilder(s.batchOptions())
+	value, err := metadata.Record{Body: body}.AppendTo(nil)
+	must(s.t, err)
+	must(s.t, b.Append(time.Now().UnixMilli(), nil, value, nil))
+	s.batches = append(s.batches, b.Bytes())
+	return s
+}
+
+func idOf(topic string) (id metadata.UUID) {
+	copy(id[:], topic)
+	return id
+}
+
+func (s *stage) create(topics ...string) *stage {
+	for _, name := range topics {
+		s.add(&metadata.TopicRecord{Name: name, TopicID: idOf(name)})
+	}
+	return s
+}
+
+func (s *stage) addVoter(id int32) {
+	s.voters = append(s.voters, id)
+	batch, err := record.ControlBatch(s.batchOptions(), 1,
+		record.Voters{Voters: []record.VoterInfo{{Voter: record.Voter{ID: id}}}})
+	must(s.t, err)
+	s.batches = append(s.batches, batch)
+}
+
+// elect makes the other controller lead, with only the committed records.
+func (s *stage) elect() *stage {
+	s.leader, s.epoch, s.batches = 201-s.leader, s.epoch+1, s.batches[:s.highWatermark]
+	return s
+}
+
+// compact commits the log and replaces it with a snapshot.
+func (s *stage) compact() {
+	s.commit()
+	j := journal{loader: metadata.NewLoader(metadata.NewImage())}
+	for _, b := range s.batches {
+		must(s.t, j.replayBatch(b.Header(), b))
+	}
+	fsys := vfs.NewMem()
+	must(s.t, writeSnapshot(fsys, "/s", s.epoch, 1, time.Now(), voters{}, j.loader.Publish().Image().Records()))
+	content, err := vfs.ReadFile(fsys, "/s")
+	must(s.t, err)
+	s.snapshotID, s.snapshot = SnapshotID{s.end(), s.epoch}, content
+}
+
+func (s *stage) answer(node int32, req kmsg.Request) kmsg.Response {
+	s.mu.Lock()
+	resp, amend := scripted.Usual(req), s.amend
+	switch out := resp.(type) {
+	case *kmsg.FetchResponse:
+		leader := netip.MustParseAddrPort(s.addresses[s.leader])
+		out.Brokers = []kmsg.FetchResponseBroker{{NodeID: s.leader, Host: "127.0.0.1", Port: int32(leader.Port())}}
+		out.Topics = []kmsg.FetchResponseTopic{
+			{Partitions: []kmsg.FetchResponseTopicPartition{s.fetch(node, req.(*kmsg.FetchRequest))}}}
+	case *kmsg.FetchSnapshotResponse:
+		p := kmsg.FetchSnapshotResponseTopicPartition{Size: int64(len(s.snapshot)),
+			Position: req.(*kmsg.FetchSnapshotRequest).Topics[0].Partitions[0].Position}
+		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = s.snapshotID.EndOffset, s.snapshotID.Epoch
+		p.Bytes = slices.Clone(s.snapshot[p.Position:min(p.Position+150, p.Size)])
+		out.Topics = []kmsg.FetchSnapshotResponseTopic{{Partitions: []kmsg.FetchSnapshotResponseTopicPartition{p}}}
+	case *kmsg.DescribeQuorumResponse:
+		p := kmsg.DescribeQuorumResponseTopicPartition{LeaderID: s.leader, LeaderEpoch: s.epoch}
+		for _, id := range s.voters {
+			p.CurrentVoters = append(p.CurrentVoters, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: id})
+		}
+		out.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
+	}
+	s.mu.Unlock()
+	if amend != nil {
+		return amend(node, req, resp)
+	}
+	return resp
+}
+
+// fetch answers with one batch at a time.
+func (s *stage) fetch(node int32, req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
+	in, out := req.Topics[0].Partitions[0], kmsg.NewFetchResponseTopicPartition()
+	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch, out.HighWatermark = s.leader, s.epoch, s.highWatermark
+	var shared kmsg.FetchResponseTopicPartitionDivergingEpoch
+	for _, b := range s.batches {
+		if h := b.Header(); h.LeaderEpoch <= in.LastFetchedEpoch {
+			shared.Epoch, shared.EndOffset = h.LeaderEpoch, h.NextOffset()
+		}
+	}
+	switch {
+	case in.CurrentLeaderEpoch < s.epoch:
+		out.ErrorCode = kerr.FencedLeaderEpoch.Code
+	case in.CurrentLeaderEpoch > s.epoch:
+		out.ErrorCode = kerr.UnknownLeaderEpoch.Code
+	case node != s.leader:
+		out.ErrorCode = kerr.NotLeaderForPartition.Code
+	case in.FetchOffset < s.snapshotID.EndOffset || in.LastFetchedEpoch < s.snapshotID.Epoch:
+		out.SnapshotID.EndOffset, out.SnapshotID.Epoch = s.snapshotID.EndOffset, s.snapshotID.Epoch
+	case shared.Epoch != in.LastFetchedEpoch || shared.EndOffset < in.FetchOffset:
+		out.DivergingEpoch = shared
+	case in.FetchOffset < s.end():
+		out.RecordBatches = slices.Clone(s.batches[in.FetchOffset])
+	default:
+		if s.fetches, s.lastID = s.fetches+1, req.ReplicaState.ID; slices.Contains(s.voters, s.lastID) {
+			s.t.Errorf("the observer acknowledged offset %d as voter %d", in.FetchOffset, s.lastID)
+		}
+	}
+	return out
+}
+
+func (s *stage) remote() Remote {
+	return Remote{ClusterID: clusterID, Dialer: &peer.Dialer{Clock: time.Now}, RequestTimeout: patience,
+		Bootstrap: []string{s.addresses[100]}, RetryBackoff: 10 * time.Microsecond}
+}
+
+func observerOptions(fsys vfs.FS) Options {
+	return Options{FS: fsys, LogDir: "/data", DirectoryID: dirID, NodeID: observerID, Clock: time.Now}
+}
+
+// audience is an observer with the history of its topics, such as "+a +b -a".
+type audience struct {
+	*Observer
+	s       *stage
+	stopped chan error
+	history watched[string]
+}
+
+func (s *stage) observe(fsys vfs.FS) *audience {
+	return s.observeWith(observerOptions(fsys), s.remote())
+}
+
+func (s *stage) observeWith(o Options, r Remote) *audience {
+	a := &audience{s: s, stopped: make(chan error, 1)}
+	r.Stopped = func(err error) { a.stopped <- err }
+	var err error
+	a.Observer, err = Observe(o, r)
+	must(s.t, err)
+	s.t.Cleanup(func() { _ = a.Close() })
+	a.Subscribe(func(d *metadata.Delta, _ *metadata.Image) {
+		for _, c := range d.Topics() {
+			if c.Before == nil {
+				a.history.set(a.history.get() + " +" + c.After.Name)
+			} else if c.After == nil {
+				a.history.set(a.history.get() + " -" + c.Before.Name)
+			}
+		}
+	})
+	return a
+}
+
+func eventually(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("timed out waiting for", what)
+		}
+	}
+}
+
+// expect waits until the observer has the whole log and has published what it will, and then checks the history.
+func (a *audience) expect(history string) {
+	t := a.s.t
+	t.Helper()
+	a.s.do(func() {})
+	eventually(t, "the end of the log", func() bool {
+		must(t, context.Cause(a.life))
+		a.s.mu.Lock()
+		defer a.s.mu.Unlock()
+		return a.s.fetches > 2 && a.EndOffset() == a.s.end() && a.Applied() >= min(a.s.highWatermark, 0)
+	})
+	must(t, a.publish())
+	if got := strings.TrimSpace(a.history.get()); got != history {
+		t.Fatalf("the topics' history is %q, want %q", got, history)
+	}
+}
+
+func (a *audience) awaitStop() error {
+	a.s.t.Helper()
+	eventually(a.s.t, "the observer to stop", func() bool { return len(a.stopped) > 0 })
+	return <-a.stopped
+}

@@ -1,0 +1,186 @@
+package quorum
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"math"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Stored is the metadata log of a stopped node, replayed for a tool that changes or copies it. Unlike [ReadImage], the
+// functions that return it fail at damage and at unknown records.
+type Stored struct {
+	Image *metadata.Image
+	// End is the offset after the last batch that was replayed, and Epoch is the leader epoch of that batch. If End is
+	// not the offset after Image, a metadata transaction is open.
+	End   int64
+	Epoch int32
+
+	fs     vfs.FS
+	dir    string
+	voters voters
+}
+
+// Visit sees each batch of a metadata log before it is replayed. It returns false to end the replay there.
+type Visit func(before *metadata.Image, b metadata.Batch) bool
+
+// ReadStored replays the newest snapshot and the log after it. If there is neither, the error wraps fs.ErrNotExist.
+func ReadStored(fsys vfs.FS, logDir string) (*Stored, error) {
+	return readStored(fsys, logDir, false, func(*metadata.Image, metadata.Batch) bool { return true })
+}
+
+// ReadHistory is like ReadStored, but begins at the oldest state that the files still hold.
+func ReadHistory(fsys vfs.FS, logDir string, visit Visit) (*Stored, error) {
+	return readStored(fsys, logDir, true, visit)
+}
+
+func readStored(fsys vfs.FS, logDir string, oldest bool, visit Visit) (*Stored, error) {
+	s := &Stored{Image: metadata.NewImage(), fs: fsys, dir: filepath.Join(logDir, folder)}
+	entries, err := fsys.ReadDir(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	var bases []int64
+	for _, e := range entries {
+		if base, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Log {
+			bases = append(bases, base)
+		}
+	}
+	snapshots := snapshotsOf(entries)
+	if len(bases)+len(snapshots) == 0 {
+		return nil, fmt.Errorf("%s holds no metadata: %w", s.dir, fs.ErrNotExist)
+	}
+	first := len(snapshots) - 1
+	if oldest && len(bases) > 0 {
+		first = slices.IndexFunc(snapshots, func(id SnapshotID) bool { return bases[0] > 0 && id.EndOffset >= bases[0] })
+	}
+	if first >= 0 {
+		id := snapshots[first]
+		content, err := readSnapshot(fsys, filepath.Join(s.dir, id.FileName()))
+		if err != nil {
+			return nil, err
+		}
+		s.Image, s.End, s.Epoch, s.voters = content.at(id), id.EndOffset, id.Epoch, content.voters
+	}
+	if err := s.replay(bases, visit); err != nil && !errors.Is(err, errVisited) {
+		return nil, err
+	}
+	return s, nil
+}
+
+var errVisited = errors.New("the visitor ended the replay")
+
+func (s *Stored) replay(bases []int64, visit Visit) error {
+	loader, files := metadata.NewLoader(s.Image), storedReader{fs: s.fs}
+	each := func(h record.Header, entry []byte) error {
+		if h.LastOffset < s.End {
+			return nil
+		}
+		if h.BaseOffset > s.End {
+			return fmt.Errorf("the records from offset %d to %d are missing", s.End, h.BaseOffset-1)
+		}
+		b, err := decodeBatch(h, entry, func(m record.ControlMessage) error { s.voters.note(m); return nil }, nil)
+		if err != nil {
+			return err
+		}
+		if !visit(s.Image, b) {
+			return errVisited
+		}
+		if err := loader.Replay(b); err != nil {
+			return err
+		}
+		s.Image, s.End, s.Epoch = loader.Publish().Image(), h.NextOffset(), h.LeaderEpoch
+		return nil
+	}
+	for i, base := range bases {
+		last := i+1 == len(bases)
+		if !last && bases[i+1] <= s.End {
+			continue
+		}
+		err := files.batches(filepath.Join(s.dir, layout.FileName(base, layout.Log)), false, each)
+		if damage := batchlog.AsDamage(err); last && damage != nil {
+			return s.unlessTail(damage, base)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unlessTail returns the damage if a good batch follows it. Otherwise it is the torn tail that recovery cuts.
+func (s *Stored) unlessTail(damage *record.CorruptError, base int64) error {
+	f, err := s.fs.Open(filepath.Join(s.dir, layout.FileName(base, layout.Log)))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	search := batchlog.Search{Log: f, End: info.Size(), Base: base,
+		Offsets: batchlog.Offsets{From: base, Limit: batchlog.NoLimit}}
+	if _, found, err := search.After(max(damage.Pos, 0)); !found {
+		return err
+	}
+	return damage
+}
+
+// Snapshot writes a snapshot of the image.
+func (s *Stored) Snapshot(now time.Time) error {
+	id := SnapshotID{s.Image.Offset() + 1, s.Image.Epoch()}
+	name := filepath.Join(s.dir, id.FileName())
+	return writeSnapshot(s.fs, name, id.Epoch, s.Image.TimestampMs(), now, s.voters, s.Image.Records())
+}
+
+// Nodes returns the sorted ids of all voters and registered brokers.
+func (s *Stored) Nodes() []int32 {
+	ids := slices.Clone(s.voters.ids())
+	if len(ids) == 0 { // the snapshots of a static quorum do not list its voters
+		state, _, _ := readState(s.fs, s.dir)
+		ids = state.Voters
+	}
+	if len(ids) == 0 {
+		for c := range s.Image.Controllers() {
+			ids = append(ids, c.ID)
+		}
+	}
+	for b := range s.Image.Brokers() {
+		ids = append(ids, b.ID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Successor identifies the snapshot that Supersede writes. Its epoch makes brokers prefer it to all existing files.
+func (s *Stored) Successor() SnapshotID { return SnapshotID{s.End, s.Epoch + 1} }
+
+// Supersede writes a snapshot of the given records, with self as the only voter. The quorum stays dynamic if the
+// directory of self was a voter's, and is static otherwise.
+func (s *Stored) Supersede(self record.Voter, records iter.Seq[metadata.Record], now time.Time) error {
+	var v voters
+	for _, voter := range cmp.Or(s.voters.list, new(record.Voters)).Voters {
+		if voter.DirectoryID == self.DirectoryID {
+			voter.Voter = self
+			v = voters{kraftVersion: s.voters.kraftVersion, list: &record.Voters{Voters: []record.VoterInfo{voter}}}
+		}
+	}
+	id := s.Successor()
+	return writeSnapshot(s.fs, filepath.Join(s.dir, id.FileName()), id.Epoch, s.Image.TimestampMs(), now, v, records)
+}
+
+// AdoptingState is the content of quorum-state while a tool changes the node's id. Its version makes both Kafka and
+// Tidemark refuse to start before they touch a partition.
+var AdoptingState = fmt.Sprintf(`{"unfinished":"run tidemark log adopt again","data_version":%d}`, math.MaxInt16)

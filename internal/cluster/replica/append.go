@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// AppendOptions describe an append on the leader.
+type AppendOptions struct {
+	Origin commitlog.Origin
+	// AllInSync refuses the append when fewer replicas are in sync than min.insync.replicas (acks=all).
+	AllInSync bool
+	// LeaderEpoch is the leader epoch that the caller knows. NoEpoch skips the check.
+	LeaderEpoch int32
+	// Verification allows a transactional batch to begin a transaction in the partition; see
+	// [Partition.BeginVerification].
+	Verification *Verification
+	// TransactionVersion is the version of the transaction that a marker ends.
+	TransactionVersion int16
+}
+
+// Append appends one magic-2 batch, which is rewritten in place, to the leader's log and moves the high watermark.
+// For acks=all, the caller then waits for [Partition.Replicated].
+//
+// Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotEnoughReplicas, *logdir.OfflineError,
+// and those of commitlog.Log.AppendAsLeader.
+func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo, error) {
+	info, err := p.appendLocked(batch, o)
+	if err == nil && !info.Duplicate {
+		p.advance()
+		p.notify() // followers wait for the log end
+	}
+	if err != nil {
+		p.noteFullDisk(err)
+	}
+	return info, err
+}
+
+func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.AppendInfo, error) {
+	refused := commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(o.LeaderEpoch)
+	if err != nil {
+		return refused, err
+	}
+	if o.AllInSync && !p.state.enoughInSync() {
+		return refused, ErrNotEnoughReplicas
+	}
+	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
+		TransactionVersion: o.TransactionVersion}
+	var info commitlog.AppendInfo
+	if len(batch) >= record.HeaderSize && p.concernsVerifications(batch) {
+		info, err = p.appendVerified(log, batch, o, c)
+	} else {
+		info, err = log.AppendAsLeader(batch, c)
+	}
+	if info.Duplicate {
+		info.LeaderEpoch = c.LeaderEpoch
+	}
+	return info, err
+}
+
+// Replicated reports whether all in-sync replicas have an append, given its AppendInfo.LeaderEpoch and LastOffset. An
+// error means that waiting longer is of no use.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted. If the records are
+// replicated but fewer than min.insync.replicas are in sync now, it returns true and ErrTooFewAfterAppend.
+func (p *Partition) Replicated(leaderEpoch int32, offset int64) (bool, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if err := p.checkLedSince(leaderEpoch); err != nil {
+		return false, err
+	}
+	switch {
+	case p.hw.Load() <= offset:
+		return false, nil
+	case !p.state.enoughInSync():
+		return true, ErrTooFewAfterAppend
+	}
+	return true, nil
+}
+
+// HighWatermarkOffset stands for the high watermark in DeleteRecords.
+const HighWatermarkOffset = -1
+
+// DeleteRecords moves the log start offset of the leader's log up to an offset, at most to the high watermark, and
+// returns the new start. The next retention pass deletes the segments below it. Followers get the new start with their
+// next fetch; see [Partition.LowWatermark].
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrNotDeletable, *commitlog.OffsetOutOfRangeError and those of
+// commitlog.Log.SetStartOffset.
+func (p *Partition) DeleteRecords(offset int64) (int64, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(NoEpoch)
+	if err != nil {
+		return -1, err
+	}
+	if policy := log.Config().CleanupPolicy; policy.Compact() && !policy.Delete() {
+		return -1, ErrNotDeletable
+	}
+	hw := p.hw.Load()
+	if offset == HighWatermarkOffset {
+		offset = hw
+	}
+	if offset < 0 || offset > hw {
+		return -1, &commitlog.OffsetOutOfRangeError{Requested: offset, Start: log.StartOffset(), End: hw}
+	}
+	if err := log.SetStartOffset(offset); err != nil {
+		return -1, err
+	}
+	return log.StartOffset(), nil
+}

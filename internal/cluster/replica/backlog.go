@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// backlog holds the new partitions of a broker in a cluster until their logs exist. The controller releases a broker
+// that shuts down only when all others have applied its record, so Apply must not wait for thousands of new folders.
+//
+// That is safe, because the manager does not know a waiting partition: it neither serves nor follows it. The partition
+// enters in the role that the newest image gives it.
+type backlog struct {
+	creating sync.Mutex // held from the first folder of a batch until its partitions are known; taken before changing
+
+	// Manager.changing guards these.
+	waiting map[checkpoint.TopicPartition]*metadata.LocalPartition
+	queue   []*metadata.LocalPartition // those that have left waiting were deleted
+	queued  chan struct{}              // closed when the logs of queue exist
+	busy    bool                       // createBacklog runs
+}
+
+func nameOf(tp metadata.LocalPartition) checkpoint.TopicPartition {
+	return checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+}
+
+// postpone moves the partitions that are new to the manager from changes to the backlog. The caller holds changing, and
+// has removed the deleted ones.
+func (r *replication) postpone(changes *metadata.LocalChanges) {
+	b := &r.backlog
+	for _, tp := range changes.Deleted {
+		delete(b.waiting, nameOf(tp))
+	}
+	waits := func(tp metadata.LocalPartition) bool {
+		if _, err := r.manager.Partition(tp.Topic.Name, tp.ID); err == nil {
+			return false
+		}
+		if older := b.waiting[nameOf(tp)]; older != nil {
+			*older = tp
+			return true
+		}
+		if b.queue == nil {
+			b.queued = make(chan struct{})
+		}
+		b.waiting[nameOf(tp)] = &tp
+		b.queue = append(b.queue, &tp)
+		return true
+	}
+	changes.Leaders = slices.DeleteFunc(changes.Leaders, waits)
+	changes.Followers = slices.DeleteFunc(changes.Followers, waits)
+	if b.queue != nil && !b.busy {
+		b.busy = true
+		r.spawn(r.createBacklog)
+	}
+}
+
+func (r *replication) createBacklog() {
+	b := &r.backlog
+	for {
+		r.manager.changing.Lock()
+		queue, queued := b.queue, b.queued
+		b.queue, b.busy = nil, queue != nil
+		r.manager.changing.Unlock()
+		if queue == nil {
+			return
+		}
+		for ; len(queue) > 0; queue = queue[min(len(queue), createdTogether):] {
+			r.createBatch(queue[:min(len(queue), createdTogether)])
+		}
+		close(queued)
+	}
+}
+
+// createBatch creates logs while images come and go, and then gives their partitions their newest roles.
+func (r *replication) createBatch(batch []*metadata.LocalPartition) {
+	m := r.manager
+	r.backlog.creating.Lock()
+	defer r.backlog.creating.Unlock()
+	m.changing.Lock()
+	begun, changes := newApplying(r.image.Load()), r.stillWaiting(batch)
+	m.changing.Unlock()
+	m.createAll(begun, changes)
+
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	a, changes := newApplying(r.image.Load()), r.stillWaiting(batch)
+	a.created = begun.created
+	all := slices.Concat(changes.Leaders, changes.Followers)
+	for _, tp := range all {
+		if log := a.created[nameOf(tp)].Log; log != nil {
+			log.UpdateConfig(m.config(a, tp.Topic.Name).Log)
+		}
+	}
+	if err := m.changeAll(a, all); err != nil {
+		r.logger.Error("cannot add new partitions", "error", err)
+	}
+	r.follow(changes)
+	for _, tp := range all {
+		delete(r.backlog.waiting, nameOf(tp))
+		delete(a.created, nameOf(tp))
+	}
+	var deleted []checkpoint.TopicPartition
+	for name := range a.created {
+		deleted = append(deleted, name)
+	}
+	if err := m.deleteLogs(deleted); err != nil {
+		r.logger.Error("cannot remove the logs of deleted partitions", "error", err)
+	}
+	r.Created()
+}
+
+// stillWaiting returns the newest states of the partitions that were not deleted. The caller holds changing.
+func (r *replication) stillWaiting(batch []*metadata.LocalPartition) (changes metadata.LocalChanges) {
+	for _, tp := range batch {
+		switch {
+		case r.backlog.waiting[nameOf(*tp)] != tp:
+		case tp.Partition.Leader == r.manager.opts.NodeID:
+			changes.Leaders = append(changes.Leaders, *tp)
+		default:
+			changes.Followers = append(changes.Followers, *tp)
+		}
+	}
+	return changes
+}
+
+// AwaitLogs waits until the partitions of all images so far have their logs and roles, or until ctx ends.
+func (m *Manager) AwaitLogs(ctx context.Context) {
+	if m.cluster == nil {
+		return
+	}
+	m.changing.Lock()
+	queued := m.cluster.backlog.queued
+	m.changing.Unlock()
+	if queued != nil {
+		select {
+		case <-queued:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Cluster connects a [Manager] to the other nodes. All functions are required.
+type Cluster struct {
+	BrokerEpoch func() int64
+	// Connect opens a connection to a leader. After an error, the fetcher closes it and calls Connect again.
+	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
+	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
+	// Resign asks the controller to elect other leaders.
+	Resign func(context.Context, []*Partition) error
+	// Created is called when new partitions have got their logs. It must not block.
+	Created func()
+	// Settings is called when the broker's configs may have changed.
+	Settings func() Settings
+	Clock    func() time.Time
+	// Standby lets followers answer every read of a consumer as if they led.
+	Standby bool
+}
+
+// Settings are the broker's configs for replication.
+type Settings struct {
+	LagTime          time.Duration // replica.lag.time.max.ms
+	FetchWait        time.Duration // replica.fetch.wait.max.ms
+	FetchBackoff     time.Duration // replica.fetch.backoff.ms
+	Fetchers         int32         // num.replica.fetchers
+	FetchMinBytes    int32         // replica.fetch.min.bytes
+	FetchMaxBytes    int32         // replica.fetch.max.bytes
+	ResponseMaxBytes int32         // replica.fetch.response.max.bytes
+	ThrottleWindows  quota.Windows // replication.quota.window.*
+	RackAware        bool          // replica.selector.class
+}
+
+// retryPause is the shortest wait before a request to another node is repeated.
+const retryPause = 50 * time.Millisecond
+
+// replication is the part of a Manager that only a broker in a cluster has.
+type replication struct {
+	Cluster
+	manager  *Manager
+	logger   *slog.Logger
+	image    atomic.Pointer[metadata.Image]
+	settings atomic.Pointer[Settings]
+
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	spawn   func(loop func()) // a simulation replaces it and takes the steps of the loops itself
+
+	backlog   backlog
+	proposals proposalQueue
+	filled    signal // a partition has found its disk full
+
+	sending, receiving throttle
+
+	// Manager.changing guards these.
+	fetchers map[fetcherID]*fetcher
+	placed   map[*Partition]*fetcher
+}
+
+func newReplication(m *Manager) *replication {
+	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
+		proposals: proposalQueue{added: newSignal()}, filled: newSignal(),
+		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
+	r.backlog.waiting = map[checkpoint.TopicPartition]*metadata.LocalPartition{}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.spawn = func(loop func()) {
+		if r.ctx.Err() == nil {
+			r.running.Go(loop)
+		}
+	}
+	return r
+}
+
+// Close stops the fetchers and the changes of in-sync sets, and waits for them and for the creation of logs.
+func (m *Manager) Close() {
+	if m.cluster == nil {
+		return
+	}
+	m.changing.Lock()
+	m.cluster.stop()
+	m.changing.Unlock()
+	m.cluster.running.Wait()
+}
+
+// see takes over the brokers and the settings of a new image. It runs before the partitions change their roles.
+func (r *replication) see(d *metadata.Delta) {
+	r.image.Store(d.Image())
+	if r.settings.Load() != nil && len(d.Configs()) == 0 {
+		return
+	}
+	settings := r.Settings()
+	r.sending.rules.Store(r.throttleRules("leader", settings.ThrottleWindows))
+	r.receiving.rules.Store(r.throttleRules("follower", settings.ThrottleWindows))
+	switch old := r.settings.Swap(&settings); {
+	case old == nil:
+		r.spawn(r.sendProposals)
+		r.spawn(r.watchLag)
+		r.spawn(r.watchFullDisks)
+	case old.Fetchers != settings.Fetchers:
+		for _, p := range r.manager.Partitions() {
+			r.place(p)
+		}
+	}
+}
+
+// follow runs after the partitions have changed their roles.
+func (r *replication) follow(changes metadata.LocalChanges) {
+	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
+		for _, tp := range list {
+			if p, err := r.manager.PartitionByID(tp.Topic.ID, tp.ID); err == nil {
+				r.place(p)
+			}
+		}
+	}
+	r.reviseFetchers()
+}
+
+// followBrokers ends the waits of the high watermark and of DeleteRecords for a broker that was fenced.
+func (r *replication) followBrokers(d *metadata.Delta, earlier *metadata.Image) {
+	if len(d.Brokers()) == 0 {
+		return
+	}
+	for _, p := range r.manager.Partitions() {
+		if p.reviewFollowers(earlier) {
+			p.notify()
+		}
+	}
+}
+
+// signal wakes one loop. It remembers one call that came while the loop was busy.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits for d or for wake, which may be nil. It returns false if ctx has ended.
+func (r *replication) sleep(ctx context.Context, d time.Duration, wake signal) bool {
+	over := newSignal()
+	defer r.manager.opts.Timer(d, over.raise)()
+	select {
+	case <-over:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

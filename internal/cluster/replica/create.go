@@ -1,0 +1,163 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+)
+
+// createAll creates or finds the logs of all partitions that are new to the manager. The partitions of the first image
+// existed before this start, so if their log directory is offline, they must not be created in another one.
+func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
+	a.created = map[checkpoint.TopicPartition]logdir.Created{}
+	var all []logdir.New
+	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
+		for i, tp := range list {
+			name := nameOf(tp)
+			if _, err := m.Partition(name.Topic, name.Partition); err == nil {
+				continue
+			}
+			all = slices.Grow(all, len(list)-i)
+			all = append(all, logdir.New{Partition: name, TopicID: tp.Topic.ID, Config: m.config(a, name.Topic).Log,
+				Known: !m.applied.Load(), Directory: m.directoryOf(tp)})
+		}
+	}
+	for some := range slices.Chunk(all, createdTogether) {
+		made := make([]logdir.Created, len(some))
+		if m.ending.Load() {
+			for i := range made {
+				made[i].Err = logdir.ErrNoDirectory // the next start creates them
+			}
+		} else {
+			made = m.opts.Dirs.CreateAll(some)
+		}
+		for i := range some {
+			a.created[some[i].Partition] = made[i]
+		}
+	}
+	a.beginEpochs(changes.Leaders)
+}
+
+// createdTogether is the number of logs created between two checks whether the broker is stopping.
+const createdTogether = 250
+
+// directoryOf returns the id of the log directory in which the cluster knows this broker's replica, or the zero id.
+func (m *Manager) directoryOf(tp metadata.LocalPartition) metadata.UUID {
+	if dir, ok := tp.Partition.Directory(m.opts.NodeID); ok && !dir.Reserved() {
+		return dir
+	}
+	return metadata.ZeroUUID
+}
+
+// epochsAtOnce limits how many logs write their leader epochs at the same time. They mostly wait for the disk.
+const epochsAtOnce = 16
+
+// beginEpochs writes the leader epochs of new logs that this broker leads. It ignores errors, because the same write is
+// repeated when the partition gets its role.
+func (a *applying) beginEpochs(leaders []metadata.LocalPartition) {
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for _, tp := range leaders {
+		made := a.created[nameOf(tp)]
+		if made.Log != nil && made.Err == nil {
+			group.Go(func() error {
+				_ = made.Log.AssignEpoch(tp.Partition.LeaderEpoch)
+				return nil
+			})
+		}
+	}
+	_ = group.Wait()
+}
+
+// manyLeaders is the number of new leader epochs from which a single node does not wait for their files.
+const manyLeaders = 100
+
+// noteEpochs begins the leader epochs in memory when a single node with many partitions starts to lead them, and
+// reports whether it did. An append still waits until the epoch of its own log is durable.
+func (m *Manager) noteEpochs(leaders []metadata.LocalPartition) (noted bool) {
+	if m.cluster != nil || len(leaders) < manyLeaders {
+		return false
+	}
+	for _, tp := range leaders {
+		p, err := m.Partition(tp.Topic.Name, tp.ID)
+		if err != nil || p.State().Leader == m.opts.NodeID { // a leader may be appending in its old epoch
+			continue
+		}
+		if log, err := p.Log(); err == nil && log.NoteEpoch(tp.Partition.LeaderEpoch) == nil {
+			noted = true
+		}
+	}
+	return noted
+}
+
+func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, error) {
+	name := nameOf(tp)
+	m.mu.RLock()
+	p := m.partitions[name]
+	m.mu.RUnlock()
+	if p != nil {
+		return p, nil
+	}
+	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
+	p.cluster = m.cluster
+	log, err := a.created[name].Log, a.created[name].Err
+	var offline *logdir.OfflineError
+	switch {
+	case errors.As(err, &offline) || errors.Is(err, logdir.ErrNoDirectory):
+		p.offline, p.config = err, m.config(a, tp.Topic.Name)
+		m.createLater(p, err)
+	case err != nil:
+		return nil, fmt.Errorf("create log of %s: %w", name, err)
+	default:
+		p.open(log, m.opts.Dirs.HighWatermark(name))
+	}
+	m.mu.Lock()
+	m.partitions[name] = p
+	m.byID[idPartition{p.TopicID, p.ID}] = p
+	m.mu.Unlock()
+	return p, nil
+}
+
+// createRetryInterval is the time between attempts to create a log on a full disk.
+const createRetryInterval = 2 * time.Second
+
+// createLater schedules another attempt to create a log if the first one failed because the disk was full.
+func (m *Manager) createLater(p *Partition, err error) {
+	if commitlog.IsFull(err) {
+		p.noteFullDisk(err)
+		m.opts.Timer(createRetryInterval, func() { m.tryAgain(p) })
+	}
+}
+
+// tryAgain creates the log of a partition that found the disk full, and sets the partition's role.
+func (m *Manager) tryAgain(p *Partition) {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if known, err := m.Partition(p.Topic, p.ID); err != nil || known != p {
+		return // deleted meanwhile
+	}
+	if m.createLog(p) {
+		m.opts.Logger.Info("partition created after disk space was freed", "partition", p.Name().String())
+	}
+}
+
+// createLog creates the log of an offline partition and reports whether it is online now. The caller holds changing.
+func (m *Manager) createLog(p *Partition) bool {
+	p.mu.RLock()
+	config := p.config
+	p.mu.RUnlock()
+	log, err := m.opts.Dirs.Create(p.Name(), p.TopicID, config.Log)
+	if err != nil {
+		m.createLater(p, err)
+		return false
+	}
+	return m.begin(p, log)
+}

@@ -1,0 +1,203 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+)
+
+var (
+	errNotAnswered = errors.New("the leader's response lacks the partition")
+	errNoProgress  = errors.New("the leader refuses the log end of this replica, but names no other offset")
+)
+
+// finish takes the response to a request, or the error of its connection.
+func (f *fetcher) finish(x *exchange, response kmsg.Response, err error) {
+	if err == nil {
+		switch r := response.(type) {
+		case *kmsg.FetchResponse:
+			err = f.takeFetch(x, r)
+		case *kmsg.ListOffsetsResponse:
+			f.takeOffsets(x, r)
+		}
+	}
+	if err == nil {
+		f.backoff = backoff{}
+		return
+	}
+	f.disconnect()
+	f.session.startOver()
+	for _, one := range x.asked {
+		one.partition.stalled.Store(true)
+	}
+	if f.cluster.delay(&f.backoff) {
+		f.cluster.logger.Warn("cannot fetch from a leader; retrying", "leader", f.leader, "error", err)
+	}
+}
+
+func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
+	incremental := f.session.incremental()
+	switch err := kerr.ErrorForCode(r.ErrorCode); {
+	case incremental && isAny(err, sessionErrors...): // a leader may evict a session at any time
+		f.session.startOver()
+		return nil
+	case err != nil:
+		return err
+	}
+	f.session.answered(r.SessionID)
+	answers := map[idPartition]*kmsg.FetchResponseTopicPartition{}
+	for _, t := range r.Topics {
+		for i := range t.Partitions {
+			answers[idPartition{t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
+		}
+	}
+	for _, one := range x.asked {
+		switch a := answers[one.key()]; {
+		case a != nil:
+			f.takePartition(one, a)
+		case !incremental:
+			f.conclude(one, errNotAnswered)
+		case !one.current: // the leader does not repeat a high watermark, even if it came with a truncation
+			f.session.startOver()
+		}
+	}
+	return nil
+}
+
+func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartition) {
+	one.current = false
+	switch {
+	case a.ErrorCode == kerr.OffsetOutOfRange.Code:
+		one.lookUp = Latest
+	case a.ErrorCode != 0:
+		f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
+	case a.DivergingEpoch.EndOffset >= 0:
+		f.conclude(one, f.truncate(one, EpochEnd{Epoch: a.DivergingEpoch.Epoch, EndOffset: a.DivergingEpoch.EndOffset}))
+	default:
+		one.served = len(a.RecordBatches) > 0
+		f.cluster.manager.Replication.BytesIn.Add(int64(len(a.RecordBatches)))
+		f.cluster.receiving.count(one.partition, len(a.RecordBatches))
+		f.conclude(one, f.deliver(one, delivery{a.RecordBatches, a.HighWatermark, a.LogStartOffset}))
+	}
+}
+
+// takeOffsets handles a log end that is out of the leader's range: first it may be too high, then too low.
+func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
+	answers := map[checkpoint.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}
+	for _, t := range r.Topics {
+		for i := range t.Partitions {
+			answers[checkpoint.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
+		}
+	}
+	for _, one := range x.asked {
+		switch a := answers[one.partition.Name()]; {
+		case a == nil:
+			f.conclude(one, errNotAnswered)
+		case a.ErrorCode != 0:
+			f.conclude(one, kerr.ErrorForCode(a.ErrorCode))
+		case one.lookUp == Latest && a.Offset >= 0 && a.Offset < one.at.end:
+			f.conclude(one, f.truncate(one, EpochEnd{Epoch: NoEpoch, EndOffset: a.Offset}))
+		case one.lookUp == Latest:
+			one.lookUp = Earliest
+		case a.Offset > one.at.end:
+			f.conclude(one, f.restart(one, a.Offset))
+		default:
+			f.conclude(one, errNoProgress)
+		}
+	}
+}
+
+// deliver appends an answer. On a full disk it holds the answer for the next attempt, up to the size of one response
+// per fetcher. Fetching it again would load the leader, and could bring a replica that cannot write back into the ISR.
+func (f *fetcher) deliver(one *followed, d delivery) error {
+	f.release(one)
+	err := one.partition.appendFetched(one.at, d)
+	one.current = err == nil
+	switch {
+	case errors.Is(err, commitlog.ErrDiskFull):
+		if f.heldBytes < int(f.cluster.settings.Load().ResponseMaxBytes) {
+			one.held = &delivery{slices.Clone(d.batches), d.highWatermark, d.logStart}
+			f.heldBytes += len(d.batches)
+		}
+	case !errors.Is(err, commitlog.ErrCorruptMessage): // the network may have damaged the bytes
+		one.stopped = isLasting(err)
+	}
+	return err
+}
+
+// isLasting reports whether another attempt to change the log is of no use. A closed log is about to be replaced.
+func isLasting(err error) bool {
+	return err != nil && !isAny(err, errOutdated, commitlog.ErrClosed, commitlog.ErrDiskFull)
+}
+
+func (f *fetcher) release(one *followed) {
+	if one.held != nil {
+		f.heldBytes -= len(one.held.batches)
+		one.held = nil
+	}
+}
+
+func (f *fetcher) truncate(one *followed, leader EpochEnd) error {
+	p, counts := one.partition, &f.cluster.manager.Replication
+	committed := p.HighWatermark()
+	end, err := p.truncate(one.at, leader)
+	if err != nil {
+		one.stopped = isLasting(err)
+		return fmt.Errorf("truncate to the leader's log: %w", err)
+	}
+	if end == one.at.end { // at most an epoch without records has gone
+		if at, _ := p.fetchPoint(one.leaderEpoch); at == one.at {
+			return errNoProgress
+		}
+		return nil
+	}
+	counts.Truncations.Add(1)
+	logger := f.cluster.logger.With("partition", p.Name().String(), "leader", f.leader, "from", one.at.end, "to", end)
+	if end < committed {
+		counts.UncleanTruncations.Add(1)
+		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
+			"high_watermark", committed)
+	} else {
+		logger.Info("removed uncommitted records that the leader does not have")
+	}
+	return nil
+}
+
+func (f *fetcher) restart(one *followed, start int64) error {
+	if _, err := one.partition.restart(one.at, start); err != nil {
+		one.stopped = isLasting(err)
+		return fmt.Errorf("move to the leader's log start offset: %w", err)
+	}
+	f.cluster.logger.Info("replica restarts at the leader's log start offset", "partition",
+		one.partition.Name().String(), "from", one.at.end, "to", start)
+	return nil
+}
+
+// conclude decides when a partition is fetched next. Most refusals only mean that the image of one side lags, so the
+// pauses start short and only a lasting error is logged.
+func (f *fetcher) conclude(one *followed, err error) {
+	p := one.partition
+	one.lookUp = 0
+	if errors.Is(err, errOutdated) {
+		return
+	}
+	p.stalled.Store(err != nil)
+	switch {
+	case err == nil:
+		one.backoff = backoff{}
+	case errors.Is(err, kerr.FencedLeaderEpoch):
+		one.stopped = true
+	case one.stopped:
+		f.cluster.logger.Error("partition is not replicated until its leader changes; remove the cause and restart "+
+			"this broker", "partition", p.Name().String(), "leader", f.leader, "error", err)
+	case f.cluster.delay(&one.backoff):
+		f.cluster.logger.Warn("cannot replicate a partition; retrying", "partition", p.Name().String(),
+			"leader", f.leader, "error", err)
+	}
+}

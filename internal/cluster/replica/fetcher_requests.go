@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// fetchRequest lets the leader wait no longer than until another partition's pause ends.
+func (f *fetcher) fetchRequest(wanted []*followed, brokerEpoch int64, wait time.Duration) kmsg.Request {
+	settings, node := f.cluster.settings.Load(), f.cluster.manager.opts.NodeID
+	r := kmsg.NewPtrFetchRequest()
+	r.Version = metadata.FetchVersion(f.cluster.image.Load().MetadataVersion())
+	const replicaStateVersion = 15
+	if r.Version >= replicaStateVersion {
+		r.ReplicaState.ID, r.ReplicaState.Epoch = node, brokerEpoch
+	} else {
+		r.ReplicaID = node
+	}
+	r.MaxWaitMillis = int32(min(wait+time.Millisecond, settings.FetchWait).Milliseconds())
+	r.MinBytes, r.MaxBytes = settings.FetchMinBytes, settings.ResponseMaxBytes
+	moved, forgotten := f.session.update(wanted)
+	r.SessionID, r.SessionEpoch, r.ForgottenTopics = f.session.id, f.session.epoch, forgotten
+	for i, one := range moved {
+		if p := one.partition; i == 0 || p.TopicID != moved[i-1].partition.TopicID {
+			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{TopicID: p.TopicID})
+		}
+		in, topic := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]
+		in.Partition, in.CurrentLeaderEpoch, in.PartitionMaxBytes = one.partition.ID, one.leaderEpoch, settings.FetchMaxBytes
+		in.FetchOffset, in.LastFetchedEpoch, in.LogStartOffset = one.at.end, one.at.lastEpoch, one.at.start
+		topic.Partitions = append(topic.Partitions, in)
+	}
+	return r
+}
+
+func (f *fetcher) offsetsRequest(all []*followed) kmsg.Request {
+	r := kmsg.NewPtrListOffsetsRequest()
+	r.Version = metadata.ListOffsetsVersion(f.cluster.image.Load().MetadataVersion())
+	r.ReplicaID = f.cluster.manager.opts.NodeID
+	topics := map[string]int{}
+	for _, one := range all {
+		name := one.partition.Topic
+		if _, listed := topics[name]; !listed {
+			topics[name] = len(r.Topics)
+			r.Topics = append(r.Topics, kmsg.ListOffsetsRequestTopic{Topic: name})
+		}
+		in, topic := kmsg.NewListOffsetsRequestTopicPartition(), &r.Topics[topics[name]]
+		in.Partition, in.CurrentLeaderEpoch, in.Timestamp = one.partition.ID, one.leaderEpoch, one.lookUp
+		topic.Partitions = append(topic.Partitions, in)
+	}
+	return r
+}

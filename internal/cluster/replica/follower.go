@@ -1,0 +1,128 @@
+package replica
+
+import (
+	"errors"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+// errOutdated means that the role or the log of a follower has changed since it sent a request.
+var errOutdated = errors.New("the answer is out of date")
+
+// fetchPoint is the place at which a follower asks its leader to continue.
+type fetchPoint struct {
+	leaderEpoch int32
+	start, end  int64
+	lastEpoch   int32 // NoEpoch if the log has none
+	holes       bool
+}
+
+// fetchPoint returns false if the partition is offline, waits for disk space, or does not follow in that leader epoch.
+// It first cuts the holes of the log, because the leader would take a replica with the right end for a whole one.
+func (p *Partition) fetchPoint(leaderEpoch int32) (fetchPoint, bool) {
+	at, ok := p.logPoint(leaderEpoch)
+	if !ok || !at.holes {
+		return at, ok
+	}
+	if _, err := p.rewrite(at, func() error { return p.log.CutHoles() }); err != nil {
+		return fetchPoint{}, false // the disk is full, or the partition goes offline
+	}
+	return p.logPoint(leaderEpoch)
+}
+
+func (p *Partition) logPoint(leaderEpoch int32) (fetchPoint, bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if !p.followsIn(leaderEpoch) || p.full.Load() {
+		return fetchPoint{}, false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	at := fetchPoint{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
+		holes: p.log.HasHoles()}
+	if epoch, known := p.log.LatestEpoch(); known {
+		at.lastEpoch = epoch
+	}
+	return at, true
+}
+
+func (p *Partition) followsIn(leaderEpoch int32) bool {
+	return p.offline == nil && p.state.Leader != p.nodeID && p.state.LeaderEpoch == leaderEpoch
+}
+
+func (p *Partition) isAt(at fetchPoint) bool {
+	return p.followsIn(at.leaderEpoch) && p.log.EndOffset() == at.end
+}
+
+// delivery is a leader's answer to a follower whose log matches its own.
+type delivery struct {
+	batches       []byte
+	highWatermark int64
+	logStart      int64
+}
+
+// appendFetched appends the leader's batches unchanged, and adopts its high watermark and log start offset as far as
+// the log reaches.
+//
+// Errors: errOutdated and those of commitlog.Log.Replicate.
+func (p *Partition) appendFetched(at fetchPoint, d delivery) error {
+	before := p.hw.Load()
+	err := p.store(at, d)
+	if p.hw.Load() != before {
+		p.notify()
+	}
+	return err
+}
+
+func (p *Partition) store(at fetchPoint, d delivery) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	p.hwMu.Lock() // two fetchers overlap when num.replica.fetchers changes
+	defer p.hwMu.Unlock()
+	if !p.isAt(at) {
+		return errOutdated
+	}
+	err := p.log.Replicate(d.batches, at.leaderEpoch, d.logStart)
+	end := p.log.EndOffset()
+	p.lag.Store(max(0, d.highWatermark-end))
+	if hw := min(max(p.hw.Load(), d.highWatermark, p.log.StartOffset()), end); hw != p.hw.Load() || end != at.end {
+		p.setHighWatermark(p.log, hw)
+	}
+	return err
+}
+
+// truncate cuts a follower's log where it differs from the leader's, and returns the new log end. The leader has named
+// its largest epoch that is not above the follower's last one, and the end of that epoch. If the follower never had
+// that epoch, the next fetch finds the next difference.
+func (p *Partition) truncate(at fetchPoint, leader EpochEnd) (int64, error) {
+	return p.rewrite(at, func() error {
+		to := leader.EndOffset
+		if epoch, end := p.log.EpochEnd(leader.Epoch); epoch >= 0 {
+			to = min(to, end)
+		}
+		return p.log.TruncateReplica(to, to < p.hw.Load())
+	})
+}
+
+// restart empties a follower's log that ends before the leader's begins.
+func (p *Partition) restart(at fetchPoint, start int64) (int64, error) {
+	return p.rewrite(at, func() error { return p.log.TruncateFully(start) })
+}
+
+// rewrite keeps readers out while the high watermark may lie outside the log.
+func (p *Partition) rewrite(at fetchPoint, change func() error) (end int64, err error) {
+	// A truncation that fails takes the log directory offline.
+	if p.cluster != nil && p.cluster.manager.opts.Dirs.LacksRoom(p.Name()) {
+		return 0, commitlog.ErrDiskFull
+	}
+	defer p.notify()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isAt(at) {
+		return 0, errOutdated
+	}
+	err = change()
+	end = p.log.EndOffset()
+	p.setHighWatermark(p.log, min(max(p.hw.Load(), p.log.StartOffset()), end))
+	return end, err
+}

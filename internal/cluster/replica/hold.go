@@ -1,0 +1,38 @@
+package replica
+
+import "tidemark/internal/storage/commitlog"
+
+// Hold runs work while the appends and reads of a partition wait. work may move the partition to another log
+// directory; see logdir.Hold. The role, the leader epoch and the high watermark stay, so clients notice only a pause.
+func (m *Manager) Hold(p *Partition, work func() error) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	p.mu.Lock()
+	if offline := p.offline; offline != nil {
+		p.mu.Unlock()
+		return offline
+	}
+	err := work()
+	log, offline := m.opts.Dirs.Log(p.Name())
+	if p.offline = offline; offline == nil {
+		p.log = log
+	}
+	p.mu.Unlock()
+	if offline != nil {
+		p.notify()
+		m.leads(p, false)
+	}
+	return err
+}
+
+// ReadToEnd reads up to the log end, whatever the role is. Unlike a read through [Partition.Log], it cannot meet a log
+// that a move has just closed.
+func (p *Partition) ReadToEnd(offset int64, maxBytes int) (commitlog.Slice, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.anyLog(NoEpoch)
+	if err != nil {
+		return commitlog.Slice{}, err
+	}
+	return log.Read(offset, commitlog.ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: log.EndOffset()})
+}

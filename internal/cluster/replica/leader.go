@@ -1,0 +1,169 @@
+package replica
+
+import (
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+)
+
+// moment collects the input of p.sync. The caller holds mu.
+func (p *Partition) moment() moment {
+	m := moment{state: &p.state, logEnd: p.log.EndOffset()}
+	if r := p.cluster; r != nil {
+		m.now, m.lagTime, m.image = r.Clock(), r.settings.Load().LagTime, r.image.Load()
+	}
+	return m
+}
+
+// trackFollowers adapts p.sync to a new state. The caller holds mu for writing.
+func (p *Partition) trackFollowers() {
+	if p.state.Leader != p.nodeID || len(p.state.Replicas) <= 1 {
+		p.sync = nil
+		return
+	}
+	if p.sync == nil || p.sync.leaderEpoch != p.state.LeaderEpoch {
+		p.sync = &syncState{leaderEpoch: p.state.LeaderEpoch, epochStart: p.epochStart}
+	}
+	p.sync.update(p.moment())
+}
+
+// advance moves a leader's high watermark, and reports whether it has moved.
+func (p *Partition) advance() (moved bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.offline != nil || p.state.Leader != p.nodeID {
+		return false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	return p.raiseHighWatermark()
+}
+
+// reviewFollowers stops waiting for followers that were fenced since an earlier image, and reports whether a watermark
+// has risen.
+func (p *Partition) reviewFollowers(earlier *metadata.Image) (moved bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.offline != nil || p.sync == nil {
+		return false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	return p.raiseHighWatermark() || p.lowWatermark(p.moment()) > p.lowWatermark(moment{image: earlier})
+}
+
+// raiseHighWatermark reports whether a leader's high watermark has moved. The caller holds mu and hwMu, or mu for
+// writing.
+func (p *Partition) raiseHighWatermark() bool {
+	current, next := p.hw.Load(), p.log.EndOffset()
+	if p.sync != nil {
+		next = p.sync.highWatermark(p.moment(), current)
+	}
+	if next > current {
+		p.setHighWatermark(p.log, next)
+	}
+	return next > current
+}
+
+// noteFetch records the position of a follower whose log matches the leader's, and reports whether the watchers must be
+// woken. The caller has held mu since it compared the logs, so that the position cannot count in another epoch.
+func (p *Partition) noteFetch(r ReadRequest) (moved bool, err error) {
+	if p.sync == nil || r.Replica == p.nodeID {
+		return false, nil
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	m, f := p.moment(), p.sync.follower(r.Replica)
+	low := p.lowWatermark(m)
+	if !f.fetched(m, position{id: r.Replica, brokerEpoch: r.BrokerEpoch, start: r.LogStartOffset, end: r.Offset}) {
+		return false, ErrNotLeader
+	}
+	p.submit(p.sync.expand(m, f, p.hw.Load()))
+	return p.raiseHighWatermark() || p.lowWatermark(m) > low, nil
+}
+
+// checkLag proposes to remove lagging followers from the ISR, and stops waiting for those that failed to join it.
+func (p *Partition) checkLag() (moved bool) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.offline != nil || p.sync == nil {
+		return false
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	p.submit(p.sync.shrink(p.moment()))
+	return p.raiseHighWatermark()
+}
+
+func (p *Partition) submit(change *proposal) {
+	if change != nil {
+		p.cluster.proposals.add(queuedProposal{p, change})
+	}
+}
+
+// awaits reports whether the outcome of a proposal still matters.
+func (p *Partition) awaits(change *proposal) bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	return p.isOpen(change)
+}
+
+func (p *Partition) isOpen(change *proposal) bool {
+	return p.offline == nil && p.sync != nil && p.sync.open == change
+}
+
+// answered takes the controller's answer to a proposal, and reports whether it must be sent again.
+func (p *Partition) answered(change *proposal, a controller.AlteredPartition) (again bool) {
+	p.mu.Lock()
+	again = p.isOpen(change) && p.sync.answered(p.moment(), a)
+	p.mu.Unlock()
+	if p.advance() {
+		p.notify()
+	}
+	return again
+}
+
+// LeaderHighWatermark returns the high watermark if this broker has led the partition without a break since a leader
+// epoch. Only then does it confirm an append of that epoch: a follower may replace its records with the next leader's.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted.
+func (p *Partition) LeaderHighWatermark(leaderEpoch int32) (int64, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if err := p.checkLedSince(leaderEpoch); err != nil {
+		return -1, err
+	}
+	return p.hw.Load(), nil
+}
+
+func (p *Partition) checkLedSince(leaderEpoch int32) error {
+	_, err := p.leaderLog(NoEpoch)
+	if err == nil && p.ledSince > leaderEpoch {
+		return ErrNotLeader
+	}
+	return err
+}
+
+// LowWatermark returns the smallest log start offset of the leader and its unfenced followers, or -1 if one of them has
+// not fetched yet.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted.
+func (p *Partition) LowWatermark() (int64, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if _, err := p.leaderLog(NoEpoch); err != nil {
+		return -1, err
+	}
+	p.hwMu.Lock()
+	defer p.hwMu.Unlock()
+	return p.lowWatermark(p.moment()), nil
+}
+
+// lowWatermark needs mu and hwMu, or mu for writing.
+func (p *Partition) lowWatermark(m moment) int64 {
+	if p.sync == nil {
+		return p.log.StartOffset()
+	}
+	return p.sync.lowWatermark(m, p.log.StartOffset())
+}

@@ -1,0 +1,378 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+)
+
+// TopicConfig has the configs of a topic that its partitions use.
+type TopicConfig struct {
+	Log               commitlog.Config
+	MinInSyncReplicas int
+}
+
+// Options configure a [Manager]. All but Logger, Leadership and Cluster are required.
+type Options struct {
+	NodeID int32
+	Dirs   *logdir.Set
+	// TopicConfig resolves the configs of a topic in an image, the broker's defaults included.
+	TopicConfig func(i *metadata.Image, topic string) TopicConfig
+	Timer       Timer
+	// Leadership runs when this broker becomes the leader of a partition in a new leader epoch (leads), and when it stops
+	// leading: because another broker leads, the partition was deleted, or its log directory failed. It must not block.
+	Leadership func(p *Partition, leaderEpoch int32, leads bool)
+	Logger     *slog.Logger // nil: silent
+	Cluster    *Cluster     // nil: a single node
+}
+
+// Manager holds this broker's replicas, as the last applied metadata image lists them.
+type Manager struct {
+	// Traffic is the total of all partitions, including deleted and unknown ones.
+	Traffic     Traffic
+	Replication ReplicationCounts
+
+	opts    Options
+	cluster *replication // nil on a single node
+
+	changing sync.Mutex  // held while roles change; taken before mu
+	applied  atomic.Bool // an image was applied
+
+	mu         sync.RWMutex
+	partitions map[checkpoint.TopicPartition]*Partition
+	byID       map[idPartition]*Partition
+
+	wakeUps atomic.Int64
+	ending  atomic.Bool // see EndWaits
+}
+
+type idPartition struct {
+	topic     metadata.UUID
+	partition int32
+}
+
+// NewManager returns a manager without partitions. Apply adds them.
+func NewManager(o Options) *Manager {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	m := &Manager{opts: o, partitions: map[checkpoint.TopicPartition]*Partition{},
+		byID: map[idPartition]*Partition{}}
+	if o.Cluster != nil {
+		m.cluster = newReplication(m)
+	}
+	return m
+}
+
+// Partition finds a partition by the name of its topic.
+//
+// Errors: ErrUnknownPartition.
+func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if p := m.partitions[checkpoint.TopicPartition{Topic: topic, Partition: partition}]; p != nil {
+		return p, nil
+	}
+	return nil, ErrUnknownPartition
+}
+
+// PartitionByID finds a partition by the id of its topic.
+//
+// Errors: ErrUnknownPartition, also if the topic itself is unknown.
+func (m *Manager) PartitionByID(topic metadata.UUID, partition int32) (*Partition, error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if p := m.byID[idPartition{topic, partition}]; p != nil {
+		return p, nil
+	}
+	return nil, ErrUnknownPartition
+}
+
+// Partitions returns all partitions, in no order.
+func (m *Manager) Partitions() []*Partition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	out := make([]*Partition, 0, len(m.partitions))
+	for _, p := range m.partitions {
+		out = append(out, p)
+	}
+	return out
+}
+
+// WakeUps returns how often a parked operation was checked again since the start.
+func (m *Manager) WakeUps() int64 { return m.wakeUps.Load() }
+
+func (m *Manager) woken() { m.wakeUps.Add(1) }
+
+// Apply follows a new metadata image: it removes deleted partitions, creates the logs of new ones, and changes roles
+// and configs. Calls must not overlap. If a log directory fails, its partitions go offline and Apply returns no error
+// for it. In a cluster, Apply waits only for the logs of the first image; see [Manager.AwaitLogs].
+func (m *Manager) Apply(d *metadata.Delta) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	defer m.applied.Store(true)
+	var errs []error
+	changes := d.LocalChanges(m.opts.NodeID)
+	var earlier *metadata.Image
+	if m.cluster != nil {
+		earlier = m.cluster.image.Load()
+		m.cluster.see(d)
+	}
+	errs = append(errs, m.remove(changes.Deleted))
+	if m.cluster != nil && m.applied.Load() {
+		m.cluster.postpone(&changes)
+	}
+	a := newApplying(d.Image())
+	m.createAll(a, changes)
+	if m.noteEpochs(changes.Leaders) {
+		defer m.opts.Dirs.FlushEpochsSoon()
+	}
+	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
+	m.reconfigure(d)
+	if m.cluster != nil {
+		m.cluster.follow(changes)
+		m.cluster.followBrokers(d, earlier)
+	}
+	return errors.Join(errs...)
+}
+
+// remove removes partitions and deletes their logs.
+func (m *Manager) remove(gone []metadata.LocalPartition) error {
+	var names []checkpoint.TopicPartition
+	for _, tp := range gone {
+		name := nameOf(tp)
+		m.mu.Lock()
+		p := m.partitions[name]
+		if p != nil {
+			delete(m.partitions, name)
+			delete(m.byID, idPartition{p.TopicID, p.ID})
+		}
+		m.mu.Unlock()
+		if p == nil {
+			continue
+		}
+		p.fail(ErrUnknownPartition)
+		m.leads(p, false)
+		if m.cluster != nil {
+			m.cluster.withdraw(p)
+		}
+		names = append(names, name)
+	}
+	return m.deleteLogs(names)
+}
+
+func (m *Manager) deleteLogs(names []checkpoint.TopicPartition) error {
+	var errs []error
+	for _, err := range m.opts.Dirs.DeleteAll(names) {
+		if !errors.Is(err, logdir.ErrUnknownPartition) && !errors.As(err, new(*logdir.OfflineError)) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// applying is the state of one call of Apply, or of one batch of the backlog.
+type applying struct {
+	image   *metadata.Image
+	configs map[string]TopicConfig // by topic; resolved when first needed
+	created map[checkpoint.TopicPartition]logdir.Created
+}
+
+func newApplying(image *metadata.Image) *applying {
+	return &applying{image: image, configs: map[string]TopicConfig{}}
+}
+
+func (m *Manager) config(a *applying, topic string) TopicConfig {
+	c, known := a.configs[topic]
+	if !known {
+		c = m.opts.TopicConfig(a.image, topic)
+		a.configs[topic] = c
+	}
+	return c
+}
+
+// roleChange is the step of one partition to its state in a new image.
+type roleChange struct {
+	partition     *Partition
+	before, after State
+	err           error
+}
+
+// changeAll sets the roles of partitions, and adds those that are new. Each new leader waits for the disk, and a
+// failover can bring thousands, so in a cluster they wait together.
+func (m *Manager) changeAll(a *applying, all []metadata.LocalPartition) error {
+	var errs []error
+	var changes []*roleChange
+	var group errgroup.Group
+	group.SetLimit(epochsAtOnce)
+	for _, tp := range all {
+		p, err := m.obtain(a, tp)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		c := &roleChange{partition: p, before: p.State(), after: State{Leader: tp.Partition.Leader,
+			LeaderEpoch: tp.Partition.LeaderEpoch, PartitionEpoch: tp.Partition.PartitionEpoch,
+			Replicas: tp.Partition.Replicas, ISR: tp.Partition.ISR, Adding: len(tp.Partition.AddingReplicas),
+			MinInSyncReplicas: m.config(a, tp.Topic.Name).MinInSyncReplicas}}
+		if m.cluster == nil {
+			c.err = p.apply(c.after)
+			errs = append(errs, m.announce(c))
+			continue
+		}
+		changes = append(changes, c)
+		group.Go(func() error {
+			c.err = p.apply(c.after)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	for _, c := range changes {
+		errs = append(errs, m.announce(c))
+	}
+	return errors.Join(errs...)
+}
+
+func (m *Manager) announce(c *roleChange) error {
+	if c.err != nil {
+		return fmt.Errorf("change role of %s: %w", c.partition.Name(), c.err)
+	}
+	led, leads := c.before.Leader == m.opts.NodeID, c.after.Leader == m.opts.NodeID
+	if led != leads || leads && c.before.LeaderEpoch != c.after.LeaderEpoch {
+		m.leads(c.partition, leads)
+	}
+	return nil
+}
+
+// leads calls Options.Leadership.
+func (m *Manager) leads(p *Partition, leads bool) {
+	if m.opts.Leadership != nil {
+		_, err := p.Log()
+		m.opts.Leadership(p, p.State().LeaderEpoch, leads && err == nil)
+	}
+}
+
+// begin opens an offline partition with its log and applies the role it has. The caller holds changing.
+func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
+	if old, failure := p.Log(); m.cluster != nil && old != nil && failure != nil {
+		// The log may have lost records that the other nodes count on until this broker registers again.
+		m.opts.Logger.Warn("partition stays offline until the broker restarts", "partition", p.Name().String())
+		return false
+	}
+	if err := p.reopen(log, m.opts.Dirs.HighWatermark(p.Name())); err != nil {
+		m.opts.Logger.Error("partition could not change its role", "partition", p.Name().String(), "error", err)
+		return false
+	}
+	m.leads(p, p.State().Leader == m.opts.NodeID)
+	return true
+}
+
+// Online opens the partitions of a log directory that came back online; see logdir.Options.Online. It deletes the logs
+// of topics that were deleted in the meantime.
+func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
+	if m.cluster != nil { // the logs of an unfinished batch would look deleted
+		m.cluster.backlog.creating.Lock()
+		defer m.cluster.backlog.creating.Unlock()
+	}
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if !m.applied.Load() {
+		return // every partition would look deleted; the first Apply finds the logs
+	}
+	for _, tp := range partitions {
+		log, err := m.opts.Dirs.Log(tp)
+		p, unknown := m.Partition(tp.Topic, tp.Partition)
+		if errors.Is(err, logdir.ErrUnknownPartition) && unknown == nil {
+			m.createLog(p) // the folder belonged to an earlier topic with this name
+			continue
+		}
+		if err != nil {
+			continue // it failed again
+		}
+		id, err := log.TopicID()
+		if err == nil && unknown == nil && p.TopicID == metadata.UUID(id) {
+			m.begin(p, log)
+			continue
+		}
+		if err := m.opts.Dirs.Delete(tp); err != nil {
+			m.opts.Logger.Error("cannot remove the log of a deleted partition", "partition", tp.String(), "error", err)
+		}
+	}
+}
+
+// reconfigure updates the logs of topics whose configs changed, or all logs if a broker config changed.
+func (m *Manager) reconfigure(d *metadata.Delta) {
+	var topics []string
+	for _, r := range d.Configs() {
+		switch r.Type {
+		case metadata.ResourceTopic:
+			topics = append(topics, r.Name)
+		case metadata.ResourceBroker:
+			for _, p := range m.Partitions() {
+				p.reconfigure(m.opts.TopicConfig(d.Image(), p.Topic))
+			}
+			return
+		}
+	}
+	for _, name := range topics {
+		topic := d.Image().Topic(name)
+		if topic == nil {
+			continue // deleted
+		}
+		c := m.opts.TopicConfig(d.Image(), name)
+		for id := range topic.Partitions() {
+			if p, err := m.Partition(name, id); err == nil {
+				p.reconfigure(c)
+			}
+		}
+	}
+}
+
+func (p *Partition) reconfigure(c TopicConfig) {
+	p.mu.Lock()
+	lowered := p.sync != nil && c.MinInSyncReplicas < p.state.MinInSyncReplicas
+	p.state.MinInSyncReplicas = c.MinInSyncReplicas
+	p.config = c
+	if p.log != nil {
+		p.log.UpdateConfig(c.Log)
+	}
+	p.mu.Unlock()
+	if lowered && p.advance() {
+		p.notify()
+	}
+}
+
+// Offline takes the partitions of a failed log directory offline; see logdir.Options.Offline.
+func (m *Manager) Offline(dir string, partitions []checkpoint.TopicPartition, cause error) {
+	for _, tp := range partitions {
+		m.mu.RLock()
+		p := m.partitions[tp]
+		m.mu.RUnlock()
+		if p != nil {
+			p.fail(&logdir.OfflineError{Dir: dir, Cause: cause})
+			m.leads(p, false)
+		}
+	}
+}
+
+// CheckpointHighWatermarks writes the high watermarks of all partitions. The broker calls it every
+// replica.high.watermark.checkpoint.interval.ms, and at a clean stop.
+func (m *Manager) CheckpointHighWatermarks() {
+	m.opts.Dirs.WriteHighWatermarks(func(tp checkpoint.TopicPartition) (int64, bool) {
+		p, err := m.Partition(tp.Topic, tp.Partition)
+		if err != nil {
+			return 0, false
+		}
+		return p.HighWatermark(), true
+	})
+}

@@ -1,0 +1,17 @@
+package replica
+
+import (
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Before the first image every partition is unknown, which must not count as deleted.
+func TestOnlineBeforeTheFirstImageLeavesLogsAlone(t *testing.T) {
+	defer func() {
+		if recover() != nil {
+			t.Error("Online used the log directories")
+		}
+	}()
+	NewManager(Options{NodeID: self, Dirs: nil}).Online([]checkpoint.TopicPartition{{Topic: "a"}})
+}

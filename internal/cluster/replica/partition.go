@@ -1,0 +1,256 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+)
+
+// NoEpoch stands for a leader epoch that the caller does not know. It is not checked.
+const NoEpoch = -1
+
+// Consumer is the replica id of a client that is not a broker.
+const Consumer = -1
+
+// Partition is one partition of which this broker has a replica.
+type Partition struct {
+	Topic   string
+	TopicID metadata.UUID
+	ID      int32
+	Traffic Traffic
+
+	nodeID  int32
+	cluster *replication // nil on a single node
+
+	mu    sync.RWMutex // guards the fields up to hwMu
+	state State
+	log   *commitlog.Log
+	// offline says why the log cannot be used; nil if it can.
+	offline error
+	// config is kept to create the log later, if the disk was full.
+	config TopicConfig
+	// epochStart is the log end offset at which this broker became leader of the epoch.
+	epochStart int64
+	// ledSince is the leader epoch since which this broker has led without a break.
+	ledSince int32
+	// sync is nil unless this broker leads and has followers. Its content needs hwMu, or mu for writing.
+	sync *syncState
+
+	hwMu sync.Mutex // guards the movement of hw, and a follower's appends
+	hw   atomic.Int64
+
+	lag     atomic.Int64 // see Health
+	stalled atomic.Bool
+	full    atomic.Bool // see resign.go
+
+	watchMu  sync.Mutex
+	watchers map[watcher]struct{}
+
+	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
+	verifications verifications
+}
+
+// State is a partition's part of the cluster metadata.
+type State struct {
+	Leader         int32 // broker id; -1: none
+	LeaderEpoch    int32
+	PartitionEpoch int32
+	Replicas       []int32
+	ISR            []int32
+	Adding         int // number of Replicas that a reassignment is adding
+	// MinInSyncReplicas is the topic's min.insync.replicas. If it is above the number of replicas, that number counts.
+	MinInSyncReplicas int
+}
+
+func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
+	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
+		state: noState(), watchers: map[watcher]struct{}{}}
+}
+
+// noState is the state before the first metadata image.
+func noState() State { return State{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1} }
+
+// Name returns the topic and partition.
+func (p *Partition) Name() checkpoint.TopicPartition {
+	return checkpoint.TopicPartition{Topic: p.Topic, Partition: p.ID}
+}
+
+// State returns the partition's current metadata. Its slices must not be changed.
+func (p *Partition) State() State {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.state
+}
+
+// Log returns the partition's log.
+//
+// Errors: *logdir.OfflineError when its directory failed.
+func (p *Partition) Log() (*commitlog.Log, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.log, p.offline
+}
+
+// HighWatermark returns the offset below which every record is on all in-sync replicas.
+func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
+
+// open sets the partition's log and its high watermark from the last checkpoint.
+func (p *Partition) open(log *commitlog.Log, highWatermark int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.useLog(log, highWatermark)
+}
+
+func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
+	p.log, p.offline = log, nil
+	p.setHighWatermark(log, min(max(highWatermark, log.StartOffset()), log.EndOffset()))
+}
+
+// fail takes the partition offline and wakes its watchers.
+func (p *Partition) fail(cause error) {
+	p.mu.Lock()
+	p.offline = cause
+	p.mu.Unlock()
+	p.notify()
+}
+
+// apply changes the role of this broker's replica. It ignores an older state, because the controller's answer to a
+// proposal can overtake the images.
+func (p *Partition) apply(s State) (err error) {
+	p.mu.Lock()
+	before := p.watched()
+	switch {
+	case p.offline != nil:
+		p.state = s
+	case s.LeaderEpoch > p.state.LeaderEpoch ||
+		s.LeaderEpoch == p.state.LeaderEpoch && s.PartitionEpoch >= p.state.PartitionEpoch:
+		err = p.takeRole(p.state, s)
+	}
+	changed := p.watched() != before
+	p.mu.Unlock()
+	if changed {
+		p.notify()
+	}
+	return err
+}
+
+// watched is the part of a partition that a new state can change and that watchers wait for.
+type watched struct {
+	leader, leaderEpoch         int32
+	highWatermark, lowWatermark int64
+}
+
+// watched needs mu for writing.
+func (p *Partition) watched() watched {
+	w := watched{leader: p.state.Leader, leaderEpoch: p.state.LeaderEpoch, highWatermark: p.hw.Load()}
+	if p.offline == nil {
+		w.lowWatermark = p.lowWatermark(p.moment())
+	}
+	return w
+}
+
+// reopen gives the partition another log, in the role that it has.
+func (p *Partition) reopen(log *commitlog.Log, highWatermark int64) error {
+	defer p.notify()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.useLog(log, highWatermark)
+	return p.takeRole(noState(), p.state)
+}
+
+// takeRole makes a new leader's epoch durable before any append can use it. A new follower does not truncate: its high
+// watermark may lag behind acknowledged records, so only the leader can say where (KIP-101). The caller holds mu for
+// writing.
+func (p *Partition) takeRole(before, s State) error {
+	p.state = s
+	newEpoch := s.LeaderEpoch > before.LeaderEpoch
+	if newEpoch {
+		p.epochStart = p.log.EndOffset()
+	}
+	if before.Leader != s.Leader {
+		p.interruptVerifications()
+	}
+	p.trackFollowers()
+	if s.Leader != p.nodeID {
+		return nil
+	}
+	if before.Leader != p.nodeID {
+		p.ledSince = s.LeaderEpoch
+	}
+	if newEpoch {
+		p.log.AcceptHoles()
+		if err := p.log.AssignEpoch(s.LeaderEpoch); err != nil {
+			return err
+		}
+		if p.cluster != nil {
+			p.cluster.logger.Info("leading a partition", "partition", p.Name().String(), "epoch", s.LeaderEpoch,
+				"offset", p.epochStart)
+		}
+	}
+	p.raiseHighWatermark()
+	return nil
+}
+
+// leaderLog returns the log if this broker leads the partition and the caller's leader epoch matches. The caller holds
+// mu.
+func (p *Partition) leaderLog(callerEpoch int32) (*commitlog.Log, error) {
+	if p.offline != nil {
+		return nil, p.offline
+	}
+	if p.state.Leader != p.nodeID {
+		if err := p.checkEpoch(callerEpoch); err != nil {
+			return nil, err
+		}
+		return nil, ErrNotLeader
+	}
+	return p.log, p.checkEpoch(callerEpoch)
+}
+
+// anyLog returns the log whatever the role is, if the caller's leader epoch matches.
+func (p *Partition) anyLog(callerEpoch int32) (*commitlog.Log, error) {
+	if p.offline != nil {
+		return nil, p.offline
+	}
+	return p.log, p.checkEpoch(callerEpoch)
+}
+
+// logFor returns the log if this replica may answer a reader. Brokers must ask the leader. Consumers may ask a follower
+// if they know of that possibility (KIP-392), or if it is a standby.
+func (p *Partition) logFor(reader, callerEpoch int32, anyReplica bool) (*commitlog.Log, error) {
+	if p.cluster != nil && reader < 0 && (anyReplica || p.cluster.Standby) {
+		return p.anyLog(callerEpoch)
+	}
+	return p.leaderLog(callerEpoch)
+}
+
+func (p *Partition) checkEpoch(caller int32) error {
+	switch {
+	case caller == NoEpoch || caller == p.state.LeaderEpoch:
+		return nil
+	case caller < p.state.LeaderEpoch:
+		return ErrFencedLeaderEpoch
+	default:
+		return ErrUnknownLeaderEpoch
+	}
+}
+
+// setHighWatermark updates the log first. That waits for an append that has moved the log end but is not finished, so
+// readers never see a high watermark that the last stable offset or a flush has yet to catch up with.
+func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
+	log.UpdateHighWatermark(hw)
+	p.hw.Store(hw)
+}
+
+// enoughInSync reports whether min.insync.replicas allows an append with acks=all.
+func (s State) enoughInSync() bool {
+	return len(s.ISR) >= min(s.MinInSyncReplicas, len(s.Replicas))
+}
+
+func (s State) inSync(id int32) bool { return slices.Contains(s.ISR, id) }
+
+// isReplica reports whether a broker has a replica of the partition.
+func (s State) isReplica(id int32) bool { return slices.Contains(s.Replicas, id) }

@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// maxProposals keeps a request below the 10 000 records that Kafka's controller writes at once.
+const maxProposals = 5000
+
+// proposalQueue holds the proposals for the next AlterPartition request.
+type proposalQueue struct {
+	added signal
+
+	mu      sync.Mutex // taken last
+	waiting []queuedProposal
+}
+
+type queuedProposal struct {
+	partition *Partition
+	*proposal
+}
+
+func (q *proposalQueue) add(some ...queuedProposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, some...)
+	q.added.raise()
+}
+
+// take removes the proposals for one request, and drops those that an image has settled.
+func (q *proposalQueue) take() []queuedProposal {
+	q.mu.Lock()
+	all := q.waiting
+	q.waiting = nil
+	q.mu.Unlock()
+	all = slices.DeleteFunc(all, func(one queuedProposal) bool { return !one.partition.awaits(one.proposal) })
+	if len(all) > maxProposals {
+		q.add(all[maxProposals:]...)
+		return all[:maxProposals]
+	}
+	return all
+}
+
+// watchLag checks the followers twice per lag time.
+func (r *replication) watchLag() {
+	for r.sleep(r.ctx, max(r.settings.Load().LagTime/2, retryPause), nil) {
+		for _, p := range r.manager.Partitions() {
+			if p.checkLag() {
+				p.notify()
+			}
+		}
+	}
+}
+
+// sendProposals keeps at most one request under way, so that the proposals made meanwhile share the next one.
+func (r *replication) sendProposals() {
+	for pause := retryPause; ; {
+		select {
+		case <-r.proposals.added:
+		case <-r.ctx.Done():
+			return
+		}
+		sent := r.proposals.take()
+		if len(sent) == 0 {
+			continue
+		}
+		result, err := r.AlterPartition(r.ctx, r.command(sent))
+		if r.ctx.Err() != nil {
+			return
+		}
+		if !r.settle(sent, result, err) {
+			pause = retryPause
+			continue
+		}
+		if err != nil && pause == retryPause {
+			r.logger.Warn("cannot ask the controller to change in-sync replicas; retrying", "partitions", len(sent),
+				"error", err)
+		}
+		r.sleep(r.ctx, pause, nil)
+		pause = min(2*pause, time.Second)
+	}
+}
+
+// command leaves LeaderRecoveryState at "recovered": as in Kafka, a leader has nothing to do after an unclean election.
+func (r *replication) command(all []queuedProposal) controller.AlterPartition {
+	c := controller.AlterPartition{BrokerID: r.manager.opts.NodeID, BrokerEpoch: r.BrokerEpoch()}
+	for _, one := range all {
+		isr := slices.Clone(one.isr)
+		for i := range isr {
+			if isr[i].BrokerID == c.BrokerID {
+				isr[i].BrokerEpoch = c.BrokerEpoch
+			}
+		}
+		c.Proposals = append(c.Proposals, controller.ISRProposal{TopicID: one.partition.TopicID,
+			Partition: one.partition.ID, LeaderEpoch: one.leaderEpoch, PartitionEpoch: one.partitionEpoch, ISR: isr})
+	}
+	return c
+}
+
+// settle passes the answers to their partitions, and reports whether it has queued any proposal again.
+func (r *replication) settle(sent []queuedProposal, result controller.AlterPartitionResult, err error) (again bool) {
+	if err != nil || len(result.Partitions) != len(sent) {
+		r.manager.Replication.FailedISRChanges.Add(int64(len(sent)))
+		r.proposals.add(sent...)
+		return true
+	}
+	for i, one := range sent {
+		r.report(one, result.Partitions[i])
+		if one.partition.answered(one.proposal, result.Partitions[i]) {
+			r.proposals.add(one)
+			again = true
+		}
+	}
+	return again
+}
+
+func (r *replication) report(one queuedProposal, a controller.AlteredPartition) {
+	counts, name := &r.manager.Replication, one.partition.Name().String()
+	switch {
+	case a.Err != nil:
+		counts.FailedISRChanges.Add(1)
+		r.logger.Info("the controller refused a change of in-sync replicas", "partition", name, "error", a.Err)
+	case one.joining >= 0:
+		counts.ISRExpands.Add(1)
+		r.logger.Info("a follower joined the in-sync replicas", "partition", name, "follower", one.joining, "isr", a.ISR)
+	default:
+		counts.ISRShrinks.Add(1)
+		r.logger.Warn("lagging followers left the in-sync replicas", "partition", name, "isr", a.ISR)
+	}
+}

@@ -1,0 +1,185 @@
+package replica
+
+import (
+	"errors"
+	"math"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+// errDiverging ends the wait of a follower whose log diverges. Its next read returns where.
+var errDiverging = errors.New("log diverges")
+
+// ReadRequest asks for batches, starting at an offset.
+type ReadRequest struct {
+	Offset           int64
+	LeaderEpoch      int32 // the caller's; NoEpoch: not checked
+	LastFetchedEpoch int32 // leader epoch of the record before Offset; NoEpoch: not checked
+	MaxBytes         int
+	MinOneBatch      bool
+	Isolation        commitlog.Isolation
+	// Replica is Consumer, or the id of a follower. A follower reads up to the log end, and Offset is its own log end.
+	Replica int32
+	// AnyReplica lets a follower answer a consumer, up to its own high watermark.
+	AnyReplica bool
+	// Rack and Listener say where a consumer is, and how it reaches the brokers.
+	Rack, Listener string
+
+	// The rest concerns only followers.
+	BrokerEpoch    int64 // -1: not checked
+	LogStartOffset int64
+	// Waited marks the second read of a parked fetch, which says nothing new about the follower.
+	Waited bool
+}
+
+// EpochEnd is a leader epoch and the offset after its last record; (-1, -1) if unknown.
+type EpochEnd struct {
+	Epoch     int32
+	EndOffset int64
+}
+
+// ReadResult is the answer to a ReadRequest. Slice must be released.
+type ReadResult struct {
+	Slice            commitlog.Slice
+	HighWatermark    int64
+	LastStableOffset int64
+	LogStartOffset   int64
+	// Diverging is set if the caller's log has other records than this one from that point on. Slice is empty then.
+	Diverging *EpochEnd
+	// Nearer is set if the consumer should read from that follower. Slice is empty then.
+	Nearer *int32
+}
+
+// Read reads from the log. A follower's request also reports how far it has copied.
+//
+// Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError,
+// *commitlog.OffsetOutOfRangeError and those of commitlog.Log.Read.
+func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
+	result, moved, err := p.read(r)
+	if moved {
+		p.notify()
+	}
+	return result, err
+}
+
+func (p *Partition) read(r ReadRequest) (result ReadResult, moved bool, err error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
+	if err != nil {
+		return result, false, err
+	}
+	if r.Replica >= 0 && !p.state.isReplica(r.Replica) {
+		if r.LeaderEpoch == NoEpoch {
+			return result, false, ErrNotLeader
+		}
+		return result, false, ErrUnknownLeaderEpoch // it may know of a reassignment that this image lacks
+	}
+	result.LogStartOffset = log.StartOffset() // first, because Kafka's followers fail on a start above the high watermark
+	if result.Nearer = p.nearerReplica(r); result.Nearer == nil {
+		result.Diverging, err = diverging(log, r)
+	}
+	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
+		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
+		moved, err = p.noteFetch(r)
+	}
+	result.HighWatermark = p.hw.Load()
+	result.LastStableOffset = log.LastStableOffset(result.HighWatermark)
+	if err != nil || result.Diverging != nil || result.Nearer != nil {
+		return result, moved, err
+	}
+	result.Slice, err = log.Read(r.Offset, commitlog.ReadOptions{
+		MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation,
+		UpTo: p.bound(log, r, result.HighWatermark, result.LastStableOffset)})
+	return result, moved, err
+}
+
+// Readable returns how many bytes Read would return, if possible without reading. With measure false, any positive
+// result only means "some". A reader that has not reached the active segment always gets a large number.
+//
+// Errors: as Read; also if the caller's log diverges. The caller should then answer at once.
+func (p *Partition) Readable(r ReadRequest, measure bool) (int64, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.logFor(r.Replica, r.LeaderEpoch, r.AnyReplica)
+	if err != nil {
+		return 0, err
+	}
+	hw := p.hw.Load()
+	upTo := p.bound(log, r, hw, log.LastStableOffset(hw))
+	d, err := diverging(log, r)
+	switch {
+	case err != nil:
+		return 0, err
+	case r.Offset > log.EndOffset() || r.Offset < log.StartOffset():
+		return 0, &commitlog.OffsetOutOfRangeError{Requested: r.Offset, Start: log.StartOffset(), End: log.EndOffset()}
+	case d != nil:
+		return 0, errDiverging
+	case r.Offset >= upTo:
+		return 0, nil
+	case !measure:
+		return 1, nil
+	case r.Offset < log.ActiveBaseOffset():
+		return math.MaxInt32, nil
+	}
+	slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo})
+	if err != nil {
+		return 0, err
+	}
+	defer slice.Release()
+	return int64(slice.SizeBytes), nil
+}
+
+// bound returns the offset below which the reader may see records.
+func (p *Partition) bound(log *commitlog.Log, r ReadRequest, highWatermark, lastStable int64) int64 {
+	switch {
+	case r.Replica < 0:
+		return consumerBound(highWatermark, lastStable, r.Isolation)
+	case p.withholds(r.Replica):
+		return r.Offset
+	}
+	return log.EndOffset()
+}
+
+func consumerBound(highWatermark, lastStable int64, isolation commitlog.Isolation) int64 {
+	if isolation == commitlog.ReadCommitted {
+		return lastStable
+	}
+	return highWatermark
+}
+
+// diverging compares the epoch of the caller's last record with this log's epochs. If this log never had that epoch,
+// it cannot say where the two logs differ. It then returns *commitlog.OffsetOutOfRangeError, as for an offset below
+// the log start.
+//
+// Kafka: Partition.readRecords (KIP-595).
+func diverging(log *commitlog.Log, r ReadRequest) (*EpochEnd, error) {
+	if r.LastFetchedEpoch == NoEpoch {
+		return nil, nil
+	}
+	epoch, end := log.EpochEnd(r.LastFetchedEpoch)
+	switch {
+	case epoch < 0 || end < 0 || r.Offset < log.StartOffset():
+		return nil, &commitlog.OffsetOutOfRangeError{Requested: r.Offset, Start: log.StartOffset(), End: log.EndOffset()}
+	case epoch == r.LastFetchedEpoch && end >= r.Offset:
+		return nil, nil
+	}
+	return &EpochEnd{Epoch: epoch, EndOffset: end}, nil
+}
+
+// EpochEnd returns the largest leader epoch that is not above epoch, with its end.
+//
+// Errors: ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, *logdir.OfflineError.
+func (p *Partition) EpochEnd(callerEpoch, epoch int32) (EpochEnd, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.logFor(Consumer, callerEpoch, false)
+	if err != nil {
+		return EpochEnd{Epoch: -1, EndOffset: -1}, err
+	}
+	e, end := log.EpochEnd(epoch)
+	if e < 0 && p.state.Leader != p.nodeID && epoch >= 0 && epoch <= p.state.LeaderEpoch {
+		e, end = epoch, log.EndOffset() // a standby's log learns of an epoch only with its first record
+	}
+	return EpochEnd{Epoch: e, EndOffset: end}, nil
+}

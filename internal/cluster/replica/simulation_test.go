@@ -1,0 +1,263 @@
+package replica
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+var seeds = flag.Uint64("seeds", 100, "number of simulated histories; -short runs a fifth")
+
+// simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash.
+type simulation struct {
+	*world
+	unclean bool // any broker may be elected, so only the final equality is promised
+
+	network  []func()
+	timeouts map[any]*func() // ends the wait of a fetcher or a node for its answer
+	waiting  []unacknowledged
+
+	committed map[int64]string // by last offset: acknowledged, or below some high watermark
+	deleted   int64
+	seen      [3]seenLog      // by broker id
+	leaders   map[int32]*node // by leader epoch
+}
+
+// seenLog is a log as the last check found it.
+type seenLog struct {
+	node           *node
+	start, hw, end int64
+	batches        map[int64]string
+}
+
+type unacknowledged struct {
+	node *node
+	commitlog.AppendInfo
+	batch string
+}
+
+func TestSimulation(t *testing.T) {
+	count := *seeds
+	if testing.Short() {
+		count /= 5
+	}
+	for seed := range count {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := &simulation{world: newWorld(t, seed), unclean: seed%5 == 4, timeouts: map[any]*func(){},
+				committed: map[int64]string{}, leaders: map[int32]*node{}}
+			s.simulate(1500)
+		})
+	}
+}
+
+// simulate weighs the actions differently for each seed, because a rare race needs some part to be slow.
+func (s *simulation) simulate(steps int) {
+	s.config.MinInSyncReplicas = 1 + s.rand.IntN(2)
+	var actions []func(*node)
+	for _, a := range []struct {
+		weight int
+		act    func(*node)
+	}{
+		{40, s.deliver}, {30, s.startFetch}, {8, s.startProduce}, {6, s.startProposal}, {8, s.learnSome},
+		{5, s.tick}, {2, s.timeOut}, {1, s.disturb}, {1, s.maintain},
+	} {
+		actions = append(actions, slices.Repeat([]func(*node){a.act}, a.weight*(1+s.rand.IntN(4)))...)
+	}
+	for range steps {
+		actions[s.rand.IntN(len(actions))](s.nodes[s.rand.IntN(3)])
+		s.check()
+	}
+	for _, n := range s.nodes {
+		s.timeOut(n)
+		s.setFenced(n.id, false)
+	}
+	s.publish()
+	s.leader().write(1)
+	s.expectEqual()
+	s.check()
+}
+
+func (s *simulation) deliver(*node) {
+	if len(s.network) == 0 {
+		return
+	}
+	i := len(s.network) - 1 - s.rand.IntN(1+s.rand.IntN(len(s.network))) // old messages grow older
+	message, fate := s.network[i], s.rand.IntN(50)
+	if fate > 4 {
+		s.network = slices.Delete(s.network, i, i+1)
+	}
+	if fate != 5 {
+		message()
+	}
+}
+
+// call sends a request. As on a connection, the caller takes one answer, and none after its timeout.
+func (s *simulation) call(caller any, timeout func(), serve func(awaited bool) (answer func())) {
+	s.timeouts[caller] = &timeout
+	s.network = append(s.network, func() {
+		answer := serve(s.timeouts[caller] == &timeout)
+		s.network = append(s.network, func() {
+			if s.timeouts[caller] == &timeout {
+				delete(s.timeouts, caller)
+				answer()
+			}
+		})
+	})
+}
+
+func (s *simulation) timeOut(n *node) {
+	for _, caller := range []any{n, n.fetcher()} {
+		if timeout := s.timeouts[caller]; timeout != nil {
+			delete(s.timeouts, caller)
+			(*timeout)()
+		}
+	}
+}
+
+func (s *simulation) startFetch(n *node) {
+	f := n.fetcher()
+	if f == nil || s.timeouts[f] != nil {
+		return
+	}
+	if x, _ := f.plan(); x != nil {
+		s.call(f, func() { f.finish(x, nil, os.ErrDeadlineExceeded) }, func(bool) func() {
+			response := s.nodes[f.leader].serve(x.request)
+			return func() { f.finish(x, response, nil) }
+		})
+	}
+}
+
+// startProposal lets the controller see each attempt at most once, and not after the next one. Kafka's protocol assumes
+// that too when it lets a leader drop a proposal after INELIGIBLE_REPLICA.
+func (s *simulation) startProposal(n *node) {
+	if s.timeouts[n] != nil {
+		return
+	}
+	sent := n.cluster.proposals.take()
+	if len(sent) == 0 {
+		return
+	}
+	lost := func() { n.cluster.settle(sent, controller.AlterPartitionResult{}, os.ErrDeadlineExceeded) }
+	command, decided := n.cluster.command(sent), false
+	s.call(n, lost, func(awaited bool) func() {
+		if decided || !awaited {
+			return lost
+		}
+		decided = true
+		result, err := s.decide(command)
+		return func() { n.cluster.settle(sent, result, err) }
+	})
+}
+
+func (s *simulation) startProduce(n *node) {
+	info, stored, err := n.produce(1+s.rand.IntN(4), record.DefaultBuilderOptions())
+	if errors.Is(err, ErrNotLeader) {
+		return
+	}
+	s.must(err)
+	if known := s.leaders[info.LeaderEpoch]; known != nil && known != n {
+		s.t.Fatalf("brokers %d and %d both lead in epoch %d", known.id, n.id, info.LeaderEpoch)
+	}
+	s.leaders[info.LeaderEpoch] = n
+	s.waiting = append(s.waiting, unacknowledged{n, info, string(stored)})
+}
+
+func (s *simulation) learnSome(n *node) { n.learn(min(n.applied+1+s.rand.IntN(4), len(s.records))) }
+
+func (s *simulation) tick(n *node) {
+	s.pass(lagTime>>s.rand.IntN(6) + time.Millisecond)
+	n.p.checkLag()
+	if s.brokers[n.id].Fenced {
+		s.setFenced(n.id, false)
+	}
+}
+
+func (s *simulation) disturb(n *node) {
+	switch kind := s.rand.IntN(5); {
+	case kind == 0:
+		s.fence(n.id)
+	case kind == 1 && slices.Equal(s.partition.ISR, []int32{n.id}):
+		s.crash(n.id, 1) // no protocol survives a loss on the only copy
+	case kind == 1:
+		s.crash(n.id, []float64{0, 0.5, 0.9, 1}[s.rand.IntN(4)])
+	case slices.Contains(s.partition.ISR, n.id):
+		s.elect(n.id, s.partition.ISR...)
+	case s.unclean && !s.brokers[n.id].Fenced:
+		s.elect(n.id, n.id)
+	}
+}
+
+func (s *simulation) maintain(n *node) {
+	switch s.rand.IntN(4) {
+	case 0:
+		s.must(n.p.log.Flush())
+	case 1:
+		n.opts.Dirs.Checkpoint()
+		n.CheckpointHighWatermarks()
+	case 2:
+		_, err := n.p.log.DeleteOldSegments(s.now)
+		s.must(err)
+	default:
+		if start, err := n.p.DeleteRecords(n.p.HighWatermark() - s.rand.Int64N(8)); err == nil {
+			s.deleted = max(s.deleted, start)
+		}
+	}
+}
+
+func (s *simulation) commit(n *node, offset int64, batch string) {
+	if known, ok := s.committed[offset]; ok && known != batch {
+		s.t.Fatalf("broker %d has committed another batch at offset %d", n.id, offset)
+	}
+	s.committed[offset] = batch
+}
+
+func (s *simulation) look(n *node) {
+	before := s.seen[n.id]
+	now := seenLog{node: n, start: n.p.log.StartOffset(), hw: n.p.HighWatermark(), end: n.p.log.EndOffset()}
+	if before.node == n && before.start == now.start && before.hw == now.hw && before.end == now.end {
+		return
+	}
+	if before.node == n && now.hw < before.hw || now.hw > now.end || now.hw < now.start {
+		s.t.Fatalf("broker %d: the high watermark went from %d to %d, in a log from %d to %d", n.id, before.hw, now.hw,
+			now.start, now.end)
+	}
+	now.batches = n.batches(s.deleted)
+	for offset, batch := range now.batches {
+		if offset < now.hw {
+			s.commit(n, offset, batch)
+		}
+	}
+	s.seen[n.id] = now
+}
+
+// check holds after every step: committed records never change, and every broker that may be elected has them all.
+func (s *simulation) check() {
+	if s.unclean {
+		return
+	}
+	s.waiting = slices.DeleteFunc(s.waiting, func(u unacknowledged) bool {
+		done, _ := u.node.p.Replicated(u.LeaderEpoch, u.LastOffset) // a slow request may miss the errors
+		if done {
+			s.commit(u.node, u.LastOffset, u.batch)
+		}
+		return done
+	})
+	for _, n := range s.nodes {
+		s.look(n)
+	}
+	for offset, batch := range s.committed {
+		for _, id := range s.partition.ISR {
+			if offset >= s.deleted && s.seen[id].batches[offset] != batch {
+				s.t.Fatalf("broker %d lacks the committed offset %d: %+v", id, offset, s.partition)
+			}
+		}
+	}
+}

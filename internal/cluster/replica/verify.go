@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+)
+
+// Verification is a pending question to the transaction coordinator: may this producer begin a transaction in the
+// partition? Any transactional batch or marker of the producer that is appended meanwhile cancels it. Otherwise a
+// late answer could open a transaction that the coordinator never ends. There is one exception: under transactions v2
+// a marker raises the producer's epoch. If it raises it to the epoch of the question, it ended the transaction
+// before, and the question stays valid.
+//
+// A new leader epoch does not cancel it. A break in this broker's leadership does, because a follower appends markers
+// without looking at verifications.
+//
+// Kafka: VerificationGuard and VerificationStateEntry, KIP-890, KAFKA-18575.
+type Verification struct {
+	producerID int64
+	epoch      int16
+	lowest     int32 // the lowest sequence number of the batches that wait for the answer
+	raising    bool  // transactions v2: the first batch has sequence number 0
+
+	interrupted bool // by a break in the leadership
+}
+
+// maxVerifications limits the verifications of a partition; the oldest makes room for a new one. Kafka forgets them as
+// it forgets idle producers, after producer.id.expiration.ms.
+const maxVerifications = 10_000
+
+// verifications holds a partition's pending verifications.
+type verifications struct {
+	byID  map[int64]*Verification
+	byAge []*Verification // oldest first; may include finished verifications
+	some  atomic.Bool     // byID is not empty; readable without the lock
+}
+
+func (v *verifications) add(one *Verification) {
+	if v.byID == nil {
+		v.byID = map[int64]*Verification{}
+	}
+	if len(v.byAge) > 2*len(v.byID)+16 {
+		v.byAge = slices.DeleteFunc(v.byAge, func(o *Verification) bool { return v.byID[o.producerID] != o })
+	}
+	for len(v.byID) >= maxVerifications {
+		if oldest := v.byAge[0]; v.byID[oldest.producerID] == oldest {
+			delete(v.byID, oldest.producerID)
+		}
+		v.byAge = v.byAge[1:]
+	}
+	v.byID[one.producerID] = one
+	v.byAge = append(v.byAge, one)
+	v.some.Store(true)
+}
+
+func (v *verifications) end(producerID int64) {
+	delete(v.byID, producerID)
+	v.some.Store(len(v.byID) > 0)
+}
+
+// BeginVerification must be called before a client's transactional batch is appended. It returns nil if the
+// transaction is open in this partition, because there is nothing to verify then. raising means that the client uses
+// transactions v2.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError, *producerstate.InvalidProducerEpochError.
+func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32, raising bool) (*Verification,
+	error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(NoEpoch)
+	if err != nil {
+		return nil, err
+	}
+	p.verifyMu.Lock()
+	defer p.verifyMu.Unlock()
+	if e, ok := log.Producer(producerID); ok {
+		switch {
+		case epoch < e.ProducerEpoch:
+			return nil, &producerstate.InvalidProducerEpochError{Epoch: epoch, KnownEpoch: e.ProducerEpoch,
+				TransactionVersion: -1}
+		case epoch == e.ProducerEpoch && e.CurrentTxnFirstOffset != producerstate.NoOffset:
+			return nil, nil
+		}
+	}
+	return p.verification(producerID, epoch, sequence, raising), nil
+}
+
+func (p *Partition) verification(producerID int64, epoch int16, sequence int32, raising bool) *Verification {
+	v := p.verifications.byID[producerID]
+	switch {
+	case v == nil:
+		v = &Verification{producerID: producerID, epoch: epoch, lowest: sequence, raising: raising}
+		p.verifications.add(v)
+	case epoch == v.epoch:
+		v.lowest = min(v.lowest, sequence)
+	case epoch > v.epoch:
+		v.epoch, v.lowest = epoch, sequence
+	}
+	return v
+}
+
+// concernsVerifications reports whether a batch may end a verification or has to wait for one.
+func (p *Partition) concernsVerifications(b record.Batch) bool {
+	return b.IsTransactional() || p.verifications.some.Load() && b.ProducerID() != record.NoProducerID
+}
+
+// appendVerified appends a batch of a producer. A transactional one or a marker ends the producer's verification.
+func (p *Partition) appendVerified(log *commitlog.Log, batch record.Batch, o AppendOptions,
+	c commitlog.AppendOptions) (commitlog.AppendInfo, error) {
+	id := batch.ProducerID()
+	p.verifyMu.Lock()
+	defer p.verifyMu.Unlock()
+	refused := commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: log.StartOffset()}
+	if o.Verification != nil && o.Verification.interrupted {
+		return refused, ErrNotLeader // clients retry that, and the retry is verified again
+	}
+	current := p.verifications.byID[id]
+	if current != nil && o.Origin == commitlog.OriginClient {
+		if err := checkFirst(log, current, batch); err != nil {
+			return refused, err
+		}
+	}
+	c.VerifiedTransaction = current != nil && current == o.Verification
+	info, err := log.AppendAsLeader(batch, c)
+	if err == nil && !info.Duplicate && batch.IsTransactional() && !current.survives(batch) {
+		p.verifications.end(id)
+	}
+	return info, err
+}
+
+// survives reports whether an appended batch is the marker of the previous transaction, which leaves the verification
+// valid. v may be nil.
+func (v *Verification) survives(batch record.Batch) bool {
+	return v != nil && v.raising && batch.IsControl() && batch.ProducerEpoch() == v.epoch
+}
+
+// checkFirst refuses a batch that overtook one whose verification is pending, and a batch that is not the producer's
+// first.
+func checkFirst(log *commitlog.Log, v *Verification, batch record.Batch) error {
+	sequence := batch.BaseSequence()
+	e, known := log.Producer(v.producerID)
+	first := !known || len(e.Batches()) == 0
+	if sequence <= v.lowest && (sequence == 0 || !v.raising || !first) {
+		return nil
+	}
+	return &producerstate.OutOfOrderSequenceError{Sequence: sequence, LastSequence: v.lowest,
+		Epoch: batch.ProducerEpoch(), KnownEpoch: v.epoch}
+}
+
+func (p *Partition) interruptVerifications() {
+	p.verifyMu.Lock()
+	defer p.verifyMu.Unlock()
+	for _, v := range p.verifications.byID {
+		v.interrupted = true
+	}
+	p.verifications.byAge = nil
+	clear(p.verifications.byID)
+	p.verifications.some.Store(false)
+}
+
+// Producers returns the producers that the partition knows, in no order. This broker must lead the partition.
+//
+// Errors: ErrNotLeader, *logdir.OfflineError.
+func (p *Partition) Producers() ([]producerstate.Entry, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, err := p.leaderLog(NoEpoch)
+	if err != nil {
+		return nil, err
+	}
+	return log.ActiveProducers(), nil
+}

@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+func TestWatchersWakeOnlyForWhatTheyCanSee(t *testing.T) {
+	w := newWorld(t, 0)
+	l, wakeUps := w.leader(), 0
+	l.write(3)
+	w.run(1, 2)
+	l.p.Watch(&Watcher{Moved: func() { wakeUps++ }})
+	expect := func(what string, want int) {
+		t.Helper()
+		if w.publish(); wakeUps != want {
+			t.Errorf("%s: %d wake-ups, want %d", what, wakeUps, want)
+		}
+		wakeUps = 0
+	}
+	w.setFenced(2, false)
+	expect("a broker's registration changes", 0)
+	w.fence(2)
+	expect("a follower is fenced", 0)
+	w.crash(2, 1)
+	w.run(1, 2)
+	w.expectISR(0, 1, 2)
+	expect("it returns and joins", 0)
+
+	l.write(1)
+	w.nodes[1].catchUp()
+	expect("the log end moves", 1)
+	w.setISR(0, 1)
+	w.setFenced(2, true)
+	expect("the high watermark no longer waits", 1)
+	l.expectHighWatermark(4)
+
+	w.setFenced(2, false)
+	w.publish()
+	_, err := l.p.DeleteRecords(2)
+	w.must(err)
+	w.nodes[1].catchUp()
+	expect("one of two followers has deleted records", 0)
+	w.setFenced(2, true)
+	expect("the low watermark no longer waits", 1)
+	w.elect(0, 0, 1)
+	expect("a new epoch", 1)
+}
+
+func TestAChangeIsCheckedInItsPartitionAlone(t *testing.T) {
+	var all []*Partition
+	for range 4 {
+		p := testPartition(t, commitlog.DefaultConfig())
+		lead(t, p, 0, self)
+		all = append(all, p)
+	}
+	var looks []int
+	ready := All(len(all), func(i int) bool {
+		looks = append(looks, i)
+		return all[i].HighWatermark() > 0
+	})
+	done := make(chan bool)
+	NewManager(Options{NodeID: self, Timer: RealTimer}).Park(t.Context(), all, time.Hour, ready,
+		func(expired bool) { done <- expired })
+	for _, i := range []int{2, 2, 0, 3, 1} {
+		produce(t, all[i], 1)
+	}
+	if want := []int{0, 1, 2, 3, 2, 0, 3, 1}; <-done || !slices.Equal(looks, want) {
+		t.Errorf("looked at %v, want %v", looks, want)
+	}
+}

@@ -1,0 +1,168 @@
+// Package provider replaces the placeholders of Kafka's config.providers, such as ${env:NAME}, ${file:PATH:KEY} and
+// ${dir:FOLDER:FILE}, in the settings of a broker or a client. No error quotes a value.
+package provider
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"tidemark/internal/security/secretfile"
+)
+
+// Key lists the names of the providers. Their own settings begin with it.
+const Key = "config.providers"
+
+const (
+	envClass       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+	fileClass      = "org.apache.kafka.common.config.provider.FileConfigProvider"
+	directoryClass = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
+)
+
+// maxFilled limits the bytes that one Set fills in, since a few placeholders could repeat a large value.
+const maxFilled = 16 << 20
+
+// System is where values come from.
+type System struct {
+	LookupEnv func(name string) (string, bool)
+	ReadFile  func(path string) ([]byte, error)
+}
+
+// Local returns the environment of this process and the files of this machine.
+func Local() System { return System{os.LookupEnv, secretfile.Read} }
+
+// source returns the value for a placeholder. If there is none, the error is a missingError.
+type source func(path, name string) (string, error)
+
+type missingError string
+
+func (e missingError) Error() string { return string(e) }
+
+// Set holds the providers that some settings declare. It is not safe for concurrent use.
+type Set struct {
+	sources map[string]source
+	filled  int
+}
+
+// New returns the providers that props declares. With an error, it still returns the usable ones.
+func New(props map[string]string, system System) (*Set, error) {
+	s := &Set{sources: map[string]source{}}
+	var first error
+	for name := range strings.SplitSeq(props[Key], ",") {
+		name = strings.TrimSpace(name)
+		prefix := Key + "." + name + "."
+		var from source
+		var err error
+		switch class := strings.TrimSpace(props[prefix+"class"]); class {
+		case envClass:
+			from, err = variables(props, prefix+"param.allowlist.pattern", system)
+		case fileClass:
+			from, err = files(props, prefix+"param.allowed.paths", system)
+		case directoryClass:
+			from, err = directories(props, prefix+"param.allowed.paths", system)
+		case "":
+			from = func(_, _ string) (string, error) { return "", missingError(prefix + "class is not set") }
+		default:
+			err = fmt.Errorf("%sclass=%s is not supported: use %s, %s or %s", prefix, class, envClass, fileClass,
+				directoryClass)
+		}
+		if first = cmp.Or(first, err); err == nil && name != "" {
+			s.sources[name] = from
+		}
+	}
+	return s, first
+}
+
+var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}]*\}`) })
+
+// Fill replaces the placeholders in the value of a key. As in Kafka, one without a provider or a value stays as it is.
+// In a secret, a missing value is an error, because the text of the placeholder would become the password.
+func (s *Set) Fill(key, text string) (string, error) {
+	if len(s.sources) == 0 {
+		return text, nil
+	}
+	var failed error
+	filled := placeholder().ReplaceAllStringFunc(text, func(found string) string {
+		value, err := s.lookUp(found)
+		if err == nil {
+			return value
+		}
+		if _, missing := errors.AsType[missingError](err); !missing || isSecret(key) {
+			failed = cmp.Or(failed, err)
+		}
+		return found
+	})
+	if failed != nil {
+		return text, fmt.Errorf("cannot fill in %s: %w", key, failed)
+	}
+	return filled, nil
+}
+
+// lookUp returns the value of ${PROVIDER:NAME} or ${PROVIDER:PATH:NAME}.
+func (s *Set) lookUp(found string) (string, error) {
+	parts := strings.SplitN(found[len("${"):len(found)-len("}")], ":", 3)
+	from := s.sources[parts[0]]
+	if from == nil || len(parts) == 1 {
+		return found, nil
+	}
+	if len(parts) == 2 {
+		parts = slices.Insert(parts, 1, "")
+	}
+	value, err := from(parts[1], parts[2])
+	if s.filled += len(value); s.filled > maxFilled {
+		return "", fmt.Errorf("the placeholders stand for more than %d MiB", maxFilled>>20)
+	}
+	return value, err
+}
+
+// Resolve returns a copy of props with the values from the providers that it declares. With an error, it still fills
+// in what it can.
+func Resolve(props map[string]string, system System) (map[string]string, error) {
+	s, first := New(props, system)
+	resolved := make(map[string]string, len(props))
+	for _, key := range slices.Sorted(maps.Keys(props)) {
+		text, err := s.Fill(key, props[key])
+		resolved[key], first = text, cmp.Or(first, err)
+	}
+	return resolved, first
+}
+
+func isSecret(key string) bool {
+	return slices.ContainsFunc([]string{"password", "passphrase", "secret", "secret.key", "jaas.config", "keystore.key"},
+		func(ending string) bool { return strings.HasSuffix(key, ending) })
+}
+
+// HoldsSecrets reports whether props spells out a password or a key instead of taking it from a provider.
+func HoldsSecrets(props map[string]string) bool {
+	for key, text := range props {
+		// A JAAS text without options, as SCRAM needs it, has no secret.
+		bare := text == "" || strings.HasSuffix(key, "jaas.config") && !strings.Contains(text, "=")
+		if isSecret(key) && !bare && (props[Key] == "" || !placeholder().MatchString(text)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Undeclared returns the secrets with a placeholder whose provider props does not list, sorted. As in Kafka, the text
+// of such a placeholder becomes the secret.
+func Undeclared(props map[string]string) (keys []string) {
+	declared := strings.Fields(strings.ReplaceAll(props[Key], ",", " "))
+	undeclared := func(found string) bool {
+		name, _, _ := strings.Cut(found[len("${"):], ":")
+		return !slices.Contains(declared, name)
+	}
+	for key, text := range props {
+		if isSecret(key) && slices.ContainsFunc(placeholder().FindAllString(text, -1), undeclared) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -1,0 +1,81 @@
+package coordinator
+
+import (
+	"errors"
+	"time"
+
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Admission asks whether a producer may write to partitions in its transaction.
+type Admission struct {
+	ID         string // transactional id
+	Producer   txn.Producer
+	Partitions []checkpoint.TopicPartition
+	// Adding adds the partitions to the transaction (transactions v2); otherwise they must be in it.
+	Adding bool
+}
+
+// Admit is called by a partition leader before the first records of a transaction are appended. If the previous
+// transaction is still completing, Admit waits briefly, because a producer may begin the next one that early.
+//
+// The errors are those of Add or of Verify, one for each partition. If the coordinator is another broker, they can also
+// be *kerr.Error.
+//
+// Kafka: AddPartitionsToTxnManager; the wait is add.partitions.to.txn.retry.backoff.max.ms.
+func (t *Transactions) Admit(a Admission, done func(each []error)) {
+	until := t.o.Clock().Add(t.o.AdmitRetryMax)
+	t.admit(a, until, done)
+}
+
+func (t *Transactions) admit(a Admission, until time.Time, done func(each []error)) {
+	t.askCoordinator(a, func(each []error) {
+		if len(each) > 0 && errors.Is(each[0], txn.ErrConcurrent) && t.o.Clock().Before(until) {
+			t.o.Timer(t.o.AdmitRetryAfter, func() { t.admit(a, until, done) })
+			return
+		}
+		done(each)
+	})
+}
+
+func (t *Transactions) askCoordinator(a Admission, done func(each []error)) {
+	answer := func(each []error, err error) {
+		if each == nil || err != nil {
+			each = repeated(err, len(a.Partitions))
+		}
+		done(each)
+	}
+	switch remote := t.remoteCoordinator(a.ID); {
+	case remote != nil:
+		t.o.Routes.admit(remote, a, done)
+	case a.Adding:
+		t.Add(a.ID, a.Producer, a.Partitions, version2, func(err error) { answer(nil, err) })
+	default:
+		t.Verify(a.ID, a.Producer, a.Partitions, answer)
+	}
+}
+
+// remoteCoordinator returns nil unless another broker coordinates a transactional id.
+func (t *Transactions) remoteCoordinator(id string) *metadata.Broker {
+	if t.o.Routes == nil {
+		return nil
+	}
+	partition, ok := t.Partition(id)
+	if !ok {
+		return nil
+	}
+	return t.o.Routes.remoteLeader(t.o.Image(), checkpoint.TopicPartition{Topic: TransactionsTopic, Partition: partition})
+}
+
+// version2 is the transaction version at which partitions are added by produce requests (KIP-890).
+const version2 = 2
+
+func repeated(err error, n int) []error {
+	all := make([]error, n)
+	for i := range all {
+		all[i] = err
+	}
+	return all
+}

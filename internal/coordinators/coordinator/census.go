@@ -1,0 +1,56 @@
+package coordinator
+
+import (
+	"errors"
+	"time"
+
+	"tidemark/internal/coordinators/group"
+)
+
+// Census is the state of the group coordinator for the metrics.
+type Census struct {
+	Groups    []group.Census
+	Loading   int           // partitions whose groups are missing because they are not loaded yet
+	Queued    int           // commands that were waiting when the census began
+	QueueTime time.Duration // the longest time that the census itself waited in a queue
+}
+
+// Census collects the groups of all loaded partitions.
+func (g *Groups) Census(done func(Census)) {
+	partitions := g.runtime.Partitions()
+	parts := make([]Census, len(partitions))
+	all := Census{Queued: g.runtime.queued()}
+	gathered := newGathering(len(partitions), func(errs []error) {
+		for i, part := range parts {
+			if errors.Is(errs[i], ErrLoading) {
+				all.Loading++
+			}
+			all.Groups = append(all.Groups, part.Groups...)
+			all.QueueTime = max(all.QueueTime, part.QueueTime)
+		}
+		done(all)
+	})
+	for i, partition := range partitions {
+		queuedAt := g.o.Clock()
+		g.runtime.Do(partition, Command[*groupShard]{Immediate: true,
+			Run: func(s *groupShard) *Write {
+				parts[i].QueueTime = g.o.Clock().Sub(queuedAt)
+				parts[i].Groups = s.machine.Census()
+				return nil
+			},
+			Done: func(err error) { gathered.set(i, err) },
+		})
+	}
+}
+
+// queued returns the number of tasks that wait in all partitions.
+func (r *Runtime[S]) queued() (n int) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, p := range r.partitions {
+		p.mu.Lock()
+		n += len(p.queue)
+		p.mu.Unlock()
+	}
+	return n
+}

@@ -1,0 +1,168 @@
+package coordinator
+
+import (
+	"errors"
+	"slices"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// ShareHeartbeat handles a heartbeat of a share group; see group.Machine.ShareHeartbeat. The answer does not wait for
+// the initialization of new partitions. Other errors: those of group.ShareHeartbeat.Check.
+func (g *Groups) ShareHeartbeat(r *group.ShareHeartbeat, done func(group.ConsumerAnswer, error)) {
+	if err := r.Check(); err != nil {
+		done(group.ConsumerAnswer{}, err)
+		return
+	}
+	var answer group.ConsumerAnswer
+	var task group.Initialization
+	var refused error
+	g.command(r.Group, func(m *group.Machine) (w *group.Write) {
+		answer, task, w, refused = m.ShareHeartbeat(r)
+		return w
+	}, func(err error) {
+		if err == nil && len(task.Starts) > 0 {
+			g.initialize(task, func(each []error, err error) {
+				for _, one := range each {
+					err = first(err, one)
+				}
+				if err != nil {
+					g.o.Logger.Warn("a share group cannot read some partitions yet; a later heartbeat tries again",
+						"group", task.Group, "error", err)
+				}
+			})
+		}
+		done(answer, first(err, refused))
+	})
+}
+
+// initialize has the share coordinators carry out a task, and stores the outcome in the group.
+func (g *Groups) initialize(task group.Initialization, done func(each []error, err error)) {
+	gathered := newGathering(len(task.Starts), func(each []error) {
+		g.command(task.Group, func(m *group.Machine) *group.Write { return m.Initialized(task, each) },
+			func(err error) { done(each, err) })
+	})
+	for i, p := range task.Starts {
+		key := sharestate.Key{Group: task.Group, TopicID: p.TopicID, Partition: p.Partition}
+		g.o.Shares.Initialize(key, task.StateEpoch, p.Offset, func(err error) { gathered.set(i, err) })
+	}
+}
+
+// DescribeShares describes a share group; see group.Machine.DescribeShares. Other errors: group.ErrInvalidGroupID.
+func (g *Groups) DescribeShares(id string, done func(group.ConsumerDescription, error)) {
+	g.describeWith((*group.Machine).DescribeShares, id, done)
+}
+
+// SharedPartitions passes on the partitions for which a share group has state.
+func (g *Groups) SharedPartitions(id string, done func([]group.DescribedPartitions, error)) {
+	var all []group.DescribedPartitions
+	g.command(id, func(m *group.Machine) *group.Write {
+		all = m.SharedPartitions(id)
+		return nil
+	}, func(err error) { done(all, err) })
+}
+
+// AlterShareOffsets moves start offsets; see group.Machine.AlterShareOffsets. Unless it fails, there is one error of
+// the [ShareStore] for each start. Other errors: group.ErrInvalidGroupID.
+func (g *Groups) AlterShareOffsets(id string, starts []group.ShareStart, done func(each []error, err error)) {
+	if id == "" {
+		done(nil, group.ErrInvalidGroupID)
+		return
+	}
+	var task group.Initialization
+	var refused error
+	g.command(id, func(m *group.Machine) (w *group.Write) {
+		task, w, refused = m.AlterShareOffsets(id, starts)
+		return w
+	}, func(err error) {
+		if err = first(err, refused); err != nil || len(starts) == 0 {
+			done(nil, err)
+			return
+		}
+		g.initialize(task, done)
+	})
+}
+
+// DeleteShareOffsets deletes the state of topics; see group.Machine.DeleteShareOffsets. A topic may also have an error
+// of the [ShareStore]. Other errors: group.ErrInvalidGroupID.
+func (g *Groups) DeleteShareOffsets(id string, topics []string, done func([]group.ShareDeletion, error)) {
+	if id == "" {
+		done(nil, group.ErrInvalidGroupID)
+		return
+	}
+	var all []group.ShareDeletion
+	var refused error
+	g.command(id, func(m *group.Machine) (w *group.Write) {
+		all, w, refused = m.DeleteShareOffsets(id, topics)
+		return w
+	}, func(err error) {
+		if err = first(err, refused); err != nil {
+			done(nil, err)
+			return
+		}
+		g.deleteStates(id, all, func() {
+			g.command(id, func(m *group.Machine) *group.Write { return m.ShareOffsetsDeleted(id, all) },
+				func(err error) { done(all, err) })
+		})
+	})
+}
+
+// deleteStates has the share coordinators delete the state of topics, and notes each topic's first error in it.
+func (g *Groups) deleteStates(id string, topics []group.ShareDeletion, done func()) {
+	all := newGathering(len(topics), func([]error) { done() })
+	for i, t := range topics {
+		ofTopic := newGathering(len(t.Partitions), func(each []error) {
+			for _, err := range each {
+				// The state of a topic that was deleted meanwhile goes with it.
+				if !errors.Is(err, sharestate.ErrUnknownPartition) {
+					topics[i].Err = first(topics[i].Err, err)
+				}
+			}
+			all.set(i, nil)
+		})
+		for j, p := range t.Partitions {
+			g.o.Shares.Delete(sharestate.Key{Group: id, TopicID: t.TopicID, Partition: p},
+				func(err error) { ofTopic.set(j, err) })
+		}
+	}
+}
+
+// Delete removes a group; see group.Machine.Delete. A share group loses its state first, and stays if that fails.
+func (g *Groups) Delete(id string, done func(error)) {
+	var topics []group.ShareDeletion
+	var states *group.Write
+	var refused error
+	remove := func(m *group.Machine) *group.Write {
+		each, w := m.Delete([]string{id})
+		refused = each[0]
+		return w
+	}
+	removed := func(err error) { done(first(err, refused)) }
+	g.command(id, func(m *group.Machine) *group.Write {
+		if topics, states = m.DeleteShareStates(id); states != nil {
+			return states
+		}
+		return remove(m)
+	}, func(err error) {
+		if err != nil || states == nil {
+			removed(err)
+			return
+		}
+		g.deleteStates(id, topics, func() {
+			if i := slices.IndexFunc(topics, func(t group.ShareDeletion) bool { return t.Err != nil }); i >= 0 {
+				done(topics[i].Err)
+				return
+			}
+			g.command(id, remove, removed)
+		})
+	})
+}
+
+// forgetSharedTopics takes deleted topics off the lists of share groups. Each record replaces a whole list, so it is
+// made only when its turn comes.
+func (s *groupShard) forgetSharedTopics(topics []group.DeletedTopic) {
+	for _, id := range s.machine.SharesOf(topics) {
+		s.env.Do(id, func() *Write { return s.write(s.machine.ShareTopicsDeleted(id, topics)) }, s.noteWrite)
+	}
+}

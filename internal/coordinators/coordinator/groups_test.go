@@ -1,0 +1,97 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka/metadata"
+)
+
+// groupWorld is a group coordinator on a log in memory. Commands wait in its queue until the test settles them.
+type groupWorld struct {
+	*machinery
+	*Groups
+	t   *testing.T
+	log *memLog
+}
+
+func newGroupWorld(t *testing.T) *groupWorld {
+	w := &groupWorld{machinery: newMachinery(), t: t, log: newMemLog()}
+	image := testImage(t, map[string]int{OffsetsTopic: 1})
+	config := group.Config{RetentionMs: 1 << 40, MaxSize: 10, MaxSessionTimeoutMs: 1 << 20}
+	w.Groups = NewGroups(GroupsOptions{Machine: group.Options{Config: func() group.Config { return config },
+		NewID: func() string { return "id" }},
+		Image: func() *metadata.Image { return image }, Clock: w.clock, Timer: w.timer, Go: w.run, ExpireEvery: time.Hour})
+	w.runtime.Elect(0, 0, w.log)
+	w.settle(t)
+	return w
+}
+
+func (w *groupWorld) commitOffset(topicID metadata.UUID, offset, retentionMs int64) {
+	w.Commit(&group.CommitRequest{Group: "g", Generation: -1, RetentionMs: retentionMs, Topics: []group.CommitTopic{
+		{Topic: "d", TopicID: topicID, Partitions: []group.CommitPartition{{Offset: offset, CommitMs: -1}}}}},
+		func(_ []error, err error) {
+			if err != nil {
+				w.t.Error(err)
+			}
+		})
+}
+
+// queueExpiry lets the timer of the next check ring, but does not run the check.
+func (w *groupWorld) queueExpiry() {
+	w.settle(w.t)
+	w.now = w.now.Add(time.Hour)
+	w.nextTimer(w.now).f()
+}
+
+// expectOffset also checks the log, by loading it again.
+func (w *groupWorld) expectOffset(want int64) {
+	w.t.Helper()
+	for epoch := range int32(2) {
+		w.runtime.Elect(0, epoch, w.log)
+		w.settle(w.t)
+		got := int64(-2)
+		w.Fetch(&group.FetchRequest{Group: "g", Topics: []group.TopicPartitions{{Topic: "d", Partitions: []int32{0}}}},
+			func(topics []group.FetchedTopic, err error) {
+				if err == nil {
+					got = topics[0].Partitions[0].Offset
+				}
+			})
+		if w.settle(w.t); got != want {
+			w.t.Errorf("after %d more loads: the offset is %d, want %d", epoch, got, want)
+		}
+	}
+}
+
+func TestExpiryLeavesALaterCommit(t *testing.T) {
+	w := newGroupWorld(t)
+	w.commitOffset(metadata.UUID{1}, 1, 0)
+	w.queueExpiry()
+	w.commitOffset(metadata.UUID{1}, 2, -1)
+	w.settle(t)
+	w.expectOffset(2)
+}
+
+func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
+	w := newGroupWorld(t)
+	w.commitOffset(metadata.UUID{1}, 1, 0)
+	w.queueExpiry()
+	w.Join(&group.JoinRequest{Group: "g", SessionTimeoutMs: 1 << 20, RebalanceTimeoutMs: 1 << 20, ProtocolType: "other",
+		Protocols: []group.Protocol{{Name: "p"}}}, func(group.JoinResponse) {})
+	w.settle(t)
+	members := 0
+	w.Describe("g", func(d group.Description, _ error) { members = len(d.Members) })
+	if w.settle(t); members != 1 {
+		t.Errorf("the group has %d members, want 1", members)
+	}
+}
+
+func TestADeletedTopicLeavesTheOffsetsOfItsSuccessor(t *testing.T) {
+	w := newGroupWorld(t)
+	w.commitOffset(metadata.UUID{1}, 1, -1)
+	w.TopicsDeleted([]group.DeletedTopic{{Name: "d", ID: metadata.UUID{1}}})
+	w.commitOffset(metadata.UUID{2}, 2, -1)
+	w.settle(t)
+	w.expectOffset(2)
+}

@@ -1,0 +1,84 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// ProducerIDs gives out producer ids from blocks that the controller reserves. It is safe for concurrent use.
+type ProducerIDs struct {
+	Door   quorum.Door
+	Image  func() *metadata.Image
+	NodeID int32
+	// Timer is set if the controller is another node. Blocks are then reserved in the background, because a controller
+	// that is down must not hold up a coordinator's loop.
+	Timer replica.Timer
+
+	mu        sync.Mutex
+	block     controller.ProducerIDBlock
+	used      int32                      // of block
+	spare     controller.ProducerIDBlock // empty until it is reserved
+	reserving bool
+}
+
+// reservePause is the shortest time between a failed reservation and the next.
+const reservePause = 50 * time.Millisecond
+
+// New returns an unused id. Without a Timer, it blocks once per thousand ids to reserve the next block. With one, it
+// returns ErrLoading until the block is there.
+func (p *ProducerIDs) New() (id int64, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.used == p.block.Len {
+		if p.Timer == nil {
+			if p.spare, err = p.reserve(); err != nil {
+				return 0, err
+			}
+		}
+		p.block, p.used, p.spare = p.spare, 0, controller.ProducerIDBlock{}
+	}
+	if p.Timer != nil && !p.reserving && p.spare.Len == 0 && p.used >= p.block.Len/10*9 {
+		p.reserving = true
+		p.Timer(0, p.reserveSpare)
+	}
+	if p.block.Len == 0 {
+		return 0, fmt.Errorf("%w: waiting for a block of producer ids", ErrLoading)
+	}
+	id = p.block.First + int64(p.used)
+	p.used++
+	return id, nil
+}
+
+func (p *ProducerIDs) reserveSpare() {
+	finish := func(block controller.ProducerIDBlock) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.spare, p.reserving = block, false
+	}
+	if block, err := p.reserve(); err == nil {
+		finish(block)
+	} else {
+		p.Timer(reservePause, func() { finish(controller.ProducerIDBlock{}) })
+	}
+}
+
+func (p *ProducerIDs) reserve() (controller.ProducerIDBlock, error) {
+	return quorum.Ask[controller.ProducerIDBlock](context.Background(), p.Door,
+		controller.AllocateProducerIDs{BrokerID: p.NodeID, BrokerEpoch: p.brokerEpoch()}, auth.Principal{})
+}
+
+// brokerEpoch returns the epoch of this broker's registration, or -1 before it is registered.
+func (p *ProducerIDs) brokerEpoch() int64 {
+	if b := p.Image().Broker(p.NodeID); b != nil {
+		return b.Epoch
+	}
+	return -1
+}

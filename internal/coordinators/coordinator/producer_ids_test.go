@@ -1,0 +1,48 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// blockDoor answers its n-th request with 1000 ids from n * 5000.
+type blockDoor struct {
+	asked int64
+	err   error
+}
+
+func (d *blockDoor) Submit(context.Context, controller.Command, auth.Principal) (any, error) {
+	d.asked++
+	return controller.ProducerIDBlock{First: d.asked * 5000, Len: 1000}, d.err
+}
+
+func TestProducerIDsAreReservedInTheBackground(t *testing.T) {
+	m, door := newMachinery(), &blockDoor{err: errBroken}
+	ids := &ProducerIDs{Door: door, Image: metadata.NewImage, Timer: m.timer}
+	expect := func(first, n int64, wantErr error, asked int64) {
+		t.Helper()
+		for want := first; want < first+n; want++ {
+			if id, err := ids.New(); !errors.Is(err, wantErr) || err == nil && id != want {
+				t.Fatalf("got %d, %v; want %d, %v", id, err, want, wantErr)
+			}
+			m.pass(t, 0)
+		}
+		if door.asked != asked {
+			t.Fatalf("the controller was asked %d times, want %d", door.asked, asked)
+		}
+	}
+	expect(0, 5, ErrLoading, 1)
+	door.err = nil
+	m.pass(t, reservePause)
+	expect(0, 1, ErrLoading, 2)
+	expect(10_000, 900, nil, 2)
+	expect(10_900, 100, nil, 3)
+	door.err = errBroken
+	expect(15_000, 1000, nil, 4)
+	expect(0, 1, ErrLoading, 4)
+}

@@ -1,0 +1,248 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Conn is a connection to another broker. It reconnects after an error, and Close interrupts a request.
+type Conn interface {
+	Request(context.Context, kmsg.Request) (kmsg.Response, error)
+	Close()
+}
+
+// Routes carries markers, admissions and requests for share state to the other brokers of a cluster. All exported
+// fields are required.
+type Routes struct {
+	NodeID  int32
+	Image   func() *metadata.Image
+	Connect func(*metadata.Broker) (Conn, error) // must not block
+	Local   Markers                              // for the partitions that no other broker leads
+	Logger  *slog.Logger
+
+	mu      sync.Mutex // guards the fields below and the queues of all lanes
+	lanes   map[laneID]*lane
+	closed  bool
+	sending sync.WaitGroup
+}
+
+// laneID names a connection to one incarnation of a broker. Each kind of request has its own, because an
+// admission can depend on the markers of the previous transaction.
+type laneID struct {
+	broker int32
+	epoch  int64
+	key    kmsg.Key
+	slot   int32
+}
+
+// lane has one request in flight. The calls that arrive meanwhile share the next one.
+type lane struct {
+	laneID
+	conn    Conn
+	queue   []remoteCall
+	busy    bool
+	failing bool // only the first of a series of failures is logged
+}
+
+// remoteCall is the part of a request for one transaction or one share partition.
+type remoteCall struct {
+	owner      owner
+	partitions []checkpoint.TopicPartition
+	addTo      func(kmsg.Request)
+	done       func(each []error)
+	shared     func(sharestate.State, error)       // replaces partitions and done for a share partition
+	ends       map[checkpoint.TopicPartition]int64 // receives the offsets of ListOffsets
+	slot       int32                               // selects one of several lanes
+}
+
+// owner identifies a call in a response: a marker by its producer id, an admission by its transactional id.
+type owner struct {
+	producerID      int64
+	transactionalID string
+	share           sharestate.Key
+}
+
+// remoteResults holds the error codes of a response.
+type remoteResults map[ownedPartition]int16
+
+type ownedPartition struct {
+	owner
+	topic     string
+	partition int32
+}
+
+// remoteLeader returns the leader of a partition if it is another live broker, and otherwise nil.
+func (r *Routes) remoteLeader(image *metadata.Image, tp checkpoint.TopicPartition) *metadata.Broker {
+	topic := image.Topic(tp.Topic)
+	if topic == nil || topic.Partition(tp.Partition) == nil {
+		return nil
+	}
+	leader := image.Broker(topic.Partition(tp.Partition).Leader)
+	if leader == nil || leader.Fenced || leader.ID == r.NodeID {
+		return nil
+	}
+	return leader
+}
+
+// send makes one attempt. If the broker gives no answer, the errors wrap kerr.NetworkException.
+func (r *Routes) send(to *metadata.Broker, key kmsg.Key, c remoteCall) {
+	if err := r.enqueue(to, key, c); err != nil {
+		c.fail(err)
+	}
+}
+
+func (r *Routes) enqueue(to *metadata.Broker, key kmsg.Key, c remoteCall) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
+		return ErrNotAvailable
+	}
+	id := laneID{to.ID, to.Epoch, key, c.slot}
+	l := r.lanes[id]
+	if l == nil {
+		conn, err := r.Connect(to)
+		if err != nil {
+			return err
+		}
+		if r.lanes == nil {
+			r.lanes = map[laneID]*lane{}
+		}
+		l = &lane{laneID: id, conn: conn}
+		r.lanes[id] = l
+	}
+	l.queue = append(l.queue, c)
+	if !l.busy {
+		l.busy = true
+		r.sending.Go(func() {
+			for calls := r.take(l); len(calls) > 0; calls = r.take(l) {
+				r.exchange(l, calls)
+			}
+		})
+	}
+	return nil
+}
+
+// take returns the calls for the next request, at most one of each owner and all of one share group. If there are
+// none, the lane becomes idle.
+func (r *Routes) take(l *lane) (calls []remoteCall) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	taken := map[owner]bool{}
+	l.queue = slices.DeleteFunc(l.queue, func(c remoteCall) bool {
+		if taken[c.owner] || len(calls) > 0 && c.owner.share.Group != calls[0].owner.share.Group {
+			return false
+		}
+		taken[c.owner], calls = true, append(calls, c)
+		return true
+	})
+	l.busy = len(calls) > 0
+	return calls
+}
+
+func (r *Routes) exchange(l *lane, calls []remoteCall) {
+	answer, err := l.request(calls)
+	if err != nil && !l.failing {
+		who := "transactions"
+		if calls[0].shared != nil || calls[0].ends != nil {
+			who = "share groups"
+		}
+		r.Logger.Warn(who+" are waiting for another broker", "broker", l.broker, "error", err)
+	}
+	if l.failing = err != nil; !l.failing {
+		for _, c := range calls {
+			answer(c)
+		}
+		return
+	}
+	// The waiting calls fail too, so that their callers look for the leader again.
+	r.mu.Lock()
+	calls, l.queue = append(calls, l.queue...), nil
+	r.mu.Unlock()
+	for _, c := range calls {
+		c.fail(err)
+	}
+}
+
+// request sends the calls, and returns the function that gives each its part of the response.
+func (l *lane) request(calls []remoteCall) (answer func(remoteCall), err error) {
+	request := l.key.Request()
+	for _, c := range calls {
+		c.addTo(request)
+	}
+	response, err := l.conn.Request(context.Background(), request)
+	if err != nil {
+		return nil, err
+	}
+	switch response := response.(type) {
+	case *kmsg.WriteTxnMarkersResponse:
+		return markerResults(response).answer, nil
+	case *kmsg.ListOffsetsResponse:
+		return func(c remoteCall) { c.answerWithEnds(response) }, nil
+	case *kmsg.AddPartitionsToTxnResponse:
+		results, err := admissionResults(response)
+		return results.answer, err
+	}
+	return shareResultsOf(response).answer, nil
+}
+
+// fail passes on only the text of the cause, because its error code would mislead a client.
+func (c remoteCall) fail(cause error) {
+	if c.shared != nil {
+		c.shared(sharestate.State{}, fmt.Errorf("%w: %s", ErrNotAvailable, cause.Error()))
+		return
+	}
+	c.done(repeated(fmt.Errorf("%s: %w", cause.Error(), kerr.NetworkException), len(c.partitions)))
+}
+
+func (results remoteResults) answer(c remoteCall) {
+	each := repeated(kerr.NetworkException, len(c.partitions))
+	for i, tp := range c.partitions {
+		if code, ok := results[ownedPartition{c.owner, tp.Topic, tp.Partition}]; ok {
+			each[i] = kerr.ErrorForCode(code)
+		}
+	}
+	c.done(each)
+}
+
+// Apply disconnects from the brokers that were fenced or restarted. Their partitions have new leaders, so no
+// transaction should wait for the timeout of a request to them.
+func (r *Routes) Apply(_ *metadata.Delta, image *metadata.Image) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, l := range r.lanes {
+		if b := image.Broker(id.broker); b == nil || b.Fenced || b.Epoch != id.epoch {
+			l.conn.Close()
+			delete(r.lanes, id)
+		}
+	}
+}
+
+// Close fails all waiting and later calls.
+func (r *Routes) Close() {
+	r.mu.Lock()
+	r.closed = true
+	for _, l := range r.lanes {
+		l.conn.Close()
+	}
+	r.lanes = nil
+	r.mu.Unlock()
+	r.sending.Wait()
+}
+
+func byTopic(partitions []checkpoint.TopicPartition) map[string][]int32 {
+	topics := map[string][]int32{}
+	for _, tp := range partitions {
+		topics[tp.Topic] = append(topics[tp.Topic], tp.Partition)
+	}
+	return topics
+}

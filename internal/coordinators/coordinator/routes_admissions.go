@@ -1,0 +1,55 @@
+package coordinator
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+)
+
+// admissionErrors turns the refusals of a remote coordinator into those of a local one.
+var admissionErrors = map[error]error{
+	kerr.ProducerFenced:            txn.ErrFenced,
+	kerr.ConcurrentTransactions:    txn.ErrConcurrent,
+	kerr.TransactionAbortable:      txn.ErrAbortable,
+	kerr.InvalidTxnState:           txn.ErrInvalidState,
+	kerr.CoordinatorLoadInProgress: ErrLoading,
+	// The coordinator's image lacks a new partition, so a later attempt will succeed.
+	kerr.UnknownTopicOrPartition: ErrNotAvailable,
+	kerr.OperationNotAttempted:   ErrNotAvailable,
+}
+
+func (r *Routes) admit(coordinator *metadata.Broker, a Admission, done func(each []error)) {
+	r.send(coordinator, kmsg.AddPartitionsToTxn, remoteCall{owner: owner{transactionalID: a.ID}, partitions: a.Partitions,
+		addTo: func(request kmsg.Request) { a.addTo(request.(*kmsg.AddPartitionsToTxnRequest)) },
+		done: func(each []error) {
+			for i, err := range each {
+				if local, ok := admissionErrors[err]; ok {
+					each[i] = local
+				}
+			}
+			done(each)
+		}})
+}
+
+func (a Admission) addTo(request *kmsg.AddPartitionsToTxnRequest) {
+	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: a.ID, ProducerID: a.Producer.ID,
+		ProducerEpoch: a.Producer.Epoch, VerifyOnly: !a.Adding}
+	for topic, ids := range byTopic(a.Partitions) {
+		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic, Partitions: ids})
+	}
+	request.Transactions = append(request.Transactions, one)
+}
+
+func admissionResults(response *kmsg.AddPartitionsToTxnResponse) (remoteResults, error) {
+	results := remoteResults{}
+	for _, one := range response.Transactions {
+		for _, t := range one.Topics {
+			for _, p := range t.Partitions {
+				results[ownedPartition{owner{transactionalID: one.TransactionalID}, t.Topic, p.Partition}] = p.ErrorCode
+			}
+		}
+	}
+	return results, kerr.ErrorForCode(response.ErrorCode)
+}

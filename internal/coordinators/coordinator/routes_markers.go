@@ -1,0 +1,56 @@
+package coordinator
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Write implements [Markers] for partitions on any broker. Another broker's refusals are *kerr.Error.
+func (r *Routes) Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error)) {
+	image, results := r.Image(), newGathering(len(partitions), done)
+	byLeader := map[*metadata.Broker][]int{}
+	for i, tp := range partitions {
+		leader := r.remoteLeader(image, tp)
+		byLeader[leader] = append(byLeader[leader], i)
+	}
+	for leader, indexes := range byLeader {
+		led := make([]checkpoint.TopicPartition, len(indexes))
+		for i, index := range indexes {
+			led[i] = partitions[index]
+		}
+		written := func(each []error) {
+			for i, index := range indexes {
+				results.set(index, each[i])
+			}
+		}
+		if leader == nil {
+			r.Local.Write(m, led, written)
+			continue
+		}
+		r.send(leader, kmsg.WriteTxnMarkers, remoteCall{owner: owner{producerID: m.Producer.ID}, partitions: led,
+			addTo: func(request kmsg.Request) { m.addTo(request.(*kmsg.WriteTxnMarkersRequest), led) }, done: written})
+	}
+}
+
+func (m Marker) addTo(request *kmsg.WriteTxnMarkersRequest, partitions []checkpoint.TopicPartition) {
+	one := kmsg.WriteTxnMarkersRequestMarker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
+		Committed: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: int8(m.Version)}
+	for topic, ids := range byTopic(partitions) {
+		one.Topics = append(one.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: ids})
+	}
+	request.Markers = append(request.Markers, one)
+}
+
+func markerResults(response *kmsg.WriteTxnMarkersResponse) remoteResults {
+	results := remoteResults{}
+	for _, m := range response.Markers {
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				results[ownedPartition{owner{producerID: m.ProducerID}, t.Topic, p.Partition}] = p.ErrorCode
+			}
+		}
+	}
+	return results
+}

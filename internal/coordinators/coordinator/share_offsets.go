@@ -1,0 +1,122 @@
+package coordinator
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// ShareOffset is the position of a share group in one partition.
+type ShareOffset struct {
+	checkpoint.TopicPartition
+	TopicID metadata.UUID // zero if the topic does not exist
+
+	StartOffset int64 // sharestate.Unset if the group has none
+	LeaderEpoch int32
+	// Lag counts the offsets from StartOffset to the high watermark that are neither acknowledged nor archived. It is
+	// sharestate.Unset if unknown.
+	Lag int64
+	Err error
+
+	complete int32
+}
+
+// Offsets fills in the positions of a group in distinct partitions, and then calls done. localEnd returns the high
+// watermark of a partition that no other broker leads.
+func (s *ShareStore) Offsets(group string, all []ShareOffset, localEnd func(checkpoint.TopicPartition) (int64, error),
+	done func()) {
+	image := s.local.o.Image()
+	gathered := newGathering(len(all), func([]error) { s.measure(all, localEnd, done) })
+	for i := range all {
+		o := &all[i]
+		o.StartOffset, o.Lag = sharestate.Unset, sharestate.Unset
+		key := sharestate.Key{Group: group, TopicID: o.TopicID, Partition: o.Partition}
+		if o.Partition < 0 || !key.Exists(image) {
+			gathered.set(i, nil)
+			continue
+		}
+		s.Summary(key, func(state sharestate.State, err error) {
+			if err == nil {
+				o.StartOffset, o.LeaderEpoch, o.complete = state.StartOffset, state.LeaderEpoch, state.DeliveryCompleteCount
+			} else if !errors.Is(err, sharestate.ErrUnknownPartition) {
+				o.Err = err
+			}
+			gathered.set(i, nil)
+		})
+	}
+}
+
+// measure sets the lags, with one request to each other leader.
+func (s *ShareStore) measure(all []ShareOffset, localEnd func(checkpoint.TopicPartition) (int64, error), done func()) {
+	image, remote := s.local.o.Image(), map[*metadata.Broker][]*ShareOffset{}
+	for i := range all {
+		o := &all[i]
+		if o.StartOffset == sharestate.Unset || o.complete == sharestate.Unset {
+			continue
+		}
+		if s.routes != nil {
+			if leader := s.routes.remoteLeader(image, o.TopicPartition); leader != nil {
+				remote[leader] = append(remote[leader], o)
+				continue
+			}
+		}
+		o.endsAt(localEnd(o.TopicPartition))
+	}
+	gathered, n := newGathering(len(remote), func([]error) { done() }), 0
+	for leader, led := range remote {
+		i := n
+		n++
+		s.routes.measure(leader, led, func() { gathered.set(i, nil) })
+	}
+}
+
+func (o *ShareOffset) endsAt(end int64, err error) {
+	if o.Err = err; err == nil {
+		o.Lag = end - o.StartOffset - int64(o.complete)
+	}
+}
+
+// measure asks a leader for the high watermarks of its partitions. Such calls have the same owner, so each gets a
+// request of its own.
+func (r *Routes) measure(leader *metadata.Broker, led []*ShareOffset, done func()) {
+	c := remoteCall{ends: map[checkpoint.TopicPartition]int64{}}
+	for _, o := range led {
+		c.partitions = append(c.partitions, o.TopicPartition)
+	}
+	c.addTo = func(request kmsg.Request) {
+		list := request.(*kmsg.ListOffsetsRequest)
+		list.ReplicaID = -1 // as a consumer, which sees the high watermark
+		for topic, partitions := range byTopic(c.partitions) {
+			t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+			for _, p := range partitions {
+				t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p,
+					CurrentLeaderEpoch: replica.NoEpoch, Timestamp: replica.Latest})
+			}
+			list.Topics = append(list.Topics, t)
+		}
+	}
+	c.done = func(each []error) {
+		for i, o := range led {
+			o.endsAt(c.ends[o.TopicPartition], each[i])
+		}
+		done()
+	}
+	r.send(leader, kmsg.ListOffsets, c)
+}
+
+// answerWithEnds gives a call of [Routes.measure] its response.
+func (c remoteCall) answerWithEnds(response *kmsg.ListOffsetsResponse) {
+	results := remoteResults{}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			c.ends[checkpoint.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			results[ownedPartition{topic: t.Topic, partition: p.Partition}] = p.ErrorCode
+		}
+	}
+	results.answer(c)
+}

@@ -1,0 +1,226 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// The pauses between the attempts of a call double from the first to the longest. The patience outlasts the election
+// after a broker's death, and ends before a client's request times out.
+const (
+	firstSharePause   = 5 * time.Millisecond
+	longestSharePause = 500 * time.Millisecond
+	sharePatience     = 20 * time.Second
+	createTopicEvery  = time.Second
+)
+
+// ShareStore is how group coordinators and partition leaders reach the state of share partitions. It creates
+// __share_group_state, finds the coordinator on this broker or another, and retries for 20 s.
+//
+// The calls for one share partition take effect in their order, even across retries. Writes that wait for their turn
+// may be stored as one.
+//
+// Calls never block. done is called once, on another goroutine, and must not block. Its error is a refusal of
+// sharestate.Machine.Do, ErrCannotWrite, another broker's *kerr.Error, or ErrNotAvailable when the retries are over.
+// After ErrNotAvailable, the call may or may not have taken effect.
+//
+// Kafka: DefaultStatePersister.
+type ShareStore struct {
+	local  *Shares
+	routes *Routes // nil on a single node
+
+	// Retries counts the attempts that failed and were made again.
+	Retries atomic.Int64
+
+	mu          sync.Mutex
+	queues      map[sharestate.Key][]*shareCall // the first call of each is under way
+	createTopic func()
+	createdAt   time.Time
+	closed      bool
+}
+
+// shareCall is a request and those who wait for it.
+type shareCall struct {
+	sharestate.Request
+	done     []func(sharestate.State, error)
+	deadline time.Time
+	pause    time.Duration
+	wake     func() // ends the last pause early; guarded by the store's mutex
+}
+
+// NewShareStore makes a store. routes is nil on a single node.
+func NewShareStore(local *Shares, routes *Routes) *ShareStore {
+	return &ShareStore{local: local, routes: routes, queues: map[sharestate.Key][]*shareCall{}}
+}
+
+// CreateTopicWith sets the function that begins to create __share_group_state. It must not block.
+func (s *ShareStore) CreateTopicWith(create func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.createTopic = create
+}
+
+// Initialize gives a share partition a fresh state. startOffset may be sharestate.Unset.
+func (s *ShareStore) Initialize(k sharestate.Key, stateEpoch int32, startOffset int64, done func(error)) {
+	s.change(sharestate.Initialize, k, sharestate.State{StateEpoch: stateEpoch, StartOffset: startOffset}, done)
+}
+
+// Read fences the leaders before leaderEpoch. It passes on StateEpoch, StartOffset and Batches, which done must not
+// change. The other fields are sharestate.Unset, because Kafka's response lacks them.
+func (s *ShareStore) Read(k sharestate.Key, leaderEpoch int32, done func(sharestate.State, error)) {
+	s.call(sharestate.Request{Op: sharestate.Read, Key: k, State: sharestate.State{LeaderEpoch: leaderEpoch}}, done)
+}
+
+// Write adds state.Batches to the stored ones, and replaces the start offset and the count. It keeps state.Batches
+// until done is called.
+func (s *ShareStore) Write(k sharestate.Key, state sharestate.State, done func(error)) {
+	s.change(sharestate.Write, k, state, done)
+}
+
+// Summary passes on the state without its Batches. If there is none, StartOffset is sharestate.Unset.
+func (s *ShareStore) Summary(k sharestate.Key, done func(sharestate.State, error)) {
+	s.call(sharestate.Request{Op: sharestate.Summary, Key: k}, done)
+}
+
+// Delete removes the state, if there is one.
+func (s *ShareStore) Delete(k sharestate.Key, done func(error)) {
+	s.change(sharestate.Delete, k, sharestate.State{}, done)
+}
+
+// Close ends the retries. Waiting and later calls get one more attempt.
+func (s *ShareStore) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for _, queue := range s.queues {
+		if wake := queue[0].wake; wake != nil {
+			go wake()
+		}
+	}
+}
+
+func (s *ShareStore) change(op sharestate.Op, k sharestate.Key, state sharestate.State, done func(error)) {
+	s.call(sharestate.Request{Op: op, Key: k, State: state}, func(_ sharestate.State, err error) { done(err) })
+}
+
+func (s *ShareStore) call(r sharestate.Request, done func(sharestate.State, error)) {
+	s.mu.Lock()
+	queue := s.queues[r.Key]
+	if len(queue) > 1 && queue[len(queue)-1].absorb(r, done) {
+		s.mu.Unlock()
+		return
+	}
+	c := &shareCall{Request: r, done: []func(sharestate.State, error){done}, pause: firstSharePause,
+		deadline: s.local.o.Clock().Add(sharePatience)}
+	s.queues[r.Key] = append(queue, c)
+	s.mu.Unlock()
+	if len(queue) == 0 {
+		s.attempt(c)
+	}
+}
+
+// absorb adds a later write to c, if one write can have the effect of both.
+func (c *shareCall) absorb(r sharestate.Request, done func(sharestate.State, error)) bool {
+	if c.Op != sharestate.Write || r.Op != sharestate.Write || c.StateEpoch != r.StateEpoch ||
+		c.LeaderEpoch != r.LeaderEpoch || r.StartOffset < c.StartOffset ||
+		len(c.Batches)+len(r.Batches) > sharestate.MaxOverlaps {
+		return false
+	}
+	if len(c.done) == 1 {
+		c.Batches = slices.Clip(c.Batches) // the array is still the first caller's
+	}
+	c.Batches = append(c.Batches, r.Batches...)
+	c.StartOffset, c.DeliveryCompleteCount, c.done = r.StartOffset, r.DeliveryCompleteCount, append(c.done, done)
+	return true
+}
+
+func (s *ShareStore) attempt(c *shareCall) {
+	key := c.Key.String()
+	partition, ok := s.local.partition(key)
+	if !ok {
+		s.askForTopic()
+		s.retry(c, errNoShareTopic)
+		return
+	}
+	answered := func(state sharestate.State, err error) {
+		if s.mayPass(c, err) {
+			s.retry(c, err)
+		} else {
+			s.finish(c, state, err)
+		}
+	}
+	if s.routes != nil {
+		tp := checkpoint.TopicPartition{Topic: ShareStateTopic, Partition: partition}
+		if remote := s.routes.remoteLeader(s.local.o.Image(), tp); remote != nil {
+			s.routes.share(remote, c.Request, answered)
+			return
+		}
+	}
+	s.local.doOn(partition, key, c.Request, answered)
+}
+
+var errNoShareTopic = errors.New(ShareStateTopic + " does not exist; if that lasts, compare " +
+	"share.coordinator.state.topic.replication.factor with the number of brokers")
+
+// mayPass reports whether another attempt could succeed. A coordinator may learn of a topic later than this broker.
+func (s *ShareStore) mayPass(c *shareCall, err error) bool {
+	return errors.Is(err, ErrLoading) || errors.Is(err, ErrNotCoordinator) || errors.Is(err, ErrNotAvailable) ||
+		errors.Is(err, sharestate.ErrUnknownPartition) && c.Key.Exists(s.local.o.Image())
+}
+
+func (s *ShareStore) askForTopic() {
+	s.mu.Lock()
+	create, now := s.createTopic, s.local.o.Clock()
+	due := create != nil && !s.closed && now.Sub(s.createdAt) >= createTopicEvery
+	if due {
+		s.createdAt = now
+	}
+	s.mu.Unlock()
+	if due {
+		create()
+	}
+}
+
+func (s *ShareStore) retry(c *shareCall, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || !s.local.o.Clock().Before(c.deadline) {
+		// Only the text of the cause is passed on, because its code would send a client to another group coordinator.
+		err := fmt.Errorf("%w: %s", ErrNotAvailable, cause.Error())
+		s.local.runtime.o.Go(func() { s.finish(c, sharestate.State{}, err) }) // the caller may still be on the stack
+		return
+	}
+	s.Retries.Add(1)
+	again := sync.OnceFunc(func() { s.attempt(c) })
+	stop := s.local.o.Timer(c.pause, again)
+	c.pause, c.wake = min(2*c.pause, longestSharePause), func() {
+		stop()
+		again()
+	}
+}
+
+// finish answers a call and begins the next one. Calls that the callbacks make can still join that one.
+func (s *ShareStore) finish(c *shareCall, state sharestate.State, err error) {
+	for _, done := range c.done {
+		done(state, err)
+	}
+	s.mu.Lock()
+	queue := s.queues[c.Key]
+	queue[0], queue = nil, queue[1:]
+	if len(queue) == 0 {
+		delete(s.queues, c.Key)
+		s.mu.Unlock()
+		return
+	}
+	s.queues[c.Key] = queue
+	next := queue[0]
+	s.mu.Unlock()
+	s.attempt(next)
+}

@@ -1,0 +1,155 @@
+package coordinator
+
+import (
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+)
+
+// ShareStateTopic holds the state of share partitions.
+const ShareStateTopic = "__share_group_state"
+
+// SharesOptions configures the share coordinator. Image, Clock and Timer are required.
+type SharesOptions struct {
+	Image func() *metadata.Image
+	Clock func() time.Time
+	Timer replica.Timer
+	// UpdatesPerSnapshot is share.coordinator.snapshot.update.records.per.snapshot.
+	UpdatesPerSnapshot int
+	// SnapshotEvery is the interval of the snapshots of share partitions without traffic, and PruneEvery that of the
+	// removal of redundant records. 0 means never.
+	SnapshotEvery, PruneEvery time.Duration
+	// InMemory keeps the state in memory only and ignores the topic. It is for brokers that must not write.
+	InMemory bool
+	// InitializeOnRead gives a share partition without state a fresh one. Such a broker may have the records of a group
+	// without those of its state.
+	InitializeOnRead bool
+	// IgnoreLeaderEpochs fences no leader. A read-only broker takes its epochs from the records of the logs, so the
+	// stored ones can be higher.
+	IgnoreLeaderEpochs bool
+	WriteTimeout       time.Duration
+	LoadBytes          int
+	Codec              record.Codec
+	Go                 func(task func())
+	Logger             *slog.Logger
+	Loaded             func(partition int32, records int, took time.Duration)
+}
+
+// Shares is the share coordinator of this broker. Brokers use it through a [ShareStore].
+type Shares struct {
+	o       SharesOptions
+	runtime *Runtime[*shareShard]
+	// Writes counts the records appended, and Held the share partitions of the loaded shards.
+	Writes, Held atomic.Int64
+}
+
+// NewShares makes a coordinator without partitions; Leadership adds them.
+func NewShares(o SharesOptions) *Shares {
+	c := &Shares{o: o}
+	c.runtime = NewRuntime(Options[*shareShard]{
+		Topic: ShareStateTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger, WriteTimeout: o.WriteTimeout,
+		LoadBytes: o.LoadBytes, Codec: o.Codec, Loaded: o.Loaded, NewShard: c.newShard,
+	})
+	if o.InMemory {
+		c.runtime.Elect(0, 0, &forgetfulLog{})
+	}
+	return c
+}
+
+// Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
+func (c *Shares) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
+	switch {
+	case p.Topic != ShareStateTopic || c.o.InMemory:
+	case leads:
+		c.runtime.Elect(p.ID, leaderEpoch, PartitionLog(p, leaderEpoch))
+	default:
+		c.runtime.Resign(p.ID)
+	}
+}
+
+// Close gives up all partitions. Waiting requests fail with ErrNotCoordinator.
+func (c *Shares) Close() { c.runtime.Close() }
+
+// partition returns the partition of __share_group_state for the text of a key. ok is false if the topic is missing.
+func (c *Shares) partition(key string) (partition int32, ok bool) {
+	if c.o.InMemory {
+		return 0, true
+	}
+	topic := c.o.Image().Topic(ShareStateTopic)
+	if topic == nil || topic.NumPartitions() == 0 {
+		return 0, false
+	}
+	return PartitionFor(key, int32(topic.NumPartitions())), true
+}
+
+// Do runs a request and returns at once; see sharestate.Machine.Do. done is called once, on any goroutine, and must
+// not block. Other errors: ErrLoading, ErrNotCoordinator, ErrNotAvailable, ErrCannotWrite.
+func (c *Shares) Do(r sharestate.Request, done func(sharestate.State, error)) {
+	key := r.Key.String()
+	partition, ok := c.partition(key)
+	if !ok {
+		done(sharestate.State{}, ErrNotCoordinator)
+		return
+	}
+	c.doOn(partition, key, r, done)
+}
+
+func (c *Shares) doOn(partition int32, key string, r sharestate.Request, done func(sharestate.State, error)) {
+	var answer sharestate.State
+	var refused error
+	if c.o.IgnoreLeaderEpochs {
+		r.LeaderEpoch = sharestate.Unset
+	}
+	c.runtime.Do(partition, Command[*shareShard]{
+		Key: key,
+		Run: func(s *shareShard) *Write {
+			var change *sharestate.Record
+			answer, change, refused = s.machine.Do(r)
+			if c.o.InitializeOnRead && errors.Is(refused, sharestate.ErrEarlyRead) {
+				answer = sharestate.State{LeaderEpoch: sharestate.Unset, StartOffset: sharestate.Unset,
+					DeliveryCompleteCount: sharestate.Unset}
+				_, change, refused = s.machine.Do(sharestate.Request{Op: sharestate.Initialize, Key: r.Key, State: answer})
+			}
+			return shareWrite(change)
+		},
+		Done: func(err error) {
+			if err != nil {
+				answer = sharestate.State{}
+			}
+			done(answer, first(err, refused))
+		},
+	})
+}
+
+// TopicsDeleted removes the state of topics that are gone.
+func (c *Shares) TopicsDeleted(deleted map[metadata.UUID]bool) {
+	for _, partition := range c.runtime.Partitions() {
+		c.runtime.Do(partition, Command[*shareShard]{Run: func(s *shareShard) *Write {
+			for _, k := range s.machine.OfTopics(deleted) {
+				s.writeLater(k, s.dropOrphan)
+			}
+			return nil
+		}})
+	}
+}
+
+// forgetfulLog is the [Log] of a shard that is never loaded again. It only counts offsets.
+type forgetfulLog struct{ end atomic.Int64 }
+
+func (*forgetfulLog) Bounds() (start, end int64, err error)           { return 0, 0, nil }
+func (*forgetfulLog) Read(dst []byte, _ int64, _ int) ([]byte, error) { return dst, nil }
+func (*forgetfulLog) Watch(func()) (stop func())                      { return func() {} }
+func (l *forgetfulLog) HighWatermark() int64                          { return l.end.Load() }
+
+func (l *forgetfulLog) Append(batch []byte, _ AppendOptions) (base, last int64, err error) {
+	h, _, _, err := record.NextEntry(batch)
+	n := h.LastOffset - h.BaseOffset + 1
+	end := l.end.Add(n)
+	return end - n, end - 1, err
+}

@@ -1,0 +1,232 @@
+package coordinator
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/producerstate"
+)
+
+// transactionShard is one partition of __transaction_state. It implements [Shard].
+type transactionShard struct {
+	t       *Transactions
+	env     *Env
+	machine *txn.Machine
+	// stuck holds the ids whose present step has failed and was logged. Its retries are silent.
+	stuck map[string]bool
+}
+
+// Timer keys. All but expiryTimer are prefixes for a transactional id.
+const (
+	expiryTimer   = "expire"
+	deadlineTimer = "deadline " // of an open transaction
+	retryTimer    = "retry "    // of markers, or of the closing record
+)
+
+// tombstoneBatchBytes is how large a batch of tombstones may become.
+//
+// Kafka: TransactionStateManager, 16 KiB.
+const tombstoneBatchBytes = 16 << 10
+
+func (s *transactionShard) nowMs() int64 { return s.env.Now().UnixMilli() }
+
+func (s *transactionShard) Replay(r Replayed) error {
+	err := s.machine.Replay(r.Key, r.Value)
+	if errors.Is(err, txn.ErrUnknownKey) {
+		s.t.o.Logger.Warn("record of a transactional id has an unknown key", "partition", s.env.Partition(),
+			"offset", r.Offset, "error", err)
+		return nil
+	}
+	return err
+}
+
+// ReplayMarker: does nothing, because __transaction_state holds no transactional batches.
+func (s *transactionShard) ReplayMarker(int64, int16, bool) {}
+
+func (s *transactionShard) Loaded() {
+	for _, m := range s.machine.Loaded(s.nowMs()) {
+		s.writeMarkers(m)
+	}
+	for _, id := range s.machine.Ongoing() {
+		s.watchDeadline(id)
+	}
+	s.env.SetTimer(expiryTimer, s.env.Now().Add(s.t.o.ExpireEvery))
+}
+
+func (s *transactionShard) Unloaded() {}
+
+func (s *transactionShard) Timeout(key string) {
+	if key == expiryTimer {
+		s.expire()
+		return
+	}
+	if id, ok := strings.CutPrefix(key, deadlineTimer); ok {
+		s.abortTimedOut(id)
+		return
+	}
+	if id, ok := strings.CutPrefix(key, retryTimer); ok {
+		if m, ok := s.machine.Unmarked(id); ok {
+			s.writeMarkers(m)
+		}
+	}
+}
+
+// write converts the machine's write for the runtime.
+func (s *transactionShard) write(w *txn.Write) *Write {
+	if w == nil {
+		return nil
+	}
+	records := make([]Record, len(w.Records))
+	for i, r := range w.Records {
+		records[i] = Record(r)
+	}
+	return &Write{Records: records, Apply: func(int64) { s.machine.Apply(w) }, Committed: func() { s.committed(w) }}
+}
+
+func (s *transactionShard) committed(w *txn.Write) {
+	for _, m := range s.machine.Committed(w, s.nowMs()) {
+		s.writeMarkers(m)
+	}
+	for _, id := range w.IDs() {
+		delete(s.stuck, id)
+		s.watchDeadline(id)
+	}
+}
+
+// firstFailure notes that a step of a transaction has failed, and reports whether that is news.
+func (s *transactionShard) firstFailure(id string) bool {
+	known := s.stuck[id]
+	s.stuck[id] = true
+	return !known
+}
+
+// watchDeadline sets the timer that aborts an open transaction.
+//
+// Kafka checks every transaction.abort.timed.out.transaction.cleanup.interval.ms, so it may abort up to 10 s later.
+func (s *transactionShard) watchDeadline(id string) {
+	ms, open := s.machine.Deadline(id)
+	if !open {
+		s.env.StopTimer(deadlineTimer + id)
+		return
+	}
+	s.env.SetTimer(deadlineTimer+id, time.UnixMilli(ms+1))
+}
+
+func (s *transactionShard) abortTimedOut(id string) {
+	now := s.nowMs()
+	var refused error
+	s.env.Run(func() *Write {
+		var w *txn.Write
+		w, refused = s.machine.AbortTimedOut(id, now)
+		return s.write(w)
+	}, func(err error) {
+		if err = first(err, refused); err == nil {
+			return
+		}
+		if s.firstFailure(id) {
+			s.t.o.Logger.Warn("transaction that timed out cannot be aborted; retrying", "transactional id", id, "error", err)
+		}
+		s.env.SetTimer(deadlineTimer+id, s.env.Now().Add(s.t.o.RetryAfter))
+	})
+	if ms, open := s.machine.Deadline(id); open && ms >= now {
+		s.watchDeadline(id) // the clock woke us too early
+	}
+}
+
+func (s *transactionShard) expire() {
+	s.env.SetTimer(expiryTimer, s.env.Now().Add(s.t.o.ExpireEvery))
+	for _, w := range s.machine.Expire(s.nowMs(), tombstoneBatchBytes) {
+		s.env.Run(func() *Write { return s.write(w) }, func(err error) {
+			if err != nil {
+				s.t.o.Logger.Warn("transactional ids cannot be expired", "partition", s.env.Partition(), "error", err)
+			}
+		})
+	}
+}
+
+// writeMarkers writes the markers that a settled transaction lacks, and then closes it.
+func (s *transactionShard) writeMarkers(m txn.Markers) {
+	s.env.StopTimer(retryTimer + m.ID)
+	var there, gone []checkpoint.TopicPartition
+	for _, tp := range m.Partitions {
+		if s.exists(tp) {
+			there = append(there, tp)
+			continue
+		}
+		s.t.o.Logger.Info("skipping the transaction marker for a deleted partition",
+			"transactional id", m.ID, "partition", tp)
+		gone = append(gone, tp)
+	}
+	if len(gone) > 0 {
+		s.machine.Marked(m.ID, m.Producer, gone...)
+	}
+	if len(there) == 0 {
+		s.complete(m.ID)
+		return
+	}
+	marker := Marker{Producer: m.Producer, Commit: m.Commit, CoordinatorEpoch: s.env.LeaderEpoch(), Version: m.Version}
+	s.t.o.Markers.Write(marker, there, func(errs []error) {
+		s.env.Do(m.ID, func() *Write { return s.marked(m, there, errs) }, func(err error) { s.retryUnless(m.ID, err) })
+	})
+}
+
+func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
+	topic := s.t.o.Image().Topic(tp.Topic)
+	return topic != nil && topic.Partition(tp.Partition) != nil
+}
+
+// marked records the written markers and, after the last one, completes the transaction.
+//
+// If a partition has a later producer epoch, the transaction has already ended there. Kafka gives such a transaction up
+// and leaves its id blocked until the next load.
+func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPartition, errs []error) *Write {
+	var fenced *producerstate.TransactionCoordinatorFencedError
+	var later *producerstate.InvalidProducerEpochError
+	var ended []checkpoint.TopicPartition
+	for i, tp := range partitions {
+		switch err := errs[i]; {
+		case err == nil:
+			ended = append(ended, tp)
+		case errors.As(err, &later), errors.Is(err, kerr.InvalidProducerEpoch):
+			s.t.o.Logger.Warn("transaction marker refused: the partition has a newer producer epoch",
+				"transactional id", m.ID, "partition", tp, "error", err)
+			ended = append(ended, tp)
+		case errors.As(err, &fenced), errors.Is(err, kerr.TransactionCoordinatorFenced):
+			s.t.o.Logger.Warn("the partition has a newer coordinator epoch; no more transaction markers are sent",
+				"transactional id", m.ID, "partition", tp, "error", err)
+			s.machine.Marked(m.ID, m.Producer, ended...)
+			return nil
+		case kerr.IsRetriable(err): // usual while another broker fails over
+		case s.firstFailure(m.ID):
+			s.t.o.Logger.Info("retrying a transaction marker", "transactional id", m.ID, "partition", tp, "error", err)
+		}
+	}
+	if len(ended) < len(partitions) {
+		s.retry(m.ID)
+	}
+	if !s.machine.Marked(m.ID, m.Producer, ended...) {
+		return nil
+	}
+	return s.write(s.machine.Complete(m.ID))
+}
+
+// complete closes a transaction once every partition has its marker.
+func (s *transactionShard) complete(id string) {
+	s.env.Do(id, func() *Write { return s.write(s.machine.Complete(id)) }, func(err error) { s.retryUnless(id, err) })
+}
+
+// retryUnless tries to close a transaction again when its record could not be written.
+func (s *transactionShard) retryUnless(id string, err error) {
+	if err != nil && !errors.Is(err, ErrNotCoordinator) {
+		s.retry(id)
+	}
+}
+
+func (s *transactionShard) retry(id string) {
+	s.env.SetTimer(retryTimer+id, s.env.Now().Add(s.t.o.RetryAfter))
+}

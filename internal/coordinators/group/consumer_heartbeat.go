@@ -1,0 +1,361 @@
+package group
+
+import (
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka/wire"
+)
+
+// ConsumerHeartbeat is the heartbeat of a member, with its subscription and the partitions that it owns. A nil field is
+// unchanged since the last heartbeat.
+type ConsumerHeartbeat struct {
+	Group, MemberID      string
+	Epoch                int32 // 0: joins; -1: leaves; -2: a static member that leaves for a while
+	InstanceID, RackID   *string
+	ClientID, ClientHost string
+	RebalanceTimeoutMs   int32 // -1: not changed
+	Topics               []string
+	Regex                *string // "" for none
+	Assignor             *string
+	Owned                []OwnedPartitions // nil: not changed
+	// NeedsMemberID is set if the member must supply its own id (from v1 on).
+	NeedsMemberID bool
+	// Visible reports whether the member may see a topic that matches its pattern. If it is nil, all topics are
+	// visible.
+	Visible func(topic string) bool
+}
+
+// OwnedPartitions are partitions of a topic that a member has.
+type OwnedPartitions struct {
+	TopicID    wire.UUID
+	Partitions []int32
+}
+
+// ConsumerAnswer is the answer to a heartbeat.
+type ConsumerAnswer struct {
+	MemberID            string
+	Epoch               int32
+	HeartbeatIntervalMs int32
+	Assigned            bool // the answer includes Partitions
+	Partitions          []OwnedPartitions
+}
+
+// Check returns an error if the fields of the request are inconsistent.
+//
+// Errors: ErrInvalidRequest and ErrUnsupportedAssignor, with messages.
+func (r *ConsumerHeartbeat) Check(assignors []string) error {
+	invalid := func(message string) error { return refuse(ErrInvalidRequest, "%s", message) }
+	blank := func(s string) bool { return strings.TrimSpace(s) == "" }
+	switch {
+	case (r.NeedsMemberID || r.Epoch > joiningEpoch || r.Epoch == leavingEpoch) && blank(r.MemberID):
+		return invalid("MemberId can't be empty.")
+	case blank(r.Group):
+		return invalid("GroupId can't be empty.")
+	case r.InstanceID != nil && blank(*r.InstanceID):
+		return invalid("InstanceId can't be empty.")
+	case r.RackID != nil && blank(*r.RackID):
+		return invalid("RackId can't be empty.")
+	case r.Epoch == joiningEpoch && r.RebalanceTimeoutMs == -1:
+		return invalid("RebalanceTimeoutMs must be provided in first request.")
+	case r.Epoch == joiningEpoch && (r.Owned == nil || len(r.Owned) > 0):
+		return invalid("TopicPartitions must be empty when (re-)joining.")
+	case r.Epoch == joiningEpoch && r.Topics == nil && r.Regex == nil:
+		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+	case r.Epoch == staticLeaveEpoch && r.InstanceID == nil:
+		return invalid("InstanceId can't be null.")
+	case r.Epoch < staticLeaveEpoch:
+		return invalid("MemberEpoch is invalid.")
+	case r.Assignor != nil && !slices.Contains(assignors, *r.Assignor):
+		return refuse(ErrUnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", *r.Assignor,
+			strings.Join(assignors, ", "))
+	}
+	return nil
+}
+
+// ConsumerHeartbeat handles a heartbeat. The member may join, leave or change its subscription, which can change the
+// group's target assignment. The answer holds the partitions that the member may own now.
+//
+// Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch, ErrUnreleasedInstance, ErrFencedInstance,
+// ErrInvalidRegex.
+func (m *Machine) ConsumerHeartbeat(r *ConsumerHeartbeat) (answer ConsumerAnswer, w *Write, err error) {
+	if r.Epoch == leavingEpoch || r.Epoch == staticLeaveEpoch {
+		return m.consumerLeave(r)
+	}
+	c, records, err := m.consumerFor(r.Group, r.Epoch == joiningEpoch)
+	if err != nil {
+		return answer, nil, err
+	}
+	s := &step{c: c, draft: c.begin(records)}
+	answer, err = s.heartbeat(r)
+	if err != nil {
+		return ConsumerAnswer{}, nil, err
+	}
+	return answer, s.write(), nil
+}
+
+// consumerFor finds a consumer group. With create, it creates a missing group, replaces an empty classic group and
+// converts a classic group that has members.
+func (m *Machine) consumerFor(id string, create bool) (*consumer, []Record, error) {
+	switch g := m.groups[id].(type) {
+	case *consumer:
+		return g, nil, nil
+	case *classic:
+		switch {
+		case !create:
+			return nil, nil, notOfType(id, ConsumerType)
+		case g.isEmpty():
+			return newConsumer(m, id), g.tombstones(), nil
+		}
+		return m.upgrade(g)
+	case replayer:
+		return nil, nil, notOfType(id, ConsumerType)
+	}
+	if !create {
+		return nil, nil, refuse(ErrNotFound, "Consumer group %s not found.", id)
+	}
+	return newConsumer(m, id), nil, nil
+}
+
+// step is one command on a consumer group.
+type step struct {
+	draft
+	c       *consumer
+	epoch   int32 // the group's epoch after the step
+	regexes bool  // the patterns must be resolved
+}
+
+func (s *step) heartbeat(r *ConsumerHeartbeat) (ConsumerAnswer, error) {
+	c := s.c
+	if len(c.members) >= int(c.m.o.Config().ConsumerMaxSize) && (r.MemberID == "" || c.members[r.MemberID] == nil) {
+		return ConsumerAnswer{}, refuse(ErrMaxSize, "The consumer group has reached its maximum capacity of %d members.",
+			c.m.o.Config().ConsumerMaxSize)
+	}
+	id := r.MemberID
+	if id == "" {
+		id = c.m.o.NewShortID()
+	}
+	old, err := s.memberFor(r, id)
+	if err != nil {
+		return ConsumerAnswer{}, err
+	}
+	next := r.wishes(old)
+	changed, bump, err := s.takeWishes(old, next)
+	if err != nil {
+		return ConsumerAnswer{}, err
+	}
+	s.advance(next, bump)
+	to, toEpoch := s.aim(next)
+	next, err = s.reconcile(next, to, toEpoch, changed, r.Owned)
+	if err != nil {
+		return ConsumerAnswer{}, err
+	}
+	s.later(func() {
+		if s.regexes {
+			c.m.viewers[c.id] = r.Visible
+			c.mind(regexTimer, "", 0)
+		}
+		c.expectSession(next)
+	})
+	answer := ConsumerAnswer{MemberID: next.id, Epoch: next.epoch,
+		HeartbeatIntervalMs: c.m.o.ConsumerConfig(c.id).HeartbeatIntervalMs}
+	full := r.RebalanceTimeoutMs != -1 && (r.Topics != nil || r.Regex != nil) && r.Owned != nil
+	if r.Epoch == joiningEpoch || full || !old.assigned.same(next.assigned) {
+		answer.Assigned, answer.Partitions = true, next.assigned.list()
+	}
+	return answer, nil
+}
+
+// list returns the partitions grouped by topic.
+func (o owned) list() []OwnedPartitions {
+	var all []OwnedPartitions
+	for _, id := range sortedIDs(o) {
+		one := OwnedPartitions{TopicID: id}
+		for p := range o[id] {
+			one.Partitions = append(one.Partitions, p)
+		}
+		slices.Sort(one.Partitions)
+		all = append(all, one)
+	}
+	return all
+}
+
+// wishes returns a copy of the member, updated with the fields that the request sets.
+func (r *ConsumerHeartbeat) wishes(old *consumerMember) *consumerMember {
+	next := *old
+	if r.InstanceID != nil {
+		next.instanceID = r.InstanceID
+	}
+	if r.RackID != nil {
+		next.rackID = r.RackID
+	}
+	if r.RebalanceTimeoutMs != -1 {
+		next.rebalanceTimeoutMs = r.RebalanceTimeoutMs
+	}
+	if r.Assignor != nil {
+		next.assignor = r.Assignor
+	}
+	if r.Topics != nil {
+		next.topics = sortedTopics(r.Topics)
+	}
+	if r.Regex != nil {
+		next.regex = r.Regex
+	}
+	next.clientID, next.clientHost, next.classic = r.ClientID, r.ClientHost, nil
+	return &next
+}
+
+// memberFor finds or creates the member that sent the request.
+func (s *step) memberFor(r *ConsumerHeartbeat, id string) (*consumerMember, error) {
+	if r.InstanceID != nil {
+		return s.staticMemberFor(r, id)
+	}
+	m := s.c.members[id]
+	if m == nil {
+		if r.Epoch != joiningEpoch {
+			return nil, s.c.unknownMember(id)
+		}
+		return newConsumerMember(id), nil
+	}
+	return m, m.checkEpoch(r.Epoch, r.Owned)
+}
+
+func (s *step) staticMemberFor(r *ConsumerHeartbeat, id string) (*consumerMember, error) {
+	m := s.c.members[s.c.static[*r.InstanceID]]
+	if r.Epoch != joiningEpoch {
+		if err := s.c.checkInstance(m, *r.InstanceID, id); err != nil {
+			return nil, err
+		}
+		return m, m.checkEpoch(r.Epoch, r.Owned)
+	}
+	if m == nil {
+		if known := s.c.members[id]; known != nil {
+			return known, nil
+		}
+		return newConsumerMember(id), nil
+	}
+	if m.classic == nil && m.epoch != staticLeaveEpoch {
+		return nil, refuse(ErrUnreleasedInstance, "Static member %s with instance id %s cannot join the group because "+
+			"the instance id is owned by %s member.", id, *r.InstanceID, m.id)
+	}
+	return s.replace(m, id), nil
+}
+
+// checkInstance returns an error unless the instance id belongs to the member.
+func (c *consumer) checkInstance(m *consumerMember, instanceID, id string) error {
+	switch {
+	case m == nil:
+		return refuse(ErrUnknownMember, "Instance id %s is unknown.", instanceID)
+	case m.id != id:
+		return refuse(ErrFencedInstance, "Static member %s with instance id %s was fenced by member %s.", id, instanceID,
+			m.id)
+	}
+	return nil
+}
+
+// replace puts a new member in the place of a static one.
+func (s *step) replace(old *consumerMember, id string) *consumerMember {
+	next := *old
+	next.id, next.epoch, next.previousEpoch = id, joiningEpoch, joiningEpoch
+	s.erase(old.id)
+	s.put(kindMember, id, next.appendTo(nil))
+	s.put(kindTarget, id, encodeTarget(s.c.targets[old.id]))
+	s.put(kindCurrent, id, next.encodeCurrent())
+	return &next
+}
+
+// erase removes a member.
+func (s *step) erase(id string) {
+	s.put(kindCurrent, id, nil)
+	s.put(kindTarget, id, nil)
+	s.put(kindMember, id, nil)
+}
+
+// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
+func (m *consumerMember) checkEpoch(epoch int32, has []OwnedPartitions) error {
+	return checkMemberEpoch(ConsumerType, epoch, m.epoch, epoch == m.previousEpoch && m.assigned.contains(has))
+}
+
+func (o owned) contains(has []OwnedPartitions) bool {
+	for _, t := range has {
+		for _, p := range t.Partitions {
+			if !o.has(t.TopicID, p) {
+				return false
+			}
+		}
+	}
+	return has != nil
+}
+
+// consumerLeave removes a member. A static one that will be back keeps its place until its session ends.
+func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, error) {
+	g, err := m.find(r.Group, ConsumerType)
+	if err != nil {
+		return ConsumerAnswer{}, nil, err
+	}
+	c := g.(*consumer)
+	answer := ConsumerAnswer{MemberID: r.MemberID, Epoch: r.Epoch}
+	one := c.members[r.MemberID]
+	if r.InstanceID != nil {
+		one = c.members[c.static[*r.InstanceID]]
+		if err := c.checkInstance(one, *r.InstanceID, r.MemberID); err != nil {
+			return ConsumerAnswer{}, nil, err
+		}
+		if r.Epoch == staticLeaveEpoch {
+			return answer, m.replayed([]Record{{Key: c.key(kindCurrent, one.id), Value: one.away().encodeCurrent()}}), nil
+		}
+	}
+	if one == nil {
+		return ConsumerAnswer{}, nil, c.unknownMember(r.MemberID)
+	}
+	c.left(one.id, one.clientID)
+	return answer, c.fence([]*consumerMember{one}), nil
+}
+
+// away returns the state of a static member that has left temporarily.
+func (m *consumerMember) away() *consumerMember {
+	next := *m
+	next.epoch, next.revoking, next.assigned = staticLeaveEpoch, owned{}, owned{}
+	for id, partitions := range m.assigned {
+		next.assigned[id] = map[int32]int32{}
+		for p := range partitions {
+			next.assigned[id][p] = 0
+		}
+	}
+	return &next
+}
+
+// fence removes members, so that their partitions are reassigned to the others.
+func (c *consumer) fence(gone []*consumerMember) *Write {
+	if len(gone) == 0 {
+		return nil
+	}
+	if c.canDowngrade(gone, nil) {
+		return c.downgrade(gone, nil, true)
+	}
+	s := &step{c: c, draft: c.begin(nil)}
+	left := c.without(gone)
+	for _, m := range gone {
+		s.erase(m.id)
+	}
+	for _, regex := range sortedKeys(c.regexes) {
+		if !left.wantsPattern(regex) {
+			s.records = append(s.records, Record{Key: Key{Kind: kindRegex, Group: c.id, Regex: regex}.AppendTo(nil)})
+		}
+	}
+	c.m.o.Counters.ConsumerRebalances.Add(1)
+	s.put(kindEpoch, "", encodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.topics(c.regexes))))
+	return s.write()
+}
+
+// timeout is called when a timer of a member goes off.
+func (c *consumer) timeout(kind byte, id string) *Write {
+	if kind == regexTimer {
+		return c.resolvePatterns()
+	}
+	m := c.members[id]
+	if m == nil || kind == revocationTimer && m.state != memberUnrevoked {
+		return nil
+	}
+	return c.timedOut(kind, id, m.clientID, c.fence([]*consumerMember{m}))
+}

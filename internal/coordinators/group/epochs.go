@@ -1,0 +1,138 @@
+package group
+
+import "tidemark/internal/kafka/metadata"
+
+// epochs is the common part of the groups for which the coordinator assigns. The group's epoch rises with each change
+// that requires a new target assignment. All their state is in the log: commands produce records, which are replayed.
+type epochs struct {
+	m  *Machine
+	id string
+
+	epoch           int32
+	metadataHash    int64
+	assignmentEpoch int32
+	assignmentMs    int64 // when the target was computed; 0: not known
+	// checked is the metadata to which the hash belongs.
+	checked *metadata.Image
+}
+
+func newEpochs(m *Machine, id string) epochs {
+	// The first epoch needs no target: the assignment interval begins with the first that has topics.
+	return epochs{m: m, id: id, epoch: 1, assignmentEpoch: 1}
+}
+
+func (e *epochs) key(kind int16, member string) []byte {
+	return Key{Kind: kind, Group: e.id, Member: member}.AppendTo(nil)
+}
+
+func (e *epochs) unknownMember(id string) error {
+	return refuse(ErrUnknownMember, "Member %s is not a member of group %s.", id, e.id)
+}
+
+// checkMemberEpoch accepts the epoch of a member that joins, the current one, and an older one if missedAnswer is set.
+func checkMemberEpoch(groupType string, sent, current int32, missedAnswer bool) error {
+	relation := "smaller"
+	switch {
+	case sent == joiningEpoch, sent == current, sent < current && missedAnswer:
+		return nil
+	case sent > current:
+		relation = "greater"
+	}
+	return refuse(ErrFencedMemberEpoch, "The %s group member has a %s member epoch (%d) than the one known by the group "+
+		"coordinator (%d). The member must abandon all its partitions and rejoin.", groupType, relation, sent, current)
+}
+
+// targetIsDue reports whether the group computes a target for an epoch now. It does so when the epoch has risen, but
+// not more often than the assignment interval allows.
+func (e *epochs) targetIsDue(epoch, intervalMs int32) bool {
+	now := e.m.host.NowMs()
+	// If the clock was set back, the last assignment lies in the future and must not hold up the next one.
+	recent := e.assignmentMs != 0 && e.assignmentMs <= now && now < e.assignmentMs+int64(intervalMs)
+	return e.assignmentEpoch < epoch && !recent
+}
+
+func (e *epochs) replayTargetEpoch(value []byte) error {
+	if value == nil {
+		e.assignmentEpoch, e.assignmentMs = -1, 0
+		return nil
+	}
+	epoch, atMs, err := decodeTargetEpoch(value)
+	if err == nil {
+		e.assignmentEpoch, e.assignmentMs = epoch, atMs
+	}
+	return err
+}
+
+// mind sets a member's timer to fire after ms.
+func (e *epochs) mind(kind byte, member string, ms int32) {
+	e.m.host.SetTimer(timerKey(kind, e.id, member), e.m.host.NowMs()+int64(ms))
+}
+
+// retryMs is the delay before a member's removal is retried after a failed write.
+const retryMs = 500
+
+var timeoutReasons = map[byte]string{
+	sessionTimer:     "session timed out",
+	revocationTimer:  "did not revoke partitions in time",
+	classicJoinTimer: "did not join again in time",
+	classicSyncTimer: "did not ask for its assignment in time",
+}
+
+// timedOut notes why a timer removes a member, and sets the timer again if the removal cannot be written.
+func (e *epochs) timedOut(kind byte, member, clientID string, removal *Write) *Write {
+	e.m.log.Info("member is removed", "group", e.id, "member", member, "why", timeoutReasons[kind])
+	e.m.noteDeparture(e.id, clientID, timeoutReasons[kind])
+	removal.stored = func(err error) {
+		if err != nil {
+			e.mind(kind, member, retryMs)
+		}
+	}
+	return removal
+}
+
+// left notes that a member leaves by its own request.
+func (e *epochs) left(member, clientID string) {
+	e.m.log.Info("member leaves", "group", e.id, "member", member)
+	e.m.noteDeparture(e.id, clientID, "left")
+}
+
+// draft collects the records of one command, which hold all its changes to the group.
+type draft struct {
+	of      *epochs
+	records []Record
+	image   *metadata.Image
+	after   []func() // done once the records are appended
+}
+
+// begin starts a command with the given records.
+func (e *epochs) begin(records []Record) draft {
+	return draft{of: e, records: records, image: e.m.o.Image()}
+}
+
+func (d *draft) put(kind int16, member string, value []byte) {
+	d.records = append(d.records, Record{Key: d.of.key(kind, member), Value: value})
+}
+
+// later schedules do to run once the records are appended.
+func (d *draft) later(do func()) { d.after = append(d.after, do) }
+
+// write returns the records of the command, or nil if it changes nothing.
+func (d *draft) write() *Write {
+	w := d.of.m.replayed(d.records)
+	if w == nil {
+		d.appended()
+		return nil
+	}
+	replay := w.apply
+	w.apply = func(base int64) {
+		replay(base)
+		d.appended()
+	}
+	return w
+}
+
+func (d *draft) appended() {
+	for _, do := range d.after {
+		do()
+	}
+}

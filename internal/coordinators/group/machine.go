@@ -1,0 +1,282 @@
+package group
+
+import (
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// Config holds the broker's settings for groups; see Options.Config. Times are in ms.
+type Config struct {
+	MinSessionTimeoutMs     int32 // group.min.session.timeout.ms
+	MaxSessionTimeoutMs     int32 // group.max.session.timeout.ms
+	InitialRebalanceDelayMs int32 // group.initial.rebalance.delay.ms
+	MaxSize                 int32 // group.max.size
+	MetadataMaxBytes        int32 // offset.metadata.max.bytes
+	RetentionMs             int64 // offsets.retention.minutes
+
+	ConsumerMaxSize   int32    // group.consumer.max.size
+	ConsumerAssignors []string // group.consumer.assignors, the default first
+	ConsumerMigration string   // group.consumer.migration.policy, in lower case
+	PatternRefreshMs  int64    // group.consumer.regex.refresh.interval.ms
+
+	ShareMaxSize int32 // group.share.max.size
+	ShareRetryMs int64 // group.share.initialize.retry.interval.ms
+}
+
+// ConsumerConfig holds the settings that a single consumer group can override. Times are in ms.
+type ConsumerConfig struct {
+	SessionTimeoutMs     int32 // consumer.session.timeout.ms
+	HeartbeatIntervalMs  int32 // consumer.heartbeat.interval.ms
+	AssignmentIntervalMs int32 // consumer.assignment.interval.ms
+}
+
+// newMemberJoinTimeoutMs limits how long a new member waits for the rebalance to complete.
+//
+// Kafka: GroupCoordinatorConfig.CLASSIC_GROUP_NEW_MEMBER_JOIN_TIMEOUT_MS.
+const newMemberJoinTimeoutMs = 5 * 60 * 1000
+
+// Host is a machine's interface to the outside.
+type Host interface {
+	// NowMs returns the current time, in ms since 1970.
+	NowMs() int64
+	// SetTimer schedules one call of [Machine.Timeout] with key. It replaces a timer with the same key.
+	SetTimer(key string, atMs int64)
+	// StopTimer cancels the timer of a key.
+	StopTimer(key string)
+}
+
+// Options configures a Machine. All but Logger and Counters are required.
+type Options struct {
+	Config func() Config // returns the current settings
+	// ConsumerConfig returns the settings of a group, with the broker's as defaults.
+	ConsumerConfig func(group string) ConsumerConfig
+	// ShareConfig does the same for a share group, whose keys begin with "share." instead.
+	ShareConfig   func(group string) ConsumerConfig
+	StreamsConfig func(group string) StreamsConfig
+	Image         func() *metadata.Image // the newest metadata
+	// TopicsCreatedAt returns the metadata offset of the latest topic creation.
+	TopicsCreatedAt func() int64
+	NewID           func() string // a random UUID in its usual form of 36 characters
+	NewShortID      func() string // a random UUID in Kafka's form of 22 characters
+	Logger          *slog.Logger  // nil: silent
+	Counters        *Counters
+}
+
+// Machine holds the groups of one partition of __consumer_offsets.
+type Machine struct {
+	o       Options
+	host    Host
+	log     *slog.Logger
+	groups  map[string]group
+	offsets offsetTable
+	pending pendingOffsets
+	hashes  topicHashes
+	viewers map[string]func(topic string) bool // by group, the Visible function of the last member to request patterns
+
+	histories histories
+}
+
+// group is a group, whatever its protocol.
+type group interface {
+	// stateName returns the name of the state in ListGroups.
+	stateName() string
+	// kind returns the name of the protocol in ListGroups.
+	kind() string
+	protocolTypeName() string
+	isEmpty() bool
+	// checkCommit returns an error if c must not commit now. If each is not nil, every partition must pass it too.
+	checkCommit(c *committer) (each commitCheck, err error)
+	// checkFetch returns an error if the member must not fetch offsets.
+	checkFetch(memberID *string, epoch int32) error
+	checkOffsetDelete() error
+	checkDelete() error
+	// subscribes reports whether members are, or may be, subscribed to a topic.
+	subscribes(topic string) bool
+	// retention returns a function that gives the start of an offset's retention, or false if offsets do not expire.
+	retention() (from func(o Offset) int64, ok bool)
+	// tombstones returns the records that delete the group.
+	tombstones() []Record
+	stopTimers()
+	// loaded starts the timers after a load. It may return a write.
+	loaded() *Write
+	// timeout handles one of the group's timers. It may return a write.
+	timeout(kind byte, member string) *Write
+	// size returns the number of members.
+	size() int
+	// fillStatus sets AssignedMs, Subscribed and Members.
+	fillStatus(s *Status)
+	// noteReplayed adds a record to the group's history, after the record was applied.
+	noteReplayed(key Key, atMs int64)
+}
+
+// Record is a key and value for the log; a nil Value is a tombstone.
+type Record struct {
+	Key, Value []byte
+}
+
+// Write holds the records that a command appends as one batch. The caller appends them and calls Apply with the offset
+// of the first record. It calls Stored with nil once they are on all in-sync replicas, or with the error if appending
+// or replication failed. If Apply was not called, Stored gets an error.
+type Write struct {
+	Records []Record
+	apply   func(base int64)
+	stored  func(err error)
+}
+
+// Apply updates the machine after the records were appended.
+func (w *Write) Apply(base int64) {
+	if w.apply != nil {
+		w.apply(base)
+	}
+}
+
+// Stored reports the outcome of the write to the machine.
+func (w *Write) Stored(err error) {
+	if w.stored != nil {
+		w.stored(err)
+	}
+}
+
+// New makes a machine without groups.
+func New(o Options, host Host) *Machine {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Counters == nil {
+		o.Counters = new(Counters)
+	}
+	return &Machine{o: o, host: host, log: o.Logger, groups: map[string]group{}, offsets: offsetTable{},
+		pending: newPendingOffsets(), hashes: topicHashes{}, viewers: map[string]func(string) bool{}}
+}
+
+// Replayed is a record that is passed to a machine. Key and Value are only read during the call.
+type Replayed struct {
+	Offset      int64
+	TimestampMs int64 // 0: just written
+	ProducerID  int64 // of a transactional batch; else -1
+	Key, Value  []byte
+}
+
+// Replay applies one record of the log; a nil value is a tombstone.
+//
+// Errors: ErrUnknownRecord and those of a malformed record; the machine has not changed then, and the caller may go
+// on.
+func (m *Machine) Replay(r Replayed) error {
+	key, err := DecodeKey(r.Key)
+	if err != nil {
+		return err
+	}
+	switch {
+	case key.isOffset():
+		err = m.replayOffset(key, r)
+	case key.Kind == kindClassic:
+		err = m.replayClassic(key.Group, r.Value)
+	default:
+		err = m.replayPart(key, r.Value)
+	}
+	if err != nil {
+		return fmt.Errorf("group %q: %w", key.Group, err)
+	}
+	if g := m.groups[key.Group]; g != nil && !key.isOffset() {
+		g.noteReplayed(key, m.timeOf(r))
+	}
+	return nil
+}
+
+// Loaded ends the loading and starts the members' session timers. Groups above the size limit begin a rebalance, and
+// Loaded returns their writes.
+func (m *Machine) Loaded() []*Write {
+	var writes []*Write
+	for _, id := range sortedKeys(m.groups) {
+		if w := m.groups[id].loaded(); w != nil {
+			writes = append(writes, w)
+		}
+	}
+	return writes
+}
+
+// loaded starts the session timers of all members. A group above the size limit must rebalance.
+func (c *classic) loaded() *Write {
+	for _, one := range c.members {
+		c.expectHeartbeat(one, one.sessionTimeoutMs)
+	}
+	if len(c.members) > int(c.m.o.Config().MaxSize) {
+		return c.prepareRebalance("loaded group is over capacity")
+	}
+	return nil
+}
+
+// Unloaded is the last call. It fails all waiting requests with err.
+func (m *Machine) Unloaded(err error) {
+	for _, g := range m.groups {
+		c, ok := g.(*classic)
+		if !ok {
+			continue
+		}
+		for _, one := range c.members {
+			c.answerJoin(one, JoinResponse{Err: err, MemberID: one.id, Generation: NoGeneration})
+			one.answerSync(SyncResponse{Err: err})
+		}
+	}
+}
+
+// classicGroup returns a classic group, or nil.
+func (m *Machine) classicGroup(id string) *classic {
+	c, _ := m.groups[id].(*classic)
+	return c
+}
+
+// The kinds of timers. A key is the kind, the length of the group id, the group id, and for a member its id.
+const (
+	heartbeatTimer = 'h'
+	joinTimer      = 'j'
+	syncTimer      = 's'
+
+	sessionTimer     = 'S' // of a member of a group that is not classic
+	revocationTimer  = 'R'
+	regexTimer       = 'P' // of a consumer group
+	classicJoinTimer = 'J' // of a member of the classic protocol in a consumer group
+	classicSyncTimer = 'Y'
+	delayTimer       = 'D' // the initial rebalance delay of a streams group
+)
+
+func timerKey(kind byte, group, member string) string {
+	return string(kind) + strconv.Itoa(len(group)) + ":" + group + member
+}
+
+// Timeout is called when a timer goes off.
+func (m *Machine) Timeout(key string) *Write {
+	kind, id, member := splitTimerKey(key)
+	if g := m.groups[id]; g != nil {
+		return g.timeout(kind, member)
+	}
+	return nil
+}
+
+func (c *classic) timeout(kind byte, member string) *Write {
+	switch kind {
+	case heartbeatTimer:
+		return c.heartbeatMissed(member)
+	case joinTimer:
+		return c.joinTimeIsUp()
+	case syncTimer:
+		return c.syncTimeIsUp()
+	}
+	return nil
+}
+
+func splitTimerKey(key string) (kind byte, group, member string) {
+	length, rest, ok := strings.Cut(key, ":")
+	if !ok || len(length) < 2 {
+		return 0, "", ""
+	}
+	n, err := strconv.Atoi(length[1:])
+	if err != nil || n > len(rest) {
+		return 0, "", ""
+	}
+	return length[0], rest[:n], rest[n:]
+}

@@ -1,0 +1,214 @@
+package group
+
+import (
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/wire"
+)
+
+// The ways in which groups may change their protocol while they have members
+// (group.consumer.migration.policy).
+const (
+	MigrateNever  = "disabled"
+	MigrateUp     = "upgrade"
+	MigrateDown   = "downgrade"
+	MigrateEither = "bidirectional"
+)
+
+// upgrade converts a classic group to a consumer group. Its members stay and may keep using the classic protocol. The
+// new group enters the machine only when the records are replayed.
+func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
+	policy := m.o.Config().ConsumerMigration
+	const cannot = "Cannot upgrade classic group %s to consumer group because "
+	switch {
+	case policy != MigrateUp && policy != MigrateEither:
+		return nil, nil, refuse(ErrNotFound, cannot+"online upgrade is disabled.", g.id)
+	case g.protocolType != ConsumerProtocolType:
+		return nil, nil, refuse(ErrNotFound, cannot+"the group does not use the consumer embedded protocol.", g.id)
+	case len(g.members) > int(m.o.Config().ConsumerMaxSize):
+		return nil, nil, refuse(ErrNotFound, cannot+"the group size exceeds the consumer group maximum size.", g.id)
+	}
+	for _, one := range g.members {
+		g.answerJoin(one, JoinResponse{Err: ErrRebalance, MemberID: one.id, Generation: NoGeneration})
+		one.answerSync(SyncResponse{Err: ErrRebalance})
+	}
+	if len(g.members) > 0 && g.protocol == nil {
+		// Kafka: it asks for the protocol that the first rebalance has yet to choose, and fails.
+		return nil, nil, ErrUnexpected
+	}
+	c := newConsumer(m, g.id)
+	c.epoch, c.assignmentEpoch = g.generation, g.generation
+	image := m.o.Image()
+	for _, one := range g.members {
+		next, to, err := g.upgraded(one, image)
+		if err != nil {
+			return nil, nil, err
+		}
+		c.put(next)
+		c.targets[next.id] = to
+	}
+	c.metadataHash = m.hashes.group(image, c.without(nil).topics(nil))
+	m.log.Info("classic group becomes a consumer group", "group", g.id, "members", len(g.members))
+	for _, one := range c.members {
+		c.expectSession(one)
+	}
+	return c, append(g.tombstones(), c.records()...), nil
+}
+
+// upgraded converts a member of a classic group to a member of a consumer group.
+func (g *classic) upgraded(one *member, image *metadata.Image) (*consumerMember, target, error) {
+	const cannot = "Cannot upgrade classic group %s to consumer group because "
+	s, ok := readSubscription(one.metadata(g.protocol), false)
+	if !ok {
+		return nil, nil, refuse(ErrNotFound, cannot+"the embedded consumer protocol is malformed.", g.id)
+	}
+	assigned, ok := readAssignment(one.assignment)
+	if !ok {
+		return nil, nil, refuse(ErrNotFound, cannot+"an unsupported custom assignor is in use. Please refer to the "+
+			"documentation or switch to a default assignor before re-attempting the upgrade.", g.id)
+	}
+	next := newConsumerMember(one.id)
+	next.epoch, next.previousEpoch = g.generation, g.generation
+	next.instanceID, next.rackID = one.instanceID, filled(s.rack)
+	next.clientID, next.clientHost, next.topics = one.clientID, one.clientHost, sortedTopics(s.topics)
+	next.rebalanceTimeoutMs = one.rebalanceTimeoutMs
+	next.classic = &classicMetadata{sessionTimeoutMs: one.sessionTimeoutMs, protocols: one.protocols}
+	to := target{}
+	for _, t := range assigned {
+		if topic := image.Topic(t.topic); topic != nil {
+			to[topic.ID] = slices.Sorted(slices.Values(t.partitions))
+			next.assigned[topic.ID] = map[int32]int32{}
+			for _, p := range t.partitions {
+				next.assigned[topic.ID][p] = g.generation
+			}
+		}
+	}
+	return next, to, nil
+}
+
+// filled turns an empty string into nil.
+func filled(s *string) *string {
+	if s != nil && *s == "" {
+		return nil
+	}
+	return s
+}
+
+// records returns the records that recreate the group.
+func (c *consumer) records() []Record {
+	s := &step{c: c, draft: c.begin(nil)}
+	for _, id := range c.memberIDs() {
+		s.put(kindMember, id, c.members[id].appendTo(nil))
+	}
+	s.put(kindEpoch, "", encodeEpoch(c.epoch, c.metadataHash))
+	for _, id := range c.memberIDs() {
+		s.put(kindTarget, id, encodeTarget(c.targets[id]))
+	}
+	s.put(kindTargetEpoch, "", encodeTargetEpoch(c.assignmentEpoch, c.assignmentMs))
+	for _, id := range c.memberIDs() {
+		s.put(kindCurrent, id, c.members[id].encodeCurrent())
+	}
+	return s.records
+}
+
+// canDowngrade reports whether the group becomes a classic group, because the leaving or replaced members are the last
+// that use the consumer protocol.
+func (c *consumer) canDowngrade(gone []*consumerMember, replaced *consumerMember) bool {
+	if replaced != nil {
+		if replaced.classic != nil {
+			return false
+		}
+		gone = []*consumerMember{replaced}
+	}
+	left := c.without(gone)
+	size := len(left)
+	if replaced != nil {
+		size++
+	}
+	policy := c.m.o.Config().ConsumerMigration
+	return size > 0 && !slices.ContainsFunc(left, func(m *consumerMember) bool { return m.classic == nil }) &&
+		(policy == MigrateDown || policy == MigrateEither) && size <= int(c.m.o.Config().MaxSize)
+}
+
+// downgrade converts a consumer group to a classic group, without the members in gone. If joins is set, it is a static
+// member of the classic protocol and replaces the member with its instance id.
+func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, rebalance bool, before ...Record) *Write {
+	g := newClassic(c.m, c.id)
+	g.state, g.generation = Stable, c.epoch
+	ids := c.memberIDs()
+	for i, id := range ids {
+		m := c.members[id]
+		switch {
+		case slices.Contains(gone, m):
+		case joins != nil && m.instanceID != nil && *m.instanceID == *joins.instanceID:
+			ids[i] = joins.id
+			g.adopt(joins)
+		default:
+			g.adopt(m)
+		}
+	}
+	g.protocol = g.selectProtocol()
+	g.noteSubscriptions()
+	image := c.m.o.Image()
+	assignments := map[string][]byte{}
+	for _, one := range g.members {
+		to := c.targets[one.id]
+		if joins != nil && one.id == joins.id {
+			to = c.lastTarget(joins)
+		}
+		one.assignment = writeAssignment(to.byName(image), one.metadata(g.protocol))
+		assignments[one.id] = one.assignment
+	}
+	records := append(slices.Clone(before), c.tombstonesOf(ids)...)
+	records = append(records, g.record(assignments))
+	return &Write{Records: records, apply: func(int64) {
+		c.stopTimers()
+		c.m.groups[c.id] = g
+		for _, one := range g.members {
+			g.expectHeartbeat(one, one.sessionTimeoutMs)
+		}
+		c.m.log.Info("consumer group becomes a classic group", "group", c.id, "members", len(g.members))
+		if rebalance {
+			g.prepareRebalance("group has become a classic one")
+		}
+	}}
+}
+
+// adopt adds a member of a consumer group to the classic group. The member must use the classic protocol.
+func (g *classic) adopt(m *consumerMember) {
+	g.add(&member{id: m.id, instanceID: m.instanceID, clientID: m.clientID, clientHost: m.clientHost,
+		rebalanceTimeoutMs: m.rebalanceTimeoutMs, sessionTimeoutMs: m.classic.sessionTimeoutMs,
+		protocols: m.classic.protocols}, ConsumerProtocolType, nil)
+}
+
+// byName returns the partitions of a target by the names of their topics.
+func (t target) byName(image *metadata.Image) []topicPartitionsByName {
+	var all []topicPartitionsByName
+	for _, id := range sortedIDs(t) {
+		if topic := image.TopicByID(id); topic != nil {
+			all = append(all, topicPartitionsByName{topic.Name, t[id]})
+		}
+	}
+	return all
+}
+
+// target returns the same partitions without their epochs.
+func (o owned) target() target {
+	t := target{}
+	for _, one := range o.list() {
+		t[one.TopicID] = one.Partitions
+	}
+	return t
+}
+
+// ownedByID replaces topic names with ids and omits topics that do not exist.
+func ownedByID(image *metadata.Image, all []topicPartitionsByName) []OwnedPartitions {
+	has := []OwnedPartitions{}
+	for _, t := range all {
+		if topic := image.Topic(t.topic); topic != nil {
+			has = append(has, OwnedPartitions{TopicID: wire.UUID(topic.ID), Partitions: t.partitions})
+		}
+	}
+	return has
+}

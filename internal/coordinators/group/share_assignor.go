@@ -1,0 +1,108 @@
+package group
+
+import (
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// assign returns the target of each member. If all members have the same subscription, it spreads all partitions
+// together. Otherwise it spreads each topic over its subscribers.
+//
+// Kafka: SimpleAssignor. The numbers of partitions per member and of members per partition are the same.
+func (g *shareGroup) assign(image *metadata.Image, members []*shareMember) []target {
+	targets, topics := make([]target, len(members)), subscribedBy(members)
+	for i := range targets {
+		targets[i] = target{}
+	}
+	together := len(topics)
+	if slices.ContainsFunc(members, func(m *shareMember) bool { return len(m.topics) < len(topics) }) {
+		together = 1
+	}
+	for ; len(topics) > 0; topics = topics[together:] {
+		var had, to []target
+		for i, one := range members {
+			if _, ok := slices.BinarySearch(one.topics, topics[0]); ok {
+				had, to = append(had, g.targets[one.id]), append(to, targets[i])
+			}
+		}
+		partitions := g.assignable(image, topics[:together])
+		for i, readers := range spread(partitions, had) {
+			p := partitions[i]
+			for _, member := range readers {
+				to[member][p.TopicID] = append(to[member][p.TopicID], p.Partition)
+			}
+		}
+	}
+	return targets
+}
+
+// spreading gives every partition the same number of readers: the smallest that leaves no member idle. The members'
+// loads differ by at most one partition. Members and partitions are indices.
+type spreading struct {
+	sharing int     // readers per partition
+	readers [][]int // by partition
+	room    []int   // by member: how many more partitions it takes
+	turn    int     // the member that is asked next
+}
+
+// spread returns the readers of each partition. had holds each member's previous target, of which it keeps what fits.
+func spread(partitions []SharePartition, had []target) [][]int {
+	if len(partitions) == 0 {
+		return nil
+	}
+	ceil := func(a, b int) int { return (a + b - 1) / b }
+	s := spreading{sharing: ceil(len(had), len(partitions)), readers: make([][]int, len(partitions)),
+		room: make([]int, len(had))}
+	total := s.sharing * len(partitions)
+	for i := range had {
+		s.room[i] = ceil(total*(i+1), len(had)) - ceil(total*i, len(had))
+	}
+	for p, partition := range partitions {
+		for member := 0; member < len(had) && len(s.readers[p]) < s.sharing; member++ {
+			if _, ok := slices.BinarySearch(had[member][partition.TopicID], partition.Partition); ok && s.room[member] > 0 {
+				s.give(p, member)
+			}
+		}
+	}
+	for p := range partitions {
+		for len(s.readers[p]) < s.sharing {
+			s.addReader(p)
+		}
+	}
+	return s.readers
+}
+
+func (s *spreading) give(p, member int) {
+	s.readers[p] = append(s.readers[p], member)
+	s.room[member]--
+}
+
+// addReader gives a partition to the next member that has room and does not read it yet.
+func (s *spreading) addReader(p int) {
+	var spare int
+	for range s.room {
+		member := s.turn
+		s.turn = (s.turn + 1) % len(s.room)
+		if s.room[member] == 0 {
+			continue
+		}
+		if !slices.Contains(s.readers[p], member) {
+			s.give(p, member)
+			return
+		}
+		spare = member
+	}
+	// Only readers of p have room. Since partitions are shared, no load exceeds two, and spare reads nothing else. It
+	// takes the place of another member, which moves to p.
+	for _, readers := range s.readers {
+		for i, member := range readers {
+			if !slices.Contains(s.readers[p], member) {
+				readers[i], s.readers[p] = spare, append(s.readers[p], member)
+				s.room[spare]--
+				return
+			}
+		}
+	}
+	panic("group: every member reads a partition that lacks readers")
+}

@@ -1,0 +1,223 @@
+package group
+
+import (
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// ShareHeartbeat is the heartbeat of a member of a share group. A nil field is unchanged since the last heartbeat.
+type ShareHeartbeat struct {
+	Group, MemberID      string
+	Epoch                int32 // 0: joins; -1: leaves
+	RackID               *string
+	ClientID, ClientHost string
+	Topics               []string
+}
+
+// Check returns an error if the fields of the request are inconsistent.
+//
+// Errors: ErrInvalidRequest, with a message.
+func (r *ShareHeartbeat) Check() error {
+	var message string
+	switch {
+	case strings.TrimSpace(r.MemberID) == "":
+		message = "MemberId can't be empty."
+	case strings.TrimSpace(r.Group) == "":
+		message = "GroupId can't be empty."
+	case r.RackID != nil && strings.TrimSpace(*r.RackID) == "":
+		message = "RackId can't be empty."
+	case r.Epoch == joiningEpoch && len(r.Topics) == 0:
+		message = "SubscribedTopicNames must be set in first request."
+	case r.Epoch < leavingEpoch:
+		message = "MemberEpoch is invalid."
+	default:
+		return nil
+	}
+	return &Refusal{Kind: ErrInvalidRequest, Message: message}
+}
+
+// ShareHeartbeat handles a heartbeat. Once the write is stored, the caller carries out the initialization, which is
+// usually empty. A later heartbeat assigns its partitions.
+//
+// Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch.
+func (m *Machine) ShareHeartbeat(r *ShareHeartbeat) (ConsumerAnswer, Initialization, *Write, error) {
+	g, old, err := m.shareMemberFor(r)
+	if err != nil {
+		return ConsumerAnswer{}, Initialization{}, nil, err
+	}
+	if r.Epoch == leavingEpoch {
+		g.left(old.id, old.clientID)
+		return ConsumerAnswer{MemberID: old.id, Epoch: leavingEpoch}, Initialization{}, g.fence(old.id), nil
+	}
+	s := &shareStep{draft: g.begin(nil), g: g, next: *old, config: m.o.ShareConfig(g.id)}
+	s.heartbeat(r, old)
+	s.later(func() { g.mind(sessionTimer, old.id, s.config.SessionTimeoutMs) })
+	answer := ConsumerAnswer{MemberID: old.id, Epoch: s.next.epoch, HeartbeatIntervalMs: s.config.HeartbeatIntervalMs}
+	if answer.Assigned = r.Topics != nil || !old.assigned.same(s.next.assigned); answer.Assigned {
+		for _, id := range sortedIDs(s.next.assigned) {
+			answer.Partitions = append(answer.Partitions, OwnedPartitions{id, s.next.assigned[id]})
+		}
+	}
+	return answer, s.initialization, s.write(), nil
+}
+
+// shareMemberFor finds or creates the group and the member of a heartbeat.
+func (m *Machine) shareMemberFor(r *ShareHeartbeat) (*shareGroup, *shareMember, error) {
+	if r.Epoch > joiningEpoch && m.groups[r.Group] == nil {
+		return nil, nil, refuse(ErrNotFound, "Share group %s not found.", r.Group)
+	}
+	g, err := m.shareFor(r.Group, r.Epoch == joiningEpoch)
+	if err != nil {
+		return nil, nil, err
+	}
+	one, most := g.members[r.MemberID], m.o.Config().ShareMaxSize
+	switch {
+	case one != nil:
+		return g, one, one.checkEpoch(r.Epoch)
+	case r.Epoch != leavingEpoch && len(g.members) >= int(most):
+		return nil, nil, refuse(ErrMaxSize, "The share group has reached its maximum capacity of %d members.", most)
+	case r.Epoch != joiningEpoch:
+		return nil, nil, g.unknownMember(r.MemberID)
+	}
+	return g, g.copyOf(r.MemberID), nil
+}
+
+// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
+func (m *shareMember) checkEpoch(epoch int32) error {
+	const (
+		text = "The share group member has a %s member epoch (%d) than the one known by the group coordinator (%d)"
+		end  = ". The member must abandon all its partitions and rejoin."
+	)
+	switch {
+	case epoch > m.epoch:
+		return refuse(ErrFencedMemberEpoch, text+end, "greater", epoch, m.epoch)
+	case epoch > joiningEpoch && epoch != m.epoch && epoch != m.previousEpoch:
+		return refuse(ErrFencedMemberEpoch, text+", and it does not match the previous member epoch (%d)"+end,
+			"smaller", epoch, m.epoch, m.previousEpoch)
+	}
+	return nil
+}
+
+// fence removes a member.
+func (g *shareGroup) fence(id string) *Write {
+	d := g.begin(nil)
+	d.put(kindShareCurrent, id, nil)
+	d.put(kindShareTarget, id, nil)
+	d.put(kindShareMember, id, nil)
+	d.put(kindShareEpoch, "", encodeShareEpoch(g.epoch+1, g.m.hashes.group(d.image, subscribedBy(g.others(id)))))
+	g.m.o.Counters.ShareRebalances.Add(1)
+	return d.write()
+}
+
+// shareStep is one heartbeat of a member that stays in the group.
+type shareStep struct {
+	draft
+	g              *shareGroup
+	config         ConsumerConfig
+	next           shareMember // the member after the step
+	initialization Initialization
+}
+
+func (s *shareStep) heartbeat(r *ShareHeartbeat, old *shareMember) {
+	g, bump := s.g, s.takeWishes(r, old)
+	if !bump && g.checked == s.image {
+		s.reconcile(g.targets[old.id], g.assignmentEpoch, false)
+		return
+	}
+	members := g.others(old.id)
+	at, _ := slices.BinarySearchFunc(members, old.id, func(m *shareMember, id string) int {
+		return strings.Compare(m.id, id)
+	})
+	members = slices.Insert(members, at, &s.next)
+	topics := subscribedBy(members)
+	epoch, hash := g.epoch, g.m.hashes.group(s.image, topics)
+	bump = bump || hash != g.metadataHash || g.assignmentEpoch >= epoch && g.hasUnassigned(s.image, topics)
+	if bump {
+		epoch++
+		g.m.o.Counters.ShareRebalances.Add(1)
+		s.put(kindShareEpoch, "", encodeShareEpoch(epoch, hash))
+		g.m.log.Info("group has a new epoch", "group", g.id, "epoch", epoch)
+	}
+	if g.targetIsDue(epoch, s.config.AssignmentIntervalMs) {
+		s.reconcile(s.retarget(members, epoch), epoch, bump)
+	} else {
+		s.reconcile(g.targets[old.id], g.assignmentEpoch, bump)
+	}
+	missing, waits := g.missingStates(s.image, topics)
+	s.initialization = g.initialize(&s.draft, epoch, missing)
+	// A settled group skips this work until the metadata or one of its records changes.
+	if g.assignmentEpoch >= epoch && len(missing) == 0 && !waits {
+		g.checked = s.image
+	}
+}
+
+// takeWishes records the member's metadata and reports whether its subscription changed.
+func (s *shareStep) takeWishes(r *ShareHeartbeat, old *shareMember) (changed bool) {
+	next := &s.next
+	next.clientID, next.clientHost = r.ClientID, r.ClientHost
+	if r.RackID != nil {
+		next.rackID = r.RackID
+	}
+	if r.Topics != nil {
+		next.topics = sortedTopics(r.Topics)
+		changed = !slices.Equal(old.topics, next.topics)
+	}
+	if changed || !equalText(old.rackID, next.rackID) || old.clientID != next.clientID ||
+		old.clientHost != next.clientHost {
+		s.put(kindShareMember, next.id, next.encodeWishes())
+	}
+	return changed
+}
+
+// hasUnassigned reports whether the targets miss an initialized partition of the subscribed topics.
+func (g *shareGroup) hasUnassigned(image *metadata.Image, topics []string) bool {
+	assigned := map[SharePartition]bool{}
+	for _, t := range g.targets {
+		for id, partitions := range t {
+			for _, p := range partitions {
+				assigned[SharePartition{id, p}] = true
+			}
+		}
+	}
+	return slices.ContainsFunc(g.assignable(image, topics), func(p SharePartition) bool { return !assigned[p] })
+}
+
+// retarget computes the targets of all members and returns the target of the one that sent the heartbeat.
+func (s *shareStep) retarget(members []*shareMember, epoch int32) (own target) {
+	g := s.g
+	for i, to := range g.assign(s.image, members) {
+		id := members[i].id
+		if had, ok := g.targets[id]; !ok || !had.same(to) {
+			s.put(kindShareTarget, id, encodeTarget(to))
+		}
+		if id == s.next.id {
+			own = to
+		}
+	}
+	s.put(kindShareTargetEpoch, "", encodeTargetEpoch(epoch, g.m.host.NowMs()))
+	return own
+}
+
+// reconcile gives the member its target. An old target can hold topics that the member no longer wants, or that were
+// deleted; it does not get those.
+func (s *shareStep) reconcile(to target, epoch int32, bumped bool) {
+	next := &s.next
+	if next.epoch == epoch && !bumped {
+		return
+	}
+	assigned := target{}
+	for _, name := range next.topics {
+		if t := s.image.Topic(name); t != nil && to[t.ID] != nil {
+			assigned[t.ID] = to[t.ID]
+		}
+	}
+	if next.epoch != epoch {
+		next.previousEpoch, next.epoch = next.epoch, epoch
+	} else if next.assigned.same(assigned) {
+		return
+	}
+	next.assigned = assigned
+	s.put(kindShareCurrent, next.id, next.encodeCurrent())
+}

@@ -1,0 +1,181 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/wire"
+)
+
+// shareStates lists the partitions for which the share coordinator has, or may have, state of a group. Each change is
+// written here before the share coordinator is asked, and again afterwards, so that a crash leaves no state unlisted.
+//
+//	not listed ──▶ initializing ──▶ initialized ──▶ deleting ──▶ not listed
+type shareStates struct {
+	initializing, initialized target
+	deleting                  target // whole topics; the partitions are nil
+	names                     map[wire.UUID]string
+}
+
+// SharePartition is a partition that a share group reads.
+type SharePartition struct {
+	TopicID   wire.UUID
+	Partition int32
+}
+
+// ShareStart is the offset at which a share group begins to read a partition.
+type ShareStart struct {
+	SharePartition
+	Offset int64 // -1: share.auto.offset.reset decides
+}
+
+// Initialization is a task for the share coordinator. The caller reports its outcome to [Machine.Initialized].
+type Initialization struct {
+	Group      string
+	StateEpoch int32
+	Starts     []ShareStart
+}
+
+// edit returns a copy for changing. It shares the slices of partitions, which must be replaced instead of changed.
+func (s *shareStates) edit() *shareStates {
+	if s == nil {
+		return &shareStates{target{}, target{}, target{}, map[wire.UUID]string{}}
+	}
+	return &shareStates{maps.Clone(s.initializing), maps.Clone(s.initialized), maps.Clone(s.deleting),
+		maps.Clone(s.names)}
+}
+
+func (t target) has(p SharePartition) bool {
+	_, ok := slices.BinarySearch(t[p.TopicID], p.Partition)
+	return ok
+}
+
+// add adds partitions, which need not be sorted.
+func (t target) add(more target) {
+	for id, partitions := range more {
+		all := slices.Concat(t[id], partitions)
+		slices.Sort(all)
+		t[id] = slices.Compact(all)
+	}
+}
+
+func (g *shareGroup) putStates(next *shareStates) *Write {
+	return g.m.replayed([]Record{{Key: g.key(kindShareStates, ""), Value: next.encode()}})
+}
+
+// partitionsOf returns the partitions of the named topics that exist.
+func partitionsOf(image *metadata.Image, topics []string) (all []SharePartition) {
+	for _, name := range topics {
+		if t := image.Topic(name); t != nil {
+			for p := range int32(t.NumPartitions()) {
+				all = append(all, SharePartition{t.ID, p})
+			}
+		}
+	}
+	return all
+}
+
+// assignable returns the initialized partitions of topics.
+func (g *shareGroup) assignable(image *metadata.Image, topics []string) []SharePartition {
+	return slices.DeleteFunc(partitionsOf(image, topics), func(p SharePartition) bool {
+		return g.states == nil || !g.states.initialized.has(p)
+	})
+}
+
+// missingStates returns the partitions of topics to initialize now. waits reports whether others are being initialized.
+// Those are tried again after the retry interval, because the coordinator that began the work may be gone.
+func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (missing []ShareStart, waits bool) {
+	ageMs := g.m.host.NowMs() - g.statesMs
+	recent := ageMs >= 0 && ageMs < g.m.o.Config().ShareRetryMs
+	for _, p := range partitionsOf(image, topics) {
+		switch {
+		case g.states != nil && g.states.initialized.has(p):
+		case g.states != nil && g.states.initializing.has(p) && recent:
+			waits = true
+		default:
+			missing = append(missing, ShareStart{p, -1})
+		}
+	}
+	return missing, waits
+}
+
+// initialize lists partitions as initializing.
+func (g *shareGroup) initialize(d *draft, epoch int32, starts []ShareStart) Initialization {
+	if len(starts) == 0 {
+		return Initialization{}
+	}
+	next, added := g.states.edit(), target{}
+	for _, p := range starts {
+		// Without its topic, the share coordinator refuses the partition.
+		if t := d.image.TopicByID(p.TopicID); t != nil {
+			added[t.ID], next.names[t.ID] = append(added[t.ID], p.Partition), t.Name
+			delete(next.deleting, t.ID)
+		}
+	}
+	next.initializing.add(added)
+	d.put(kindShareStates, "", next.encode())
+	return Initialization{g.id, epoch, starts}
+}
+
+// Initialized ends an initialization, with one error for each of its partitions. The next heartbeat tries those that
+// failed again. Partitions whose topic or group was deleted in the meantime stay unlisted.
+func (m *Machine) Initialized(task Initialization, each []error) *Write {
+	g, _ := m.groups[task.Group].(*shareGroup)
+	if g == nil || g.states == nil {
+		return nil
+	}
+	ended, ready := map[SharePartition]bool{}, target{}
+	for i, p := range task.Starts {
+		if !g.states.initializing.has(p.SharePartition) {
+			continue
+		}
+		if ended[p.SharePartition] = true; each[i] == nil {
+			ready[p.TopicID] = append(ready[p.TopicID], p.Partition)
+		}
+	}
+	if len(ended) == 0 {
+		return nil
+	}
+	next := g.states.edit()
+	next.initialized.add(ready)
+	next.initializing = target{}
+	for id, partitions := range g.states.initializing {
+		for _, p := range partitions {
+			if !ended[SharePartition{id, p}] {
+				next.initializing[id] = append(next.initializing[id], p)
+			}
+		}
+	}
+	return g.putStates(next)
+}
+
+// SharedPartitions returns the initialized partitions of a share group, or nil if there is no such group.
+func (m *Machine) SharedPartitions(id string) []DescribedPartitions {
+	if g, _ := m.groups[id].(*shareGroup); g != nil && g.states != nil {
+		return g.states.initialized.described(m.o.Image())
+	}
+	return nil
+}
+
+// AlterShareOffsets moves the start offsets of an empty share group, which it creates if necessary. Once the write is
+// stored, the caller carries out the initialization.
+//
+// Errors: ErrNotFound, ErrNotEmpty.
+func (m *Machine) AlterShareOffsets(id string, starts []ShareStart) (Initialization, *Write, error) {
+	g, err := m.emptyShare(id, true)
+	if err != nil {
+		return Initialization{}, nil, err
+	}
+	d := g.begin(nil)
+	task := g.initialize(&d, g.epoch, starts)
+	return task, d.write(), nil
+}
+
+func (m *Machine) emptyShare(id string, create bool) (*shareGroup, error) {
+	g, err := m.shareFor(id, create)
+	if err != nil {
+		return nil, err
+	}
+	return g, g.checkDelete()
+}

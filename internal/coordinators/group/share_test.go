@@ -1,0 +1,197 @@
+package group
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+func init() {
+	commands["share"] = shareCommand
+	commands["shares"] = func(w *world, a *args) {
+		d, err := w.m.DescribeShares(a.text("group", "g"))
+		w.each(nil, err)
+		if err == nil {
+			w.printf("%s epoch=%d target=%d state of%s", d.State, d.Epoch, d.AssignmentEpoch,
+				showDescribed(w.m.SharedPartitions(a.text("group", "g"))))
+		}
+		for _, m := range d.Members {
+			w.printf("  %s epoch=%d %v has%s", m.ID, m.Epoch, m.Topics, showDescribed(m.Assigned))
+		}
+	}
+	// initialized [fails=PARTITION] reports the outcome of the oldest initialization.
+	commands["initialized"] = func(w *world, a *args) { w.initialized(int32(a.int("fails", -1))) }
+	commands["alter-starts"] = func(w *world, a *args) {
+		var starts []ShareStart
+		for _, t := range a.topics() {
+			for _, p := range t.Partitions {
+				starts = append(starts, ShareStart{SharePartition{topicID(t.Topic), p.Partition}, p.Offset})
+			}
+		}
+		task, write, err := w.m.AlterShareOffsets(a.text("group", "g"), starts)
+		w.begin(task, write, err)
+	}
+	// delete-starts topics=(A,B) [crash] deletes state. With crash, the second step is missing.
+	commands["delete-starts"] = func(w *world, a *args) {
+		all, write, err := w.m.DeleteShareOffsets("g", a.list("topics"))
+		w.each(nil, errors.Join(err, w.write(write)))
+		if w.deletes(all); !a.d.HasArg("crash") {
+			_ = w.write(w.m.ShareOffsetsDeleted("g", all))
+		}
+	}
+	commands["delete-states"] = func(w *world, _ *args) {
+		all, write := w.m.DeleteShareStates("g")
+		_ = w.write(write)
+		w.deletes(all)
+	}
+	// drop-topic NAME [unseen] deletes a topic. With unseen, that happens while the group has no coordinator.
+	commands["drop-topic"] = func(w *world, a *args) { w.dropTopic(a.who(), !a.d.HasArg("unseen")) }
+	// namesake NAME makes a topic with one partition and the id NAME2.
+	commands["namesake"] = func(w *world, a *args) {
+		id := topicID(a.who() + "2")
+		w.replay(metadata.NewDelta(w.image), []metadata.Body{&metadata.TopicRecord{Name: a.who(), TopicID: id},
+			&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}})
+	}
+}
+
+// share WHO [epoch=N] [topics=(A,B)] [rack=R]
+func shareCommand(w *world, a *args) {
+	r := &ShareHeartbeat{Group: a.text("group", "g"), MemberID: a.who(), Epoch: int32(a.int("epoch", 0)),
+		RackID: a.optional("rack"), ClientID: a.who(), ClientHost: "/10.0.0.1", Topics: a.list("topics")}
+	if err := r.Check(); err != nil {
+		w.each(nil, err)
+		return
+	}
+	answer, task, write, err := w.m.ShareHeartbeat(r)
+	if !w.begin(task, write, err) {
+		return
+	}
+	s := fmt.Sprintf("%s is at epoch %d", answer.MemberID, answer.Epoch)
+	if answer.Assigned {
+		s += ", has"
+	}
+	for _, t := range answer.Partitions {
+		s += fmt.Sprintf(" %s%v", nameOf(t.TopicID), t.Partitions)
+	}
+	w.printf("%s", s)
+}
+
+// begin writes the records of a command, queues its initialization, and reports whether the command succeeded.
+func (w *world) begin(task Initialization, write *Write, err error) bool {
+	if w.each(nil, err); err != nil || w.write(write) != nil {
+		return false
+	}
+	for _, p := range task.Starts {
+		w.printf("initialize %s-%d at %d in epoch %d", nameOf(p.TopicID), p.Partition, p.Offset, task.StateEpoch)
+	}
+	if len(task.Starts) > 0 {
+		w.initializations = append(w.initializations, task)
+	}
+	return true
+}
+
+func (w *world) initialized(failingPartition int32) {
+	task := w.initializations[0]
+	w.initializations = w.initializations[1:]
+	each := make([]error, len(task.Starts))
+	for i, p := range task.Starts {
+		if p.Partition == failingPartition {
+			each[i] = errLost
+		}
+	}
+	_ = w.write(w.m.Initialized(task, each))
+}
+
+func (w *world) deletes(all []ShareDeletion) {
+	for _, t := range all {
+		w.printf("delete %s%v%s", t.Topic, t.Partitions, showError(t.Err))
+	}
+}
+
+func (w *world) dropTopic(name string, seen bool) {
+	deleted := []DeletedTopic{{name, w.image.Topic(name).ID}}
+	w.replay(metadata.NewDelta(w.image), []metadata.Body{&metadata.RemoveTopicRecord{TopicID: deleted[0].ID}})
+	for _, id := range w.m.SharesOf(deleted) {
+		if seen {
+			_ = w.write(w.m.ShareTopicsDeleted(id, deleted))
+		}
+	}
+}
+
+// showShareRecord is a record without its group. Hashes and times are left out.
+func showShareRecord(key Key, value []byte) string {
+	name := []string{" member ", " epoch", " target epoch", " target ", " current ", " states"}[key.Kind-kindShareMember]
+	if name += key.Member; value == nil {
+		return name + " tombstone"
+	}
+	g := newShareGroup(newWorld().m, key.Group)
+	if err := g.replay(key, value); err != nil {
+		return name + showError(err)
+	}
+	switch one := g.members[key.Member]; key.Kind {
+	case kindShareMember:
+		return fmt.Sprintf("%s %v rack=%s", name, one.topics, show(one.rackID))
+	case kindShareEpoch:
+		return fmt.Sprint(name, " ", g.epoch)
+	case kindShareTargetEpoch:
+		return fmt.Sprint(name, " ", g.assignmentEpoch)
+	case kindShareTarget:
+		return name + showTarget(g.targets[key.Member])
+	case kindShareCurrent:
+		return fmt.Sprintf("%s epoch=%d from=%d%s", name, one.epoch, one.previousEpoch, showTarget(one.assigned))
+	}
+	return fmt.Sprintf("%s initializing(%s) initialized(%s) deleting(%s)", name,
+		strings.TrimSpace(showTarget(g.states.initializing)), strings.TrimSpace(showTarget(g.states.initialized)),
+		strings.TrimSpace(showTarget(g.states.deleting)))
+}
+
+// spreadOver spreads the partitions of one topic, and checks the result.
+func spreadOver(t *testing.T, count int, had []target) []target {
+	t.Helper()
+	var partitions []SharePartition
+	for p := range int32(count) {
+		partitions = append(partitions, SharePartition{topicID("t"), p})
+	}
+	to, sharing := make([]target, len(had)), (len(had)+count-1)/count
+	for p, readers := range spread(partitions, had) {
+		if distinct := slices.Compact(slices.Sorted(slices.Values(readers))); len(distinct) != sharing {
+			t.Fatalf("%d partitions after %v: partition %d has the readers %v", count, had, p, readers)
+		}
+		for _, member := range readers {
+			to[member] = target{topicID("t"): append(to[member][topicID("t")], int32(p))}
+		}
+	}
+	byLoad := func(a, b target) int { return cmp.Compare(len(a[topicID("t")]), len(b[topicID("t")])) }
+	least, most := slices.MinFunc(to, byLoad)[topicID("t")], slices.MaxFunc(to, byLoad)[topicID("t")]
+	if len(least) == 0 || len(most) > len(least)+1 {
+		t.Fatalf("%d partitions after %v: uneven %v", count, had, to)
+	}
+	return to
+}
+
+// TestSpread tries every previous assignment of four members to three partitions, and then growing groups.
+func TestSpread(t *testing.T) {
+	for bits := range 1 << (4 * 3) {
+		had := make([]target, 4)
+		for i := range 4 * 3 {
+			if bits>>i&1 == 1 {
+				had[i/3] = target{topicID("t"): append(had[i/3][topicID("t")], int32(i%3))}
+			}
+		}
+		spreadOver(t, 3, had)
+	}
+	for count := 1; count <= 12; count++ {
+		var had []target
+		for range 20 {
+			had = spreadOver(t, count, append(had, nil))
+			if again := spreadOver(t, count, had); !slices.EqualFunc(again, had, target.same) {
+				t.Fatalf("%v became %v without a reason", had, again)
+			}
+		}
+	}
+}

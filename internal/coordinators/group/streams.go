@@ -1,0 +1,231 @@
+package group
+
+import (
+	"slices"
+
+	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/kafka/wire"
+)
+
+// StreamsConfig holds the settings of one streams group. Times are in ms.
+type StreamsConfig struct {
+	SessionTimeoutMs        int32 // streams.session.timeout.ms
+	HeartbeatIntervalMs     int32 // streams.heartbeat.interval.ms
+	AssignmentIntervalMs    int32 // streams.assignment.interval.ms
+	InitialRebalanceDelayMs int32 // streams.initial.rebalance.delay.ms
+	StandbyReplicas         int32 // streams.num.standby.replicas
+	MaxSize                 int32 // group.streams.max.size
+}
+
+// streamsGroup is a Kafka Streams application (KIP-1071). It works like a consumer group, but its members own tasks,
+// which package streams derives from the application's topology.
+type streamsGroup struct {
+	epochs
+	topology *streams.Topology
+	readers  map[string]string // the Readers of the topology
+	// validatedEpoch is the epoch of the topology if all its topics were in order at the group's epoch, or else -1.
+	validatedEpoch int32
+	// assignorConfigs are the settings of the assignor at the group's epoch, by key.
+	assignorConfigs []streams.Pair
+	members         map[string]*StreamsMember
+	targets         map[string]streams.Assignment
+	// holders lists the members that have a task in any role, or must still give it up.
+	holders map[streams.Task][]*StreamsMember
+
+	// The log does not store the following fields.
+
+	plan          *streams.Plan // nil until a heartbeat needs it
+	planHash      int64         // of the metadata that the plan was made for
+	delayed       bool          // the initial rebalance delay is running
+	shutdownBy    string        // the first member that asked the application to stop
+	endpointEpoch int32         // rises when a member with an endpoint gets other tasks
+}
+
+// StreamsMember is a member of a streams group. It is not changed once it is in the group.
+type StreamsMember struct {
+	ID                   string
+	InstanceID, RackID   *string
+	ClientID, ClientHost string
+	RebalanceTimeoutMs   int32
+	TopologyEpoch        int32
+	Process              string
+	Endpoint             *Endpoint
+	Tags                 []streams.Pair // by key
+	streams.Progress
+}
+
+// Endpoint is the address at which a member answers interactive queries.
+type Endpoint struct {
+	Host string
+	Port uint16
+}
+
+func newStreamsGroup(m *Machine, id string) *streamsGroup {
+	return &streamsGroup{epochs: newEpochs(m, id), members: map[string]*StreamsMember{},
+		targets: map[string]streams.Assignment{}, holders: map[streams.Task][]*StreamsMember{}}
+}
+
+// copyOf returns a copy of a member for changing, or a new member if the id is unknown.
+func (g *streamsGroup) copyOf(id string) *StreamsMember {
+	next := StreamsMember{ID: id, RebalanceTimeoutMs: -1, TopologyEpoch: -1}
+	next.State = streams.Stable
+	if m := g.members[id]; m != nil {
+		next = *m
+	}
+	return &next
+}
+
+func (g *streamsGroup) kind() string             { return StreamsType }
+func (g *streamsGroup) protocolTypeName() string { return StreamsType }
+func (g *streamsGroup) size() int                { return len(g.members) }
+func (g *streamsGroup) isEmpty() bool            { return len(g.members) == 0 }
+func (g *streamsGroup) yieldsToClassic() bool    { return g.isEmpty() }
+func (g *streamsGroup) checkOffsetDelete() error { return nil }
+
+func (g *streamsGroup) retention() (from func(o Offset) int64, ok bool) { return committedAt, true }
+
+// NotReady is the state of a streams group whose topics are missing or do not fit its topology.
+const NotReady = "NotReady"
+
+func (g *streamsGroup) stateName() string {
+	switch {
+	case g.isEmpty():
+		return "Empty"
+	case g.topology == nil || g.topology.Epoch != g.validatedEpoch:
+		return NotReady
+	case g.epoch > g.assignmentEpoch:
+		return "Assigning"
+	}
+	for _, m := range g.members {
+		if !m.Reached(g.assignmentEpoch) {
+			return "Reconciling"
+		}
+	}
+	return "Stable"
+}
+
+func (g *streamsGroup) checkDelete() error {
+	if !g.isEmpty() {
+		return ErrNotEmpty
+	}
+	return nil
+}
+
+func (g *streamsGroup) subscribes(topic string) bool {
+	_, reads := g.readers[topic]
+	return reads && !g.isEmpty()
+}
+
+// checkCommit lets a member with an older epoch commit for the tasks that it has had since that epoch.
+//
+// Kafka: StreamsGroup.validateOffsetCommit.
+func (g *streamsGroup) checkCommit(by *committer) (each commitCheck, err error) {
+	m, stale := g.members[by.memberID], ErrStaleMemberEpoch
+	if by.transactional {
+		stale = ErrIllegalGeneration
+	}
+	switch {
+	case by.needsNoMember(g):
+		return nil, nil
+	case m == nil:
+		return nil, g.unknownMember(by.memberID)
+	case !by.transactional && by.version < versionWithGroupErrors:
+		return nil, ErrUnsupportedVersion
+	case by.generation == m.Epoch:
+		return nil, nil
+	case by.generation > m.Epoch:
+		return nil, stale
+	}
+	return func(_ wire.UUID, topic string, partition int32) error {
+		subtopology, reads := g.readers[topic]
+		d := streams.Duty{Task: streams.Task{Subtopology: subtopology, Partition: partition}}
+		since, ok := m.Assigned[d]
+		if !ok {
+			since, ok = m.Revoking[d]
+		}
+		if !reads || !ok || by.generation < since {
+			return stale
+		}
+		return nil
+	}, nil
+}
+
+func (g *streamsGroup) checkFetch(memberID *string, epoch int32) error {
+	var id string
+	if memberID != nil {
+		id = *memberID
+	}
+	switch m := g.members[id]; {
+	case memberID == nil && epoch < 0:
+	case m == nil:
+		return g.unknownMember(id)
+	case epoch != m.Epoch:
+		return ErrStaleMemberEpoch
+	}
+	return nil
+}
+
+// tombstones needs no records for members, because only an empty group is deleted.
+func (g *streamsGroup) tombstones() []Record {
+	return []Record{{Key: g.key(kindStreamsTargetEpoch, "")}, {Key: g.key(kindStreamsEpoch, "")},
+		{Key: g.key(kindTopology, "")}}
+}
+
+func (g *streamsGroup) stopTimers() {
+	for id := range g.members {
+		g.forgetMember(id)
+	}
+	g.m.host.StopTimer(timerKey(delayTimer, g.id, ""))
+}
+
+func (g *streamsGroup) forgetMember(id string) {
+	g.m.host.StopTimer(timerKey(sessionTimer, g.id, id))
+	g.m.host.StopTimer(timerKey(revocationTimer, g.id, id))
+}
+
+func (g *streamsGroup) mindRevocation(m *StreamsMember) {
+	if m.State == streams.Unrevoked {
+		g.mind(revocationTimer, m.ID, m.RebalanceTimeoutMs)
+	} else {
+		g.m.host.StopTimer(timerKey(revocationTimer, g.id, m.ID))
+	}
+}
+
+func (g *streamsGroup) loaded() *Write {
+	for id, m := range g.members {
+		g.mind(sessionTimer, id, g.m.o.StreamsConfig(g.id).SessionTimeoutMs)
+		g.mindRevocation(m)
+	}
+	return nil
+}
+
+func (g *streamsGroup) timeout(kind byte, id string) *Write {
+	if kind == delayTimer {
+		return g.delayEnded()
+	}
+	m := g.members[id]
+	if m == nil || kind == revocationTimer && m.State != streams.Unrevoked {
+		return nil
+	}
+	return g.timedOut(kind, id, m.ClientID, g.fence(id))
+}
+
+// fence removes a member, so that the others get its tasks.
+func (g *streamsGroup) fence(id string) *Write {
+	d := g.begin(nil)
+	for _, kind := range []int16{kindStreamsCurrent, kindStreamsTarget, kindStreamsMember} {
+		d.put(kind, id, nil)
+	}
+	g.m.o.Counters.StreamsRebalances.Add(1)
+	d.put(kindStreamsEpoch, "", encodeStreamsEpoch(g.epoch+1, g.metadataHash, g.validatedEpoch, g.assignorConfigs))
+	return d.write()
+}
+
+// isFree reports whether a member may take up a duty. A task is active once, and runs once in each process.
+func (g *streamsGroup) isFree(m *StreamsMember, d streams.Duty) bool {
+	return !slices.ContainsFunc(g.holders[d.Task], func(holder *StreamsMember) bool {
+		_, has := holder.Assigned[d]
+		_, had := holder.Revoking[d]
+		return holder.Process == m.Process || d.Role == streams.Active && (has || had)
+	})
+}

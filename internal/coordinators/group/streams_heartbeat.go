@@ -1,0 +1,288 @@
+package group
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/kafka/metadata"
+)
+
+// StreamsHeartbeat handles a heartbeat that has passed Check. The first member sets the group's topology. The answer
+// holds the tasks that the member may run now, and says what keeps the application from running.
+//
+// Errors: ErrNotFound, ErrMaxSize, ErrUnknownMember, ErrFencedMemberEpoch, ErrInvalidRequest, ErrInvalidTopology.
+func (m *Machine) StreamsHeartbeat(r *StreamsHeartbeat) (StreamsAnswer, *Write, error) {
+	var g *streamsGroup
+	var ends []Record // the tombstones of an empty classic group
+	switch old := m.groups[r.Group].(type) {
+	case *streamsGroup:
+		g = old
+	case nil:
+		if r.Epoch == leavingEpoch {
+			return StreamsAnswer{}, nil, notFound(r.Group)
+		} else if r.Epoch != joiningEpoch {
+			return StreamsAnswer{}, nil, refuse(ErrNotFound, "Streams group %s not found.", r.Group)
+		}
+		g = newStreamsGroup(m, r.Group)
+	default:
+		if r.Epoch != joiningEpoch || old.kind() != ClassicType || !old.isEmpty() {
+			return StreamsAnswer{}, nil, notOfType(r.Group, StreamsType)
+		}
+		g, ends = newStreamsGroup(m, r.Group), old.tombstones()
+	}
+	if r.Epoch != joiningEpoch && g.members[r.MemberID] == nil {
+		return StreamsAnswer{}, nil, g.unknownMember(r.MemberID)
+	}
+	if r.Epoch == leavingEpoch {
+		g.noteShutdown(r)
+		g.left(r.MemberID, g.members[r.MemberID].ClientID)
+		return StreamsAnswer{Epoch: leavingEpoch}, g.fence(r.MemberID), nil
+	}
+	s := &streamsStep{draft: g.begin(ends), g: g, r: r, config: m.o.StreamsConfig(g.id), next: g.copyOf(r.MemberID)}
+	if err := s.heartbeat(); err != nil {
+		return StreamsAnswer{}, nil, err
+	}
+	return s.answer, s.write(), nil
+}
+
+func (g *streamsGroup) noteShutdown(r *StreamsHeartbeat) {
+	if r.Shutdown && g.shutdownBy == "" {
+		g.m.log.Info("member asks its application to shut down", "group", g.id, "member", r.MemberID)
+		g.shutdownBy = r.MemberID
+	}
+}
+
+// streamsStep is one command on a streams group. The first heartbeat of a group works on a g that the machine does not
+// keep: the replay of its records makes the group.
+type streamsStep struct {
+	draft
+	g        *streamsGroup
+	config   StreamsConfig
+	r        *StreamsHeartbeat
+	next     *StreamsMember // the sender after the step
+	topology *streams.Topology
+	answer   StreamsAnswer
+}
+
+func (s *streamsStep) heartbeat() error {
+	g, r := s.g, s.r
+	if g.members[r.MemberID] == nil && len(g.members) >= int(s.config.MaxSize) {
+		return refuse(ErrMaxSize, "The streams group has reached its maximum capacity of %d members.", s.config.MaxSize)
+	}
+	if err := r.checkEpoch(s.next); err != nil {
+		return err
+	}
+	old := *s.next
+	r.update(s.next)
+	value := s.next.encode()
+	changed := !bytes.Equal(value, old.encode())
+	if changed {
+		s.put(kindStreamsMember, r.MemberID, value)
+	}
+	if err := s.takeTopology(); err != nil {
+		return err
+	}
+	if err := s.refreshPlan(); err != nil {
+		return err
+	}
+	if err := s.reconcile(s.aim(s.advance(changed))); err != nil {
+		return err
+	}
+	s.later(func() { g.mind(sessionTimer, r.MemberID, s.config.SessionTimeoutMs) })
+	g.noteShutdown(r)
+	s.finishAnswer(r.Epoch == joiningEpoch || !old.Assigned.Equal(s.next.Assigned))
+	return nil
+}
+
+func (s *streamsStep) report(code int8, format string, args ...any) {
+	s.answer.Statuses = append(s.answer.Statuses, streams.Status{Code: code, Detail: fmt.Sprintf(format, args...)})
+}
+
+// takeTopology stores the topology of the first member. Later members must have the same one, or an older one.
+func (s *streamsStep) takeTopology() error {
+	sent := s.r.Topology
+	switch s.topology = s.g.topology; {
+	case s.topology == nil && sent == nil:
+		return refuse(ErrFencedMemberEpoch, "The streams group has no topology. The member must rejoin.")
+	case s.topology == nil:
+		s.topology = sent
+		s.put(kindTopology, "", encodeTopology(sent))
+	case s.next.TopologyEpoch < s.topology.Epoch:
+		s.report(streams.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
+			s.next.TopologyEpoch, s.topology.Epoch)
+	case sent != nil && !bytes.Equal(encodeTopology(sent.Sorted()), encodeTopology(s.topology.Sorted())):
+		return refuse(ErrInvalidRequest, "Topology updates are not supported yet.")
+	}
+	return nil
+}
+
+func partitionCounter(image *metadata.Image) streams.PartitionCounter {
+	return func(name string) int32 {
+		if t := image.Topic(name); t != nil {
+			return int32(t.NumPartitions())
+		}
+		return 0
+	}
+}
+
+// refreshPlan makes a new plan if the topics of the topology have changed, and checks the member's tasks against it.
+func (s *streamsStep) refreshPlan() error {
+	g := s.g
+	if isNew := g.plan == nil || g.topology == nil; isNew || g.checked != s.image {
+		hash := g.m.hashes.group(s.image, sortedTopics(s.topology.Required()))
+		if isNew || hash != g.planHash {
+			plan, err := s.topology.Plan(partitionCounter(s.image))
+			if err != nil {
+				return invalidTopology(err)
+			}
+			if plan.Obstacle != nil && g.topology != nil {
+				g.m.log.Info("application waits for its topics", "group", g.id, "why", plan.Obstacle.Detail)
+			}
+			g.plan, g.planHash = plan, hash
+		}
+		g.checked = s.image
+	}
+	if g.plan.Obstacle != nil {
+		return nil
+	}
+	return s.r.checkTasks(g.plan)
+}
+
+func itoa(n int32) string { return strconv.Itoa(int(n)) }
+
+// advance raises the group's epoch if a member, a topic or a setting of the assignor has changed. It returns the epoch.
+func (s *streamsStep) advance(memberChanged bool) int32 {
+	g, validated := s.g, int32(notValidated)
+	if g.plan.Obstacle == nil {
+		validated = s.topology.Epoch
+	}
+	configs := []streams.Pair{{Key: "num.standby.replicas", Value: itoa(s.config.StandbyReplicas)}}
+	if !memberChanged && g.planHash == g.metadataHash && validated == g.validatedEpoch &&
+		slices.Equal(configs, g.assignorConfigs) {
+		return g.epoch
+	}
+	g.m.o.Counters.StreamsRebalances.Add(1)
+	g.m.log.Info("group has a new epoch", "group", g.id, "epoch", g.epoch+1)
+	s.put(kindStreamsEpoch, "", encodeStreamsEpoch(g.epoch+1, g.planHash, validated, configs))
+	return g.epoch + 1
+}
+
+// aim returns the member's target and the epoch of that target. A group that was empty first waits for more members.
+func (s *streamsStep) aim(epoch int32) (streams.Assignment, int32) {
+	const delayed = "Assignment delayed due to the configured %s."
+	g := s.g
+	switch {
+	case !g.delayed && g.isEmpty() && s.config.InitialRebalanceDelayMs > 0:
+		s.later(func() {
+			if kept, ok := g.m.groups[g.id].(*streamsGroup); ok {
+				kept.delayed = true
+				kept.mind(delayTimer, "", s.config.InitialRebalanceDelayMs)
+			}
+		})
+		fallthrough
+	case g.delayed:
+		s.report(streams.AssignmentDelayed, delayed, "initial rebalance delay")
+		return nil, g.assignmentEpoch
+	case g.targetIsDue(epoch, s.config.AssignmentIntervalMs):
+		return s.retarget(epoch)[s.next.ID], epoch
+	case g.assignmentEpoch < epoch:
+		s.report(streams.AssignmentDelayed, delayed, "assignment interval")
+	}
+	return g.targets[s.next.ID], g.assignmentEpoch
+}
+
+// delayEnded computes the first targets. Without a plan, or if the write fails, the next heartbeat does that.
+func (g *streamsGroup) delayEnded() *Write {
+	g.delayed = false
+	s := &streamsStep{draft: g.begin(nil), g: g, config: g.m.o.StreamsConfig(g.id)}
+	if !g.isEmpty() && g.plan != nil && g.targetIsDue(g.epoch, s.config.AssignmentIntervalMs) {
+		s.retarget(g.epoch)
+	}
+	return s.write()
+}
+
+// members returns the members after the step: the others by id, and then the sender.
+func (s *streamsStep) members() (all []*StreamsMember) {
+	for _, id := range sortedKeys(s.g.members) {
+		if s.next == nil || id != s.next.ID {
+			all = append(all, s.g.members[id])
+		}
+	}
+	if s.next != nil {
+		all = append(all, s.next)
+	}
+	return all
+}
+
+// retarget computes the targets of all members.
+func (s *streamsStep) retarget(epoch int32) map[string]streams.Assignment {
+	g := s.g
+	var members []streams.Member
+	for _, m := range s.members() {
+		members = append(members, streams.Member{ID: m.ID, Process: m.Process, Had: g.targets[m.ID]})
+	}
+	targets := g.plan.Assign(members, int(s.config.StandbyReplicas))
+	for _, m := range members {
+		if m.Had == nil || !m.Had.Equal(targets[m.ID]) {
+			s.put(kindStreamsTarget, m.ID, encodeStreamsTarget(targets[m.ID]))
+		}
+	}
+	s.put(kindStreamsTargetEpoch, "", encodeTargetEpoch(epoch, g.m.host.NowMs()))
+	return targets
+}
+
+// reconcile moves the member one step to its target.
+func (s *streamsStep) reconcile(target streams.Assignment, epoch int32) error {
+	m := s.next
+	progress, ok := m.Toward(target, epoch, s.r.owned(), func(d streams.Duty) bool { return s.g.isFree(m, d) })
+	if !ok {
+		return refuse(ErrFencedMemberEpoch,
+			"The streams group member is in a unknown state. The member must abandon all its tasks and rejoin.")
+	}
+	if !progress.Equal(m.Progress) {
+		m.Progress = progress
+		s.put(kindStreamsCurrent, m.ID, encodeProgress(progress))
+		s.later(func() { s.g.mindRevocation(m) })
+	}
+	return nil
+}
+
+func (s *streamsStep) finishAnswer(newTasks bool) {
+	g, a := s.g, &s.answer
+	a.Epoch, a.HeartbeatIntervalMs, a.Missing = s.next.Epoch, s.config.HeartbeatIntervalMs, g.plan.Missing
+	// Kafka sends an assignment only once. A member that misses that answer would never run its tasks.
+	if newTasks || s.r.owned().Contradicts(s.next.Assigned) {
+		a.Assigned = s.next.Assigned.List()
+	}
+	if newTasks && s.next.Endpoint != nil {
+		g.endpointEpoch++
+	}
+	if g.endpointEpoch != s.r.EndpointEpoch {
+		a.Endpoints = s.endpoints()
+	}
+	if g.m.groups[g.id] != nil { // a new group starts at 0
+		a.EndpointEpoch = g.endpointEpoch
+	}
+	if g.plan.Obstacle != nil {
+		a.Statuses = append(a.Statuses, *g.plan.Obstacle)
+	}
+	if g.shutdownBy != "" {
+		s.report(streams.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a "+
+			"shutdown for the entire application.", g.shutdownBy)
+	}
+}
+
+func (s *streamsStep) endpoints() []EndpointPartitions {
+	all, count := []EndpointPartitions{}, partitionCounter(s.image)
+	for _, m := range s.members() {
+		if m.Endpoint != nil {
+			tasks := m.Assigned.List()
+			all = append(all, EndpointPartitions{*m.Endpoint, s.topology.Inputs(tasks[streams.Active], count),
+				s.topology.Inputs(tasks[streams.Standby], count)})
+		}
+	}
+	return all
+}

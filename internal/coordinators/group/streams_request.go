@@ -1,0 +1,177 @@
+package group
+
+import (
+	"slices"
+	"strings"
+
+	"tidemark/internal/coordinators/streams"
+)
+
+// StreamsHeartbeat is the heartbeat of a member of a streams group. A nil field is unchanged since the last heartbeat.
+type StreamsHeartbeat struct {
+	Group, MemberID      string
+	Epoch                int32 // 0: joins; -1: leaves
+	EndpointEpoch        int32 // of the endpoints that the member knows
+	InstanceID, RackID   *string
+	ClientID, ClientHost string
+	RebalanceTimeoutMs   int32 // -1: not changed
+	Topology             *streams.Topology
+	Owned                streams.Listing
+	Process              *string
+	Endpoint             *Endpoint
+	Tags                 []streams.Pair
+	// HasOffsets and HasEndOffsets are set if the member reports how far its tasks have come.
+	HasOffsets, HasEndOffsets bool
+	Shutdown                  bool // asks all members to stop
+}
+
+// StreamsAnswer is the answer to a heartbeat.
+type StreamsAnswer struct {
+	Epoch               int32
+	HeartbeatIntervalMs int32
+	Statuses            []streams.Status
+	Assigned            streams.Listing // its lists are nil if the member knows them
+	EndpointEpoch       int32
+	Endpoints           []EndpointPartitions // nil if the member knows them
+	// Missing holds the internal topics that the caller should create. It must not be changed.
+	Missing []streams.InternalTopic
+}
+
+// EndpointPartitions says for which partitions a member answers interactive queries.
+type EndpointPartitions struct {
+	Endpoint
+	Active, Standby []streams.Partitions
+}
+
+// Check returns an error if the request is inconsistent, or asks for something that Kafka 4.3 does not offer.
+//
+// Errors: ErrInvalidRequest and ErrInvalidTopology, with messages.
+func (r *StreamsHeartbeat) Check() error {
+	fault := r.unsupported()
+	if fault == "" {
+		fault = r.inconsistent()
+	}
+	switch {
+	case fault != "":
+		return refuse(ErrInvalidRequest, "%s", fault)
+	case r.Topology != nil:
+		return invalidTopology(r.Topology.Check())
+	}
+	return nil
+}
+
+func invalidTopology(err error) error {
+	if err == nil {
+		return nil
+	}
+	return refuse(ErrInvalidTopology, "%s", err)
+}
+
+func (r *StreamsHeartbeat) unsupported() string {
+	hasPatterns := func(s streams.Subtopology) bool { return len(s.Patterns) > 0 }
+	switch {
+	case r.InstanceID != nil:
+		return "Static membership is not yet supported."
+	case r.HasOffsets:
+		return "TaskOffsets are not supported yet."
+	case r.HasEndOffsets:
+		return "TaskEndOffsets are not supported yet."
+	case len(r.Owned[streams.Warmup]) > 0:
+		return "WarmupTasks are not supported yet."
+	case r.Topology != nil && slices.ContainsFunc(r.Topology.Subtopologies, hasPatterns):
+		return "Regular expressions for source topics are not supported yet."
+	}
+	return ""
+}
+
+func (r *StreamsHeartbeat) inconsistent() string {
+	joins, sent := r.Epoch == joiningEpoch, 0
+	switch {
+	case strings.TrimSpace(r.MemberID) == "":
+		return "MemberId can't be empty."
+	case strings.TrimSpace(r.Group) == "":
+		return "GroupId can't be empty."
+	case r.RackID != nil && strings.TrimSpace(*r.RackID) == "":
+		return "RackId can't be empty."
+	case joins && r.RebalanceTimeoutMs == -1:
+		return "RebalanceTimeoutMs must be provided in first request."
+	case r.Epoch == staticLeaveEpoch:
+		return "InstanceId can't be null."
+	case r.Epoch < staticLeaveEpoch:
+		return "MemberEpoch is " + itoa(r.Epoch) + ", but must be greater than or equal to -2."
+	}
+	for role, name := range []string{"Active", "Standby", "Warmup"} {
+		if joins && (r.Owned[role] == nil || len(r.Owned[role]) > 0) {
+			return name + "Tasks must be empty when (re-)joining."
+		}
+		if r.Owned[role] != nil {
+			sent++
+		}
+	}
+	switch {
+	case joins && r.Topology == nil:
+		return "Topology must be non-null when (re-)joining."
+	case sent > 0 && sent < len(r.Owned):
+		return "If one task-type is non-null, all must be non-null."
+	case !joins && r.Topology != nil:
+		return "Topology can only be provided when (re-)joining."
+	case len(streams.HashOrder(r.Tags)) < len(r.Tags):
+		return "ClientTags must not have a key twice."
+	}
+	return ""
+}
+
+// owned returns the duties that the member reports, or nil.
+func (r *StreamsHeartbeat) owned() *streams.Listing {
+	if r.Owned[streams.Active] == nil {
+		return nil
+	}
+	return &r.Owned
+}
+
+// update copies the fields that the request sets into m.
+func (r *StreamsHeartbeat) update(m *StreamsMember) {
+	m.ClientID, m.ClientHost = r.ClientID, r.ClientHost
+	if r.RackID != nil {
+		m.RackID = r.RackID
+	}
+	if r.RebalanceTimeoutMs != -1 {
+		m.RebalanceTimeoutMs = r.RebalanceTimeoutMs
+	}
+	if r.Topology != nil {
+		m.TopologyEpoch = r.Topology.Epoch
+	}
+	if r.Process != nil {
+		m.Process = *r.Process
+	}
+	if r.Endpoint != nil {
+		m.Endpoint = r.Endpoint
+	}
+	if r.Tags != nil {
+		m.Tags = slices.Clone(r.Tags)
+		slices.SortFunc(m.Tags, func(a, b streams.Pair) int { return strings.Compare(a.Key, b.Key) })
+	}
+}
+
+// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
+func (r *StreamsHeartbeat) checkEpoch(m *StreamsMember) error {
+	return checkMemberEpoch(StreamsType, r.Epoch, m.Epoch,
+		r.Epoch == m.PreviousEpoch && r.owned().Within(m.Assigned))
+}
+
+// checkTasks returns an error if the member reports a task that the plan does not have.
+func (r *StreamsHeartbeat) checkTasks(plan *streams.Plan) error {
+	for _, tasks := range slices.Concat(r.Owned[:]...) {
+		n := plan.Tasks(tasks.Subtopology)
+		if n == 0 {
+			return refuse(ErrInvalidRequest, "Subtopology %s does not exist in the topology.", tasks.Subtopology)
+		}
+		for _, p := range tasks.Partitions {
+			if p < 0 || p >= n {
+				return refuse(ErrInvalidRequest, "Task %d for subtopology %s is invalid. Number of tasks for this "+
+					"subtopology: %d", p, tasks.Subtopology, n)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tidemark/internal/coordinators/streams"
+)
+
+func init() {
+	commands["stream"] = streamCommand
+	commands["streams"] = func(w *world, a *args) { w.printf("%s", w.showStreams(a.text("group", "g"))) }
+	commands["set-streams"] = func(w *world, a *args) {
+		c := &w.streams
+		for name, value := range map[string]*int32{"delay": &c.InitialRebalanceDelayMs, "size": &c.MaxSize,
+			"interval": &c.AssignmentIntervalMs, "standbys": &c.StandbyReplicas} {
+			*value = int32(a.int(name, int64(*value)))
+		}
+	}
+}
+
+// stream WHO [epoch=N] [reads=(A,B)] [store=TOPIC] [topology=EPOCH] [process=P] [host=H] [endpoints=EPOCH]
+// [active=(0,1)] [standby=(2)] [shutdown]
+//
+// The topology has one subtopology. A member joins at epoch 0.
+func streamCommand(w *world, a *args) {
+	r := &StreamsHeartbeat{Group: a.text("group", "g"), MemberID: a.who(), Epoch: int32(a.int("epoch", 0)),
+		ClientID: a.who(), RebalanceTimeoutMs: -1, EndpointEpoch: int32(a.int("endpoints", 0)),
+		Shutdown: a.d.HasArg("shutdown")}
+	if r.Epoch == joiningEpoch {
+		s := streams.Subtopology{ID: "0", Sources: strings.Split(a.text("reads", "t"), ",")}
+		for _, name := range a.list("store") {
+			s.Changelogs = append(s.Changelogs, streams.InternalTopic{Name: name})
+		}
+		r.Topology = &streams.Topology{Epoch: int32(a.int("topology", 0)), Subtopologies: []streams.Subtopology{s}}
+		r.RebalanceTimeoutMs, r.Process = 10_000, new(a.text("process", a.who()))
+	}
+	if r.Epoch == joiningEpoch || a.d.HasArg("active") {
+		has := streams.Assignment{}
+		for role, name := range []string{"active", "standby"} {
+			for _, p := range a.list(name) {
+				n, _ := strconv.Atoi(p)
+				has[streams.Duty{Task: streams.Task{Subtopology: "0", Partition: int32(n)}, Role: streams.Role(role)}] = 0
+			}
+		}
+		r.Owned = has.List()
+	}
+	if host := a.optional("host"); host != nil {
+		r.Endpoint = &Endpoint{*host, 80}
+	}
+	answer, err := w.stream(r)
+	if err != nil {
+		w.printf("%s: %v", a.who(), err)
+		return
+	}
+	w.printf("%s: epoch %d%s", a.who(), answer.Epoch, showListing(answer.Assigned))
+	for _, s := range answer.Statuses {
+		w.printf("  status %d: %s", s.Code, s.Detail)
+	}
+	for _, t := range answer.Missing {
+		w.printf("  create %s with %d partitions", t.Name, t.Partitions)
+	}
+	if answer.Endpoints != nil {
+		w.printf("  endpoints %d: %v", answer.EndpointEpoch, answer.Endpoints)
+	}
+}
+
+func (w *world) stream(r *StreamsHeartbeat) (StreamsAnswer, error) {
+	if err := r.Check(); err != nil {
+		return StreamsAnswer{}, err
+	}
+	answer, one, err := w.m.StreamsHeartbeat(r)
+	if err != nil {
+		return answer, err
+	}
+	return answer, w.write(one)
+}
+
+func showListing(l streams.Listing) (s string) {
+	for role, name := range []string{"active", "standby", "warmup"} {
+		for _, tasks := range l[role] {
+			s += fmt.Sprintf(" %s %s%v", name, tasks.Subtopology, tasks.Partitions)
+		}
+	}
+	return s
+}
+
+func showProgress(p streams.Progress) string {
+	s := fmt.Sprintf(" epoch=%d from=%d %s%s", p.Epoch, p.PreviousEpoch,
+		[]string{"", "stable", "unrevoked", "unreleased"}[p.State], showListing(p.Assigned.List()))
+	if len(p.Revoking) > 0 {
+		s += " gives up" + showListing(p.Revoking.List())
+	}
+	return s
+}
+
+// showStreamsRecord is a record without its group. Hashes and times are left out.
+func showStreamsRecord(key Key, value []byte) string {
+	name := map[int16]string{kindStreamsEpoch: " epoch", kindStreamsMember: " member", kindTopology: " topology",
+		kindStreamsTargetEpoch: " target epoch", kindStreamsTarget: " target", kindStreamsCurrent: " current"}[key.Kind]
+	if name += strings.TrimRight(" "+key.Member, " "); value == nil {
+		return name + " tombstone"
+	}
+	r, f, _ := valueReader(value)
+	switch key.Kind {
+	case kindStreamsEpoch:
+		epoch, _, validated, configs := f.streamsEpoch()
+		name += fmt.Sprintf(" %d validated=%d %v", epoch, validated, configs)
+	case kindStreamsMember:
+		var m StreamsMember
+		f.streamsMember(&m)
+		name += " process=" + m.Process
+	case kindTopology:
+		name += fmt.Sprint(" ", f.topology().Topics())
+	case kindStreamsTargetEpoch:
+		name += fmt.Sprint(" ", r.Int32())
+	case kindStreamsTarget:
+		name += showListing(f.assignment(0).List())
+	case kindStreamsCurrent:
+		name += showProgress(f.progress())
+	}
+	return name + showError(r.Err())
+}
+
+func (w *world) showStreams(id string) string {
+	d, err := w.m.DescribeStreams(id)
+	if err != nil {
+		return err.Error()
+	}
+	s := fmt.Sprintf("%s epoch=%d target=%d", d.State, d.Epoch, d.AssignmentEpoch)
+	for _, m := range d.Members {
+		s += fmt.Sprintf("\n  %s in %s%s, target:%s", m.ID, m.Process, showProgress(m.Progress), showListing(m.Target.List()))
+	}
+	return s
+}
+
+// keepLastRecords compacts the first n records of the log.
+func (w *world) keepLastRecords(n int, dropTombstones bool) {
+	last := map[string]int64{}
+	for i := range w.log {
+		w.log[i].Offset = int64(i)
+		if i < n {
+			last[string(w.log[i].Key)] = int64(i)
+		}
+	}
+	w.log = slices.DeleteFunc(w.log, func(r Replayed) bool {
+		return r.Offset < int64(n) && (last[string(r.Key)] != r.Offset || dropTombstones && r.Value == nil)
+	})
+}

@@ -1,0 +1,218 @@
+package group
+
+import (
+	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/kafka/wire"
+)
+
+// The values of a streams group's records are of version 0, which is flexible. All strings and arrays are compact, and
+// each structure ends with its tags.
+const (
+	tagValidatedEpoch  = 0
+	tagAssignorConfigs = 1
+	notValidated       = -1
+	absentStruct       = -1
+	presentStruct      = 1
+)
+
+// encodeStreamsEpoch makes the value of a group's epoch:
+//
+//	int16 0 | int32 epoch | int64 hash of the topics' metadata | tag 0: int32 validated topology epoch
+//	| tag 1: [] { STRING key, STRING value } of the assignor
+func encodeStreamsEpoch(epoch int32, hash int64, validated int32, configs []streams.Pair) []byte {
+	tags := []wire.Tag{{Tag: tagValidatedEpoch, Data: wire.AppendInt32(nil, validated)},
+		{Tag: tagAssignorConfigs, Data: appendPairs(nil, configs)}}
+	if validated == notValidated {
+		tags = tags[1:]
+	}
+	return wire.AppendTags(wire.AppendInt64(wire.AppendInt32(newValue(), epoch), hash), tags...)
+}
+
+func (f framing) streamsEpoch() (epoch int32, hash int64, validated int32, configs []streams.Pair) {
+	epoch, hash, validated = f.r.Int32(), f.r.Int64(), notValidated
+	f.r.Tags(func(tag uint32, data []byte) {
+		switch r := wire.NewReader(data); tag {
+		case tagValidatedEpoch:
+			validated = r.Int32()
+		case tagAssignorConfigs:
+			configs = newFraming(r, true).pairs()
+		}
+	})
+	return epoch, hash, validated, configs
+}
+
+func appendPairs(b []byte, pairs []streams.Pair) []byte {
+	b = wire.AppendCompactArrayLen(b, len(pairs))
+	for _, p := range pairs {
+		b = wire.AppendTags(wire.AppendCompactString(wire.AppendCompactString(b, p.Key), p.Value))
+	}
+	return b
+}
+
+// each calls read for every structure of an array, and skips its tags.
+func (f framing) each(read func()) {
+	for n := f.length(1); n > 0 && f.r.Err() == nil; n-- {
+		read()
+		f.tags()
+	}
+}
+
+func (f framing) pairs() (all []streams.Pair) {
+	f.each(func() { all = append(all, streams.Pair{Key: f.text(), Value: f.text()}) })
+	return all
+}
+
+// encode makes the value of a member's metadata record:
+//
+//	int16 0 | STRING? instance id | STRING? rack | STRING client id | STRING client host | int32 rebalance time-out ms
+//	| int32 topology epoch | STRING process | int8 -1, or 1 and { STRING host, uint16 port }
+//	| [] { STRING key, STRING value }
+func (m *StreamsMember) encode() []byte {
+	b := wire.AppendCompactNullableString(wire.AppendCompactNullableString(newValue(), m.InstanceID), m.RackID)
+	b = wire.AppendCompactString(wire.AppendCompactString(b, m.ClientID), m.ClientHost)
+	b = wire.AppendInt32(wire.AppendInt32(b, m.RebalanceTimeoutMs), m.TopologyEpoch)
+	b = wire.AppendCompactString(b, m.Process)
+	if m.Endpoint == nil {
+		b = wire.AppendInt8(b, absentStruct)
+	} else {
+		b = wire.AppendCompactString(wire.AppendInt8(b, presentStruct), m.Endpoint.Host)
+		b = wire.AppendTags(wire.AppendUint16(b, m.Endpoint.Port))
+	}
+	return wire.AppendTags(appendPairs(b, m.Tags))
+}
+
+func (f framing) streamsMember(m *StreamsMember) {
+	m.InstanceID, m.RackID, m.ClientID, m.ClientHost = f.textOrNil(), f.textOrNil(), f.text(), f.text()
+	m.RebalanceTimeoutMs, m.TopologyEpoch, m.Process, m.Endpoint = f.r.Int32(), f.r.Int32(), f.text(), nil
+	if f.r.Int8() >= 0 {
+		m.Endpoint = &Endpoint{f.text(), f.r.Uint16()}
+		f.tags()
+	}
+	m.Tags = f.pairs()
+}
+
+// appendAssignment appends, for each role:
+//
+//	[] { STRING subtopology, [] int32 partition, of active tasks if withEpochs: tag 0: [] int32 epoch }
+func appendAssignment(b []byte, a streams.Assignment, withEpochs bool) []byte {
+	for role, list := range a.List() {
+		b = wire.AppendCompactArrayLen(b, len(list))
+		for _, tasks := range list {
+			b = appendPartitions(wire.AppendCompactString(b, tasks.Subtopology), tasks.Partitions)
+			if !withEpochs || streams.Role(role) != streams.Active {
+				b = wire.AppendTags(b)
+				continue
+			}
+			var epochs []int32
+			for _, p := range tasks.Partitions {
+				epochs = append(epochs, a[streams.Duty{Task: streams.Task{Subtopology: tasks.Subtopology, Partition: p}}])
+			}
+			b = wire.AppendTags(b, wire.Tag{Tag: tagAssignmentEpochs, Data: appendPartitions(nil, epochs)})
+		}
+	}
+	return b
+}
+
+// assignment gives the epoch since to active tasks that have none of their own.
+func (f framing) assignment(since int32) streams.Assignment {
+	a := streams.Assignment{}
+	for role := range streams.Roles {
+		for n := f.length(1); n > 0 && f.r.Err() == nil; n-- {
+			subtopology, partitions, epochs := f.text(), readPartitions(f.r, f), readEpochs(f.r)
+			for i, p := range partitions {
+				d := streams.Duty{Task: streams.Task{Subtopology: subtopology, Partition: p}, Role: role}
+				switch {
+				case role != streams.Active:
+					a[d] = 0
+				case len(epochs) == len(partitions):
+					a[d] = epochs[i]
+				default:
+					a[d] = since
+				}
+			}
+		}
+	}
+	return a
+}
+
+func encodeStreamsTarget(a streams.Assignment) []byte {
+	return wire.AppendTags(appendAssignment(newValue(), a, false))
+}
+
+// encodeProgress makes the value of a member's current assignment:
+//
+//	int16 0 | int32 member epoch | int32 previous one | int8 state | its assignment | what it must give up
+func encodeProgress(p streams.Progress) []byte {
+	b := wire.AppendInt8(wire.AppendInt32(wire.AppendInt32(newValue(), p.Epoch), p.PreviousEpoch), p.State)
+	return wire.AppendTags(appendAssignment(appendAssignment(b, p.Assigned, true), p.Revoking, true))
+}
+
+func (f framing) progress() streams.Progress {
+	p := streams.Progress{Epoch: f.r.Int32(), PreviousEpoch: f.r.Int32(), State: f.r.Int8()}
+	p.Assigned, p.Revoking = f.assignment(p.Epoch), f.assignment(p.Epoch)
+	return p
+}
+
+// encodeTopology makes the value of a group's topology:
+//
+//	int16 0 | int32 epoch | [] { STRING id, [] STRING source, [] STRING pattern, [] changelog topic, [] STRING sink,
+//	  [] repartition topic, [] { three times [] int16 index } }
+//
+// A topic is { STRING name, int32 partitions, int16 replication factor, [] { STRING key, STRING value } }.
+func encodeTopology(t *streams.Topology) []byte {
+	b := wire.AppendCompactArrayLen(wire.AppendInt32(newValue(), t.Epoch), len(t.Subtopologies))
+	for _, s := range t.Subtopologies {
+		b = appendTopics(appendTopics(wire.AppendCompactString(b, s.ID), s.Sources), s.Patterns)
+		b = appendInternalTopics(appendTopics(appendInternalTopics(b, s.Changelogs), s.Sinks), s.Repartitions)
+		b = wire.AppendCompactArrayLen(b, len(s.Copartitions))
+		for _, c := range s.Copartitions {
+			for _, indexes := range [][]int16{c.Sources, c.Patterns, c.Repartitions} {
+				b = wire.AppendCompactArrayLen(b, len(indexes))
+				for _, i := range indexes {
+					b = wire.AppendInt16(b, i)
+				}
+			}
+			b = wire.AppendTags(b)
+		}
+		b = wire.AppendTags(b)
+	}
+	return wire.AppendTags(b)
+}
+
+func appendInternalTopics(b []byte, topics []streams.InternalTopic) []byte {
+	b = wire.AppendCompactArrayLen(b, len(topics))
+	for _, t := range topics {
+		b = wire.AppendInt16(wire.AppendInt32(wire.AppendCompactString(b, t.Name), t.Partitions), t.ReplicationFactor)
+		b = wire.AppendTags(appendPairs(b, t.Configs))
+	}
+	return b
+}
+
+func (f framing) topology() *streams.Topology {
+	t := &streams.Topology{Epoch: f.r.Int32()}
+	f.each(func() {
+		s := streams.Subtopology{ID: f.text(), Sources: f.texts(), Patterns: f.texts(), Changelogs: f.internalTopics(),
+			Sinks: f.texts(), Repartitions: f.internalTopics()}
+		f.each(func() {
+			s.Copartitions = append(s.Copartitions,
+				streams.Copartition{Sources: f.indexes(), Patterns: f.indexes(), Repartitions: f.indexes()})
+		})
+		t.Subtopologies = append(t.Subtopologies, s)
+	})
+	return t
+}
+
+func (f framing) internalTopics() (all []streams.InternalTopic) {
+	f.each(func() {
+		all = append(all, streams.InternalTopic{Name: f.text(), Partitions: f.r.Int32(), ReplicationFactor: f.r.Int16(),
+			Configs: f.pairs()})
+	})
+	return all
+}
+
+func (f framing) indexes() (all []int16) {
+	for range max(0, f.length(2)) {
+		all = append(all, f.r.Int16())
+	}
+	return all
+}

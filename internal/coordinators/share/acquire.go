@@ -1,0 +1,214 @@
+package share
+
+import (
+	"slices"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// Demand describes the records that a member asks for.
+type Demand struct {
+	Member     string
+	MaxRecords int64
+	// Exact makes MaxRecords a strict limit (record_limit). Otherwise the member gets whole batches (batch_optimized).
+	Exact bool
+	// LotSize is the number of records after which the next batch begins a new lot. Exact ignores it.
+	LotSize int64
+}
+
+// Range is a range of acquired records.
+type Range struct {
+	First, Last int64
+	Count       int16 // of deliveries, including this one
+}
+
+// acquisition is the state of one call of Acquire.
+type acquisition struct {
+	Demand
+	p       *Partition
+	read    *Read
+	limit   int16 // of deliveries
+	expires int64
+	left    int64 // how many more records the member may get
+	ranges  []Range
+}
+
+// Acquire locks available records of a read for a member, and returns them in ascending order. The ranges can include
+// offsets without a record for the member, such as markers; it acknowledges those as gaps.
+func (p *Partition) Acquire(d Demand, read *Read, c Config, nowMs int64) []Range {
+	if d.MaxRecords <= 0 || read.reach(p.start) < p.start {
+		return nil
+	}
+	end, ceiling := p.end(), int64(never)
+	a := acquisition{Demand: d, p: p, read: read, limit: c.DeliveryLimit, expires: nowMs + c.LockMs,
+		left: min(d.MaxRecords, c.MaxInFlight-(end-p.start))}
+	if a.left <= 0 { // only records that are in flight already
+		a.left, ceiling = min(d.MaxRecords, end-read.Offset), end-1
+	}
+	base := read.batches[0].First
+	if read.Offset < base { // compaction has removed these
+		p.archive(read.Offset, base-1, sharestate.Available)
+		if p.unseen = max(p.unseen, base); p.unseen >= end {
+			p.unseen = never
+		}
+	}
+	a.walk(base, ceiling)
+	if n := len(a.ranges); n > 0 && p.unseen != never {
+		if p.unseen = a.ranges[n-1].Last + 1; p.unseen >= end {
+			p.unseen = never
+		}
+	}
+	return a.withoutAborted()
+}
+
+// walk takes records from the lots and the holes between base and ceiling.
+func (a *acquisition) walk(base, ceiling int64) {
+	p := a.p
+	at := max(base, p.start)
+	for i := p.find(at); a.left > 0; i++ {
+		if i == len(p.lots) {
+			a.takeNew(i, at, ceiling)
+			return
+		}
+		i += a.takeNew(i, max(at, p.unseen), p.lots[i].first-1)
+		l := &p.lots[i]
+		if a.left <= 0 || a.read.reach(l.first) < l.first {
+			return
+		}
+		a.takeAgain(l, base, a.read.reach(l.last))
+		at = l.last + 1
+	}
+}
+
+// takeNew acquires records from first to at most last that are in no lot. It inserts their lots at index i, and returns
+// how many these are.
+func (a *acquisition) takeNew(i int, first, last int64) int {
+	if first > last || a.read.reach(first) < first {
+		return 0
+	}
+	last = min(last, a.read.roundUp(first+a.left-1))
+	if i == 0 {
+		a.p.start = first // the log has no record before it
+	}
+	var lots []lot
+	add := func(upTo int64) {
+		lots = append(lots, newLot(run{first: first, last: upTo, delivery: sharestate.Available}))
+		first = upTo + 1
+	}
+	for _, b := range a.read.batches {
+		if !a.Exact && b.First <= last && b.First-first >= max(a.LotSize, 1) {
+			add(b.First - 1)
+		}
+	}
+	add(last)
+	for j := range lots {
+		l := &lots[j]
+		if a.Exact && l.runs[0].size() > a.left {
+			l.cut(l.first + a.left)
+			l.split = true
+		}
+		a.lock(&l.runs[0], false)
+	}
+	a.p.lots = slices.Insert(a.p.lots, i, lots...)
+	return len(lots)
+}
+
+// lock gives a run to the member. joins lets it extend the previous range.
+func (a *acquisition) lock(r *run, joins bool) {
+	r.delivery, r.member, r.expires = sharestate.Acquired, a.Member, a.expires
+	r.count++
+	a.left -= r.size()
+	if n := len(a.ranges) - 1; joins && a.ranges[n].Last+1 == r.first && a.ranges[n].Count == r.count {
+		a.ranges[n].Last = r.last
+		return
+	}
+	a.ranges = append(a.ranges, Range{r.first, r.last, r.count})
+}
+
+// suspect returns the number of deliveries from which on a record may be the reason why its members fail.
+func (a *acquisition) suspect() int16 { return max(2, (a.limit+1)/2) }
+
+// takeAgain acquires the available records of a lot from first to last. A member that gets suspect records gets nothing
+// from other lots.
+func (a *acquisition) takeAgain(l *lot, first, last int64) {
+	most := int16(-1)
+	for _, r := range l.between(first, last) {
+		if r.free() {
+			most = max(most, r.count)
+		}
+	}
+	throttled := most >= a.suspect()
+	if most >= 0 && (!throttled || len(a.ranges) == 0) {
+		l.split = l.split || throttled || !l.within(first, last) || a.Exact && l.last-l.first >= a.left
+		a.takeRuns(l, l.cut(first), last)
+	}
+	if throttled {
+		a.left = 0
+	}
+}
+
+// takeRuns acquires the available runs of a lot from index i up to the offset last. Each failed delivery of a suspect
+// record halves the part of the lot that a member gets, and a record has its last attempt alone. One bad record thus
+// takes few others with it.
+func (a *acquisition) takeRuns(l *lot, i int, last int64) {
+	var taken int64
+	portion := int64(-1)
+	for ; i < len(l.runs) && l.runs[i].first <= last; i++ {
+		r := l.runs[i]
+		if !r.free() {
+			continue
+		}
+		n, lastAttempt := r.size(), a.limit > 2 && r.count == a.limit-1
+		if lastAttempt && taken > 0 {
+			return
+		}
+		if portion < 0 && r.count >= a.suspect() {
+			portion = max(1, (l.last-l.first+1)>>(r.count-a.suspect()+1))
+		}
+		if portion > taken {
+			n = min(n, portion-taken)
+		}
+		if a.Exact {
+			n = min(n, a.left)
+		}
+		if lastAttempt {
+			n = 1
+		}
+		l.cut(r.first + n)
+		a.lock(&l.runs[i], taken > 0)
+		if taken += n; lastAttempt || taken == portion || a.Exact && a.left == 0 {
+			return
+		}
+	}
+}
+
+// withoutAborted archives the acquired records of aborted transactions, and returns the other ones.
+func (a *acquisition) withoutAborted() []Range {
+	batches := a.read.batches
+	if !slices.ContainsFunc(batches, func(b Batch) bool { return b.Aborted }) {
+		return a.ranges
+	}
+	var kept []Range
+	for _, r := range a.ranges {
+		for len(batches) > 0 && batches[0].Last < r.First {
+			batches = batches[1:]
+		}
+		for _, b := range batches {
+			if b.First > r.Last {
+				break
+			}
+			if !b.Aborted {
+				continue
+			}
+			if r.First < b.First {
+				kept = append(kept, Range{r.First, b.First - 1, r.Count})
+			}
+			a.p.archive(max(r.First, b.First), min(r.Last, b.Last), sharestate.Acquired)
+			r.First = b.Last + 1
+		}
+		if r.First <= r.Last {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,61 @@
+package share
+
+import (
+	"slices"
+	"sort"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// run is a range of records in the same state.
+type run struct {
+	first, last int64
+	delivery    sharestate.Delivery
+	count       int16 // of deliveries so far
+	// member and expires describe the last lock. They outlast it, so that a failed write can restore it.
+	member  string
+	expires int64
+	pending *Write // stores the present state; nil if nothing is on its way
+}
+
+func (r *run) size() int64 { return r.last - r.first + 1 }
+
+// free reports whether a member can acquire the records.
+func (r *run) free() bool { return r.delivery == sharestate.Available && r.pending == nil }
+
+func (r *run) locked() bool { return r.delivery == sharestate.Acquired }
+
+func (r *run) complete() bool {
+	return r.delivery == sharestate.Acknowledged || r.delivery == sharestate.Archived
+}
+
+// lot is a range of records that were first acquired together. No acquired range spans two lots, and the size of a lot
+// sets the pace at which its records are delivered after several failures.
+type lot struct {
+	first, last int64
+	runs        []run // ascending, without holes
+	// split is set once a command has addressed a part of the lot. It only selects the texts of refusals.
+	split bool
+}
+
+func newLot(r run) lot { return lot{first: r.first, last: r.last, runs: []run{r}} }
+
+func (l *lot) within(first, last int64) bool { return first <= l.first && l.last <= last }
+
+// cut makes a run begin at offset, and returns the number of runs below it.
+func (l *lot) cut(offset int64) int {
+	i := sort.Search(len(l.runs), func(i int) bool { return l.runs[i].last >= offset })
+	if i == len(l.runs) || l.runs[i].first >= offset {
+		return i
+	}
+	l.runs = slices.Insert(l.runs, i, l.runs[i])
+	l.runs[i].last, l.runs[i+1].first = offset-1, offset
+	return i + 1
+}
+
+// between returns the runs that hold exactly the lot's records from first to last. They are valid until the next cut.
+func (l *lot) between(first, last int64) []run {
+	from := l.cut(first)
+	to := l.cut(min(last, l.last) + 1)
+	return l.runs[from:max(from, to)]
+}

@@ -1,0 +1,260 @@
+package share
+
+import (
+	"flag"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+var seeds = flag.Uint64("seeds", 100, "how many random histories TestModel runs")
+
+// cell is the model's state of one offset.
+type cell struct {
+	delivery sharestate.Delivery
+	count    int16
+	member   string
+	expires  int64
+	pending  *Write
+}
+
+func (c cell) complete() bool { return c.delivery >= sharestate.Acknowledged }
+
+// model keeps one cell for each offset, in memory and in the store. It allows any choice of records that is safe, and
+// in the end it demands that no record is left.
+type model struct {
+	*world
+	t            *testing.T
+	rng          *rand.Rand
+	live, stored []cell
+	hidden       []bool // aborted, compacted or deleted, so it need not be delivered
+	storedStart  int64
+}
+
+// TestModel runs random histories with failing writes, time-outs, compaction, deletion and new leaders.
+func TestModel(t *testing.T) {
+	for seed := range *seeds {
+		m := &model{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 0))}
+		m.c.DeliveryLimit, m.c.MaxInFlight = int16(2+seed%6), int64(10+seed%50)
+		for range 200 {
+			m.step()
+		}
+		m.drain()
+		if t.Failed() {
+			t.Fatalf("seed %d: %s", seed, m.show())
+		}
+	}
+}
+
+func (m *model) step() {
+	member := []string{"a", "b", "c"}[m.rng.IntN(3)]
+	switch n := m.rng.IntN(100); {
+	case n < 12:
+		first, size, aborted := int64(len(m.live)), 1+m.rng.IntN(12), m.rng.IntN(5) == 0
+		m.log = append(m.log, Batch{first, first + int64(size) - 1, aborted})
+		m.live, m.stored = append(m.live, make([]cell, size)...), append(m.stored, make([]cell, size)...)
+		m.hidden = append(m.hidden, slices.Repeat([]bool{aborted}, size)...)
+	case n < 40:
+		m.fetch(Demand{member, 1 + m.rng.Int64N(20), m.rng.IntN(3) == 0, m.rng.Int64N(10)}, 1+m.rng.IntN(5))
+	case n < 68:
+		m.judge(member)
+	case n < 88 && len(m.writes) > 0:
+		m.settle(m.rng.IntN(5) > 0)
+	case n < 93:
+		m.expire(m.rng.Int64N(700))
+	case n < 95:
+		m.unlock(m.p.ReleaseAll(member, m.c), true, func(_ int64, c cell) (int8, bool) { return Release, c.member == member })
+	case n < 97 && len(m.log) > 1:
+		i := m.rng.IntN(len(m.log) - 1)
+		m.hide(m.log[i].First, m.log[i].Last)
+		m.log = slices.Delete(m.log, i, i+1)
+	case n == 97 && len(m.live) > 0:
+		offset := min(m.p.Start()+m.rng.Int64N(10), int64(len(m.live)))
+		m.hide(0, offset-1)
+		m.p.DropBelow(offset)
+	case n > 97:
+		m.changeLeader()
+	}
+	for offset, c := range m.live[:m.p.Start()] {
+		if !m.hidden[offset] && (!c.complete() || c.pending != nil) {
+			m.t.Errorf("the start offset has passed %d: %+v", offset, c)
+		}
+	}
+}
+
+func (m *model) hide(first, last int64) {
+	for offset := first; offset <= last; offset++ {
+		m.hidden[offset] = true
+	}
+}
+
+func (m *model) fetch(d Demand, batches int) (ranges []Range) {
+	ranges = m.acquire(d, batches)
+	total, previous := int64(0), m.p.Start()-1
+	for _, r := range ranges {
+		if r.First <= previous || r.Last < r.First || r.Count > m.c.DeliveryLimit {
+			m.t.Errorf("acquired %v", ranges)
+		}
+		for offset := r.First; offset <= r.Last; offset++ {
+			c := m.live[offset]
+			aborted := slices.ContainsFunc(m.log, func(b Batch) bool {
+				return b.Aborted && b.First <= offset && offset <= b.Last
+			})
+			if c.delivery != sharestate.Available || c.pending != nil || r.Count != c.count+1 || aborted {
+				m.t.Errorf("acquired %v, but %d was %+v; aborted: %t", r, offset, c, aborted)
+			}
+			m.live[offset] = cell{sharestate.Acquired, r.Count, d.Member, m.nowMs + m.c.LockMs, nil}
+		}
+		total, previous = total+r.Last-r.First+1, r.Last
+	}
+	if d.Exact && total > d.MaxRecords {
+		m.t.Errorf("acquired %v for %+v", ranges, d)
+	}
+	return ranges
+}
+
+// judge acknowledges some records from one that is locked on. The member may not hold all of them.
+func (m *model) judge(member string) {
+	start := m.p.Start()
+	i := slices.IndexFunc(m.live[start:], func(c cell) bool {
+		return c.delivery == sharestate.Acquired && m.rng.IntN(3) == 0
+	})
+	if i < 0 {
+		return
+	}
+	a, holds := Ack{First: start + int64(i)}, true
+	if m.rng.IntN(8) > 0 {
+		member = m.live[a.First].member
+	}
+	a.Last = min(a.First+m.rng.Int64N(6), int64(len(m.live))-1)
+	for offset := a.First; offset <= a.Last; offset++ {
+		c := m.live[offset]
+		if held := c.delivery == sharestate.Acquired && c.member == member; !held && m.hidden[offset] {
+			return // whether a lot covers it is the machine's choice
+		} else if !held {
+			holds = false
+		}
+		a.Verdicts = append(a.Verdicts, int8(m.rng.IntN(4)))
+	}
+	if holds && m.rng.IntN(2) == 0 {
+		a.Verdicts = []int8{int8(m.rng.IntN(5))}
+	}
+	w, err := m.p.Acknowledge(member, []Ack{a}, m.c, m.nowMs)
+	if (err == nil) != holds {
+		m.t.Errorf("%s acknowledges %v: %v", member, a, err)
+	}
+	m.unlock(w, true, func(offset int64, _ cell) (int8, bool) {
+		if !holds || offset < a.First || offset > a.Last {
+			return 0, false
+		}
+		return a.Verdicts[min(int(offset-a.First), len(a.Verdicts)-1)], true
+	})
+}
+
+func (m *model) expire(ms int64) {
+	m.nowMs += ms
+	deadline, _ := m.p.Deadline()
+	w := m.p.Expire(m.c, m.nowMs)
+	if (w != nil) != (deadline <= m.nowMs) {
+		m.t.Errorf("deadline %d at %d, but the write is %v", deadline, m.nowMs, w)
+	}
+	m.unlock(w, false, func(_ int64, c cell) (int8, bool) { return Release, c.expires <= m.nowMs })
+}
+
+// unlock applies verdicts to the locked cells, and checks that w says the same.
+func (m *model) unlock(w *Write, pends bool, verdictOn func(int64, cell) (int8, bool)) {
+	var want, got []sharestate.Batch
+	for offset := m.p.Start(); offset < int64(len(m.live)); offset++ {
+		c := &m.live[offset]
+		verdict, ok := verdictOn(offset, *c)
+		switch {
+		case !ok || c.delivery != sharestate.Acquired:
+			continue
+		case verdict == Renew:
+			c.expires = m.nowMs + m.c.LockMs
+			continue
+		case verdict == Accept:
+			c.delivery = sharestate.Acknowledged
+		case verdict == Release && c.count < m.c.DeliveryLimit:
+			c.delivery = sharestate.Available
+		default:
+			c.delivery = sharestate.Archived
+		}
+		if pends {
+			c.pending = w
+		}
+		want = append(want, sharestate.Batch{First: offset, Last: offset, Delivery: c.delivery, Count: c.count})
+	}
+	if w != nil {
+		m.writes = append(m.writes, w)
+		for _, b := range w.Batches {
+			for offset := b.First; offset <= b.Last; offset++ {
+				got = append(got, sharestate.Batch{First: offset, Last: offset, Delivery: b.Delivery, Count: b.Count})
+			}
+		}
+	}
+	if !slices.Equal(got, want) {
+		m.t.Errorf("wrote %v, want %v", got, want)
+	}
+}
+
+// settle ends the oldest write.
+func (m *model) settle(stored bool) {
+	w := m.writes[0]
+	m.writes = m.writes[1:]
+	m.p.Settle(w, stored)
+	for _, b := range w.Batches {
+		for offset := b.First; offset <= b.Last; offset++ {
+			if stored {
+				m.stored[offset], m.storedStart = cell{delivery: b.Delivery, count: b.Count}, w.StartOffset
+			}
+			if c := &m.live[offset]; c.pending == w {
+				if c.pending = nil; !stored {
+					c.delivery = sharestate.Acquired
+				}
+			}
+		}
+	}
+}
+
+// changeLeader forgets all that is not stored.
+func (m *model) changeLeader() {
+	var batches []sharestate.Batch
+	for offset := m.storedStart; offset < int64(len(m.stored)); offset++ {
+		c, n := m.stored[offset], len(batches)-1
+		if m.live[offset] = c; n >= 0 && batches[n].Last == offset-1 && m.stored[offset-1] == c {
+			batches[n].Last++
+		} else if c.count > 0 {
+			batches = append(batches, sharestate.Batch{First: offset, Last: offset, Delivery: c.delivery, Count: c.count})
+		}
+	}
+	var err error
+	if m.p, err = Restore(m.storedStart, batches); err != nil {
+		m.t.Fatal(err)
+	}
+	m.writes = nil
+}
+
+// drain accepts whatever can be acquired, until nothing is left.
+func (m *model) drain() {
+	for range 2*len(m.live) + 1 {
+		for m.expire(m.c.LockMs); len(m.writes) > 0; {
+			m.settle(true)
+		}
+		if next, _ := m.p.Next(m.c); next >= int64(len(m.live)) {
+			break
+		}
+		for _, r := range m.fetch(Demand{Member: "z", MaxRecords: 50, LotSize: 50}, 3) {
+			w, _ := m.p.Acknowledge("z", []Ack{{r.First, r.Last, []int8{Accept}}}, m.c, m.nowMs)
+			m.unlock(w, true, func(offset int64, _ cell) (int8, bool) { return Accept, r.First <= offset && offset <= r.Last })
+		}
+	}
+	for offset, c := range m.live {
+		if !c.complete() && !m.hidden[offset] {
+			m.t.Errorf("offset %d is left: %+v", offset, c)
+			return
+		}
+	}
+}

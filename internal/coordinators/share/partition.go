@@ -1,0 +1,151 @@
+package share
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// never is an offset or a time that is not reached.
+const never = math.MaxInt64
+
+// Config holds the settings of a group. Each command takes them, because they can change at any time.
+type Config struct {
+	LockMs        int64 // how long a member holds a record
+	DeliveryLimit int16 // how often a record is handed out
+	MaxInFlight   int64 // no new record is handed out while this many are in flight
+	Renew         bool  // members may extend their locks
+}
+
+// Partition is the state of one share partition.
+type Partition struct {
+	start int64
+	lots  []lot // ascending; no run lies below start
+	// unseen separates two kinds of holes between lots. A hole below it has no records. A hole from it on is left from
+	// the previous leader, whose members held those records. It is never if the stored state had no such hole.
+	unseen int64
+}
+
+// Restore returns the partition that a stored state describes. It fails if the batches overlap or lie below the start.
+func Restore(start int64, batches []sharestate.Batch) (*Partition, error) {
+	p := &Partition{start: start, unseen: never}
+	next := start
+	for _, b := range batches {
+		if b.First < next || b.Last < b.First || b.Last == never {
+			return nil, fmt.Errorf("stored offsets %d to %d do not follow offset %d: reset the offsets of the group",
+				b.First, b.Last, next-1)
+		}
+		if b.First > next {
+			p.unseen = min(p.unseen, next)
+		}
+		r := run{first: b.First, last: b.Last, delivery: b.Delivery, count: b.Count}
+		if !r.complete() {
+			r.delivery = sharestate.Available
+		}
+		p.lots = append(p.lots, newLot(r))
+		next = b.Last + 1
+	}
+	p.advance()
+	return p, nil
+}
+
+// Start returns the start offset: the group is done with all records below it.
+func (p *Partition) Start() int64 { return p.start }
+
+// end returns the offset after the last record in flight.
+func (p *Partition) end() int64 {
+	if len(p.lots) == 0 {
+		return p.start
+	}
+	return p.lots[len(p.lots)-1].last + 1
+}
+
+// Next returns the lowest offset that a member can acquire. ok is false if too many records are in flight.
+func (p *Partition) Next(c Config) (offset int64, ok bool) {
+	at := p.start
+	for i := range p.lots {
+		l := &p.lots[i]
+		if hole := max(at, p.unseen); hole < l.first {
+			return hole, true
+		}
+		for j := range l.runs {
+			if l.runs[j].free() {
+				return l.runs[j].first, true
+			}
+		}
+		at = l.last + 1
+	}
+	if at-p.start >= c.MaxInFlight {
+		// Records that were archived without a write, such as aborted ones, could otherwise fill the window for good.
+		p.unseen = never
+		p.advance()
+	}
+	return at, at-p.start < c.MaxInFlight
+}
+
+// advance moves the start offset past the records whose delivery is complete and stored.
+func (p *Partition) advance() {
+	for i := range p.lots {
+		l := &p.lots[i]
+		if l.last >= p.unseen {
+			p.DropBelow(min(l.first, p.unseen))
+			return
+		}
+		for j := range l.runs {
+			if r := &l.runs[j]; !r.complete() || r.pending != nil {
+				p.DropBelow(r.first)
+				return
+			}
+		}
+	}
+	p.DropBelow(p.end())
+}
+
+// DropBelow forgets the records below an offset, such as the log start, whatever their state is.
+func (p *Partition) DropBelow(offset int64) {
+	if offset <= p.start {
+		return
+	}
+	p.start, p.unseen = offset, max(p.unseen, offset)
+	p.lots = slices.Delete(p.lots, 0, p.find(offset))
+	if len(p.lots) == 0 {
+		p.unseen = never
+	} else if l := &p.lots[0]; l.first < offset {
+		below := l.cut(offset)
+		l.runs, l.split = l.runs[below:], true
+	}
+}
+
+// find returns the index of the first lot that ends at or after offset.
+func (p *Partition) find(offset int64) int {
+	return sort.Search(len(p.lots), func(i int) bool { return p.lots[i].last >= offset })
+}
+
+// runs yields every run in flight.
+func (p *Partition) runs(yield func(*run) bool) {
+	for i := range p.lots {
+		for j := range p.lots[i].runs {
+			if !yield(&p.lots[i].runs[j]) {
+				return
+			}
+		}
+	}
+}
+
+// archive ends the delivery of the records from first to last that are in the given state. It needs no write, because
+// the next leader finds the same reason in the log.
+func (p *Partition) archive(first, last int64, from sharestate.Delivery) {
+	for i := p.find(first); i < len(p.lots) && p.lots[i].first <= last; i++ {
+		l := &p.lots[i]
+		runs := l.between(first, last)
+		for j := range runs {
+			if runs[j].delivery == from && runs[j].pending == nil {
+				runs[j].delivery = sharestate.Archived
+				l.split = l.split || !l.within(first, last)
+			}
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package sharefetch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/storage/commitlog"
+)
+
+// Fetch is one request for records. The caller fills the exported fields and passes it to Manager.Fetch.
+type Fetch struct {
+	// Session is nil for a request that only waits.
+	Session *Session
+	Epoch   int32
+	Config  config.ShareDelivery
+	// Demand.Member is set from the session.
+	Demand             share.Demand
+	MinBytes, MaxBytes int
+	MaxWait            time.Duration
+	// Find returns a partition that the member may read.
+	Find   func(ID) (*replica.Partition, error)
+	Resume Resume
+	// Done is called once with the partitions of the answer, unless the connection ends first. It must not block, and
+	// must release their records.
+	Done func([]Part)
+	// Waited is set before Done is called.
+	Waited time.Duration
+
+	m        *Manager
+	mu       sync.Mutex
+	parts    []Part // in the order in which they are served
+	finished bool
+	stop     func() // ends the wait; nil if there was none
+}
+
+// Part is the answer for one partition.
+type Part struct {
+	ID
+	Log      *replica.Partition // nil if it was not found
+	Err      error
+	Acquired []share.Range
+	Records  commitlog.Slice // the batches that hold the acquired records
+
+	entry   *entry
+	shared  *partition
+	open    bool // it could hand out records at the last attempt
+	existed bool
+}
+
+// Fetch acquires records in the partitions of a session, or waits for them. ctx must end with the connection.
+func (m *Manager) Fetch(ctx context.Context, f *Fetch) {
+	f.m = m
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.Session != nil && !f.findParts() || f.attempt(f.MaxWait <= 0) {
+		f.finish()
+		return
+	}
+	for i := range f.parts {
+		if p := f.parts[i].shared; p != nil {
+			p.enqueue(f)
+		}
+	}
+	stopTimer, stopContext := m.Timer(f.MaxWait, f.expire), context.AfterFunc(ctx, f.abandon)
+	since := m.Clock()
+	f.stop = func() {
+		f.Waited = m.Clock().Sub(since)
+		stopTimer()
+		stopContext()
+	}
+	m.mu.Lock()
+	m.waiting[f] = struct{}{}
+	s := f.Session
+	if s != nil {
+		s.fetch = f
+	}
+	m.mu.Unlock()
+	if f.attempt(m.ending.Load() || s != nil && s.closed.Load()) { // a change may have come before the queues had it
+		f.finish()
+	}
+}
+
+// findParts looks up the partitions of the session, and reports whether any can be read. Each epoch begins with another
+// one, so that a busy partition cannot use up every answer.
+func (f *Fetch) findParts() (readable bool) {
+	s := f.Session
+	f.Demand.Member = s.member
+	f.m.mu.Lock()
+	if s.fetch != nil { // the answer to this one has to follow it
+		s.fetch.Resume(s.fetch.expire)
+	}
+	f.parts = make([]Part, len(s.order))
+	for i := range f.parts {
+		e := s.order[(i+int(f.Epoch))%len(s.order)]
+		f.parts[i] = Part{ID: e.ID, entry: e, existed: e.existed}
+	}
+	f.m.mu.Unlock()
+	for i := range f.parts {
+		part := &f.parts[i]
+		part.Log, part.Err = f.Find(part.ID)
+		if !errors.Is(part.Err, replica.ErrUnknownTopicID) {
+			part.existed = true
+		} else if part.existed {
+			part.Err = replica.ErrUnknownPartition
+		}
+		if part.Err == nil && f.Demand.MaxRecords > 0 && f.MaxBytes > 0 {
+			part.shared, part.Err = f.m.open(s, part.Log)
+			readable = readable || part.Err == nil
+		}
+	}
+	return readable
+}
+
+// attempt acquires records if there are enough, or if this is the last attempt. It reports whether the fetch is over.
+// The caller holds mu.
+func (f *Fetch) attempt(last bool) bool {
+	open, bytes, urgent := f.survey(0)
+	if open == 0 {
+		return last || urgent
+	}
+	each := f.MaxBytes / open
+	if f.MinBytes > 1 && bytes > 0 && !last {
+		_, bytes, _ = f.survey(max(each, 1))
+	}
+	if !last && !urgent && bytes < int64(f.MinBytes) {
+		return false
+	}
+	d, left, found := f.Demand, f.MaxBytes, false
+	for i := range f.parts {
+		part := &f.parts[i]
+		if !part.open || d.MaxRecords <= 0 {
+			continue
+		}
+		found = part.shared.acquire(f, part, d, min(each, max(left, 0)), left == f.MaxBytes) || found
+		left -= part.Records.SizeBytes
+		for _, r := range part.Acquired {
+			d.MaxRecords -= r.Last - r.First + 1
+		}
+	}
+	f.m.Counts.Acquired.Add(f.Demand.MaxRecords - d.MaxRecords)
+	return last || urgent || found || f.MinBytes <= 0 // otherwise another member was faster
+}
+
+// survey counts the partitions that can hand out records, and their bytes as in partition.offer. urgent says that the
+// member must learn of an error now. A state that cannot be loaded is not urgent, because the member would only ask
+// again at once.
+func (f *Fetch) survey(maxBytes int) (open int, bytes int64, urgent bool) {
+	for i := range f.parts {
+		part := &f.parts[i]
+		if part.shared == nil {
+			continue
+		}
+		var n int64
+		var err error
+		if part.open, n, err = part.shared.offer(f, maxBytes); part.open {
+			open++
+		} else {
+			part.Err = err
+		}
+		bytes += n
+		urgent = urgent || err != nil && (part.open || part.shared.wasLoaded())
+	}
+	return open, bytes, urgent
+}
+
+func (f *Fetch) retry()  { f.proceed(false) }
+func (f *Fetch) expire() { f.proceed(true) }
+
+func (f *Fetch) proceed(last bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.finished && f.attempt(last) {
+		f.finish()
+	}
+}
+
+// abandon ends a fetch whose connection has ended.
+func (f *Fetch) abandon() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.finished {
+		f.unpark()
+	}
+}
+
+func (f *Fetch) unpark() {
+	if f.finished = true; f.stop == nil {
+		return
+	}
+	f.stop()
+	for i := range f.parts {
+		if p := f.parts[i].shared; p != nil {
+			p.dequeue(f)
+		}
+	}
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	delete(f.m.waiting, f)
+	if s := f.Session; s != nil && s.fetch == f {
+		s.fetch = nil
+	}
+}
+
+// finish answers. After its first answer, a session leaves out the partitions that have nothing new.
+func (f *Fetch) finish() {
+	f.unpark()
+	answer := f.parts[:0]
+	f.m.mu.Lock()
+	for _, part := range f.parts {
+		e, s, hasRecords := part.entry, f.Session, len(part.Acquired) > 0
+		e.existed = part.existed
+		if part.Err == nil && !hasRecords && (!part.open || f.Epoch != OpenEpoch && !e.owed) {
+			continue
+		}
+		answer = append(answer, part)
+		if f.Epoch == OpenEpoch {
+			continue
+		}
+		if e.owed = part.Err != nil; hasRecords && s.entries[e.ID] == e {
+			i := slices.Index(s.order, e)
+			s.order = append(slices.Delete(s.order, i, i+1), e)
+		}
+	}
+	f.m.mu.Unlock()
+	f.Done(answer)
+}

@@ -1,0 +1,190 @@
+package sharefetch
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Store keeps the state of share partitions; see coordinator.ShareStore.
+type Store interface {
+	Read(k sharestate.Key, leaderEpoch int32, done func(sharestate.State, error))
+	Write(k sharestate.Key, state sharestate.State, done func(error))
+}
+
+// Options holds the dependencies of a Manager. All are required.
+type Options struct {
+	Store Store
+	// Config returns the current settings of a group.
+	Config      func(group string) config.ShareDelivery
+	MaxSessions int
+	MaxBytes    int64 // of all sessions together
+	Clock       func() time.Time
+	Timer       replica.Timer
+	Logger      *slog.Logger
+}
+
+// Resume runs work on another goroutine, and must not block. A goroutine of the connection is cheaper than a new one,
+// whose stack has to grow.
+type Resume func(work func())
+
+func spawn(work func()) { go work() }
+
+// ID names a partition.
+type ID struct {
+	Topic     metadata.UUID
+	Partition int32
+}
+
+// Manager holds the share sessions and share partitions of a broker. It is safe for concurrent use.
+type Manager struct {
+	Options
+	Counts Counts
+	// began anchors the time of locks to the monotonic clock.
+	began  time.Time
+	ending atomic.Bool
+
+	mu       sync.Mutex
+	groups   map[string]*group
+	sessions int
+	bytes    int64 // of the sessions
+	waiting  map[*Fetch]struct{}
+}
+
+// Counts holds the totals since the start.
+type Counts struct {
+	Acquired atomic.Int64                  // offsets
+	Verdicts [share.Renew + 1]atomic.Int64 // offsets, by verdict
+	Expired  atomic.Int64                  // offsets whose lock ran out
+}
+
+// group holds what the members of one group use on this broker.
+type group struct {
+	name       string
+	sessions   map[string]*Session
+	partitions map[ID]*partition
+	// unwatch stops watching the connection of the session that was closed last; see Manager.leave.
+	unwatch func() bool
+}
+
+// NewManager returns a Manager. It starts no goroutine.
+func NewManager(o Options) *Manager {
+	return &Manager{Options: o, began: o.Clock(), groups: map[string]*group{}, waiting: map[*Fetch]struct{}{}}
+}
+
+func (m *Manager) nowMs() int64 { return m.Clock().Sub(m.began).Milliseconds() }
+
+func rules(c *config.ShareDelivery) share.Config {
+	return share.Config{LockMs: int64(c.LockMs), DeliveryLimit: int16(c.DeliveryLimit),
+		MaxInFlight: int64(c.MaxInFlight), Renew: c.Renew}
+}
+
+// Census holds the numbers of sessions, of loaded share partitions and of waiting fetches.
+type Census struct{ Sessions, Partitions, Waiting int }
+
+// Census counts what the manager holds.
+func (m *Manager) Census() Census {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := Census{Sessions: m.sessions, Waiting: len(m.waiting)}
+	for _, g := range m.groups {
+		c.Partitions += len(g.partitions)
+	}
+	return c
+}
+
+// Resign drops the share partitions of a partition that this broker no longer leads, and answers their fetches.
+func (m *Manager) Resign(log *replica.Partition) {
+	cause := replica.ErrNotLeader
+	if _, err := log.Log(); err != nil {
+		cause = err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range m.groups {
+		if p := g.partitions[ID{log.TopicID, log.ID}]; p != nil {
+			m.dropLocked(p, cause)
+		}
+	}
+}
+
+// Close answers all waiting fetches, lets no later one wait, and stops the timers of locks.
+func (m *Manager) Close() {
+	m.ending.Store(true)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for f := range m.waiting {
+		f.Resume(f.expire)
+	}
+	for _, g := range m.groups {
+		for _, p := range g.partitions {
+			p.mu.Lock()
+			p.disarm()
+			p.mu.Unlock()
+		}
+	}
+}
+
+// open returns the share partition of a session's group, and begins to load it if needed.
+func (m *Manager) open(s *Session, log *replica.Partition) (*partition, error) {
+	id := ID{log.TopicID, log.ID}
+	m.mu.Lock()
+	p := s.group.partitions[id]
+	if p != nil {
+		m.mu.Unlock()
+		return p, nil
+	}
+	// The role is checked under mu, so that a later change finds the share partition in Resign.
+	_, err := offsetAt(log, replica.Earliest)
+	if err == nil && s.closed.Load() {
+		err = replica.ErrNotLeader
+	}
+	if err != nil {
+		m.mu.Unlock()
+		return nil, err
+	}
+	p = &partition{m: m, group: s.group, log: log, leaderEpoch: log.State().LeaderEpoch,
+		key: sharestate.Key{Group: s.group.name, TopicID: id.Topic, Partition: id.Partition}}
+	p.watcher.Moved = p.wake
+	s.group.partitions[id] = p
+	m.mu.Unlock()
+	m.Store.Read(p.key, p.leaderEpoch, func(state sharestate.State, err error) { go p.load(state, err) })
+	return p, nil
+}
+
+// loaded returns a share partition of a session's group, or nil.
+func (m *Manager) loaded(s *Session, id ID) *partition {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return s.group.partitions[id]
+}
+
+// drop forgets a share partition, so that the next fetch loads it again. Its waiting fetches get cause.
+func (m *Manager) drop(p *partition, cause error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.dropLocked(p, cause)
+	if len(p.group.partitions) == 0 { // no limit counts a group without sessions
+		m.sweep(p.group)
+	}
+}
+
+func (m *Manager) dropLocked(p *partition, cause error) {
+	if id := (ID{p.key.TopicID, p.key.Partition}); p.group.partitions[id] == p {
+		delete(p.group.partitions, id)
+	}
+	p.mu.Lock()
+	if p.dropped == nil {
+		p.dropped = cause
+	}
+	p.disarm()
+	p.mu.Unlock()
+	p.wake()
+}

@@ -1,0 +1,246 @@
+package sharefetch
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/storage/commitlog"
+)
+
+// partition is one share partition on its leader.
+type partition struct {
+	m           *Manager
+	group       *group
+	key         sharestate.Key
+	log         *replica.Partition
+	leaderEpoch int32
+	watcher     replica.Watcher
+	// wakes counts the changes that the queue has not seen. The change that raises it from 0 starts the goroutine.
+	wakes atomic.Int32
+
+	mu         sync.Mutex
+	machine    *share.Partition // nil until it is loaded
+	stateEpoch int32
+	dropped    error // why it is no longer in use
+	queue      []*Fetch
+	stopTimer  func()
+	timerAt    int64
+}
+
+// load takes the stored state. The offset at which a new group begins is stored only with its first write.
+func (p *partition) load(state sharestate.State, err error) {
+	_, err = storeError(err)
+	if err == nil && state.StartOffset < 0 {
+		state.StartOffset, err = p.firstOffset()
+	}
+	var machine *share.Partition
+	if err == nil {
+		machine, err = share.Restore(state.StartOffset, state.Batches)
+	}
+	if err != nil {
+		p.m.drop(p, err)
+		return
+	}
+	p.mu.Lock()
+	p.machine, p.stateEpoch = machine, state.StateEpoch
+	p.mu.Unlock()
+	p.wake()
+}
+
+// firstOffset applies share.auto.offset.reset.
+func (p *partition) firstOffset() (int64, error) {
+	switch c := p.m.Config(p.key.Group); {
+	case c.FromEarliest:
+		return offsetAt(p.log, replica.Earliest)
+	case c.FromAgo != nil:
+		return offsetAt(p.log, max(0, p.m.Clock().Add(-*c.FromAgo).UnixMilli()))
+	}
+	return offsetAt(p.log, replica.Latest)
+}
+
+func offsetAt(log *replica.Partition, timestamp int64) (int64, error) {
+	found, err := log.ListOffset(replica.OffsetQuery{Timestamp: timestamp, LeaderEpoch: replica.NoEpoch,
+		Replica: replica.Consumer, Isolation: commitlog.ReadUncommitted})
+	if err == nil && found.Offset < 0 {
+		err = replica.ErrOffsetNotAvailable // until a record is that young
+	}
+	return found.Offset, err
+}
+
+// Acknowledge applies a member's well-formed acks for one partition. done is called once, when they are stored or have
+// failed: before Acknowledge returns, or through resume.
+//
+// Errors: replica.ErrUnknownPartition if no member has fetched the partition from this leader, *share.Refusal, and
+// those of storeError.
+func (s *Session) Acknowledge(id ID, acks []share.Ack, resume Resume, done func(error)) {
+	p := s.m.loaded(s, id)
+	if p == nil {
+		done(replica.ErrUnknownPartition)
+		return
+	}
+	var start int64 // a client can name any number of offsets below the start
+	p.change(func(c share.Config) (*share.Write, error) {
+		start = p.machine.Start()
+		return p.machine.Acknowledge(s.member, acks, c, s.m.nowMs())
+	}, resume, func(err error) {
+		if err == nil {
+			s.m.Counts.count(acks, start)
+		}
+		done(err)
+	})
+}
+
+// count adds the verdicts on the offsets from start on.
+func (c *Counts) count(acks []share.Ack, start int64) {
+	var sums [len(c.Verdicts)]int64
+	for _, a := range acks {
+		if len(a.Verdicts) == 1 {
+			sums[a.Verdicts[0]] += max(0, a.Last-max(a.First, start)+1)
+			continue
+		}
+		for _, v := range a.Verdicts {
+			sums[v]++
+		}
+	}
+	for v, n := range sums {
+		c.Verdicts[v].Add(n)
+	}
+}
+
+func (p *partition) release(member string, resume Resume, done func(error)) {
+	p.change(func(c share.Config) (*share.Write, error) { return p.machine.ReleaseAll(member, c), nil }, resume, done)
+}
+
+// expire releases the records whose locks have run out.
+func (p *partition) expire() {
+	p.change(func(c share.Config) (*share.Write, error) {
+		p.disarm()
+		w := p.machine.Expire(c, p.m.nowMs())
+		for i := 0; w != nil && i < len(w.Batches); i++ {
+			p.m.Counts.Expired.Add(w.Batches[i].Last - w.Batches[i].First + 1)
+		}
+		return w, nil
+	}, spawn, func(err error) {
+		if err != nil {
+			p.m.Logger.Debug("expired record locks were not stored", "group", p.key.Group,
+				"partition", p.log.Name().String(), "error", err)
+		}
+	})
+	p.wake()
+}
+
+// change runs a command of the machine under mu, and stores its write.
+func (p *partition) change(command func(share.Config) (*share.Write, error), resume Resume, done func(error)) {
+	c := p.m.Config(p.key.Group)
+	p.mu.Lock()
+	if p.machine == nil || p.dropped != nil {
+		p.mu.Unlock()
+		done(replica.ErrUnknownPartition)
+		return
+	}
+	w, err := command(rules(&c))
+	p.arm()
+	if w == nil {
+		p.mu.Unlock()
+		done(err)
+		return
+	}
+	defer p.mu.Unlock() // each write replaces the start offset and the count, so their order matters
+	w.StateEpoch, w.LeaderEpoch = p.stateEpoch, p.leaderEpoch
+	p.m.Store.Write(p.key, w.State, func(err error) {
+		resume(func() { done(p.settle(w, err)) }) // mu may be held during a read of the log
+	})
+}
+
+// settle ends a write, and returns the error for the member.
+func (p *partition) settle(w *share.Write, err error) error {
+	outdated, err := storeError(err)
+	if outdated {
+		p.m.drop(p, replica.ErrNotLeader)
+		return err
+	}
+	p.mu.Lock()
+	p.machine.Settle(w, err == nil)
+	p.arm()
+	waits := len(p.queue) > 0
+	p.mu.Unlock()
+	if waits {
+		p.wake()
+	}
+	return err
+}
+
+// arm makes the timer fire no later than the first lock runs out. It leaves an earlier timer alone, so a busy share
+// partition sets its timer about once per lock duration. The caller holds mu.
+func (p *partition) arm() {
+	at, locked := p.machine.Deadline()
+	if !locked || p.stopTimer != nil && p.timerAt <= at || p.dropped != nil || p.m.ending.Load() {
+		return
+	}
+	p.disarm()
+	p.timerAt, p.stopTimer = at, p.m.Timer(time.Duration(at-p.m.nowMs())*time.Millisecond, p.expire)
+}
+
+func (p *partition) disarm() {
+	if p.stopTimer != nil {
+		p.stopTimer()
+		p.stopTimer = nil
+	}
+}
+
+func (p *partition) enqueue(f *Fetch) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.queue = append(p.queue, f); len(p.queue) == 1 {
+		p.log.Watch(&p.watcher)
+	}
+}
+
+func (p *partition) dequeue(f *Fetch) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if i := slices.Index(p.queue, f); i >= 0 {
+		p.queue = slices.Delete(p.queue, i, i+1)
+	}
+	if len(p.queue) == 0 {
+		p.log.Unwatch(&p.watcher)
+	}
+}
+
+// wake lets the waiting fetches try again. It takes no lock and does not block.
+func (p *partition) wake() {
+	if p.wakes.Add(1) == 1 {
+		go p.serve()
+	}
+}
+
+// serve lets the waiting fetches try in the order of their arrival, while there is something to get.
+func (p *partition) serve() {
+	var queue []*Fetch
+	for seen := p.wakes.Load(); seen > 0; seen = p.wakes.Add(-seen) {
+		p.mu.Lock()
+		queue = append(queue[:0], p.queue...)
+		p.mu.Unlock()
+		exhausted := false
+		for _, f := range queue {
+			if !exhausted {
+				_, bytes, err := p.offer(f, 0)
+				exhausted = bytes == 0 && err == nil
+			}
+			if !exhausted || f.MinBytes <= 0 { // such a fetch only waits until the share partition is open
+				f.retry()
+			}
+		}
+	}
+}
+
+func (p *partition) wasLoaded() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.machine != nil
+}

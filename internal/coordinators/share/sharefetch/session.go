@@ -1,0 +1,200 @@
+package sharefetch
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"tidemark/internal/cluster/replica"
+)
+
+// The epochs with which a member opens and closes its session.
+const (
+	OpenEpoch  = 0
+	CloseEpoch = -1
+)
+
+// The memory of a session without the name of its group, and of each of its partitions.
+const (
+	sessionBytes = 512
+	entryBytes   = 128
+)
+
+// Session holds the partitions that a member fetches from this broker, and the epoch of its next request.
+// It ends with the connection that opened it.
+type Session struct {
+	m       *Manager
+	group   *group
+	member  string
+	unwatch func() bool // stops watching the connection
+	closed  atomic.Bool
+
+	// Manager.mu guards the rest.
+	epoch   int32
+	order   []*entry // a partition that has just had records comes last
+	entries map[ID]*entry
+	fetch   *Fetch // the latest one, while it waits
+}
+
+// entry is a partition of a session.
+type entry struct {
+	ID
+	owed    bool // the next answer lists it even without records, because it is new or has had an error
+	existed bool // the metadata has had its topic
+}
+
+// Open starts a session with some partitions. It replaces the member's earlier session, whose records stay locked. ctx
+// must end with the connection.
+//
+// Errors: ErrSessionLimit.
+func (m *Manager) Open(ctx context.Context, groupID, member string, ids []ID) (*Session, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	g := m.groups[groupID]
+	if g == nil {
+		g = &group{name: groupID, sessions: map[string]*Session{}, partitions: map[ID]*partition{}}
+	}
+	if old := g.sessions[member]; old != nil {
+		m.leave(old)
+	}
+	s := &Session{m: m, group: g, member: member, epoch: 1, entries: map[ID]*entry{}}
+	if m.sessions >= m.MaxSessions || m.bytes+s.bytes()+int64(len(ids))*entryBytes > m.MaxBytes {
+		return nil, ErrSessionLimit
+	}
+	s.add(ids, false) // the first answer lists every partition anyway
+	m.groups[groupID], g.sessions[member] = g, s
+	m.sessions++
+	m.bytes += s.bytes()
+	s.unwatch = context.AfterFunc(ctx, s.disconnected)
+	return s, nil
+}
+
+// Continue finds the session of a request, checks its epoch and changes its partitions. With CloseEpoch it changes
+// nothing, and the caller closes the session after its acknowledgements.
+//
+// Errors: ErrNoSession, ErrSessionEpoch, ErrSessionLimit.
+func (m *Manager) Continue(groupID, member string, epoch int32, add, forget []ID) (*Session, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var s *Session
+	if g := m.groups[groupID]; g != nil {
+		s = g.sessions[member]
+	}
+	switch {
+	case epoch == OpenEpoch:
+		return nil, ErrSessionEpoch
+	case s == nil:
+		return nil, ErrNoSession
+	case epoch == CloseEpoch:
+		return s, nil
+	case epoch != s.epoch:
+		return nil, ErrSessionEpoch
+	}
+	room := m.MaxBytes - m.bytes
+	for _, id := range add {
+		if s.entries[id] == nil {
+			room -= entryBytes
+		}
+	}
+	if room < 0 {
+		return nil, ErrSessionLimit
+	}
+	m.bytes -= s.bytes()
+	s.add(add, true)
+	for _, id := range forget {
+		delete(s.entries, id)
+	}
+	if len(forget) > 0 {
+		s.order = slices.DeleteFunc(s.order, func(e *entry) bool { return s.entries[e.ID] == nil })
+	}
+	m.bytes += s.bytes()
+	s.epoch = s.epoch%math.MaxInt32 + 1
+	return s, nil
+}
+
+func (s *Session) bytes() int64 {
+	return sessionBytes + int64(len(s.group.name)) + int64(len(s.order))*entryBytes
+}
+
+func (s *Session) add(ids []ID, owed bool) {
+	for _, id := range ids {
+		if s.entries[id] == nil {
+			e := &entry{ID: id, owed: owed}
+			s.entries[id], s.order = e, append(s.order, e)
+		}
+	}
+}
+
+// Close ends the session and releases the records that its member holds in its partitions. done is called once, when
+// that is stored or has failed, as in Acknowledge.
+func (s *Session) Close(resume Resume, done func()) {
+	m := s.m
+	var held []*partition
+	m.mu.Lock()
+	if !s.closed.Load() {
+		for _, e := range s.order {
+			if p := s.group.partitions[e.ID]; p != nil {
+				held = append(held, p)
+			}
+		}
+		m.leave(s)
+	}
+	m.mu.Unlock()
+	var left atomic.Int64
+	left.Store(int64(len(held)) + 1)
+	one := func(error) {
+		if left.Add(-1) == 0 {
+			done()
+		}
+	}
+	for _, p := range held {
+		p.release(s.member, resume, one)
+	}
+	one(nil)
+}
+
+// leave removes a session. The share partitions of a group without sessions stay until the connection of the last one
+// ends, so that a member which reopens its session finds them unchanged. The caller holds mu.
+func (m *Manager) leave(s *Session) {
+	g := s.group
+	s.closed.Store(true)
+	delete(g.sessions, s.member)
+	m.sessions--
+	m.bytes -= s.bytes()
+	s.order, s.entries = nil, nil
+	if s.fetch != nil {
+		s.fetch.Resume(s.fetch.expire)
+	}
+	if g.unwatch != nil {
+		g.unwatch()
+	}
+	g.unwatch = s.unwatch
+	if len(g.partitions) == 0 {
+		m.sweep(g)
+	}
+}
+
+func (s *Session) disconnected() {
+	if s.m.ending.Load() { // the member has not failed, so its delivery does not count
+		return
+	}
+	s.Close(spawn, func() {
+		s.m.mu.Lock()
+		defer s.m.mu.Unlock()
+		s.m.sweep(s.group)
+	})
+}
+
+// sweep forgets a group if it has no session. Its offsets may be changed then, so its next member must load them again.
+// The caller holds mu.
+func (m *Manager) sweep(g *group) {
+	if len(g.sessions) > 0 || m.groups[g.name] != g {
+		return
+	}
+	for _, p := range g.partitions {
+		m.dropLocked(p, replica.ErrNotLeader)
+	}
+	g.unwatch()
+	delete(m.groups, g.name)
+}

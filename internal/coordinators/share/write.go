@@ -1,0 +1,63 @@
+package share
+
+import (
+	"math"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// Write is a change that must be stored. The caller adds the epochs.
+type Write struct{ sharestate.State }
+
+// unlock ends the lock on a run with a verdict, and adds the result to the write.
+func (w *Write) unlock(r *run, verdict int8, c Config) {
+	switch {
+	case verdict == Accept:
+		r.delivery = sharestate.Acknowledged
+	case verdict == Release && r.count < c.DeliveryLimit:
+		r.delivery = sharestate.Available
+	default:
+		r.delivery = sharestate.Archived
+	}
+	if n := len(w.Batches); n > 0 {
+		if b := &w.Batches[n-1]; b.Last+1 == r.first && b.Delivery == r.delivery && b.Count == r.count {
+			b.Last = r.last
+			return
+		}
+	}
+	w.Batches = append(w.Batches, sharestate.Batch{First: r.first, Last: r.last, Delivery: r.delivery, Count: r.count})
+}
+
+// seal completes a write, or returns nil if it is empty. Its start offset is the one from before the change.
+func (p *Partition) seal(w *Write) *Write {
+	if len(w.Batches) == 0 {
+		return nil
+	}
+	var complete int64
+	for r := range p.runs {
+		if r.complete() {
+			complete += r.size()
+		}
+	}
+	w.StartOffset, w.DeliveryCompleteCount = p.start, int32(min(complete, math.MaxInt32))
+	return w
+}
+
+// Settle ends a write. If it was not stored, the member holds its records again, until their locks run out as before.
+func (p *Partition) Settle(w *Write, stored bool) {
+	p.unpend(w, stored)
+	if stored {
+		p.advance()
+	}
+}
+
+func (p *Partition) unpend(w *Write, keep bool) {
+	for r := range p.runs {
+		if r.pending != w {
+			continue
+		}
+		if r.pending = nil; !keep {
+			r.delivery = sharestate.Acquired
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package streams
+
+import (
+	"slices"
+
+	"tidemark/internal/java/javahash"
+)
+
+// Member describes a member for the assignor.
+type Member struct {
+	ID, Process string
+	Had         Assignment // its last target
+}
+
+// sticky is one run of the sticky assignor, the only one that Kafka 4.3 uses.
+type sticky struct {
+	processes   []*worker
+	wasActive   map[Task]*worker
+	wasStandby  map[Task][]*worker
+	active, all quota
+}
+
+// Assign returns the target of each member, by id. A task stays with its member, or else goes to a member that has its
+// state, as far as an even load allows. Each task with state gets up to standbys copies, all in different processes.
+// If the plan has an obstacle, the targets are empty.
+func (p *Plan) Assign(members []Member, standbys int) map[string]Assignment {
+	s, targets := newSticky(members)
+	if p.Obstacle != nil || len(members) == 0 {
+		return targets
+	}
+	var tasks, stateful []Task
+	for _, sub := range p.topology.Subtopologies {
+		for i := range p.tasks[sub.ID] {
+			tasks = append(tasks, Task{sub.ID, i})
+			if len(sub.Changelogs) > 0 {
+				stateful = append(stateful, Task{sub.ID, i})
+			}
+		}
+	}
+	s.active = quota{len(tasks), len(members)}
+	s.all = quota{len(tasks) + standbys*len(stateful), len(members)}
+	s.placeActive(tasks)
+	s.placeStandbys(stateful, standbys)
+	return targets
+}
+
+func newSticky(members []Member) (*sticky, map[string]Assignment) {
+	s := &sticky{wasActive: map[Task]*worker{}, wasStandby: map[Task][]*worker{}}
+	targets, processes := map[string]Assignment{}, map[string]*worker{}
+	members = slices.Clone(members)
+	javahash.Order(members, 0, func(m Member) uint32 { return hash(m.ID) })
+	for _, m := range members {
+		process := processes[m.Process]
+		if process == nil {
+			process = &worker{id: m.Process, runs: map[Task]bool{}}
+			processes[m.Process], s.processes = process, append(s.processes, process)
+		}
+		w := &worker{id: m.ID, process: process, target: Assignment{}}
+		targets[m.ID], process.members = w.target, append(process.members, w)
+		for d := range m.Had {
+			switch d.Role {
+			case Active:
+				s.wasActive[d.Task] = w
+			case Standby:
+				s.wasStandby[d.Task] = append(s.wasStandby[d.Task], w)
+			}
+		}
+	}
+	byID := func(w *worker) uint32 { return hash(w.id) }
+	javahash.Order(s.processes, len(members), byID)
+	for _, process := range s.processes {
+		javahash.Order(process.members, 0, byID)
+	}
+	return s, targets
+}
+
+func (s *sticky) give(member *worker, d Duty) {
+	member.target[d], member.process.runs[d.Task] = 0, true
+	member.tasks++
+	member.process.tasks++
+	if d.Role == Active {
+		s.active.note(member)
+	}
+	s.all.note(member)
+}
+
+// offer gives a duty to a member, which may be nil, if it has room and its process does not run the task yet.
+func (s *sticky) offer(member *worker, d Duty, q *quota) bool {
+	if member == nil || member.tasks >= q.each() || member.process.runs[d.Task] {
+		return false
+	}
+	s.give(member, d)
+	member.process.idlest = nil
+	return true
+}
+
+// spread gives a duty to the idlest member of the idlest process that does not run the task yet, if there is one.
+func (s *sticky) spread(processes *queue, d Duty) (placed bool) {
+	var taken []*worker
+	for !placed && processes.Len() > 0 {
+		process := processes.take()
+		taken = append(taken, process)
+		if placed = !process.runs[d.Task]; placed {
+			if process.idlest == nil {
+				process.idlest = newQueue(process.members)
+			}
+			member := process.idlest.take()
+			s.give(member, d)
+			process.idlest.put(member)
+		}
+	}
+	for i := len(taken) - 1; i >= 0; i-- {
+		processes.put(taken[i])
+	}
+	return placed
+}
+
+// warmest picks one of the members that had a standby of a task, or nil. A later one wins if both it and its process
+// have less to do.
+func (s *sticky) warmest(t Task) *worker {
+	had := s.wasStandby[t]
+	if len(had) == 0 || had[0].process.runs[t] {
+		return nil
+	}
+	best := had[0]
+	for _, w := range had[1:] {
+		if w.process.load() < best.process.load() && w.tasks < best.tasks && !w.process.runs[t] {
+			best = w
+		}
+	}
+	return best
+}
+
+// placeActive keeps tasks in the order of partitions, so that a member over its quota loses some of each subtopology.
+// It spreads the others in the order of subtopologies, so that each member gets some of each.
+func (s *sticky) placeActive(tasks []Task) {
+	slices.SortFunc(tasks, byPartition)
+	tasks = slices.DeleteFunc(tasks, func(t Task) bool { return s.offer(s.wasActive[t], Duty{t, Active}, &s.active) })
+	tasks = slices.DeleteFunc(tasks, func(t Task) bool { return s.offer(s.warmest(t), Duty{t, Active}, &s.active) })
+	slices.SortFunc(tasks, bySubtopology)
+	processes := newQueue(s.processes)
+	for _, t := range tasks {
+		s.spread(&processes, Duty{t, Active})
+	}
+}
+
+// placeStandbys works like placeActive, from the other end.
+func (s *sticky) placeStandbys(tasks []Task, standbys int) {
+	slices.SortFunc(tasks, func(a, b Task) int { return byPartition(b, a) })
+	kept := map[Task]int{}
+	for _, t := range tasks {
+		d := Duty{t, Standby}
+		for kept[t] < standbys && (s.offer(s.wasActive[t], d, &s.all) || s.offer(s.warmest(t), d, &s.all)) {
+			kept[t]++
+		}
+	}
+	slices.SortFunc(tasks, func(a, b Task) int { return bySubtopology(b, a) })
+	processes := newQueue(s.processes)
+	for _, t := range tasks {
+		for kept[t] < standbys && s.spread(&processes, Duty{t, Standby}) {
+			kept[t]++
+		}
+	}
+}

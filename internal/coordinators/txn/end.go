@@ -1,0 +1,164 @@
+package txn
+
+import (
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+)
+
+// End settles the outcome of the producer's transaction. version is the client's transaction version. With version 2,
+// End returns the producer id and epoch for the next transaction, otherwise NoProducer. If an earlier request settled
+// the same outcome and its answer was lost, End returns no Write and no error.
+//
+// Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrInvalidState, those of
+// Options.NewProducerID.
+func (m *Machine) End(id string, p Producer, commit bool, version int16, nowMs int64) (Producer, *Write, error) {
+	if id == "" {
+		return NoProducer, nil, ErrInvalidRequest
+	}
+	t := m.byID[id]
+	if t == nil {
+		return NoProducer, nil, ErrInvalidMapping
+	}
+	if version < version2 {
+		w, err := m.endClassic(id, t, p, commit, nowMs)
+		return NoProducer, w, err
+	}
+	return m.endRaising(id, t, p, commit, nowMs)
+}
+
+// endClassic implements KIP-98, which leaves the epoch unchanged.
+func (m *Machine) endClassic(id string, t *txn, p Producer, commit bool, nowMs int64) (*Write, error) {
+	switch {
+	case t.ID != p.ID:
+		return nil, ErrInvalidMapping
+	case t.Epoch != p.Epoch:
+		return nil, ErrFenced
+	case t.blocked():
+		return nil, ErrConcurrent
+	case t.State == completeState(commit):
+		return nil, nil
+	case t.State != Ongoing:
+		return nil, ErrInvalidState
+	}
+	return m.write(id, t.Value, t.prepared(commit, nowMs)), nil
+}
+
+// prepared returns the Prepare state for an outcome. The producer is unchanged.
+func (v Value) prepared(commit bool, nowMs int64) Value {
+	v.State = PrepareAbort
+	if commit {
+		v.State = PrepareCommit
+	}
+	v.NextProducerID, v.LastUpdateMs, v.ClientVersion = NoProducerID, nowMs, version0
+	return v
+}
+
+func completeState(commit bool) State {
+	if commit {
+		return CompleteCommit
+	}
+	return CompleteAbort
+}
+
+// endRaising implements KIP-890, where each end raises the epoch. A request with the previous epoch is therefore a
+// retry after a lost answer. So is a request with the last epoch of a replaced producer id. An abort without a
+// transaction is allowed, because the producer may not know whether one was begun.
+func (m *Machine) endRaising(id string, t *txn, p Producer, commit bool, nowMs int64) (Producer, *Write, error) {
+	replaced := t.PreviousProducerID == p.ID && p.Epoch == maxEpoch-1 && t.Epoch == 0
+	repeated := t.State.complete() && (replaced || t.ID == p.ID && t.Epoch == p.Epoch+1)
+	switch {
+	case t.blocked():
+		return NoProducer, nil, ErrConcurrent
+	case t.ID != p.ID && !replaced:
+		return NoProducer, nil, ErrInvalidMapping
+	case t.Epoch != p.Epoch && !repeated:
+		return NoProducer, nil, ErrFenced
+	case t.State == Ongoing:
+		return m.raise(id, t.Value, t.StartMs, commit, nowMs)
+	case repeated && t.State == completeState(commit):
+		return t.Producer, nil, nil
+	case repeated || commit:
+		return NoProducer, nil, ErrInvalidState
+	}
+	return m.raise(id, t.Value, nowMs, false, nowMs)
+}
+
+// raise decides the outcome and raises the epoch. If that reaches the last epoch, the transaction ends under it and a
+// new producer id takes over once it is complete. The answer already has the new id.
+func (m *Machine) raise(id string, v Value, startMs int64, commit bool, nowMs int64) (Producer, *Write, error) {
+	next := v.prepared(commit, nowMs)
+	next.ClientVersion, next.StartMs = version2, startMs
+	if exhausted(v.Epoch) {
+		producerID, err := m.o.NewProducerID()
+		if err != nil {
+			return NoProducer, nil, err
+		}
+		next.NextProducerID = producerID
+	}
+	if v.Epoch < maxEpoch {
+		next.Epoch = v.Epoch + 1
+	}
+	next.LastEpoch = v.Epoch
+	return next.completed(nowMs).Producer, m.write(id, v, next), nil
+}
+
+// completed returns the state after the last marker.
+func (v Value) completed(nowMs int64) Value {
+	v.State = completeState(v.State == PrepareCommit)
+	if v.ClientVersion >= version2 && v.NextProducerID != NoProducerID {
+		v.Producer = Producer{ID: v.NextProducerID}
+	}
+	v.NextProducerID, v.Partitions, v.LastUpdateMs = NoProducerID, nil, nowMs
+	return v
+}
+
+// abortFenced aborts an open transaction and raises the epoch, so that its producer is fenced.
+//
+// Kafka: the version of the cluster decides the protocol here, since no client asked.
+func (m *Machine) abortFenced(id string, v Value, nowMs int64) (*Write, error) {
+	if m.o.Version() >= version2 {
+		_, w, err := m.raise(id, v, v.StartMs, false, nowMs)
+		return w, err
+	}
+	next := v.prepared(false, nowMs)
+	if v.Epoch < maxEpoch {
+		next.Epoch = v.Epoch + 1
+	}
+	next.LastEpoch = NoProducerEpoch
+	return m.write(id, v, next), nil
+}
+
+// AbortTimedOut aborts the transaction of an id if it is open for longer than its time-out; otherwise there is
+// nothing to write.
+func (m *Machine) AbortTimedOut(id string, nowMs int64) (*Write, error) {
+	t := m.byID[id]
+	if t == nil || t.State != Ongoing || t.blocked() || t.StartMs+int64(t.TimeoutMs) >= nowMs {
+		return nil, nil
+	}
+	return m.abortFenced(id, t.Value, nowMs)
+}
+
+// Marked records that partitions have their markers. It reports whether all partitions have one; the caller must then
+// call Complete. It ignores a producer other than that of the ending transaction.
+func (m *Machine) Marked(id string, p Producer, partitions ...checkpoint.TopicPartition) (done bool) {
+	t := m.byID[id]
+	if t == nil || !t.State.preparing() || t.Producer != p {
+		return false
+	}
+	marked := setOf(partitions)
+	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp checkpoint.TopicPartition) bool {
+		return marked[tp]
+	})
+	return len(t.Partitions) == 0
+}
+
+// Complete returns the write that closes a settled transaction once every partition has its marker. Otherwise it
+// returns nil.
+func (m *Machine) Complete(id string) *Write {
+	t := m.byID[id]
+	if t == nil || t.pending || !t.State.preparing() || len(t.Partitions) > 0 {
+		return nil
+	}
+	return m.write(id, t.Value, t.completed(t.completedMs))
+}

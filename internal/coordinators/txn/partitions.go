@@ -1,0 +1,88 @@
+package txn
+
+import (
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+)
+
+// Add adds partitions to the producer's transaction; the first partition begins it. version is the client's transaction
+// version. If all partitions were already added, Add returns no Write and no error.
+//
+// Errors: ErrInvalidRequest, ErrConcurrent, ErrInvalidMapping, ErrFenced.
+func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartition, version int16,
+	nowMs int64) (*Write, error) {
+	if id == "" {
+		return nil, ErrInvalidRequest
+	}
+	t := m.byID[id]
+	switch {
+	case t == nil:
+		return nil, ErrInvalidMapping
+	case t.blocked():
+		return nil, ErrConcurrent
+	case t.ID != p.ID:
+		return nil, ErrInvalidMapping
+	case t.Epoch != p.Epoch:
+		return nil, ErrFenced
+	}
+	next := t.Value
+	next.Partitions = union(t.Partitions, partitions)
+	if t.State == Ongoing && len(next.Partitions) == len(t.Partitions) {
+		return nil, nil
+	}
+	if t.State.resting() {
+		next.StartMs = nowMs
+	}
+	next.State, next.LastUpdateMs, next.ClientVersion = Ongoing, nowMs, version
+	return m.write(id, t.Value, next), nil
+}
+
+// union returns a followed by the elements of b that a lacks. It does not change a.
+func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
+	seen, out := setOf(a), slices.Clip(a)
+	for _, tp := range b {
+		if !seen[tp] {
+			seen[tp] = true
+			out = append(out, tp)
+		}
+	}
+	return out
+}
+
+func setOf(partitions []checkpoint.TopicPartition) map[checkpoint.TopicPartition]bool {
+	set := make(map[checkpoint.TopicPartition]bool, len(partitions))
+	for _, tp := range partitions {
+		set[tp] = true
+	}
+	return set
+}
+
+// Verify returns nil for each partition that is in the producer's transaction, and ErrAbortable for each other one.
+//
+// Errors, for all of them at once: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent when the outcome
+// is already settled. An appended record that is not yet on all in-sync replicas counts.
+func (m *Machine) Verify(id string, p Producer, partitions []checkpoint.TopicPartition) ([]error, error) {
+	if id == "" {
+		return nil, ErrInvalidRequest
+	}
+	t := m.byID[id]
+	switch {
+	case t == nil || t.ID != p.ID:
+		return nil, ErrInvalidMapping
+	case t.Epoch != p.Epoch:
+		return nil, ErrFenced
+	case t.State.preparing():
+		return nil, ErrConcurrent
+	}
+	if t.added == nil {
+		t.added = setOf(t.Partitions)
+	}
+	errs := make([]error, len(partitions))
+	for i, tp := range partitions {
+		if !t.added[tp] {
+			errs[i] = ErrAbortable
+		}
+	}
+	return errs, nil
+}

@@ -1,0 +1,95 @@
+package metadata
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"strings"
+
+	"tidemark/internal/base/ordered"
+)
+
+type aclRecord = AccessControlEntryRecord
+
+// aclSet holds each ACL in three orders, so that no creation and no usual deletion looks at all of them.
+type aclSet struct {
+	byID                ordered.Map[UUID, *aclRecord]
+	byName, byPrincipal ordered.Map[*aclRecord, struct{}]
+}
+
+func newACLSet() aclSet {
+	return aclSet{byID: ordered.New[UUID, *aclRecord](UUID.Compare),
+		byName: ordered.New[*aclRecord, struct{}](func(a, b *aclRecord) int {
+			return cmp.Or(compareContent(a, b), a.ID.Compare(b.ID))
+		}),
+		byPrincipal: ordered.New[*aclRecord, struct{}](func(a, b *aclRecord) int {
+			return cmp.Or(strings.Compare(a.Principal, b.Principal), a.ID.Compare(b.ID))
+		})}
+}
+
+func compareContent(a, b *aclRecord) int {
+	if a.ResourceName != b.ResourceName {
+		return strings.Compare(a.ResourceName, b.ResourceName)
+	}
+	return cmp.Or(strings.Compare(a.Principal, b.Principal), cmp.Compare(a.ResourceType, b.ResourceType),
+		cmp.Compare(a.PatternType, b.PatternType), strings.Compare(a.Host, b.Host),
+		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.PermissionType, b.PermissionType))
+}
+
+func (s aclSet) with(r *aclRecord) aclSet {
+	s, _ = s.without(r.ID)
+	return aclSet{s.byID.Set(r.ID, r), s.byName.Set(r, struct{}{}), s.byPrincipal.Set(r, struct{}{})}
+}
+
+func (s aclSet) without(id UUID) (rest aclSet, found bool) {
+	r, found := s.byID.Get(id)
+	if !found {
+		return s, false
+	}
+	return aclSet{s.byID.Delete(id), s.byName.Delete(r), s.byPrincipal.Delete(r)}, true
+}
+
+// ACLs yields all access control entries, by id.
+func (i *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return values(i.acls.byID) }
+
+// ACLsSince returns the ACLs that were removed and added since an earlier image.
+func (i *Image) ACLsSince(earlier *Image) (removed, added []*AccessControlEntryRecord) {
+	return ordered.Diff(earlier.acls.byID, i.acls.byID)
+}
+
+// HasACL reports whether an ACL equals r in everything but the id.
+func (i *Image) HasACL(r AccessControlEntryRecord) bool {
+	r.ID = ZeroUUID
+	for next := range i.acls.byName.From(&r) {
+		return compareContent(next, &r) == 0
+	}
+	return false
+}
+
+// ACLsNamed yields the ACLs with a resource name. If principal is not nil, it must be theirs too.
+func (i *Image) ACLsNamed(name string, principal *string) iter.Seq[*AccessControlEntryRecord] {
+	first := &aclRecord{ResourceName: name, ResourceType: math.MinInt8, PatternType: math.MinInt8}
+	if principal != nil {
+		first.Principal = *principal
+	}
+	return aclsFrom(i.acls.byName, first, func(r *aclRecord) bool {
+		return r.ResourceName == name && (principal == nil || r.Principal == *principal)
+	})
+}
+
+// ACLsOf yields the ACLs of a principal.
+func (i *Image) ACLsOf(principal string) iter.Seq[*AccessControlEntryRecord] {
+	return aclsFrom(i.acls.byPrincipal, &aclRecord{Principal: principal},
+		func(r *aclRecord) bool { return r.Principal == principal })
+}
+
+func aclsFrom(all ordered.Map[*aclRecord, struct{}], first *aclRecord, while func(*aclRecord) bool,
+) iter.Seq[*aclRecord] {
+	return func(yield func(*aclRecord) bool) {
+		for r := range all.From(first) {
+			if !while(r) || !yield(r) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+// Package htmlreport writes the page "Time" of log directories as one self-contained file, and adds the results of a
+// full scan.
+package htmlreport
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"tidemark/internal/observe/web"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Options configures [Write].
+type Options struct {
+	Settings *inspect.Settings // required
+	Now      time.Time
+	Zone     *time.Location
+	Title    string   // the paths that the report covers
+	LogDirs  []string // that it covers as a whole
+	// MaxPartitions limits the partitions that get charts. The others appear only in the table.
+	MaxPartitions int
+	Progress      func(bytes int64) // may be nil
+}
+
+// report holds the data of the page.
+type report struct {
+	Title      string
+	Made       string
+	Summary    *inspect.Summary
+	LogBytes   int64
+	IndexBytes int64
+	Partitions []*partitionReport
+	Drawn      []*partitionReport
+	Findings   []inspect.Finding
+	More       int64 // findings that are not listed
+	zone       *time.Location
+	nowMs      int64
+	damaged    map[string]map[int64]bool // base offsets, by folder
+}
+
+func (r *report) time(ms int64) string { return inspect.FormatTime(ms, r.zone) }
+
+type partitionReport struct {
+	Target    inspect.Target
+	Stats     *inspect.Statistics
+	Residency *inspect.Residency
+	Findings  int
+	report    *report
+
+	// These are set if the partition is drawn.
+	anchor string
+	shown  web.Partition
+	holder *web.Transaction // of the last stable offset
+}
+
+// maxListed limits the findings on the page and the segments listed for a partition.
+const maxListed = 500
+
+// Write verifies and measures the targets and writes the page. The page has no scripts and loads nothing. Errors come
+// from the disk or from w.
+func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options, w io.Writer) error {
+	r := &report{
+		Title: o.Title, Made: inspect.FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli(),
+		damaged: map[string]map[int64]bool{},
+	}
+	for _, t := range targets {
+		if t.Lost() != nil {
+			return t.Lost()
+		}
+	}
+	s := &source{fs: fsys, o: o, report: r}
+	s.diagnose(ctx, targets) // first, so that its memory does not add to that of the statistics
+	found := make(map[string]int)
+	listed := make(map[inspect.Severity][]inspect.Finding)
+	summary, err := inspect.Verify(ctx, fsys, targets, inspect.VerifyOptions{
+		Settings: o.Settings, Progress: o.Progress, NowMs: r.nowMs,
+		Report: func(f inspect.Finding) {
+			r.noteDamage(f)
+			found[f.Topic+" "+itoa(int64(f.Partition))]++
+			if len(listed[f.Severity]) < maxListed {
+				listed[f.Severity] = append(listed[f.Severity], f)
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	for _, severity := range inspect.Severities {
+		r.Findings = append(r.Findings, listed[severity]...)
+	}
+	r.Findings = r.Findings[:min(len(r.Findings), maxListed)]
+	r.Summary, r.More = summary, summary.Found()-int64(len(r.Findings))
+	for _, t := range targets {
+		p := &partitionReport{Target: t, report: r, Findings: found[t.Topic+" "+itoa(int64(t.Partition))]}
+		if p.Stats, err = inspect.Compute(fsys, t, o.Settings, o.Now, nil); err != nil {
+			return err
+		}
+		r.LogBytes += p.Stats.LogBytes
+		r.IndexBytes += p.Stats.IndexBytes
+		r.Partitions = append(r.Partitions, p)
+	}
+	r.Drawn = slices.DeleteFunc(slices.Clone(r.Partitions), func(p *partitionReport) bool { return p.Stats.Batches == 0 })
+	slices.SortStableFunc(r.Drawn, func(a, b *partitionReport) int {
+		return cmp.Or(cmp.Compare(b.Findings, a.Findings), cmp.Compare(b.Stats.LogBytes, a.Stats.LogBytes))
+	})
+	r.Drawn = r.Drawn[:min(len(r.Drawn), max(o.MaxPartitions, 0))]
+	for i, p := range r.Drawn {
+		p.anchor = "partition-" + itoa(int64(i))
+		var files fileSample
+		if p.Residency, err = inspect.CacheResidency(fsys, p.Target, files.add); err != nil {
+			return err
+		}
+		p.Residency.Files = files.kept
+	}
+	s.readGroups(targets)
+	return r.write(ctx, s, w)
+}
+
+// noteDamage remembers the segment of a finding that says that its log or one of its indexes is wrong.
+func (r *report) noteDamage(f inspect.Finding) {
+	base, suffix, ok := layout.ParseFile(filepath.Base(f.File))
+	wrongLog := suffix == layout.Log && f.Severity == inspect.Error
+	wrongIndex := strings.HasSuffix(suffix, "index") && f.Severity != inspect.Note
+	if !ok || !wrongLog && !wrongIndex {
+		return
+	}
+	dir := filepath.Dir(f.File)
+	if r.damaged[dir] == nil {
+		r.damaged[dir] = map[int64]bool{}
+	}
+	r.damaged[dir][base] = true
+}

@@ -1,0 +1,170 @@
+package htmlreport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/observe/web"
+	"tidemark/internal/observe/why"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// source gives the page "Time" the content of log directories.
+type source struct {
+	fs     vfs.FS
+	o      Options
+	report *report
+	open   []*partitionReport // of the topic that is being drawn
+
+	diagnosis    *why.Report
+	diagnosisErr error
+
+	siblings  []inspect.Target          // the live partitions in the directories, selected or not
+	positions map[string][]web.Position // by topic
+	gap       error                     // why positions may be incomplete
+	ids       map[int64]string          // transactional ids; nil until one is needed
+}
+
+func (s *source) readGroups(targets []inspect.Target) {
+	s.positions = map[string][]web.Position{}
+	s.siblings, s.gap = inspect.WithSiblings(s.fs, targets)
+	for _, t := range s.siblings {
+		if t.Topic != inspect.GroupsTopic {
+			continue
+		}
+		stored, err := inspect.ReadGroups(s.fs, t, s.o.Settings, nil)
+		if err == nil && stored.Damage != "" {
+			err = errors.New(stored.Damage)
+		}
+		s.gap = cmp.Or(s.gap, err)
+		for _, g := range stored.Groups {
+			for _, at := range g.Offsets {
+				s.positions[at.Topic] = append(s.positions[at.Topic],
+					web.Position{Group: g.ID, Partition: at.Partition, Offset: at.Offset})
+			}
+		}
+	}
+}
+
+func (s *source) diagnose(ctx context.Context, targets []inspect.Target) {
+	disk := why.Disk{FS: s.fs, Targets: targets, LogDirs: s.o.LogDirs, Settings: s.o.Settings, Now: s.o.Now}
+	s.diagnosis, s.diagnosisErr = why.Directory(ctx, disk, why.Question{})
+}
+
+func (s *source) Attention(context.Context) (*why.Report, error) { return s.diagnosis, s.diagnosisErr }
+
+func (s *source) Topics() []web.Topic {
+	topics := map[string]web.Topic{}
+	for _, p := range s.report.Partitions {
+		t := topics[p.Target.Topic]
+		t.Name, t.Partitions, t.Bytes = p.Target.Topic, t.Partitions+1, t.Bytes+p.Stats.LogBytes
+		if p.anchor != "" {
+			t.Anchor = topicAnchor(t.Name)
+		}
+		topics[t.Name] = t
+	}
+	return slices.Collect(maps.Values(topics))
+}
+
+func topicAnchor(topic string) string { return "topic-" + topic }
+
+func (s *source) Partitions(string) (out []web.Partition) {
+	for _, p := range s.open {
+		out = append(out, p.shown)
+	}
+	return out
+}
+
+func (s *source) Positions(_ context.Context, topic string) ([]web.Position, error) {
+	return s.positions[topic], s.gap
+}
+
+func (s *source) Transaction(_ context.Context, shown web.Partition) *web.Transaction {
+	return s.open[slices.IndexFunc(s.open, func(p *partitionReport) bool { return p.shown.Log == shown.Log })].holder
+}
+
+// drawTopic writes the drawn partitions of a topic, after their sum if that is the whole topic.
+func (s *source) drawTopic(ctx context.Context, file web.File, topic string) error {
+	defer s.closeLogs()
+	whole, seen := true, map[int32]bool{}
+	for _, p := range s.report.Partitions {
+		if p.Target.Topic != topic || p.Stats.Batches == 0 {
+			continue
+		}
+		whole = whole && p.anchor != "" && p.Target.State == layout.Live && !seen[p.Target.Partition]
+		if seen[p.Target.Partition] = true; p.anchor == "" {
+			continue
+		}
+		if err := s.openLog(p); err != nil {
+			return err
+		}
+	}
+	file.Put(`<div id="%v"></div>`, topicAnchor(topic))
+	if whole && len(s.open) > 1 {
+		if err := file.Topic(ctx, "sum-"+topic, topic); err != nil {
+			return err
+		}
+	}
+	for _, p := range s.open {
+		if err := file.Partition(ctx, p.anchor, p.shown); err != nil {
+			return err
+		}
+		p.closeLog()
+		p.write(file.HTML)
+	}
+	return nil
+}
+
+func (s *source) openLog(p *partitionReport) error {
+	if err := s.findHolder(p); err != nil {
+		return err
+	}
+	t, retention := p.Target, p.Stats.Retention
+	cfg, _ := s.o.Settings.Topic(t)
+	cfg.RetentionMs, cfg.RetentionBytes = retention.RetentionMs, retention.RetentionBytes
+	log, err := inspect.OpenLog(s.fs, t, cfg)
+	if err != nil {
+		return err
+	}
+	s.open = append(s.open, p)
+	p.shown = web.Partition{Topic: t.Topic, ID: t.Partition, Log: log, HighWatermark: log.EndOffset(),
+		Damaged: map[int64]bool{}}
+	maps.Copy(p.shown.Damaged, s.report.damaged[filepath.Clean(t.Dir)])
+	if retention.Assumed {
+		p.shown.RetentionNote = assumedNote
+	}
+	return nil
+}
+
+func (s *source) findHolder(p *partitionReport) error {
+	_, err := inspect.Transactions(s.fs, p.Target, nil, func(x inspect.Transaction) error {
+		if x.State == "open" && (p.holder == nil || x.FirstOffset < p.holder.FirstOffset) {
+			if s.ids == nil {
+				s.ids = inspect.TransactionalIDs(s.fs, s.siblings)
+			}
+			p.holder = &web.Transaction{ID: s.ids[x.ProducerID], ProducerID: x.ProducerID, FirstOffset: x.FirstOffset}
+		}
+		return nil
+	})
+	return err
+}
+
+func (s *source) closeLogs() {
+	for _, p := range s.open {
+		p.closeLog()
+	}
+	s.open = nil
+}
+
+func (p *partitionReport) closeLog() {
+	if p.shown.Log != nil {
+		_ = p.shown.Log.Close()
+		p.shown.Log = nil
+	}
+}

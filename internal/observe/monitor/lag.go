@@ -1,0 +1,122 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/storage/commitlog"
+)
+
+// lag is how far a group is from the high watermarks of some partitions.
+type lag struct {
+	records, seconds float64
+	partial          bool // a partition could not be measured, so the values are lower bounds
+}
+
+func (l lag) plus(other lag) lag {
+	return lag{l.records + other.records, max(l.seconds, other.seconds), l.partial || other.partial}
+}
+
+// addTo leaves out a lower bound of 0, which would pass for a group that has caught up.
+func (l lag) addTo(p *Page, records, seconds string, labels ...string) {
+	if l.records > 0 || !l.partial {
+		p.Add(records, l.records, labels...)
+	}
+	if l.seconds > 0 || !l.partial {
+		p.Add(seconds, l.seconds, labels...)
+	}
+}
+
+// position is a committed offset in one incarnation of a partition.
+type position struct {
+	topicID   [16]byte
+	partition int32
+	offset    int64
+}
+
+// lagScrape measures the lag of all groups once. It keeps the records that it finds for the next scrape, so a group
+// that stands still costs no read, and work that exceeds the time of one scrape continues in the next.
+type lagScrape struct {
+	*Node
+	found      map[position]unreadRecord
+	unmeasured int
+}
+
+func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page, all []group.Census) {
+	s := lagScrape{Node: n, found: map[position]unreadRecord{}}
+	var total lag
+	for _, g := range all {
+		if g.Kind == group.ShareType { // it commits no offsets, so it would pass for a group that has caught up
+			continue
+		}
+		var ofGroup lag
+		for topic, l := range s.byTopic(ctx, g.Positions) {
+			l.addTo(groupTopics, "tidemark_group_topic_lag_records", "tidemark_group_topic_lag_seconds", g.ID, topic)
+			ofGroup = ofGroup.plus(l)
+		}
+		ofGroup.addTo(groups, "tidemark_group_lag_records", "tidemark_group_lag_seconds", g.ID)
+		total = total.plus(ofGroup)
+	}
+	n.unread = s.found
+	total.addTo(totals, "tidemark_lag_records", "tidemark_max_lag_seconds")
+	totals.Add("tidemark_lag_unmeasured_offsets", float64(s.unmeasured))
+}
+
+func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map[string]lag {
+	topics := map[string]lag{}
+	for _, at := range positions {
+		if at.Offset < 0 {
+			continue
+		}
+		l, err := s.measure(ctx, at)
+		if l.partial = l.partial || err != nil; l.partial {
+			s.unmeasured++
+		}
+		topics[at.Topic] = topics[at.Topic].plus(l)
+	}
+	return topics
+}
+
+// measure returns the lag in one partition. If only the read fails, it returns the lag in records with the error.
+func (s *lagScrape) measure(ctx context.Context, at group.Position) (lag, error) {
+	p, err := s.Replicas.Partition(at.Topic, at.Partition)
+	if s.Member && (err != nil || !slices.Contains(p.State().ISR, s.ID)) {
+		return lag{partial: true}, nil
+	}
+	if err != nil {
+		return lag{}, err
+	}
+	log, err := p.Log()
+	hw := p.HighWatermark()
+	if err != nil || at.Offset >= hw {
+		return lag{}, err
+	}
+	l := lag{records: float64(hw - at.Offset)}
+	first, err := s.firstUnread(ctx, log, position{p.TopicID, p.ID, max(at.Offset, log.StartOffset())}, hw)
+	if first.found && first.timestamp >= 0 {
+		l.seconds = float64(max(0, s.Clock().UnixMilli()-first.timestamp)) / 1000
+	}
+	return l, err
+}
+
+func (s *lagScrape) firstUnread(ctx context.Context, log *commitlog.Log, at position, hw int64) (unreadRecord, error) {
+	r, known := s.found[at]
+	if !known {
+		r, known = s.unread[at]
+	}
+	if !known {
+		r.offset = at.offset
+	}
+	stable := log.LastStableOffset(hw)
+	var err error
+	for !r.found && r.offset < hw && err == nil {
+		if err = ctx.Err(); err == nil {
+			r, err = readUnread(&log.Reader, r.offset, hw, s.Memory)
+		}
+	}
+	kept := r
+	kept.found = r.found && r.offset < stable // an open transaction may still be aborted
+	s.found[at] = kept
+	return r, err
+}

@@ -1,0 +1,171 @@
+package timeline
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"sort"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+const blockEntries = 128 // read at a time
+
+// entries reads an index file that may be missing, preallocated, wrong or changing. It bypasses the caches of the
+// broker, so that a picture of old segments does not evict the descriptors and pages that clients use.
+type entries struct {
+	file  vfs.File // nil if there is none
+	width int
+	block int // the number of the block in buf, or -1
+	buf   [blockEntries * index.TimeEntrySize]byte
+	err   error // the first one
+}
+
+func (e *entries) open(fsys vfs.FS, name string, width int) {
+	e.file, e.width, e.block, e.err = nil, width, -1, nil
+	if f, err := fsys.Open(name); err == nil {
+		e.file = f
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		e.err = err
+	}
+}
+
+func (e *entries) close() error {
+	if e.file == nil {
+		return e.err
+	}
+	return errors.Join(e.err, e.file.Close())
+}
+
+// at returns entry i, or zeros if it cannot be read.
+func (e *entries) at(i int) []byte {
+	if block := i / blockEntries; block != e.block {
+		e.block = block
+		buf := e.buf[:blockEntries*e.width]
+		clear(buf)
+		if e.file != nil {
+			if _, err := e.file.ReadAt(buf, int64(block*len(buf))); !errors.Is(err, io.EOF) {
+				e.err = cmp.Or(e.err, err)
+			}
+		}
+	}
+	return e.buf[i%blockEntries*e.width:][:e.width]
+}
+
+// count returns the number of entries before the preallocated zeros and before the first one that is too new.
+func (e *entries) count(tooNew func(i int) bool) int {
+	if e.file == nil {
+		return 0
+	}
+	info, err := e.file.Stat()
+	if err != nil {
+		e.err = err
+		return 0
+	}
+	unused := func(i int) bool { return slices.Max(e.at(i)) == 0 || tooNew(i) }
+	n := int(info.Size()) / e.width
+	if n == 0 || !unused(n-1) {
+		return n
+	}
+	return sort.Search(n, unused)
+}
+
+// indexes holds the offset and the time index of one segment.
+type indexes struct {
+	*Segment
+	offsets, times entries
+}
+
+func (x *indexes) open(l *Log, s *Segment) {
+	x.Segment = s
+	x.offsets.open(l.FS(), l.path(s.BaseOffset, layout.OffsetIndex), index.OffsetEntrySize)
+	x.times.open(l.FS(), l.path(s.BaseOffset, layout.TimeIndex), index.TimeEntrySize)
+}
+
+func (x *indexes) close() error { return errors.Join(x.offsets.close(), x.times.close()) }
+
+func (x *indexes) offsetEntry(i int) index.OffsetEntry {
+	b, be := x.offsets.at(i), binary.BigEndian
+	return index.OffsetEntry{Offset: x.BaseOffset + int64(be.Uint32(b)), Pos: int64(be.Uint32(b[4:]))}
+}
+
+func (x *indexes) timeEntry(i int) index.TimeEntry {
+	b, be := x.times.at(i), binary.BigEndian
+	return index.TimeEntry{Timestamp: Clamp(int64(be.Uint64(b))), Offset: x.BaseOffset + int64(be.Uint32(b[8:]))}
+}
+
+// offsetsBelow counts the entries of the offset index below an offset.
+func (x *indexes) offsetsBelow(offset int64) int {
+	return sort.Search(x.OffsetEntries, func(i int) bool { return x.offsetEntry(i).Offset >= offset })
+}
+
+// timesBelow counts the entries of the time index below a timestamp.
+func (x *indexes) timesBelow(ms int64) int {
+	return sort.Search(x.TimeEntries, func(i int) bool { return x.timeEntry(i).Timestamp >= ms })
+}
+
+// around returns the time index entries i-1 and i. The ends of the segment stand in for those that do not exist.
+func (x *indexes) around(i int) (before, after index.TimeEntry) {
+	before = index.TimeEntry{Timestamp: x.floor, Offset: x.BaseOffset - 1}
+	after = index.TimeEntry{Timestamp: x.To, Offset: x.NextOffset - 1}
+	if i > 0 {
+		before = x.timeEntry(i - 1)
+	}
+	if i < x.TimeEntries {
+		after = x.timeEntry(i)
+	}
+	return before, after
+}
+
+// timeGap looks for a long stretch of the log in which time does not advance, and returns its bytes. To read only a
+// few entries, it follows the half of the time index that covers more offsets per entry. That finds a stretch which
+// stands out, though not always the longest.
+func (x *indexes) timeGap() int64 {
+	if int64(x.OffsetEntries-x.TimeEntries)*x.byOffset() < longScan {
+		return 0 // time advanced at nearly every entry of the offset index
+	}
+	// Gap i lies between the entries i-1 and i.
+	offsetsPerGap := func(first, last int) float64 {
+		from, _ := x.around(first)
+		_, to := x.around(last)
+		return float64(to.Offset-from.Offset) / float64(last-first+1)
+	}
+	first, last := 0, x.TimeEntries
+	for first < last {
+		if middle := (first + last) / 2; offsetsPerGap(first, middle) > offsetsPerGap(middle+1, last) {
+			last = middle
+		} else {
+			first = middle + 1
+		}
+	}
+	from, to := x.around(first)
+	return x.positionBefore(to.Offset) - x.positionBefore(from.Offset)
+}
+
+// positionBefore returns the position at which a scan for an offset begins.
+func (x *indexes) positionBefore(offset int64) int64 {
+	if n := x.offsetsBelow(offset + 1); n > 0 {
+		return min(x.offsetEntry(n-1).Pos, x.SizeBytes)
+	}
+	return 0
+}
+
+// Neighbours returns the index entries that a look-up of ms passed in a segment, each with the ones before and after.
+func (l *Log) Neighbours(s *Segment, ms, offset int64) ([]index.TimeEntry, []index.OffsetEntry, error) {
+	var x indexes
+	var times []index.TimeEntry
+	var offsets []index.OffsetEntry
+	x.open(l, s)
+	for i := max(x.timesBelow(ms+1)-2, 0); i < s.TimeEntries && len(times) < 3; i++ {
+		times = append(times, x.timeEntry(i))
+	}
+	for i := max(x.offsetsBelow(offset+1)-2, 0); i < s.OffsetEntries && len(offsets) < 3; i++ {
+		offsets = append(offsets, x.offsetEntry(i))
+	}
+	return times, offsets, x.close()
+}

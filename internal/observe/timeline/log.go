@@ -1,0 +1,213 @@
+package timeline
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+	"weak"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+)
+
+// Log is a log with the times of its segments, as of one moment.
+type Log struct {
+	*commitlog.Reader
+	Placed     []Segment // oldest first; shared with the other users of the Cache
+	Start, End int64     // offsets
+	Bytes      int64
+
+	cached float64 // the share of the index pages that were in the page cache; -1: unknown
+}
+
+// Segment is a segment with its place in time.
+type Segment struct {
+	commitlog.SegmentOutline
+	OffsetEntries, TimeEntries int
+	// From and To are the first and the largest timestamp that the indexes show. If they show none, both are the
+	// modification time of the log.
+	From, To int64
+	floor    int64 // no record counts at an earlier time
+	ceiling  int64 // To, or the start of the next segment if that goes back
+	timeGap  int64 // the bytes of a long stretch without an entry in the time index, or 0
+	Timeless bool  // the indexes show no timestamp
+	NoIndex  bool  // an index file is missing
+	GoesBack bool  // it begins before the previous segment ends
+}
+
+// skewMs is the disorder that the clocks and buffers of ordinary producers cause.
+const skewMs = 5000
+
+func (s *Segment) indexBytes() int64 {
+	return int64(s.OffsetEntries*index.OffsetEntrySize + s.TimeEntries*index.TimeEntrySize)
+}
+
+// Extent returns From and To. If a wrong clock has put those in the future, it returns the gap between the neighbours.
+func (s *Segment) Extent(nowMs int64) (from, to int64) {
+	if !inspect.InFuture(s.To, nowMs) {
+		return s.From, s.To
+	}
+	if from = s.From; inspect.InFuture(from, nowMs) {
+		from = s.floor
+	}
+	return from, max(from, s.ceiling)
+}
+
+// Cache remembers the ends of the indexes between calls of Open. Its zero value is empty, and safe for concurrent use.
+type Cache struct {
+	mu       sync.Mutex
+	logs     map[weak.Pointer[commitlog.Reader]][]Segment
+	segments int
+}
+
+// maxCached limits a Cache to about 10 MB.
+const maxCached = 100_000
+
+func (c *Cache) get(r *commitlog.Reader) []Segment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.logs[weak.Make(r)]
+}
+
+func (c *Cache) put(r *commitlog.Reader, segments []Segment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := weak.Make(r)
+	if c.segments += len(segments) - len(c.logs[key]); c.logs == nil || c.segments > maxCached {
+		c.logs, c.segments = map[weak.Pointer[commitlog.Reader]][]Segment{}, len(segments)
+	}
+	c.logs[key] = segments
+}
+
+// Open places the segments of a log in time. It reads a few entries of the indexes of each segment that is new or
+// has changed. If ctx ends, the next call continues the work.
+func (c *Cache) Open(ctx context.Context, r *commitlog.Reader) (*Log, error) {
+	outline, err := r.Outline()
+	if err != nil {
+		return nil, err
+	}
+	l := &Log{Reader: r, Placed: make([]Segment, len(outline)), End: outline[len(outline)-1].NextOffset}
+	l.Start = min(r.StartOffset(), l.End)
+	l.cached = l.indexResidency(outline[:len(outline)-1]) // first, because reading the indexes changes it
+	old, x := c.get(r), new(indexes)
+	for i, o := range outline {
+		l.Bytes += o.SizeBytes
+		for len(old) > 0 && old[0].BaseOffset < o.BaseOffset {
+			old = old[1:]
+		}
+		if len(old) > 0 && old[0].SegmentOutline == o && !old[0].NoIndex {
+			l.Placed[i] = old[0]
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			c.put(r, append(l.Placed[:i], old...))
+			return nil, err
+		}
+		l.Placed[i].SegmentOutline = o
+		if err := l.readEnds(x, &l.Placed[i]); err != nil {
+			return nil, err
+		}
+	}
+	l.chain()
+	c.put(r, l.Placed)
+	return l, nil
+}
+
+func (l *Log) path(base int64, suffix string) string {
+	return filepath.Join(l.Dir(), layout.FileName(base, suffix))
+}
+
+func (l *Log) readEnds(x *indexes, s *Segment) error {
+	if s.SizeBytes == 0 {
+		return nil
+	}
+	x.open(l, s)
+	s.NoIndex = x.offsets.file == nil || x.times.file == nil
+	s.OffsetEntries = x.offsets.count(func(i int) bool { return x.offsetEntry(i).Offset >= s.NextOffset })
+	s.TimeEntries = x.times.count(func(i int) bool { return x.timeEntry(i).Offset >= s.NextOffset })
+	s.From, s.To = Clamp(s.Largest), Clamp(s.Largest)
+	if s.TimeEntries > 0 {
+		s.To = max(s.To, x.timeEntry(s.TimeEntries-1).Timestamp)
+		s.From = min(s.To, x.timeEntry(0).Timestamp)
+	}
+	s.timeGap = x.timeGap()
+	if s.Timeless = s.TimeEntries == 0 && s.Largest < 0; s.Timeless {
+		if info, err := l.FS().Stat(l.path(s.BaseOffset, layout.Log)); err == nil { // retention may have deleted it
+			s.To = Clamp(info.ModTime().UnixMilli())
+			s.From = s.To
+		}
+	}
+	return x.close()
+}
+
+// chain bounds the time of the records before the first index entry of each segment by the end of the previous one.
+func (l *Log) chain() {
+	previous := new(Segment)
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		s.floor, s.ceiling = min(previous.To, s.From), s.To
+		if s.SizeBytes > 0 && !s.Timeless {
+			if s.GoesBack = s.From < previous.To-skewMs; s.GoesBack {
+				previous.ceiling = s.From
+			}
+			previous = s
+		}
+	}
+}
+
+// Span returns the first and the last time that the indexes show; to is -1 if the log is empty. It leaves out
+// timestamps in the future, unless there are no others.
+func (l *Log) Span(nowMs int64) (from, to int64, err error) {
+	from, to = lastMs, -1
+	var future *Segment // the last one that begins before the future
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		if s.SizeBytes == 0 || s.NextOffset <= l.Start {
+			continue
+		}
+		from = min(from, s.From)
+		if !inspect.InFuture(s.To, nowMs) {
+			to = max(to, s.To)
+		} else if !inspect.InFuture(s.From, nowMs) {
+			future = s
+		}
+	}
+	if future != nil {
+		var x indexes
+		x.open(l, future)
+		last, _ := x.around(x.timesBelow(nowMs + 1))
+		to, err = max(to, last.Timestamp, future.From), x.close()
+	}
+	if to < 0 && nowMs < lastMs {
+		return l.Span(lastMs)
+	}
+	return from, to, err
+}
+
+// sampledSegments limits the segments whose indexes are looked up in the page cache.
+const sampledSegments = 16
+
+// indexResidency takes only inactive segments, because the indexes of the active one are mostly holes.
+func (l *Log) indexResidency(inactive []commitlog.SegmentOutline) float64 {
+	var cached, total float64
+	n := min(len(inactive), sampledSegments)
+	for i := range n {
+		s := inactive[(2*i+1)*len(inactive)/(2*n)]
+		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+			if share := inspect.SampleResidency(l.FS(), l.path(s.BaseOffset, suffix), s.SizeBytes); share >= 0 {
+				cached, total = cached+share*float64(s.SizeBytes), total+float64(s.SizeBytes)
+			}
+		}
+	}
+	if total == 0 {
+		return -1
+	}
+	return cached / total
+}
+
+// Residency estimates the share of a segment's log that is in the page cache. It returns -1 if that is unknown.
+func (l *Log) Residency(s *Segment) float64 {
+	return inspect.SampleResidency(l.FS(), l.path(s.BaseOffset, layout.Log), s.SizeBytes)
+}

@@ -1,0 +1,46 @@
+package timeline
+
+import "tidemark/internal/storage/commitlog"
+
+// Deletion describes what retention deletes next.
+type Deletion struct {
+	Segments int // 0: nothing
+	Bytes    int64
+	UpTo     int64 // the largest timestamp in them
+	Reason   commitlog.Reason
+	// DueMs is when they expire, or 0 if they have. It is -1 if only the growth of the log can make them expire.
+	DueMs int64
+	// Growth is the number of further bytes after which retention.bytes deletes them; 0 if it does not apply.
+	Growth int64
+}
+
+// NextDeletion applies the retention rules of cfg.
+func (l *Log) NextDeletion(cfg commitlog.Config, highWatermark, nowMs int64) Deletion {
+	candidates := make([]commitlog.Candidate, len(l.Placed))
+	for i := range l.Placed {
+		s := &l.Placed[i]
+		candidates[i] = commitlog.Candidate{
+			SizeBytes: s.SizeBytes, LargestTimestamp: s.To, NextBase: s.NextOffset, Last: i == len(l.Placed)-1}
+	}
+	rules := commitlog.Retention{NowMs: nowMs, StartOffset: l.Start, HighWatermark: highWatermark, Config: &cfg}
+	var d Deletion
+	for _, reason := range []commitlog.Reason{commitlog.BelowStart, commitlog.TooLarge, commitlog.TooOld} {
+		if n := rules.Expired(reason, candidates[d.Segments:]); n > 0 {
+			d.Segments, d.Reason = d.Segments+n, reason
+		}
+	}
+	if first := l.Placed[0]; d.Segments == 0 && cfg.CleanupPolicy.Delete() && l.Bytes > 0 {
+		if cfg.RetentionBytes >= 0 && cfg.RetentionBytes < 1<<60 {
+			d = Deletion{Segments: 1, Reason: commitlog.TooLarge, DueMs: -1,
+				Growth: max(cfg.RetentionBytes+first.SizeBytes-l.Bytes, 1)}
+		}
+		if cfg.RetentionMs >= 0 && cfg.RetentionMs < lastMs {
+			rules.NowMs, rules.HighWatermark = first.To+cfg.RetentionMs+1, l.End
+			d.Segments, d.Reason, d.DueMs = rules.Expired(commitlog.TooOld, candidates), commitlog.TooOld, rules.NowMs
+		}
+	}
+	for _, c := range candidates[:d.Segments] {
+		d.Bytes, d.UpTo = d.Bytes+c.SizeBytes, max(d.UpTo, c.LargestTimestamp)
+	}
+	return d
+}

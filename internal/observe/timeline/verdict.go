@@ -1,0 +1,127 @@
+package timeline
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+
+	"tidemark/internal/offline/inspect"
+)
+
+// Lookups describes the indexes of the logs of one topic.
+type Lookups struct {
+	LogBytes, IndexBytes int64
+	// ByOffset and ByTime are the bytes of log between two entries, which a look-up may have to scan. Each is that of
+	// the worst segment, because a mean would hide one bad segment among good ones.
+	ByOffset, ByTime int64
+	Cached           float64 // the share of the inactive segments' index pages in the page cache; -1: unknown
+	Timeless         int     // segments whose indexes show no timestamp
+
+	interval        int64 // index.interval.bytes
+	missing, future int   // segments
+	meanByOffset    int64
+	worstByTime     string // names the segment
+}
+
+// The limits of the verdict "fine".
+const (
+	longScan     = 128 << 10
+	hugeBatch    = 1<<20 + 12 // several clients fill batches up to this default limit
+	longTimeScan = 8 << 20    // a fast producer writes megabytes within one millisecond
+	largeIndexes = 1 << 20    // smaller ones load in an instant
+	goodInterval = 4096
+)
+
+// Measure sums up the indexes of logs.
+func Measure(logs []*Log, nowMs int64) Lookups {
+	m := Lookups{Cached: -1}
+	var indexed, offsets int64
+	var cached, known float64
+	for _, l := range logs {
+		m.interval = int64(l.Config().IndexIntervalBytes)
+		m.LogBytes += l.Bytes
+		if l.cached >= 0 {
+			cached, known = cached+l.cached*float64(l.Bytes), known+float64(l.Bytes)
+		}
+		for i := range l.Placed {
+			s := &l.Placed[i]
+			m.IndexBytes += s.indexBytes()
+			switch {
+			case s.SizeBytes == 0:
+				continue
+			case s.NoIndex:
+				m.missing++
+				continue
+			case s.Timeless:
+				m.Timeless++
+			case inspect.InFuture(s.To, nowMs):
+				m.future++
+			}
+			indexed, offsets = indexed+s.SizeBytes, offsets+int64(s.OffsetEntries)+1
+			m.ByOffset = max(m.ByOffset, s.byOffset())
+			if s.byTime() > m.ByTime {
+				m.ByTime, m.worstByTime = s.byTime(), fmt.Sprintf("segment %d of %s", s.BaseOffset, filepath.Base(l.Dir()))
+			}
+		}
+	}
+	m.meanByOffset = indexed / max(offsets, 1)
+	if known > 0 {
+		m.Cached = cached / known
+	}
+	return m
+}
+
+func (s *Segment) byOffset() int64 { return s.SizeBytes / int64(s.OffsetEntries+1) }
+
+func (s *Segment) byTime() int64 {
+	return max(s.SizeBytes/int64(max(s.TimeEntries, 1)), s.byOffset(), s.timeGap)
+}
+
+// Advice says what to change and by how much. It is empty if look-ups are fine.
+func (m Lookups) Advice() (all []string) {
+	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	size := inspect.FormatBytes
+	if m.missing > 0 {
+		say("An index file is missing in %d of the segments, so the first look-up there reads the whole segment. "+
+			"A broker then rebuilds the file; on a stopped node, run tidemark log repair.", m.missing)
+	}
+	switch {
+	case m.Timeless > 0:
+		say("The time index is empty in %d of the segments. If producers send no timestamps, look-ups by time cannot "+
+			"find their records: set message.timestamp.type=LogAppendTime.", m.Timeless)
+	case m.future > 0:
+		say("A timestamp lies in the future in %d of the segments. Look-ups of later times stop at that record, and "+
+			"retention by time waits for it. Set message.timestamp.after.max.ms=3600000 to refuse such records.", m.future)
+	case m.ByTime > max(longTimeScan, 4*m.ByOffset):
+		say("Timestamps stand still or go back, so look-ups by time scan about %s in %s. With "+
+			"message.timestamp.type=LogAppendTime that falls to about %s.", size(m.ByTime), m.worstByTime, size(m.ByOffset))
+	}
+	switch {
+	case m.ByOffset > longScan && m.interval > m.ByOffset/4:
+		say("Lower index.interval.bytes from %d to %d. Look-ups in new segments then scan as little as %s instead of "+
+			"%s, and the indexes grow to at most %s.", m.interval, goodInterval, size(goodInterval), size(m.ByOffset),
+			size(m.LogBytes/goodInterval*20))
+	case m.ByOffset > hugeBatch:
+		say("Index entries lie %s apart, because batches are that large or index.interval.bytes used to be. With the "+
+			"producers' batch.size at 65536, look-ups read %d times less.", size(m.ByOffset), m.ByOffset>>16)
+	case m.IndexBytes > max(largeIndexes, m.LogBytes/50) && m.interval < goodInterval:
+		say("Raise index.interval.bytes from %d to %d. The indexes then shrink from %s to about %s, and look-ups still "+
+			"read about one page of the log.", m.interval, goodInterval, size(m.IndexBytes), size(m.LogBytes/goodInterval*20))
+	}
+	if m.IndexBytes > largeIndexes && m.Cached >= 0 && 100*m.Cached < inspect.ResidencyGoal {
+		all = append(all, m.coldAdvice())
+	}
+	return all
+}
+
+func (m Lookups) coldAdvice() string {
+	text := fmt.Sprintf("Only %.0f %% of the indexes are in the page cache, so look-ups in old segments wait for the "+
+		"disk. If those are frequent, leave %s more memory to the page cache", 100*m.Cached,
+		inspect.FormatBytes(int64((1-m.Cached)*float64(m.IndexBytes))))
+	factor := int64(math.Ceil(1 / max(m.Cached, 0.125)))
+	if wider := factor * max(m.meanByOffset/goodInterval, 1) * goodInterval; m.interval < wider && wider < longScan {
+		text += fmt.Sprintf(", or raise index.interval.bytes to %d, which makes new indexes about %d times smaller",
+			wider, factor)
+	}
+	return text + "."
+}

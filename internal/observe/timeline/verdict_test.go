@@ -1,0 +1,101 @@
+package timeline
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+func TestAdvice(t *testing.T) {
+	for want, change := range map[string]func(*Lookups){
+		"":                                    func(*Lookups) {},
+		"missing in 2":                        func(m *Lookups) { m.missing = 2 },
+		"empty in 1":                          func(m *Lookups) { m.Timeless = 1 },
+		"in the future":                       func(m *Lookups) { m.future = 1 },
+		"scan about 64.0 MiB":                 func(m *Lookups) { m.ByTime = 64 << 20 },
+		"from 4194304 to 4096":                func(m *Lookups) { m.ByOffset, m.interval = 4<<20, 4<<20 },
+		"read 64 times less":                  func(m *Lookups) { m.ByOffset = 4 << 20 },
+		"from 200.0 MiB to about 5.0 MiB":     func(m *Lookups) { m.IndexBytes, m.interval = 200<<20, 1 },
+		"leave 2.5 MiB more memory":           func(m *Lookups) { m.Cached = 0.5 },
+		"raise index.interval.bytes to 16384": func(m *Lookups) { m.Cached = 0.25 },
+	} {
+		m := Lookups{LogBytes: 1 << 30, IndexBytes: 5 << 20, ByOffset: 4200, ByTime: 4200, Cached: 1, interval: 4096}
+		change(&m)
+		if got := m.Advice(); len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestVerdictJudgesTheWorstStretch(t *testing.T) {
+	const replayed = 300 // records of 32 KiB
+	for name, c := range map[string]struct {
+		before, replay, after int64
+		roll                  bool
+	}{
+		"in order":           {before: 2 * replayed},
+		"one whole segment":  {before: 1, replay: replayed, after: replayed, roll: true},
+		"inside a segment":   {before: 77, replay: replayed, after: 200},
+		"at a segment's end": {before: 100, replay: replayed},
+	} {
+		log, value := write(t, nil, 1), make([]byte, 32<<10)
+		cfg := log.Config()
+		cfg.SegmentBytes = 1 << 30
+		log.UpdateConfig(cfg)
+		add := func(n, from int64) {
+			for _, ms := range steady(int(n), 1) {
+				b := record.NewBuilder(record.DefaultBuilderOptions())
+				must(t, b.Append(from+ms, nil, value, nil))
+				_, err := log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{})
+				must(t, err)
+			}
+		}
+		add(c.before, 0)
+		if add(c.replay, -Day); c.roll {
+			must(t, log.Roll())
+		}
+		add(c.after, Minute)
+		advice := strings.Join(Measure([]*Log{placed(t, &log.Reader)}, today).Advice(), " ")
+		if strings.Contains(advice, "scan about 9.4 MiB in segment 0 of t-0") != (c.replay > 0) ||
+			c.replay == 0 && advice != "" {
+			t.Errorf("%s: %q", name, advice)
+		}
+	}
+}
+
+func TestVerdictJudgesTheSparsestIndex(t *testing.T) {
+	l := placed(t, &write(t, steady(3000, Second), 2).Reader)
+	l.Placed[0].SizeBytes, l.Placed[0].OffsetEntries, l.Placed[0].TimeEntries = 8<<20, 1, 1
+	if m := Measure([]*Log{l}, today); m.ByOffset != 4<<20 || len(m.Advice()) != 1 {
+		t.Errorf("%d bytes per entry: %q", m.ByOffset, m.Advice())
+	}
+}
+
+func TestRetentionDeletesWhatWasPredicted(t *testing.T) {
+	log := write(t, steady(3000, Second), 2)
+	log.UpdateHighWatermark(3000)
+	deleted := func(nowMs int64) int64 {
+		before := placed(t, &log.Reader).Bytes
+		_, err := log.DeleteOldSegments(time.UnixMilli(nowMs))
+		must(t, err)
+		return before - placed(t, &log.Reader).Bytes
+	}
+	cfg := log.Config()
+	d := placed(t, &log.Reader).NextDeletion(cfg, 3000, began)
+	if d.Bytes == 0 || deleted(d.DueMs-1) != 0 || deleted(d.DueMs) != d.Bytes {
+		t.Errorf("by time: %+v did not come true", d)
+	}
+	cfg.RetentionMs, cfg.RetentionBytes = -1, 90_000
+	log.UpdateConfig(cfg)
+	if d = placed(t, &log.Reader).NextDeletion(cfg, 3000, began); d.DueMs != 0 || deleted(began) != d.Bytes {
+		t.Errorf("by size: %+v did not come true", d)
+	}
+	d = placed(t, &log.Reader).NextDeletion(cfg, 3000, began)
+	cfg.RetentionBytes -= d.Growth
+	if log.UpdateConfig(cfg); d.DueMs != -1 || deleted(began) != d.Bytes {
+		t.Errorf("after growth: %+v did not come true", d)
+	}
+}

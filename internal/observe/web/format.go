@@ -1,0 +1,73 @@
+package web
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/inspect"
+)
+
+const phrase = inspect.PageStyle
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }
+func size(n int64) string { return inspect.FormatBytes(n) }
+
+// short formats a number for an axis.
+func short(n int64) string {
+	value, unit := float64(n), 0
+	for ; value >= 1000; unit++ {
+		value /= 1000
+	}
+	return strings.TrimSpace(fmt.Sprintf("%.3g %c", value, " kMGTPE"[unit]))
+}
+
+// Layouts of times.
+const (
+	toMinute = "2006-01-02 15:04"
+	toMilli  = "2006-01-02 15:04:05.000"
+)
+
+// layoutOf returns a layout that distinguishes times that lie step apart.
+func layoutOf(step int64) string {
+	switch {
+	case step >= timeline.Day:
+		return time.DateOnly
+	case step >= timeline.Minute:
+		return toMinute
+	case step >= timeline.Second:
+		return time.DateTime
+	}
+	return toMilli
+}
+
+func (v *view) format(ms int64, layout string) string {
+	if ms < 0 {
+		return "none"
+	}
+	return time.UnixMilli(ms).In(v.now.Location()).Format(layout)
+}
+
+// moment names a time in a sentence. A file is read on another day, so it always gives the date.
+func (v *view) moment(ms int64) string {
+	day := v.format(ms, time.DateOnly)
+	for i, name := range []string{"yesterday", "today", "tomorrow"} {
+		if !v.inFile() && day == v.now.AddDate(0, 0, i-1).Format(time.DateOnly) {
+			day = name
+		}
+	}
+	return day + " at " + v.format(ms, "15:04")
+}
+
+// amount formats an estimate with the larger of its two possible errors.
+func amount(a timeline.Amount, format func(int64) string) string {
+	if a.Least == a.Most {
+		return format(a.About)
+	}
+	if a.About == 0 {
+		return "up to " + format(a.Most)
+	}
+	return format(a.About) + " ± " + format(max(a.About-a.Least, a.Most-a.About))
+}

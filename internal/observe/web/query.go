@@ -1,0 +1,110 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/inspect"
+)
+
+// unset stands for a number or time that the address leaves out.
+const unset = -1
+
+// The values of the parameter "show".
+const (
+	showRecords = "records"
+	showRecord  = "record" // one, at greater length
+	showTail    = "tail"
+)
+
+// query is the address of a view.
+type query struct {
+	values            url.Values
+	topic, show       string
+	partition, offset int64
+	from, to, at      int64 // ms
+	exact             bool
+	now               time.Time // in the zone of the view
+}
+
+// maxParameter limits each parameter, because every link of the page repeats them.
+const maxParameter = 256
+
+func parseQuery(values url.Values, now time.Time) (q query, err error) {
+	q = query{values: values, topic: values.Get("topic"), show: values.Get("show"), exact: values.Has("exact"), now: now}
+	for key := range values {
+		if len(values.Get(key)) > maxParameter {
+			return q, fmt.Errorf("a parameter of the address is longer than %d bytes", maxParameter)
+		}
+	}
+	if name := strings.TrimSpace(values.Get("zone")); name != "" {
+		zone, err := time.LoadLocation(name)
+		if err != nil {
+			return q, fmt.Errorf("%q is not a time zone: use UTC or a name such as Europe/Berlin", name)
+		}
+		q.now = now.In(zone)
+	}
+	err = cmp.Or(q.number("partition", &q.partition), q.number("offset", &q.offset),
+		q.time("from", &q.from), q.time("to", &q.to), q.time("at", &q.at))
+	if err == nil && q.to != unset && q.from >= q.to {
+		err = errors.New("the span is empty: From must be earlier than To")
+	}
+	if q.show == "" && (q.at != unset || q.offset != unset) {
+		q.show = showRecords
+	}
+	return q, err
+}
+
+func (q *query) number(key string, into *int64) (err error) {
+	text := strings.TrimSpace(q.values.Get(key))
+	if *into = unset; text == "" {
+		return nil
+	}
+	if *into, err = strconv.ParseInt(text, 10, 64); err != nil || *into < 0 {
+		return fmt.Errorf("the %s must be a number from 0 up, not %q", key, text)
+	}
+	return nil
+}
+
+func (q *query) time(key string, into *int64) error {
+	text := strings.TrimSpace(q.values.Get(key))
+	if *into = unset; text == "" {
+		return nil
+	}
+	t, err := inspect.ParseTime(text, q.now.Location(), q.now)
+	if err != nil {
+		return fmt.Errorf(`%q is not a time: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, text)
+	}
+	*into = timeline.Clamp(t.Ms)
+	return nil
+}
+
+// keptKeys are the parameters that select the bars.
+var keptKeys = []string{"topic", "partition", "from", "to", "zone", "exact"}
+
+// address returns the address of the same bars, without records, after changes: pairs of a key and a value. An empty
+// value removes its key. A file has no addresses.
+func (v *view) address(changes ...string) string {
+	if v.inFile() {
+		return ""
+	}
+	values := url.Values{}
+	for _, key := range keptKeys {
+		values.Set(key, v.values.Get(key))
+	}
+	for i := 0; i < len(changes); i += 2 {
+		values.Set(changes[i], changes[i+1])
+	}
+	for key := range values {
+		if values.Get(key) == "" {
+			values.Del(key)
+		}
+	}
+	return "?" + values.Encode()
+}

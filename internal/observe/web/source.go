@@ -1,0 +1,57 @@
+package web
+
+import (
+	"context"
+
+	"tidemark/internal/observe/why"
+	"tidemark/internal/storage/commitlog"
+)
+
+// Source is the node or directory that the page shows.
+type Source interface {
+	// Attention returns what needs attention.
+	Attention(ctx context.Context) (*why.Report, error)
+	// Topics returns the topics that have a partition here, in any order.
+	Topics() []Topic
+	// Partitions returns the partitions of a topic that are here, by number.
+	Partitions(topic string) []Partition
+	// Positions returns the committed offsets in a topic. With an error, some may be missing.
+	Positions(ctx context.Context, topic string) ([]Position, error)
+	// Transaction returns the transaction that holds the last stable offset of a partition, or nil.
+	Transaction(ctx context.Context, p Partition) *Transaction
+}
+
+// Topic is one line of the front page.
+type Topic struct {
+	Name       string
+	Partitions int
+	Bytes      int64
+	Anchor     string // of its section in a [File], if it has one
+}
+
+// Partition is one log.
+type Partition struct {
+	Topic         string
+	ID            int32
+	Log           *commitlog.Reader
+	Offline       error // if set, Log is not used
+	HighWatermark int64
+	// Damaged holds the base offsets of the damaged segments, for a [File] whose logs were verified.
+	Damaged map[int64]bool
+	// RetentionNote qualifies what the page says about retention.
+	RetentionNote string
+}
+
+// Position is a committed offset.
+type Position struct {
+	Group     string
+	Partition int32
+	Offset    int64
+}
+
+// Transaction is an open transaction.
+type Transaction struct {
+	ID          string // "" if its coordinator is elsewhere
+	ProducerID  int64
+	FirstOffset int64
+}

@@ -1,0 +1,178 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/schemas"
+	"tidemark/record"
+)
+
+// view is the state of drawing one page, or one section of a file.
+type view struct {
+	*HTML
+	query
+	source Source
+	cache  *timeline.Cache
+	memory record.Memory
+	audit  func(attrs ...any)
+	anchor string // of the section in a file
+
+	registry *registry
+	schemas  *schemas.Registry // nil if this node has none
+
+	parts       []*part
+	problems    []error // of the partitions that are not in parts
+	bytes       int64
+	segments    int
+	first, last int64 // the times of the data; unset if there is none
+	step        int64
+	bars        []timeline.Bar
+}
+
+// part is a partition that can be read.
+type part struct {
+	Partition
+	log      *timeline.Log
+	last     int64 // the newest timestamp that is not in the future, or unset
+	deletion timeline.Deletion
+}
+
+func (p Partition) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.ID) }
+
+func (v *view) inFile() bool { return v.anchor != "" }
+
+func (v *view) name() string {
+	if v.partition == unset {
+		return v.topic
+	}
+	return v.topic + "-" + itoa(v.partition)
+}
+
+var errNotHere = errors.New("this node holds no such topic or partition")
+
+// selected returns the partitions that the address asks for.
+func (v *view) selected(all []Partition) ([]Partition, error) {
+	some := slices.DeleteFunc(slices.Clone(all), func(p Partition) bool {
+		return v.partition != unset && v.partition != int64(p.ID)
+	})
+	if len(some) == 0 {
+		return nil, fmt.Errorf("%s: %w", v.name(), errNotHere)
+	}
+	return some, nil
+}
+
+// load reads everything that the bars need.
+func (v *view) load(ctx context.Context, all []Partition) error {
+	some, err := v.selected(all)
+	if err != nil {
+		return err
+	}
+	v.first, v.last = unset, unset
+	for _, p := range some {
+		if err := v.loadPartition(ctx, p); err != nil {
+			v.problems = append(v.problems, fmt.Errorf("%s cannot be read: %w", p.name(), err))
+		}
+	}
+	if err := ctx.Err(); err != nil || v.last == unset {
+		return err
+	}
+	if v.exact && v.bytes <= maxExactBytes || v.inFile() && v.bytes <= smallLogBytes && v.segments < 4*maxBars {
+		if err = v.countRecords(ctx); err == nil {
+			v.exact = true
+			return nil
+		}
+		if v.exact {
+			v.problems = append(v.problems, err)
+		}
+	}
+	v.exact = false
+	v.makeBars()
+	for _, p := range v.parts {
+		if err := p.log.AddTo(ctx, v.bars); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *view) loadPartition(ctx context.Context, p Partition) error {
+	if p.Offline != nil {
+		return p.Offline
+	}
+	log, err := v.cache.Open(ctx, p.Log)
+	if err != nil {
+		return err
+	}
+	first, last, err := log.Span(v.now.UnixMilli())
+	if err != nil {
+		return err
+	}
+	if p.Damaged != nil && v.inFile() { // the sections of a file share no cache
+		for i := range log.Placed {
+			s := &log.Placed[i]
+			s.Damaged, s.Verified = p.Damaged[s.BaseOffset], !p.Damaged[s.BaseOffset]
+		}
+	}
+	if last != unset && (v.first == unset || first < v.first) {
+		v.first = first
+	}
+	v.last, v.bytes, v.segments = max(v.last, last), v.bytes+log.Bytes, v.segments+len(log.Placed)
+	v.parts = append(v.parts, &part{p, log, last, log.NextDeletion(log.Config(), p.HighWatermark, v.now.UnixMilli())})
+	return nil
+}
+
+const (
+	// maxExactBytes limits the logs whose records the page counts on request.
+	maxExactBytes = 64 << 20
+	// A log of up to smallLogBytes has too few index entries for a good picture, so a file and the links of the front
+	// page choose to count its records.
+	smallLogBytes = 4 << 20
+)
+
+func (v *view) countRecords(ctx context.Context) error {
+	for _, p := range v.parts {
+		first, last, err := p.log.ReadSpan(ctx, v.now.UnixMilli(), timeline.Reading{Memory: v.memory})
+		if err != nil {
+			return err
+		}
+		v.first, v.last = min(v.first, first), max(v.last, last)
+	}
+	v.makeBars()
+	for _, p := range v.parts {
+		if err := p.log.CountInto(ctx, v.bars, timeline.Reading{Memory: v.memory}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const maxBars = 96
+
+// makeBars covers the chosen span, or else the data. It goes on to the present unless that would squeeze the data, so
+// that traffic that has stopped shows as a gap.
+func (v *view) makeBars() {
+	from, to, now := v.from, v.to, v.now.UnixMilli()
+	if to == unset {
+		if to = v.last + 1; from != unset || now-v.last < max(v.last-v.first, timeline.Minute) {
+			to = max(to, now, from+1)
+		}
+	}
+	if from == unset {
+		from = max(min(v.first, to-maxBars), 0)
+	}
+	v.step = timeline.Step(to-from, maxBars)
+	v.bars = timeline.NewBars(from, to, v.step, v.now.Location())
+}
+
+// window returns the times at the left and the right edge of the chart.
+func (v *view) window() (from, to int64) { return v.bars[0].From, v.bars[len(v.bars)-1].To }
+
+// x returns the place of a time in percent of the chart's width. Times outside it lie at its edge.
+func (v *view) x(ms int64) float64 {
+	from, to := v.window()
+	return 100 * float64(min(max(ms, from), to)-from) / float64(to-from)
+}

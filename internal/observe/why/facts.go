@@ -1,0 +1,102 @@
+package why
+
+import (
+	"fmt"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+const (
+	minuteMs = 60_000
+	hourMs   = 60 * minuteMs
+	dayMs    = 24 * hourMs
+)
+
+// facts is everything that the rules know.
+type facts struct {
+	nowMs int64
+	// runningMs is the last time at which the broker is known to have run. Members and the cleaner are judged at that
+	// time, because neither can act on a stopped broker.
+	runningMs  int64
+	patienceMs int64
+
+	image      *metadata.Image // empty if unknown
+	groups     []group.Status
+	partitions []*partition // by name
+	byName     map[checkpoint.TopicPartition]*partition
+	topics     map[string][]*partition
+	bytes      int64 // of all partitions
+	offline    []unavailable
+	logDirs    []string
+	leftovers  []leftover
+	txns       map[int64]transaction // by producer id, for the transactions that hold a last stable offset
+	cleanerOff bool
+	readOnly   bool                // the image may be made up, and no cleaner runs
+	incidents  []incident.Incident // only from a running broker
+}
+
+type partition struct {
+	checkpoint.TopicPartition
+	*inspect.Profile
+	folder string
+	config commitlog.Config
+	tiered bool
+	// mayLag is set for a replica whose log may be shorter than the leader's.
+	mayLag bool
+	// cleanedTo is the first offset that compaction has not seen, or -1 if that is unknown.
+	cleanedTo   int64
+	uncleanable error
+	// state is the leader and the in-sync set. It is nil if unknown, as on a stopped node, whose metadata is out of date.
+	state *metadata.Partition
+}
+
+func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+func (p *partition) active() commitlog.SegmentInfo { return p.Segments[len(p.Segments)-1] }
+
+type unavailable struct {
+	topic          string
+	partition      int32
+	reason, advice string
+}
+
+// leftover is a -delete or -stray folder.
+type leftover struct {
+	layout.Location
+	bytes     int64
+	renamedMs int64
+	inUse     bool          // a broker runs in its log directory
+	topicID   metadata.UUID // zero if unknown
+}
+
+// transaction is the coordinator's view of a producer.
+type transaction struct {
+	id      string
+	state   txn.State
+	startMs int64
+}
+
+func (f *facts) partition(topic string, index int32) *partition {
+	return f.byName[checkpoint.TopicPartition{Topic: topic, Partition: index}]
+}
+
+// lasted reports whether a state that began at sinceMs has outlasted the patience while the broker ran.
+func (f *facts) lasted(sinceMs int64) bool { return sinceMs > 0 && f.runningMs-sinceMs >= f.patienceMs }
+
+// wasted returns a finding about disk space. It is a note unless the bytes reach 1 MiB and 1 % of all logs.
+func (f *facts) wasted(bytes int64, format string, args ...any) *Finding {
+	one := found(warnIf(bytes >= max(1<<20, f.bytes/100)), format, args...)
+	one.bytes = bytes
+	return one
+}
+
+func client(in *incident.Incident) string {
+	return fmt.Sprintf("Client %q at %s", in.ClientID, in.Host)
+}

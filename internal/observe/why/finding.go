@@ -1,0 +1,93 @@
+package why
+
+import (
+	"fmt"
+
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+)
+
+// Area is the question that a finding answers.
+type Area string
+
+// The areas.
+const (
+	Consumers Area = "consumers" // why does a consumer stand still?
+	Disks     Area = "disks"     // why is the disk full?
+	Lookups   Area = "lookups"   // why is a look-up slow or surprising?
+)
+
+// The severities of findings.
+const (
+	Error   = "error"   // consumers stand still or miss records
+	Warning = "warning" // time or space is wasted
+	Note    = "note"    // common on healthy brokers, but it may answer a specific question
+)
+
+// Finding is one cause with its remedy. The JSON names are documented output and must not change.
+type Finding struct {
+	Type      string `json:"type"` // "cause"
+	Area      Area   `json:"area"`
+	Cause     string `json:"cause"` // such as "open-transaction"
+	Severity  string `json:"severity"`
+	Group     string `json:"group,omitempty"`
+	Topic     string `json:"topic,omitempty"`
+	Partition int32  `json:"partition"` // -1: none in particular
+	// Sentence states the cause, and Advice what to do. Both are plain text that includes names chosen by clients.
+	Sentence string `json:"sentence"`
+	Advice   string `json:"advice"`
+	// Others counts the further partitions of the topic that have the same cause.
+	Others int `json:"otherPartitions,omitempty"`
+
+	bytes int64 // at stake; orders the findings about disks
+}
+
+// Report is the answer to a question.
+type Report struct {
+	Findings []Finding `json:"findings"` // the most urgent first
+	Summary
+}
+
+// Summary says what a report covers.
+type Summary struct {
+	Type        string `json:"type"` // "summary"
+	Partitions  int    `json:"partitions"`
+	Groups      int    `json:"groups"`
+	Bytes       int64  `json:"bytes"`
+	BytesRead   int64  `json:"bytesRead"`
+	HiddenNotes int    `json:"hiddenNotes"`
+	// Limits describes what this source of facts cannot show.
+	Limits []string `json:"limits,omitempty"`
+	// Gaps describes what should have been examined but could not be.
+	Gaps []string `json:"gaps,omitempty"`
+}
+
+func found(severity, format string, args ...any) *Finding {
+	return &Finding{Type: "cause", Severity: severity, Partition: -1, Sentence: printableLine(format, args...)}
+}
+
+func (f *Finding) advise(format string, args ...any) *Finding {
+	f.Advice = printableLine(format, args...)
+	return f
+}
+
+func (f *Finding) at(topic string, partition int32) *Finding {
+	f.Topic, f.Partition = topic, partition
+	return f
+}
+
+// printableLine keeps clients from sending line breaks or escape sequences to the operator's terminal.
+func printableLine(format string, args ...any) string {
+	return printable.Line(fmt.Sprintf(format, args...))
+}
+
+func warnIf(serious bool) string {
+	if serious {
+		return Warning
+	}
+	return Note
+}
+
+func size(bytes int64) string { return inspect.FormatBytes(bytes) }
+
+const phrase = inspect.SentenceStyle

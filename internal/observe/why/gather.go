@@ -1,0 +1,285 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// minSampleBytes is read of each partition even if the budget is spent. It must exceed longScanBytes.
+const minSampleBytes = 2 * longScanBytes
+
+// gatherer holds the steps that a running broker and a directory share. Groups are gathered before partitions, so that
+// an offset is never newer than the log end with which it is compared.
+type gatherer struct {
+	facts
+	q       Question
+	fs      vfs.FS
+	memory  record.Memory
+	summary Summary
+
+	groupTopics map[string]bool               // of the group in the question
+	cleaned     map[string]checkpoint.Offsets // by log directory
+	inUse       map[string]bool               // by log directory
+}
+
+// candidate is a partition that has not been read yet.
+type candidate struct {
+	inspect.Target
+	known partition      // the facts that need no reading
+	log   *commitlog.Log // of a running broker
+	bytes int64
+}
+
+func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
+	return &gatherer{q: q, fs: fsys, cleaned: map[string]checkpoint.Offsets{}, inUse: map[string]bool{}, facts: facts{
+		nowMs: now.UnixMilli(), patienceMs: cmp.Or(q.Patience, DefaultPatience).Milliseconds(), image: metadata.NewImage(),
+		byName: map[checkpoint.TopicPartition]*partition{}, topics: map[string][]*partition{},
+		txns: map[int64]transaction{},
+	}}
+}
+
+func (g *gatherer) gap(format string, args ...any) {
+	g.summary.Gaps = append(g.summary.Gaps, printableLine(format, args...))
+}
+
+func (g *gatherer) limit(text string) { g.summary.Limits = append(g.summary.Limits, text) }
+
+func topicsOf(s *group.Status) map[string]bool {
+	topics := map[string]bool{}
+	for _, topic := range s.Subscribed {
+		topics[topic] = true
+	}
+	for _, c := range s.Offsets {
+		topics[c.Topic] = true
+	}
+	for _, r := range s.Removals {
+		topics[r.Topic] = true
+	}
+	for _, m := range s.Members {
+		for _, t := range m.Assigned {
+			topics[t.Topic] = true
+		}
+	}
+	return topics
+}
+
+// selectGroups drops the groups and incidents that the question does not concern.
+func (g *gatherer) selectGroups() {
+	g.groups = slices.DeleteFunc(g.groups, func(s group.Status) bool {
+		reads := len(g.q.Topics) == 0
+		for topic := range topicsOf(&s) {
+			reads = reads || g.q.matches(topic)
+		}
+		return s.ID != g.q.Group && (g.q.Group != "" || !reads)
+	})
+	slices.SortFunc(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
+	if g.q.Group != "" && len(g.groups) > 0 {
+		g.groupTopics = topicsOf(&g.groups[0])
+		if g.groups[0].Kind == group.ShareType {
+			g.limit("Not checked: the progress of a share group. kafka-share-groups --describe shows it.")
+		}
+	}
+	if g.q.Group != "" || len(g.q.Topics) > 0 {
+		g.incidents = slices.DeleteFunc(g.incidents, func(in incident.Incident) bool { return !g.concerns(&in) })
+	}
+}
+
+func (g *gatherer) concerns(in *incident.Incident) bool {
+	name := in.Resource.Name
+	if in.Resource.Type == auth.GroupType {
+		return name == g.q.Group || slices.ContainsFunc(g.groups, func(s group.Status) bool { return s.ID == name })
+	}
+	return in.Resource.Type == auth.TopicType && g.wants(name) ||
+		slices.ContainsFunc(g.groups, func(s group.Status) bool { return sentBy(in, &s) })
+}
+
+func (g *gatherer) wants(topic string) bool {
+	return g.q.matches(topic) && (g.q.Group == "" || g.groupTopics[topic])
+}
+
+func (g *gatherer) noteOffline(topic string, partition int32, reason, advice string) {
+	if g.wants(topic) {
+		g.offline = append(g.offline, unavailable{topic, partition, reason, advice})
+	}
+}
+
+// positions returns the offsets at which consumers stand. A member without an offset stands at 0.
+func (g *gatherer) positions() map[checkpoint.TopicPartition][]int64 {
+	all := map[checkpoint.TopicPartition][]int64{}
+	add := func(topic string, partition int32, offset int64) {
+		tp := checkpoint.TopicPartition{Topic: topic, Partition: partition}
+		all[tp] = append(all[tp], offset)
+	}
+	for _, s := range g.groups {
+		for _, c := range s.Offsets {
+			add(c.Topic, c.Partition, c.Offset)
+		}
+		for _, m := range s.Members {
+			for _, t := range m.Assigned {
+				for _, partition := range t.Partitions {
+					if _, ok := s.Offset(t.Topic, partition); !ok {
+						add(t.Topic, partition, 0)
+					}
+				}
+			}
+		}
+	}
+	for _, in := range g.incidents {
+		if in.Kind == incident.Oversized || in.Kind == incident.Truncated {
+			add(in.Resource.Name, in.Partition, in.Offset)
+		}
+	}
+	return all
+}
+
+func (g *gatherer) sizeOf(c *candidate) int64 {
+	if c.log == nil {
+		return inspect.SizeBytes(g.fs, []inspect.Target{c.Target})
+	}
+	bytes, _ := c.log.SizeBytes() // reading the partition reports the error
+	return bytes
+}
+
+// readPartitions divides a budget of bytes among the partitions. The small ones come first, so that the large ones get
+// what they leave. done is called with the size of each.
+func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget int64, done func(int64)) {
+	all = slices.DeleteFunc(all, func(c candidate) bool { return !g.wants(c.Topic) })
+	for i := range all {
+		all[i].bytes = g.sizeOf(&all[i])
+	}
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.bytes, b.bytes) })
+	positions := g.positions()
+	for i, c := range all {
+		tp := checkpoint.TopicPartition{Topic: c.Topic, Partition: c.Partition}
+		profile, err := inspect.ReadProfile(ctx, g.fs, c.Target, inspect.ProfileOptions{
+			Config: c.known.config, Log: c.log, Memory: g.memory, InUse: g.inUse[c.LogDir], NowMs: g.nowMs,
+			WrittenMs: g.runningMs, Offsets: positions[tp],
+			SampleBytes: max(minSampleBytes, (budget-g.summary.BytesRead)/int64(len(all)-i))})
+		switch {
+		case ctx.Err() != nil:
+			g.gap("time ran out with %s left; ask about one topic or group", phrase.Count(int64(len(all)-i), "partition"))
+			return
+		case errors.Is(err, commitlog.ErrClosed): // deleted meanwhile
+		case err != nil:
+			g.gap("%s cannot be read: %v", c.Name(), err)
+		default:
+			p := &c.known
+			p.TopicPartition, p.Profile, p.folder = tp, profile, c.Dir
+			if topic := g.image.Topic(c.Topic); topic != nil && g.inUse[c.LogDir] {
+				p.state = topic.Partition(c.Partition)
+			}
+			g.addPartition(p, g.cleaned[c.LogDir])
+			done(p.SizeBytes)
+		}
+	}
+}
+
+func (g *gatherer) addPartition(p *partition, cleaned checkpoint.Offsets) {
+	tp := p.TopicPartition
+	if p.cleanedTo = -1; cleaned != nil {
+		p.cleanedTo = cleaned[tp]
+	}
+	remote := g.image.Config(metadata.TopicConfigs(p.Topic)).Map()["remote.storage.enable"]
+	p.tiered = strings.EqualFold(strings.TrimSpace(remote), "true")
+	g.partitions, g.topics[p.Topic], g.byName[tp] = append(g.partitions, p), append(g.topics[p.Topic], p), p
+	g.bytes += p.SizeBytes
+	for _, s := range p.Samples {
+		g.summary.BytesRead += s.Bytes
+	}
+}
+
+// readLogDir reads the cleaner's checkpoint and measures the leftover folders.
+func (g *gatherer) readLogDir(dir string, inUse bool) {
+	g.inUse[dir], g.logDirs = inUse, append(g.logDirs, dir)
+	cleaned, err := checkpoint.ReadOffsets(g.fs, filepath.Join(dir, checkpoint.CleanerOffsetFile))
+	if err != nil {
+		g.gap("the progress of compaction is unknown: %v", err)
+	} else if !g.readOnly {
+		g.cleaned[dir] = checkpoint.Offsets{}
+		maps.Copy(g.cleaned[dir], cleaned)
+	}
+	entries, err := g.fs.ReadDir(dir)
+	if err != nil {
+		g.gap("%v", err)
+	}
+	for _, e := range entries {
+		folder, ok := layout.ParseFolder(e.Name())
+		if !ok || folder.State != layout.Deleted && folder.State != layout.Stray || !g.wants(folder.Topic) {
+			continue
+		}
+		path := filepath.Join(dir, e.Name())
+		if info, err := g.fs.Stat(path); err == nil {
+			id, _ := checkpoint.ReadPartitionMetadata(g.fs, filepath.Join(path, layout.PartitionMetadataFile))
+			g.leftovers = append(g.leftovers, leftover{layout.Location{Folder: folder, Path: path},
+				inspect.TreeBytes(g.fs, path), renamedAt(path, info).UnixMilli(), inUse, id})
+		}
+	}
+}
+
+// renamedAt returns the time of the last change of a folder's inode, since a rename keeps the modification time.
+func renamedAt(path string, info fs.FileInfo) time.Time {
+	var stat unix.Stat_t
+	if info.Sys() == nil || unix.Stat(path, &stat) != nil {
+		return info.ModTime()
+	}
+	return time.Unix(stat.Ctim.Unix())
+}
+
+func (g *gatherer) openProducers() (ids []int64) {
+	for _, p := range g.partitions {
+		if p.OpenTxn != nil && !slices.Contains(ids, p.OpenTxn.ProducerID) {
+			ids = append(ids, p.OpenTxn.ProducerID)
+		}
+	}
+	return ids
+}
+
+// report applies the rules to what was gathered.
+func (g *gatherer) report() (*Report, error) {
+	slices.SortFunc(g.partitions, func(a, b *partition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	r := &Report{Summary: g.summary}
+	r.Type, r.Partitions, r.Bytes = "summary", len(g.partitions), g.bytes
+	for _, s := range g.groups {
+		if s.State != group.Dead.String() {
+			r.Groups++
+		}
+	}
+	r.Findings = slices.DeleteFunc(judge(&g.facts, g.q), func(f Finding) bool {
+		return f.Topic != "" && !g.q.matches(f.Topic)
+	})
+	switch {
+	case len(r.Findings)+len(r.Gaps) > 0:
+	case g.q.Group != "" && len(g.groups) == 0:
+		return nil, fmt.Errorf("there is no group %q here%s: %w", g.q.Group, g.coordinatorHint(), ErrNotFound)
+	case len(g.q.Topics) > 0 && len(g.partitions) == 0:
+		return nil, fmt.Errorf("no partition here matches %q: %w", g.q.Topics, ErrNotFound)
+	}
+	if all := len(r.Findings); !g.q.Notes && g.q.Area == "" && g.q.Group == "" {
+		r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Severity == Note })
+		r.HiddenNotes = all - len(r.Findings)
+	}
+	return r, nil
+}

@@ -1,0 +1,185 @@
+package why
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// directorySampleBytes is how much of all logs together [Directory] reads.
+const directorySampleBytes = 1 << 30
+
+// Disk names the files of one node.
+type Disk struct {
+	FS      vfs.FS
+	Targets []inspect.Target
+	// LogDirs are examined as a whole. Without them, the answer is limited to the topics of the targets.
+	LogDirs  []string
+	Settings *inspect.Settings
+	Now      time.Time
+	Progress func(bytes int64) // receives the size of each finished partition; may be nil
+}
+
+// Directory answers a question from files alone. It changes nothing, and is safe while a broker runs. Unreadable
+// partitions become gaps of the report. The error wraps [ErrNotFound] or comes from listing a log directory.
+func Directory(ctx context.Context, d Disk, q Question) (*Report, error) {
+	siblings, err := inspect.WithSiblings(d.FS, d.Targets)
+	if err != nil {
+		return nil, err
+	}
+	if d.Progress == nil {
+		d.Progress = func(int64) {}
+	}
+	if len(d.LogDirs)+len(q.Topics) == 0 && len(siblings) > len(d.Targets) {
+		for _, t := range d.Targets {
+			q.Topics = append(q.Topics, t.Topic)
+		}
+	}
+	g := &diskGatherer{newGatherer(d.FS, q, d.Now), d, siblings}
+	g.cleanerOff = d.Settings.CleanerOff()
+	dirs := g.findLogDirs()
+	d.Settings.Near(dirs)
+	g.siblings = inspect.LongestReplicas(d.FS, siblings, d.Settings)
+	g.readGroups()
+	g.selectGroups()
+	for _, dir := range dirs {
+		g.readNode(dir)
+	}
+	if g.runningMs <= 0 || g.runningMs > g.nowMs {
+		g.runningMs = g.nowMs
+	}
+	g.readPartitions(ctx, g.candidates(), directorySampleBytes, d.Progress)
+	g.readTransactions()
+	g.stateLimits()
+	return g.report()
+}
+
+type diskGatherer struct {
+	*gatherer
+	disk     Disk
+	siblings []inspect.Target // all partitions in the log directories of the targets
+}
+
+func (g *diskGatherer) findLogDirs() (dirs []string) {
+	for _, t := range g.disk.Targets {
+		if t.LogDir != "" && !slices.Contains(dirs, t.LogDir) {
+			dirs = append(dirs, t.LogDir)
+		}
+	}
+	for _, dir := range g.disk.LogDirs {
+		if !slices.Contains(dirs, filepath.Clean(dir)) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+func (g *diskGatherer) readGroups() {
+	for _, t := range g.siblings {
+		if t.Topic != inspect.GroupsTopic || t.Lost() != nil || g.q.Group == "" && !g.q.covers(Consumers) {
+			continue
+		}
+		stored, err := inspect.ReadGroups(g.fs, t, g.disk.Settings, nil)
+		if err != nil {
+			g.gap("the groups in %s cannot be read: %v", t.Name(), err)
+			continue
+		}
+		if stored.Damage != "" {
+			g.gap("the groups in %s may be out of date: %s", t.Name(), stored.Damage)
+		}
+		g.groups, g.runningMs = append(g.groups, stored.Groups...), max(g.runningMs, stored.LastMs)
+	}
+}
+
+// readNode reads what a log directory says about its broker.
+func (g *diskGatherer) readNode(dir string) {
+	if image := g.disk.Settings.ClusterImage(dir); image.Offset() > g.image.Offset() {
+		g.image, g.runningMs = image, max(g.runningMs, image.TimestampMs())
+	}
+	holder, _ := vfs.Locked(g.fs, filepath.Join(dir, layout.LockFile)) // without access, assume a stopped broker
+	if holder != nil {
+		g.runningMs = g.nowMs
+	}
+	g.readLogDir(dir, holder != nil)
+	g.findMissingFolders(dir)
+}
+
+const restoreAdvice = "Mount the disk, or restore the folder from a replica or a backup."
+
+// findMissingFolders looks for partitions that the metadata and the checkpoint both place in a log directory.
+func (g *diskGatherer) findMissingFolders(dir string) {
+	node, nodeErr := checkpoint.ReadMetaProperties(g.fs, filepath.Join(dir, checkpoint.MetaPropertiesFile))
+	listed, err := checkpoint.ReadOffsets(g.fs, filepath.Join(dir, checkpoint.RecoveryPointFile))
+	if nodeErr != nil || err != nil {
+		return
+	}
+	for topic := range g.image.Topics() {
+		for index, p := range topic.Partitions() {
+			id, _ := p.Directory(node.NodeID)
+			if id != node.DirectoryID || listed[checkpoint.TopicPartition{Topic: topic.Name, Partition: index}] == 0 {
+				continue
+			}
+			path := filepath.Join(dir, fmt.Sprintf("%s-%d", topic.Name, index))
+			if _, err := g.fs.Stat(path); errors.Is(err, fs.ErrNotExist) {
+				g.noteOffline(topic.Name, index, "its folder "+path+" is missing", restoreAdvice)
+			}
+		}
+	}
+}
+
+func (g *diskGatherer) candidates() (all []candidate) {
+	for _, t := range g.disk.Targets {
+		switch {
+		case t.State != layout.Live || t.IsMetadata():
+		case t.Lost() != nil:
+			g.noteOffline(t.Topic, t.Partition, fmt.Sprintf("its folder cannot be reached (%v)", t.Lost()), restoreAdvice)
+		default:
+			t.Segments = nil // the rules need the whole log
+			p := partition{mayLag: true}
+			p.config, _ = g.disk.Settings.Topic(t)
+			if topic := g.image.Topic(t.Topic); topic != nil && topic.Partition(t.Partition) != nil {
+				p.mayLag = len(topic.Partition(t.Partition).Replicas) > 1
+			}
+			all = append(all, candidate{Target: t, known: p})
+		}
+	}
+	return all
+}
+
+func (g *diskGatherer) readTransactions() {
+	open := g.openProducers()
+	for _, t := range g.siblings {
+		if t.Topic != inspect.TransactionsTopic || len(open) == 0 {
+			continue
+		}
+		err := inspect.EachTransactionState(g.fs, t, func(id string, v txn.Value) {
+			if slices.Contains(open, v.ID) {
+				g.txns[v.ID] = transaction{id, v.State, v.StartMs}
+			}
+		})
+		if err != nil {
+			g.gap("the transactions in %s cannot be read: %v", t.Name(), err)
+		}
+	}
+}
+
+func (g *diskGatherer) stateLimits() {
+	if g.q.covers(Consumers) {
+		g.limit("A directory does not show refusals by ACLs, quotas, joins without a common assignor, missed " +
+			"heartbeats, the fetch limits of clients, or partitions without a leader.")
+	}
+	if g.image.NumTopics() == 0 && len(g.partitions) > 0 {
+		g.limit("No metadata log was found, so topics have the configs of --set and --config, or Kafka's defaults.")
+	}
+	g.limitToNode()
+}

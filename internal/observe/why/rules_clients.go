@@ -1,0 +1,123 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/serve/incident"
+)
+
+// These rules judge the requests that a running broker has refused or held up.
+
+func (f *Finding) on(r auth.Resource) *Finding {
+	if r.Type == auth.GroupType {
+		f.Group = r.Name
+	} else {
+		f.Topic = r.Name
+	}
+	return f
+}
+
+func sentBy(in *incident.Incident, g *group.Status) bool {
+	return slices.ContainsFunc(g.Members, func(m group.MemberStatus) bool {
+		host, _ := netip.ParseAddr(hostOf(m)) // a malformed address equals no other
+		return m.ClientID == in.ClientID && host == in.Host
+	})
+}
+
+// groupOf returns the group of a client, or "" unless exactly one group has such a member.
+func (f *facts) groupOf(in *incident.Incident) (id string) {
+	for i := range f.groups {
+		if sentBy(in, &f.groups[i]) {
+			if id != "" {
+				return ""
+			}
+			id = f.groups[i].ID
+		}
+	}
+	return id
+}
+
+func denied(f *facts, in *incident.Incident) *Finding {
+	if in.Kind != incident.Denied {
+		return nil
+	}
+	kind := strings.ToLower(in.Resource.Type.String())
+	one := found(Error, "%s was refused %s ago because the ACLs do not let %s %s %s %q.", client(in),
+		phrase.Span(f.nowMs-in.Last.UnixMilli()), in.Principal, strings.ToLower(in.Operation.String()), kind,
+		in.Resource.Name).
+		advise("If it may consume, remove any ACL that denies it, and run kafka-acls --add --allow-principal %s "+
+			"--operation Read --%s %s.", shell.Quote(in.Principal.String()), kind, shell.Quote(in.Resource.Name))
+	one.Group = f.groupOf(in)
+	return one.on(in.Resource)
+}
+
+// throttled ignores a client that waits for less than a tenth of the time.
+func throttled(f *facts, in *incident.Incident) *Finding {
+	waitMs := in.Wait.Milliseconds()
+	if in.Kind != incident.Throttled || waitMs < max(f.patienceMs, f.nowMs-in.First.UnixMilli())/10 {
+		return nil
+	}
+	one := found(Warning, "%s (%s) was made to wait for %s because it exceeds its quota %s.",
+		client(in), in.Principal, phrase.Span(waitMs), in.Quota).
+		advise("Raise %s for that user or client id with kafka-configs --alter.", in.Quota)
+	one.Group = f.groupOf(in)
+	return one
+}
+
+// refetchesLargeBatch waits for repetitions, because some clients raise their limit by themselves, and most accept a
+// batch that exceeds it.
+func refetchesLargeBatch(f *facts, in *incident.Incident) *Finding {
+	const repetitions = 3
+	stuck := in.Kind == incident.Truncated ||
+		in.Kind == incident.Oversized && in.Last.Sub(in.First).Milliseconds() >= f.patienceMs
+	p := f.partition(in.Resource.Name, in.Partition)
+	if !stuck || in.Count < repetitions || p == nil || p.undecided(in.Offset) {
+		return nil
+	}
+	bytes := p.Next[in.Offset].BatchBytes
+	if bytes <= int64(in.LimitBytes) {
+		return nil
+	}
+	return found(Error, "%s has fetched offset %d of %s %d times: the batch there has %s, and it accepts %s.",
+		client(in), in.Offset, p, in.Count, size(bytes), size(int64(in.LimitBytes))).
+		advise(fetchAdvice+" above %d.", bytes).at(p.Topic, p.Partition)
+}
+
+func noCommonAssignor(f *facts, in *incident.Incident) *Finding {
+	if in.Kind != incident.NoAssignor && in.Kind != incident.UnknownAssignor {
+		return nil
+	}
+	g := new(group.Status)
+	if i := slices.IndexFunc(f.groups, func(g group.Status) bool { return g.ID == in.Resource.Name }); i >= 0 {
+		g = &f.groups[i]
+	}
+	switch {
+	case sentBy(in, g) && g.AssignedMs > in.Last.UnixMilli(): // it has joined since
+		return nil
+	case in.Kind == incident.UnknownAssignor:
+		return found(Error, "%s cannot join group %q because the broker does not offer the assignor %q.",
+			client(in), in.Resource.Name, in.Assignors).
+			advise("Set its group.remote.assignor to one of the broker's group.consumer.assignors.").on(in.Resource)
+	case len(g.Members) == 0:
+		return nil
+	}
+	return found(Error, "%s cannot join group %q because it offers the assignors [%s], and the %s members share [%s].",
+		client(in), g.ID, in.Assignors, g.ProtocolType, strings.Join(sharedAssignors(g), ", ")).
+		advise("Add a shared one to its partition.assignment.strategy, or give it another group.id.").on(in.Resource)
+}
+
+func sharedAssignors(g *group.Status) (shared []string) {
+	for _, m := range g.Members {
+		if shared == nil {
+			shared = slices.Clone(m.Assignors)
+		} else if m.Assignors != nil {
+			shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(m.Assignors, name) })
+		}
+	}
+	return shared
+}

@@ -1,0 +1,117 @@
+package why
+
+import (
+	"fmt"
+
+	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/inspect"
+)
+
+// These rules find bytes that compaction does not remove.
+
+// dirt is the cleaner's view of the inactive segments.
+type dirt struct {
+	clean, dirty int64 // bytes
+	ripe         int64 // the dirty bytes that min.compaction.lag.ms does not protect
+	oldestMs     int64 // the largest timestamp of the first dirty segment
+	dueMs        int64 // the ratio has exceeded the minimum at least since then; 0 if it does not
+}
+
+func (d dirt) ratio() float64 { return float64(d.ripe) / float64(d.clean+d.ripe) }
+
+func (f *facts) dirtOf(p *partition) (d dirt) {
+	if !p.config.CleanupPolicy.Compact() || p.cleanedTo < 0 {
+		return d
+	}
+	lagMs, protected := p.config.MinCompactionLagMs, false
+	for i, s := range p.Segments[:len(p.Segments)-1] {
+		if s.NextOffset <= p.cleanedTo {
+			d.clean += s.SizeBytes
+			continue
+		}
+		if d.dirty == 0 {
+			d.oldestMs = s.LargestTimestamp
+		}
+		d.dirty += s.SizeBytes
+		if protected = protected || lagMs > 0 && f.runningMs-s.LargestTimestamp < lagMs; protected {
+			continue
+		}
+		if d.ripe += s.SizeBytes; d.dueMs == 0 && d.ratio() > p.config.MinCleanableDirtyRatio {
+			// The segment had rolled when the next one was last written.
+			d.dueMs = max(p.Segments[i+1].LastModified.UnixMilli(), s.LargestTimestamp+lagMs)
+		}
+	}
+	return d
+}
+
+// slowCleaner multiplies the patience for the cleaner, which works on one log at a time.
+const slowCleaner = 30
+
+func stuckCleaner(f *facts, p *partition) *Finding {
+	d := f.dirtOf(p)
+	if d.dirty == 0 {
+		return nil
+	}
+	reason, advice := f.cleanerObstacle(p, d)
+	if reason == "" {
+		return nil
+	}
+	one := f.wasted(d.dirty, "%s of %s stay uncompacted because %s.", size(d.dirty), p, reason).advise("%s", advice)
+	one.Severity = Warning // it does not end by itself
+	return one
+}
+
+func (f *facts) cleanerObstacle(p *partition, d dirt) (reason, advice string) {
+	inactive := func(offset int64) bool { return offset < p.active().BaseOffset }
+	switch {
+	case f.cleanerOff:
+		return "the cleaner is turned off", "Set log.cleaner.enable=true and log.cleaner.threads to at least 1."
+	case p.uncleanable != nil:
+		return fmt.Sprintf("the cleaner gave up (%v)", p.uncleanable), "Remove that cause and restart the broker."
+	case p.OpenTxn != nil && inactive(p.OpenTxn.FirstOffset):
+		return f.overdueTxn(p)
+	case p.DamagedAt >= p.cleanedTo && inactive(p.DamagedAt):
+		return fmt.Sprintf("the batch at offset %d is damaged", p.DamagedAt), fmt.Sprintf(repairAdvice, shell.Quote(p.folder))
+	case p.Future != nil && inactive(p.Future.Offset) && d.ripe < d.dirty:
+		return fmt.Sprintf("min.compaction.lag.ms waits for the future timestamp at offset %d", p.Future.Offset),
+			clockAdvice + "; set min.compaction.lag.ms=0 until the log is compacted."
+	case d.dueMs > 0 && (f.runningMs-d.dueMs)/slowCleaner >= f.patienceMs:
+		return "the cleaner has not finished a round that was due " + phrase.Span(f.runningMs-d.dueMs) + " earlier",
+			"Look for its errors in the broker's log, and check log.cleaner.enable, log.cleaner.threads and " +
+				"log.cleaner.io.max.bytes.per.second."
+	}
+	return "", ""
+}
+
+// dirtyRatio warns if the default ratio would have been reached, or if the log has waited for two default segment.ms.
+func dirtyRatio(f *facts, p *partition) *Finding {
+	const defaultRatio, longMs = 0.5, 14 * dayMs
+	d := f.dirtOf(p)
+	if d.ripe == 0 || d.dueMs > 0 || p.config.MaxCompactionLagMs < foreverMs {
+		return nil
+	}
+	one := f.perTopic(p, f.wasted(d.ripe, "%s of %s stay uncompacted because its dirty ratio, %.2f, does not exceed "+
+		"min.cleanable.dirty.ratio=%g.", size(d.ripe), p, d.ratio(), p.config.MinCleanableDirtyRatio)).
+		advise("Lower min.cleanable.dirty.ratio, or set max.compaction.lag.ms.")
+	if d.ratio() <= defaultRatio && f.runningMs-d.oldestMs < longMs {
+		one.Severity = Note
+	}
+	return one
+}
+
+func uncompactedOffsets(f *facts, p *partition) *Finding {
+	if p.Topic != inspect.GroupsTopic || p.SizeBytes == 0 {
+		return nil
+	}
+	if f.image.Topic(p.Topic) != nil && !p.config.CleanupPolicy.Compact() && !f.readOnly {
+		one := f.wasted(p.SizeBytes, "%s keeps every commit, %s so far, because its cleanup.policy lacks compact.",
+			p, size(p.SizeBytes)).
+			advise("Run kafka-configs --alter --topic %s --add-config cleanup.policy=compact.", p.Topic)
+		one.Severity = Warning
+		return one
+	}
+	if one := stuckCleaner(f, p); one != nil {
+		return one
+	}
+	return dirtyRatio(f, p)
+}

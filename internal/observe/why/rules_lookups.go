@@ -1,0 +1,102 @@
+package why
+
+import (
+	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/inspect"
+)
+
+// These rules find what makes a look-up read much more than one index interval, or give an unexpected answer.
+
+// longScanBytes is 32 default index intervals.
+const longScanBytes = 128 << 10
+
+// worst returns the sample with the highest measure.
+func worst(p *partition, measure func(inspect.SegmentSample) int64) (found inspect.SegmentSample) {
+	for _, s := range p.Samples {
+		if measure(s) > measure(found) {
+			found = s
+		}
+	}
+	return found
+}
+
+func futureRecord(f *facts, p *partition) *Finding {
+	if p.Future == nil {
+		return nil
+	}
+	return found(Warning, "No look-up by time gets past offset %d of %s because that record is dated %s in the future.",
+		p.Future.Offset, p, phrase.Span(p.Future.Timestamp-f.nowMs)).
+		advise(clockAdvice + "; retention.ms will not delete that record or any after it, but kafka-delete-records can.")
+}
+
+func noTimestamps(_ *facts, p *partition) *Finding {
+	s := worst(p, func(s inspect.SegmentSample) int64 { return s.UntimedBytes })
+	if s.UntimedBytes == 0 {
+		return nil
+	}
+	return found(warnIf(s.UntimedBytes > s.Bytes/2), "Look-ups by time skip at least %s of %s, in segment %d, because "+
+		"those records have no timestamp.", size(s.UntimedBytes), p, s.BaseOffset).
+		advise("Find them by offset, and upgrade the producer or set message.timestamp.type=LogAppendTime.")
+}
+
+func missingIndex(_ *facts, p *partition) *Finding {
+	if len(p.MissingIndexes) == 0 {
+		return nil
+	}
+	return found(Warning, "A look-up in %s may have to read a whole segment because it lacks %s, starting with %s.",
+		p, phrase.Count(int64(len(p.MissingIndexes)), "index file"), p.MissingIndexes[0]).
+		advise("Tidemark rebuilds an index when it next opens the segment; without a broker, run tidemark log repair "+
+			"--apply %s.", shell.Quote(p.folder))
+}
+
+func lateRun(p *partition) inspect.LateRun {
+	return worst(p, func(s inspect.SegmentSample) int64 { return s.Late.Bytes }).Late
+}
+
+func outOfOrder(_ *facts, p *partition) *Finding {
+	run := lateRun(p)
+	if run.Bytes == 0 || p.Future != nil && run.After >= p.Future.Offset {
+		return nil
+	}
+	return found(warnIf(run.Bytes >= longScanBytes), "Look-ups by time scan at least %s of %s and never land there, "+
+		"because timestamps go back by up to %s after offset %d.", size(run.Bytes), p, phrase.Span(run.ByMs), run.After).
+		advise("Correct the producers' clocks, or set message.timestamp.type=LogAppendTime.")
+}
+
+func wideIndexInterval(_ *facts, p *partition) *Finding {
+	s := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
+	switch configured := int64(p.config.IndexIntervalBytes); {
+	case s.IndexInterval < longScanBytes:
+		return nil
+	case configured >= longScanBytes:
+		return found(Warning, "A look-up in %s scans up to %s because index.interval.bytes is %d.",
+			p, size(min(configured, p.SizeBytes)), configured).
+			advise("Set index.interval.bytes=4096, which applies from the next segment.")
+	}
+	return found(Warning, "A look-up in segment %d of %s can scan %s or more because its index is that sparse.",
+		s.BaseOffset, p, size(s.IndexInterval)).
+		advise("Check index.interval.bytes; to rebuild the index, stop the broker, remove the segment's .index and run "+
+			"tidemark log repair --apply %s.", shell.Quote(p.folder))
+}
+
+// hugeBatches only warns above the default limit, because several clients fill batches of 1 MB by default.
+func hugeBatches(_ *facts, p *partition) *Finding {
+	s := worst(p, func(s inspect.SegmentSample) int64 { return s.TypicalBatch })
+	if s.TypicalBatch < longScanBytes {
+		return nil
+	}
+	return found(warnIf(s.TypicalBatch > defaultBatchBytes), "A look-up in %s reads about %s because its batches are "+
+		"that large, and an index cannot point into a batch.", p, size(s.TypicalBatch)).
+		advise("Lower the producer's batch.size, for example to 65536.")
+}
+
+// coldCache is a note, because indexes leave the cache whenever they are not used.
+func coldCache(_ *facts, p *partition) *Finding {
+	c := p.IndexCache
+	if c.Pages == 0 || c.Percent() >= 50 {
+		return nil
+	}
+	return found(Note, "First look-ups in %s wait for the disk because only %.0f%% of its newest indexes (%s) are in "+
+		"the page cache.", p, c.Percent(), size(c.Bytes)).
+		advise("If repeated look-ups stay slow, leave more memory to the page cache; tidemark log cache shows each file.")
+}

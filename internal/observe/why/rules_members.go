@@ -1,0 +1,173 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+
+	"tidemark/internal/coordinators/group"
+)
+
+// These rules find members that keep their group from working.
+
+const (
+	loopRebalances = 5
+	loopWindowMs   = 30 * minuteMs // holds a loop at the pace of the default max.poll.interval.ms
+)
+
+// rebalanceLoop looks for rebalances that keep coming although the group neither grows nor shrinks.
+func rebalanceLoop(f *facts, g *group.Status) *Finding {
+	recent := g.Rebalances
+	for len(recent) > 0 && f.runningMs-recent[0].AtMs > loopWindowMs {
+		recent = recent[1:]
+	}
+	if len(recent) < loopRebalances {
+		return nil
+	}
+	first, last := recent[0], recent[len(recent)-1]
+	paceMs := (last.AtMs - first.AtMs) / int64(len(recent)-1)
+	settled := f.runningMs-last.AtMs > max(2*paceMs, minuteMs)
+	resized := max(last.Members-first.Members, first.Members-last.Members) > 1
+	finished := len(g.Members) == 0 && !f.hasUnread(g) // such as a job that runs every few minutes
+	if settled || resized || finished {
+		return nil
+	}
+	cause := ""
+	if g.DepartureMs >= first.AtMs {
+		cause = fmt.Sprintf(", and its last departure was %q", g.Departure)
+	}
+	return found(Error, "Group %q keeps rebalancing, %d times within %s%s.",
+		g.ID, len(recent), phrase.Span(last.AtMs-first.AtMs), cause).
+		advise("Unless you are restarting its consumers, look for one that crashes, or that exceeds " +
+			"max.poll.interval.ms or session.timeout.ms.")
+}
+
+func (f *facts) hasUnread(g *group.Status) bool {
+	for _, c := range g.Offsets {
+		if p := f.partition(c.Topic, c.Partition); p != nil {
+			if _, ok := p.Next[c.Offset]; ok {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func partitionsOf(m group.MemberStatus) (n int) {
+	for _, t := range m.Assigned {
+		n += len(t.Partitions)
+	}
+	return n
+}
+
+func hostOf(m group.MemberStatus) string { return strings.TrimPrefix(m.ClientHost, "/") }
+
+func isStable(g *group.Status) bool { return g.State == group.Stable.String() }
+
+func streamsNotReady(f *facts, g *group.Status) *Finding {
+	if g.State != group.NotReady || !f.lasted(g.AssignedMs) {
+		return nil
+	}
+	cause := "its topics are missing or do not fit its topology"
+	if g.Obstacle != "" {
+		cause = fmt.Sprintf("its status is %q", g.Obstacle)
+	}
+	return found(Error, "Streams group %q has had no tasks for %s, because %s.",
+		g.ID, phrase.Span(f.runningMs-g.AssignedMs), cause).
+		advise("Create the missing topics or correct their partition counts. The application's log says why an " +
+			"internal topic was not created.")
+}
+
+func staleStaticMember(f *facts, g *group.Status, m group.MemberStatus) *Finding {
+	if m.InstanceID == nil || partitionsOf(m) == 0 || !f.lasted(m.HeardMs) {
+		return nil
+	}
+	return found(Error, "Static member %q of group %q has been silent for %s, but keeps %s until its session ends.",
+		*m.InstanceID, g.ID, phrase.Span(f.runningMs-m.HeardMs), phrase.Count(int64(partitionsOf(m)), "partition")).
+		advise("Restart that instance (last seen at %s), or remove it with the admin client's "+
+			"removeMembersFromConsumerGroup.", hostOf(m))
+}
+
+// slowCommits multiplies the patience for a member that has committed before. Kafka Connect commits once a minute.
+const slowCommits = 5
+
+func neverCommits(f *facts, g *group.Status, m group.MemberStatus) *Finding {
+	if !isStable(g) || g.AssignedMs <= 0 || g.Kind == group.ShareType { // share groups acknowledge instead
+		return nil
+	}
+	quietMs, patienceMs := g.AssignedMs, f.patienceMs
+	for _, t := range m.Assigned {
+		for _, index := range t.Partitions {
+			if c, ok := g.Offset(t.Topic, index); ok && c.CommitMs >= quietMs {
+				quietMs, patienceMs = c.CommitMs, slowCommits*f.patienceMs
+			}
+		}
+	}
+	p := f.waitingFor(g, m, f.runningMs-patienceMs)
+	if p == nil || f.runningMs-quietMs < patienceMs {
+		return nil
+	}
+	name := m.ClientID
+	if m.InstanceID != nil {
+		name = *m.InstanceID
+	}
+	return found(Warning, "Member %q at %s of group %q has committed nothing for %s, although %s has records for it.",
+		name, hostOf(m), g.ID, phrase.Span(f.runningMs-quietMs), p).
+		advise("Check that it is still processing, and that it calls commit or has enable.auto.commit=true.").
+		at(p.Topic, p.Partition)
+}
+
+// waitingFor returns a partition of the member with an uncommitted record from before a time, or nil.
+func (f *facts) waitingFor(g *group.Status, m group.MemberStatus, beforeMs int64) *partition {
+	for _, t := range m.Assigned {
+		for _, index := range t.Partitions {
+			p := f.partition(t.Topic, index)
+			if p == nil || p.lacksReplicas() {
+				continue
+			}
+			c, committed := g.Offset(t.Topic, index)
+			if !committed && len(g.Offsets) > 0 && p.active().LargestTimestamp < g.AssignedMs {
+				continue // the group does commit, and may have started at the end of this partition
+			}
+			if next, ok := p.Next[c.Offset]; ok && next.Timestamp <= beforeMs && !p.undecided(next.Offset) {
+				return p
+			}
+		}
+	}
+	return nil
+}
+
+func idleMembers(f *facts, g *group.Status) *Finding {
+	idle, partitions := 0, 0
+	topics := map[string]bool{}
+	for _, m := range g.Members {
+		if partitions += partitionsOf(m); partitionsOf(m) == 0 {
+			idle++
+		}
+		for _, t := range m.Assigned {
+			topics[t.Topic] = true
+		}
+	}
+	existing := 0
+	for name := range topics {
+		if topic := f.image.Topic(name); topic != nil {
+			existing += topic.NumPartitions()
+		}
+	}
+	switch {
+	case !isStable(g) || idle == 0 || partitions == 0:
+		return nil
+	case g.Kind == group.ShareType: // its members share partitions, and are idle only until their next heartbeat
+		return nil
+	case g.Kind == group.StreamsType: // a thread without active tasks keeps standbys, or is a spare
+		return nil
+	case partitions < existing: // between the two rounds of a cooperative rebalance
+		return nil
+	case len(g.Members) > partitions:
+		return found(Warning, "Group %q has %d members but only %s, which leaves %d of them idle.",
+			g.ID, len(g.Members), phrase.Count(int64(partitions), "partition"), idle).
+			advise("Unless they are meant as spares, run fewer consumers or add partitions with kafka-topics --alter.")
+	}
+	return found(Warning, "The assignor of group %q leaves %d of %d members idle, although there are %d partitions.",
+		g.ID, idle, len(g.Members), partitions).
+		advise("Check their subscriptions, and use a sticky or uniform assignor: range divides each topic separately.")
+}

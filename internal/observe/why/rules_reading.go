@@ -1,0 +1,219 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+)
+
+// These rules find what lies between a consumer and its next record.
+
+// defaultBatchBytes is the default of message.max.bytes. Every client can read such a batch with its own defaults.
+const defaultBatchBytes = 1<<20 + 12
+
+func offlinePartitions(f *facts, add func(*Finding)) {
+	for _, u := range f.offline {
+		add(found(Error, "Partition %s-%d is offline because %s.", u.topic, u.partition, u.reason).
+			advise("%s", u.advice).at(u.topic, u.partition))
+	}
+}
+
+// lacksReplicas reports whether the in-sync set is so small that the high watermark stands still.
+func (p *partition) lacksReplicas() bool {
+	s := p.state
+	return s != nil && s.Leader != metadata.NoLeader && len(s.ISR) < min(int(p.config.MinInsyncReplicas), len(s.Replicas))
+}
+
+func tooFewReplicas(_ *facts, p *partition) *Finding {
+	if !p.lacksReplicas() {
+		return nil
+	}
+	effect := "Consumers of %s see no new records"
+	if p.Topic == inspect.GroupsTopic {
+		effect = "The groups in %s cannot commit or rebalance"
+	}
+	return found(Error, effect+" because only the brokers %v of %v are in sync, and min.insync.replicas is %d.",
+		p, p.state.ISR, p.state.Replicas, p.config.MinInsyncReplicas).
+		advise("Start the other brokers or find out why they lag; until then, writes with acks=all fail too.")
+}
+
+const repairAdvice = "Run tidemark log verify %s, then restore the partition from a replica, or stop the broker and " +
+	"run tidemark log repair."
+
+func standsAtDamage(_ *facts, g *group.Status, c group.Committed, p *partition) *Finding {
+	if next := p.Next[c.Offset]; next.Damaged {
+		return found(Error, "Group %q cannot read on in %s because the batch at offset %d is damaged.",
+			g.ID, p, next.Offset).advise(repairAdvice, shell.Quote(p.folder))
+	}
+	return nil
+}
+
+func damagedBatch(_ *facts, p *partition) *Finding {
+	if p.DamagedAt < 0 {
+		return nil
+	}
+	return found(Error, "Consumers of %s stop at offset %d because the batch there is damaged.", p, p.DamagedAt).
+		advise(repairAdvice, shell.Quote(p.folder))
+}
+
+// overdueTxn describes the oldest transaction of a partition and how to end it. what is "" if there is none, or if it
+// is still young. The coordinator's clock takes precedence, because producers may send old timestamps.
+func (f *facts) overdueTxn(p *partition) (what, advice string) {
+	open := p.OpenTxn
+	if open == nil {
+		return "", ""
+	}
+	abort := fmt.Sprintf("kafka-transactions abort --topic %s --partition %d --start-offset %d",
+		shell.Quote(p.Topic), p.Partition, open.FirstOffset)
+	name, sinceMs := fmt.Sprintf("a transaction of producer %d", open.ProducerID), open.FirstMs
+	advice = "Let the producer end it; if kafka-transactions find-hanging lists it, run " + abort + "."
+	if t, known := f.txns[open.ProducerID]; known {
+		name = fmt.Sprintf("transaction %q", t.id)
+		if t.state == txn.Ongoing {
+			sinceMs = t.startMs
+			advice = "Let the producer end it, or run kafka-transactions forceTerminateTransaction --transactionalId " +
+				shell.Quote(t.id) + "."
+		}
+	}
+	if f.nowMs-sinceMs < f.patienceMs {
+		return "", ""
+	}
+	return fmt.Sprintf("%s has been open for %s", name, phrase.Span(f.nowMs-sinceMs)), advice
+}
+
+func openTransaction(f *facts, p *partition) *Finding {
+	what, advice := f.overdueTxn(p)
+	switch {
+	case what == "":
+		return nil
+	case p.Topic == inspect.GroupsTopic:
+		return found(Error, "Consumers wait for offsets that are pending in %s because %s.", p, what).advise("%s", advice)
+	}
+	return found(Error, "Consumers of %s with read_committed stop at offset %d of %d because %s.",
+		p, p.OpenTxn.FirstOffset, p.End, what).advise("%s", advice)
+}
+
+const fetchAdvice = "Raise the consumer's max.partition.fetch.bytes, fetch.max.bytes and any limit on the size of a " +
+	"response"
+
+// standsAtLargeBatch only has circumstantial evidence. Where such batches are the norm, a group that was simply stopped
+// stands at one too.
+func standsAtLargeBatch(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {
+	next := p.Next[c.Offset]
+	sinceMs := max(c.MovedMs, next.Timestamp)
+	if next.Damaged || next.BatchBytes <= defaultBatchBytes || !f.lasted(sinceMs) || p.undecided(next.Offset) {
+		return nil
+	}
+	severity := Error
+	if len(g.Members) == 0 && p.SizeBytes/(p.End-p.Start) > defaultBatchBytes {
+		severity = Note
+	}
+	return found(severity, "Group %q has stood at offset %d of %s for %s: the batch there has %s, probably more than "+
+		"its consumer accepts.", g.ID, next.Offset, p, phrase.Span(f.runningMs-sinceMs), size(next.BatchBytes)).
+		advise(fetchAdvice+" above %d, or move the group past the batch.", next.BatchBytes)
+}
+
+// undecided reports whether a consumer with read_committed has to wait for the record at an offset.
+func (p *partition) undecided(offset int64) bool {
+	return p.OpenTxn != nil && offset >= p.OpenTxn.FirstOffset
+}
+
+// ofOldTopic reports whether an offset was committed for an earlier topic of the same name.
+func (f *facts) ofOldTopic(c group.Committed) bool {
+	topic := f.image.Topic(c.Topic)
+	return topic != nil && c.TopicID != metadata.UUID{} && c.TopicID != topic.ID
+}
+
+func resetAdvice(g *group.Status, topic string) string {
+	tool, option := "kafka-consumer-groups", "--topic"
+	if g.Kind == group.StreamsType {
+		tool, option = "kafka-streams-groups", "--input-topic"
+	}
+	return fmt.Sprintf("Stop the consumers and choose their position with %s --reset-offsets --group %s %s %s", tool,
+		shell.Quote(g.ID), option, shell.Quote(topic))
+}
+
+// undeleteAdvice begins the advice about a recreated topic while the folders of the earlier one exist. A replica that
+// has moved away leaves such a folder too, but with the id of the present topic.
+func (f *facts) undeleteAdvice(name string) string {
+	topic := f.image.Topic(name)
+	if topic == nil || !slices.ContainsFunc(f.leftovers, func(l leftover) bool {
+		return l.Topic == name && l.State == layout.Deleted && l.topicID != metadata.UUID{} && l.topicID != topic.ID
+	}) {
+		return ""
+	}
+	const rest = " while the deleted topic's records are still on the disk; a running broker soon removes them. " +
+		"If you do not need them: "
+	if len(slices.Collect(f.image.Brokers())) > 1 {
+		return "Stop the brokers and run tidemark log as-of on each, with a time before the deletion" + rest
+	}
+	command := "tidemark log undelete --replace --topic " + shell.Quote(name)
+	for _, dir := range f.logDirs {
+		command += " " + shell.Quote(dir)
+	}
+	return "Stop the broker and run " + command + rest
+}
+
+func offsetOfOldTopic(f *facts, g *group.Status, c group.Committed, p *partition) *Finding {
+	switch {
+	case f.ofOldTopic(c):
+		return found(Error, "Group %q has offset %d for %s, but the topic was deleted and recreated after that commit.",
+			g.ID, c.Offset, p).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
+	case c.Offset > p.End && !p.mayLag:
+		return found(Error, "Group %q has offset %d for %s, which ends at %d: the topic was recreated or has lost records.",
+			g.ID, c.Offset, p, p.End).advise("%s%s.", f.undeleteAdvice(p.Topic), resetAdvice(g, p.Topic))
+	}
+	return nil
+}
+
+// stillMissing reports whether an offset was removed within the last day, and the group has not committed a new one.
+func (f *facts) stillMissing(g *group.Status, r group.Removal) bool {
+	_, replaced := g.Offset(r.Topic, r.Partition)
+	return !replaced && f.runningMs-r.AtMs < dayMs
+}
+
+func removedWithTopic(f *facts, g *group.Status, r group.Removal) *Finding {
+	p := f.partition(r.Topic, r.Partition)
+	shrunk := p != nil && !p.mayLag && r.Offset > p.End && r.TopicID == metadata.UUID{}
+	if r.Expired || g.State == group.Dead.String() && !f.stillMissing(g, r) || !f.ofOldTopic(r.Committed) && !shrunk {
+		return nil
+	}
+	return found(warnIf(f.stillMissing(g, r)), "Group %q lost its offsets for %s %s ago because the topic was deleted "+
+		"and recreated.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
+		advise("%s%s; otherwise auto.offset.reset decides.", f.undeleteAdvice(r.Topic), resetAdvice(g, r.Topic)).
+		at(r.Topic, -1)
+}
+
+func offsetsExpired(f *facts, g *group.Status, r group.Removal) *Finding {
+	if f.image.NumTopics() > 0 && f.image.Topic(r.Topic) == nil {
+		return nil
+	}
+	if !r.Expired {
+		return found(Note, "The offsets of group %q for %s were removed %s ago, on request or under a shorter "+
+			"offsets.retention.minutes.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs)).
+			advise("%s; it stood at %d in partition %d.", resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
+	}
+	return found(warnIf(f.stillMissing(g, r)), "The offsets of group %q for %s expired %s ago, %s after the last commit, "+
+		"so auto.offset.reset decides where it continues.", g.ID, r.Topic, phrase.Span(f.nowMs-r.AtMs),
+		phrase.Span(r.AtMs-r.CommitMs)).
+		advise("%s (it stood at %d in partition %d), and raise offsets.retention.minutes.",
+			resetAdvice(g, r.Topic), r.Offset, r.Partition).at(r.Topic, -1)
+}
+
+func offsetDeleted(_ *facts, g *group.Status, c group.Committed, p *partition) *Finding {
+	if c.Offset >= p.Start || p.tiered {
+		return nil
+	}
+	severity := Error
+	if p.Start-c.Offset == 1 { // a group that has read a whole transaction stands at its marker
+		severity = Note
+	}
+	return found(severity, "Group %q wants offset %d of %s, but everything before offset %d was already deleted.",
+		g.ID, c.Offset, p, p.Start).advise("%s, and keep records longer than the group lags.", resetAdvice(g, p.Topic))
+}

@@ -1,0 +1,155 @@
+package why
+
+import (
+	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+)
+
+// These rules find bytes that retention does not delete.
+
+// foreverMs is a retention that only serves to turn deletion off.
+const foreverMs = 50 * 365 * dayMs
+
+const clockAdvice = "Correct the producer's clock and set message.timestamp.after.max.ms"
+
+func (p *partition) expiresByTime() bool {
+	return p.config.CleanupPolicy.Delete() && p.config.RetentionMs >= 0 && p.config.RetentionMs < foreverMs
+}
+
+// perTopic weighs a finding as if all partitions of the topic had it, since they share their configs.
+func (f *facts) perTopic(p *partition, one *Finding) *Finding {
+	if one.bytes >= 1<<20 && one.bytes*int64(len(f.topics[p.Topic])) >= f.bytes/100 {
+		one.Severity = Warning
+	}
+	return one
+}
+
+func futureTimestamp(f *facts, p *partition) *Finding {
+	if p.Future == nil || !p.expiresByTime() {
+		return nil
+	}
+	held, overdue := int64(0), false
+	for _, s := range p.Segments {
+		if s.NextOffset > p.Future.Offset && s.SizeBytes > 0 {
+			held += s.SizeBytes
+			overdue = overdue || f.nowMs-min(s.LargestTimestamp, s.LastModified.UnixMilli()) > p.config.RetentionMs
+		}
+	}
+	one := f.wasted(held, "retention.ms cannot delete %s of %s because the record at offset %d is dated %s in the future.",
+		size(held), p, p.Future.Offset, phrase.Span(p.Future.Timestamp-f.nowMs)).
+		advise(clockAdvice + "; free the space with retention.bytes or kafka-delete-records.")
+	one.Severity = warnIf(overdue)
+	return one
+}
+
+func noRetention(f *facts, all []*partition) *Finding {
+	p, setting := all[0], "neither retention.ms nor retention.bytes limits it"
+	switch policy := p.config.CleanupPolicy; {
+	case policy.Compact() || p.tiered || p.Topic == inspect.GroupsTopic:
+		return nil
+	case p.Topic == inspect.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
+		return nil
+	case !policy.Delete():
+		setting = "its cleanup.policy is empty"
+	case p.expiresByTime() || p.config.RetentionBytes >= 0:
+		return nil
+	}
+	bytes := bytesOf(all)
+	if bytes == 0 {
+		return nil
+	}
+	return f.wasted(bytes, "Topic %s holds %s and never shrinks because %s.", p.Topic, size(bytes), setting).
+		advise("Unless it is an archive, give it cleanup.policy=delete and a retention.ms with kafka-configs --alter.")
+}
+
+func bytesOf(all []*partition) (bytes int64) {
+	for _, p := range all {
+		bytes += p.SizeBytes
+	}
+	return bytes
+}
+
+// neverRolls allows twice the configured limit, because retention always works in whole segments.
+func neverRolls(f *facts, p *partition) *Finding {
+	active, c := p.active(), p.config
+	if len(p.Samples) == 0 || p.Samples[0].BaseOffset != active.BaseOffset {
+		return nil
+	}
+	ageMs := int64(0)
+	if first := p.Samples[0].FirstMs; first >= 0 {
+		ageMs = p.LatestMs - first
+	}
+	const text = "The active segment of %s has collected %s over %s without rolling, so %s."
+	stuck := func(effect string) *Finding {
+		return f.perTopic(p, f.wasted(active.SizeBytes, text, p, size(active.SizeBytes), phrase.Span(ageMs), effect))
+	}
+	switch {
+	case p.expiresByTime() && ageMs/2 > c.RetentionMs && p.LatestMs-active.LargestTimestamp <= c.RetentionMs:
+		return stuck("its old records outlive the retention of "+phrase.Span(c.RetentionMs)).
+			advise("Set segment.ms to %d or less.", c.RetentionMs)
+	case c.CleanupPolicy.Delete() && c.RetentionBytes > 0 && active.SizeBytes/2 > c.RetentionBytes:
+		return stuck("it exceeds retention.bytes, which is "+size(c.RetentionBytes)).
+			advise("Set segment.bytes to %d.", max(c.RetentionBytes/2, 1<<20))
+	case c.CleanupPolicy.Compact() && active.SizeBytes >= 1<<20 && active.SizeBytes > p.SizeBytes/2:
+		one := stuck("compaction cannot reach it").
+			advise("Lower segment.ms or segment.bytes; the segment rolls when the next record arrives.")
+		if ageMs/2 <= min(c.SegmentMs, c.MaxCompactionLagMs, 7*dayMs) {
+			one.Severity = Note
+		}
+		return one
+	}
+	return nil
+}
+
+// suddenGrowth looks for a topic that has doubled in a recent span, after a past that is five times as long.
+// Compaction shrinks the past, so compacted topics always look like that.
+func suddenGrowth(f *facts, all []*partition) *Finding {
+	for i, window := range inspect.RecentSpans {
+		var recent, pastMs int64
+		for _, p := range all {
+			if p.config.CleanupPolicy.Compact() || p.Future != nil || lateRun(p).Bytes > p.RecentBytes[i]/2 {
+				return nil
+			}
+			if recent += p.RecentBytes[i]; p.FirstMs >= 0 {
+				pastMs = max(pastMs, p.LatestMs-window.Milliseconds()-p.FirstMs)
+			}
+		}
+		if past := bytesOf(all) - recent; recent > past && past > 0 && pastMs >= 5*window.Milliseconds() {
+			return f.wasted(recent, "Topic %s grew by %s within %s, after only %s in the %s before.", all[0].Topic,
+				size(recent), phrase.Span(window.Milliseconds()), size(past), phrase.Span(pastMs)).
+				advise("Find the producer, and limit it with producer_byte_rate or the topic with retention.bytes.")
+		}
+	}
+	return nil
+}
+
+func leftoverFolders(f *facts, add func(*Finding)) {
+	for _, l := range f.leftovers {
+		one := f.wasted(l.bytes, "The folder %s of a deleted partition still holds %s.", l.Path, size(l.bytes))
+		switch {
+		case l.State == layout.Stray:
+			one = f.wasted(l.bytes, "The folder %s holds %s that the cluster does not assign to this broker, and "+
+				"retention skips it.", l.Path, size(l.bytes)).
+				advise("Check with tidemark log ls that you do not need its records, then remove it.")
+			one.Severity = Warning
+		case !l.inUse:
+			one.advise("The broker removes it after its next start; to free the space now, remove it yourself. " +
+				"If the topic was deleted by mistake, run tidemark log undelete instead.")
+		case f.nowMs-l.renamedMs < 2*f.patienceMs: // a broker keeps it for a minute
+			continue
+		default:
+			one.advise("Check log.segment.delete.delay.ms, tidemark.deleted.topics.keep.ms and the folder's permissions.")
+		}
+		add(one.at(l.Topic, l.Partition))
+	}
+}
+
+func cutFiles(f *facts, p *partition) *Finding {
+	if p.CutBytes == 0 {
+		return nil
+	}
+	return f.wasted(p.CutBytes, "%s keeps %s that were cut from its log in %s, which retention never deletes.",
+		p, size(p.CutBytes), phrase.Count(p.CutFiles, "file")).
+		advise("Remove %s/cut-* once you are sure that you need none of those records.", shell.Quote(p.folder))
+}

@@ -1,0 +1,71 @@
+package why_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/observe/why"
+)
+
+// scenario brings about a cause, or a healthy state that is close to it.
+type scenario struct {
+	cause string
+	says  string // part of the sentence
+	seen  sources
+	build func(w *world)
+}
+
+type sources int
+
+const (
+	online sources = 1 << iota
+	onDisk
+	onKafka // the scenario needs neither a restart nor its own settings
+	both    = online | onDisk
+	all     = both | onKafka
+)
+
+// longestPatience outlasts every multiple of the patience, so that the silence of a near miss means something.
+const longestPatience = 40 * time.Millisecond
+
+// play expects exactly one finding from each source that can see the cause, and silence from the near miss. With -short
+// it plays every fourth scenario.
+func play(t *testing.T, scenarios []scenario) {
+	for i, s := range scenarios {
+		if testing.Short() && i%4 != 0 {
+			continue
+		}
+		t.Run(s.cause, func(t *testing.T) {
+			t.Parallel()
+			t.Run("cause", func(t *testing.T) { s.play(t, true) })
+			t.Run("near miss", func(t *testing.T) { s.play(t, false) })
+		})
+	}
+}
+
+func (s scenario) play(t *testing.T, sick bool) {
+	w := newWorld(t, sick)
+	s.build(w)
+	time.Sleep(longestPatience)
+	if s.seen&online != 0 {
+		w.until(func() error { w.again(); return s.check(t, w.askBroker(), sick) })
+	}
+	w.must(w.broker.Close())
+	w.until(func() error { w.again(); return s.check(t, w.askDirectory(), sick && s.seen&onDisk != 0) })
+}
+
+func (s scenario) check(t *testing.T, r *why.Report, expected bool) error {
+	if len(r.Gaps) > 0 || !expected && len(r.Findings) > 0 || expected && len(r.Findings) != 1 {
+		return fmt.Errorf("unexpected report %+v", r)
+	}
+	for _, f := range r.Findings {
+		text := f.Sentence + " " + f.Advice
+		if f.Cause != s.cause || !strings.Contains(f.Sentence, s.says) || f.Advice == "" || strings.Contains(text, "%!") {
+			return fmt.Errorf("want %s with %q, got %+v", s.cause, s.says, f)
+		}
+		t.Log(text)
+	}
+	return nil
+}

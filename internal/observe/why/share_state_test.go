@@ -1,0 +1,18 @@
+package why
+
+import (
+	"testing"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
+)
+
+func TestShareStateNeedsNoRetention(t *testing.T) {
+	p := &partition{Profile: new(inspect.Profile), config: commitlog.DefaultConfig()}
+	p.SizeBytes, p.config.RetentionMs = 1<<30, -1
+	for topic, want := range map[string]bool{"orders": true, inspect.ShareStateTopic: false} {
+		if p.Topic = topic; (noRetention(new(facts), []*partition{p}) != nil) != want {
+			t.Errorf("%s: want a finding: %v", topic, want)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package inspect
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"tidemark/internal/storage/layout"
+)
+
+// futureTimes reports the first segment with a timestamp in the future. The later ones add nothing to the harm.
+func (v *verifier) futureTimes(p *partitionCheck) []Finding {
+	if v.o.NowMs <= 0 || p.target.IsMetadata() {
+		return nil
+	}
+	for i := range p.reports {
+		r := &p.reports[i]
+		if !InFuture(r.largest.Timestamp, v.o.NowMs) {
+			continue
+		}
+		found := findings{target: p.target}
+		found.add(Finding{
+			Severity: Warning, Kind: FutureTime, File: filepath.Join(p.target.Dir, layout.FileName(r.base, layout.Log)),
+			Pos: -1, Offset: r.largest.Offset, base: r.base,
+			What: fmt.Sprintf("the batch that ends here has a timestamp %s in the future",
+				FormatSpan(r.largest.Timestamp-v.o.NowMs)),
+			Breaks: "look-ups by time stop at this record, and retention by time keeps this segment and all later ones",
+			Repair: "none: fix the producer's clock; message.timestamp.after.max.ms refuses such records",
+		})
+		return found.list
+	}
+	return nil
+}

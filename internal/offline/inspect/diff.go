@@ -1,0 +1,146 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// The results of a [Comparison].
+const (
+	DiffSame    = "same"
+	DiffRange   = "range"   // the common offsets agree, but the logs start or end at different offsets
+	DiffRecord  = "record"  // the records at an offset differ, or only one log has a record there
+	DiffDamage  = "damage"  // one log cannot be read from an offset on
+	DiffMissing = "missing" // only one side has the partition
+)
+
+// Comparison is the result of [Diff].
+type Comparison struct {
+	Type      string    `json:"type"` // "diff"
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	Result    string    `json:"result"`
+	Offset    int64     `json:"offset"`           // of the first different record or the damage, else -1
+	Fields    []string  `json:"fields,omitempty"` // in which the two records differ
+	Equal     int64     `json:"equalRecords"`     // before Offset, including control records
+	A         *DiffSide `json:"a"`
+	B         *DiffSide `json:"b"`
+}
+
+// DiffSide describes one of two compared logs, within the range of the comparison.
+type DiffSide struct {
+	Dir    string  `json:"dir"`
+	Start  int64   `json:"startOffset"`
+	End    int64   `json:"endOffset"`
+	Record *Record `json:"record,omitempty"` // at the offset of the difference
+	Damage string  `json:"damage,omitempty"`
+}
+
+// Diff finds the first difference in the offsets that two logs have in common. It compares records, so the logs may
+// have different segments, batches and codecs. Equal batches are not decoded. progress receives the bytes read of a.
+// Either a or b may be nil, for a partition that this side does not have.
+func Diff(fsys vfs.FS, a, b *Target, cfg commitlog.Config, r Range, progress func(bytes int64)) (*Comparison, error) {
+	sideA, errA := diffSide(fsys, a, cfg, r)
+	sideB, errB := diffSide(fsys, b, cfg, r)
+	if err := cmp.Or(errA, errB); err != nil {
+		return nil, err
+	}
+	t := cmp.Or(a, b)
+	c := &Comparison{Type: "diff", Topic: t.Topic, Partition: t.Partition, Result: DiffSame, Offset: -1,
+		A: sideA, B: sideB}
+	if a == nil || b == nil {
+		c.Result = DiffMissing
+		return c, nil
+	}
+	from, to := c.Common()
+	x, y := newCursor(fsys, *a, from, to, progress), newCursor(fsys, *b, from, to, func(int64) {})
+	defer x.close()
+	defer y.close()
+	c.skipEqual(x, y)
+	switch {
+	case x.err != nil || y.err != nil:
+		return c, cmp.Or(c.noteDamage(c.A, x), c.noteDamage(c.B, y))
+	case x.record != nil || y.record != nil:
+		c.Result, c.Offset = DiffRecord, min(x.offset(), y.offset())
+		c.A.Record, c.B.Record = x.recordAt(c.Offset), y.recordAt(c.Offset)
+	case c.A.Start != c.B.Start || c.A.End != c.B.End:
+		c.Result = DiffRange
+	}
+	return c, nil
+}
+
+// Common returns the offsets [from, to) that both logs cover. There are none if from >= to.
+func (c *Comparison) Common() (from, to int64) {
+	return max(c.A.Start, c.B.Start), min(c.A.End, c.B.End)
+}
+
+func diffSide(fsys vfs.FS, t *Target, cfg commitlog.Config, r Range) (*DiffSide, error) {
+	if t == nil {
+		return nil, nil
+	}
+	log, err := OpenLog(fsys, *t, cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	from, to, err := bounds(log, r)
+	return &DiffSide{Dir: t.Dir, Start: from, End: max(from, to)}, err
+}
+
+// skipEqual moves both cursors to the first records that differ, or to where one of them ends.
+func (c *Comparison) skipEqual(x, y *cursor) {
+	for {
+		if x.atWholeBatch() && y.atWholeBatch() && bytes.Equal(x.batch, y.batch) {
+			c.Equal += int64(x.header.Count)
+			x.batch, y.batch = nil, nil
+			continue
+		}
+		x.load()
+		y.load()
+		if x.record == nil || x.offset() != y.offset() {
+			return
+		}
+		if c.Fields = differentFields(x, y); c.Fields != nil {
+			return
+		}
+		c.Equal++
+		x.step()
+		y.step()
+	}
+}
+
+// noteDamage returns the cursor's error unless it is damage, which is a result.
+func (c *Comparison) noteDamage(side *DiffSide, at *cursor) error {
+	if at.err == nil || !isDamage(at.err) {
+		return at.err
+	}
+	c.Result, c.Offset, side.Damage = DiffDamage, at.readTo, at.err.Error()
+	return nil
+}
+
+// differentFields uses the names that the fields of a [Record] have in JSON.
+func differentFields(x, y *cursor) (names []string) {
+	same := func(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
+	check := func(name string, equal bool) {
+		if !equal {
+			names = append(names, name)
+		}
+	}
+	check("timestamp", x.record.Timestamp == y.record.Timestamp)
+	check("timestampType", x.header.TimestampType() == y.header.TimestampType())
+	check("key", same(x.record.Key, y.record.Key))
+	check("value", same(x.record.Value, y.record.Value))
+	check("headers", slices.EqualFunc(x.record.Headers, y.record.Headers, func(a, b record.RecordHeader) bool {
+		return bytes.Equal(a.Key, b.Key) && same(a.Value, b.Value)
+	}))
+	check("leaderEpoch", x.header.LeaderEpoch == y.header.LeaderEpoch)
+	check("producerId", x.header.ProducerID == y.header.ProducerID)
+	check("control", x.header.IsControl() == y.header.IsControl())
+	check("transactional", x.header.IsTransactional() == y.header.IsTransactional())
+	return names
+}

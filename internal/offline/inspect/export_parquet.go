@@ -1,0 +1,91 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"tidemark/internal/offline/parquet"
+	"tidemark/internal/offline/schemas"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// ParquetSummary describes the result of [ExportParquet].
+type ParquetSummary struct {
+	Type      string `json:"type"` // "parquet"
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	File      string `json:"file"`
+	Records   int64  `json:"records"`
+	Bytes     int64  `json:"bytes"`
+	Undecoded int64  `json:"undecoded"` // keys and values that name a schema but could not be decoded
+	Warnings  int64  `json:"warnings"`
+}
+
+// ExportParquet writes the records that [CatDecoded] selects to a new file under out. It skips batches with a wrong
+// checksum. The file's name ends in ".part" until it is complete. If the file exists, the error wraps os.ErrExist.
+func ExportParquet(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+	out string) (*ParquetSummary, error) {
+	s := &ParquetSummary{Type: "parquet", Topic: t.Topic, Partition: t.Partition,
+		File: filepath.Join(out, t.Name()+".parquet")}
+	warn, warnedOfTime := o.Warn, false
+	o.intactOnly, o.Warn = true, func(text string) {
+		if s.Warnings++; warn != nil {
+			warn(text)
+		}
+	}
+	return s, exportFile(fsys, s.File, func(file io.Writer) error {
+		w := parquet.NewWriter(file, t.Topic, t.Partition, registry != nil)
+		err := CatDecoded(fsys, t, cfg, o, registry, func(r DecodedRecord) error {
+			s.Records++
+			if !warnedOfTime && !parquet.IsDate(r.Timestamp) {
+				warnedOfTime = true
+				o.Warn(fmt.Sprintf("%s: the timestamp %d at offset %d and others like it are no dates of the years 1 to 9999; "+
+					"they are null in the column timestamp, so read them from timestamp_ms", t.Name(), r.Timestamp, r.Offset))
+			}
+			return w.Write(parquet.Row{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value,
+				Headers: r.storedHeaders(), KeyJSON: s.jsonOf(r.DecodedKey), ValueJSON: s.jsonOf(r.DecodedValue)})
+		})
+		if err == nil {
+			s.Bytes, err = w.Close()
+		}
+		return err
+	})
+}
+
+// jsonOf returns the JSON of a key or value, and counts it if decoding failed.
+func (s *ParquetSummary) jsonOf(d *schemas.Decoded) []byte {
+	if d == nil {
+		return nil
+	}
+	if d.Error != "" {
+		s.Undecoded++
+	}
+	return d.JSON
+}
+
+// exportFile creates a file either completely or not at all.
+func exportFile(fsys vfs.FS, name string, fill func(io.Writer) error) error {
+	if _, err := fsys.Stat(name); err == nil {
+		return &os.PathError{Op: "export to", Path: name, Err: os.ErrExist}
+	}
+	dir, part := filepath.Dir(name), name+partSuffix
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	_ = fsys.Remove(part) // left by an interrupted export; if it stays, the next call fails
+	f, err := fsys.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(fill(io.NewOffsetWriter(f, 0)), f.Sync(), f.Close()); err == nil {
+		err = fsys.Rename(part, name)
+	}
+	if err != nil {
+		return errors.Join(err, fsys.Remove(part))
+	}
+	return fsys.SyncDir(dir)
+}

@@ -1,0 +1,197 @@
+package inspect
+
+import (
+	"errors"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// Query describes a look-up for [Find]. Exactly one of the first four fields is set.
+type Query struct {
+	Time   *int64 `json:"time,omitempty"`   // ms: the first record at that time or later
+	Offset *int64 `json:"offset,omitempty"` // the record at that offset, or the next one
+	Max    bool   `json:"max,omitempty"`    // the first record with the largest timestamp
+	Edge   string `json:"edge,omitempty"`   // Earliest or Latest
+	// Nearest asks for the smallest timestamp at or after Time, instead of the lowest offset. That needs a scan.
+	Nearest bool `json:"nearest,omitempty"`
+}
+
+// The values of Query.Edge: the first and the last record of a log.
+const (
+	Earliest = "earliest"
+	Latest   = "latest"
+)
+
+// FindResult is the result of a look-up in one partition, in the form of the JSON output.
+type FindResult struct {
+	Type      string       `json:"type"` // "found" or "none"
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Dir       string       `json:"dir"`
+	Query     Query        `json:"query"`
+	Record    *Record      `json:"record,omitempty"`
+	Start     int64        `json:"startOffset"` // of the log
+	End       int64        `json:"endOffset"`
+	Damage    string       `json:"damage,omitempty"` // why the record cannot be read
+	Explain   *Explanation `json:"explain,omitempty"`
+	// Largest is the log's largest timestamp if a look-up by time finds nothing, and otherwise -1.
+	Largest int64 `json:"-"`
+}
+
+// Explanation is the trace of a look-up in the form of the JSON output, together with the list of segments.
+type Explanation struct {
+	Segments           []ConsideredSegment `json:"segments"`
+	SegmentsConsidered int                 `json:"segmentsConsidered"` // largest timestamps compared
+	SegmentBase        int64               `json:"segmentBase"`        // the segment searched last; -1: none
+	TimeEntry          *TimeEntry          `json:"timeIndexEntry,omitempty"`
+	OffsetEntry        OffsetEntry         `json:"offsetIndexEntry"`
+	BatchesScanned     int                 `json:"batchesScanned"` // headers read
+	BatchesDecoded     int                 `json:"batchesDecoded"`
+	BytesScanned       int64               `json:"bytesScanned"`
+}
+
+// TimeEntry is an entry of a time index. In a trace, Timestamp is -1 if the time is before the first entry.
+type TimeEntry struct {
+	Timestamp int64 `json:"timestamp"`
+	Offset    int64 `json:"offset"`
+}
+
+// OffsetEntry is an entry of an offset index.
+type OffsetEntry struct {
+	Offset int64 `json:"offset"`
+	Pos    int64 `json:"position"`
+}
+
+// ConsideredSegment is one segment as the look-up saw it.
+type ConsideredSegment struct {
+	BaseOffset       int64 `json:"baseOffset"`
+	NextOffset       int64 `json:"nextOffset"`
+	SizeBytes        int64 `json:"sizeBytes"`
+	LargestTimestamp int64 `json:"largestTimestamp"`
+	Searched         bool  `json:"searched"`
+}
+
+// Find looks up a record in one partition as a broker would. It skips damage and returns only I/O errors.
+func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
+	log, err := OpenLog(fsys, t, cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	f := &FindResult{
+		Type: "none", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Query: q,
+		Start: log.StartOffset(), End: log.EndOffset(), Largest: -1,
+	}
+	switch {
+	case q.Offset != nil:
+		return f, f.byOffset(log, *q.Offset, explain)
+	case q.Edge == Earliest:
+		return f, f.byOffset(log, f.Start, explain)
+	case q.Edge == Latest:
+		return f, f.byOffset(log, max(f.End-1, f.Start), explain)
+	}
+	if err := f.byTime(log, explain); err != nil || !q.Nearest || f.Record == nil {
+		return f, err
+	}
+	nearest := *f.Record // every record before it is too old
+	rest := CatOptions{Range: Range{FromOffset: &f.Record.Offset}, Warn: func(text string) { f.Damage = text }}
+	err = Cat(fsys, t, cfg, rest, func(r Record) error {
+		if *q.Time <= r.Timestamp && r.Timestamp < nearest.Timestamp {
+			nearest = Record{Offset: r.Offset, Timestamp: r.Timestamp, ProducerID: -1}
+		}
+		return nil
+	})
+	f.show(log, nearest.Offset, nearest)
+	return f, err
+}
+
+func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
+	var trace commitlog.Trace
+	var found commitlog.Found
+	var ok bool
+	var err error
+	if f.Query.Max {
+		if err = log.LoadMaxima(); err == nil {
+			found, ok, err = log.MaxTimestamp(log.EndOffset())
+		}
+	} else {
+		found, ok, err = log.OffsetForTimeOnce(*f.Query.Time, &trace)
+	}
+	if err != nil {
+		return err
+	}
+	if ok {
+		f.show(log, found.Offset, Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch,
+			ProducerID: -1})
+	} else if segments, err := log.Segments(); err == nil {
+		for _, s := range segments {
+			if s.SizeBytes > 0 {
+				f.Largest = max(f.Largest, s.LargestTimestamp)
+			}
+		}
+	}
+	if !explain || f.Query.Max {
+		return nil
+	}
+	f.Explain = &Explanation{
+		SegmentsConsidered: trace.SegmentsConsidered, SegmentBase: trace.SegmentBase,
+		TimeEntry:      &TimeEntry{trace.TimeEntry.Timestamp, trace.TimeEntry.Offset},
+		OffsetEntry:    OffsetEntry{trace.OffsetEntry.Offset, trace.OffsetEntry.Pos},
+		BatchesScanned: trace.BatchesScanned, BatchesDecoded: trace.BatchesDecoded, BytesScanned: trace.BytesScanned,
+	}
+	return f.listSegments(log)
+}
+
+func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool) error {
+	if offset >= f.Start && offset < f.End {
+		f.show(log, offset, Record{Offset: -1, Timestamp: -1})
+	}
+	if !explain {
+		return nil
+	}
+	trace, ok, err := log.TraceOffset(offset)
+	if err != nil && !isDamage(err) {
+		return err
+	}
+	f.Explain = &Explanation{SegmentBase: -1}
+	if ok {
+		f.Explain = &Explanation{
+			SegmentBase: trace.SegmentBase, OffsetEntry: OffsetEntry{trace.OffsetEntry.Offset, trace.OffsetEntry.Pos},
+			BatchesScanned: trace.BatchesScanned, BatchesDecoded: 1, BytesScanned: trace.BytesScanned,
+		}
+	}
+	return f.listSegments(log)
+}
+
+// show reads the record that was found. If it is unreadable, the result holds only the fields in known.
+func (f *FindResult) show(log *commitlog.Reader, offset int64, known Record) {
+	r, ok, err := recordAt(log, offset)
+	var outside *commitlog.OffsetOutOfRangeError
+	switch {
+	case err != nil && !errors.As(err, &outside):
+		f.Damage = err.Error()
+		if known.Offset < 0 {
+			return
+		}
+		f.Type, f.Record = "found", &known
+	case ok:
+		f.Type, f.Record = "found", &r
+	case known.Offset >= 0:
+		f.Type, f.Record = "found", &known
+	}
+}
+
+func (f *FindResult) listSegments(log *commitlog.Reader) error {
+	segments, err := log.Segments()
+	if err != nil {
+		return err
+	}
+	for _, s := range segments {
+		f.Explain.Segments = append(f.Explain.Segments, ConsideredSegment{
+			BaseOffset: s.BaseOffset, NextOffset: s.NextOffset, SizeBytes: s.SizeBytes,
+			LargestTimestamp: s.LargestTimestamp, Searched: s.BaseOffset == f.Explain.SegmentBase,
+		})
+	}
+	return nil
+}

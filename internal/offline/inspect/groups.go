@@ -1,0 +1,136 @@
+package inspect
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// The topics of the coordinators.
+const (
+	GroupsTopic       = "__consumer_offsets"
+	TransactionsTopic = "__transaction_state"
+	ShareStateTopic   = "__share_group_state"
+)
+
+// StoredGroups is the content of one partition of __consumer_offsets.
+type StoredGroups struct {
+	Groups []group.Status
+	LastMs int64  // the time of the newest record, or 0
+	Damage string // describes the first part that was skipped, if any
+}
+
+// ReadGroups replays a partition of __consumer_offsets as a coordinator does. Its memory grows with the number of
+// members and offsets. progress, if not nil, receives the bytes read. Errors come from the disk.
+func ReadGroups(fsys vfs.FS, t Target, settings *Settings, progress func(int64)) (*StoredGroups, error) {
+	stored, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
+	cfg := group.Config{RetentionMs: settings.node.Broker().Groups.OffsetsRetention.Milliseconds()}
+	m := group.New(group.Options{Config: func() group.Config { return cfg },
+		Image: func() *metadata.Image { return image }}, replayHost{stored})
+	warn := func(text string) {
+		if stored.Damage == "" {
+			stored.Damage = text
+		}
+	}
+	o := CatOptions{Control: true, Warn: warn, Progress: progress}
+	err := Cat(fsys, t, commitlog.DefaultConfig(), o, func(r Record) error {
+		stored.LastMs = max(stored.LastMs, r.Timestamp)
+		if err := replayGroupRecord(m, r); err != nil && !errors.Is(err, group.ErrUnknownRecord) {
+			warn(fmt.Sprintf("offset %d: %v", r.Offset, err))
+		}
+		return nil
+	})
+	stored.Groups = m.Statuses()
+	return stored, err
+}
+
+func replayGroupRecord(m *group.Machine, r Record) error {
+	if r.Control != "" {
+		_, message, err := record.ParseControl(r.Key, r.Value)
+		if end, ok := message.(record.EndTxn); ok {
+			m.ReplayMarker(r.ProducerID, end.Commit)
+		}
+		return err
+	}
+	one := group.Replayed{Offset: r.Offset, TimestampMs: r.Timestamp, ProducerID: -1, Key: r.Key, Value: r.Value}
+	if r.Transactional {
+		one.ProducerID = r.ProducerID
+	}
+	return m.Replay(one)
+}
+
+// replayHost runs a machine on the time of its records, without timers.
+type replayHost struct{ stored *StoredGroups }
+
+func (h replayHost) NowMs() int64         { return h.stored.LastMs }
+func (replayHost) SetTimer(string, int64) {}
+func (replayHost) StopTimer(string)       {}
+
+// EachTransactionState calls each for the readable records in a partition of __transaction_state, oldest first.
+func EachTransactionState(fsys vfs.FS, t Target, each func(id string, v txn.Value)) error {
+	return Cat(fsys, t, commitlog.DefaultConfig(), CatOptions{}, func(r Record) error {
+		id, keyErr := txn.DecodeKey(r.Key)
+		if v, err := txn.DecodeValue(r.Value); keyErr == nil && err == nil {
+			each(id, v)
+		}
+		return nil
+	})
+}
+
+// ClusterImage returns the metadata of the node that owns a log directory. It is empty if none was found.
+func (s *Settings) ClusterImage(logDir string) *metadata.Image {
+	if logDir == "" {
+		return metadata.NewImage()
+	}
+	return s.metadata(logDir).image
+}
+
+// CleanerOff reports whether the broker's settings turn compaction off.
+func (s *Settings) CleanerOff() bool {
+	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0
+}
+
+// WithSiblings returns the live partitions among the targets and in their log directories.
+func WithSiblings(fsys vfs.FS, targets []Target) ([]Target, error) {
+	var paths []string
+	for _, t := range targets {
+		if path := cmp.Or(t.LogDir, t.Dir); !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	all, err := Resolve(fsys, paths)
+	return slices.DeleteFunc(all, func(t Target) bool { return t.State != layout.Live || t.IsMetadata() }), err
+}
+
+// LongestReplicas keeps one folder of each partition: the one whose log reaches furthest. Topics of the same name with
+// different ids stay apart.
+func LongestReplicas(fsys vfs.FS, targets []Target, settings *Settings) (out []Target) {
+	end := func(t Target) int64 {
+		log, err := OpenLog(fsys, t, commitlog.DefaultConfig())
+		if err != nil {
+			return -1
+		}
+		defer log.Close()
+		return log.EndOffset()
+	}
+	at := map[string]int{}
+	for _, t := range targets {
+		id, _ := settings.topicID(t)
+		key := string(id[:]) + t.Name()
+		if i, again := at[key]; !again {
+			at[key], out = len(out), append(out, t)
+		} else if end(t) > end(out[i]) {
+			out[i] = t
+		}
+	}
+	return out
+}

@@ -1,0 +1,61 @@
+package inspect
+
+import (
+	"context"
+
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// NextRecord is the record that a consumer at some offset gets next.
+type NextRecord struct {
+	Offset     int64
+	Timestamp  int64 // ms, accurate to a second; -1: none
+	BatchBytes int64
+	Damaged    bool
+}
+
+// Backlog describes a log as consumers at some offsets see it.
+type Backlog struct {
+	Start, End int64
+	// Next is keyed by the consumer's offset. It has no entry if only markers and aborted records follow.
+	Next map[int64]NextRecord
+}
+
+// backlogOf finds the next record for each offset. Errors come from the disk or from ctx.
+func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m record.Memory) (Backlog, error) {
+	b := Backlog{Start: log.StartOffset(), End: log.EndOffset(), Next: map[int64]NextRecord{}}
+	for _, from := range offsets {
+		if _, known := b.Next[from]; known {
+			continue
+		}
+		offset, timestamp, err := monitor.NextUnread(ctx, log, max(from, b.Start), b.End, m)
+		next := NextRecord{Offset: offset, Timestamp: timestamp}
+		if err == nil && offset < b.End {
+			next.BatchBytes, next.Damaged, err = checkBatchAt(log, offset)
+		}
+		if err != nil && !isDamage(err) {
+			return b, err
+		}
+		if next.Damaged = next.Damaged || err != nil; offset < b.End {
+			b.Next[from] = next
+		}
+	}
+	return b, nil
+}
+
+// checkBatchAt verifies the checksum itself, because a log does not notice damage that is newer than its seal.
+func checkBatchAt(log *commitlog.Reader, offset int64) (size int64, damaged bool, err error) {
+	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
+	if err != nil {
+		return 0, false, err
+	}
+	defer s.Release()
+	var r batchlog.Reader
+	r.Reset(s.File, s.Pos, s.Pos+int64(s.SizeBytes),
+		batchlog.Options{Base: s.SegmentBase, Limit: batchlog.NoLimit, Checksums: true})
+	r.Next()
+	return int64(s.SizeBytes), batchlog.AsDamage(r.Err()) != nil, batchlog.IgnoreDamage(r.Err())
+}

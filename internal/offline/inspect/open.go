@@ -1,0 +1,53 @@
+package inspect
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// OpenLog opens the log of a target for reading.
+func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, error) {
+	log, err := commitlog.OpenReader(options(fsys, t, cfg))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Dir, err)
+	}
+	return log, nil
+}
+
+func options(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
+	return commitlog.Options{
+		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
+		StartOffset: startOffset(fsys, t),
+	}
+}
+
+// segmentsOnly hides the segments that the target does not select.
+func segmentsOnly(fsys vfs.FS, t Target) vfs.FS {
+	if t.Segments == nil {
+		return fsys
+	}
+	return &filteredFS{FS: fsys, target: t}
+}
+
+type filteredFS struct {
+	vfs.FS
+	target Target
+}
+
+// ReadDir leaves out the files of other segments.
+func (f *filteredFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := f.FS.ReadDir(name)
+	if filepath.Clean(name) != filepath.Clean(f.target.Dir) {
+		return entries, err
+	}
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		base, _, ok := layout.ParseFile(e.Name())
+		return ok && !f.target.wants(base)
+	}), err
+}

@@ -1,0 +1,254 @@
+package inspect
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Profile holds the facts about a partition that a bounded amount of reading can supply.
+type Profile struct {
+	Backlog
+	Segments  []commitlog.SegmentInfo
+	SizeBytes int64
+	Samples   []SegmentSample // newest first
+	// FirstMs is the timestamp of the first record, or -1.
+	FirstMs int64
+	// LatestMs is ProfileOptions.WrittenMs, or a later timestamp of the log that is not in the future.
+	LatestMs int64
+	// RecentBytes holds the bytes written in each of RecentSpans before LatestMs.
+	RecentBytes [len(RecentSpans)]int64
+	Future      *commitlog.Found // the first record with a timestamp in the future
+	OpenTxn     *OldestTxn
+	DamagedAt   int64 // the lowest damaged offset that was met, or -1
+
+	MissingIndexes     []string // names of files
+	CutFiles, CutBytes int64
+	IndexCache         KindResidency // of the newest segments
+}
+
+// RecentSpans are the spans of Profile.RecentBytes.
+var RecentSpans = [...]time.Duration{time.Hour, 24 * time.Hour}
+
+// OldestTxn is the transaction that holds the last stable offset.
+type OldestTxn struct {
+	ProducerID, FirstOffset int64
+	FirstMs                 int64 // by the producer's clock
+}
+
+// ProfileOptions configures [ReadProfile].
+type ProfileOptions struct {
+	Config      commitlog.Config
+	Log         *commitlog.Log // the open log of a running broker, or nil
+	Memory      record.Memory  // may be nil
+	InUse       bool           // a broker is writing the active segment
+	NowMs       int64
+	WrittenMs   int64   // the last time at which a broker is known to have run
+	SampleBytes int64   // how much of the log to read
+	Offsets     []int64 // of consumers
+}
+
+// ReadProfile examines a partition. Errors come from the disk or from ctx.
+func ReadProfile(ctx context.Context, fsys vfs.FS, t Target, o ProfileOptions) (*Profile, error) {
+	f, err := readFolder(fsys, t.Dir)
+	if err != nil {
+		return nil, err
+	}
+	p := &profiler{Profile: Profile{FirstMs: -1, DamagedAt: -1, LatestMs: o.WrittenMs}, o: o, fs: fsys, t: t, folder: f}
+	p.measureCache() // before any read fills the cache
+	if o.Log != nil {
+		p.log = &o.Log.Reader
+	} else {
+		if p.log, err = OpenLog(fsys, t, o.Config); err != nil {
+			return nil, err
+		}
+		defer p.log.Close()
+	}
+	if p.Backlog, err = backlogOf(ctx, p.log, o.Offsets, o.Memory); err != nil {
+		return nil, err
+	}
+	if p.Segments, err = p.log.Segments(); err != nil {
+		return nil, err
+	}
+	p.listFiles()
+	for _, step := range []func() error{p.sample, p.findTimes, p.findOpenTxn} {
+		if err := step(); err != nil && !isDamage(err) {
+			return nil, err
+		}
+	}
+	if offset, found := p.log.FirstDamage(); found {
+		p.noteDamage(offset)
+	}
+	return new(p.Profile), nil
+}
+
+type profiler struct {
+	Profile
+	o      ProfileOptions
+	fs     vfs.FS
+	t      Target
+	folder *folder
+	log    *commitlog.Reader
+}
+
+func (p *profiler) path(base int64, suffix string) string {
+	return filepath.Join(p.t.Dir, layout.FileName(base, suffix))
+}
+
+func (p *profiler) noteDamage(offset int64) {
+	if p.Start <= offset && offset < p.End && (p.DamagedAt < 0 || offset < p.DamagedAt) {
+		p.DamagedAt = offset
+	}
+}
+
+// measureCache leaves out preallocated indexes, because their unused pages are never cached.
+func (p *profiler) measureCache() {
+	const newest = 8
+	logs := p.folder.logs
+	for _, base := range logs[max(0, len(logs)-newest):] {
+		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+			file, err := fileResidency(p.fs, p.path(base, suffix), suffix)
+			preallocated := base == logs[len(logs)-1] && file.Bytes+pageSize > int64(p.o.Config.SegmentIndexBytes)
+			if err == nil && !preallocated {
+				p.IndexCache.add(file)
+			}
+		}
+	}
+}
+
+func (p *profiler) listFiles() {
+	for _, s := range p.Segments {
+		p.SizeBytes += s.SizeBytes
+		files := p.folder.files[s.BaseOffset]
+		if s.SizeBytes == 0 || s.Active && p.o.InUse || !files.has(layout.Log) {
+			continue
+		}
+		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+			name := layout.FileName(s.BaseOffset, suffix)
+			if !files.has(suffix) && !slices.Contains(p.folder.others, name+".swap") {
+				p.MissingIndexes = append(p.MissingIndexes, name)
+			}
+		}
+	}
+	for _, name := range p.folder.others {
+		if strings.HasPrefix(name, "cut-") {
+			p.CutFiles++
+			p.CutBytes += TreeBytes(p.fs, filepath.Join(p.t.Dir, name))
+		}
+	}
+}
+
+// TreeBytes returns the size of a file, or of the readable files below a folder. It leaves out holes, such as those
+// of preallocated indexes.
+func TreeBytes(fsys vfs.FS, path string) (total int64) {
+	info, err := fsys.Stat(path)
+	if err != nil {
+		return 0
+	}
+	if !info.IsDir() {
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+			return min(info.Size(), stat.Blocks*512)
+		}
+		return info.Size()
+	}
+	entries, _ := fsys.ReadDir(path) // a broker may be removing the folder
+	for _, e := range entries {
+		if e.IsDir() || e.Type().IsRegular() {
+			total += TreeBytes(fsys, filepath.Join(path, e.Name()))
+		}
+	}
+	return total
+}
+
+func (p *profiler) findTimes() error {
+	for _, s := range p.Segments {
+		if s.SizeBytes > 0 && s.LargestTimestamp <= p.o.NowMs {
+			p.LatestMs = max(p.LatestMs, s.LargestTimestamp)
+		}
+	}
+	first, ok, err := p.log.OffsetForTime(0, p.End, nil)
+	if !ok {
+		return err
+	}
+	p.FirstMs = first.Timestamp
+	future, ok, err := p.log.OffsetForTime(p.o.NowMs+time.Hour.Milliseconds()+1, p.End, nil) // as InFuture
+	if ok {
+		p.Future = &future
+	}
+	for i := 0; i < len(RecentSpans) && err == nil; i++ {
+		p.RecentBytes[i], err = p.bytesSince(p.LatestMs - RecentSpans[i].Milliseconds())
+	}
+	return err
+}
+
+func (p *profiler) bytesSince(ms int64) (int64, error) {
+	found, ok, err := p.log.OffsetForTime(ms, p.End, nil)
+	if !ok {
+		return 0, err
+	}
+	at, err := p.log.Read(found.Offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: p.End})
+	if err != nil {
+		return 0, err
+	}
+	defer at.Release()
+	bytes := -at.Pos
+	for _, s := range p.Segments {
+		if s.BaseOffset >= at.SegmentBase {
+			bytes += s.SizeBytes
+		}
+	}
+	return bytes, nil
+}
+
+func (p *profiler) findOpenTxn() error {
+	producers, err := p.producers()
+	for _, e := range producers {
+		if e.CurrentTxnFirstOffset >= 0 && (p.OpenTxn == nil || e.CurrentTxnFirstOffset < p.OpenTxn.FirstOffset) {
+			p.OpenTxn = &OldestTxn{e.ProducerID, e.CurrentTxnFirstOffset, e.LastTimestamp}
+		}
+	}
+	if p.OpenTxn == nil {
+		return err
+	}
+	first := p.OpenTxn.FirstOffset
+	b, err := backlogOf(context.Background(), p.log, []int64{first}, p.o.Memory)
+	if next, ok := b.Next[first]; ok && next.Offset == first && next.Timestamp >= 0 {
+		p.OpenTxn.FirstMs = next.Timestamp
+	}
+	return err
+}
+
+// producers returns the producer state at the log end. Without a broker, it replays the log from the last snapshot.
+func (p *profiler) producers() ([]producerstate.Entry, error) {
+	if p.o.Log != nil {
+		return p.o.Log.ActiveProducers(), nil
+	}
+	from := p.Segments[0].BaseOffset
+	for _, at := range slices.Backward(p.folder.snapshots) {
+		entries, err := readSnapshot(p.fs, p.t.Dir, at)
+		if err == nil && at == p.End {
+			return entries, nil
+		}
+		if err == nil && at < p.End {
+			from = max(from, at)
+			break
+		}
+	}
+	if p.DamagedAt >= from {
+		return nil, nil // the damage may hide a marker
+	}
+	state, err := replayTo(p.fs, p.t, from, p.End)
+	if err != nil {
+		return nil, err
+	}
+	return state.m.ActiveProducers(), nil
+}

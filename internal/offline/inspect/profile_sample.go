@@ -1,0 +1,136 @@
+package inspect
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+// SegmentSample describes the batches at the start of a segment, or all of them.
+type SegmentSample struct {
+	BaseOffset int64
+	Bytes      int64
+	FirstMs    int64 // the largest timestamp of the first batch
+	// TypicalBatch is the size of the batch that holds an average byte. A batch of one record counts as 0, because a
+	// look-up has nothing to search in it.
+	TypicalBatch int64
+	// IndexInterval is a lower bound of the index.interval.bytes with which the segment was indexed.
+	IndexInterval int64
+	UntimedBytes  int64 // of batches without a timestamp
+	Late          LateRun
+}
+
+// LateRun is the largest run of batches that are older than a batch before them. The time index has no entry for them.
+type LateRun struct {
+	After int64 // the last offset of the newer batch
+	Bytes int64
+	ByMs  int64 // the largest difference
+}
+
+// jitterMs is the disorder that concurrent producers cause with correct clocks.
+const jitterMs = 10_000
+
+// sample reads segments, newest first, until the budget is spent. It verifies the checksums.
+func (p *profiler) sample() error {
+	const openCost = 4 << 10 // bounds the number of tiny segments
+	left := p.o.SampleBytes
+	for _, s := range slices.Backward(p.Segments) {
+		if left <= 0 || s.NextOffset <= p.Start {
+			break
+		}
+		one, err := p.sampleSegment(s, left)
+		if IgnoreAbsent(err) != nil {
+			return err
+		}
+		if one.Bytes > 0 {
+			p.Samples = append(p.Samples, one)
+		}
+		left -= max(one.Bytes, openCost)
+	}
+	return nil
+}
+
+func (p *profiler) sampleSegment(s commitlog.SegmentInfo, budget int64) (SegmentSample, error) {
+	f, err := p.fs.Open(p.path(s.BaseOffset, layout.Log))
+	if err != nil {
+		return SegmentSample{}, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || info.Size() < s.SizeBytes || !s.Active && info.Size() != s.SizeBytes {
+		return SegmentSample{}, err // compaction or a truncation has replaced the file
+	}
+	w := sampleWalk{SegmentSample: SegmentSample{BaseOffset: s.BaseOffset}, firstEntry: p.firstIndexed(s), largestMs: -1}
+	var r batchlog.Reader
+	r.Reset(f, 0, s.SizeBytes, batchlog.Options{Base: s.BaseOffset, Limit: s.NextOffset, Checksums: true, Gaps: true})
+	for r.End() < budget {
+		if r.Next() {
+			w.add(r.Header(), r.Pos())
+			continue
+		}
+		if next, _ := r.NextOffset(); batchlog.AsDamage(r.Err()) != nil && next < s.NextOffset {
+			p.noteDamage(next)
+		}
+		if !r.SkipDamage() {
+			break
+		}
+	}
+	return w.SegmentSample, batchlog.IgnoreDamage(r.Err())
+}
+
+// firstIndexed returns the position in the first entry of the offset index, or 0 if the file says nothing about it.
+func (p *profiler) firstIndexed(s commitlog.SegmentInfo) int64 {
+	if s.Active && p.o.InUse { // the file may lag
+		return int64(p.o.Config.IndexIntervalBytes) + 1
+	}
+	f, err := p.fs.Open(p.path(s.BaseOffset, layout.OffsetIndex))
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	var entry [index.OffsetEntrySize]byte
+	if n, _ := f.ReadAt(entry[:], 0); n < len(entry) || entry == [len(entry)]byte{} {
+		return math.MaxInt64
+	}
+	return int64(binary.BigEndian.Uint32(entry[4:]))
+}
+
+type sampleWalk struct {
+	SegmentSample
+	firstEntry int64
+	squares    int64 // of the sizes of batches; a segment has at most 2 GiB
+	largestMs  int64
+	run        LateRun
+}
+
+func (w *sampleWalk) add(h record.Header, pos int64) {
+	size := int64(h.SizeBytes)
+	if w.Bytes == 0 {
+		w.FirstMs = h.MaxTimestamp
+	}
+	if h.Count != 1 {
+		w.squares += size * size
+	}
+	w.Bytes += size
+	w.TypicalBatch = w.squares / w.Bytes
+	if pos < w.firstEntry {
+		w.IndexInterval = pos
+	}
+	switch {
+	case h.MaxTimestamp < 0:
+		w.UntimedBytes += size
+	case h.MaxTimestamp > w.largestMs:
+		w.largestMs, w.run = h.MaxTimestamp, LateRun{After: h.LastOffset}
+	case w.largestMs-h.MaxTimestamp > jitterMs:
+		w.run.Bytes += size
+		w.run.ByMs = max(w.run.ByMs, w.largestMs-h.MaxTimestamp)
+		if w.run.Bytes > w.Late.Bytes {
+			w.Late = w.run
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package inspect
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"unicode/utf8"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// Text holds a key, value or header. In JSON, valid UTF-8 becomes a string, other bytes become {"base64": "…"}, and nil
+// becomes null.
+type Text []byte
+
+// MarshalJSON writes a string, an object or null.
+func (t Text) MarshalJSON() ([]byte, error) {
+	switch {
+	case t == nil:
+		return []byte("null"), nil
+	case utf8.Valid(t):
+		return json.Marshal(string(t))
+	}
+	return json.Marshal(map[string]string{"base64": base64.StdEncoding.EncodeToString(t)})
+}
+
+// Header is one header of a record.
+type Header struct {
+	Key   Text `json:"key"`
+	Value Text `json:"value"`
+}
+
+// Record is one record, together with the relevant fields of its batch.
+type Record struct {
+	Offset        int64    `json:"offset"`
+	Timestamp     int64    `json:"timestamp"` // ms, -1: none
+	TimestampType string   `json:"timestampType"`
+	Key           Text     `json:"key"`
+	Value         Text     `json:"value"`
+	Headers       []Header `json:"headers,omitempty"`
+	LeaderEpoch   int32    `json:"leaderEpoch"`
+	ProducerID    int64    `json:"producerId"`        // -1: none
+	Control       string   `json:"control,omitempty"` // name of the control type, "" for data
+	Transactional bool     `json:"transactional,omitempty"`
+}
+
+// viewRecord copies a record out of its iterator.
+func viewRecord(h record.Header, r *record.Record) Record {
+	v := Record{
+		Offset: r.Offset, Timestamp: r.Timestamp, TimestampType: h.TimestampType().String(),
+		Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), LeaderEpoch: h.LeaderEpoch,
+		Transactional: h.IsTransactional(), ProducerID: h.ProducerID,
+	}
+	for _, header := range r.Headers {
+		v.Headers = append(v.Headers, Header{Key: bytes.Clone(header.Key), Value: bytes.Clone(header.Value)})
+	}
+	if h.IsControl() {
+		v.Control = "unknown"
+		if kind, err := record.ParseControlKey(r.Key); err == nil {
+			v.Control = kind.String()
+		}
+	}
+	return v
+}
+
+// recordAt returns the first record at or after an offset, and false if there is none.
+func recordAt(log *commitlog.Reader, offset int64) (Record, bool, error) {
+	for offset < log.EndOffset() {
+		r, next, ok, err := recordInBatch(log, offset)
+		if err != nil || ok {
+			return r, ok, err
+		}
+		if next <= offset {
+			break
+		}
+		offset = next
+	}
+	return Record{}, false, nil
+}
+
+// recordInBatch searches only the first batch at or after offset. next is the offset after that batch.
+func recordInBatch(log *commitlog.Reader, offset int64) (r Record, next int64, ok bool, err error) {
+	slice, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: log.EndOffset()})
+	if err != nil {
+		return r, 0, false, err
+	}
+	defer slice.Release()
+	data, err := slice.Bytes()
+	if err != nil || len(data) == 0 {
+		return r, 0, false, err
+	}
+	h, entry, _, err := record.NextEntry(data)
+	if err != nil {
+		return r, 0, false, err
+	}
+	it, err := record.NewIterator(entry, record.IterOptions{})
+	if err != nil {
+		return r, 0, false, err
+	}
+	defer it.Close()
+	for it.Next() {
+		if it.Record().Offset >= offset {
+			return viewRecord(h, it.Record()), h.NextOffset(), true, nil
+		}
+	}
+	return r, h.NextOffset(), false, it.Err()
+}

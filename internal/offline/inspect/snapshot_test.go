@@ -1,0 +1,67 @@
+package inspect_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/test/golden"
+	"tidemark/vfs"
+)
+
+// TestOnlySnapshot removes the only producer snapshot. After a clean stop that is a finding, because Kafka then learns
+// of producers only from the snapshot. After a kill it is normal.
+func TestOnlySnapshot(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		fsys, dir := loadData(t), "/data/t-a-2"
+		if err := vfs.WriteFileAtomic(fsys, "/data/.kafka_cleanshutdown", nil); err != nil {
+			t.Fatal(err)
+		}
+		if !clean {
+			if err := fsys.Remove("/data/.kafka_cleanshutdown"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var name string
+		var old []byte
+		entries, err := fsys.ReadDir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if at, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Snapshot && at > 0 {
+				name = filepath.Join(dir, e.Name())
+				old = read(t, fsys, dir, e.Name())
+				if err := fsys.Remove(name); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		found := verify(t, fsys, dir)
+		if hasFinding(found, inspect.SnapshotMissing, name) != clean || len(found) > 1 {
+			t.Errorf("clean %v: found:\n%s", clean, texts(found))
+		}
+		if _, _, left, err := repair(t, fsys, dir, true); err != nil || len(left) > 0 {
+			t.Errorf("%v, left:\n%s", err, texts(left))
+		}
+		if clean && string(read(t, fsys, dir, filepath.Base(name))) != string(old) {
+			t.Error("the snapshot is not the one that it was")
+		}
+	}
+}
+
+// TestLateSnapshot adds a snapshot past the end of the log, which means that records are missing.
+func TestLateSnapshot(t *testing.T) {
+	fsys, dir := load(t, golden.Load(t, "10-clean-intact"), golden.Before)
+	late := filepath.Join(dir, producerstate.SnapshotName(5000))
+	data := read(t, fsys, dir, producerstate.SnapshotName(166))
+	if err := vfs.WriteFileAtomic(fsys, late, data); err != nil {
+		t.Fatal(err)
+	}
+	if found := verify(t, fsys, dir); len(found) != 1 || !hasFinding(found, inspect.RecordsMissing, late) ||
+		found[0].Severity != inspect.Error {
+		t.Errorf("found:\n%s", texts(found))
+	}
+}

@@ -1,0 +1,269 @@
+package inspect
+
+import (
+	"path/filepath"
+	"time"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Statistics describes the indexes, timestamps and retention of a partition.
+type Statistics struct {
+	Type               string             `json:"type"` // "statistics"
+	Topic              string             `json:"topic"`
+	Partition          int32              `json:"partition"`
+	Dir                string             `json:"dir"`
+	Segments           []SegmentStatistic `json:"segments"`
+	Batches            int64              `json:"batches"`
+	Records            int64              `json:"records"`
+	LogBytes           int64              `json:"logBytes"`
+	IndexBytes         int64              `json:"indexBytes"` // of entries in .index and .timeindex
+	IndexIntervalBytes int64              `json:"indexIntervalBytes"`
+	IntervalKnown      bool               `json:"indexIntervalKnown"` // false if the default is assumed
+	SegmentIndexBytes  int64              `json:"segmentIndexBytes"`
+	BetweenEntries     Distribution       `json:"bytesBetweenEntries"`
+	ScanByOffset       Distribution       `json:"scanBytesByOffset"` // over all offsets
+	ScanByTime         Distribution       `json:"scanBytesByTime"`   // over all batches that raise the largest timestamp
+	Timestamps         Timestamps         `json:"timestamps"`
+	Retention          Retention          `json:"retention"`
+	Samples            []Sample           `json:"-"`
+}
+
+// SegmentStatistic holds the statistics of one segment.
+type SegmentStatistic struct {
+	BaseOffset       int64 `json:"baseOffset"`
+	NextOffset       int64 `json:"nextOffset"`
+	SizeBytes        int64 `json:"sizeBytes"`
+	OffsetEntries    int64 `json:"offsetIndexEntries"`
+	TimeEntries      int64 `json:"timeIndexEntries"`
+	ScanP99          int64 `json:"scanBytesByOffsetP99"`
+	LargestTimestamp int64 `json:"largestTimestamp"`
+	DueMs            int64 `json:"retentionDueMs"` // when time retention may delete it; -1: never
+}
+
+// Timestamps describes how well the records are ordered by time.
+type Timestamps struct {
+	First        int64 `json:"first"` // of the first record that has one; -1: none
+	Smallest     int64 `json:"smallest"`
+	Largest      int64 `json:"largest"`
+	None         int64 `json:"none"`         // records without a timestamp
+	MovesMaximum int64 `json:"movesMaximum"` // records newer than all before; look-ups by time find only these
+	OutOfOrder   int64 `json:"outOfOrder"`   // records older than an earlier record
+	// WorstLagMs is the most by which a record is older than an earlier one. That record is at WorstLagOffset.
+	WorstLagMs     int64   `json:"worstLagMs"`
+	WorstLagOffset int64   `json:"worstLagOffset"`
+	Future         Outlier `json:"future"`       // more than an hour after now
+	Seconds        Outlier `json:"seconds"`      // look like seconds, not milliseconds
+	Microseconds   Outlier `json:"microseconds"` // look like microseconds or nanoseconds
+}
+
+// Outlier counts suspicious records and identifies the first.
+type Outlier struct {
+	Count     int64 `json:"count"`
+	Offset    int64 `json:"offset"`
+	Timestamp int64 `json:"timestamp"`
+}
+
+func (o *Outlier) add(r *record.Record) {
+	if o.Count == 0 {
+		o.Offset, o.Timestamp = r.Offset, r.Timestamp
+	}
+	o.Count++
+}
+
+// Sample is one batch in the chart of timestamps by offset.
+type Sample struct {
+	Offset    int64
+	Timestamp int64 // ms, of its newest record
+	Late      bool  // older than an earlier batch
+}
+
+// maxSamples limits the samples of a partition. At the limit, every second sample is dropped.
+const maxSamples = 1500
+
+type sampler struct {
+	all    []Sample
+	stride int64
+	seen   int64
+	newest Sample // always shown, because a single wrong clock matters
+}
+
+func (s *sampler) add(x Sample) {
+	if x.Timestamp >= s.newest.Timestamp {
+		s.newest = x
+	}
+	if s.stride == 0 {
+		s.stride = 1
+	}
+	if s.seen%s.stride == 0 || x.Late && s.seen%max(1, s.stride/4) == 0 {
+		s.all = append(s.all, x)
+	}
+	s.seen++
+	if len(s.all) >= maxSamples {
+		kept := s.all[:0]
+		for i, x := range s.all {
+			if i%2 == 0 {
+				kept = append(kept, x)
+			}
+		}
+		s.all, s.stride = kept, s.stride*2
+	}
+}
+
+// Compute reads a whole partition and returns its statistics. now is the reference for future timestamps and retention.
+// progress, if not nil, receives the bytes read. Compute skips damage and returns only I/O errors.
+func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress func(int64)) (*Statistics, error) {
+	cfg, set := settings.Topic(t)
+	f, err := readFolder(fsys, t.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &statistician{fs: fsys, dir: t.Dir, nowMs: now.UnixMilli(), progress: progress, maximum: -1}
+	s.out = Statistics{
+		Type: "statistics", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Segments: []SegmentStatistic{},
+		IndexIntervalBytes: int64(cfg.IndexIntervalBytes), SegmentIndexBytes: int64(cfg.SegmentIndexBytes),
+		Timestamps: Timestamps{First: -1, Smallest: -1, Largest: -1, WorstLagOffset: -1},
+	}
+	_, s.out.IntervalKnown = set["index.interval.bytes"]
+	for i, base := range f.logs {
+		if !t.wants(base) {
+			continue
+		}
+		if err := s.segment(base, f.nextBase(i)); err != nil {
+			return nil, err
+		}
+	}
+	s.out.BetweenEntries = s.between.Distribution()
+	s.out.ScanByOffset, s.out.ScanByTime = s.byOffset.Distribution(), s.byTime.Distribution()
+	if s.out.Samples = s.samples.all; s.samples.stride > 1 {
+		s.out.Samples = append(s.out.Samples, s.samples.newest)
+	}
+	if t.IsMetadata() { // the controller trims this log after snapshots; topic retention does not apply
+		s.out.Retention = Retention{
+			Policy: "none", RetentionMs: -1, RetentionBytes: -1, NextBase: -1, NextDueMs: -1, HeldBy: -1,
+		}
+		return &s.out, nil
+	}
+	if s.out.Retention.Tiered = isTiered(set); s.out.Retention.Tiered {
+		cfg = localRetention(cfg)
+	}
+	s.retention(cfg, startOffset(fsys, t))
+	_, stored := settings.topicID(t)
+	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
+		(!stored || len(settings.properties) == 0)
+	return &s.out, nil
+}
+
+type statistician struct {
+	fs       vfs.FS
+	dir      string
+	nowMs    int64
+	progress func(int64)
+	out      Statistics
+	it       record.Iterator
+	samples  sampler
+	maximum  int64 // the largest timestamp so far, across segments
+
+	between, byOffset, byTime histogram
+}
+
+func (s *statistician) segment(base, next int64) error {
+	name := filepath.Join(s.dir, layout.FileName(base, layout.Log))
+	f, err := s.fs.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	g, err := s.scanModel(base)
+	if err != nil {
+		return err
+	}
+	defer g.close()
+	stat := SegmentStatistic{BaseOffset: base, NextOffset: base, SizeBytes: info.Size(), LargestTimestamp: -1, DueMs: -1}
+	err = eachGoodBatch(f, info.Size(), base, next, func(sc *batchlog.Reader) error {
+		h := sc.Header()
+		s.batch(g, h, sc)
+		stat.NextOffset = max(stat.NextOffset, h.NextOffset())
+		stat.LargestTimestamp = max(stat.LargestTimestamp, h.MaxTimestamp)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if stat.LargestTimestamp < 0 {
+		stat.LargestTimestamp = info.ModTime().UnixMilli()
+	}
+	stat.OffsetEntries, stat.TimeEntries = g.offsets.n, g.times.n
+	stat.ScanP99 = g.byOffset.quantile(0.99)
+	s.byOffset.Merge(&g.byOffset)
+	s.out.Segments = append(s.out.Segments, stat)
+	s.out.LogBytes += info.Size()
+	s.out.IndexBytes += g.offsets.n*index.OffsetEntrySize + g.times.n*index.TimeEntrySize
+	return nil
+}
+
+func (s *statistician) batch(g *scanModel, h record.Header, sc *batchlog.Reader) {
+	if s.progress != nil {
+		s.progress(int64(h.SizeBytes))
+	}
+	s.out.Batches++
+	g.byOffsetScan(h, sc.Pos(), &s.between)
+	if h.MaxTimestamp > g.maximum {
+		g.maximum = h.MaxTimestamp
+		s.byTime.Add(g.timeScan(h, sc.Pos()), 1)
+	}
+	if h.MaxTimestamp >= 0 {
+		s.samples.add(Sample{Offset: h.LastOffset, Timestamp: h.MaxTimestamp, Late: h.MaxTimestamp < s.maximum})
+	}
+	entry, err := sc.Batch()
+	if err == nil {
+		err = s.it.Reset(entry, record.IterOptions{SkipKV: true})
+	}
+	if err != nil {
+		return
+	}
+	defer s.it.Close()
+	for s.it.Next() {
+		s.out.Records++
+		s.timestamp(s.it.Record())
+	}
+}
+
+func (s *statistician) timestamp(r *record.Record) {
+	t, ts := &s.out.Timestamps, r.Timestamp
+	if ts < 0 {
+		t.None++
+		return
+	}
+	if t.First < 0 {
+		t.First, t.Smallest = ts, ts
+	}
+	t.Smallest, t.Largest = min(t.Smallest, ts), max(t.Largest, ts)
+	switch {
+	case ts > s.maximum:
+		s.maximum = ts
+		t.MovesMaximum++
+	case ts < s.maximum:
+		t.OutOfOrder++
+		if lag := s.maximum - ts; lag > t.WorstLagMs {
+			t.WorstLagMs, t.WorstLagOffset = lag, r.Offset
+		}
+	}
+	switch unit, _ := commitlog.GuessUnit(ts); {
+	case unit < time.Millisecond:
+		t.Microseconds.add(r)
+	case InFuture(ts, s.nowMs):
+		t.Future.add(r)
+	case unit == time.Second && ts > 1e9: // as seconds, a smaller number would be before 2001
+		t.Seconds.add(r)
+	}
+}

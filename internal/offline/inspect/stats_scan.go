@@ -1,0 +1,86 @@
+package inspect
+
+import (
+	"errors"
+	"path/filepath"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+// scanModel follows the indexes of a segment in step with its batches, to compute the cost of every possible look-up in
+// one pass.
+type scanModel struct {
+	offsets   *offsetCursor // for look-ups by offset
+	times     *timeCursor
+	forTime   *offsetCursor // for look-ups by time
+	start     int64         // position of the last offset entry at or below the batch
+	timeStart int64
+	timeFrom  int64 // offset of the last time entry at or below the maximum
+	maximum   int64
+	byOffset  histogram
+}
+
+func (g *scanModel) close() {
+	g.offsets.close()
+	g.forTime.close()
+	g.times.close()
+}
+
+// byOffsetScan records the bytes scanned by a look-up of each offset in the batch: from the last index entry at or
+// below the offset to the end of the batch's header.
+func (g *scanModel) byOffsetScan(h record.Header, pos int64, between *histogram) {
+	offsets := h.LastOffset - h.BaseOffset + 1
+	scan := pos - g.start + record.HeaderSize
+	e, ok := g.offsets.entry()
+	for ok && e.Offset < h.BaseOffset { // an entry that fits no batch
+		g.offsets.next++
+		e, ok = g.offsets.entry()
+	}
+	if ok && e.Offset <= h.LastOffset && e.Pos <= pos {
+		g.byOffset.Add(scan, offsets-1)
+		between.Add(e.Pos-g.start, 1)
+		g.byOffset.Add(pos-e.Pos+record.HeaderSize, 1)
+		g.start = e.Pos
+		g.offsets.next++
+		return
+	}
+	g.byOffset.Add(scan, offsets)
+}
+
+// timeScan returns the bytes scanned by a look-up of the batch's largest timestamp: from the position that the indexes
+// give to the end of the batch. The batch must be newer than all before it.
+func (g *scanModel) timeScan(h record.Header, pos int64) int64 {
+	for {
+		e, ok := g.times.entry()
+		if !ok || e.Timestamp > h.MaxTimestamp {
+			break
+		}
+		g.timeFrom = e.Offset
+		g.times.next++
+	}
+	for {
+		e, ok := g.forTime.entry()
+		if !ok || e.Offset > g.timeFrom {
+			break
+		}
+		g.timeStart = e.Pos
+		g.forTime.next++
+	}
+	return max(pos-g.timeStart, 0) + int64(h.SizeBytes)
+}
+
+func (s *statistician) scanModel(base int64) (*scanModel, error) {
+	path := func(suffix string) string { return filepath.Join(s.dir, layout.FileName(base, suffix)) }
+	a, errA := openEntries(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
+	b, errB := openEntries(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
+	c, errC := openEntries(s.fs, path(layout.TimeIndex), index.TimeEntrySize)
+	if err := errors.Join(errA, errB, errC); err != nil {
+		return nil, err
+	}
+	return &scanModel{
+		offsets: &offsetCursor{a, base}, forTime: &offsetCursor{b, base}, times: &timeCursor{c, base}, timeFrom: base,
+		maximum: -1,
+	}, nil
+}

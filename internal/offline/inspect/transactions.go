@@ -1,0 +1,190 @@
+package inspect
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Transaction describes the part of a transaction that is in one partition.
+type Transaction struct {
+	Type          string `json:"type"` // "transaction"
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	ProducerID    int64  `json:"producerId"`
+	ProducerEpoch int16  `json:"producerEpoch"`
+	State         string `json:"state"`          // "committed", "aborted" or "open"
+	FirstOffset   int64  `json:"firstOffset"`    // of its first record
+	MarkerOffset  int64  `json:"markerOffset"`   // -1: open
+	FirstTime     int64  `json:"firstTimestamp"` // ms; -1 if it began in a deleted segment
+	EndTime       int64  `json:"endTimestamp"`   // of the marker or, if open, of the last batch
+	Batches       int64  `json:"batches"`        // only batches that are still in the log
+	Records       int64  `json:"records"`
+	Bytes         int64  `json:"bytes"`
+}
+
+// TransactionSummary counts the transactions of a partition.
+type TransactionSummary struct {
+	Type             string `json:"type"` // "transactions"
+	Topic            string `json:"topic"`
+	Partition        int32  `json:"partition"`
+	Committed        int64  `json:"committed"`
+	Aborted          int64  `json:"aborted"`
+	Open             int64  `json:"open"`
+	EndOffset        int64  `json:"endOffset"`
+	LastStableOffset int64  `json:"lastStableOffset"` // read_committed consumers stop here
+}
+
+// Transactions calls each for every transaction in the order of their markers, and then for the open ones. It keeps
+// only the open transactions and one entry per producer id in memory. progress, if not nil, receives the bytes read.
+// Damage is skipped; errors come from the disk or from each.
+func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
+	each func(Transaction) error) (*TransactionSummary, error) {
+	f, err := readFolder(fsys, t.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &TransactionSummary{Type: "transactions", Topic: t.Topic, Partition: t.Partition}
+	first := slices.IndexFunc(f.logs, t.wants)
+	if first < 0 {
+		return s, nil
+	}
+	s.EndOffset = f.logs[first]
+	_, snapshotErr := readSnapshot(fsys, t.Dir, f.logs[first])
+	state, err := newReplay(fsys, t, f.logs[first], snapshotErr == nil)
+	if err != nil {
+		return nil, err
+	}
+	w := &txnWalk{target: t, state: state, open: make(map[int64]*Transaction), summary: s, each: each, passed: progress}
+	w.addOpenFromSnapshot()
+	for i, base := range f.logs {
+		if !t.wants(base) {
+			continue
+		}
+		if err := w.segment(fsys, base, f.nextBase(i)); err != nil {
+			return nil, err
+		}
+	}
+	return s, w.finish()
+}
+
+func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
+	name := filepath.Join(w.target.Dir, layout.FileName(base, layout.Log))
+	f, err := fsys.Open(name)
+	if isAbsent(err) {
+		return nil // a broker deleted it meanwhile
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return eachGoodBatch(f, info.Size(), base, next, func(r *batchlog.Reader) error {
+		return w.batch(r.Header(), r.Batch)
+	})
+}
+
+type txnWalk struct {
+	target  Target
+	state   *replay
+	open    map[int64]*Transaction // by producer
+	summary *TransactionSummary
+	each    func(Transaction) error
+	passed  func(bytes int64) // may be nil
+}
+
+// addOpenFromSnapshot adds the transactions that were already open at the start of the first segment.
+func (w *txnWalk) addOpenFromSnapshot() {
+	for _, e := range w.state.m.ActiveProducers() {
+		if e.CurrentTxnFirstOffset >= 0 {
+			w.open[e.ProducerID] = w.begin(e.ProducerID, e.ProducerEpoch, e.CurrentTxnFirstOffset, -1)
+		}
+	}
+}
+
+func (w *txnWalk) begin(id int64, epoch int16, first, at int64) *Transaction {
+	return &Transaction{
+		Type: "transaction", Topic: w.target.Topic, Partition: w.target.Partition, ProducerID: id, ProducerEpoch: epoch,
+		State: "open", FirstOffset: first, MarkerOffset: -1, FirstTime: at, EndTime: at,
+	}
+}
+
+func (w *txnWalk) batch(h record.Header, entry func() ([]byte, error)) error {
+	w.summary.EndOffset = h.NextOffset()
+	if w.passed != nil {
+		w.passed(int64(h.SizeBytes))
+	}
+	if h.Magic < 2 || !h.HasProducerID() {
+		return nil
+	}
+	var data []byte
+	if h.IsControl() {
+		var err error
+		if data, err = entry(); err != nil {
+			return nil // Verify reports the damage
+		}
+	}
+	done, _, err := w.state.batch(h, data)
+	if err != nil {
+		return nil
+	}
+	if done != nil {
+		return w.end(h, done)
+	}
+	if !h.IsTransactional() || h.IsControl() {
+		return nil
+	}
+	t := w.open[h.ProducerID]
+	if t == nil {
+		t = w.begin(h.ProducerID, h.ProducerEpoch, h.BaseOffset, firstTimestamp(h))
+		w.open[h.ProducerID] = t
+	}
+	t.Batches++
+	t.Records += int64(h.Count)
+	t.Bytes += int64(h.SizeBytes)
+	t.EndTime = h.MaxTimestamp
+	return nil
+}
+
+func (w *txnWalk) end(h record.Header, done *producerstate.CompletedTxn) error {
+	t := w.open[h.ProducerID]
+	if t == nil {
+		t = w.begin(h.ProducerID, h.ProducerEpoch, done.FirstOffset, -1)
+	}
+	delete(w.open, h.ProducerID)
+	t.State, t.MarkerOffset, t.EndTime = "committed", done.LastOffset, h.MaxTimestamp
+	if done.Aborted {
+		t.State = "aborted"
+		w.summary.Aborted++
+	} else {
+		w.summary.Committed++
+	}
+	return w.each(*t)
+}
+
+func (w *txnWalk) finish() error {
+	s := w.summary
+	s.LastStableOffset = s.EndOffset
+	var open []*Transaction
+	for _, t := range w.open {
+		open = append(open, t)
+	}
+	slices.SortFunc(open, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	for _, t := range open {
+		s.Open++
+		s.LastStableOffset = min(s.LastStableOffset, t.FirstOffset)
+		if err := w.each(*t); err != nil {
+			return err
+		}
+	}
+	return nil
+}

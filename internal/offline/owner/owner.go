@@ -1,0 +1,207 @@
+// Package owner keeps the files that an offline tool writes usable for the broker, even if root runs the tool.
+//
+// A file that replaces another one, or keeps its bytes as cut-*, gets the owner and mode of that file. Any other new
+// file or folder gets those of the files around it, without rights for other users. The directory itself is only the
+// last resort as a model, because a mounted volume often belongs to root while the broker writes through its group.
+package owner
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// FS is the operating system's file system, with the rules of this package for what it creates.
+type FS struct {
+	vfs.FS
+	warn   func(error)
+	warned sync.Once
+
+	mu      sync.Mutex
+	removed map[string]fs.FileInfo // files that may be written again
+	models  map[string]fs.FileInfo // for the new files of a directory
+}
+
+// Keep wraps the operating system's file system, and returns any other as it is. warn receives the first failure to
+// give a file away. The work goes on, since the result may only be meant for the user who runs the tool.
+func Keep(fsys vfs.FS, warn func(error)) vfs.FS {
+	if fsys != vfs.OS() {
+		return fsys
+	}
+	return &FS{FS: fsys, warn: warn, removed: map[string]fs.FileInfo{}, models: map[string]fs.FileInfo{}}
+}
+
+// Like makes a directory, and what is created in it afterwards, belong to the owner of the files in another one. It
+// does nothing unless fsys comes from [Keep].
+func Like(fsys vfs.FS, dir, other string) {
+	if f, ok := fsys.(*FS); ok {
+		f.giveDir(dir, f.modelIn(other))
+	}
+}
+
+// OpenFile also treats a temporary file as new, which an interrupted run may have left with the wrong owner.
+func (f *FS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	fresh := flag&os.O_CREATE != 0 && (!exists(name) || flag&os.O_TRUNC != 0 && isTemporary(name))
+	if !fresh {
+		return f.FS.OpenFile(name, flag, perm)
+	}
+	model, exact := f.modelFor(name)
+	file, err := f.FS.OpenFile(name, flag, perm)
+	if err == nil {
+		f.give(name, model, exact)
+	}
+	return file, err
+}
+
+// Lock gives away a lock file that it creates.
+func (f *FS) Lock(name string) (io.Closer, error) {
+	fresh := !exists(name)
+	l, err := f.FS.Lock(name)
+	if err == nil && fresh {
+		f.give(name, f.modelIn(filepath.Dir(name)), false)
+	}
+	return l, err
+}
+
+// MkdirAll gives away each directory that it creates.
+func (f *FS) MkdirAll(name string, perm fs.FileMode) error {
+	name = filepath.Clean(name)
+	parent := filepath.Dir(name)
+	if exists(name) || parent == name {
+		return f.FS.MkdirAll(name, perm)
+	}
+	if err := f.MkdirAll(parent, perm); err != nil {
+		return err
+	}
+	if err := f.FS.MkdirAll(name, perm); err != nil {
+		return err
+	}
+	f.giveDir(name, f.modelIn(parent))
+	return nil
+}
+
+// Remove remembers the file, because an index is removed before it is rebuilt.
+func (f *FS) Remove(name string) error {
+	if info, err := f.Stat(name); err == nil && !info.IsDir() {
+		f.mu.Lock()
+		f.removed[filepath.Clean(name)] = info
+		f.mu.Unlock()
+	}
+	return f.FS.Remove(name)
+}
+
+// FreeBytes serves [vfs.FreeBytes].
+func (f *FS) FreeBytes(dir string) (int64, bool, error) { return vfs.FreeBytes(f.FS, dir) }
+
+// Locked serves [vfs.Locked].
+func (f *FS) Locked(name string) (*vfs.LockedError, error) { return vfs.Locked(f.FS, name) }
+
+func exists(name string) bool {
+	_, err := os.Lstat(name)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func isTemporary(name string) bool {
+	return strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, ".cleaned")
+}
+
+// modelFor returns the file whose name a new one extends, as NAME.tmp and cut-NAME.0 do, or else its directory's model.
+func (f *FS) modelFor(name string) (model fs.FileInfo, exact bool) {
+	dir, base := filepath.Dir(name), strings.TrimPrefix(filepath.Base(name), "cut-")
+	for more := true; more; base, more = strings.TrimSuffix(base, filepath.Ext(base)), filepath.Ext(base) != "" {
+		if isTemporary(base) {
+			continue
+		}
+		f.mu.Lock()
+		model = f.removed[filepath.Join(dir, base)]
+		f.mu.Unlock()
+		if info, err := f.Stat(filepath.Join(dir, base)); err == nil && !info.IsDir() {
+			model = info
+		}
+		if model != nil {
+			return model, true
+		}
+	}
+	return f.modelIn(dir), false
+}
+
+// modelIn returns a file that the broker has written in a directory, or else the directory. It is nil if neither can be
+// read, in which case the write reports the error.
+func (f *FS) modelIn(dir string) fs.FileInfo {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	dir = filepath.Clean(dir)
+	if f.models[dir] != nil {
+		return f.models[dir]
+	}
+	// meta.properties comes after the checkpoint, because whoever formatted the directory wrote it.
+	names := []string{layout.RecoveryPointFile, layout.MetaPropertiesFile}
+	entries, _ := f.ReadDir(dir)
+	for _, e := range entries {
+		if _, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Log {
+			names = []string{e.Name()}
+		}
+	}
+	for _, name := range append(names, ".") {
+		if info, err := f.Stat(filepath.Join(dir, name)); err == nil {
+			f.models[dir] = info
+			break
+		}
+	}
+	return f.models[dir]
+}
+
+func (f *FS) giveDir(dir string, model fs.FileInfo) {
+	f.mu.Lock()
+	f.models[filepath.Clean(dir)] = model
+	f.mu.Unlock()
+	f.give(dir, model, false)
+}
+
+// give never follows a link, which the broker's user could have aimed at one of root's files.
+func (f *FS) give(name string, model fs.FileInfo, exact bool) {
+	file, err := os.Lstat(name)
+	if err != nil || model == nil || file.Mode()&fs.ModeSymlink != 0 {
+		return
+	}
+	mode := model.Mode().Perm()
+	if !exact {
+		mode = newMode(file.Mode(), mode)
+	}
+	if mode != file.Mode()&^fs.ModeType {
+		_ = os.Chmod(name, mode) // some file systems have no modes
+	}
+	has, wants := file.Sys().(*syscall.Stat_t), model.Sys().(*syscall.Stat_t)
+	if has.Uid == wants.Uid && has.Gid == wants.Gid {
+		return
+	}
+	if err := os.Lchown(name, int(wants.Uid), int(wants.Gid)); err != nil && has.Uid != wants.Uid {
+		_ = os.Lchown(name, -1, int(wants.Gid)) // a member of the group may still do that
+		f.warned.Do(func() {
+			f.warn(fmt.Errorf("new files cannot be given to user %d, who owns the old ones (%w); run chown -R %d:%d on "+
+				"the result before you start the broker", wants.Uid, err, wants.Uid, wants.Gid))
+		})
+	}
+}
+
+// newMode returns the mode for a file or directory that was created with a mode. The group gets its rights to the
+// model, unless the caller or the umask has shut it out.
+func newMode(created, model fs.FileMode) fs.FileMode {
+	group := model & 0o060
+	if created&0o040 == 0 {
+		group = 0
+	}
+	if created.IsDir() {
+		return created&fs.ModeSetgid | 0o700 | group | group&0o040>>2
+	}
+	return 0o600 | group
+}

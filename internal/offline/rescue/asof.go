@@ -1,0 +1,255 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// AsOfOptions describe the copy that [AsOf] makes.
+type AsOfOptions struct {
+	TimeMs int64 // records of this millisecond are included
+	// To is the new log directory. Several log directories are copied to its folders 1, 2 and so on.
+	To string
+	// Wanted selects topics; nil selects all. Kafka's internal topics are always copied.
+	Wanted func(topic string) bool
+	// CurrentTopics uses the newest metadata instead of that of the time.
+	CurrentTopics bool
+	// KeepLate ends each log after its last batch up to the time, instead of before its first later one.
+	KeepLate bool
+	// KeepDeleted includes the records below the log start offset that are still in the files.
+	KeepDeleted bool
+}
+
+// rewind is one run of AsOf.
+type rewind struct {
+	*plan
+	AsOfOptions
+	node   *node
+	then   *quorum.Stored // nil without a metadata log
+	disk   string         // To, or its nearest parent that exists
+	target map[*directory]*directory
+	copies []*logCopy
+
+	exact   bool             // then has the leader epochs of the time itself
+	namedMs map[string]int64 // when each topic got its name, if the metadata log still says so
+	reused  map[string]bool  // names that another topic had before
+	later   laterProducers
+	// settledMs is a time of modification up to which a segment holds no batch from after TimeMs.
+	settledMs int64
+
+	metadata *logCopy          // nil without a metadata log
+	changes  []metadata.Record // follow its copy
+}
+
+// AsOf copies the log directories of a node as they were at a time. It never writes to them.
+func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) (err error) {
+		r := &rewind{plan: p, AsOfOptions: as, namedMs: map[string]int64{}, reused: map[string]bool{}}
+		if r.node, err = p.readNode(dirs, p.checkUnused); err != nil {
+			return err
+		}
+		for _, prepare := range []func() error{r.node.checkOneNode, r.node.checkFinished, r.planTarget, r.readMetadata,
+			r.findLogs, r.findLaterProducers, r.findSettled, r.findEnds, r.findMetadataEnd, r.keepProducerIDs} {
+			if err := prepare(); err != nil {
+				return err
+			}
+		}
+		r.planCopies()
+		r.add(step{file: r.To, what: "write the checkpoints and meta.properties", do: r.finish})
+		return nil
+	})
+}
+
+func (r *rewind) readMetadata() (err error) {
+	n := r.node
+	for _, f := range n.folders {
+		r.reused[f.Topic] = r.reused[f.Topic] || f.State == layout.Deleted || f.State == layout.Stray
+	}
+	if r.then = n.stored; r.then == nil {
+		r.warn("no-metadata", "%v; without it, only tidemark serve --read-only can serve the copy", errNoMetadata)
+		return nil
+	}
+	if err := n.checkComplete(); err != nil {
+		r.leave("incomplete", "%v", err)
+	}
+	if n.inCluster() {
+		r.warn("cluster", "the copy has the identity of node %d and must never join the running cluster; serve it with "+
+			"--read-only, or separate it with tidemark log adopt --standalone", n.id())
+	}
+	if r.CurrentTopics {
+		return nil
+	}
+	r.then, err = quorum.ReadHistory(r.FS, n.home.path, r.visit)
+	switch {
+	case err != nil:
+		return adviseRepair(err)
+	case r.then.Image.MetadataVersion() == 0:
+		return errors.New("the cluster did not exist yet at that time; if its records have older timestamps, add " +
+			"--current-topics")
+	case r.then.Image.TimestampMs() > r.TimeMs:
+		r.warn("no-history", "the metadata log begins later, so the copy has the topics and configs of %s",
+			inspect.FormatTime(r.then.Image.TimestampMs(), r.Zone))
+	default:
+		r.exact = r.TimeMs <= r.Clock().UnixMilli()
+	}
+	return nil
+}
+
+// visit accepts the batches of the metadata log up to the time, and notes how names changed hands in them.
+func (r *rewind) visit(before *metadata.Image, b metadata.Batch) bool {
+	if b.TimestampMs > r.TimeMs {
+		return false
+	}
+	for _, one := range b.Records {
+		switch body := one.Body.(type) {
+		case *metadata.TopicRecord:
+			r.namedMs[body.Name] = b.TimestampMs
+		case *metadata.RemoveTopicRecord:
+			if t := before.TopicByID(body.TopicID); t != nil {
+				r.reused[t.Name] = true
+			}
+		}
+	}
+	return true
+}
+
+// keepProducerIDs makes the copy continue after all producer ids of the source.
+func (r *rewind) keepProducerIDs() error {
+	if r.then == nil {
+		return nil
+	}
+	var sources []*folder
+	for _, c := range r.copies {
+		if c.from != nil {
+			sources = append(sources, c.from)
+		}
+	}
+	records, err := r.reserveProducerIDs(r.then.Image, r.node.stored.Image.NextProducerID(), sources)
+	r.changes = append(r.changes, records...)
+	return err
+}
+
+func (r *rewind) wants(topic string) bool {
+	return r.Wanted == nil || r.Wanted(topic) || strings.HasPrefix(topic, "__")
+}
+
+// findLogs fills r.copies with the partitions that the node had at the time.
+func (r *rewind) findLogs() error {
+	if r.then == nil {
+		for _, f := range r.node.folders {
+			if f.State == layout.Live && r.wants(f.Topic) {
+				r.copies = append(r.copies, &logCopy{from: f, to: r.target[f.dir].liveFolder(f.Topic, f.Partition, f.id),
+					epoch: math.MaxInt32})
+			}
+		}
+		return r.checkSelection()
+	}
+	for t := range r.node.stored.Image.Topics() {
+		if r.then.Image.TopicByID(t.ID) == nil && r.wants(t.Name) {
+			r.warn("created-later", "topic %s (id %v) is left out, because it did not exist at that time", t.Name, t.ID)
+		}
+	}
+	for t := range r.then.Image.Topics() {
+		if !r.wants(t.Name) {
+			r.changes = append(r.changes, metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: t.ID}})
+		} else if err := r.findTopic(t); err != nil {
+			return err
+		}
+	}
+	return r.checkSelection()
+}
+
+func (r *rewind) checkSelection() error {
+	if r.Wanted == nil {
+		return nil
+	}
+	for _, c := range r.copies {
+		if r.Wanted(c.to.Topic) {
+			return nil
+		}
+	}
+	return errors.New("no topic that the node had at that time matches --topic")
+}
+
+func (r *rewind) findTopic(t *metadata.Topic) error {
+	configs, self := topicConfigs(r.then.Image, t.Name), r.node.id()
+	if strings.EqualFold(configs["remote.storage.enable"], "true") {
+		r.leave("tiered", "topic %s has tiered storage: the copy has only its local records, and must not use the "+
+			"same remote storage", t.Name)
+	}
+	for number, state := range t.Partitions() {
+		f, err := r.bestFolder(r.node, partitionID{t.ID, number})
+		if err != nil {
+			return err
+		}
+		// A replica that came to this node later holds the records of that time too.
+		if _, held := state.Directory(self); !held && (f == nil || f.State != layout.Live) {
+			continue
+		}
+		dir := r.node.dataDirectory()
+		if f != nil {
+			dir = f.dir
+		} else {
+			r.leave("gone", "%s-%d existed at that time, but its folder is gone; it is empty in the copy", t.Name, number)
+		}
+		r.copies = append(r.copies, &logCopy{from: f, to: r.target[dir].liveFolder(t.Name, number, t.ID),
+			configs: configs, epoch: state.LeaderEpoch})
+	}
+	return nil
+}
+
+// planCopies copies __transaction_state first, because it decides on the open transactions of the other logs.
+func (r *rewind) planCopies() {
+	var folders []*folder
+	var others []step
+	read := sync.OnceValues(func() (decisions, error) {
+		return r.readDecisions(folders, func(string, int64) bool { return true })
+	})
+	for _, c := range r.copies {
+		folders = append(folders, c.to)
+		s := r.copyStep(c, func(log *commitlog.Log) (err error) {
+			if r.then != nil && !r.node.inCluster() { // otherwise the coordinator may be elsewhere
+				err = r.endTransactions(log, c.to.key(), true, read)
+			}
+			c.to.dir.setCheckpoints(c.to.key(), log, c.start)
+			return err
+		})
+		if c.to.Topic == coordinator.TransactionsTopic {
+			r.add(s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	r.steps = append(r.steps, others...)
+	if r.metadata != nil {
+		r.add(r.copyStep(r.metadata, func(log *commitlog.Log) error {
+			return r.appendMetadata(log, r.then.Epoch, r.changes)
+		}))
+		r.planSnapshot(r.metadata.to.dir)
+	}
+}
+
+func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
+	if c.from == nil {
+		return step{file: c.to.path, what: "create it empty", do: func() error { return r.createEmpty(c.to) }}
+	}
+	return step{file: c.to.path, disk: r.disk, writeBytes: c.size, readBytes: c.size,
+		what: fmt.Sprintf("copy %s, up to log end %d of %d", inspect.FormatBytes(c.size), c.end.offset, c.sourceEnd),
+		do: func() error {
+			if err := r.readLog(c.from, c.copyFiles); err != nil {
+				return err
+			}
+			return r.changeLog(c.to, c.configs, r.recoveryPoint(c), finish)
+		}}
+}

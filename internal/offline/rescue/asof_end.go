@@ -1,0 +1,202 @@
+package rescue
+
+import (
+	"math"
+	"slices"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/record"
+)
+
+// A log does not record when a batch arrived, so its copy ends before the first batch with a later timestamp. What the
+// broker has recorded overrides the producers' clocks, in both directions.
+
+// logEnd is a place between two batches.
+type logEnd struct{ base, pos, offset int64 }
+
+// findEnds decides where each copy ends. The positions of groups come second, since they lie in logs that need an end.
+func (r *rewind) findEnds() error {
+	total := int64(0)
+	for _, c := range r.copies {
+		if c.from != nil {
+			total += inspect.SizeBytes(r.FS, []inspect.Target{{Dir: c.from.path}})
+		}
+	}
+	add, end := r.Progress("search", total)
+	defer end()
+	err := r.eachSource(func(c *logCopy, l *storedLog) error {
+		defer add(sizeOf(l.segments))
+		return r.findRange(c, l)
+	})
+	if err == nil {
+		err = r.readPositions()
+	}
+	if err == nil {
+		err = r.eachSource(r.settle)
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range r.copies {
+		r.Report(Partition{Type: "partition", Topic: c.to.Topic, Partition: c.to.Partition, Dir: c.to.path,
+			StartOffset: c.start, EndOffset: c.end.offset, SourceEndOffset: c.sourceEnd, SizeBytes: c.size})
+	}
+	return nil
+}
+
+func (r *rewind) eachSource(use func(*logCopy, *storedLog) error) error {
+	for _, c := range r.copies {
+		if c.from == nil {
+			continue
+		}
+		if err := r.readLog(c.from, func(l *storedLog) error { return use(c, l) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settle moves the end of a copy to the position of its groups, and sets its start.
+func (r *rewind) settle(c *logCopy, l *storedLog) error {
+	if c.reached > c.end.offset {
+		if err := r.findRange(c, l); err != nil {
+			return err
+		}
+	}
+	if c.late > 0 {
+		r.warn("out-of-order", "%v: the batch at offset %d is too new, but %d after it are not; --keep-late "+
+			"includes them all", c.to.key(), c.end.offset, c.late)
+	}
+	return r.findStart(c, l)
+}
+
+func (r *rewind) findMetadataEnd() error {
+	if r.then == nil {
+		return nil
+	}
+	home, next := r.node.home, r.then.Image.Offset()+1
+	r.metadata = &logCopy{from: home.metadataFolder(), to: r.target[home].metadataFolder()}
+	return r.readLog(r.metadata.from, func(l *storedLog) error {
+		return r.metadata.findEnd(l, next, func(h record.Header) bool { return h.LastOffset < next })
+	})
+}
+
+// findEnd ends the copy after the last batch that include accepts. It searches from the segment that holds an offset.
+func (c *logCopy) findEnd(l *storedLog, offset int64, include func(record.Header) bool) error {
+	for i, s := range l.segments {
+		if i == 0 || s.base <= offset {
+			c.end = logEnd{base: s.base, offset: s.base}
+		}
+	}
+	err := l.eachBatch(offset, func(s segmentFile, b *batchlog.Reader) error {
+		if h := b.Header(); include(h) {
+			c.end = logEnd{base: s.base, pos: b.End(), offset: h.NextOffset()}
+		}
+		return nil
+	})
+	c.sourceEnd, c.size = l.EndOffset(), c.end.pos
+	for _, s := range l.segments {
+		if s.base < c.end.base {
+			c.size += s.size
+		}
+	}
+	return err
+}
+
+// fileClockSlackMs allows for file systems whose times are coarse, or come from the clock of another machine.
+const fileClockSlackMs = 10 * 60 * 1000
+
+// findSettled sets r.settledMs. Some archives give all files one time in the past; the metadata log shows that, since
+// its records have the broker's time.
+func (r *rewind) findSettled() error {
+	if r.settledMs = math.MinInt64; r.node.stored == nil {
+		return nil
+	}
+	segments, err := listSegments(r.FS, r.node.home.metadataFolder().path)
+	lastMs := r.node.stored.Image.TimestampMs()
+	if slices.ContainsFunc(segments, func(s segmentFile) bool { return s.modifiedMs > lastMs-fileClockSlackMs }) {
+		r.settledMs = r.TimeMs - fileClockSlackMs
+	}
+	return err
+}
+
+// searchStart returns an offset below which nothing suggests that a batch came after the time.
+func (r *rewind) searchStart(c *logCopy, l *storedLog) (int64, error) {
+	from, err := l.endOfEpoch(c.epoch)
+	if err != nil {
+		return 0, err
+	}
+	if r.later.any() { // no index leads to a producer's batches
+		from = min(from, firstWrittenAfter(l.segments, r.settledMs))
+	}
+	later, found, err := l.OffsetForTimeOnce(min(r.TimeMs, math.MaxInt64-1)+1, nil)
+	if from = min(from, l.EndOffset()); found || err != nil {
+		from = min(from, later.Offset)
+	}
+	return from, batchlog.IgnoreDamage(err)
+}
+
+// findRange decides which batches a log had at the time. Everything before a batch that came earlier did so too.
+func (r *rewind) findRange(c *logCopy, l *storedLog) error {
+	from, err := r.searchStart(c, l)
+	if err != nil {
+		return err
+	}
+	passed, barred := false, false
+	c.late, c.atMost = 0, l.EndOffset()
+	return c.findEnd(l, from, func(h record.Header) bool {
+		switch a := r.arrivalOf(c, h); {
+		case a == earlier:
+			passed, barred, c.late, c.atMost = false, false, 0, l.EndOffset()
+			return true
+		case a != unproven:
+			passed, barred, c.atMost = true, barred || a == numberedLater, min(c.atMost, h.BaseOffset)
+		case h.MaxTimestamp > r.TimeMs:
+			passed = true
+		case barred || passed && h.Count == 0:
+		case passed && !r.KeepLate:
+			c.late++
+		default:
+			passed, c.late = false, 0
+			return true
+		}
+		return false
+	})
+}
+
+// arrival places a batch before or after the time, by the broker's own records.
+type arrival int
+
+const (
+	unproven arrival = iota
+	earlier
+	stampedLater
+	// numberedLater is for a batch with a leader epoch, producer id or producer epoch that was given out later. Not even
+	// KeepLate passes it: a broker on the copy gives that epoch out again, and would drop new batches as duplicates.
+	numberedLater
+)
+
+func (r *rewind) arrivalOf(c *logCopy, h record.Header) arrival {
+	stamped := h.IsControl() || h.TimestampType() == record.LogAppendTime
+	switch {
+	case h.LeaderEpoch > c.epoch:
+		return numberedLater
+	case stamped && h.MaxTimestamp > r.TimeMs:
+		return stampedLater
+	case stamped && h.Count > 0, // an empty batch can have lost its timestamp
+		h.BaseOffset < c.reached,
+		r.exact && h.LeaderEpoch >= 0 && h.LeaderEpoch < c.epoch && !isInternal(c.to.Topic):
+		return earlier
+	case !h.IsControl() && r.later.wrote(h):
+		return numberedLater
+	}
+	return unproven
+}
+
+// isInternal reports whether a coordinator writes a topic. Its timestamps then come from the broker's clock.
+func isInternal(topic string) bool {
+	return topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic ||
+		topic == coordinator.ShareStateTopic
+}

@@ -1,0 +1,107 @@
+package rescue
+
+import (
+	"math"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+// Partition describes a log in the result of AsOf.
+type Partition struct {
+	Type            string `json:"type"` // "partition"
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	Dir             string `json:"dir"`
+	StartOffset     int64  `json:"startOffset"`
+	EndOffset       int64  `json:"endOffset"`
+	SourceEndOffset int64  `json:"sourceEndOffset"`
+	SizeBytes       int64  `json:"sizeBytes"`
+}
+
+// logCopy is a log that is copied up to a batch.
+type logCopy struct {
+	from, to *folder // from is nil if the folder is gone
+	configs  map[string]string
+	epoch    int32 // the leader epoch at the time
+
+	end                    logEnd
+	start, sourceEnd, size int64
+	// At the time, the log end was at least reached and at most atMost.
+	reached, atMost int64
+	late            int // batches up to the time that follow the end
+}
+
+// findStart sets the log start offset, and warns of records that the source has lost since the time.
+func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
+	first, name := l.FirstBaseOffset(), c.to.key()
+	switch {
+	case r.KeepDeleted:
+	case c.to.Topic == coordinator.ShareStateTopic: // its start follows the snapshots of today
+	default:
+		c.start, err = l.startOffset(c.from)
+	}
+	if c.start = min(max(c.start, first), c.end.offset); c.start > first {
+		r.warn("deleted-records", "%v: the records before offset %d were deleted, at an unknown time; --keep-deleted "+
+			"includes those from offset %d", name, c.start, first)
+	}
+	if first > 0 && c.end.offset == first {
+		r.warn("expired", "%v: the log now begins at offset %d and has no record up to that time", name, first)
+	}
+	if cleaned := c.from.checkpointed(checkpoint.CleanerOffsetFile); cleaned > c.end.offset {
+		r.leave("compacted", "%v: compaction has reached offset %d, so keys that were written again after that time "+
+			"can be missing", name, cleaned)
+	} else if c.end.base < l.ActiveBaseOffset() && c.from.State != layout.Live &&
+		r.logConfig(c.configs).CleanupPolicy.Compact() {
+		r.warn("compacted", "%v: compaction may have passed that time before the partition was deleted", name)
+	}
+	return err
+}
+
+// recoveryPoint returns the offset from which the copy must be checked, and its indexes and producers rebuilt.
+func (r *rewind) recoveryPoint(c *logCopy) int64 {
+	switch {
+	case c.from.State == layout.Live && c.from.dir.clean.Found:
+		return c.end.base
+	case r.reused[c.from.Topic]: // the checkpoint may still describe the earlier topic
+		return 0
+	}
+	return min(c.end.base, c.from.checkpointed(checkpoint.RecoveryPointFile))
+}
+
+func (c *logCopy) copyFiles(l *storedLog) error {
+	entries, err := l.fs.ReadDir(c.from.path)
+	if err != nil {
+		return err
+	}
+	if err := l.plan.FS.MkdirAll(c.to.path, 0o755); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name, limit := e.Name(), int64(math.MaxInt64)
+		if name == layout.FileName(c.end.base, layout.Log) {
+			limit = c.end.pos
+		}
+		if c.includes(name) {
+			if err := l.plan.copyFile(l.fs, c.from.file(name), c.to.file(name), limit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// includes reports whether a file of the folder belongs in the copy.
+func (c *logCopy) includes(name string) bool {
+	if end, _, suffix, ok := layout.ParseMetadataSnapshot(name); ok {
+		return suffix == "" && end <= c.end.offset
+	}
+	switch base, suffix, _ := layout.ParseFile(name); suffix {
+	case layout.Log, layout.Snapshot:
+		return base <= c.end.base
+	case layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex:
+		return base < c.end.base
+	}
+	return name == layout.LeaderEpochFile || name == layout.PartitionMetadataFile || name == layout.QuorumStateFile
+}

@@ -1,0 +1,112 @@
+package rescue
+
+import (
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
+)
+
+// A group that stood at an offset had read the records before it, so they existed, whatever their timestamps say.
+
+// readPositions sets logCopy.reached from what the coordinators had stored at the time.
+func (r *rewind) readPositions() error {
+	byName, byID := map[checkpoint.TopicPartition]*logCopy{}, map[partitionID]*logCopy{}
+	for _, c := range r.copies {
+		if c.end.offset < c.atMost && !isInternal(c.to.Topic) {
+			byName[c.to.key()], byID[partitionID{c.to.id, c.to.Partition}] = c, c
+		}
+	}
+	for _, c := range r.copies {
+		var err error
+		switch {
+		case c.from == nil || len(byName) == 0:
+		case c.to.Topic == coordinator.OffsetsTopic:
+			err = r.readCommitted(c, byName)
+		case c.to.Topic == coordinator.ShareStateTopic:
+			err = r.readShared(c, byID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reach notes the position of a group. Clients can store any number, so one beyond the log proves nothing.
+func (c *logCopy) reach(offset int64) {
+	if offset <= c.atMost {
+		c.reached = max(c.reached, offset)
+	}
+}
+
+// readCommitted reads a partition of __consumer_offsets. The commit of a transaction counts however that ended.
+func (r *rewind) readCommitted(offsets *logCopy, logs map[checkpoint.TopicPartition]*logCopy) error {
+	// If nothing else shows which topic of that name a commit is about, it must not have been removed: the deletion of
+	// a topic removes its offsets.
+	undated := latestCommits{}
+	err := r.eachRecord(offsets.from, func(h record.Header, stored *record.Record) {
+		one, ok := decodeCommit(h, stored)
+		c := logs[one.partition()]
+		if !ok || c == nil || stored.Offset >= offsets.end.offset || stored.Timestamp > r.TimeMs {
+			return
+		}
+		switch sinceMs, dated := r.namedMs[c.to.Topic]; {
+		case one.offset != nil && one.offset.LeaderEpoch > c.epoch:
+		case one.topicID() != metadata.ZeroUUID && c.to.id != metadata.ZeroUUID:
+			if one.topicID() == c.to.id {
+				c.reach(one.offset.Offset)
+			}
+		case !dated:
+			undated.put(one)
+		case one.offset != nil && one.timeMs > sinceMs:
+			c.reach(one.offset.Offset)
+		}
+	})
+	for _, one := range undated {
+		if one.offset != nil {
+			logs[one.partition()].reach(one.offset.Offset)
+		}
+	}
+	return err
+}
+
+// readShared reads a partition of __share_group_state.
+func (r *rewind) readShared(states *logCopy, logs map[partitionID]*logCopy) error {
+	return r.eachRecord(states.from, func(_ record.Header, stored *record.Record) {
+		state, err := sharestate.Decode(stored.Key, stored.Value)
+		c := logs[partitionID{state.Key.TopicID, state.Key.Partition}]
+		if err != nil || c == nil || stored.Offset >= states.end.offset || stored.Timestamp > r.TimeMs {
+			return
+		}
+		c.reach(state.StartOffset)
+		for _, b := range state.Batches {
+			c.reach(b.Last + 1)
+		}
+	})
+}
+
+// checkCommits warns of groups whose offsets lie past the end of a copied log.
+func (r *rewind) checkCommits() error {
+	ends := map[checkpoint.TopicPartition]int64{}
+	for _, c := range r.copies {
+		ends[c.to.key()] = c.end.offset
+	}
+	for _, c := range r.copies {
+		if c.to.Topic != coordinator.OffsetsTopic {
+			continue
+		}
+		latest := latestCommits{}
+		if _, err := r.eachCommit(c.to, latest.put); err != nil {
+			return err
+		}
+		for key, last := range latest {
+			if end, copied := ends[last.partition()]; copied && last.offset != nil && last.offset.Offset > end {
+				r.warn("offset-ahead", "group %q had committed offset %d of %v, but the copy ends at %d; set it with "+
+					"kafka-consumer-groups --reset-offsets", key.Group, last.offset.Offset, last.partition(), end)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package rescue
+
+import (
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
+)
+
+// commit is a record about a group's offset.
+type commit struct {
+	key      group.Key
+	offset   *group.Offset // nil for a tombstone
+	position int64         // the record's own offset
+	timeMs   int64
+}
+
+// offsetKind is the kind of key that brokers write for an offset.
+const offsetKind = 1
+
+// decodeCommit returns false for the other records of __consumer_offsets.
+func decodeCommit(h record.Header, r *record.Record) (commit, bool) {
+	key, err := group.DecodeKey(r.Key)
+	if h.IsControl() || err != nil || key.Topic == "" {
+		return commit{}, false
+	}
+	key.Kind = offsetKind
+	c := commit{key: key, position: r.Offset, timeMs: r.Timestamp}
+	if offset, err := group.DecodeOffset(r.Value); err == nil {
+		c.offset = &offset
+	}
+	return c, true
+}
+
+func (c commit) partition() checkpoint.TopicPartition {
+	return checkpoint.TopicPartition{Topic: c.key.Topic, Partition: c.key.Partition}
+}
+
+// topicID is zero for a tombstone, and if the broker did not store the id.
+func (c commit) topicID() metadata.UUID {
+	if c.offset == nil {
+		return metadata.ZeroUUID
+	}
+	return c.offset.TopicID
+}
+
+// eachCommit calls each for the offset records in a partition of __consumer_offsets, in the order in which they took
+// effect. Those of a transaction come at its commit marker. It returns those of open transactions, by producer.
+func (p *plan) eachCommit(f *folder, each func(commit)) (pending map[int64][]commit, err error) {
+	pending = map[int64][]commit{}
+	return pending, p.eachRecord(f, func(h record.Header, r *record.Record) {
+		switch c, ok := decodeCommit(h, r); {
+		case h.IsControl():
+			if kind, err := record.ParseControlKey(r.Key); err == nil && kind == record.ControlCommit {
+				for _, c := range pending[h.ProducerID] {
+					each(c)
+				}
+			}
+			delete(pending, h.ProducerID)
+		case !ok:
+		case h.IsTransactional():
+			pending[h.ProducerID] = append(pending[h.ProducerID], c)
+		default:
+			each(c)
+		}
+	})
+}
+
+// latestCommits holds the last record of each key.
+type latestCommits map[group.Key]commit
+
+// put adds a record. As in the coordinator, a transaction does not override a record that was written after its own.
+func (l latestCommits) put(c commit) {
+	if c.position >= l[c.key].position {
+		l[c.key] = c
+	}
+}

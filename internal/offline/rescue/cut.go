@@ -1,0 +1,243 @@
+package rescue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// CutOptions select the records that [Cut] removes. If Offsets and Keys are set, a record must match both.
+type CutOptions struct {
+	Offsets [][2]int64 // ranges, each with its first and last offset
+	Keys    [][]byte
+	// Schemas decodes the keys, which then also match by their JSON or by the only value in it. It may be nil.
+	Schemas *schemas.Registry
+	// PlainKeys is the user's word that no key has a schema, even if it begins like one.
+	PlainKeys bool
+	// NoBroker is the user's word that no broker uses the folders that lie outside a log directory.
+	NoBroker bool
+}
+
+// Removed describes a record that Cut removes. It omits the value, which may be the secret that has to go.
+type Removed struct {
+	Type       string       `json:"type"` // "removed"
+	Topic      string       `json:"topic"`
+	Partition  int32        `json:"partition"`
+	Offset     int64        `json:"offset"`
+	Timestamp  int64        `json:"timestamp"`
+	Key        inspect.Text `json:"key"`
+	ValueBytes int          `json:"valueBytes"` // -1 for a tombstone
+	// DecodedKey is nil unless the key is in the wire format and Schemas is set.
+	DecodedKey *schemas.Decoded `json:"decodedKey"`
+}
+
+type cutter struct {
+	*plan
+	CutOptions
+	it      record.Iterator
+	builder record.Builder
+
+	// A cutter that works on one log has these.
+	keys   *keyMatcher
+	census keyCensus
+	left   []leftKeys
+}
+
+// Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
+// copy of it is durable.
+func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) error {
+		c := &cutter{plan: p, CutOptions: which}
+		targets = slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
+			return t.Topic == layout.MetadataTopic || t.Topic == coordinator.TransactionsTopic ||
+				t.Topic == coordinator.ShareStateTopic
+		})
+		if err := c.claim(targets); err != nil {
+			return err
+		}
+		add, end := p.Progress("search", inspect.SizeBytes(p.FS, targets))
+		defer end()
+		for _, t := range targets {
+			keys := newKeyMatcher(t.Topic, which)
+			one := &cutter{plan: p, CutOptions: which, keys: keys, census: keyCensus{wanted: keys}}
+			if err := one.planLog(t, add); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cutter) claim(targets []inspect.Target) error {
+	switch {
+	case len(c.Offsets)+len(c.Keys) == 0:
+		return errors.New("select the records with --offset or --key")
+	case c.PlainKeys && c.Schemas != nil:
+		return errors.New("--plain-keys says that no key has a schema: leave out --decode and --schemas")
+	case len(targets) == 0:
+		return errors.New("a broker needs every record of the metadata log, of " + coordinator.TransactionsTopic +
+			" and of " + coordinator.ShareStateTopic + ", so cutting them is not supported")
+	}
+	for _, t := range targets {
+		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {
+			return errors.New("--offset needs one partition: give its folder, or --topic and --partition")
+		}
+	}
+	if i := slices.IndexFunc(targets, func(t inspect.Target) bool { return !c.NoBroker && t.Detached(c.FS) }); i >= 0 {
+		if err := c.refuseToApply("no-lock", fmt.Errorf("%s is in no log directory, so no lock keeps a broker out: if a "+
+			"log directory links to it, give the path of that link; if it is a copy, add --no-broker",
+			targets[i].Dir)); err != nil {
+			return err
+		}
+	}
+	for _, dir := range inspect.DirsToLock(c.FS, targets) {
+		if err := c.lock(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// overlaps reports whether a selected offset lies in [first, last].
+func (c *cutter) overlaps(first, last int64) bool {
+	return len(c.Offsets) == 0 ||
+		slices.ContainsFunc(c.Offsets, func(r [2]int64) bool { return r[0] <= last && first <= r[1] })
+}
+
+func (c *cutter) matches(r *record.Record) bool {
+	return c.overlaps(r.Offset, r.Offset) && c.keys.judge(r).match
+}
+
+func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
+	if err := c.checkFolder(t); err != nil {
+		return err
+	}
+	segments, err := listSegments(c.FS, t.Dir)
+	if err != nil {
+		return err
+	}
+	config, set := c.Settings.Topic(t)
+	total := 0
+	for _, s := range segments {
+		if !c.overlaps(s.base, s.limit-1) || t.Segments != nil && !slices.Contains(t.Segments, s.base) {
+			continue
+		}
+		n, err := c.search(t, s)
+		if err != nil {
+			return err
+		}
+		progress(s.size)
+		total += n
+		if err := c.planSegment(s, n, cmp.Or(t.LogDir, t.Dir), config); err != nil {
+			return err
+		}
+	}
+	for _, d := range c.left {
+		if d.kind == undecoded && c.census.harmless() {
+			continue
+		}
+		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), inspect.SentenceStyle.Count(d.count, "key"),
+			d.first, d.reason)
+	}
+	if total > 0 && len(c.Offsets) > 0 && config.CleanupPolicy.Compact() {
+		c.warn("compacted", "%s is compacted: an older value of a removed key counts again, if one is left", t.Name())
+	}
+	if total > 0 && c.Settings.Replicas(t) > 1 {
+		c.warn("cluster", "%s has other replicas, which keep the records until you cut them there too", t.Name())
+	}
+	if strings.EqualFold(set["remote.storage.enable"], "true") {
+		c.leave("tiered", "%s has tiered storage, whose records are not searched or changed", t.Name())
+	}
+	return nil
+}
+
+// checkFolder looks for other files with records.
+func (c *cutter) checkFolder(t inspect.Target) error {
+	entries, err := c.FS.ReadDir(t.Dir)
+	if err != nil {
+		return cmp.Or(t.Lost(), err)
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), segment.SwapSuffix) }) {
+		return fmt.Errorf("%s has the .swap files of an interrupted compaction, which would bring records back: start "+
+			"and stop the broker first", t.Dir)
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "cut-") }) {
+		c.warn("other-copies", "%s has cut-* files, which are not searched and may hold the records", t.Dir)
+	}
+	return nil
+}
+
+// search reports the matching records of a segment and returns their number.
+func (c *cutter) search(t inspect.Target, s segmentFile) (n int, err error) {
+	err = withFile(c.FS, s.path(layout.Log), func(in vfs.File, _ fs.FileInfo) error {
+		return c.eachEntry(s, in, func(h record.Header, entry []byte) error {
+			if h.IsControl() && slices.Contains(c.Offsets, [2]int64{h.BaseOffset, h.BaseOffset}) {
+				c.leave("marker", "%s: offset %d is the marker that ends a transaction, and must stay", t.Name(), h.BaseOffset)
+			}
+			return c.eachCandidate(h, entry, func(r *record.Record) {
+				c.census.count(r)
+				if v := c.keys.judge(r); v.match {
+					n++
+					c.Report(Removed{Type: "removed", Topic: t.Topic, Partition: t.Partition, Offset: r.Offset,
+						Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), ValueBytes: r.ValueSize, DecodedKey: v.decoded})
+				} else if v.kind != "" {
+					c.noteLeft(r.Offset, v)
+				}
+			})
+		})
+	})
+	return n, err
+}
+
+func (c *cutter) noteLeft(offset int64, v keyVerdict) {
+	if i := slices.IndexFunc(c.left, func(d leftKeys) bool { return d.kind == v.kind }); i >= 0 {
+		c.left[i].count++
+		return
+	}
+	c.left = append(c.left, leftKeys{kind: v.kind, reason: v.reason, first: offset, count: 1})
+}
+
+// eachEntry calls each for the batches of a segment. It fails at damage, which could hide a matching record.
+func (c *cutter) eachEntry(s segmentFile, in vfs.File, each func(record.Header, []byte) error) error {
+	r := s.batches(in, true)
+	for r.Next() {
+		entry, err := r.Batch()
+		if err == nil {
+			err = cmp.Or(each(r.Header(), entry), c.ctx.Err())
+		}
+		if err != nil {
+			return fmt.Errorf("%s, offset %d: %w", s.path(layout.Log), r.Header().BaseOffset, err)
+		}
+	}
+	return adviseRepair(r.Err())
+}
+
+// eachCandidate calls each for the records of a batch that have a selected offset.
+func (c *cutter) eachCandidate(h record.Header, entry []byte, each func(*record.Record)) error {
+	if h.IsControl() || h.Magic >= 2 && !c.overlaps(h.BaseOffset, h.LastOffset) {
+		return nil
+	}
+	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
+		return err
+	}
+	defer c.it.Close()
+	for c.it.Next() {
+		if r := c.it.Record(); c.overlaps(r.Offset, r.Offset) {
+			each(r)
+		}
+	}
+	return c.it.Err()
+}

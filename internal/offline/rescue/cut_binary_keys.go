@@ -1,0 +1,62 @@
+package rescue
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"tidemark/internal/offline/schemas"
+	"tidemark/record"
+)
+
+// keyCensus decides whether the keys of a log begin like the wire format by chance. Up to one in 128 random keys
+// does, such as UUIDs and hashes, and so does every 64-bit number from 2^24 to 2^55.
+type keyCensus struct {
+	wanted *keyMatcher
+
+	size         int   // of the first key
+	doubtful     bool  // the sizes differ, or a key shows that it may have a schema
+	wire, binary int64 // keys that begin like the wire format, and other keys that are no text
+}
+
+const (
+	numberSize = 8
+	prefixSize = 5 // of the wire format
+)
+
+func (c *keyCensus) count(r *record.Record) {
+	if c.doubtful || len(r.Key) == 0 {
+		return
+	}
+	if c.size == 0 {
+		c.size = len(r.Key)
+	}
+	switch {
+	case len(r.Key) != c.size || len(keyHeader(r)) > 0:
+		c.doubtful = true
+	case schemas.NamesSchema(r.Key):
+		c.wire++
+		c.doubtful = slices.ContainsFunc(c.wanted.keys, func(key []byte) bool { // under another schema's id
+			return len(key) == c.size && bytes.Equal(key[prefixSize:], r.Key[prefixSize:]) && !bytes.Equal(key, r.Key)
+		})
+	case !utf8.Valid(r.Key):
+		c.binary++
+	}
+}
+
+// harmless reports whether decoding could not have shown a wanted key.
+func (c *keyCensus) harmless() bool {
+	const rare = 8
+	return !c.doubtful &&
+		(c.binary >= rare*c.wire || c.size == numberSize && !slices.ContainsFunc(c.wanted.texts, isShort))
+}
+
+// isShort reports whether a schema might encode a key in the three bytes that a 64-bit number has after the prefix.
+func isShort(text string) bool {
+	const inBase64 = 4
+	_, err := time.Parse(time.DateOnly, text)
+	return len(text) <= inBase64 || err == nil || json.Valid([]byte(text)) ||
+		len(text) != numberSize && schemas.NamesSchema([]byte(text))
+}

@@ -1,0 +1,153 @@
+package rescue
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"tidemark/internal/offline/schemas"
+	"tidemark/record"
+)
+
+// keyMatcher compares the keys of one topic with those that the user gave.
+type keyMatcher struct {
+	topic    string
+	plain    bool              // no key has a schema
+	registry *schemas.Registry // nil if the user did not ask for decoding
+	keys     [][]byte
+	texts    []string // keys as single values
+	values   []leaves // keys that are JSON, or have a schema themselves
+}
+
+// keyVerdict is the result of a comparison.
+type keyVerdict struct {
+	match   bool
+	decoded *schemas.Decoded // nil unless the key was decoded
+	// If the key may be a wanted one without matching, kind is that of the warning and reason says why and what to do.
+	kind, reason string
+}
+
+// undecoded is the kind of warning for keys that name a schema and were not compared.
+const undecoded = "undecoded"
+
+func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
+	m := &keyMatcher{topic: topic, plain: o.PlainKeys || isInternal(topic), registry: o.Schemas, keys: o.Keys}
+	for _, key := range o.Keys {
+		if m.registry != nil {
+			if d := m.registry.Decode(topic, nil, key); d != nil && d.Error == "" {
+				key = d.JSON
+			}
+		}
+		m.texts = append(m.texts, string(key))
+		if value, ok := parseJSON(key); ok {
+			m.values = append(m.values, value)
+		}
+	}
+	return m
+}
+
+func (m *keyMatcher) judge(r *record.Record) keyVerdict {
+	v := keyVerdict{match: len(m.keys) == 0 ||
+		r.Key != nil && slices.ContainsFunc(m.keys, func(key []byte) bool { return bytes.Equal(key, r.Key) })}
+	if m.plain || r.Key == nil {
+		return v
+	}
+	header := keyHeader(r)
+	if m.registry != nil {
+		v.decoded = m.registry.Decode(m.topic, header, r.Key)
+	}
+	switch d := v.decoded; {
+	case v.match:
+	case m.registry == nil && (len(header) > 0 || schemas.NamesSchema(r.Key)):
+		v.kind, v.reason = undecoded, "in a schema registry's wire format, so not compared; add --decode, or "+
+			"--plain-keys if the topic has no schema"
+	case d == nil && len(header) > 0:
+		v.kind, v.reason = undecoded, "not compared, because the header "+schemas.KeyHeader+" has an unknown form"
+	case d != nil:
+		m.judgeDecoded(&v)
+	}
+	return v
+}
+
+func keyHeader(r *record.Record) (value []byte) {
+	for _, h := range r.Headers {
+		if string(h.Key) == schemas.KeyHeader {
+			value = h.Value
+		}
+	}
+	return value
+}
+
+// judgeDecoded matches the whole key, or its only value. One of several values does not identify the key: the number 17
+// may be a customer in one field and a shop in another.
+func (m *keyMatcher) judgeDecoded(v *keyVerdict) {
+	key, ok := parseJSON(v.decoded.JSON)
+	holds := false
+	for _, value := range key {
+		holds = holds || slices.Contains(m.texts, value)
+	}
+	switch problem := cmp.Or(v.decoded.Error, v.decoded.Warning); {
+	case holds && len(key) == 1, ok && slices.ContainsFunc(m.values, key.equals):
+		v.match = true
+	case problem != "":
+		v.kind, v.reason = undecoded, "not decoded, so not compared: "+problem+"; give the right --schemas, or select "+
+			"such records with --offset"
+	case holds || slices.ContainsFunc(m.values, key.includes):
+		v.kind, v.reason = "part-of-key", fmt.Sprintf("not removed, because only some of the fields match; give the "+
+			"whole key with --key: %.200q", []byte(v.decoded.JSON))
+	}
+}
+
+// leaves holds the strings, numbers and booleans of a JSON value by their paths, without quotes. Nulls and quotes
+// depend on the schema: a new version adds optional fields, and Protobuf's 64-bit numbers appear as strings.
+type leaves map[string]string
+
+// parseJSON keeps numbers as they are written, because a float64 cannot tell large ids apart.
+func parseJSON(text []byte) (l leaves, ok bool) {
+	var value any
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if !json.Valid(text) || d.Decode(&value) != nil {
+		return nil, false
+	}
+	l = leaves{}
+	l.add("", value)
+	return l, true
+}
+
+func (l leaves) add(path string, value any) {
+	switch value := value.(type) {
+	case nil:
+	case []any:
+		for i, item := range value {
+			l.add(path+"["+strconv.Itoa(i)+"]", item)
+		}
+	case map[string]any:
+		for name, item := range value {
+			l.add(path+strconv.Quote(name), item)
+		}
+	default:
+		l[path] = fmt.Sprint(value)
+	}
+}
+
+func (l leaves) equals(other leaves) bool { return maps.Equal(l, other) }
+
+func (l leaves) includes(part leaves) bool {
+	for path, value := range part {
+		if own, ok := l[path]; !ok || own != value {
+			return false
+		}
+	}
+	return len(part) > 0
+}
+
+// leftKeys counts the keys of one log that got a warning of one kind.
+type leftKeys struct {
+	kind, reason string // of the first
+	first, count int64
+}

@@ -1,0 +1,138 @@
+package rescue
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"math"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// planSegment plans to remove n records. An interrupted run can leave a segment without them, but also without indexes.
+func (c *cutter) planSegment(s segmentFile, n int, disk string, config commitlog.Config) error {
+	if n > 0 {
+		c.add(step{file: s.path(layout.Log), disk: disk, writeBytes: 2 * s.size, readBytes: s.size,
+			what: fmt.Sprintf("keep a copy, and remove %d of its records", n), do: func() error { return c.replace(s) }})
+	} else if _, err := c.FS.Stat(s.path(layout.OffsetIndex)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	c.add(step{file: s.path(layout.Log), what: "rebuild its offset and time index",
+		do: func() error { return c.writeIndexes(s, config) }})
+	return nil
+}
+
+// replace rewrites a segment. The indexes go before the rename, so that a broker never meets stale positions.
+func (c *cutter) replace(s segmentFile) error {
+	name := s.path(layout.Log)
+	fresh := name + segment.CleanedSuffix // both brokers remove such a file
+	err := withFile(c.FS, name, func(in vfs.File, info fs.FileInfo) error {
+		return c.createLike(fresh, info, func(out vfs.File) error { return c.filter(s, in, out) })
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.keep(name); err != nil {
+		return err
+	}
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+		if err := inspect.RemoveDurably(c.FS, s.path(suffix)); err != nil {
+			return err
+		}
+	}
+	if err := c.FS.Rename(fresh, name); err != nil {
+		return err
+	}
+	return c.FS.SyncDir(s.dir)
+}
+
+func (c *cutter) filter(s segmentFile, in, out vfs.File) error {
+	w := bufio.NewWriterSize(io.NewOffsetWriter(out, 0), 256<<10)
+	size, largest := int64(0), record.NoTimestamp
+	err := c.eachEntry(s, in, func(h record.Header, entry []byte) error {
+		c.advance(int64(len(entry)))
+		hit := false
+		err := c.eachCandidate(h, entry, func(r *record.Record) { hit = hit || c.matches(r) })
+		if err == nil && hit {
+			entry, err = c.rebuild(entry, largest)
+		}
+		if err != nil {
+			return err
+		}
+		if hit {
+			h = record.Batch(entry).Header()
+		}
+		if size += int64(len(entry)); size > math.MaxInt32 {
+			return errors.New("the rewritten segment would exceed 2 GiB")
+		}
+		largest = max(largest, h.MaxTimestamp)
+		_, err = w.Write(entry)
+		return err
+	})
+	return cmp.Or(err, w.Flush())
+}
+
+// rebuild returns a batch without its matching records, in the form that compaction gives it. The batch keeps its
+// offsets and sequence numbers even if no record is left, so the log end, the producer snapshots and the transaction
+// index stay right. An empty batch must not raise largest, the segment's maximum timestamp so far, because look-ups by
+// time and retention would still see the removed record.
+func (c *cutter) rebuild(entry []byte, largest int64) ([]byte, error) {
+	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
+		return nil, err
+	}
+	defer c.it.Close()
+	h := c.it.Header()
+	c.builder.Reset(record.BuilderOptions{
+		Codec: h.Codec(), TimestampType: h.TimestampType(), AppendTime: h.MaxTimestamp, BaseOffset: h.BaseOffset,
+		LeaderEpoch: h.LeaderEpoch, ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
+		Transactional: h.IsTransactional(), HasDeleteHorizon: h.HasDeleteHorizon(), DeleteHorizon: h.BaseTimestamp,
+	})
+	for c.it.Next() {
+		if r := c.it.Record(); !c.matches(r) {
+			if err := c.builder.AppendAt(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if c.builder.Count() == 0 {
+		h.Magic, h.MaxTimestamp = 2, min(h.MaxTimestamp, largest)
+		return record.EmptyBatch(h), c.it.Err()
+	}
+	err := cmp.Or(c.it.Err(), c.builder.SetLastOffset(h.LastOffset))
+	return c.builder.Bytes(), err
+}
+
+// writeIndexes runs the broker's recovery in memory and stores its result. The offset index comes last, because Kafka
+// rebuilds both indexes only if that one is missing.
+func (c *cutter) writeIndexes(s segmentFile, config commitlog.Config) error {
+	scratch := vfs.Overlay(c.FS)
+	env := &segment.Env{Files: filecache.New(scratch, 8), Logger: slog.New(slog.DiscardHandler),
+		Metrics: new(segment.Metrics), Clock: c.Clock}
+	env.SetDir(s.dir)
+	opened := segment.Open(env, s.base, segment.Config{IndexIntervalBytes: int64(config.IndexIntervalBytes),
+		MaxIndexBytes: int64(config.SegmentIndexBytes)}, 0)
+	defer opened.Release()
+	if _, err := opened.Recover(false, 0, func(record.Header, func() ([]byte, error)) error { return nil }); err != nil {
+		return err
+	}
+	for _, suffix := range []string{layout.TimeIndex, layout.OffsetIndex} {
+		data, err := vfs.ReadFile(scratch, s.path(suffix))
+		if err == nil {
+			err = vfs.WriteFileAtomic(c.FS, s.path(suffix), data)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

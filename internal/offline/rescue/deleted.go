@@ -1,0 +1,108 @@
+package rescue
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/layout"
+)
+
+// deletedTopic is a topic that the metadata no longer has.
+type deletedTopic struct {
+	name    string
+	id      metadata.UUID
+	configs map[string]string
+	states  []*metadata.Partition // by number
+	// The name was this topic's from createdMs, and another's from reusedMs. deletedMs is -1 if the metadata log does
+	// not hold the deletion.
+	createdMs, deletedMs, reusedMs int64
+	hasFolders                     bool
+
+	// exists is set for a topic that is not deleted yet, but has to give up its name.
+	exists   bool
+	replaces *deletedTopic // the one that gives up newName, or nil
+
+	newName    string
+	partitions []deletedPartition
+	size       int64
+}
+
+// findDeleted returns the deleted topics by name and time. They come from the history in the metadata log, and from
+// folders with a topic id that the metadata does not know.
+func (p *plan) findDeleted(n *node) ([]*deletedTopic, error) {
+	topics, err := p.readDeletions(n)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range n.folders {
+		if f.id == metadata.ZeroUUID {
+			if f.State == layout.Deleted {
+				p.warn("no-topic-id", "%s has no readable partition.metadata, so its topic is unknown", f.path)
+			}
+			continue
+		}
+		t := topics[f.id]
+		if t == nil {
+			t = &deletedTopic{name: f.Topic, id: f.id, deletedMs: -1, reusedMs: math.MaxInt64,
+				configs: map[string]string{"retention.ms": "-1", "retention.bytes": "-1", "cleanup.policy": "delete"}}
+			topics[f.id] = t
+		}
+		for t.hasFolders = true; len(t.states) <= min(int(f.Partition), maxPartitions); {
+			t.states = append(t.states, new(metadata.Partition))
+		}
+	}
+	maps.DeleteFunc(topics, func(id metadata.UUID, _ *deletedTopic) bool { return n.stored.Image.TopicByID(id) != nil })
+	return slices.SortedFunc(maps.Values(topics), func(a, b *deletedTopic) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.deletedMs, b.deletedMs), a.id.Compare(b.id))
+	}), nil
+}
+
+// maxPartitions is the number of partitions whose records are sure to fit into one batch of the metadata log.
+const maxPartitions = 50_000
+
+func (p *plan) readDeletions(n *node) (map[metadata.UUID]*deletedTopic, error) {
+	topics, unused := map[metadata.UUID]*deletedTopic{}, map[string]*deletedTopic{} // unused: by its name
+	created := map[metadata.UUID]int64{}
+	_, err := quorum.ReadHistory(p.FS, n.home.path, func(before *metadata.Image, b metadata.Batch) bool {
+		for i, r := range b.Records {
+			switch r := r.Body.(type) {
+			case *metadata.TopicRecord:
+				created[r.TopicID] = cmp.Or(created[r.TopicID], b.TimestampMs)
+				if t := unused[r.Name]; t != nil {
+					t.reusedMs = b.TimestampMs
+					delete(unused, r.Name)
+				}
+			case *metadata.RemoveTopicRecord:
+				if t := describeTopic(before, b.Records[:i], r.TopicID); t != nil {
+					t.createdMs, t.deletedMs = created[t.id], b.TimestampMs
+					topics[t.id], unused[t.name] = t, t
+				}
+			}
+		}
+		return true
+	})
+	return topics, adviseRepair(err)
+}
+
+// describeTopic returns a topic as it was after the earlier records of the batch that deleted it, or nil.
+func describeTopic(before *metadata.Image, earlier []metadata.Record, id metadata.UUID) *deletedTopic {
+	delta := metadata.NewDelta(before)
+	for _, r := range earlier {
+		if r.Body.Kind() != metadata.KindRemoveTopic {
+			_ = delta.Replay(r) // the replay of the whole batch reports a record that does not fit
+		}
+	}
+	topic := delta.Image().TopicByID(id)
+	if topic == nil {
+		return nil
+	}
+	t := &deletedTopic{name: topic.Name, id: id, configs: topicConfigs(delta.Image(), topic.Name), reusedMs: math.MaxInt64}
+	for _, state := range topic.Partitions() {
+		t.states = append(t.states, state)
+	}
+	return t
+}

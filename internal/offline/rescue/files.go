@@ -1,0 +1,78 @@
+package rescue
+
+import (
+	"cmp"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// keep copies a file to cut-NAME.0 in its folder. Kafka ignores such names, whatever NAME ends in.
+func (p *plan) keep(path string) error {
+	return withFile(p.FS, path, func(in vfs.File, info fs.FileInfo) error {
+		name := filepath.Join(filepath.Dir(path), "cut-"+filepath.Base(path)+".0")
+		kept, err := segment.Keep(p.FS, in, name, 0, info.Size())
+		if err == nil {
+			p.summary.Kept = append(p.summary.Kept, kept)
+		}
+		return err
+	})
+}
+
+func withFile(fsys vfs.FS, path string, use func(vfs.File, fs.FileInfo) error) error {
+	in, err := fsys.Open(path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	return use(in, info)
+}
+
+// createLike writes a durable file. It gets the modification time of another file, which retention uses for records
+// without timestamps, and is no more widely readable than that one.
+func (p *plan) createLike(path string, like fs.FileInfo, fill func(vfs.File) error) error {
+	out, err := p.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, like.Mode().Perm()|0o600)
+	if err != nil {
+		return err
+	}
+	if err = fill(out); err == nil {
+		err = p.FS.Chtimes(path, like.ModTime())
+	}
+	if err == nil {
+		err = out.Sync()
+	}
+	return cmp.Or(err, out.Close())
+}
+
+// copyChunkBytes is the amount that is copied between two reports of progress.
+const copyChunkBytes = 64 << 20
+
+// copyFile copies at most limit bytes of a file. A hard link would not do, even for an inactive segment: recovery,
+// truncation and repair change such files in place, and would then change the original too.
+func (p *plan) copyFile(fsys vfs.FS, from, to string, limit int64) error {
+	return withFile(fsys, from, func(in vfs.File, info fs.FileInfo) error {
+		return p.createLike(to, info, func(out vfs.File) error {
+			for pos, size := int64(0), min(limit, info.Size()); pos < size; pos += copyChunkBytes {
+				end := min(pos+copyChunkBytes, size)
+				if rest := copyInKernel(out, in, pos, end); rest < end {
+					if err := segment.CopyRange(io.NewOffsetWriter(out, rest), in, rest, end); err != nil {
+						return err
+					}
+				}
+				if err := p.ctx.Err(); err != nil {
+					return err
+				}
+				p.advance(end - pos)
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,292 @@
+package rescue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// node holds the log directories of one node.
+type node struct {
+	dirs    []*directory
+	folders []*folder // without the metadata log
+	byID    map[partitionID][]*folder
+
+	home     *directory     // holds the metadata log; nil if none does
+	stored   *quorum.Stored // nil if home is
+	adopting bool           // a change of the node id was interrupted
+	// replacing shows that the replacement of a topic was interrupted; otherwise it is nil.
+	replacing *directory
+}
+
+type partitionID struct {
+	topic  metadata.UUID
+	number int32
+}
+
+type directory struct {
+	path  string
+	meta  checkpoint.MetaProperties // zero if the file is missing
+	clean checkpoint.CleanShutdown
+
+	checkpoints map[string]checkpoint.Offsets // by file name
+}
+
+var checkpointFiles = []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
+	checkpoint.LogStartOffsetFile, checkpoint.CleanerOffsetFile}
+
+func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
+
+// folder is a partition's folder in any state.
+type folder struct {
+	layout.Folder
+	dir  *directory
+	path string
+	id   metadata.UUID // zero if unknown
+}
+
+// liveFolder returns the folder from which a broker would serve a partition. It need not exist.
+func (d *directory) liveFolder(topic string, number int32, id metadata.UUID) *folder {
+	f := &folder{Folder: layout.Folder{Topic: topic, Partition: number}, dir: d, id: id}
+	f.path = d.file(f.key().String())
+	return f
+}
+
+func (d *directory) metadataFolder() *folder {
+	return d.liveFolder(layout.MetadataTopic, 0, metadata.ZeroUUID)
+}
+
+func (f *folder) key() checkpoint.TopicPartition {
+	return checkpoint.TopicPartition{Topic: f.Topic, Partition: f.Partition}
+}
+
+func (f *folder) file(name string) string { return filepath.Join(f.path, name) }
+
+// checkpointed returns the folder's entry in a checkpoint file, or 0. Entries describe only live folders.
+func (f *folder) checkpointed(file string) int64 {
+	if f.State != layout.Live {
+		return 0
+	}
+	return f.dir.checkpoints[file][f.key()]
+}
+
+// readNode reads log directories. It calls claim for each one before it reads its files.
+func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, error) {
+	n := &node{byID: map[partitionID][]*folder{}}
+	for _, path := range paths {
+		entries, err := p.FS.ReadDir(path)
+		if err != nil {
+			return nil, err
+		}
+		if !layout.IsLogDir(entries) || layout.IsPartition(entries) {
+			return nil, fmt.Errorf("%s is not a log directory: give the entries of log.dirs and metadata.log.dir", path)
+		}
+		if err := n.addDirectory(p.FS, filepath.Clean(path), claim); err != nil {
+			return nil, err
+		}
+	}
+	if err := n.readMetadata(p.FS); err != nil {
+		return nil, err
+	}
+	for _, f := range n.folders {
+		if f.id == metadata.ZeroUUID && f.State == layout.Live && n.stored != nil {
+			f.id = cmp.Or(n.stored.Image.Topic(f.Topic), new(metadata.Topic)).ID
+		}
+		key := partitionID{f.id, f.Partition}
+		n.byID[key] = append(n.byID[key], f)
+	}
+	p.Settings.Near(paths)
+	return n, nil
+}
+
+func (n *node) addDirectory(fsys vfs.FS, path string, claim func(string) error) (err error) {
+	d := &directory{path: path, checkpoints: map[string]checkpoint.Offsets{}}
+	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile))
+	if inspect.IgnoreAbsent(err) != nil {
+		return err
+	}
+	for _, other := range n.dirs {
+		if id := d.meta.DirectoryID; other.path == path || id != [16]byte{} && id == other.meta.DirectoryID {
+			return fmt.Errorf("%s and %s are the same log directory or copies of it: give only one", other.path, path)
+		}
+	}
+	if err := claim(path); err != nil {
+		return err
+	}
+	if d.clean, err = checkpoint.ReadCleanShutdown(fsys, path); err != nil {
+		return err
+	}
+	for _, name := range checkpointFiles {
+		offsets, err := checkpoint.ReadOffsets(fsys, d.file(name))
+		if err != nil {
+			return adviseRepair(err)
+		}
+		if offsets == nil {
+			offsets = checkpoint.Offsets{}
+		}
+		d.checkpoints[name] = offsets
+	}
+	n.dirs = append(n.dirs, d)
+	return n.addFolders(fsys, d)
+}
+
+func (n *node) addFolders(fsys vfs.FS, d *directory) error {
+	entries, err := fsys.ReadDir(d.path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name, ok := layout.ParseFolder(e.Name())
+		f := &folder{Folder: name, dir: d, path: d.file(e.Name())}
+		switch isFolder, err := vfs.IsFolder(fsys, d.path, e); {
+		case e.Name() == unfinishedFolder:
+			return fmt.Errorf("%s is the unfinished result of tidemark log as-of: run that command again", d.path)
+		case e.Name() == replacingFolder:
+			n.replacing = d
+		case ok && err != nil:
+			return layout.BrokenLink(f.path, err)
+		case !ok || !isFolder:
+		case e.Name() == layout.MetadataFolder && n.home != nil:
+			return fmt.Errorf("both %s and %s hold a metadata log: give the directories of one node", n.home.path, d.path)
+		case e.Name() == layout.MetadataFolder:
+			n.home = d
+		default:
+			f.id, err = checkpoint.ReadPartitionMetadata(fsys, f.file(layout.PartitionMetadataFile))
+			if inspect.IgnoreAbsent(err) != nil && !errors.As(err, new(*checkpoint.MalformedError)) {
+				return err
+			}
+			n.folders = append(n.folders, f)
+		}
+	}
+	return nil
+}
+
+func (n *node) readMetadata(fsys vfs.FS) (err error) {
+	if n.home == nil {
+		return nil
+	}
+	if n.stored, err = quorum.ReadStored(fsys, n.home.path); err != nil {
+		n.home = nil
+		return adviseRepair(inspect.IgnoreAbsent(err))
+	}
+	state, err := vfs.ReadFile(fsys, n.home.metadataFolder().file(layout.QuorumStateFile))
+	n.adopting = string(state) == quorum.AdoptingState
+	return inspect.IgnoreAbsent(err)
+}
+
+var errNoMetadata = errors.New("none of these directories holds the metadata log (" + layout.MetadataFolder +
+	"): give all of log.dirs, and metadata.log.dir if it is set")
+
+// checkFinished refuses directories in which a topic is between two names.
+func (n *node) checkFinished() error {
+	if n.replacing == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: tidemark log undelete --replace was interrupted: run it again first", n.replacing.path)
+}
+
+// checkOneNode refuses directories that a broker would not accept together.
+func (n *node) checkOneNode() error {
+	if n.adopting {
+		return fmt.Errorf("%s: tidemark log adopt was interrupted: run it again first", n.home.path)
+	}
+	for _, d := range n.dirs {
+		if !sameOwner(d.meta, n.dirs[0].meta) {
+			return differentOwners(n.dirs[0], d)
+		}
+	}
+	return nil
+}
+
+func sameOwner(a, b checkpoint.MetaProperties) bool {
+	return a.ClusterID == b.ClusterID && a.NodeID == b.NodeID
+}
+
+func ownerText(m checkpoint.MetaProperties) string {
+	return fmt.Sprintf("node %d of cluster %q", m.NodeID, m.ClusterID)
+}
+
+func differentOwners(a, b *directory) error {
+	return fmt.Errorf("%s belongs to %s, but %s to %s: give the directories of one node", a.path, ownerText(a.meta),
+		b.path, ownerText(b.meta))
+}
+
+// inCluster reports whether the metadata log knows other nodes than this one.
+func (n *node) inCluster() bool {
+	return n.stored != nil && slices.ContainsFunc(n.stored.Nodes(), func(id int32) bool { return id != n.id() })
+}
+
+// id returns the node's id in the metadata log, even if meta.properties is missing or was edited. The only node
+// in that log is another one if its directories are not these, as for a broker that never registered.
+func (n *node) id() int32 {
+	if ids := n.stored.Nodes(); len(ids) == 1 {
+		b := n.stored.Image.Broker(ids[0])
+		if b != nil && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, n.hasDirectory)) {
+			return b.ID
+		}
+	}
+	return n.home.meta.NodeID
+}
+
+func (n *node) hasDirectory(id metadata.UUID) bool {
+	return slices.ContainsFunc(n.dirs, func(d *directory) bool { return d.meta.DirectoryID == id })
+}
+
+// checkComplete returns an error if the broker last had a log directory that was not given.
+func (n *node) checkComplete() error {
+	for _, id := range cmp.Or(n.stored.Image.Broker(n.id()), new(metadata.Broker)).LogDirs {
+		if !n.hasDirectory(id) {
+			return fmt.Errorf("the node has another log directory, with directory.id %v: give all of log.dirs", id)
+		}
+	}
+	return nil
+}
+
+// dataDirectory returns a directory for new partitions. One that is only metadata.log.dir must not get any.
+func (n *node) dataDirectory() *directory {
+	if len(n.folders) > 0 {
+		return n.folders[0].dir
+	}
+	for _, d := range n.dirs {
+		if d != n.home {
+			return d
+		}
+	}
+	return n.home
+}
+
+// liveFolders returns the folders of a topic that a broker would serve.
+func liveFolders(all []*folder, topic string) []*folder {
+	return slices.DeleteFunc(slices.Clone(all), func(f *folder) bool { return f.Topic != topic || f.State != layout.Live })
+}
+
+// bestFolder returns the folder with the records of a partition, or nil. Moves between log directories leave several.
+// If none of them is live, the one that reaches furthest was the last to be served.
+func (p *plan) bestFolder(n *node, id partitionID) (best *folder, err error) {
+	all := n.byID[id]
+	if i := slices.IndexFunc(all, func(f *folder) bool { return f.State == layout.Live }); i >= 0 {
+		return all[i], nil
+	}
+	end := int64(-1)
+	for _, f := range all {
+		err := p.readLog(f, func(l *storedLog) error {
+			if l.exists && l.EndOffset() > end {
+				best, end = f, l.EndOffset()
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return best, nil
+}

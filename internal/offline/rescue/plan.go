@@ -1,0 +1,190 @@
+// Package rescue gets data back from the log directories of a stopped node: [Undelete], [Adopt], [AsOf] and [Cut].
+//
+// Each tool first reads the directories and makes a plan, which is a list of steps. A dry run only reports them. The
+// steps are ordered so that an interruption at any point loses no record, and so that the same call finishes the work.
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Options are shared by all tools. Every field but Apply is required.
+type Options struct {
+	FS       vfs.FS
+	Clock    func() time.Time
+	Zone     *time.Location // of times in sentences
+	Settings *inspect.Settings
+	// Apply makes the changes. Without it, they are only reported.
+	Apply bool
+	// Report receives each [Action] before it is taken, each [Warning], and the results of the tool.
+	Report func(any)
+	// Progress is called when long work begins. The tool passes the bytes that it has done to add, and then calls end.
+	Progress func(what string, totalBytes int64) (add func(int64), end func())
+}
+
+// Action describes one step.
+type Action struct {
+	Type string `json:"type"` // "action"
+	File string `json:"file"`
+	What string `json:"what"`
+	// WriteBytes estimates the disk space that the step needs.
+	WriteBytes int64 `json:"writeBytes"`
+	Applied    bool  `json:"applied"`
+}
+
+// Warning is something that the user should know about the result.
+type Warning struct {
+	Type string `json:"type"` // "warning"
+	Kind string `json:"kind"`
+	What string `json:"what"`
+	// Left means that the tool could not do a part of its job.
+	Left bool `json:"left"`
+}
+
+// Summary is the result of a tool.
+type Summary struct {
+	Type    string   `json:"type"` // "summary"
+	Applied bool     `json:"applied"`
+	Actions int      `json:"actions"`
+	Left    int      `json:"left"` // warnings with Left
+	Kept    []string `json:"kept"` // files that hold the old bytes
+}
+
+type step struct {
+	file, what string
+	disk       string // an existing directory on the disk that takes writeBytes
+	writeBytes int64
+	readBytes  int64 // the step's share of the progress
+	do         func() error
+}
+
+// plan is one run of a tool.
+type plan struct {
+	Options
+	ctx     context.Context
+	steps   []step
+	locks   []*inspect.Lock
+	summary Summary
+	advance func(bytes int64) // reports progress while the steps run
+}
+
+// run calls prepare, which must change nothing but may take locks, and then takes the steps that it has added.
+func run(ctx context.Context, o Options, prepare func(*plan) error) (*Summary, error) {
+	p := &plan{Options: o, ctx: ctx, summary: Summary{Type: "summary", Applied: o.Apply, Kept: []string{}}}
+	defer func() {
+		for _, l := range p.locks {
+			l.Release(p.summary.Actions == 0)
+		}
+	}()
+	if err := prepare(p); err != nil {
+		return nil, err
+	}
+	if err := p.checkSpace(); err != nil {
+		return nil, err
+	}
+	return &p.summary, p.takeSteps()
+}
+
+func (p *plan) add(s step) { p.steps = append(p.steps, s) }
+
+func (p *plan) takeSteps() error {
+	total := int64(0)
+	for _, s := range p.steps {
+		total += s.readBytes
+	}
+	add, end := p.Progress("write", total)
+	defer end()
+	p.advance = add
+	for _, s := range p.steps {
+		p.summary.Actions++
+		p.Report(Action{Type: "action", File: s.file, What: s.what, WriteBytes: s.writeBytes, Applied: p.Apply})
+		err := p.ctx.Err()
+		if err == nil && p.Apply {
+			err = s.do()
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w; run the same command again to finish", s.file, err)
+		}
+	}
+	return nil
+}
+
+// spareBytes is the space that a tool must leave free.
+const spareBytes = 16 << 20
+
+func (p *plan) checkSpace() error {
+	need := map[string]int64{}
+	for _, s := range p.steps {
+		if s.writeBytes > 0 {
+			need[s.disk] += s.writeBytes
+		}
+	}
+	for dir, bytes := range need {
+		free, known, err := vfs.FreeBytes(p.FS, dir)
+		if err != nil {
+			return err
+		}
+		if known && free < bytes+spareBytes {
+			if err := p.refuseToApply("no-space", fmt.Errorf("%s: the work needs %s, but only %s are free", dir,
+				inspect.FormatBytes(bytes+spareBytes), inspect.FormatBytes(free))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// refuseToApply returns err, except in a dry run, which only warns of it.
+func (p *plan) refuseToApply(kind string, err error) error {
+	if p.Apply {
+		return err
+	}
+	p.warn(kind, "%v", err)
+	return nil
+}
+
+func (p *plan) warn(kind, format string, args ...any) {
+	p.Report(Warning{Type: "warning", Kind: kind, What: fmt.Sprintf(format, args...)})
+}
+
+// leave reports a part of the job that cannot be done.
+func (p *plan) leave(kind, format string, args ...any) {
+	p.summary.Left++
+	p.Report(Warning{Type: "warning", Kind: kind, What: fmt.Sprintf(format, args...), Left: true})
+}
+
+// checkUnused refuses a log directory that a broker uses. It writes nothing.
+func (p *plan) checkUnused(dir string) error {
+	holder, err := vfs.Locked(p.FS, filepath.Join(dir, layout.LockFile))
+	if err != nil || holder == nil {
+		return err
+	}
+	return p.refuseToApply("in-use", inUse(dir, holder))
+}
+
+// lock keeps brokers out of a log directory until the tool ends. A dry run takes no lock.
+func (p *plan) lock(dir string) error {
+	if !p.Apply {
+		return p.checkUnused(dir)
+	}
+	l, err := inspect.TakeLock(p.FS, dir)
+	if errors.Is(err, vfs.ErrLocked) {
+		return inUse(dir, err)
+	}
+	if err == nil {
+		p.locks = append(p.locks, l)
+	}
+	return err
+}
+
+func inUse(dir string, holder error) error {
+	return fmt.Errorf("%s: %w (%w); stop the broker first", dir, inspect.ErrInUse, holder)
+}

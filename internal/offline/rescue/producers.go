@@ -1,0 +1,126 @@
+package rescue
+
+import (
+	"slices"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// A broker takes a batch for a duplicate, and acknowledges it without storing it, if the log has one with the same
+// producer id, epoch and sequence numbers. So a broker on a tool's result must never give out a pair that a log knows.
+
+// laterProducers holds the producer ids and epochs that were given out after a time.
+type laterProducers struct {
+	firstID, endID int64           // the blocks of ids
+	firstEpoch     map[int64]int16 // by the producer id of a transactional id
+}
+
+func (l laterProducers) any() bool { return l.firstID < l.endID || len(l.firstEpoch) > 0 }
+
+func (l laterProducers) wrote(h record.Header) bool {
+	first, known := l.firstEpoch[h.ProducerID]
+	return l.firstID <= h.ProducerID && h.ProducerID < l.endID || known && h.ProducerEpoch >= first
+}
+
+// findLaterProducers fills r.later.
+func (r *rewind) findLaterProducers() error {
+	if r.then != nil {
+		r.later.firstID, r.later.endID = max(r.then.Image.NextProducerID(), 0), r.node.stored.Image.NextProducerID()
+	}
+	r.later.firstEpoch = map[int64]int16{}
+	past := map[int64]txn.Value{}
+	return r.eachTransactionState(r.node.folders, func(timeMs int64, v txn.Value) {
+		before, known := past[v.ID]
+		switch {
+		case timeMs <= r.TimeMs:
+			past[v.ID] = v
+			delete(r.later.firstEpoch, v.ID)
+		case known && before.State == txn.Empty: // that epoch had not written yet
+			r.later.firstEpoch[v.ID] = before.Epoch
+		case known && v.Epoch > before.Epoch:
+			r.later.firstEpoch[v.ID] = before.Epoch + 1
+		case !known && v.State == txn.Empty && v.Epoch == 0 && !r.CurrentTopics:
+			// Only this state begins an id. Compaction may have removed the records before any other.
+			r.later.firstEpoch[v.ID] = 0
+		}
+	})
+}
+
+func (p *plan) eachTransactionState(folders []*folder, each func(timeMs int64, v txn.Value)) error {
+	for _, f := range liveFolders(folders, coordinator.TransactionsTopic) {
+		err := p.eachRecord(f, func(_ record.Header, r *record.Record) {
+			if v, err := txn.DecodeValue(r.Value); err == nil {
+				each(r.Timestamp, v)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxReservedID leaves ids to give out even if a client has made up a huge one.
+const maxReservedID = 1 << 62
+
+// reserveProducerIDs returns the record, if one is needed, that makes a controller with the given image skip the ids
+// below next and those that the folders know. Logs can know more ids than the metadata if they are newer than it is, or
+// come from another cluster.
+func (p *plan) reserveProducerIDs(image *metadata.Image, next int64, folders []*folder) ([]metadata.Record, error) {
+	note := func(id int64) {
+		if next <= id && 0 <= id && id < maxReservedID {
+			next = id - id%controller.ProducerIDBlockLen + controller.ProducerIDBlockLen
+		}
+	}
+	for _, f := range folders {
+		if err := p.readLog(f, func(l *storedLog) error { return l.eachProducer(note) }); err != nil {
+			return nil, err
+		}
+	}
+	err := p.eachTransactionState(folders, func(_ int64, v txn.Value) { note(max(v.ID, v.NextProducerID)) })
+	if err != nil || next <= max(image.NextProducerID(), 0) {
+		return nil, err
+	}
+	return []metadata.Record{{Body: &metadata.ProducerIDsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next}}}, nil
+}
+
+// eachProducer passes the ids that a broker would load: those of the newest intact snapshot and of the later batches.
+func (l *storedLog) eachProducer(each func(id int64)) error {
+	entries, err := l.fs.ReadDir(l.Dir())
+	if err != nil {
+		return err
+	}
+	from := int64(0)
+	for _, e := range slices.Backward(entries) {
+		offset, suffix, _ := layout.ParseFile(e.Name())
+		if suffix != layout.Snapshot || offset > l.EndOffset() {
+			continue
+		}
+		data, err := vfs.ReadFile(l.fs, segmentFile{dir: l.Dir(), base: offset}.path(suffix))
+		if err != nil {
+			return err
+		}
+		if producers, err := producerstate.DecodeSnapshot(data); err == nil {
+			for _, producer := range producers {
+				each(producer.ProducerID)
+			}
+			from = offset
+			break
+		}
+	}
+	if from == l.EndOffset() {
+		return nil
+	}
+	return l.eachBatch(from, func(_ segmentFile, r *batchlog.Reader) error {
+		each(r.Header().ProducerID)
+		return nil
+	})
+}

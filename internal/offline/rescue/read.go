@@ -1,0 +1,213 @@
+package rescue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// segmentFile describes a .log file.
+type segmentFile struct {
+	dir         string
+	base, limit int64 // limit is the next base offset, or batchlog.NoLimit
+	size        int64
+	modifiedMs  int64
+}
+
+func (s segmentFile) path(suffix string) string {
+	return filepath.Join(s.dir, layout.FileName(s.base, suffix))
+}
+
+func listSegments(fsys vfs.FS, dir string) (segments []segmentFile, err error) {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		base, suffix, _ := layout.ParseFile(e.Name())
+		if suffix != layout.Log {
+			continue
+		}
+		info, err := fsys.Stat(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return nil, err
+		}
+		if n := len(segments); n > 0 {
+			segments[n-1].limit = base
+		}
+		segments = append(segments, segmentFile{dir: dir, base: base, limit: batchlog.NoLimit, size: info.Size(),
+			modifiedMs: info.ModTime().UnixMilli()})
+	}
+	return segments, nil
+}
+
+// firstWrittenAfter returns the base offset of the first segment whose file changed after a time, or else of the last.
+func firstWrittenAfter(segments []segmentFile, timeMs int64) (base int64) {
+	for _, s := range segments {
+		if base = s.base; s.modifiedMs > timeMs {
+			break
+		}
+	}
+	return base
+}
+
+func sizeOf(segments []segmentFile) (bytes int64) {
+	for _, s := range segments {
+		bytes += s.size
+	}
+	return bytes
+}
+
+// batches returns a reader for the whole segment.
+func (s segmentFile) batches(file io.ReaderAt, checksums bool) *batchlog.Reader {
+	r := new(batchlog.Reader)
+	r.Reset(file, 0, s.size, batchlog.Options{Name: s.path(layout.Log), Base: s.base, Limit: s.limit,
+		Checksums: checksums})
+	return r
+}
+
+// storedLog is a log as a broker would find it, with an interrupted compaction completed in memory. It includes the
+// records below the log start offset that are still in the files.
+type storedLog struct {
+	*commitlog.Reader
+	plan     *plan
+	fs       vfs.FS // shows the files of segments
+	segments []segmentFile
+	exists   bool // the folder has a segment on disk
+}
+
+// readLog opens a folder's log for the duration of use. It changes no file.
+func (p *plan) readLog(f *folder, use func(*storedLog) error) error {
+	onDisk, err := listSegments(p.FS, f.path)
+	if err != nil {
+		return err
+	}
+	l := &storedLog{plan: p, fs: vfs.Overlay(p.FS), exists: len(onDisk) > 0}
+	l.Reader, err = commitlog.OpenReader(commitlog.Options{Files: filecache.New(l.fs, 16), Dir: f.path, Topic: f.Topic,
+		Partition: f.Partition, Config: commitlog.DefaultConfig()})
+	if err != nil {
+		return err
+	}
+	if l.segments, err = listSegments(l.fs, f.path); err == nil {
+		err = use(l)
+	}
+	return errors.Join(err, l.Close())
+}
+
+// errStop ends an iteration early.
+var errStop = errors.New("stop iteration")
+
+// eachBatch calls each for the batches from the start of the segment that holds an offset. It skips damage.
+func (l *storedLog) eachBatch(offset int64, each func(segmentFile, *batchlog.Reader) error) error {
+	for _, s := range l.segments {
+		if s.limit <= offset {
+			continue
+		}
+		file, err := l.fs.Open(s.path(layout.Log))
+		if err != nil {
+			return err
+		}
+		r := s.batches(file, false)
+		for err == nil && (r.Next() || r.SkipDamage() && r.Next()) {
+			err = each(s, r)
+		}
+		err = cmp.Or(err, batchlog.IgnoreDamage(r.Err()), file.Close(), l.plan.ctx.Err())
+		if errors.Is(err, errStop) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachRecord calls each for all intact records of a folder, markers included.
+func (p *plan) eachRecord(f *folder, each func(record.Header, *record.Record)) error {
+	var it record.Iterator
+	defer it.Close()
+	return p.readLog(f, func(l *storedLog) error {
+		return l.eachBatch(0, func(_ segmentFile, r *batchlog.Reader) error {
+			entry, err := r.Batch()
+			if err != nil || !record.ValidCRC(entry) {
+				return err
+			}
+			for err = it.Reset(entry, record.IterOptions{}); err == nil && it.Next(); {
+				each(r.Header(), it.Record())
+			}
+			return cmp.Or(err, it.Err())
+		})
+	})
+}
+
+// epochs returns the entries of leader-epoch-checkpoint, or none if the file is malformed.
+func (l *storedLog) epochs() ([]checkpoint.EpochEntry, error) {
+	file, err := checkpoint.OpenLeaderEpochs(l.fs, filepath.Join(l.Dir(), layout.LeaderEpochFile))
+	if errors.As(err, new(*checkpoint.MalformedError)) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file.Entries(), nil
+}
+
+// startOffset returns the log start offset of the log in a folder.
+func (l *storedLog) startOffset(f *folder) (int64, error) {
+	if f.State != layout.Live {
+		return l.deletedStart()
+	}
+	return inspect.OwnStartOffset(l.fs, f.dir.path, f.path, f.checkpointed(checkpoint.LogStartOffsetFile)), nil
+}
+
+// deletedStart returns the log start offset of a deleted partition, which the checkpoint file no longer has.
+// DeleteRecords also moves the first entry of leader-epoch-checkpoint. That entry counts only if the record before it
+// has the same epoch, because otherwise the file may merely lack the earlier epochs.
+func (l *storedLog) deletedStart() (int64, error) {
+	start := l.FirstBaseOffset()
+	epochs, err := l.epochs()
+	if len(epochs) == 0 || epochs[0].StartOffset <= start {
+		return start, err
+	}
+	first := epochs[0]
+	err = l.eachBatch(first.StartOffset-1, func(_ segmentFile, r *batchlog.Reader) error {
+		h := r.Header()
+		if h.NextOffset() < first.StartOffset {
+			return nil
+		}
+		if h.BaseOffset < first.StartOffset && h.LeaderEpoch == first.Epoch {
+			start = first.StartOffset
+		}
+		return errStop
+	})
+	return start, err
+}
+
+// endOfEpoch returns the offset at which the first leader epoch after the given one began, or batchlog.NoLimit.
+func (l *storedLog) endOfEpoch(epoch int32) (int64, error) {
+	epochs, err := l.epochs()
+	if i := slices.IndexFunc(epochs, func(e checkpoint.EpochEntry) bool { return e.Epoch > epoch }); i >= 0 {
+		return epochs[i].StartOffset, nil
+	}
+	return batchlog.NoLimit, err
+}
+
+// adviseRepair adds the next step to an error that reports damage.
+func adviseRepair(err error) error {
+	if batchlog.AsDamage(err) != nil || errors.As(err, new(*checkpoint.MalformedError)) {
+		return fmt.Errorf("%w; run tidemark log repair first", err)
+	}
+	return err
+}

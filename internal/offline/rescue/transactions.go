@@ -1,0 +1,110 @@
+package rescue
+
+import (
+	"slices"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// A partition that was deleted, or cut by time, can hold a transaction for which no marker will ever come. It would
+// block read_committed consumers for good, so the tools write that marker, with the coordinator's decision.
+
+// decisions holds the coordinator's view of the last transaction that each producer began in each partition.
+type decisions map[producerIn]*decision
+
+type producerIn struct {
+	producer  int64
+	partition checkpoint.TopicPartition
+}
+
+type decision struct {
+	epoch       int16 // of the transaction's records
+	markerEpoch int16
+	state       txn.State
+}
+
+// readDecisions replays __transaction_state. wanted selects transactions by a topic and the time of their start.
+func (p *plan) readDecisions(folders []*folder, wanted func(topic string, startMs int64) bool) (decisions, error) {
+	all, open := decisions{}, map[string]*decision{} // open: by transactional id
+	starts := map[string]int64{}
+	each := func(_ record.Header, r *record.Record) {
+		v, err := txn.DecodeValue(r.Value)
+		id := string(r.Key)
+		if d := open[id]; d != nil && (err != nil || starts[id] != v.StartMs && v.State == txn.Ongoing) {
+			d.state = txn.Dead // compaction has removed its end
+			delete(open, id)
+		}
+		if err != nil {
+			return
+		}
+		if open[id] == nil {
+			open[id], starts[id] = &decision{epoch: v.Epoch}, v.StartMs
+		}
+		d := open[id]
+		if d.state = v.State; !d.pending() {
+			delete(open, id)
+			return
+		}
+		d.markerEpoch = v.Epoch
+		for _, tp := range v.Partitions {
+			if wanted(tp.Topic, v.StartMs) {
+				all[producerIn{v.ID, tp}] = d
+			}
+		}
+	}
+	for _, f := range liveFolders(folders, coordinator.TransactionsTopic) {
+		if err := p.eachRecord(f, each); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// pending reports whether the coordinator will still write markers.
+func (d *decision) pending() bool {
+	return slices.Contains([]txn.State{txn.Ongoing, txn.PrepareCommit, txn.PrepareAbort}, d.state)
+}
+
+// endTransactions writes the markers that the coordinator will not write. It knows the partition as tp, and reachable
+// means that the partition still has that name. If its decision is unknown, the transaction is aborted.
+func (p *plan) endTransactions(log *commitlog.Log, tp checkpoint.TopicPartition, reachable bool,
+	read func() (decisions, error)) error {
+	for _, e := range log.ActiveProducers() {
+		if e.CurrentTxnFirstOffset < 0 {
+			continue
+		}
+		all, err := read()
+		if err != nil {
+			return err
+		}
+		d := all[producerIn{e.ProducerID, tp}]
+		if d != nil && reachable && d.pending() && d.epoch >= e.ProducerEpoch {
+			continue
+		}
+		if d == nil || d.epoch != e.ProducerEpoch {
+			d = &decision{state: txn.Dead, markerEpoch: e.ProducerEpoch}
+		}
+		end := record.EndTxn{Commit: d.state == txn.PrepareCommit || d.state == txn.CompleteCommit,
+			CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
+		o := nextBatch(log)
+		o.ProducerID, o.ProducerEpoch = e.ProducerID, d.markerEpoch
+		marker, err := record.EndTxnMarker(o, p.Clock().UnixMilli(), end)
+		if err != nil {
+			return err
+		}
+		if _, err := log.AppendAsFollower(marker); err != nil {
+			return err
+		}
+		reason := "as the coordinator decided"
+		if d.state == txn.Dead || d.state == txn.Ongoing {
+			reason = "because no decision is recorded"
+		}
+		p.warn("transaction", "%v: the transaction of producer %d from offset %d had no marker; wrote %v, %s", tp,
+			e.ProducerID, e.CurrentTxnFirstOffset, end.ControlType(), reason)
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+)
+
+// UndeleteOptions select the topics that [Undelete] restores.
+type UndeleteOptions struct {
+	// Wanted selects topics by their old name and their id. If it is nil, all topics with folders are restored.
+	Wanted func(name, id string) bool
+	// As is a new name, if one topic is selected.
+	As string
+	// Replace makes an existing topic give up the name. It keeps its id, records, configs and committed offsets.
+	Replace bool
+	// KeepAs is the new name of that topic, if one topic is selected. By default, "-newer" is appended.
+	KeepAs string
+	// Partial restores a topic even if some of its folders are gone. Those partitions are then empty.
+	Partial bool
+}
+
+// Topic describes a topic that Undelete restores.
+type Topic struct {
+	Type       string            `json:"type"` // "topic"
+	Topic      string            `json:"topic"`
+	TopicID    string            `json:"topicId"`
+	RestoredAs string            `json:"restoredAs"`
+	DeletedMs  int64             `json:"deletedMs"` // -1 if unknown
+	Partitions int               `json:"partitions"`
+	SizeBytes  int64             `json:"sizeBytes"`
+	Configs    map[string]string `json:"configs"`
+}
+
+type undeletion struct {
+	*plan
+	UndeleteOptions
+	node     *node
+	topics   []*deletedTopic
+	replaced []*deletedTopic // the existing topics that give up their names
+}
+
+// Undelete restores deleted topics of a single node with their ids, configs and committed offsets.
+//
+// The metadata comes last. A broker that starts after an interruption therefore sees no topic without its records; at
+// worst it renames the folders to -stray, where the next call finds them. While a topic is replaced, no broker starts.
+func Undelete(ctx context.Context, dirs []string, o Options, which UndeleteOptions) (*Summary, error) {
+	return run(ctx, o, func(p *plan) (err error) {
+		u := &undeletion{plan: p, UndeleteOptions: which}
+		if u.node, err = p.readNode(dirs, p.lock); err != nil {
+			return err
+		}
+		for _, prepare := range []func() error{which.check, u.check, u.choose, u.checkResumed, u.planTopics} {
+			if err := prepare(); err != nil {
+				return err
+			}
+		}
+		if len(u.topics) > 0 || u.node.replacing != nil {
+			u.planSnapshot(u.node.home)
+		}
+		if len(u.replaced) > 0 || u.node.replacing != nil {
+			u.planLettingIn()
+		}
+		return nil
+	})
+}
+
+func (u *undeletion) planTopics() error {
+	if len(u.topics) == 0 {
+		return nil
+	}
+	if len(u.replaced) > 0 {
+		u.planKeepingOut()
+		for _, newer := range u.replaced {
+			u.planEndOfMoves(newer)
+		}
+		u.planFolders(u.replaced)
+	}
+	u.planFolders(u.topics)
+	return errors.Join(u.planOffsets(), u.warnOfShareGroups(), u.planMetadata())
+}
+
+func (o UndeleteOptions) check() error {
+	for _, flag := range [][2]string{{"--as", o.As}, {"--keep-as", o.KeepAs}} {
+		if flag[1] == layout.MetadataTopic {
+			return fmt.Errorf("%s: %s is the name of the metadata log", flag[0], flag[1])
+		}
+		if err := controller.CheckTopicName(flag[1]); flag[1] != "" && err != nil {
+			return fmt.Errorf("%s: %w", flag[0], err)
+		}
+	}
+	if o.KeepAs != "" && !o.Replace {
+		return errors.New("--keep-as names the topic that is replaced: add --replace")
+	}
+	return nil
+}
+
+func (u *undeletion) check() error {
+	n := u.node
+	switch err := n.checkOneNode(); {
+	case err != nil:
+		return err
+	case n.replacing != nil && !u.Replace:
+		return n.checkFinished()
+	case n.stored == nil:
+		return errNoMetadata
+	case n.stored.Image.MetadataVersion() == 0:
+		return cmp.Or(n.stored.Image.CheckVersioned(), errNoMetadata)
+	case n.inCluster():
+		return fmt.Errorf("%s belongs to a cluster of the nodes %v, whose metadata one node cannot change; to save the "+
+			"records, keep the brokers stopped, run tidemark log as-of on each with a time before the deletion, and "+
+			"read the copies with tidemark serve --read-only", n.home.path, n.stored.Nodes())
+	case n.stored.End != n.stored.Image.Offset()+1:
+		return errors.New("the metadata log ends inside a transaction: start the broker with " +
+			"log.segment.delete.delay.ms=86400000, which keeps deleted topics for a day, and stop it again")
+	case u.Partial:
+		return nil
+	}
+	return n.checkComplete()
+}
+
+// choose fills u.topics, and reports the selected topics that cannot be restored.
+func (u *undeletion) choose() error {
+	all, err := u.findDeleted(u.node)
+	if err != nil {
+		return err
+	}
+	namesakes := map[string]int{}
+	all = slices.DeleteFunc(all, func(t *deletedTopic) bool { return u.Wanted != nil && !u.Wanted(t.name, t.id.String()) })
+	for _, t := range all {
+		if t.hasFolders {
+			namesakes[t.name]++
+		}
+	}
+	if u.As+u.KeepAs != "" && len(namesakes) > 1 {
+		return fmt.Errorf("--as and --keep-as name one topic, but %d are selected: choose one with --topic", len(namesakes))
+	}
+	if u.Wanted != nil && len(all) == 0 && u.node.replacing == nil {
+		u.leave("not-found", "no deleted topic matches; without --topic and --topic-id, the command lists them all")
+	}
+	for _, t := range all {
+		t.newName = cmp.Or(u.As, t.name)
+		switch t.replaces = u.findReplaced(t, namesakes); {
+		case !t.hasFolders && u.Wanted != nil && namesakes[t.name] == 0:
+			u.leave("gone", "%s: the broker has already removed its files; restore a backup", u.title(t))
+		case !t.hasFolders:
+		case namesakes[t.name] > 1:
+			u.leave("ambiguous", "%s: several deleted topics had this name; choose one with --topic-id", u.title(t))
+		case len(t.states) > maxPartitions:
+			u.leave("too-large", "%s: more than %d partitions are not supported", u.title(t), maxPartitions)
+		case u.obstacle(t) != "":
+			u.leave("name-taken", "%s: %s", u.title(t), u.obstacle(t))
+		default:
+			if err := u.take(t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (u *undeletion) title(t *deletedTopic) string {
+	if t.deletedMs < 0 || t.exists {
+		return fmt.Sprintf("topic %s (id %v)", t.name, t.id)
+	}
+	return fmt.Sprintf("topic %s (id %v, deleted %s)", t.name, t.id, inspect.FormatTime(t.deletedMs, u.Zone))
+}
+
+// obstacle says why a topic cannot have its new name and what to do, or returns "".
+func (u *undeletion) obstacle(t *deletedTopic) string {
+	const rename = "choose another name with --as"
+	switch rival := u.rival(t); {
+	case t.replaces != nil && u.whyIrreplaceable(t.replaces) != "":
+		return u.whyIrreplaceable(t.replaces) + "; choose another name"
+	case rival == "":
+		return ""
+	case t.replaces == nil && u.node.stored.Image.Topic(t.newName) != nil:
+		return rival + " is in the way; add --replace, which keeps that one under another name, or " + rename
+	default:
+		return rival + " is in the way; " + rename
+	}
+}
+
+// rival describes what already has the topic's new name and keeps it, or returns "".
+func (u *undeletion) rival(t *deletedTopic) string {
+	switch image := u.node.stored.Image; {
+	case t.replaces != nil:
+	case image.Topic(t.newName) != nil:
+		return "the existing topic " + t.newName
+	case image.MixedUpWith(t.newName) != "":
+		return "the existing topic " + image.MixedUpWith(t.newName)
+	}
+	for _, f := range u.node.folders {
+		loaded := f.State == layout.Live || f.State == layout.Future
+		if loaded && f.Topic == t.newName && f.id != t.id && (t.replaces == nil || f.id != t.replaces.id) {
+			return "the folder " + f.path
+		}
+	}
+	return ""
+}
+
+// take finds the folders of a topic and adds it to u.topics, unless some are missing.
+func (u *undeletion) take(t *deletedTopic) error {
+	for _, one := range []*deletedTopic{t, t.replaces} {
+		if one == nil {
+			continue
+		}
+		missing, err := u.findPartitions(one)
+		if err != nil {
+			return err
+		}
+		if len(missing) > 0 && !u.Partial {
+			u.leave("gone", "%s: the folders of the partitions %v are gone; --partial restores them as empty",
+				u.title(one), missing)
+			return nil
+		}
+	}
+	u.topics = append(u.topics, t)
+	u.Report(Topic{Type: "topic", Topic: t.name, TopicID: t.id.String(), RestoredAs: t.newName, DeletedMs: t.deletedMs,
+		Partitions: len(t.partitions), SizeBytes: t.size, Configs: t.configs})
+	if newer := t.replaces; newer != nil {
+		u.replaced = append(u.replaced, newer)
+		u.Report(Replaced{Type: "replaced", Topic: newer.name, TopicID: newer.id.String(), KeptAs: newer.newName,
+			Partitions: len(newer.partitions), SizeBytes: newer.size})
+	}
+	if t.deletedMs < 0 {
+		u.warn("no-history", "%s is not in the metadata log: its folders give the number of partitions, and it gets "+
+			"unlimited retention in place of its configs", u.title(t))
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package rescue
+
+import (
+	"fmt"
+	"sync"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// deletedPartition is a partition on its way back.
+type deletedPartition struct {
+	from, to         *folder // from is nil if the folder is gone
+	start, end, size int64
+}
+
+// findPartitions fills t.partitions, and returns the numbers of those whose folder is gone.
+func (u *undeletion) findPartitions(t *deletedTopic) (missing []int32, err error) {
+	for number := range int32(len(t.states)) {
+		part, err := u.findPartition(t, number)
+		if err != nil {
+			return nil, err
+		}
+		if part.from == nil {
+			missing = append(missing, number)
+		}
+		t.partitions, t.size = append(t.partitions, part), t.size+part.size
+	}
+	return missing, nil
+}
+
+func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedPartition, err error) {
+	if part.from, err = u.bestFolder(u.node, partitionID{t.id, number}); part.from == nil {
+		part.to = u.node.dataDirectory().liveFolder(t.newName, number, t.id)
+		return part, err
+	}
+	part.to = part.from.dir.liveFolder(t.newName, number, t.id)
+	err = u.readLog(part.from, func(l *storedLog) (err error) {
+		part.end, part.size = l.EndOffset(), sizeOf(l.segments)
+		if part.start, err = l.deletedStart(); err != nil || !t.exists {
+			return err
+		}
+		start, err := l.startOffset(part.from)
+		part.start = max(part.start, start)
+		return err
+	})
+	return part, err
+}
+
+// planFolders recovers each log, because brokers do not close a deleted one. The checkpoints may still describe another
+// topic of the same name, so they are corrected before a folder takes that name.
+func (u *undeletion) planFolders(topics []*deletedTopic) {
+	byName := map[string]*deletedTopic{}
+	read := sync.OnceValues(func() (decisions, error) {
+		return u.readDecisions(u.node.folders, func(topic string, startMs int64) bool {
+			return byName[topic] != nil && startMs < byName[topic].reusedMs
+		})
+	})
+	var renames []step
+	for _, t := range topics {
+		byName[t.name] = t
+		for _, part := range t.partitions {
+			if part.from == nil { // under a name that does no harm if the folder stays incomplete
+				name := layout.Folder{Topic: t.newName, Partition: part.to.Partition, State: layout.Deleted}
+				part.from = &folder{Folder: name, dir: part.to.dir, path: part.to.dir.file(name.Name(t.id)), id: t.id}
+				u.add(step{file: part.from.path, what: "create it empty", do: func() error {
+					u.node.dropCheckpoints(part.to.key())
+					return u.createEmpty(part.from)
+				}})
+			} else {
+				u.add(step{file: part.from.path, readBytes: part.size, do: func() error { return u.recoverLog(t, part, read) },
+					what: fmt.Sprintf("check the log (start %d, end %d) and rebuild its indexes", part.start, part.end)})
+			}
+			renames = append(renames, step{file: part.from.path, what: "rename it to " + part.to.key().String(),
+				do: func() error {
+					if t.exists { // the entries under its old name were needed until now
+						u.node.dropCheckpoints(checkpoint.TopicPartition{Topic: t.name, Partition: part.to.Partition})
+					}
+					return u.rename(part.from, part.to.path)
+				}})
+		}
+	}
+	for _, d := range u.node.dirs {
+		u.add(step{file: d.path, what: "update the checkpoint files", do: func() error { return u.writeCheckpoints(d) }})
+	}
+	u.steps = append(u.steps, renames...)
+}
+
+func (u *undeletion) recoverLog(t *deletedTopic, part deletedPartition, read func() (decisions, error)) error {
+	defer u.advance(part.size)
+	return u.changeLog(part.from, t.configs, 0, func(log *commitlog.Log) error {
+		old := part.to.key()
+		old.Topic = t.name
+		if err := u.endTransactions(log, old, t.name == t.newName, read); err != nil {
+			return err
+		}
+		if offset, damaged := log.FirstDamage(); damaged {
+			u.warn("damage", "%v is damaged at offset %d; see tidemark log verify", part.to.key(), offset)
+		}
+		state := *t.states[old.Partition]
+		epoch, _ := log.LatestEpoch()
+		state.LeaderEpoch = max(state.LeaderEpoch, epoch)
+		t.states[old.Partition] = &state
+		if part.from.State == layout.Live && !t.exists {
+			part.from.dir.dropCheckpoints(part.from.key())
+		}
+		u.node.dropCheckpoints(part.to.key())
+		part.to.dir.setCheckpoints(part.to.key(), log, part.start)
+		return nil
+	})
+}

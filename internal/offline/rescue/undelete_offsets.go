@@ -1,0 +1,139 @@
+package rescue
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// planOffsets writes the committed offsets again, which the coordinator removed together with the topics.
+func (u *undeletion) planOffsets() error {
+	configs := topicConfigs(u.node.stored.Image, coordinator.OffsetsTopic)
+	for _, f := range liveFolders(u.node.folders, coordinator.OffsetsTopic) {
+		lost, err := u.offsetChanges(f)
+		if err != nil {
+			return err
+		}
+		if len(lost) == 0 {
+			continue
+		}
+		var groups []string
+		for _, c := range lost {
+			groups = append(groups, c.key.Group)
+		}
+		slices.Sort(groups)
+		change := func() error {
+			return u.changeLog(f, configs, f.checkpointed(checkpoint.RecoveryPointFile), func(log *commitlog.Log) error {
+				return u.appendCommits(log, lost)
+			})
+		}
+		u.add(step{file: f.path, what: fmt.Sprintf("restore the committed offsets of %q", slices.Compact(groups)),
+			do: func() error { return u.withoutCleanMarker(f.dir, change) }})
+	}
+	return nil
+}
+
+// offsetHistory holds the records of a partition of __consumer_offsets about the topics of an undeletion.
+type offsetHistory struct {
+	own       map[*deletedTopic]latestCommits // what each had last, under its old name
+	current   latestCommits                   // what counts now under the new names, or will if a transaction commits
+	compacted latestCommits                   // tombstones whose predecessors are gone
+}
+
+func (u *undeletion) readOffsets(f *folder) (offsetHistory, error) {
+	h := offsetHistory{map[*deletedTopic]latestCommits{}, latestCommits{}, latestCommits{}}
+	byName, newNames := map[string][]*deletedTopic{}, map[string]bool{}
+	for _, t := range slices.Concat(u.replaced, u.topics) {
+		h.own[t], byName[t.name], newNames[t.newName] = latestCommits{}, append(byName[t.name], t), true
+	}
+	pending, err := u.eachCommit(f, func(c commit) {
+		if newNames[c.key.Topic] {
+			h.current.put(c)
+		}
+		for _, t := range byName[c.key.Topic] {
+			if t.owns(c) {
+				h.own[t].put(c)
+			} else if c.offset == nil && c.position < f.checkpointed(checkpoint.CleanerOffsetFile) {
+				h.compacted.put(c)
+			}
+		}
+	})
+	for _, commits := range pending {
+		for _, c := range commits {
+			if newNames[c.key.Topic] {
+				h.current.put(c)
+			}
+		}
+	}
+	return h, err
+}
+
+// offsetChanges returns the records that give each topic the offsets that it had, and no others. Those of a replaced
+// topic come first, so that they are safe before their old keys are removed.
+func (u *undeletion) offsetChanges(f *folder) (changes []commit, err error) {
+	h, err := u.readOffsets(f)
+	for _, t := range slices.Concat(u.replaced, u.topics) {
+		own := latestCommits{}
+		for key, c := range h.current {
+			foreign := c.topicID() != t.id && (t.replaces != nil || c.topicID() != metadata.ZeroUUID)
+			if key.Topic == t.newName && c.offset != nil && foreign {
+				own[key] = commit{key: key, position: c.position}
+			}
+		}
+		for _, c := range h.own[t] {
+			if c.offset == nil {
+				continue
+			}
+			if c.key.Topic = t.newName; t.replaces != nil { // by its new time, it would belong to the replaced topic
+				c.offset.TopicID, c.offset.ExpireMs = t.id, -1 // no version of the record has both
+			}
+			own[c.key] = c
+		}
+		for key := range h.compacted {
+			if _, found := h.own[t][key]; !found && key.Topic == t.name && !t.exists {
+				u.warn("compacted", "compaction has removed the offset of group %q in %s-%d; set it with "+
+					"kafka-consumer-groups", key.Group, key.Topic, key.Partition)
+			}
+		}
+		sorted := slices.Collect(maps.Values(own))
+		slices.SortFunc(sorted, func(a, b commit) int {
+			return cmp.Or(cmp.Compare(a.key.Group, b.key.Group), cmp.Compare(a.position, b.position))
+		})
+		changes = append(changes, sorted...)
+	}
+	return changes, err
+}
+
+// owns reports whether a record is about this topic and not a namesake, and is no result of the deletion.
+func (t *deletedTopic) owns(c commit) bool {
+	if c.offset == nil {
+		return c.timeMs < t.deletedMs
+	}
+	if id := c.topicID(); id != metadata.ZeroUUID {
+		return id == t.id
+	}
+	return t.deletedMs >= 0 && t.createdMs <= c.timeMs && c.timeMs < t.reusedMs
+}
+
+func (u *undeletion) appendCommits(log *commitlog.Log, commits []commit) error {
+	for _, c := range commits {
+		b, value := record.NewBuilder(nextBatch(log)), []byte(nil)
+		if c.offset != nil {
+			value = c.offset.AppendTo(nil)
+		}
+		if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
+			return err
+		}
+		if _, err := log.AppendAsFollower(b.Bytes()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

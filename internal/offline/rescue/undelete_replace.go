@@ -1,0 +1,130 @@
+package rescue
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/layout"
+)
+
+// To free a name, Undelete treats the topic that has it like one more deleted topic, and restores that under another
+// name with the same id. Its folders and the metadata cannot change in one step, and a broker that started between the
+// two would create empty partitions. So a folder that is not named like a partition keeps brokers out meanwhile.
+const replacingFolder = "unfinished_run_of_tidemark_log_undelete_replace"
+
+// Replaced describes a topic that gives up its name to a restored one.
+type Replaced struct {
+	Type       string `json:"type"` // "replaced"
+	Topic      string `json:"topic"`
+	TopicID    string `json:"topicId"`
+	KeptAs     string `json:"keptAs"`
+	Partitions int    `json:"partitions"`
+	SizeBytes  int64  `json:"sizeBytes"`
+}
+
+// findReplaced returns the existing topic that has to give its name to t, or nil. selected holds the names of all
+// topics that may be restored.
+func (u *undeletion) findReplaced(t *deletedTopic, selected map[string]int) *deletedTopic {
+	image := u.node.stored.Image
+	existing := image.Topic(t.newName)
+	if !u.Replace || existing == nil {
+		return nil
+	}
+	newer := &deletedTopic{name: existing.Name, id: existing.ID, configs: topicConfigs(image, existing.Name),
+		deletedMs: math.MaxInt64, reusedMs: math.MaxInt64, exists: true, newName: u.KeepAs}
+	if t.name == t.newName && t.reusedMs < math.MaxInt64 {
+		newer.createdMs = t.reusedMs
+	}
+	for _, state := range existing.Partitions() {
+		newer.states = append(newer.states, state)
+	}
+	for n := 1; u.KeepAs == "" && (n == 1 || selected[newer.newName] > 0 || u.rival(newer) != ""); n++ {
+		newer.newName = newerName(newer.name, n)
+	}
+	return newer
+}
+
+// newerName returns the n-th choice of a name for a replaced topic.
+func newerName(name string, n int) string {
+	const maxLength = 249
+	suffix := "-newer"
+	if n > 1 {
+		suffix += fmt.Sprint("-", n)
+	}
+	return name[:min(len(name), maxLength-len(suffix))] + suffix
+}
+
+// whyIrreplaceable says what keeps an existing topic from taking its new name, or returns "".
+func (u *undeletion) whyIrreplaceable(newer *deletedTopic) string {
+	switch {
+	case isInternal(newer.name):
+		return "a coordinator needs the existing topic under its name"
+	case strings.EqualFold(newer.configs["remote.storage.enable"], "true"):
+		return "the existing topic has tiered storage, which finds its records by name"
+	case u.rival(newer) != "":
+		return u.rival(newer) + " is in the way of --keep-as"
+	}
+	return ""
+}
+
+// checkResumed refuses to let brokers in again while an interrupted run has left a topic between two names.
+func (u *undeletion) checkResumed() error {
+	for _, f := range u.node.folders {
+		t := u.node.stored.Image.TopicByID(f.id)
+		if u.node.replacing == nil || t == nil || t.Name == f.Topic || f.State == layout.Deleted {
+			continue
+		}
+		if len(liveFolders(u.node.byID[partitionID{f.id, f.Partition}], t.Name)) == 0 &&
+			!slices.ContainsFunc(u.replaced, func(newer *deletedTopic) bool { return newer.id == t.ID }) {
+			return fmt.Errorf("%s: an interrupted run began to replace the topic %s: run it again with the same flags",
+				f.path, t.Name)
+		}
+	}
+	return nil
+}
+
+func (u *undeletion) planKeepingOut() {
+	for _, d := range u.node.dirs {
+		u.add(step{file: d.file(replacingFolder), what: "keep brokers from starting", do: func() error {
+			if err := u.FS.MkdirAll(d.file(replacingFolder), 0o755); err != nil {
+				return err
+			}
+			return u.FS.SyncDir(d.path)
+		}})
+	}
+}
+
+func (u *undeletion) planLettingIn() {
+	for _, d := range u.node.dirs {
+		u.add(step{file: d.file(replacingFolder), what: "remove it, so that brokers start again",
+			do: func() error { return inspect.RemoveDurably(u.FS, d.file(replacingFolder)) }})
+	}
+}
+
+// planEndOfMoves gives up the copies that were on their way to another log directory. A broker would complete them from
+// the restored topic, and then put them in its place.
+func (u *undeletion) planEndOfMoves(newer *deletedTopic) {
+	for _, part := range newer.partitions {
+		for _, f := range u.node.byID[partitionID{newer.id, part.to.Partition}] {
+			if f.State == layout.Future && f != part.from {
+				name := strings.TrimSuffix(f.path, string(layout.Future)) + string(layout.Deleted)
+				u.add(step{file: f.path, what: "give up this unfinished move", do: func() error { return u.rename(f, name) }})
+			}
+		}
+	}
+}
+
+// removal returns the metadata records that take its name from an existing topic. They clear its configs one by one,
+// because Kafka would otherwise pass them on with the name if it replays the creation in the same step.
+func removal(newer *deletedTopic) (records []metadata.Record) {
+	for _, key := range slices.Sorted(maps.Keys(newer.configs)) {
+		records = append(records, metadata.Record{Body: &metadata.ConfigRecord{
+			ResourceType: metadata.ResourceTopic, ResourceName: newer.name, Name: key}})
+	}
+	return append(records, metadata.Record{Body: &metadata.RemoveTopicRecord{TopicID: newer.id}})
+}

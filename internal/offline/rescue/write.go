@@ -1,0 +1,176 @@
+package rescue
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+// changeLog recovers a log from a recovery point, passes it to change, and closes it cleanly. configs holds the topic's
+// own configs.
+func (p *plan) changeLog(f *folder, configs map[string]string, point int64, change func(*commitlog.Log) error) error {
+	log, err := commitlog.Open(commitlog.Options{
+		FS: p.FS, Dir: f.path, Topic: f.Topic, Partition: f.Partition, TopicID: f.id, Config: p.logConfig(configs),
+		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == layout.MetadataTopic,
+	})
+	if err != nil {
+		return err
+	}
+	if err := change(log); err != nil {
+		return errors.Join(err, log.Abandon())
+	}
+	return log.Close()
+}
+
+func (p *plan) logConfig(configs map[string]string) commitlog.Config {
+	c, _ := p.Settings.With(configs)
+	c.Preallocate = false
+	return c
+}
+
+func topicConfigs(image *metadata.Image, topic string) map[string]string {
+	return image.Config(metadata.TopicConfigs(topic)).Map()
+}
+
+// createEmpty creates the folder of a partition whose records are lost.
+func (p *plan) createEmpty(f *folder) error {
+	if err := p.FS.MkdirAll(f.path, 0o755); err != nil {
+		return err
+	}
+	if err := p.changeLog(f, nil, 0, func(*commitlog.Log) error { return nil }); err != nil {
+		return err
+	}
+	return p.FS.SyncDir(f.dir.path)
+}
+
+// rename gives a folder another path in its log directory, durably.
+func (p *plan) rename(f *folder, path string) error {
+	if f.path != path {
+		if err := p.FS.Rename(f.path, path); err != nil {
+			return err
+		}
+	}
+	return p.FS.SyncDir(f.dir.path)
+}
+
+// nextBatch returns the options of a batch that continues a log.
+func nextBatch(log *commitlog.Log) record.BuilderOptions {
+	o := record.DefaultBuilderOptions()
+	epoch, _ := log.LatestEpoch()
+	o.BaseOffset, o.LeaderEpoch = log.EndOffset(), max(epoch, 0)
+	return o
+}
+
+// maxMetadataBatch is the size of the largest batch that a controller reads.
+const maxMetadataBatch = 8 << 20
+
+// appendMetadata appends records to a metadata log. They form one batch, so they take effect together or not at all.
+func (p *plan) appendMetadata(log *commitlog.Log, epoch int32, records []metadata.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	o := nextBatch(log)
+	o.LeaderEpoch = max(o.LeaderEpoch, epoch)
+	batch, err := p.metadataBatch(o, records)
+	if err == nil {
+		_, err = log.AppendAsFollower(batch)
+	}
+	return err
+}
+
+func (p *plan) metadataBatch(o record.BuilderOptions, records []metadata.Record) ([]byte, error) {
+	b, now := record.NewBuilder(o), p.Clock().UnixMilli()
+	for _, r := range records {
+		value, err := r.AppendTo(nil)
+		if err != nil {
+			return nil, err
+		}
+		if err := b.Append(now, nil, value, nil); err != nil {
+			return nil, err
+		}
+	}
+	if b.SizeBytes() > maxMetadataBatch {
+		return nil, fmt.Errorf("the change exceeds the %s of a metadata batch", inspect.FormatBytes(maxMetadataBatch))
+	}
+	return b.Bytes(), nil
+}
+
+// planSnapshot plans a snapshot at the end of a metadata log. Kafka 4.3.1 replays the log after its newest snapshot in
+// one step, in which a topic inherits the configs of a namesake that the same step created and deleted. An inherited
+// retention could delete the records that were just restored.
+func (p *plan) planSnapshot(home *directory) {
+	p.add(step{file: home.metadataFolder().path, what: "write a snapshot", do: func() error {
+		stored, err := quorum.ReadStored(p.FS, home.path)
+		if err != nil {
+			return err
+		}
+		return stored.Snapshot(p.Clock())
+	}})
+}
+
+// soleReplica returns the state of a partition that one broker holds and leads, as the successor of old.
+func soleReplica(old *metadata.Partition, broker int32, d *directory) *metadata.Partition {
+	return &metadata.Partition{
+		Replicas: []int32{broker}, ISR: []int32{broker}, Leader: broker, Directories: []metadata.UUID{d.meta.DirectoryID},
+		LeaderEpoch: old.LeaderEpoch + 1, PartitionEpoch: old.PartitionEpoch + 1,
+	}
+}
+
+// setCheckpoints replaces a partition's entries, in memory, with those of a log that was closed cleanly.
+func (d *directory) setCheckpoints(tp checkpoint.TopicPartition, log *commitlog.Log, start int64) {
+	d.dropCheckpoints(tp)
+	end := log.EndOffset()
+	d.checkpoints[checkpoint.RecoveryPointFile][tp], d.checkpoints[checkpoint.HighWatermarkFile][tp] = end, end
+	if start = min(start, end); start > log.FirstBaseOffset() {
+		d.checkpoints[checkpoint.LogStartOffsetFile][tp] = start
+	}
+}
+
+func (d *directory) lists(tp checkpoint.TopicPartition) bool {
+	return slices.ContainsFunc(checkpointFiles, func(name string) bool {
+		_, listed := d.checkpoints[name][tp]
+		return listed
+	})
+}
+
+func (d *directory) dropCheckpoints(tp checkpoint.TopicPartition) {
+	for _, offsets := range d.checkpoints {
+		delete(offsets, tp)
+	}
+}
+
+func (n *node) dropCheckpoints(tp checkpoint.TopicPartition) {
+	for _, d := range n.dirs {
+		d.dropCheckpoints(tp)
+	}
+}
+
+func (p *plan) writeCheckpoints(d *directory) error {
+	for _, name := range checkpointFiles {
+		if err := checkpoint.WriteOffsets(p.FS, d.file(name), d.checkpoints[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutCleanMarker removes a directory's clean marker for the duration of change. If change is interrupted, the next
+// broker therefore recovers the logs.
+func (p *plan) withoutCleanMarker(d *directory, change func() error) error {
+	marker, err := checkpoint.TakeCleanShutdown(p.FS, d.path)
+	if err != nil {
+		return err
+	}
+	if err := change(); err != nil || !marker.Found {
+		return err
+	}
+	return checkpoint.WriteCleanShutdown(p.FS, d.path, marker.BrokerEpoch)
+}

@@ -1,0 +1,127 @@
+package auth
+
+import (
+	"strings"
+
+	"tidemark/internal/base/ordered"
+)
+
+// index holds the ACLs of one resource type. It never changes. The zero value is empty.
+type index struct {
+	literals, prefixes patterns // literals without the wildcard
+	wildcard           rules
+	all                rules
+}
+
+// patterns holds rules by the name of their pattern.
+type patterns = ordered.Map[string, rules]
+
+// changed returns the index with r added, or else removed.
+func (x index) changed(r *rule, add bool) index {
+	switch x.all = x.all.changed(r, add); {
+	case r.PatternType == Prefixed:
+		x.prefixes = changePattern(x.prefixes, r, add)
+	case r.Name == Wildcard:
+		x.wildcard = x.wildcard.changed(r, add)
+	default:
+		x.literals = changePattern(x.literals, r, add)
+	}
+	return x
+}
+
+func changePattern(all patterns, r *rule, add bool) patterns {
+	if all.Len() == 0 {
+		all = ordered.New[string, rules](strings.Compare)
+	}
+	own, _ := all.Get(r.Name)
+	if own = own.changed(r, add); own.empty() {
+		return all.Delete(r.Name)
+	}
+	return all.Set(r.Name, own)
+}
+
+// verdict sums up the patterns that apply to a resource, from the narrowest to the widest.
+type verdict struct {
+	acl     *ACL // the one that decides, or nil; a DENY wins over every ALLOW
+	guarded bool // some ACL applies to the resource, for whatever principal
+}
+
+func (v *verdict) add(c check, pattern rules) {
+	if pattern.empty() || v.acl != nil && v.acl.Permission != Allow {
+		return
+	}
+	v.guarded = true
+	for _, set := range pattern.of(c.Principal) {
+		for r := range set.All() {
+			if !r.decides(c) {
+				continue
+			}
+			if v.acl = &r.ACL; r.Permission != Allow {
+				return
+			}
+		}
+	}
+}
+
+// addPrefixes adds every prefix of a name. None of them is longer than what the name has in common with its
+// predecessor in sort order, so a few look-ups find them all.
+func (v *verdict) addPrefixes(c check, prefixes patterns, name string) {
+	for {
+		previous, pattern, found := prefixes.Floor(name)
+		if !found {
+			return
+		}
+		common := 0
+		for common < min(len(name), len(previous)) && name[common] == previous[common] {
+			common++
+		}
+		if common == len(previous) {
+			v.add(c, pattern)
+			common--
+		}
+		if common < 0 {
+			return
+		}
+		name = name[:common]
+	}
+}
+
+// find decides a check on a name.
+//
+// Kafka: the wildcard does not apply to longer names that begin with an asterisk.
+func (x *index) find(c check, name string) (v verdict) {
+	literal, _ := x.literals.Get(name)
+	v.add(c, literal)
+	v.addPrefixes(c, x.prefixes, name)
+	if name == Wildcard || !strings.HasPrefix(name, Wildcard) {
+		v.add(c, x.wildcard)
+	}
+	return v
+}
+
+// findFor decides a check on all names of a pattern.
+func (x *index) findFor(c check, p Pattern) (v verdict) {
+	if p.PatternType != Prefixed {
+		literal, _ := x.literals.Get(p.Name)
+		v.add(c, literal)
+	}
+	if !p.isWildcard() {
+		v.addPrefixes(c, x.prefixes, p.Name)
+	}
+	v.add(c, x.wildcard)
+	return v
+}
+
+// findAny returns an ALLOW of an operation that no DENY covers completely, or nil. As in Kafka, implied operations do
+// not count here.
+func (x *index) findAny(c check) *ACL {
+	for _, set := range x.all.of(c.Principal) {
+		for r := range set.All() {
+			if r.decides(c) && (r.Operation == c.op || r.Operation == All) &&
+				x.findFor(c, r.Pattern).acl.Permission == Allow {
+				return &r.ACL
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package auth
+
+import (
+	"slices"
+
+	"tidemark/internal/base/ordered"
+)
+
+// Settings are the settings of Kafka's StandardAuthorizer.
+type Settings struct {
+	// SuperUsers may do everything, even what an ACL denies.
+	SuperUsers []Principal
+	// AllowIfNoACL opens the resources that no ACL applies to, whatever principal the ACL names.
+	AllowIfNoACL bool
+}
+
+// policy decides from one set of ACLs. It never changes once it is in force.
+type policy struct {
+	Settings
+	acls   ordered.Map[*rule, int] // how often each ACL is stored; more than once only in a damaged log
+	ranges bool
+	byType [UserType + 1]index
+}
+
+func newPolicy(s Settings) *policy {
+	return &policy{Settings: s, acls: ordered.New[*rule, int]((*rule).compare)}
+}
+
+// count changes how often an ACL is stored.
+func (p *policy) count(acl ACL, change int) {
+	r := newRule(acl)
+	before, _ := p.acls.Get(r)
+	after := before + change
+	if after > 0 {
+		p.acls = p.acls.Set(r, after)
+	} else {
+		p.acls = p.acls.Delete(r)
+	}
+	if (before > 0) != (after > 0) && Known(acl.Type) { // a later Kafka may add types, which no request here uses
+		p.byType[acl.Type] = p.byType[acl.Type].changed(r, after > 0)
+	}
+}
+
+// decision is the answer to a check, with its cause for the audit log.
+type decision struct {
+	allowed bool
+	acl     *ACL   // the ACL that decided, or nil
+	rule    string // the cause if no ACL decided
+}
+
+func (d decision) cause() string {
+	if d.acl != nil {
+		return d.acl.String()
+	}
+	return d.rule
+}
+
+func (p *policy) decide(c *Context, op Operation, r Resource) decision {
+	if slices.Contains(p.SuperUsers, c.Principal) {
+		return decision{allowed: true, rule: "super-user"}
+	}
+	v := p.byType[r.Type].find(check{c, op, p.ranges}, r.Name)
+	if v.acl != nil {
+		return decision{allowed: v.acl.Permission == Allow, acl: v.acl}
+	}
+	return decision{allowed: !v.guarded && p.AllowIfNoACL, rule: "default"}
+}
+
+// decideAny decides whether op is allowed on some resource of r's type.
+//
+// Kafka: it first asks about a resource with this fixed name, which settles super users and AllowIfNoACL.
+func (p *policy) decideAny(c *Context, op Operation, r Resource) decision {
+	d := p.decide(c, op, Resource{r.Type, "hardcode"})
+	if d.allowed {
+		return d
+	}
+	if acl := p.byType[r.Type].findAny(check{c, op, p.ranges}); acl != nil {
+		return decision{allowed: true, acl: acl}
+	}
+	return d
+}

@@ -1,0 +1,98 @@
+package auth
+
+import (
+	"strings"
+
+	"tidemark/internal/base/ordered"
+)
+
+// everyone is the principal of an ACL that applies to all principals, of any type.
+var everyone = Principal{Type: "User", Name: Wildcard}
+
+func comparePrincipals(a, b Principal) int {
+	if a.Name != b.Name {
+		return strings.Compare(a.Name, b.Name)
+	}
+	return strings.Compare(a.Type, b.Type)
+}
+
+// rule is an ACL in the form that is quick to check.
+type rule struct {
+	ACL
+	who        Principal
+	operations uint32 // bit n stands for operation n
+	hosts      hosts
+	network    bool // the host matches only if ranges are allowed
+}
+
+func newRule(acl ACL) *rule {
+	r := &rule{ACL: acl, operations: impliedOperations(acl.Entry), hosts: parseHosts(acl.Host, true)}
+	r.who.Type, r.who.Name, _ = strings.Cut(acl.Principal, ":")
+	r.network = r.hosts != parseHosts(acl.Host, false)
+	return r
+}
+
+func (r *rule) compare(other *rule) int { return r.Compare(other.ACL) }
+
+// check holds a client and the operation that it asks for.
+type check struct {
+	*Context
+	op     Operation
+	ranges bool
+}
+
+// decides reports whether a rule of the client's principal, or for everyone, decides a check.
+func (r *rule) decides(c check) bool {
+	return r.operations&(1<<c.op) != 0 && (c.ranges || !r.network) && r.hosts.contains(c.Client)
+}
+
+// ruleSet is a sorted set of rules.
+type ruleSet = ordered.Map[*rule, struct{}]
+
+// rules holds rules by their principal. It never changes. The zero value is empty.
+type rules struct {
+	byPrincipal ordered.Map[Principal, ruleSet]
+}
+
+func (s rules) empty() bool { return s.byPrincipal.Len() == 0 }
+
+// changed returns the rules with r added, or else removed.
+func (s rules) changed(r *rule, add bool) rules {
+	if s.empty() {
+		s.byPrincipal = ordered.New[Principal, ruleSet](comparePrincipals)
+	}
+	own, found := s.byPrincipal.Get(r.who)
+	if !found {
+		own = ordered.New[*rule, struct{}]((*rule).compare)
+	}
+	if add {
+		return rules{s.byPrincipal.Set(r.who, own.Set(r, struct{}{}))}
+	}
+	if own = own.Delete(r); own.Len() == 0 {
+		return rules{s.byPrincipal.Delete(r.who)}
+	}
+	return rules{s.byPrincipal.Set(r.who, own)}
+}
+
+// of returns the rules that name a principal, and those for everyone.
+func (s rules) of(who Principal) (sets [2]ruleSet) {
+	sets[0], _ = s.byPrincipal.Get(who)
+	sets[1], _ = s.byPrincipal.Get(everyone)
+	return sets
+}
+
+// impliedOperations returns the operations that an ACL decides. Only an ALLOW implies other operations.
+func impliedOperations(e Entry) uint32 {
+	own := uint32(1) << uint8(e.Operation)
+	switch op := e.Operation; {
+	case op == All:
+		return ^uint32(0)
+	case e.Permission != Allow:
+		return own
+	case op == Read, op == Write, op == Delete, op == Alter:
+		return own | 1<<Describe
+	case op == AlterConfigs:
+		return own | 1<<DescribeConfigs
+	}
+	return own
+}

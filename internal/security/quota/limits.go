@@ -1,0 +1,138 @@
+package quota
+
+import (
+	"cmp"
+	"math"
+	"strings"
+
+	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Kind names the resource that a quota limits.
+type Kind int
+
+// The kinds of quotas.
+const (
+	Produce  Kind = iota // bytes of Produce requests per second
+	Fetch                // bytes of Fetch responses per second
+	Request              // time spent on requests, in percent of one core
+	Mutation             // partitions created or deleted per second
+	Kinds                // the number of kinds
+)
+
+// String returns the key of the quota in Kafka's configs.
+func (k Kind) String() string {
+	return [Kinds]string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"}[k]
+}
+
+// Client is the sender of a request: the name of its principal and its client id. As the owner of an account, it has an
+// empty field if all users, or all client ids, share the account.
+type Client struct{ User, ID string }
+
+// match says how a quota refers to a user or to a client id.
+type match uint8
+
+const (
+	absent    match = iota // all share one account
+	byName                 // applies to one name
+	byDefault              // applies to every name, and each has its own account
+)
+
+// level is one of the eight forms that a quota's entity can take.
+type level struct{ user, id match }
+
+// levels are in the order of precedence.
+var levels = [...]level{
+	{byName, byName}, {byName, byDefault}, {byName, absent},
+	{byDefault, byName}, {byDefault, byDefault}, {byDefault, absent},
+	{absent, byName}, {absent, byDefault},
+}
+
+// entity identifies a quota. Only the parts that match by name have one.
+type entity struct {
+	level level
+	names Client
+}
+
+func (e entity) compare(o entity) int {
+	if e.level != o.level {
+		return cmp.Or(cmp.Compare(e.level.user, o.level.user), cmp.Compare(e.level.id, o.level.id))
+	}
+	return cmp.Or(strings.Compare(e.names.User, o.names.User), strings.Compare(e.names.ID, o.names.ID))
+}
+
+// limits are the quotas of one kind.
+type limits struct{ ordered.Map[entity, float64] }
+
+func noLimits() (all [Kinds]limits) {
+	for kind := range Kinds {
+		all[kind].Map = ordered.New[entity, float64](entity.compare)
+	}
+	return all
+}
+
+// changed returns the limits of a kind with the entities before replaced by those after.
+func (l limits) changed(kind Kind, before, after []*metadata.ClientQuota) limits {
+	for _, q := range before {
+		if _, ok := q.Get(kind.String()); ok {
+			l.Map = l.Delete(entityOf(q.Entity))
+		}
+	}
+	for _, q := range after {
+		limit, ok := q.Get(kind.String())
+		if !ok {
+			continue
+		}
+		if math.IsNaN(limit) || math.IsInf(limit, 0) { // Kafka stores these, and no rate exceeds them
+			limit = 0
+		}
+		l.Map = l.Set(entityOf(q.Entity), limit)
+	}
+	return l
+}
+
+func entityOf(parts []metadata.QuotaEntity) (e entity) {
+	for _, part := range parts {
+		how, name := byDefault, ""
+		if part.Name != nil {
+			how, name = byName, *part.Name
+		}
+		switch part.Type {
+		case "user":
+			e.level.user, e.names.User = how, name
+		case "client-id":
+			e.level.id, e.names.ID = how, name
+		}
+	}
+	return e
+}
+
+// find returns the limit of a client, or 0 if it has none, and the owner of the account that it is charged to.
+//
+// Kafka: the default for client ids does not apply to a client without an id.
+func (l limits) find(c Client) (limit float64, owner Client) {
+	if l.Len() == 0 {
+		return 0, Client{}
+	}
+	for _, at := range levels {
+		if c.ID == "" && at.id != absent {
+			continue
+		}
+		if limit, ok := l.Get(entity{at, c.only(at.user == byName, at.id == byName)}); ok {
+			return limit, c.only(at.user != absent, at.id != absent)
+		}
+	}
+	return 0, Client{}
+}
+
+// only returns c with just the chosen fields.
+func (c Client) only(user, id bool) (kept Client) {
+	if user {
+		kept.User = c.User
+	}
+	if id {
+		kept.ID = c.ID
+	}
+	return kept
+}

@@ -1,0 +1,81 @@
+package quota
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/kafka/metadata"
+)
+
+// Options configure a [Manager]. All fields are required.
+type Options struct {
+	Windows         Windows // of byte and request quotas
+	MutationWindows Windows
+	Clock           func() time.Time
+}
+
+// Manager holds the quotas and the accounts of a broker. It is safe for concurrent use.
+type Manager struct {
+	limits  atomic.Pointer[[Kinds]limits] // nil: there are none
+	ledgers [Kinds]ledger
+	stats   stats
+
+	applying sync.Mutex
+	applied  *metadata.Image
+}
+
+// NewManager returns a manager without quotas.
+func NewManager(o Options) *Manager {
+	m := &Manager{applied: metadata.NewImage()}
+	began := o.Clock()
+	for kind := range Kinds {
+		m.ledgers[kind].windows = o.Windows
+		m.ledgers[kind].now = func() int64 { return o.Clock().Sub(began).Milliseconds() }
+	}
+	m.ledgers[Mutation].windows = o.MutationWindows
+	return m
+}
+
+// Apply replaces the quotas with those of an image. What clients have already used counts against the new limits. It
+// costs as much as the changes since the last call, and keeps the image until the next.
+func (m *Manager) Apply(image *metadata.Image) {
+	m.applying.Lock()
+	defer m.applying.Unlock()
+	before, after := image.ClientQuotasSince(m.applied)
+	if m.applied = image; before == nil && after == nil {
+		return
+	}
+	all := noLimits()
+	if earlier := m.limits.Load(); earlier != nil {
+		all = *earlier
+	}
+	var active *[Kinds]limits
+	for kind := range Kinds {
+		if all[kind] = all[kind].changed(kind, before, after); all[kind].Len() > 0 {
+			active = &all
+		}
+	}
+	m.limits.Store(active)
+	for kind := range Kinds {
+		if all[kind].Len() == 0 {
+			m.ledgers[kind].clear()
+		}
+	}
+}
+
+// Active reports whether any user or client has a quota. A nil manager has none.
+func (m *Manager) Active() bool { return m != nil && m.limits.Load() != nil }
+
+// Account returns the account that a client is charged to.
+func (m *Manager) Account(kind Kind, c Client) Account {
+	all := m.limits.Load()
+	if all == nil {
+		return Account{}
+	}
+	limit, owner := all[kind].find(c)
+	if limit <= 0 {
+		return Account{}
+	}
+	return Account{ledger: &m.ledgers[kind], owner: owner.shortened(), limit: limit}
+}

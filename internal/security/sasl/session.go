@@ -1,0 +1,241 @@
+package sasl
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// Offer is a mechanism that a listener offers.
+type Offer struct {
+	Name        string
+	Mechanism   Mechanism
+	MaxLifetime time.Duration // of a session (connections.max.reauth.ms); 0 or less for no limit
+}
+
+// Action says what the server does with a frame.
+type Action uint8
+
+// The actions.
+const (
+	Close    Action = iota // close the connection at once
+	Refuse                 // the login has failed: wait, send the answer, and close the connection
+	Continue               // send the answer; the login is not complete
+	Accept                 // send the answer; the client has logged in
+	Handle                 // pass the frame to the request handler
+)
+
+// Verdict is a session's decision on one frame.
+type Verdict struct {
+	Action Action
+	Answer []byte // a frame without its size; nil for none
+	Err    error  // the reason for Close and Refuse
+	// Announced is a refusal that the answer of Continue announces. Many clients hang up on that answer.
+	Announced error
+}
+
+// ErrExpired is the reason to close a connection that sends a request after the end of its session.
+var ErrExpired = errors.New("the client did not log in again before its session ended (connections.max.reauth.ms, " +
+	"or the end of its token)")
+
+// Login describes a client's latest attempt to log in.
+type Login struct {
+	Mechanism string
+	User      string // proven only if the attempt was accepted
+	Token     bool   // the credential is a delegation token
+}
+
+type state uint8
+
+const (
+	wantVersionsOrHandshake state = iota
+	wantHandshake
+	wantMessage     // inside a SaslAuthenticate request
+	wantBareMessage // as a frame without a header, after SaslHandshake v0
+	established
+	ended
+)
+
+// minRenewalInterval limits how often a client may log in again on one connection.
+const minRenewalInterval = time.Second
+
+// Session holds the login state of one connection. It is not safe for concurrent use.
+type Session struct {
+	offers   []Offer
+	versions *protocol.Table
+	state    state
+
+	attempt  Login
+	offer    Offer // of the attempt
+	exchange Exchange
+
+	accepted *Login    // nil before the first login
+	expires  time.Time // zero for never
+	renewed  time.Time // when the client last began to log in again
+}
+
+// NewSession returns the session of a new connection.
+func NewSession(offers []Offer, versions *protocol.Table) *Session {
+	return &Session{offers: offers, versions: versions}
+}
+
+// Login returns the latest attempt.
+func (s *Session) Login() Login { return s.attempt }
+
+// Receive decides on the next frame, which comes without its size. It does not keep the frame.
+func (s *Session) Receive(frame []byte, now time.Time) (v Verdict) {
+	switch s.state {
+	case wantVersionsOrHandshake, wantHandshake:
+		v = s.negotiate(frame)
+	case wantMessage, wantBareMessage:
+		v = s.authenticate(frame, now)
+	case established:
+		v = s.admit(frame, now)
+	case ended:
+		v = Verdict{Action: Close, Err: errors.New("the session has ended")}
+	}
+	if v.Err != nil {
+		s.state = ended
+	}
+	return v
+}
+
+// admit decides on a frame after the login. A client may log in again even after the end of its session. A handshake
+// that is not needed, or comes too soon, goes to the handler, which answers ILLEGAL_SASL_STATE.
+func (s *Session) admit(frame []byte, now time.Time) Verdict {
+	if s.expires.IsZero() {
+		return Verdict{Action: Handle}
+	}
+	handshake := len(frame) >= 2 && kmsg.Key(binary.BigEndian.Uint16(frame)) == kmsg.SASLHandshake
+	switch {
+	case handshake && now.Sub(s.renewed) >= minRenewalInterval:
+		s.renewed = now
+		return s.negotiate(frame)
+	case now.After(s.expires):
+		return Verdict{Action: Close, Err: ErrExpired}
+	}
+	return Verdict{Action: Handle}
+}
+
+// negotiate takes the requests before a mechanism is chosen: one successful ApiVersions at most, then SaslHandshake.
+func (s *Session) negotiate(frame []byte) Verdict {
+	r, err := parseRequest(frame)
+	switch {
+	case err != nil:
+		return Verdict{Action: Close, Err: err}
+	case r.is(kmsg.SASLHandshake):
+		return s.handshake(r)
+	case !r.is(kmsg.ApiVersions) || s.state == wantHandshake:
+		return Verdict{Action: Close, Err: fmt.Errorf("%s request before a login", kmsg.NameForKey(r.Key))}
+	case !s.versions.Accepts(r.Key, r.Version):
+		return Verdict{Action: Handle} // the answer names the versions in which the client can ask again
+	}
+	q, err := decode[*kmsg.ApiVersionsRequest](r, s.versions)
+	if err != nil {
+		return Verdict{Action: Close, Err: err}
+	}
+	if q.Version < 3 || protocol.ValidSoftware(q.ClientSoftwareName) && protocol.ValidSoftware(q.ClientSoftwareVersion) {
+		s.state = wantHandshake
+	}
+	return Verdict{Action: Handle}
+}
+
+func (s *Session) handshake(r request) Verdict {
+	q, err := decode[*kmsg.SASLHandshakeRequest](r, s.versions)
+	if err != nil {
+		return Verdict{Action: Close, Err: err}
+	}
+	s.attempt = Login{Mechanism: q.Mechanism}
+	response := kmsg.NewPtrSASLHandshakeResponse()
+	for _, o := range s.offers {
+		response.SupportedMechanisms = append(response.SupportedMechanisms, o.Name)
+	}
+	i := slices.Index(response.SupportedMechanisms, q.Mechanism)
+	if i < 0 {
+		response.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		v := Verdict{Action: Refuse, Err: fmt.Errorf("the listener offers only %v", response.SupportedMechanisms)}
+		if s.accepted == nil { // Kafka: a client that logs in again gets no answer
+			v.Answer = r.answer(response)
+		}
+		return v
+	}
+	s.offer, s.exchange, s.state = s.offers[i], s.offers[i].Mechanism.Start(), wantMessage
+	if r.Version == 0 {
+		s.state = wantBareMessage
+	}
+	return Verdict{Action: Continue, Answer: r.answer(response)}
+}
+
+// authenticate takes a message of the mechanism out of its frame, and puts the answer into one.
+func (s *Session) authenticate(frame []byte, now time.Time) Verdict {
+	if s.accepted != nil && s.accepted.Mechanism != s.attempt.Mechanism {
+		return Verdict{Action: Refuse, Err: fmt.Errorf("the connection's first login used %s", s.accepted.Mechanism)}
+	}
+	if s.state == wantBareMessage {
+		return s.step(frame, now)
+	}
+	r, err := parseRequest(frame)
+	if err != nil {
+		return Verdict{Action: Close, Err: err}
+	}
+	if !r.is(kmsg.SASLAuthenticate) {
+		return Verdict{Action: Refuse, Answer: r.illegalState(s.versions),
+			Err: fmt.Errorf("%s request during the login", kmsg.NameForKey(r.Key))}
+	}
+	q, err := decode[*kmsg.SASLAuthenticateRequest](r, s.versions)
+	if err != nil {
+		return Verdict{Action: Close, Err: err}
+	}
+	v := s.step(q.SASLAuthBytes, now)
+	response := &kmsg.SASLAuthenticateResponse{ErrorMessage: new(""), SASLAuthBytes: v.Answer}
+	switch {
+	case v.Action == Refuse:
+		response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(s.textOf(v.Err))
+	case v.Action == Accept && s.expires.After(now):
+		response.SessionLifetimeMillis = s.expires.Sub(now).Milliseconds()
+	}
+	v.Answer = r.answer(response)
+	return v
+}
+
+// step passes a message to the mechanism, and begins the session if the mechanism is satisfied.
+func (s *Session) step(message []byte, now time.Time) Verdict {
+	step, err := s.exchange.Step(message, now)
+	s.attempt.User, s.attempt.Token = cmp.Or(step.User, s.attempt.User), step.Token
+	switch {
+	case err != nil:
+		return Verdict{Action: Refuse, Err: err}
+	case !step.Done:
+		return Verdict{Action: Continue, Answer: step.Answer, Announced: step.Refused}
+	case step.User == "":
+		return Verdict{Action: Refuse, Err: errors.New("the credential names no user")}
+	case s.accepted != nil && s.accepted.User != step.User:
+		return Verdict{Action: Refuse, Err: &Refusal{Text: fmt.Sprintf(
+			"Cannot change principals during re-authentication from User.%s: User.%s", s.accepted.User, step.User)}}
+	}
+	s.state, s.exchange, s.accepted, s.expires = established, nil, new(s.attempt), step.Expires
+	if limit := s.offer.MaxLifetime; limit > 0 && (s.expires.IsZero() || s.expires.Sub(now) > limit) {
+		s.expires = now.Add(limit)
+	}
+	return Verdict{Action: Accept, Answer: step.Answer}
+}
+
+// textOf returns as much of a failure as the client may know.
+func (s *Session) textOf(err error) string {
+	if refusal, ok := errors.AsType[*Refusal](err); ok {
+		return refusal.Text
+	}
+	during := "authentication"
+	if s.accepted != nil {
+		during = "re-authentication"
+	}
+	return "Authentication failed during " + during + " due to invalid credentials with SASL mechanism " + s.offer.Name
+}

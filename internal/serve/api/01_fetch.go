@@ -1,0 +1,368 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/commitlog"
+)
+
+// Fetch (1).
+//
+// v1: throttle time. v2: magic 1. v3: max bytes. v4: magic 2, isolation level (KIP-98). v5: log start offset.
+// v7: sessions (KIP-227). v9: leader epoch (KIP-320). v10: zstd. v11: rack, preferred replica (KIP-392).
+// v12: flexible, last fetched epoch (KIP-595). v13: topic ids (KIP-516). v15: replica state (KIP-903).
+// v16: current leader (KIP-951). v17: directory id (KIP-853). v18: high watermark of the replica (KIP-1166).
+// Kafka 4 serves from v4 on; v0 to v3 are converted to the old message formats here.
+
+// The Fetch versions that changed the rules.
+const (
+	boundedFetch = 3  // the first batch is sent whole, even if it exceeds the limits
+	batchFetch   = 4  // record batches (magic 2)
+	storageFetch = 6  // KAFKA_STORAGE_ERROR
+	sessionFetch = 7  // sessions
+	zstdFetch    = 10 // the client knows zstd
+	nearestFetch = 11 // consumers may read from a follower
+	idFetch      = 13 // topics by id, errors of the whole request without partitions
+	leaderFetch  = 16 // errors about a stale leader name the current one
+)
+
+// wanted is one partition of a fetch.
+type wanted struct {
+	topic     string
+	topicID   metadata.UUID
+	in        protocol.FetchPartition
+	partition *replica.Partition
+	err       error             // why there is no partition
+	unread    bool              // not to be read: the metadata has no such partition, or the caller may not read it
+	truncated bool              // the first batch exceeds the limit of a client before v3
+	cached    *sessionPartition // what the session remembers of it; nil: no session
+	sizeBytes int               // of records in the answer
+	sentMark  int64             // the high watermark that the session sent last
+	readable  int64             // bytes, as of the last look of the parked fetch
+}
+
+// fetching is the state of one fetch request.
+type fetching struct {
+	c       *call
+	request protocol.FetchRequest
+	session sessionContext
+	wanted  []wanted
+	slices  []commitlog.Slice
+	waited  bool
+	// readable is the sum over wanted.
+	readable int64
+	// converted is the size of the records that the response holds in memory, for a client before v4.
+	converted int64
+	// eager ends the wait when a high watermark moves, because the consumers of a follower can read only up to it.
+	eager bool
+	// endpoints holds the addresses of the leaders that the response names.
+	endpoints []protocol.NodeEndpoint
+}
+
+func (a *API) fetch(c *call) {
+	f := &fetching{c: c}
+	if err := f.request.Parse(c.version(), c.request.Body, c.request.Conn.Names()); err != nil {
+		a.malformed(c, err)
+		return
+	}
+	c.request.ReleaseBody()
+	if c.replicates = f.request.ReplicaID >= 0 && a.allowed(c, auth.ClusterAction, auth.Cluster); c.replicates {
+		c.exempt()
+	}
+	if a.sessions.enter(f) {
+		a.startFetch(f)
+	}
+}
+
+// startFetch reads the available records, and answers or waits.
+func (a *API) startFetch(f *fetching) {
+	if n := a.sessions.begin(f); n != none {
+		response := cmp.Or(f.throttled(nil), &protocol.FetchResponse{ErrorCode: n})
+		response.ThrottleMs = f.c.meter.throttleMs()
+		f.c.reply(protocol.Response{Body: response.Encode(f.c.version())})
+		a.nextFetch(f)
+		return
+	}
+	if !a.findPartitions(f) {
+		a.answerFetch(f, a.unreadAnswers(f))
+		return
+	}
+	if f.request.IsolationLevel < 0 || f.request.IsolationLevel > int8(commitlog.ReadCommitted) {
+		a.refuseFetch(f, kerr.UnknownServerError.Code)
+		return
+	}
+	limit := min(f.request.MaxBytes, a.Node().Broker().FetchMaxBytes, f.c.burst())
+	f.request.MaxBytes, f.request.MinBytes = limit, min(f.request.MinBytes, limit)
+	response, bytes, immediate := a.readAll(f)
+	wait := time.Duration(f.request.MaxWaitMs) * time.Millisecond
+	if immediate || wait <= 0 || bytes >= int(f.request.MinBytes) {
+		a.answerFetch(f, response)
+		return
+	}
+	f.releaseSlices()
+	if f.c.version() < batchFetch {
+		f.c.request.Reserve(0)
+	}
+	a.parkFetch(f, wait)
+}
+
+// findPartitions looks up the requested partitions and moves the unreadable ones to the end, where Kafka lists them. It
+// reports whether any partition can be read.
+func (a *API) findPartitions(f *fetching) bool {
+	follower := f.request.ReplicaID >= 0
+	var unknownIDs, unread []wanted
+	read := f.wanted[:0]
+	for i := range f.wanted {
+		w := f.wanted[i]
+		if follower && !f.c.replicates {
+			w.found(nil, kerr.TopicAuthorizationFailed)
+		} else {
+			w.found(a.fetchedPartition(f.c, &w))
+		}
+		switch {
+		case !w.unread:
+			read = append(read, w)
+		case !follower && errors.Is(w.err, replica.ErrUnknownTopicID):
+			unknownIDs = append(unknownIDs, w)
+		default:
+			unread = append(unread, w)
+		}
+	}
+	f.wanted = append(append(read, unknownIDs...), unread...)
+	return len(read) > 0
+}
+
+// fetchedPartition looks up a partition that the caller may read. A session resolves a topic id once and uses
+// the name from then on.
+func (a *API) fetchedPartition(c *call, w *wanted) (*replica.Partition, error) {
+	switch {
+	case c.version() < idFetch:
+		return a.allowedByName(c, auth.Read, w.topic, w.in.Index)
+	case w.cached == nil || w.cached.name == "":
+		return a.allowedByID(c, auth.Read, w.topicID, w.in.Index)
+	}
+	p, err := a.allowedByName(c, auth.Read, w.cached.name, w.in.Index)
+	if err == nil && p.TopicID != w.topicID {
+		return nil, kerr.InconsistentTopicID
+	}
+	return p, err
+}
+
+// found records the result of the look-up of a partition.
+func (w *wanted) found(p *replica.Partition, err error) {
+	w.partition, w.err = p, err
+	w.unread = err != nil && !errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, kerr.InconsistentTopicID)
+	if err == nil && w.cached != nil {
+		w.cached.name = p.Topic
+	}
+}
+
+// readAll reads every partition within the limits of the request. immediate says that the answer must not wait: a
+// partition failed, diverges, or should be read from another replica.
+func (a *API) readAll(f *fetching) (response []protocol.FetchPartitionResponse, bytes int, immediate bool) {
+	left := int(f.request.MaxBytes)
+	minOne := f.c.version() >= boundedFetch
+	f.endpoints, f.converted = nil, 0
+	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
+	for i := range f.wanted {
+		w := &f.wanted[i]
+		if w.unread {
+			response[i] = a.unreadAnswer(f, w)
+			continue
+		}
+		answer, err := a.readPartition(f, w, left, minOne)
+		if err != nil {
+			answer = a.failedAnswer(f, w, err)
+		}
+		immediate = immediate || err != nil || answer.DivergingEpoch != nil || answer.PreferredReadReplica >= 0
+		if w.sizeBytes > 0 {
+			minOne = false
+			bytes += w.sizeBytes
+		}
+		left = max(0, left-w.sizeBytes)
+		response[i] = answer
+	}
+	return response, bytes, immediate
+}
+
+// failedAnswer returns the answer for a partition that could not be read. KAFKA_STORAGE_ERROR came with v6.
+func (a *API) failedAnswer(f *fetching, w *wanted, err error) protocol.FetchPartitionResponse {
+	n := a.failed(f.c, err)
+	if n == kerr.KafkaStorageError.Code && f.c.version() < storageFetch {
+		n = kerr.NotLeaderForPartition.Code
+	}
+	out := protocol.FetchError(w.in.Index, n)
+	if f.c.version() >= leaderFetch && (n == kerr.NotLeaderForPartition.Code || n == kerr.FencedLeaderEpoch.Code) {
+		out.CurrentLeader = a.currentLeader(w.topic, w.topicID, w.in.Index)
+		f.endpoints = a.addEndpoint(f.c, f.endpoints, out.CurrentLeader.LeaderID)
+	}
+	return out
+}
+
+// unreadAnswer is the answer for a partition that is not read. Its list of aborted transactions is empty, whereas other
+// errors have null.
+func (a *API) unreadAnswer(f *fetching, w *wanted) protocol.FetchPartitionResponse {
+	out := protocol.FetchError(w.in.Index, a.failed(f.c, w.err))
+	out.AbortedTransactions = []protocol.AbortedTransaction{}
+	return out
+}
+
+func (a *API) unreadAnswers(f *fetching) []protocol.FetchPartitionResponse {
+	out := make([]protocol.FetchPartitionResponse, len(f.wanted))
+	for i := range f.wanted {
+		out[i] = a.unreadAnswer(f, &f.wanted[i])
+	}
+	return out
+}
+
+// refuseFetch refuses the whole request. Before v13, it repeats the error for every partition.
+func (a *API) refuseFetch(f *fetching, errorCode int16) {
+	response := &protocol.FetchResponse{ErrorCode: errorCode, SessionID: f.request.SessionID, ThrottleMs: f.c.chargeTime()}
+	if f.c.version() < idFetch {
+		for _, t := range f.request.Topics {
+			out := protocol.FetchTopicResponse{Name: t.Name}
+			for _, p := range t.Partitions {
+				one := protocol.FetchError(p.Index, errorCode)
+				one.AbortedTransactions = []protocol.AbortedTransaction{}
+				out.Partitions = append(out.Partitions, one)
+			}
+			response.Topics = append(response.Topics, out)
+		}
+	}
+	f.c.reply(protocol.Response{Body: response.Encode(f.c.version())})
+	a.nextFetch(f)
+}
+
+func (f *fetching) readRequest(w *wanted) replica.ReadRequest {
+	return replica.ReadRequest{Offset: w.in.FetchOffset, LeaderEpoch: w.in.CurrentLeaderEpoch,
+		LastFetchedEpoch: w.in.LastFetchedEpoch, MaxBytes: int(w.in.MaxBytes),
+		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
+		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
+		LogStartOffset: w.in.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}
+}
+
+func (a *API) readPartition(f *fetching, w *wanted, left int, minOne bool) (protocol.FetchPartitionResponse, error) {
+	w.sizeBytes = 0
+	if w.err != nil {
+		return protocol.FetchPartitionResponse{}, w.err
+	}
+	limit := min(int(w.in.MaxBytes), left)
+	r := f.readRequest(w)
+	r.MaxBytes, r.MinOneBatch = max(0, limit), minOne || limit < 0
+	result, err := w.partition.Read(r)
+	if err != nil {
+		return protocol.FetchPartitionResponse{}, err
+	}
+	if result.Slice.SizeBytes > 0 { // an empty one holds no segment
+		f.slices = append(f.slices, result.Slice)
+	}
+	if limit < 0 && result.Slice.SizeBytes > 0 {
+		return protocol.FetchPartitionResponse{}, kerr.UnknownServerError // records are available, but the limit is negative
+	}
+	answer := protocol.FetchPartitionResponse{Index: w.in.Index, HighWatermark: result.HighWatermark,
+		LastStableOffset: result.LastStableOffset, LogStartOffset: result.LogStartOffset, PreferredReadReplica: -1}
+	if result.Nearer != nil {
+		answer.PreferredReadReplica = *result.Nearer
+		return answer, nil
+	}
+	if result.Diverging != nil {
+		answer.DivergingEpoch = &protocol.EpochEnd{Epoch: result.Diverging.Epoch,
+			EndOffset: result.Diverging.EndOffset}
+		return answer, nil
+	}
+	if err := a.fillRecords(f, &answer, w, result.Slice); err != nil {
+		return protocol.FetchPartitionResponse{}, err
+	}
+	if f.request.IsolationLevel == int8(commitlog.ReadCommitted) {
+		answer.AbortedTransactions = abortedList(result.Slice)
+	}
+	return answer, nil
+}
+
+// fillRecords puts the bytes read into the answer, as they are on disk, or converted for clients before v4. Those
+// get no records while the memory budget has no room for them, and ask again.
+func (a *API) fillRecords(f *fetching, answer *protocol.FetchPartitionResponse, w *wanted, s commitlog.Slice) error {
+	switch version := f.c.version(); {
+	case s.SizeBytes == 0 || (s.FirstBatchCut && version >= boundedFetch):
+		return nil
+	case version < batchFetch:
+		if !f.c.request.Reserve(f.converted + int64(s.SizeBytes)) {
+			return nil
+		}
+		w.truncated = s.FirstBatchCut
+		old, err := a.downConvert(s, w.in.FetchOffset, version)
+		if err != nil {
+			return err
+		}
+		answer.Records, w.sizeBytes = protocol.BytesPart(old), len(old)
+		f.converted += int64(len(old))
+	default:
+		answer.Records, w.sizeBytes = protocol.FilePart(s.File, s.Pos, int64(s.SizeBytes)), s.SizeBytes
+	}
+	return nil
+}
+
+func abortedList(s commitlog.Slice) []protocol.AbortedTransaction {
+	out := make([]protocol.AbortedTransaction, 0, len(s.AbortedTxns))
+	for _, t := range s.AbortedTxns {
+		out = append(out, protocol.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+	}
+	return out
+}
+
+// parkFetch waits until enough can be read, something goes wrong, or the time is over, and reads again then.
+func (a *API) parkFetch(f *fetching, wait time.Duration) {
+	partitions := make([]*replica.Partition, 0, len(f.wanted))
+	for i := range f.wanted {
+		if !f.wanted[i].unread {
+			partitions = append(partitions, f.wanted[i].partition)
+		}
+	}
+	f.waited, f.eager = true, f.c.replicates && f.session.incremental && a.Replicas.RackAware()
+	f.c.waits(a.Clock())
+	a.Replicas.ParkWith(f.c.ctx, f.c.request.Resume, partitions, wait, f.ready, func(bool) {
+		f.c.woken(a.Clock())
+		response, _, _ := a.readAll(f)
+		a.answerFetch(f, response)
+	})
+}
+
+// ready reports whether a parked fetch has enough to read, after a look at one partition. Parked partitions have the
+// same index in wanted, where the unread ones come last.
+func (f *fetching) ready(i int) bool {
+	w := &f.wanted[i]
+	n, err := w.partition.Readable(f.readRequest(w), f.request.MinBytes > 1)
+	if err != nil || f.eager && w.partition.HighWatermark() != w.sentMark {
+		return true
+	}
+	f.readable += n - w.readable
+	w.readable = n
+	return f.readable >= int64(f.request.MinBytes)
+}
+
+// answerFetch sends what was read; the file ranges are held until the last byte was written.
+func (a *API) answerFetch(f *fetching, read []protocol.FetchPartitionResponse) {
+	response := f.throttled(read)
+	if response == nil {
+		a.countFetch(f, read)
+		response = f.session.respond(f, read)
+	}
+	response.NodeEndpoints, response.ThrottleMs = f.endpoints, f.c.meter.throttleMs()
+	f.c.reply(protocol.Response{Body: response.Encode(f.c.version()), Release: f.releaseSlices})
+	a.nextFetch(f)
+}
+
+func (f *fetching) releaseSlices() {
+	for i := range f.slices {
+		f.slices[i].Release()
+	}
+	f.slices = f.slices[:0]
+}

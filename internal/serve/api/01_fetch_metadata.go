@@ -1,0 +1,69 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/storage/layout"
+)
+
+// Fetch (1) on a controller's listener: brokers copy the metadata log (KIP-595).
+
+var metadataTopicID = [16]byte{15: 1}
+
+func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
+	response := answerTo[*kmsg.FetchResponse](request)
+	err := a.admitBroker(c, request.ClusterID)
+	if t := request.Topics; err == nil && (len(t) != 1 || t[0].TopicID != metadataTopicID ||
+		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0) {
+		err = kerr.InvalidRequest
+	}
+	if err != nil {
+		response.ErrorCode = a.failed(c, err)
+		return response
+	}
+	got, err := a.readMetadataLog(c, request)
+	if err != nil && !isA[*kerr.Error](err) { // without the epoch, which a broker would keep
+		a.failed(c, err)
+		response.ErrorCode = kerr.BrokerNotAvailable.Code
+		return response
+	}
+	out := kmsg.NewFetchResponseTopicPartition()
+	out.ErrorCode, out.HighWatermark, out.LogStartOffset = a.failed(c, err), got.HighWatermark, got.StartOffset
+	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = a.NodeID, a.Leader.LeaderEpoch()
+	out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+	if out.RecordBatches = got.Batches; got.Batches == nil {
+		out.RecordBatches = []byte{}
+	}
+	if id := got.Snapshot; id != nil {
+		out.SnapshotID.EndOffset, out.SnapshotID.Epoch = id.EndOffset, id.Epoch
+	}
+	if end := got.Diverging; end != nil {
+		out.DivergingEpoch.EndOffset, out.DivergingEpoch.Epoch = end.EndOffset, end.Epoch
+	}
+	response.Topics = []kmsg.FetchResponseTopic{
+		{Topic: layout.MetadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{out}}}
+	if e := a.controllerEndpoint(c); request.Version >= 17 {
+		response.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
+	}
+	return response
+}
+
+func (a *API) readMetadataLog(c *call, request *kmsg.FetchRequest) (quorum.Fetched, error) {
+	p := request.Topics[0].Partitions[0]
+	f := quorum.Fetch{ReplicaID: request.ReplicaID, DirectoryID: p.ReplicaDirectoryID, LeaderEpoch: p.CurrentLeaderEpoch,
+		Offset: p.FetchOffset, LastEpoch: p.LastFetchedEpoch, HighWatermark: p.HighWatermark, MaxBytes: request.MaxBytes,
+		MaxWait: time.Duration(request.MaxWaitMillis) * time.Millisecond}
+	if request.Version >= 15 {
+		f.ReplicaID = request.ReplicaState.ID
+	}
+	if f.MaxWait < 0 || f.Offset < 0 || f.LastEpoch < 0 || f.LastEpoch > f.LeaderEpoch {
+		return quorum.Fetched{HighWatermark: -1}, kerr.InvalidRequest
+	}
+	c.waits(a.Clock())
+	defer func() { c.woken(a.Clock()) }()
+	return a.Leader.Fetch(c.ctx, f)
+}

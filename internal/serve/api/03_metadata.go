@@ -1,0 +1,240 @@
+package api
+
+import (
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+)
+
+// Metadata (3).
+//
+// v1: controller id, null = all topics. v2: cluster id. v4: auto creation is the client's choice. v5: offline
+// replicas. v7: leader epochs. v8: authorized operations (KIP-430). v9: flexible. v10: topic ids (KIP-516).
+// v11: cluster operations are DescribeCluster's. v12: topics by id. v13: top-level error (KIP-1102).
+
+// notAsked is the bit field of authorized operations that were not asked for.
+const notAsked = math.MinInt32
+
+func (a *API) metadata(c *call) {
+	decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	request := decoded.(*kmsg.MetadataRequest)
+	if a.createsMissing(request) {
+		a.createMissing(c, request)
+	}
+	a.answerQuery(c, func() kmsg.Response {
+		if !a.becomeBuilder(c) {
+			return nil
+		}
+		return a.buildMetadata(c, request)
+	})
+}
+
+func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Response {
+	response := answerTo[*kmsg.MetadataResponse](request)
+	image := a.Metadata.Image()
+	a.fillBrokers(c, image, response)
+	response.AuthorizedOperations = notAsked
+	if request.IncludeClusterAuthorizedOperations {
+		response.AuthorizedOperations = a.operations(c, auth.Cluster)
+	}
+	if request.Topics == nil || request.Version == 0 && len(request.Topics) == 0 {
+		for topic := range image.Topics() {
+			if a.permits(c, auth.Describe, auth.Topic(topic.Name)) {
+				response.Topics = append(response.Topics, a.describeTopic(c, request, image, topic))
+			}
+		}
+		return response
+	}
+	if err := checkMetadataTopics(request); err != nil {
+		return a.refuseMetadata(c, request, err)
+	}
+	a.addAskedTopics(c, request, image, response)
+	return response
+}
+
+// addAskedTopics answers once for each requested topic. If any topic is requested by id, names are ignored. Unknown ids
+// come first, then existing topics, then missing topics.
+func (a *API) addAskedTopics(c *call, request *kmsg.MetadataRequest, image *metadata.Image,
+	response *kmsg.MetadataResponse) {
+	byID := slices.ContainsFunc(request.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} })
+	var missing []kmsg.MetadataResponseTopic
+	var found []*metadata.Topic
+	seen := map[topicKey]bool{}
+	for _, t := range request.Topics {
+		if byID && t.TopicID == [16]byte{} {
+			continue
+		}
+		key := topicKey{id: t.TopicID}
+		var topic *metadata.Topic
+		if byID {
+			topic = image.TopicByID(t.TopicID)
+		} else {
+			key.name = *t.Topic
+			topic = image.Topic(key.name)
+		}
+		if seen[key] {
+			continue
+		}
+		seen[key] = true
+		switch {
+		case topic != nil && a.allowedTopic(c, auth.Describe, topic.Name):
+			found = append(found, topic)
+		case byID && topic == nil:
+			response.Topics = append(response.Topics, a.missingTopic(c, nil, t.TopicID, kerr.UnknownTopicID))
+		case byID:
+			missing = append(missing, a.missingTopic(c, nil, t.TopicID, kerr.TopicAuthorizationFailed))
+		default:
+			missing = append(missing, a.unknownName(c, request, key.name))
+		}
+	}
+	for _, topic := range found {
+		response.Topics = append(response.Topics, a.describeTopic(c, request, image, topic))
+	}
+	response.Topics = append(response.Topics, missing...)
+}
+
+// topicKey is how a request names a topic.
+type topicKey struct {
+	name string
+	id   metadata.UUID
+}
+
+// checkMetadataTopics checks that before v12 every topic has a name and no id. Later, a null name is an internal error
+// in Kafka unless the request uses ids.
+func checkMetadataTopics(request *kmsg.MetadataRequest) error {
+	byID, nameless := false, false
+	for _, t := range request.Topics {
+		byID = byID || t.TopicID != [16]byte{}
+		nameless = nameless || t.Topic == nil
+	}
+	switch {
+	case request.Version < 12 && (byID || nameless):
+		return kerr.InvalidRequest
+	case nameless && !byID:
+		return kerr.UnknownServerError
+	}
+	return nil
+}
+
+// refuseMetadata sets the error on every topic and, from v13 on, at the top level.
+func (a *API) refuseMetadata(c *call, request *kmsg.MetadataRequest, err error) kmsg.Response {
+	response := answerTo[*kmsg.MetadataResponse](request)
+	response.AuthorizedOperations = notAsked
+	response.ControllerID = -1
+	response.ErrorCode = a.failed(c, err)
+	for _, t := range request.Topics {
+		out := kmsg.NewMetadataResponseTopic()
+		out.Topic, out.TopicID, out.ErrorCode = t.Topic, t.TopicID, code(err)
+		if out.Topic == nil {
+			out.Topic = kmsg.StringPtr("")
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	return response
+}
+
+// fillBrokers lists the brokers that clients can reach on the listener they asked on. A client that wants the
+// controller may ask any broker: requests are forwarded.
+func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.MetadataResponse) {
+	var live []int32
+	for b := range image.Brokers() {
+		endpoint, ok := b.Endpoint(c.caller.Listener)
+		if b.Fenced || !ok {
+			continue
+		}
+		out := kmsg.NewMetadataResponseBroker()
+		out.NodeID, out.Host, out.Port, out.Rack = b.ID, endpoint.Host, int32(endpoint.Port), b.Rack
+		response.Brokers = append(response.Brokers, out)
+		live = append(live, b.ID)
+	}
+	response.ControllerID = a.anyController(live)
+	cluster := a.ClusterID
+	response.ClusterID = &cluster
+}
+
+// unknownName answers for a topic that does not exist or that the caller may not describe.
+func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) kmsg.MetadataResponseTopic {
+	if !a.allowedTopic(c, auth.Describe, name) {
+		return a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+	}
+	if a.createsMissing(request) && !a.mayCreate(c, name) {
+		out := a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+		out.IsInternal = isInternal(name)
+		return out
+	}
+	reason := kerr.InvalidTopicException
+	if config.CheckTopicName(name) == nil {
+		reason = kerr.UnknownTopicOrPartition
+	}
+	out := a.missingTopic(c, &name, metadata.ZeroUUID, reason)
+	out.IsInternal = isInternal(name)
+	if request.IncludeTopicAuthorizedOperations {
+		out.AuthorizedOperations = a.operations(c, auth.Topic(name))
+	}
+	return out
+}
+
+func (a *API) missingTopic(c *call, name *string, id metadata.UUID, reason error) kmsg.MetadataResponseTopic {
+	out := kmsg.NewMetadataResponseTopic()
+	out.Topic, out.TopicID, out.ErrorCode = name, id, a.failed(c, reason)
+	out.AuthorizedOperations = notAsked
+	return out
+}
+
+func (a *API) describeTopic(c *call, request *kmsg.MetadataRequest, image *metadata.Image, topic *metadata.Topic,
+) kmsg.MetadataResponseTopic {
+	out := kmsg.NewMetadataResponseTopic()
+	name := topic.Name
+	out.Topic, out.TopicID, out.IsInternal = &name, topic.ID, isInternal(name)
+	out.AuthorizedOperations = notAsked
+	if request.IncludeTopicAuthorizedOperations {
+		out.AuthorizedOperations = a.operations(c, auth.Topic(name))
+	}
+	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, topic.NumPartitions())
+	for id, p := range topic.Partitions() {
+		out.Partitions = append(out.Partitions, a.describePartition(c, request.Version, image, id, p))
+	}
+	return out
+}
+
+func (a *API) describePartition(c *call, version int16, image *metadata.Image, id int32, p *metadata.Partition,
+) kmsg.MetadataResponseTopicPartition {
+	out := kmsg.NewMetadataResponseTopicPartition()
+	out.Partition, out.Leader, out.LeaderEpoch = id, p.Leader, p.LeaderEpoch
+	out.Replicas, out.ISR = p.Replicas, p.ISR
+	for _, replica := range p.Replicas {
+		if b := image.Broker(replica); b == nil || b.Fenced || a.inCluster() && !canServe(c, b, p) {
+			out.OfflineReplicas = append(out.OfflineReplicas, replica)
+		}
+	}
+	leader := image.Broker(p.Leader)
+	if leader == nil {
+		out.Leader, out.ErrorCode = -1, kerr.LeaderNotAvailable.Code
+		return out
+	}
+	if _, reachable := leader.Endpoint(c.caller.Listener); !reachable {
+		out.Leader, out.ErrorCode = -1, kerr.ListenerNotFound.Code
+		if version < 6 {
+			out.ErrorCode = kerr.LeaderNotAvailable.Code
+		}
+	}
+	return out
+}
+
+// canServe reports whether a broker has the caller's listener, and its replica is in an online log directory.
+func canServe(c *call, b *metadata.Broker, p *metadata.Partition) bool {
+	_, reachable := b.Endpoint(c.caller.Listener)
+	dir, _ := p.Directory(b.ID)
+	return reachable && b.HasLogDir(dir)
+}

@@ -1,0 +1,26 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// ApiVersions (18).
+//
+// v1: throttle time. v3: flexible, client software name and version (KIP-511), features (KIP-584). v4: features
+// with minimum 0. A version that is not known is answered by the server, in the form of v0.
+
+func (a *API) apiVersions(c *call, request *kmsg.ApiVersionsRequest) kmsg.Response {
+	response := a.table.ApiVersions(request.Version, a.Features())
+	response.ApiKeys = a.limitToController(response.ApiKeys)
+	if request.Version < 3 {
+		return response
+	}
+	if !protocol.ValidSoftware(request.ClientSoftwareName) || !protocol.ValidSoftware(request.ClientSoftwareVersion) {
+		a.failed(c, kerr.InvalidRequest) // counts the error
+		return protocol.InvalidApiVersions(request.Version)
+	}
+	return response
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/security/auth"
+)
+
+// DeleteRecords (21).
+//
+// v0: KIP-107. v1: throttling. v2: flexible.
+
+// recordDeletion waits until the followers of a partition have moved their log start offsets too.
+type recordDeletion struct {
+	partition *replica.Partition
+	offset    int64
+	answer    *kmsg.DeleteRecordsResponseTopicPartition
+}
+
+func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.DeleteRecordsResponse](request)
+	var asked once[kmsg.DeleteRecordsRequestTopicPartition]
+	for _, t := range request.Topics {
+		for _, p := range t.Partitions {
+			asked.put(t.Topic, p.Partition, p)
+		}
+	}
+	var waiting []recordDeletion
+	for _, t := range asked.topics {
+		out := kmsg.NewDeleteRecordsResponseTopic()
+		out.Topic, out.Partitions = t.name, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.partitions))
+		for i, p := range t.partitions {
+			d, err := a.deleteUpTo(c, t.name, p.said)
+			d.answer = &out.Partitions[i]
+			d.answer.Partition, d.answer.LowWatermark, d.answer.ErrorCode = p.id, -1, a.failed(c, err)
+			if err == nil && !a.deletedEverywhere(c, d) {
+				waiting = append(waiting, d)
+			}
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	if len(waiting) == 0 {
+		done(response)
+		return
+	}
+	a.parkDeletions(c, waiting, time.Duration(request.TimeoutMillis)*time.Millisecond, func() { done(response) })
+}
+
+// deleteUpTo moves the log start offset of the leader.
+func (a *API) deleteUpTo(c *call, topic string, in kmsg.DeleteRecordsRequestTopicPartition) (recordDeletion, error) {
+	if !a.allowedTopic(c, auth.Delete, topic) {
+		return recordDeletion{}, kerr.TopicAuthorizationFailed
+	}
+	p, err := a.partitionByName(topic, in.Partition)
+	switch {
+	case err != nil:
+		return recordDeletion{}, err
+	case isInternal(topic):
+		return recordDeletion{}, kerr.InvalidTopicException
+	}
+	start, err := p.DeleteRecords(in.Offset)
+	if in.Offset != replica.HighWatermarkOffset {
+		start = in.Offset
+	}
+	return recordDeletion{partition: p, offset: start}, err
+}
+
+// deletedEverywhere updates the answer, and reports whether it is final.
+func (a *API) deletedEverywhere(c *call, d recordDeletion) bool {
+	low, err := d.partition.LowWatermark()
+	d.answer.LowWatermark, d.answer.ErrorCode = low, a.failed(c, err)
+	return err != nil || low >= d.offset
+}
+
+func (a *API) parkDeletions(c *call, waiting []recordDeletion, timeout time.Duration, done func()) {
+	partitions := make([]*replica.Partition, len(waiting))
+	for i, d := range waiting {
+		partitions[i] = d.partition
+	}
+	final := make([]bool, len(waiting))
+	ready := replica.All(len(waiting), func(i int) bool {
+		final[i] = a.deletedEverywhere(c, waiting[i])
+		return final[i]
+	})
+	c.waits(a.Clock())
+	a.Replicas.Park(c.ctx, partitions, timeout, ready, func(bool) {
+		c.woken(a.Clock())
+		for i, d := range waiting {
+			if !final[i] {
+				d.answer.ErrorCode = a.failed(c, kerr.RequestTimedOut)
+			}
+		}
+		done()
+	})
+}

@@ -1,0 +1,192 @@
+package api
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// AddPartitionsToTxn (24).
+//
+// v1: throttling. v2: PRODUCER_FENCED. v3: flexible. v4: from brokers only, several transactions at once, verification
+// (KIP-890). v5: TRANSACTION_ABORTABLE.
+
+// brokersOnly is the first version that only brokers send.
+const brokersOnly = 4
+
+// addition is one transaction of a request.
+type addition struct {
+	id         string
+	producer   txn.Producer
+	verifyOnly bool
+	topics     []topicOnce[int16] // as requested, without codes; may contain duplicates
+}
+
+func (one *addition) addTopic(name string, partitions []int32) {
+	t := topicOnce[int16]{name: name}
+	for _, p := range partitions {
+		t.partitions = append(t.partitions, partitionOnce[int16]{id: p})
+	}
+	one.topics = append(one.topics, t)
+}
+
+// same gives all partitions one code.
+func (one *addition) same(code int16) []topicOnce[int16] {
+	for _, t := range one.topics {
+		for i := range t.partitions {
+			t.partitions[i].said = code
+		}
+	}
+	return one.topics
+}
+
+// partitions lists the partitions, each once.
+func (one *addition) partitions() []checkpoint.TopicPartition {
+	var all []checkpoint.TopicPartition
+	seen := map[checkpoint.TopicPartition]bool{}
+	for _, t := range one.topics {
+		for _, p := range t.partitions {
+			if tp := (checkpoint.TopicPartition{Topic: t.name, Partition: p.id}); !seen[tp] {
+				seen[tp] = true
+				all = append(all, tp)
+			}
+		}
+	}
+	return all
+}
+
+func (a *API) addPartitionsToTxn(c *call, request *kmsg.AddPartitionsToTxnRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.AddPartitionsToTxnResponse](request)
+	if request.Version < brokersOnly {
+		one := addition{id: request.TransactionalID,
+			producer: txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}}
+		for _, t := range request.Topics {
+			one.addTopic(t.Topic, t.Partitions)
+		}
+		a.add(c, one, func(topics []topicOnce[int16]) {
+			response.Topics = addedTopics(topics)
+			done(response)
+		})
+		return
+	}
+	if !a.allowed(c, auth.ClusterAction, auth.Cluster) {
+		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
+		done(response)
+		return
+	}
+	a.addAll(c, request, response, done)
+}
+
+// addAll answers when every transaction of the request has its answer.
+func (a *API) addAll(c *call, request *kmsg.AddPartitionsToTxnRequest, response *kmsg.AddPartitionsToTxnResponse,
+	done func(kmsg.Response)) {
+	response.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(request.Transactions))
+	var left sync.WaitGroup
+	left.Add(len(request.Transactions))
+	for i, t := range request.Transactions {
+		one := addition{id: t.TransactionalID, producer: txn.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch},
+			verifyOnly: t.VerifyOnly}
+		for _, t := range t.Topics {
+			one.addTopic(t.Topic, t.Partitions)
+		}
+		a.add(c, one, func(topics []topicOnce[int16]) {
+			out := &response.Transactions[i]
+			*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
+			out.TransactionalID, out.Topics = one.id, addedTransactionTopics(topics)
+			left.Done()
+		})
+	}
+	go func() {
+		left.Wait()
+		done(response)
+	}()
+}
+
+// add adds the partitions of one transaction, or verifies that they are in it, and passes the error codes to done. If
+// all partitions have the same code, the result repeats the request; otherwise it has each partition once.
+func (a *API) add(c *call, one addition, done func([]topicOnce[int16])) {
+	if refused := a.refusedPartitions(c, one); refused != nil {
+		done(refused)
+		return
+	}
+	partitions := one.partitions()
+	if one.verifyOnly {
+		a.Transactions.Verify(one.id, one.producer, partitions, func(each []error, err error) {
+			if err != nil {
+				done(one.same(a.failed(c, err)))
+				return
+			}
+			var codes once[int16]
+			for i, tp := range partitions {
+				codes.put(tp.Topic, tp.Partition, a.failed(c, each[i]))
+			}
+			done(codes.topics)
+		})
+		return
+	}
+	version := int16(0)
+	if c.version() >= brokersOnly {
+		version = transactionsV2
+	}
+	a.Transactions.Add(one.id, one.producer, partitions, version, func(err error) {
+		done(one.same(a.fencedSince(c, 2, err)))
+	})
+}
+
+// transactionsV2 is the level of transaction.version from which each end of a transaction raises the epoch.
+const transactionsV2 = 2
+
+// refusedPartitions returns the error codes if the transactional id or any partition is unauthorized, or if a partition
+// does not exist. The whole transaction is then refused. Otherwise it returns nil.
+func (a *API) refusedPartitions(c *call, one addition) []topicOnce[int16] {
+	client := c.version() < brokersOnly
+	if client && !a.allowed(c, auth.Write, auth.TransactionalID(one.id)) {
+		return one.same(a.failed(c, kerr.TransactionalIDAuthorizationFailed))
+	}
+	var codes once[int16]
+	refused := false
+	image := a.Metadata.Image()
+	for _, tp := range one.partitions() {
+		topic, code := image.Topic(tp.Topic), kerr.OperationNotAttempted.Code
+		switch {
+		case client && (isInternal(tp.Topic) || !a.allowed(c, auth.Write, auth.Topic(tp.Topic))):
+			code, refused = a.failed(c, kerr.TopicAuthorizationFailed), true
+		case topic == nil || topic.Partition(tp.Partition) == nil:
+			code, refused = a.failed(c, kerr.UnknownTopicOrPartition), true
+		}
+		codes.put(tp.Topic, tp.Partition, code)
+	}
+	if !refused {
+		return nil
+	}
+	return codes.topics
+}
+
+func addedTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTopic {
+	out := make([]kmsg.AddPartitionsToTxnResponseTopic, len(topics))
+	for i, t := range topics {
+		out[i].Topic = t.name
+		for _, p := range t.partitions {
+			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
+				Partition: p.id, ErrorCode: p.said})
+		}
+	}
+	return out
+}
+
+func addedTransactionTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
+	out := make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(topics))
+	for i, t := range topics {
+		out[i].Topic = t.name
+		for _, p := range t.partitions {
+			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
+				Partition: p.id, ErrorCode: p.said})
+		}
+	}
+	return out
+}

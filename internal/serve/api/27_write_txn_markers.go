@@ -1,0 +1,156 @@
+package api
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+)
+
+// WriteTxnMarkers (27), from brokers and from the tool that aborts hanging transactions.
+//
+// v1: flexible; Kafka 4 does not know v0. v2: the version of the transaction (KIP-1228).
+
+func (a *API) writeTxnMarkers(c *call, request *kmsg.WriteTxnMarkersRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.WriteTxnMarkersResponse](request)
+	if !a.permits(c, auth.Alter, auth.Cluster) && !a.allowed(c, auth.ClusterAction, auth.Cluster) {
+		response.Markers = writtenMarkers(a.refusedMarkers(c, request.Markers, kerr.ClusterAuthorizationFailed))
+		done(response)
+		return
+	}
+	c.exempt()
+	markers, broken := possibleMarkers(request.Markers, a.Metadata.Image())
+	results := make([]markerResults, len(markers))
+	var left sync.WaitGroup
+	left.Add(len(markers))
+	for i, m := range markers {
+		partitions := markerPartitions(m)
+		marker := coordinator.Marker{Producer: txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch},
+			Commit: m.Committed, CoordinatorEpoch: m.CoordinatorEpoch, Version: int16(m.TransactionVersion)}
+		a.Markers.Write(marker, partitions, func(errs []error) {
+			codes := make([]int16, len(errs))
+			for j, err := range errs {
+				codes[j] = a.markerCode(c, err)
+			}
+			results[i] = markerResults{m.ProducerID, partitions, codes}
+			left.Done()
+		})
+	}
+	go func() {
+		left.Wait()
+		if broken {
+			results = a.refusedMarkers(c, request.Markers, kerr.UnknownServerError)
+		}
+		response.Markers = writtenMarkers(results)
+		done(response)
+	}()
+}
+
+// possibleMarkers returns the markers up to the first one that lacks a producer id or epoch. broken reports whether
+// there is such a marker.
+//
+// Kafka: MemoryRecordsBuilder refuses such a marker with an exception that ends the whole request, after the markers
+// before it were appended.
+func possibleMarkers(all []kmsg.WriteTxnMarkersRequestMarker, image *metadata.Image,
+) (markers []kmsg.WriteTxnMarkersRequestMarker, broken bool) {
+	for i, m := range all {
+		if m.ProducerID != txn.NoProducerID && m.ProducerEpoch != txn.NoProducerEpoch {
+			continue
+		}
+		for _, tp := range markerPartitions(m) {
+			topic := image.Topic(tp.Topic)
+			if tp.Topic != coordinator.OffsetsTopic && topic != nil && topic.Partition(tp.Partition) != nil {
+				return all[:i], true
+			}
+		}
+	}
+	return all, false
+}
+
+// refusedMarkers returns the results of a request that is refused as a whole.
+func (a *API) refusedMarkers(c *call, markers []kmsg.WriteTxnMarkersRequestMarker, err error) []markerResults {
+	results := make([]markerResults, len(markers))
+	for i, m := range markers {
+		partitions := markerPartitions(m)
+		results[i] = markerResults{m.ProducerID, partitions, sameCode(a.failed(c, err), len(partitions))}
+	}
+	return results
+}
+
+// markerCode returns the error code for a marker. The transaction coordinator does not understand a group coordinator's
+// errors, so they are reported as a partition that is not ready.
+func (a *API) markerCode(c *call, err error) int16 {
+	if errors.Is(err, coordinator.ErrLoading) || errors.Is(err, coordinator.ErrNotAvailable) ||
+		errors.Is(err, coordinator.ErrNotCoordinator) {
+		err = kerr.NotLeaderForPartition
+	}
+	return a.failed(c, err)
+}
+
+func markerPartitions(m kmsg.WriteTxnMarkersRequestMarker) []checkpoint.TopicPartition {
+	return topicPartitions(m.Topics, func(t kmsg.WriteTxnMarkersRequestMarkerTopic) (string, []int32) {
+		return t.Topic, t.Partitions
+	})
+}
+
+func sameCode(code int16, n int) []int16 {
+	codes := make([]int16, n)
+	for i := range codes {
+		codes[i] = code
+	}
+	return codes
+}
+
+// markerResults are the codes of one marker, by partition.
+type markerResults struct {
+	producerID int64
+	partitions []checkpoint.TopicPartition
+	codes      []int16
+}
+
+// writtenMarkers puts the results of each producer together.
+func writtenMarkers(results []markerResults) []kmsg.WriteTxnMarkersResponseMarker {
+	var merged []markerResults
+	index := map[int64]int{}
+	for _, r := range results {
+		i, ok := index[r.producerID]
+		if !ok {
+			i = len(merged)
+			index[r.producerID] = i
+			merged = append(merged, markerResults{producerID: r.producerID})
+		}
+		merged[i].partitions = append(merged[i].partitions, r.partitions...)
+		merged[i].codes = append(merged[i].codes, r.codes...)
+	}
+	out := make([]kmsg.WriteTxnMarkersResponseMarker, len(merged))
+	for i, m := range merged {
+		out[i] = writtenMarker(m)
+	}
+	return out
+}
+
+func writtenMarker(m markerResults) kmsg.WriteTxnMarkersResponseMarker {
+	out := kmsg.NewWriteTxnMarkersResponseMarker()
+	out.ProducerID = m.producerID
+	var codes once[int16]
+	for i, tp := range m.partitions {
+		codes.put(tp.Topic, tp.Partition, m.codes[i])
+	}
+	for _, t := range codes.topics {
+		topic := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
+		topic.Topic = t.name
+		for _, p := range t.partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{
+				Partition: p.id, ErrorCode: p.said})
+		}
+		out.Topics = append(out.Topics, topic)
+	}
+	return out
+}

@@ -1,0 +1,63 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+)
+
+// CreateAcls (30).
+//
+// v1: kinds of patterns (KIP-290). v2: flexible. v3: user principals of delegation tokens (KIP-373).
+
+func (a *API) createACLs(c *call, request *kmsg.CreateACLsRequest, done func(kmsg.Response)) {
+	create, err := aclCreations(request)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	var result controller.CreateACLsResult
+	if err = a.checkACLChange(c); err == nil {
+		result, err = quorum.Ask[controller.CreateACLsResult](c.ctx, a.Metadata, create, c.caller.Principal)
+	}
+	a.logCreatedACLs(c, result.Created)
+	response := answerTo[*kmsg.CreateACLsResponse](request)
+	common := kmsg.CreateACLsResponseResult{ErrorMessage: kmsg.StringPtr("")}
+	if err != nil {
+		common.ErrorCode, common.ErrorMessage = a.failed(c, err), errorText(err)
+	}
+	for i := range request.Creations {
+		out := common
+		if err == nil && result.Errs[i] != nil {
+			out.ErrorCode, out.ErrorMessage = a.outcome(c, result.Errs[i], nil)
+		}
+		response.Results = append(response.Results, out)
+	}
+	done(response)
+}
+
+func aclCreations(request *kmsg.CreateACLsRequest) (create controller.CreateACLs, err error) {
+	for _, in := range request.Creations {
+		f, err := aclFilter(request.Version, kmsg.DeleteACLsRequestFilter{ResourceType: in.ResourceType,
+			ResourcePatternType: in.ResourcePatternType, Operation: in.Operation, PermissionType: in.PermissionType})
+		if err != nil {
+			return create, err
+		}
+		create.ACLs = append(create.ACLs, auth.ACL{
+			Pattern: auth.Pattern{Type: f.Type, Name: in.ResourceName, PatternType: f.PatternType},
+			Entry:   auth.Entry{Principal: in.Principal, Host: in.Host, Operation: f.Operation, Permission: f.Permission}})
+	}
+	return create, nil
+}
+
+func (a *API) logCreatedACLs(c *call, created []auth.ACL) {
+	for _, acl := range created {
+		a.Audit.Changed(&c.caller, "ACL created", "acl", acl.String())
+		if !a.Authorizer.CanMatch(acl.Host) {
+			a.Logger.Warn("the host of a new ACL matches no client; use * or one address, written like 10.0.0.7 or "+
+				"0:0:0:0:0:0:0:1", "acl", acl.String())
+		}
+	}
+}

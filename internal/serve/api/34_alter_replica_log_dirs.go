@@ -1,0 +1,86 @@
+package api
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
+)
+
+// AlterReplicaLogDirs (34). The answer comes when the move has begun; DescribeLogDirs shows its progress. Naming a
+// partition's present directory cancels its move.
+//
+// v0: KIP-113. v1: throttling. v2: flexible.
+
+// maxFolderName is the longest name of a partition's folder while it moves: "name-0.<32 hex digits>-future".
+const maxFolderName = 255
+
+func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
+	response := answerTo[*kmsg.AlterReplicaLogDirsResponse](request)
+	var dirs once[string]
+	for _, d := range request.Dirs {
+		for _, t := range d.Topics {
+			for _, id := range t.Partitions {
+				dirs.put(t.Topic, id, d.Dir)
+			}
+		}
+	}
+	for _, t := range dirs.topics {
+		out := kmsg.NewAlterReplicaLogDirsResponseTopic()
+		out.Topic = t.name
+		for _, p := range t.partitions {
+			one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
+			one.Partition = p.id
+			one.ErrorCode = a.failed(c, a.moveTo(c, p.said, checkpoint.TopicPartition{Topic: t.name, Partition: p.id}))
+			out.Partitions = append(out.Partitions, one)
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	return response
+}
+
+// moveTo moves a partition, or chooses its directory if this broker does not have it yet.
+func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
+	if !a.allowed(c, auth.Alter, auth.Cluster) {
+		return kerr.ClusterAuthorizationFailed
+	}
+	if len(tp.String())+len(".0123456789abcdef0123456789abcdef-future") > maxFolderName {
+		return kerr.InvalidTopicException
+	}
+	dirs := a.Dirs.Directories()
+	i := slices.IndexFunc(dirs, func(d logdir.Directory) bool { return d.Path == dir })
+	switch {
+	case !filepath.IsAbs(dir), i < 0:
+		return kerr.LogDirNotFound
+	case dirs[i].Err != nil:
+		return kerr.KafkaStorageError
+	case dirs[i].Cordoned:
+		return kerr.InvalidReplicaAssignment
+	}
+	p, err := a.partitionByName(tp.Topic, tp.Partition)
+	if err != nil {
+		a.Dirs.Prefer(tp, dir)
+	}
+	if errors.Is(err, replica.ErrNotLeader) {
+		return kerr.ReplicaNotAvailable
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := p.Log(); err != nil {
+		return kerr.KafkaStorageError
+	}
+	if err = a.Dirs.Move(tp, dir); errors.Is(err, logdir.ErrUnknownPartition) {
+		return kerr.UnknownTopicOrPartition
+	} else if err != nil {
+		a.Logger.Warn("cannot move a partition", "partition", tp.String(), "to", dir, "error", err)
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/security/auth"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+)
+
+// DescribeLogDirs (35).
+//
+// v0: KIP-113. v1: throttling. v2: flexible. v3: an error code for all (KIP-784). v4: size of the disks (KIP-827).
+// v5: cordoned directories (KIP-1066).
+
+func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kmsg.Response {
+	response := answerTo[*kmsg.DescribeLogDirsResponse](request)
+	if !a.allowed(c, auth.Describe, auth.Cluster) {
+		response.ErrorCode = a.failed(c, kerr.ClusterAuthorizationFailed)
+		return response
+	}
+	logs := a.Dirs.Locate()
+	if request.Topics != nil {
+		set := map[checkpoint.TopicPartition]bool{}
+		for _, t := range request.Topics {
+			for _, id := range t.Partitions {
+				set[checkpoint.TopicPartition{Topic: t.Topic, Partition: id}] = true
+			}
+		}
+		logs = slices.DeleteFunc(logs, func(l logdir.Located) bool { return !set[l.Partition] })
+	}
+	for _, d := range a.Dirs.Directories() {
+		out := kmsg.NewDescribeLogDirsResponseDir()
+		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, -1, -1
+		out.IsCordoned = d.Cordoned
+		if err := a.describeLogDir(d, logs, &out); err != nil {
+			a.Logger.Warn("log directory cannot be described", "dir", d.Path, "error", err)
+			out.ErrorCode, out.Topics = a.failed(c, kerr.KafkaStorageError), nil
+		}
+		response.Dirs = append(response.Dirs, out)
+	}
+	return response
+}
+
+func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kmsg.DescribeLogDirsResponseDir,
+) (err error) {
+	if d.Err != nil {
+		return d.Err
+	}
+	if out.TotalBytes, out.UsableBytes, err = a.Dirs.Space(d.Path); err != nil {
+		return err
+	}
+	topics := map[string]*kmsg.DescribeLogDirsResponseDirTopic{}
+	for _, l := range logs {
+		if l.Dir != d.Path {
+			continue
+		}
+		one, err := a.describeLog(l.Partition, l.Log, l.Future)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // it was moved or deleted a moment ago
+		}
+		if err != nil {
+			return err
+		}
+		t := topics[l.Partition.Topic]
+		if t == nil {
+			t = &kmsg.DescribeLogDirsResponseDirTopic{Topic: l.Partition.Topic}
+			topics[t.Topic] = t
+		}
+		t.Partitions = append(t.Partitions, one)
+	}
+	for _, name := range sortedKeys(topics) {
+		t := topics[name]
+		slices.SortFunc(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
+			return cmp.Compare(a.Partition, b.Partition)
+		})
+		out.Topics = append(out.Topics, *t)
+	}
+	return nil
+}
+
+// describeLog describes a partition's log, or the copy of it that is being made for another log directory.
+func (a *API) describeLog(tp checkpoint.TopicPartition, log *commitlog.Log, copied bool) (
+	kmsg.DescribeLogDirsResponseDirTopicPartition, error,
+) {
+	one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
+	one.Partition, one.IsFuture = tp.Partition, copied
+	size, err := log.SizeBytes()
+	if err != nil {
+		return one, err
+	}
+	one.Size = size
+	p, err := a.Replicas.Partition(tp.Topic, tp.Partition)
+	if err != nil {
+		return one, nil
+	}
+	one.OffsetLag = max(0, p.HighWatermark()-log.EndOffset())
+	if original, err := p.Log(); copied && err == nil {
+		one.OffsetLag = original.EndOffset() - log.EndOffset()
+	}
+	return one, nil
+}

@@ -1,0 +1,18 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// RenewDelegationToken (39).
+//
+// v1: KIP-48. v2: flexible.
+
+func (a *API) renewDelegationToken(c *call, request *kmsg.RenewDelegationTokenRequest) kmsg.Response {
+	response := answerTo[*kmsg.RenewDelegationTokenResponse](request)
+	response.ErrorCode, response.ExpiryTimestamp = changeToken[controller.RenewToken](a, c, "delegation token renewed",
+		request.HMAC, request.RenewTimeMillis)
+	return response
+}

@@ -1,0 +1,18 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// ExpireDelegationToken (40).
+//
+// v1: KIP-48. v2: flexible.
+
+func (a *API) expireDelegationToken(c *call, request *kmsg.ExpireDelegationTokenRequest) kmsg.Response {
+	response := answerTo[*kmsg.ExpireDelegationTokenResponse](request)
+	response.ErrorCode, response.ExpiryTimestamp = changeToken[controller.ExpireToken](a, c, "delegation token expired",
+		request.HMAC, request.ExpiryPeriodMillis)
+	return response
+}

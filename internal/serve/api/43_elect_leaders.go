@@ -1,0 +1,68 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+)
+
+// ElectLeaders (43).
+//
+// v0: KIP-183, preferred leaders only. v1: the kind of election and an error code for all (KIP-460). v2: flexible.
+
+func (a *API) electLeaders(c *call, request *kmsg.ElectLeadersRequest) kmsg.Response {
+	response := answerTo[*kmsg.ElectLeadersResponse](request)
+	elect := controller.ElectLeaders{Type: request.ElectionType, All: request.Topics == nil}
+	for _, t := range request.Topics {
+		elect.Topics = append(elect.Topics, controller.PartitionsOf{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	err := error(kerr.ClusterAuthorizationFailed)
+	var result controller.PartitionResults
+	if a.allowed(c, auth.Alter, auth.Cluster) {
+		ctx, cancel := c.within(request.TimeoutMillis)
+		defer cancel()
+		result, err = quorum.Ask[controller.PartitionResults](ctx, a.Metadata, elect, c.caller.Principal)
+	}
+	if err != nil {
+		response.ErrorCode = a.failed(c, err)
+		result = allRefused(elect.Topics)
+	}
+	for _, t := range result.Topics {
+		out := kmsg.NewElectLeadersResponseTopic()
+		out.Topic = t.Topic
+		for _, p := range t.Partitions {
+			one := kmsg.NewElectLeadersResponseTopicPartition()
+			one.Partition = p.Partition
+			one.ErrorCode, one.ErrorMessage = a.outcome(c, p.Err, err)
+			out.Partitions = append(out.Partitions, one)
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	return response
+}
+
+// allRefused returns a result that lists every requested partition.
+func allRefused(topics []controller.PartitionsOf) (r controller.PartitionResults) {
+	for _, t := range topics {
+		out := controller.TopicPartitionsResult{Topic: t.Topic}
+		for _, id := range t.Partitions {
+			out.Partitions = append(out.Partitions, controller.PartitionResult{Partition: id})
+		}
+		r.Topics = append(r.Topics, out)
+	}
+	return r
+}
+
+// outcome returns the code and text of an item's own error, or else of the error of the whole request.
+func (a *API) outcome(c *call, own *controller.Error, all error) (int16, *string) {
+	switch {
+	case own != nil:
+		return a.failed(c, own), errorText(own)
+	case all != nil:
+		return a.failed(c, all), errorText(all)
+	}
+	return none, nil
+}

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/security/auth"
+)
+
+// OffsetDelete (47, KIP-496).
+
+func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.OffsetDeleteResponse](request)
+	if !a.allowed(c, auth.Delete, auth.Group(request.Group)) {
+		response.ErrorCode = a.failed(c, kerr.GroupAuthorizationFailed)
+		done(response)
+		return
+	}
+	answer := &deletionAnswer{response: response}
+	valid := a.deletable(c, request, answer)
+	a.Groups.DeleteOffsets(request.Group, valid, func(each []error, err error) {
+		if err != nil {
+			response.ErrorCode, response.Topics = a.failed(c, err), nil
+			done(response)
+			return
+		}
+		i, apart := 0, len(response.Topics) == 0 // as in commitAnswer
+		for _, t := range valid {
+			out := answer.topic(t.Topic, apart)
+			for _, p := range t.Partitions {
+				addDeleted(out, p, a.failed(c, each[i]))
+				i++
+			}
+		}
+		done(response)
+	})
+}
+
+// deletable returns the partitions that exist and that the caller may read; the others are refused.
+func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, answer *deletionAnswer) []group.TopicPartitions {
+	var valid []group.TopicPartitions
+	for _, t := range request.Topics {
+		one := group.TopicPartitions{Topic: t.Topic}
+		topic := a.Metadata.Image().Topic(t.Topic)
+		allowed := a.allowed(c, auth.Read, auth.Topic(t.Topic))
+		for _, p := range t.Partitions {
+			switch {
+			case !allowed:
+				answer.set(t.Topic, p.Partition, a.failed(c, kerr.TopicAuthorizationFailed))
+			case topic == nil || topic.Partition(p.Partition) == nil:
+				answer.set(t.Topic, p.Partition, a.failed(c, kerr.UnknownTopicOrPartition))
+			default:
+				one.Partitions = append(one.Partitions, p.Partition)
+			}
+		}
+		if len(one.Partitions) > 0 {
+			valid = append(valid, one)
+		}
+	}
+	return valid
+}
+
+// deletionAnswer gathers the outcome of partitions by topic, as commitAnswer does.
+type deletionAnswer struct {
+	response *kmsg.OffsetDeleteResponse
+	entries  topicEntries[kmsg.OffsetDeleteResponseTopic]
+}
+
+func (r *deletionAnswer) set(topic string, partition int32, code int16) {
+	addDeleted(r.topic(topic, false), partition, code)
+}
+
+func (r *deletionAnswer) topic(topic string, apart bool) *kmsg.OffsetDeleteResponseTopic {
+	return r.entries.find(&r.response.Topics, topicKey{name: topic}, apart, kmsg.OffsetDeleteResponseTopic{Topic: topic})
+}
+
+func addDeleted(t *kmsg.OffsetDeleteResponseTopic, partition int32, code int16) {
+	p := kmsg.NewOffsetDeleteResponseTopicPartition()
+	p.Partition, p.ErrorCode = partition, code
+	t.Partitions = append(t.Partitions, p)
+}

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// AlterPartition (56).
+//
+// v2: topic ids (KIP-841). v3: the broker epochs of the replicas (KIP-903).
+
+func (a *API) alterPartition(c *call, request *kmsg.AlterPartitionRequest) kmsg.Response {
+	alter := controller.AlterPartition{BrokerID: request.BrokerID, BrokerEpoch: request.BrokerEpoch}
+	for _, t := range request.Topics {
+		for _, p := range t.Partitions {
+			alter.Proposals = append(alter.Proposals, isrProposal(t.TopicID, p))
+		}
+	}
+	response := answerTo[*kmsg.AlterPartitionResponse](request)
+	result, code := askAsBroker[controller.AlterPartitionResult](a, c, alter)
+	if response.ErrorCode = code; code != none {
+		return response
+	}
+	for _, t := range request.Topics {
+		topic := kmsg.AlterPartitionResponseTopic{TopidID: t.TopicID}
+		for i, p := range result.Partitions[:len(t.Partitions)] {
+			code, _ := a.outcome(c, p.Err, nil)
+			topic.Partitions = append(topic.Partitions, kmsg.AlterPartitionResponseTopicPartition{
+				Partition: t.Partitions[i].Partition, ErrorCode: code, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				ISR: p.ISR, LeaderRecoveryState: p.LeaderRecoveryState, PartitionEpoch: p.PartitionEpoch})
+		}
+		response.Topics, result.Partitions = append(response.Topics, topic), result.Partitions[len(t.Partitions):]
+	}
+	return response
+}
+
+func isrProposal(topic [16]byte, p kmsg.AlterPartitionRequestTopicPartition) controller.ISRProposal {
+	proposal := controller.ISRProposal{TopicID: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState}
+	for _, id := range p.NewISR {
+		proposal.ISR = append(proposal.ISR, controller.ISRMember{BrokerID: id, BrokerEpoch: -1})
+	}
+	for _, m := range p.NewEpochISR {
+		proposal.ISR = append(proposal.ISR, controller.ISRMember{BrokerID: m.BrokerID, BrokerEpoch: m.BrokerEpoch})
+	}
+	return proposal
+}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// Envelope (58): a broker passes on a client's request, which is then handled with that client's rights and quotas.
+//
+// v0: KIP-590.
+
+func (a *API) envelope(c *call, request *kmsg.EnvelopeRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.EnvelopeResponse](request)
+	inner, err := a.openEnvelope(c, request)
+	if err != nil {
+		response.ErrorCode = a.failed(c, err)
+		done(response)
+		return
+	}
+	// The inner response holds its throttle time. The broker mutes the client; its own connection must stay open.
+	a.Handle(c.ctx, inner, func(answer protocol.Response) {
+		if answer.Close { // the version is unknown or the body is malformed
+			response.ErrorCode = a.failed(c, kerr.UnsupportedVersion)
+		} else {
+			response.ResponseData = protocol.AppendResponseHeader(nil, inner.Header)
+		}
+		for _, part := range answer.Body {
+			response.ResponseData = append(response.ResponseData, part.Bytes...)
+		}
+		if answer.Release != nil {
+			answer.Release()
+		}
+		done(response)
+	})
+}
+
+func (a *API) openEnvelope(c *call, request *kmsg.EnvelopeRequest) (*protocol.Request, error) {
+	if err := a.admitBroker(c, nil); err != nil {
+		return nil, err
+	}
+	var user kmsg.DefaultPrincipalData
+	if user.ReadFrom(request.RequestPrincipal) != nil || user.Version != 0 {
+		return nil, kerr.PrincipalDeserializationFailure
+	}
+	address, ok := netip.AddrFromSlice(request.ClientHostAddress)
+	if !ok {
+		return nil, kerr.InvalidRequest
+	}
+	header, body, err := protocol.ParseRequestHeaderNames(request.RequestData, nil)
+	if err != nil {
+		return nil, kerr.UnsupportedVersion
+	}
+	if !isForwardable(header.Key) {
+		return nil, kerr.InvalidRequest
+	}
+	outer := c.request.Conn
+	client := &protocol.Conn{ID: outer.ID, Listener: outer.Listener, SecurityProtocol: outer.SecurityProtocol,
+		Local: outer.Local, Remote: netip.AddrPortFrom(address.Unmap(), 0)}
+	client.SetPrincipal(protocol.Principal{Type: user.Type, Name: user.Name}, user.TokenAuthenticated)
+	return &protocol.Request{Header: header, Body: body, Conn: client, Received: c.request.Received}, nil
+}

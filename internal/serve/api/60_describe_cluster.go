@@ -1,0 +1,85 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/security/auth"
+)
+
+// DescribeCluster (60).
+//
+// v0: KIP-700. v1: endpoint type (KIP-919). v2: fenced brokers (KIP-1073).
+
+// The kinds of endpoint that a client may ask for.
+const (
+	brokerEndpoints     = 1
+	controllerEndpoints = 2
+)
+
+func (a *API) describeCluster(c *call, request *kmsg.DescribeClusterRequest) kmsg.Response {
+	response := answerTo[*kmsg.DescribeClusterResponse](request)
+	response.ControllerID, response.ClusterAuthorizedOperations = -1, notAsked
+	response.EndpointType = brokerEndpoints
+	if err := checkEndpointType(request, brokerEndpoints); err != nil {
+		response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err)
+		return response
+	}
+	if request.IncludeClusterAuthorizedOperations {
+		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
+	}
+	response.ClusterID = a.ClusterID
+	var live []int32
+	for b := range a.Metadata.Image().Brokers() {
+		endpoint, ok := b.Endpoint(c.caller.Listener)
+		if !ok || b.Fenced && !request.IncludeFencedBrokers {
+			continue
+		}
+		out := kmsg.NewDescribeClusterResponseBroker()
+		out.NodeID, out.Host, out.Port, out.Rack, out.IsFenced = b.ID, endpoint.Host, int32(endpoint.Port), b.Rack, b.Fenced
+		response.Brokers = append(response.Brokers, out)
+		if !b.Fenced {
+			live = append(live, b.ID)
+		}
+	}
+	response.ControllerID = a.anyController(live)
+	return response
+}
+
+// describeControllers answers on a controller's listener, where Kafka asks for the right to alter the cluster.
+func (a *API) describeControllers(c *call, request *kmsg.DescribeClusterRequest) kmsg.Response {
+	response := answerTo[*kmsg.DescribeClusterResponse](request)
+	err := error(kerr.ClusterAuthorizationFailed)
+	if a.allowed(c, auth.Alter, auth.Cluster) {
+		err = checkEndpointType(request, controllerEndpoints)
+	}
+	if response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err); err != nil {
+		return response
+	}
+	if request.IncludeClusterAuthorizedOperations {
+		response.ClusterAuthorizedOperations = a.operations(c, auth.Cluster)
+	}
+	e := a.controllerEndpoint(c)
+	response.ClusterID, response.ControllerID, response.EndpointType = a.ClusterID, a.NodeID, controllerEndpoints
+	response.Brokers = []kmsg.DescribeClusterResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
+	return response
+}
+
+var endpointNames = map[int8]string{brokerEndpoints: "BROKER", controllerEndpoints: "CONTROLLER"}
+
+func checkEndpointType(request *kmsg.DescribeClusterRequest, served int8) error {
+	asked, mismatch := request.EndpointType, kerr.MismatchedEndpointType
+	if request.Version == 0 {
+		asked, mismatch = brokerEndpoints, kerr.InvalidRequest
+	}
+	switch {
+	case asked == served:
+		return nil
+	case endpointNames[asked] == "":
+		return wireError(kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", asked))
+	}
+	return wireError(mismatch, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint "+
+		"of type %s", endpointNames[served], endpointNames[asked]))
+}

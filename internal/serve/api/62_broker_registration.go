@@ -1,0 +1,60 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+)
+
+// BrokerRegistration (62).
+//
+// v0: KIP-631. v1: brokers that come from ZooKeeper (KIP-866). v2: log directories (KIP-858). v3: the previous epoch
+// (KIP-966). v4: features with minimum 0.
+
+func (a *API) brokerRegistration(c *call, request *kmsg.BrokerRegistrationRequest) kmsg.Response {
+	response := answerTo[*kmsg.BrokerRegistrationResponse](request)
+	if err := a.admitBroker(c, nil); err != nil {
+		response.ErrorCode = a.failed(c, err)
+		return response
+	}
+	registered, err := a.registerBroker(c, request)
+	if response.ErrorCode = a.failed(c, err); err == nil {
+		response.BrokerEpoch = registered.Epoch
+	} else if !errors.Is(err, controller.ErrDuplicateBrokerRegistration) { // the response has no room for the reason
+		a.Logger.Warn("refused the registration of a broker", "broker", request.BrokerID, "error", err)
+	}
+	return response
+}
+
+func (a *API) registerBroker(c *call, request *kmsg.BrokerRegistrationRequest) (controller.BrokerRegistered, error) {
+	switch {
+	case request.IsMigratingZkBroker:
+		return controller.BrokerRegistered{}, wireError(kerr.BrokerIDNotRegistered, "ZooKeeper is not supported")
+	case request.BrokerID == a.NodeID || request.BrokerID < 0:
+		return controller.BrokerRegistered{}, wireError(kerr.InvalidRegistration, "its id is negative or the controller's")
+	}
+	r := controller.Registration{BrokerID: request.BrokerID, ClusterID: request.ClusterID, Rack: request.Rack,
+		IncarnationID: request.IncarnationID, LogDirs: directoryIDs(request.LogDirs),
+		PreviousEpoch: request.PreviousBrokerEpoch}
+	for _, l := range request.Listeners {
+		if l.SecurityProtocol < 0 || l.SecurityProtocol > lastSecurityProtocol { // Java brokers could not replay it
+			return controller.BrokerRegistered{}, wireError(kerr.UnknownServerError, "a security protocol is unknown")
+		}
+		r.Endpoints = append(r.Endpoints,
+			metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
+	}
+	for _, f := range request.Features {
+		r.Features = append(r.Features,
+			metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
+	}
+	return quorum.Ask[controller.BrokerRegistered](c.ctx, a.Metadata, controller.RegisterBroker{Registration: r},
+		c.caller.Principal)
+}
+
+// lastSecurityProtocol is the number of SASL_SSL.
+const lastSecurityProtocol = 3

@@ -1,0 +1,24 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// BrokerHeartbeat (63).
+//
+// v0: KIP-631. v1: failed log directories (KIP-858). v2: cordoned log directories (KIP-1066).
+
+func (a *API) brokerHeartbeat(c *call, request *kmsg.BrokerHeartbeatRequest) kmsg.Response {
+	reply, code := askAsBroker[controller.HeartbeatReply](a, c, controller.BrokerHeartbeat{
+		BrokerID: request.BrokerID, BrokerEpoch: request.BrokerEpoch, CurrentOffset: request.CurrentMetadataOffset,
+		WantFence: request.WantFence, WantShutdown: request.WantShutdown,
+		OfflineDirs: directoryIDs(request.OfflineLogDirs), CordonedDirs: directoryIDs(request.CordonedLogDirs)})
+	response := answerTo[*kmsg.BrokerHeartbeatResponse](request)
+	if response.ErrorCode = code; code == none {
+		response.IsCaughtUp, response.IsFenced = reply.IsCaughtUp, reply.IsFenced
+		response.ShouldShutdown = reply.ShouldShutDown
+	}
+	return response
+}

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/security/auth"
+)
+
+// UnregisterBroker (64). As in Kafka, a running broker can be unregistered too; it then leads no partition until it is
+// restarted.
+//
+// v0: KIP-631.
+
+func (a *API) unregisterBroker(c *call, request *kmsg.UnregisterBrokerRequest) kmsg.Response {
+	err := error(kerr.ClusterAuthorizationFailed)
+	if a.allowed(c, auth.Alter, auth.Cluster) {
+		_, err = a.Metadata.Submit(c.ctx, controller.UnregisterBroker{BrokerID: request.BrokerID}, c.caller.Principal)
+	}
+	response := answerTo[*kmsg.UnregisterBrokerResponse](request)
+	if response.ErrorCode, response.ErrorMessage = a.outcome(c, nil, err); err == nil {
+		response.ErrorMessage = kmsg.StringPtr("")
+		a.Audit.Changed(&c.caller, "broker unregistered", "broker", request.BrokerID)
+	}
+	return response
+}

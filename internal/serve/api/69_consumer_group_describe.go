@@ -1,0 +1,94 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/security/auth"
+)
+
+// ConsumerGroupDescribe (69).
+//
+// v1: whether a member speaks the classic protocol.
+
+// The types of members.
+const (
+	classicMember  = 0
+	consumerMember = 1
+)
+
+func (a *API) consumerGroupDescribe(c *call, request *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
+	response := answerTo[*kmsg.ConsumerGroupDescribeResponse](request)
+	describe := func(id string, done func(kmsg.ConsumerGroupDescribeResponseGroup)) {
+		set := func(d group.ConsumerDescription, err error) {
+			done(a.describedConsumers(c, id, d, err, request.IncludeAuthorizedOperations))
+		}
+		switch {
+		case !a.consumerGroups():
+			set(group.ConsumerDescription{}, kerr.UnsupportedVersion)
+		case !a.allowed(c, auth.Describe, auth.Group(id)):
+			set(group.ConsumerDescription{}, kerr.GroupAuthorizationFailed)
+		default:
+			a.Groups.DescribeConsumers(id, set)
+		}
+	}
+	response.Groups = answerEach(a, c, request.Groups, itself, describe)
+	return response
+}
+
+func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription, err error, operations bool,
+) kmsg.ConsumerGroupDescribeResponseGroup {
+	out := kmsg.NewConsumerGroupDescribeResponseGroup()
+	out.Group = id
+	if err == nil && !a.mayDescribe(c, d) {
+		err = errHiddenTopics
+	}
+	if err != nil {
+		out.ErrorCode, out.ErrorMessage = a.failed(c, err), ownText(err)
+		return out
+	}
+	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State, d.Epoch, d.AssignmentEpoch, d.Assignor
+	if operations {
+		out.AuthorizedOperations = a.operations(c, auth.Group(id))
+	}
+	for _, m := range d.Members {
+		one := kmsg.NewConsumerGroupDescribeResponseGroupMember()
+		one.MemberID, one.InstanceID, one.RackID, one.MemberEpoch = m.ID, m.InstanceID, m.RackID, m.Epoch
+		one.ClientID, one.ClientHost, one.MemberType = m.ClientID, m.ClientHost, consumerMember
+		if m.Classic {
+			one.MemberType = classicMember
+		}
+		one.SubscribedTopics, one.SubscribedTopicRegex = m.Topics, m.Regex
+		one.Assignment.TopicPartitions = describedPartitions(m.Assigned)
+		one.TargetAssignment.TopicPartitions = describedPartitions(m.Target)
+		out.Members = append(out.Members, one)
+	}
+	return out
+}
+
+var errHiddenTopics = wireError(kerr.TopicAuthorizationFailed,
+	"The group has described topic(s) that the client is not authorized to describe.")
+
+// mayDescribe reports whether the caller may see every topic in the current and target assignments.
+func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {
+	topics := map[string]bool{}
+	for _, m := range d.Members {
+		for _, t := range slices.Concat(m.Assigned, m.Target) {
+			topics[t.Topic] = true
+		}
+	}
+	return a.maySeeAll(c, sortedKeys(topics))
+}
+
+func describedPartitions(all []group.DescribedPartitions) []kmsg.AssignmentTopicPartition {
+	var out []kmsg.AssignmentTopicPartition
+	for _, t := range all {
+		one := kmsg.NewAssignmentTopicPartition()
+		one.TopicID, one.Topic, one.Partitions = t.TopicID, t.Topic, t.Partitions
+		out = append(out, one)
+	}
+	return out
+}

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+)
+
+// AssignReplicasToDirs (73).
+//
+// v0: KIP-858.
+
+func (a *API) assignReplicasToDirs(c *call, request *kmsg.AssignReplicasToDirsRequest) kmsg.Response {
+	assign := controller.AssignReplicasToDirs{BrokerID: request.BrokerID, BrokerEpoch: request.BrokerEpoch}
+	for _, d := range request.Directories {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				assign.Assignments = append(assign.Assignments,
+					controller.DirectoryAssignment{Directory: d.ID, TopicID: t.TopicID, Partition: p.Partition})
+			}
+		}
+	}
+	response := answerTo[*kmsg.AssignReplicasToDirsResponse](request)
+	result, code := askAsBroker[controller.AssignReplicasToDirsResult](a, c, assign)
+	if response.ErrorCode = code; code != none {
+		return response
+	}
+	for _, d := range request.Directories {
+		directory := kmsg.AssignReplicasToDirsResponseDirectory{ID: d.ID}
+		for _, t := range d.Topics {
+			topic := kmsg.AssignReplicasToDirsResponseDirectoryTopic{TopicID: t.TopicID}
+			for i, p := range t.Partitions {
+				code, _ := a.outcome(c, result.Errs[i], nil)
+				topic.Partitions = append(topic.Partitions,
+					kmsg.AssignReplicasToDirsResponseDirectoryTopicPartition{Partition: p.Partition, ErrorCode: code})
+			}
+			directory.Topics, result.Errs = append(directory.Topics, topic), result.Errs[len(t.Partitions):]
+		}
+		response.Directories = append(response.Directories, directory)
+	}
+	return response
+}

@@ -1,0 +1,134 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
+)
+
+// ShareFetch (78).
+//
+// v1: share groups (KIP-932). v2: acquire mode (KIP-1206), renewal of locks (KIP-1222).
+// The acknowledgements of a request are stored before it acquires records, so they make room for these.
+
+// recordLimitMode is the highest acquire mode.
+const recordLimitMode = 1
+
+func (a *API) shareFetch(c *call) {
+	decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	c.request.ReleaseBody()
+	r := decoded.(*kmsg.ShareFetchRequest)
+	x := &sharing{a: a, c: c, epoch: r.ShareSessionEpoch, renews: r.IsRenewAck}
+	err = x.enterFetch(r)
+	switch {
+	case err == nil:
+		x.acknowledge(func() { x.acquire(r) })
+	case code(err) == kerr.ShareSessionLimitReached.Code: // the wait keeps the client from asking again at once
+		x.fetch(r, func([]sharefetch.Part) { x.refuseFetch(err) })
+	default:
+		x.refuseFetch(err)
+	}
+}
+
+// enterFetch checks a request, collects its acknowledgements, and opens or continues its session.
+func (x *sharing) enterFetch(r *kmsg.ShareFetchRequest) (err error) {
+	if err := x.admit(r.GroupID, r.MemberID); err != nil {
+		return err
+	}
+	var add, forget []sharefetch.ID
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			id := sharefetch.ID{Topic: t.TopicID, Partition: p.Partition}
+			acks := make([]share.Ack, len(p.AcknowledgementBatches))
+			for i, b := range p.AcknowledgementBatches {
+				acks[i] = share.Ack{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes}
+			}
+			add, x.acks = append(add, id), append(x.acks, partitionAcks{ID: id, acks: acks})
+		}
+	}
+	for _, t := range r.ForgottenTopicsData {
+		for _, p := range t.Partitions {
+			forget = append(forget, sharefetch.ID{Topic: t.TopicID, Partition: p})
+		}
+	}
+	if !x.hasAcks() {
+		x.acks = nil
+	}
+	switch {
+	case x.renews && r.MaxBytes|r.MinBytes|r.MaxRecords|r.MaxWaitMillis != 0,
+		x.epoch == sharefetch.OpenEpoch && x.acks != nil,
+		r.ShareAcquireMode < 0 || r.ShareAcquireMode > recordLimitMode:
+		return kerr.InvalidRequest
+	case x.epoch == sharefetch.OpenEpoch:
+		x.session, err = x.a.ShareFetches.Open(x.c.ctx, *r.GroupID, *r.MemberID, add)
+	default:
+		x.session, err = x.a.ShareFetches.Continue(*r.GroupID, *r.MemberID, x.epoch, add, forget)
+	}
+	return err
+}
+
+func (x *sharing) refuseFetch(err error) {
+	response := protocol.ShareFetchResponse{ErrorCode: x.a.failed(x.c, err), ThrottleMs: x.c.chargeTime()}
+	x.c.reply(protocol.Response{Body: response.Encode()})
+}
+
+func (x *sharing) acquire(r *kmsg.ShareFetchRequest) {
+	if x.renews || x.epoch == sharefetch.CloseEpoch {
+		x.answerFetch(nil)
+		return
+	}
+	x.fetch(r, x.answerFetch)
+}
+
+func (x *sharing) fetch(r *kmsg.ShareFetchRequest, done func([]sharefetch.Part)) {
+	a, c := x.a, x.c
+	limit := min(r.MaxBytes, a.Node().Broker().FetchMaxBytes, c.burst())
+	f := &sharefetch.Fetch{Session: x.session, Epoch: x.epoch, Config: x.config,
+		Demand: share.Demand{MaxRecords: int64(r.MaxRecords), LotSize: int64(r.BatchSize),
+			Exact: r.ShareAcquireMode == recordLimitMode},
+		MinBytes: int(min(r.MinBytes, limit)), MaxBytes: int(limit),
+		MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond, Resume: c.request.Resume}
+	f.Find = func(id sharefetch.ID) (*replica.Partition, error) {
+		return a.allowedByID(c, auth.Read, id.Topic, id.Partition)
+	}
+	f.Done = func(parts []sharefetch.Part) {
+		c.waited += f.Waited
+		done(parts)
+	}
+	a.ShareFetches.Fetch(c.ctx, f)
+}
+
+// answerFetch sends the acquired records and the results of the acknowledgements. Unlike a Fetch, it sends records to a
+// client that exceeds its quota: they are locked, and would otherwise use up a delivery. The client waits afterwards.
+func (x *sharing) answerFetch(parts []sharefetch.Part) {
+	a, c := x.a, x.c
+	response := x.response(parts)
+	for i := range parts {
+		size, failed := parts[i].Records.SizeBytes, parts[i].Err != nil
+		a.Replicas.Traffic.Fetched(size, failed)
+		if log := parts[i].Log; log != nil {
+			log.Traffic.Fetched(size, failed)
+		}
+	}
+	if m := c.meter; m != nil {
+		m.impose(quota.Fetch, m.account(quota.Fetch).ChargeSent(response.Encode().SizeBytes()))
+		response.ThrottleMs = c.chargeTime()
+	}
+	c.reply(protocol.Response{Body: response.Encode(), Release: func() {
+		for i := range parts {
+			parts[i].Records.Release()
+		}
+	}})
+}

@@ -1,0 +1,36 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// DeleteShareGroupState (86).
+//
+// v0: KIP-932. A group coordinator sends it when a group or its offsets are deleted.
+
+func (a *API) deleteShareGroupState(c *call, request *kmsg.DeleteShareGroupStateRequest,
+	done func(kmsg.Response),
+) {
+	r := &stateRequest{op: sharestate.Delete, group: request.GroupID}
+	for _, t := range request.Topics {
+		r.hollow = r.hollow || len(t.Partitions) == 0
+		for _, p := range t.Partitions {
+			r.add(t.TopicID, p.Partition, sharestate.State{})
+		}
+	}
+	a.serveState(c, r, func(topics []stateTopic) {
+		response := answerTo[*kmsg.DeleteShareGroupStateResponse](request)
+		response.Topics = make([]kmsg.DeleteShareGroupStateResponseTopic, len(topics))
+		for i, t := range topics {
+			partitions := make([]kmsg.DeleteShareGroupStateResponseTopicPartition, len(t.answers))
+			for j, answer := range t.answers {
+				p := &partitions[j]
+				p.Partition, p.ErrorCode, p.ErrorMessage = answer.partition, answer.code, answer.text
+			}
+			response.Topics[i].TopicID, response.Topics[i].Partitions = t.id, partitions
+		}
+		done(response)
+	})
+}

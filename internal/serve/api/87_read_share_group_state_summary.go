@@ -1,0 +1,38 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/share/sharestate"
+)
+
+// ReadShareGroupStateSummary (87).
+//
+// v0: KIP-932. v1: the number of completed deliveries (KIP-1226). Unlike a read, it fences no leader.
+
+func (a *API) readShareGroupStateSummary(c *call, request *kmsg.ReadShareGroupStateSummaryRequest,
+	done func(kmsg.Response),
+) {
+	r := &stateRequest{op: sharestate.Summary, group: request.GroupID}
+	for _, t := range request.Topics {
+		r.hollow = r.hollow || len(t.Partitions) == 0
+		for _, p := range t.Partitions {
+			r.add(t.TopicID, p.Partition, sharestate.State{})
+		}
+	}
+	a.serveState(c, r, func(topics []stateTopic) {
+		response := answerTo[*kmsg.ReadShareGroupStateSummaryResponse](request)
+		response.Topics = make([]kmsg.ReadShareGroupStateSummaryResponseTopic, len(topics))
+		for i, t := range topics {
+			partitions := make([]kmsg.ReadShareGroupStateSummaryResponseTopicPartition, len(t.answers))
+			for j, answer := range t.answers {
+				p := &partitions[j]
+				p.Partition, p.ErrorCode, p.ErrorMessage = answer.partition, answer.code, answer.text
+				p.StateEpoch, p.LeaderEpoch = answer.StateEpoch, answer.LeaderEpoch
+				p.StartOffset, p.DeliveryCompleteCount = answer.StartOffset, answer.DeliveryCompleteCount
+			}
+			response.Topics[i].TopicID, response.Topics[i].Partitions = t.id, partitions
+		}
+		done(response)
+	})
+}

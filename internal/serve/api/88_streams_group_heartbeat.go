@@ -1,0 +1,184 @@
+package api
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/security/auth"
+)
+
+// StreamsGroupHeartbeat (88), from KIP-1071.
+
+// streamsGroups reports whether streams groups are served.
+func (a *API) streamsGroups() bool {
+	return a.Node().Broker().Groups.Offers(group.StreamsType) && a.Metadata.Image().FeatureLevel("streams.version") >= 1
+}
+
+func (a *API) streamsGroupHeartbeat(c *call, request *kmsg.StreamsGroupHeartbeatRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.StreamsGroupHeartbeatResponse](request)
+	response.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	reply := func(answer group.StreamsAnswer, err error) {
+		if err != nil {
+			response.ErrorCode, response.ErrorMessage = a.failed(c, err), ownText(err)
+		} else {
+			response.MemberID = request.MemberID
+			a.fillStreamsAnswer(c, response, &answer)
+		}
+		done(response)
+	}
+	r := streamsHeartbeatOf(c, request)
+	if err := a.mayStream(c, r); err != nil {
+		reply(group.StreamsAnswer{}, err)
+		return
+	}
+	a.Groups.StreamsHeartbeat(r, reply)
+}
+
+// mayStream returns an error if the request must be refused. The caller must see every topic of its topology.
+func (a *API) mayStream(c *call, r *group.StreamsHeartbeat) error {
+	switch {
+	case !a.streamsGroups():
+		return kerr.UnsupportedVersion
+	case !a.allowed(c, auth.Read, auth.Group(r.Group)):
+		return kerr.GroupAuthorizationFailed
+	case r.Topology == nil:
+		return nil
+	}
+	topics := r.Topology.Topics()
+	var internal, invalid []string
+	for _, name := range topics {
+		if isInternal(name) {
+			internal = append(internal, name)
+		} else if config.CheckTopicName(name) != nil {
+			invalid = append(invalid, name)
+		}
+	}
+	switch {
+	case internal != nil:
+		return wireError(kerr.StreamsInvalidTopology,
+			"Use of Kafka internal topics "+strings.Join(internal, ",")+" in a Kafka Streams topology is prohibited.")
+	case invalid != nil:
+		return wireError(kerr.StreamsInvalidTopology, "Topic names "+strings.Join(invalid, ",")+" are not valid topic names.")
+	case !a.maySeeAll(c, topics):
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
+}
+
+// maySeeAll asks about every topic, so that the audit log names each missing right.
+func (a *API) maySeeAll(c *call, topics []string) bool {
+	all := true
+	for _, topic := range topics {
+		all = a.allowed(c, auth.Describe, auth.Topic(topic)) && all
+	}
+	return all
+}
+
+func streamsHeartbeatOf(c *call, request *kmsg.StreamsGroupHeartbeatRequest) *group.StreamsHeartbeat {
+	r := &group.StreamsHeartbeat{
+		Group: request.Group, MemberID: request.MemberID, Epoch: request.MemberEpoch,
+		EndpointEpoch: request.EndpointInformationEpoch, InstanceID: request.InstanceID, RackID: request.RackID,
+		ClientID: orEmpty(c.request.Header.ClientID), ClientHost: c.clientHost(),
+		RebalanceTimeoutMs: request.RebalanceTimeoutMillis, Process: request.ProcessID,
+		HasOffsets: request.TaskOffsets != nil, HasEndOffsets: request.TaskEndOffsets != nil,
+		Shutdown: request.ShutdownApplication,
+	}
+	for role, list := range [][]kmsg.TaskIDs{request.ActiveTasks, request.StandbyTasks, request.WarmupTasks} {
+		if list != nil {
+			r.Owned[role] = []streams.Tasks{}
+		}
+		for _, t := range list {
+			r.Owned[role] = append(r.Owned[role], streams.Tasks{Subtopology: t.SubtopologyID, Partitions: t.Partitions})
+		}
+	}
+	if e := request.UserEndpoint; e != nil {
+		r.Endpoint = &group.Endpoint{Host: e.Host, Port: e.Port}
+	}
+	if request.ClientTags != nil {
+		r.Tags = []streams.Pair{}
+	}
+	for _, tag := range request.ClientTags {
+		r.Tags = append(r.Tags, streams.Pair{Key: tag.Key, Value: tag.Value})
+	}
+	if request.Topology != nil {
+		r.Topology = topologyOf(request.Topology)
+	}
+	return r
+}
+
+func topologyOf(sent *kmsg.StreamsGroupHeartbeatRequestTopology) *streams.Topology {
+	t := &streams.Topology{Epoch: sent.Epoch}
+	for _, s := range sent.Subtopologies {
+		one := streams.Subtopology{ID: s.SubtopologyID, Sources: s.SourceTopics, Patterns: s.SourceTopicRegex,
+			Changelogs: internalTopicsOf(s.StateChangelogTopics), Sinks: s.RepartitionSinkTopics,
+			Repartitions: internalTopicsOf(s.RepartitionSourceTopics)}
+		for _, g := range s.CopartitionGroups {
+			one.Copartitions = append(one.Copartitions, streams.Copartition{Sources: g.SourceTopics,
+				Patterns: g.SourceTopicRegex, Repartitions: g.RepartitionSourceTopics})
+		}
+		t.Subtopologies = append(t.Subtopologies, one)
+	}
+	return t
+}
+
+func internalTopicsOf(sent []kmsg.TopicInfo) (all []streams.InternalTopic) {
+	for _, t := range sent {
+		one := streams.InternalTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
+		for _, entry := range t.Configs {
+			one.Configs = append(one.Configs, streams.Pair{Key: entry.Key, Value: entry.Value})
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+func (a *API) fillStreamsAnswer(c *call, response *kmsg.StreamsGroupHeartbeatResponse, answer *group.StreamsAnswer) {
+	response.MemberEpoch, response.HeartbeatIntervalMillis = answer.Epoch, answer.HeartbeatIntervalMs
+	for _, s := range answer.Statuses {
+		if s.Code == streams.MissingInternalTopics {
+			s.Detail += a.createForStreams(c, answer)
+		}
+		response.Status = append(response.Status,
+			kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: s.Code, StatusDetail: s.Detail})
+	}
+	tasks := wireTasks(answer.Assigned)
+	response.ActiveTasks, response.StandbyTasks = tasks.ActiveTasks, tasks.StandbyTasks
+	response.WarmupTasks, response.EndpointInformationEpoch = tasks.WarmupTasks, answer.EndpointEpoch
+	if answer.Endpoints == nil {
+		return
+	}
+	all := make([]kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint, len(answer.Endpoints))
+	for i, e := range answer.Endpoints {
+		one := &all[i]
+		one.UserEndpoint = kmsg.Endpoint{Host: e.Host, Port: e.Port}
+		for _, t := range e.Active {
+			one.ActivePartitions = append(one.ActivePartitions,
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{Topic: t.Topic,
+					Partitions: t.Partitions})
+		}
+		for _, t := range e.Standby {
+			one.StandbyPartitions = append(one.StandbyPartitions,
+				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition{Topic: t.Topic,
+					Partitions: t.Partitions})
+		}
+	}
+	response.PartitionsByUserEndpoint = all
+}
+
+// wireTasks keeps nil lists nil.
+func wireTasks(l streams.Listing) (out kmsg.StreamsAssignment) {
+	for role, list := range []*[]kmsg.TaskIDs{&out.ActiveTasks, &out.StandbyTasks, &out.WarmupTasks} {
+		if l[role] != nil {
+			*list = []kmsg.TaskIDs{}
+		}
+		for _, t := range l[role] {
+			*list = append(*list, kmsg.TaskIDs{SubtopologyID: t.Subtopology, Partitions: t.Partitions})
+		}
+	}
+	return out
+}

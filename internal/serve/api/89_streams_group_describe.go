@@ -1,0 +1,88 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/security/auth"
+)
+
+// StreamsGroupDescribe (89), from KIP-1071.
+
+func (a *API) streamsGroupDescribe(c *call, request *kmsg.StreamsGroupDescribeRequest) kmsg.Response {
+	response := answerTo[*kmsg.StreamsGroupDescribeResponse](request)
+	describe := func(id string, done func(kmsg.StreamsGroupDescribeResponseGroup)) {
+		set := func(d group.StreamsDescription, err error) {
+			done(a.describedStreams(c, id, d, err, request.IncludeAuthorizedOperations))
+		}
+		switch {
+		case !a.streamsGroups():
+			set(group.StreamsDescription{}, kerr.UnsupportedVersion)
+		case !a.allowed(c, auth.Describe, auth.Group(id)):
+			set(group.StreamsDescription{}, kerr.GroupAuthorizationFailed)
+		default:
+			a.Groups.DescribeStreams(id, set)
+		}
+	}
+	response.Groups = answerEach(a, c, request.Groups, itself, describe)
+	return response
+}
+
+func (a *API) describedStreams(c *call, id string, d group.StreamsDescription, err error, operations bool,
+) kmsg.StreamsGroupDescribeResponseGroup {
+	out := kmsg.NewStreamsGroupDescribeResponseGroup()
+	out.Group = id
+	if err == nil && d.Topology != nil && !a.maySeeAll(c, d.Topology.Topics()) {
+		err = wireError(kerr.TopicAuthorizationFailed,
+			"The described group uses topics that the client is not authorized to describe.")
+	}
+	if err != nil {
+		out.ErrorCode, out.ErrorMessage = a.failed(c, err), ownText(err)
+		return out
+	}
+	out.State, out.Epoch, out.AssignmentEpoch = d.State, d.Epoch, d.AssignmentEpoch
+	if operations {
+		out.AuthorizedOperations = a.operations(c, auth.Group(id))
+	}
+	if d.Topology != nil {
+		out.Topology = describedTopology(d.Topology)
+	}
+	for _, m := range d.Members {
+		one := kmsg.StreamsGroupDescribeResponseGroupMember{MemberID: m.ID, MemberEpoch: m.Epoch,
+			InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			TopologyEpoch: m.TopologyEpoch, ProcessID: m.Process, Assignment: wireTasks(m.Assigned.List()),
+			TargetAssignment: wireTasks(m.Target.List())}
+		if e := m.Endpoint; e != nil {
+			one.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}
+		}
+		for _, tag := range streams.HashOrder(m.Tags) {
+			one.ClientTags = append(one.ClientTags,
+				kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: tag.Key, Value: tag.Value})
+		}
+		out.Members = append(out.Members, one)
+	}
+	return out
+}
+
+func describedTopology(t *streams.Topology) *kmsg.StreamsGroupDescribeResponseGroupTopology {
+	all := make([]kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology, len(t.Subtopologies))
+	for i, s := range t.Subtopologies {
+		all[i] = kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{SubtopologyID: s.ID, SourceTopics: s.Sources,
+			RepartitionSinkTopics: s.Sinks, StateChangelogTopics: describedInternalTopics(s.Changelogs),
+			RepartitionSourceTopics: describedInternalTopics(s.Repartitions)}
+	}
+	return &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: t.Epoch, Subtopologies: all}
+}
+
+func describedInternalTopics(topics []streams.InternalTopic) (all []kmsg.TopicInfo) {
+	for _, t := range topics {
+		one := kmsg.TopicInfo{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.ReplicationFactor}
+		for _, entry := range t.Configs {
+			one.Configs = append(one.Configs, kmsg.TopicInfoConfig{Key: entry.Key, Value: entry.Value})
+		}
+		all = append(all, one)
+	}
+	return all
+}

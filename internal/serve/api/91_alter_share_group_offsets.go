@@ -1,0 +1,62 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/security/auth"
+)
+
+// AlterShareGroupOffsets (91).
+
+func (a *API) alterShareGroupOffsets(c *call, request *kmsg.AlterShareGroupOffsetsRequest, done func(kmsg.Response)) {
+	response := answerTo[*kmsg.AlterShareGroupOffsetsResponse](request)
+	places := map[group.SharePartition]int{} // in starts
+	reply := func(each []error, err error) {
+		if err != nil {
+			response.Topics, response.ErrorCode, response.ErrorMessage = nil, a.failed(c, err), errorText(err)
+		}
+		for _, t := range response.Topics {
+			for i := range t.Partitions {
+				if p := &t.Partitions[i]; p.ErrorCode == none {
+					failure := each[places[group.SharePartition{TopicID: t.TopicID, Partition: p.Partition}]]
+					p.ErrorCode, p.ErrorMessage = a.failed(c, failure), errorText(failure)
+				}
+			}
+		}
+		done(response)
+	}
+	if err := a.mayShare(c, auth.Read, request.GroupID); err != nil {
+		reply(nil, err)
+		return
+	}
+	var starts []group.ShareStart
+	image := a.Metadata.Image()
+	for _, t := range request.Topics {
+		out, topic := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}, image.Topic(t.Topic)
+		allowed := a.allowed(c, auth.Read, auth.Topic(t.Topic))
+		if topic != nil && allowed {
+			out.TopicID = topic.ID
+		}
+		for _, p := range t.Partitions {
+			start := group.ShareStart{SharePartition: group.SharePartition{TopicID: out.TopicID, Partition: p.Partition},
+				Offset: p.StartOffset}
+			var err error
+			switch at, again := places[start.SharePartition]; {
+			case !allowed:
+				err = kerr.TopicAuthorizationFailed
+			case topic == nil || topic.Partition(p.Partition) == nil:
+				err = kerr.UnknownTopicOrPartition
+			case again:
+				starts[at] = start
+			default:
+				places[start.SharePartition], starts = len(starts), append(starts, start)
+			}
+			out.Partitions = append(out.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{
+				Partition: p.Partition, ErrorCode: a.failed(c, err), ErrorMessage: errorText(err)})
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	a.Groups.AlterShareOffsets(request.GroupID, starts, reply)
+}

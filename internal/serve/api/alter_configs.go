@@ -1,0 +1,152 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// alteration is the change of one resource's configs, and its result.
+type alteration struct {
+	resource metadata.ConfigResource
+	ops      []controller.ConfigOp
+	err      error // nil: accepted so far
+	done     bool  // applied locally, without the controller
+}
+
+// accepted returns the alterations that go to the controller, in order.
+func accepted(all []alteration) []alteration {
+	var out []alteration
+	for _, x := range all {
+		if x.err == nil && !x.done {
+			out = append(out, x)
+		}
+	}
+	return out
+}
+
+// takeOutcomes copies the controller's results to the accepted alterations, in order. If err is set, they all fail.
+func takeOutcomes(all []alteration, result controller.AlterConfigsResult, err error) {
+	next := 0
+	for i := range all {
+		switch {
+		case all[i].err != nil || all[i].done:
+		case err != nil:
+			all[i].err = err
+		default:
+			if refused := result.Resources[next].Err; refused != nil {
+				all[i].err = refused
+			}
+			next++
+		}
+	}
+}
+
+// warnOfClientMetrics logs that subscriptions of client metrics have no effect yet.
+func (a *API) warnOfClientMetrics(all []alteration, validateOnly bool) {
+	for _, x := range all {
+		if x.err == nil && x.resource.Type == metadata.ResourceClientMetrics && !validateOnly {
+			a.Logger.Warn("a client metrics subscription was stored but has no effect: collecting client metrics is "+
+				"not supported", "name", x.resource.Name)
+		}
+	}
+}
+
+// checkAlterations runs the broker's checks before changes go to the controller. Changes to loggers are applied here.
+// With whole, the new configs replace all configs of the resource.
+//
+// Kafka: ConfigAdminManager.preprocess.
+func (a *API) checkAlterations(c *call, all []alteration, whole, validateOnly bool) {
+	times := map[metadata.ConfigResource]int{}
+	for _, x := range all {
+		times[x.resource]++
+	}
+	for i := range all {
+		x := &all[i]
+		if times[x.resource] > 1 {
+			x.err = wireError(kerr.InvalidRequest, "Each resource must appear at most once.")
+			continue
+		}
+		switch x.err = checkKeys(x.ops); {
+		case x.err != nil:
+		case x.resource.Type == metadata.ResourceBrokerLogger && !whole:
+			x.err, x.done = a.alterLoggers(c, x, validateOnly), true
+		default:
+			x.err = a.checkAlteration(c, x, whole)
+		}
+	}
+}
+
+// checkKeys refuses duplicate keys and null values.
+func checkKeys(ops []controller.ConfigOp) error {
+	seen := map[string]bool{}
+	var nulls []string
+	for _, op := range ops {
+		if seen[op.Key] {
+			return wireError(kerr.InvalidRequest, "Error due to duplicate config keys")
+		}
+		seen[op.Key] = true
+		if op.Value == nil && op.Op != controller.OpDelete {
+			nulls = append(nulls, op.Key)
+		}
+	}
+	if len(nulls) > 0 {
+		return wireError(kerr.InvalidRequest, "Null value not supported for : "+strings.Join(nulls, ", "))
+	}
+	return nil
+}
+
+// checkAlteration checks that the caller is authorized and that a running broker can apply the new values.
+func (a *API) checkAlteration(c *call, x *alteration, whole bool) error {
+	switch x.resource.Type {
+	case metadata.ResourceBroker:
+		// The configs of another node depend on its static ones, so that node checks them before it forwards them.
+		if !a.onController() || a.Node().CheckBrokerName(x.resource.Name) == nil {
+			return a.checkBrokerAlteration(c, x, whole)
+		}
+	case metadata.ResourceTopic, metadata.ResourceGroup, metadata.ResourceClientMetrics:
+	default:
+		return wireError(kerr.InvalidRequest, fmt.Sprintf("Unknown resource type %d", x.resource.Type))
+	}
+	if err := a.checkConfigAccess(c, auth.AlterConfigs, x.resource); err != nil {
+		return err
+	}
+	for _, op := range x.ops {
+		if op.Op < controller.OpSet || op.Op > controller.OpSubtract {
+			return kerr.UnknownServerError // Kafka: a null operation, which its controller trips over
+		}
+	}
+	return nil
+}
+
+func (a *API) checkBrokerAlteration(c *call, x *alteration, whole bool) error {
+	perBroker := x.resource.Name != ""
+	if err := a.Node().CheckBrokerName(x.resource.Name); err != nil {
+		return err
+	}
+	// Kafka checks the values first, but those checks open files and their errors show current settings.
+	if !a.allowed(c, auth.AlterConfigs, auth.Cluster) {
+		return kerr.ClusterAuthorizationFailed
+	}
+	if whole {
+		values := map[string]string{}
+		for _, op := range x.ops {
+			values[op.Key] = *op.Value
+		}
+		return a.Node().CheckBrokerConfigs(perBroker, values)
+	}
+	changes := make([]config.Change, len(x.ops))
+	for i, op := range x.ops {
+		changes[i] = config.Change{Name: op.Key, Op: config.Op(op.Op)}
+		if op.Value != nil {
+			changes[i].Value = *op.Value
+		}
+	}
+	return a.Node().CheckBrokerChanges(perBroker, a.Metadata.Image().Config(x.resource).Map(), changes)
+}

@@ -1,0 +1,213 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/logdir"
+	"tidemark/record"
+)
+
+// Metadata provides the newest image of the cluster's metadata and accepts changes to it.
+type Metadata interface {
+	quorum.Door
+	Image() *metadata.Image
+}
+
+// Options holds the dependencies of the handlers. All but Logger, Loggers, Metrics and LookupHost are required.
+type Options struct {
+	NodeID     int32
+	ClusterID  string
+	Profile    protocol.Profile
+	Metadata   Metadata
+	Replicas   *replica.Manager
+	Dirs       *logdir.Set
+	Node       func() *config.Node // returns the broker's current configs
+	Authorizer *auth.Authorizer
+	Audit      *auth.Audit // nil: no audit log
+	Clock      func() time.Time
+	Rand       func() uint64
+	Logger     *slog.Logger
+	Metrics    Metrics
+	// Forwarder reaches a remote controller; nil: Metadata decides all changes.
+	Forwarder Forwarder
+	// Leader is set if this node is the controller of several brokers. With the profile protocol.Controller, the API
+	// serves its listener, and needs none of the fields for partitions, groups and transactions.
+	Leader *quorum.Leader
+	// Quotas throttle clients; nil: there are none.
+	Quotas *quota.Manager
+	// Features returns the features for ApiVersions.
+	Features func() protocol.Features
+	// ConsumerGroups reports whether the broker's configs enable the consumer protocol. The cluster must enable it too.
+	ConsumerGroups func() bool
+	// NewProducerID returns an unused producer id.
+	NewProducerID func() (int64, error)
+	Transactions  *coordinator.Transactions
+	Markers       coordinator.Markers
+	Groups        *coordinator.Groups
+	// Shares is the share coordinator of this broker. ShareStore reaches those of all brokers.
+	Shares     *coordinator.Shares
+	ShareStore *coordinator.ShareStore
+	// ShareFetches holds the sessions of the members of share groups, and the records that they have locked.
+	ShareFetches *sharefetch.Manager
+	// Quorum returns the current state of the metadata quorum.
+	Quorum func() Quorum
+	// LookupHost returns an error if a host name does not resolve. If it is nil, every name is accepted.
+	LookupHost func(ctx context.Context, host string) error
+	// Loggers are the loggers of the BROKER_LOGGER resource; nil: there is none.
+	Loggers Loggers
+	// Memory is the budget for conversions to and from old message formats. If it is nil, they have no shared limit.
+	Memory record.Memory
+	// FetchSessionBytes limits the memory of all fetch sessions together. 0 means no limit.
+	FetchSessionBytes int64
+}
+
+// Metrics holds the callbacks that record metrics. Nil fields are skipped.
+type Metrics struct {
+	// Error is called for each non-zero error code in a response.
+	Error func(key, code int16)
+	// Lookup is called after each look-up by time, with the segments considered and the bytes scanned.
+	Lookup func(segments int, bytes int64, took time.Duration)
+	// Conversion is called after records were converted for or from an old client, with the size of the result.
+	Conversion func(key kmsg.Key, bytes int, took time.Duration)
+}
+
+// API answers requests. It implements protocol.Handler.
+type API struct {
+	Options
+	table    *protocol.Table
+	handlers map[int16]handler
+	sessions *fetchSessions
+	building builderLines
+	// creations tracks the automatic topic creations in progress.
+	creations creations
+	attempts  attempts // to create the internal topics of streams groups
+	incidents incident.Log
+}
+
+// handler serves one API key in a range of versions.
+type handler struct {
+	protocol.Range
+	serve func(a *API, c *call)
+}
+
+// call is one request on its way through a handler.
+type call struct {
+	ctx     context.Context
+	request *protocol.Request
+	caller  auth.Context
+	send    func(protocol.Response)
+	meter   *meter        // nil: no quotas
+	decided topicDecision // see allowedTopic
+	// replicates is set once a follower has shown CLUSTER_ACTION, which replaces its rights on single topics.
+	replicates bool
+	// waitsSince is the start of the current wait. waited is the sum of the earlier waits.
+	waitsSince time.Time
+	waited     time.Duration
+	places     []func() // see becomeBuilder
+	repeated   int64    // see chargeRepeat
+	// unanswerable makes encode ignore the response, which may be nil, and close the connection.
+	unanswerable error
+}
+
+func (c *call) reply(r protocol.Response) {
+	r.Waited = c.waited
+	if c.meter != nil {
+		c.meter.finish(&r)
+		c.noteThrottled()
+	}
+	c.send(r)
+}
+
+// waits records the start of a wait, and woken records its end.
+func (c *call) waits(now time.Time) { c.waitsSince = now }
+func (c *call) woken(now time.Time) { c.waited += now.Sub(c.waitsSince) }
+
+func (c *call) version() int16 { return c.request.Header.Version }
+func (c *call) key() int16     { return c.request.Header.Key }
+
+// within returns the context for a metadata change that must begin within the client's time-out. If the time-out is 0,
+// the change is not made.
+func (c *call) within(ms int32) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.ctx, time.Duration(ms)*time.Millisecond)
+}
+
+// New makes an API that serves the versions of its profile.
+func New(o Options) *API {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	a := &API{Options: o, handlers: map[int16]handler{}, sessions: newFetchSessions(o),
+		creations: creations{ends: map[string]chan struct{}{}}}
+	var built []protocol.Range
+	for _, h := range a.listenerHandlers() {
+		a.handlers[h.Key] = h
+		built = append(built, h.Range)
+	}
+	a.table = protocol.NewTable(o.Profile, built)
+	if o.ShareStore != nil {
+		o.ShareStore.CreateTopicWith(a.createShareTopic)
+	}
+	return a
+}
+
+// Versions returns the table of accepted and advertised versions.
+func (a *API) Versions() *protocol.Table { return a.table }
+
+// Handle answers one request; see protocol.Handler. A request that cannot be decoded closes its connection.
+func (a *API) Handle(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
+	h, ok := a.handlers[r.Header.Key]
+	if !ok || !a.table.Accepts(r.Header.Key, r.Header.Version) {
+		reply(protocol.Response{Close: true})
+		return
+	}
+	c := &call{ctx: ctx, request: r, send: reply, caller: auth.Context{
+		Principal: auth.Principal(r.Conn.Principal()), APIKey: r.Header.Key, Listener: r.Conn.Listener,
+		Client: r.Conn.Remote, SecurityProtocol: r.Conn.SecurityProtocol, Token: r.Conn.UsesToken()}}
+	if r.Header.ClientID != nil {
+		c.caller.ClientID = *r.Header.ClientID
+	}
+	if a.Quotas.Active() {
+		a.serveMetered(h, c)
+		return
+	}
+	h.serve(a, c)
+}
+
+// malformed ends the connection of a request whose body cannot be read, as Kafka does.
+func (a *API) malformed(c *call, err error) {
+	a.Logger.Warn("request cannot be read: connection closed", "client", c.request.Conn.Remote.String(),
+		"key", c.key(), "version", c.version(), "error", err)
+	c.reply(protocol.Response{Close: true})
+}
+
+// message returns a handler that decodes the request, calls answer and sends its result.
+func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
+	serve := func(a *API, c *call) {
+		decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+		if err != nil {
+			a.malformed(c, err)
+			return
+		}
+		c.reply(c.encode(answer(a, c, decoded.(Q))))
+	}
+	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
+}
+
+// answerTo returns the empty response to a request, in its version.
+func answerTo[R kmsg.Response](request kmsg.Request) R {
+	return request.ResponseKind().(R)
+}

@@ -1,0 +1,196 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/security/auth"
+)
+
+// Topics that are created because a client asked for them.
+
+// maxAutomatic limits the records of one automatic creation command. This lets other metadata changes run between
+// commands, and keeps each command below the limits of CreateTopics (10 000 partitions, 10 000 records).
+const maxAutomatic = 1000
+
+// creationPatience is how long a request waits for the topics that it has created.
+const creationPatience = time.Second
+
+// creations are the topics that are being created.
+type creations struct {
+	mu sync.Mutex
+	// ends has a channel for each topic, which is closed when the creation is over.
+	ends map[string]chan struct{}
+}
+
+// createsMissing reports whether both the client and the broker want missing topics to be created.
+func (a *API) createsMissing(request *kmsg.MetadataRequest) bool {
+	return (request.Version < 4 || request.AllowAutoTopicCreation) && a.Node().Broker().AutoCreateTopicsEnable
+}
+
+// permitsAutomatic reports whether a topic may be created for the caller. A refusal is audited later, with the answer.
+func (a *API) permitsAutomatic(c *call, name string) bool {
+	return a.permits(c, auth.Describe, auth.Topic(name)) &&
+		(a.permits(c, auth.Create, auth.Cluster) || a.permits(c, auth.Create, auth.Topic(name)))
+}
+
+// createMissing creates the topics that a Metadata request names and that do not exist, if that is allowed, and waits
+// up to creationPatience for them, so that the answer names their leaders. Some clients give up if the answer has no
+// leader.
+func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
+	if len(request.Topics) == 0 {
+		return
+	}
+	image := a.Metadata.Image()
+	var missing []string
+	partitions := 0
+	for _, t := range request.Topics {
+		if t.TopicID != [16]byte{} || t.Topic == nil {
+			return // asked for by ids, or refused
+		}
+		name := *t.Topic
+		if image.Topic(name) == nil && config.CheckTopicName(name) == nil && a.permitsAutomatic(c, name) {
+			missing = append(missing, name)
+			partitions += a.automaticPartitions(a.automaticTopic(name))
+		}
+	}
+	if partitions > controller.MaxNewPartitions {
+		a.Logger.Warn("a client asked for too many topics at once: none is created", "client",
+			c.request.Conn.Remote.String(), "topics", len(missing), "partitions", partitions,
+			"limit", controller.MaxNewPartitions)
+		return
+	}
+	if len(missing) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, creationPatience)
+	defer cancel()
+	for _, end := range a.createAutomatic(missing, c.creator(), c.automaticQuota()) {
+		select {
+		case <-end:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// createAutomatic creates topics in the background, except those that are being created already. It returns channels
+// that are closed when the creation of some of the topics is over.
+func (a *API) createAutomatic(names []string, who creator, quota controller.MutationQuota) []<-chan struct{} {
+	a.creations.mu.Lock()
+	defer a.creations.mu.Unlock()
+	var all []<-chan struct{}
+	var own []string
+	known := map[chan struct{}]bool{}
+	end := make(chan struct{})
+	for _, name := range names {
+		switch other := a.creations.ends[name]; {
+		case other == nil:
+			a.creations.ends[name] = end
+			own = append(own, name)
+		case other != end && !known[other]:
+			known[other] = true
+			all = append(all, other)
+		}
+	}
+	if len(own) == 0 {
+		return all
+	}
+	go func() {
+		a.createAll(own, who, quota)
+		a.creations.mu.Lock()
+		for _, name := range own {
+			delete(a.creations.ends, name)
+		}
+		a.creations.mu.Unlock()
+		close(end)
+	}()
+	return append(all, end)
+}
+
+// createAll creates topics, several per command.
+func (a *API) createAll(names []string, who creator, quota controller.MutationQuota) {
+	create := controller.CreateTopics{Quota: quota}
+	records := 0
+	for _, name := range names {
+		topic := a.automaticTopic(name)
+		more := 1 + len(topic.Configs) + a.automaticPartitions(topic)
+		if records > 0 && records+more > maxAutomatic {
+			if !a.createTogether(create, who) {
+				return
+			}
+			create.Topics, records = nil, 0
+		}
+		create.Topics = append(create.Topics, topic)
+		records += more
+	}
+	a.createTogether(create, who)
+}
+
+func (a *API) automaticPartitions(t controller.NewTopic) int {
+	if t.Partitions < 0 {
+		return int(a.Node().Broker().NumPartitions)
+	}
+	return int(t.Partitions)
+}
+
+// createTogether creates topics with one command. It reports false when the broker stops.
+func (a *API) createTogether(create controller.CreateTopics, who creator) bool {
+	result, err := a.submitAutomatic(create, who)
+	if errors.Is(err, quorum.ErrClosed) || errors.Is(err, context.Canceled) {
+		return false
+	}
+	a.logNotCreated(create, result, err)
+	return true
+}
+
+// logNotCreated logs why topics were not created, because no answer contains the reason.
+func (a *API) logNotCreated(create controller.CreateTopics, result controller.CreateTopicsResult, err error) {
+	if err != nil {
+		a.Logger.Warn("automatic creation of topics failed", "topics", len(create.Topics),
+			"first", create.Topics[0].Name, "error", err)
+	}
+	for _, t := range result.Topics {
+		if t.Err != nil && !errors.Is(t.Err, controller.ErrTopicExists) && !errors.Is(t.Err, controller.ErrQuotaExceeded) {
+			a.Logger.Warn("automatic creation of a topic failed", "topic", t.Name, "error", t.Err)
+		}
+	}
+}
+
+// automaticTopic returns the settings for an automatically created topic. Internal topics have their own configs.
+func (a *API) automaticTopic(name string) controller.NewTopic {
+	b := a.Node().Broker()
+	topic := controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
+	a.applyOwnDefaults(&topic)
+	set := func(t config.InternalTopic, configs map[string]string) {
+		topic.Partitions, topic.ReplicationFactor = t.NumPartitions, t.ReplicationFactor
+		configs["segment.bytes"] = strconv.Itoa(int(t.SegmentBytes))
+		if configs["compression.type"] == "" {
+			configs["compression.type"] = "producer"
+		}
+		for _, key := range sortedKeys(configs) {
+			value := configs[key]
+			topic.Configs = append(topic.Configs, controller.ConfigEntry{Key: key, Value: &value})
+		}
+	}
+	switch name {
+	case offsetsTopic:
+		set(b.OffsetsTopic, map[string]string{"cleanup.policy": "compact"})
+	case txnTopic:
+		set(b.TransactionTopic, map[string]string{"cleanup.policy": "compact", "compression.type": "uncompressed",
+			"unclean.leader.election.enable": "false",
+			"min.insync.replicas":            strconv.Itoa(int(b.TransactionTopic.MinInsyncReplicas))})
+	case shareTopic:
+		set(b.ShareStateTopic, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1",
+			"min.insync.replicas": strconv.Itoa(int(b.ShareStateTopic.MinInsyncReplicas))})
+	}
+	return topic
+}

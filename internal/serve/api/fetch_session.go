@@ -1,0 +1,422 @@
+package api
+
+import (
+	"container/list"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+)
+
+// Fetch sessions (KIP-227): the server remembers the partitions of a consumer, which then names only what changed,
+// and answers only with partitions that have something new.
+
+// Special session epochs.
+const (
+	initialEpoch = 0  // full fetch, asks for a session
+	finalEpoch   = -1 // full fetch, without a session
+)
+
+// sessionEvictable is how long a session must be unused before any other may take its place.
+const sessionEvictable = 2 * time.Minute
+
+// partitionKey names a partition in a session: by topic id from v13 on, by name before.
+type partitionKey struct {
+	topic     string
+	topicID   metadata.UUID
+	partition int32
+}
+
+// sessionPartition is a session's state for one partition: the fetch parameters and the values of the last response.
+type sessionPartition struct {
+	key            partitionKey
+	name           string // the resolved topic name, only in a session that uses ids
+	in             protocol.FetchPartition
+	highWatermark  int64 // -1 forces the partition into the next response
+	logStartOffset int64
+}
+
+// fetchSession is one session. The lock of its shard guards it.
+type fetchSession struct {
+	id, epoch  int32
+	owner      auth.Principal
+	usesIDs    bool
+	privileged bool // a follower's
+	order      *list.List
+	byKey      map[partitionKey]*list.Element
+	created    time.Time
+	bytes      int64 // reserved in sessionMemory
+	used       time.Time
+	// running is the connection whose fetch is in progress, or nil. Further fetches of that connection wait in queue. A
+	// fetch on another connection overtakes the running fetch, which then fails.
+	running *protocol.Conn
+	queue   []*fetching
+}
+
+// fetchSessions is the bounded cache of sessions. Its shards take new sessions in turn, and each has room for an equal
+// part of max.incremental.fetch.session.cache.slots.
+type fetchSessions struct {
+	shards [sessionShards]sessionShard
+	next   atomic.Uint32
+}
+
+// Each shard owns idsOfShard session ids, starting at its number times idsOfShard.
+const (
+	sessionShards = 8
+	idsOfShard    = math.MaxInt32 / sessionShards
+)
+
+type sessionShard struct {
+	number int
+	access *auth.Authorizer
+	limit  func() int
+	memory *sessionMemory
+	clock  func() time.Time
+	rand   func() uint64
+
+	mu   sync.Mutex
+	byID map[int32]*fetchSession
+}
+
+func newFetchSessions(o Options) *fetchSessions {
+	s := &fetchSessions{}
+	memory := &sessionMemory{limit: o.FetchSessionBytes}
+	for i := range s.shards {
+		s.shards[i] = sessionShard{number: i, clock: o.Clock, rand: o.Rand, byID: map[int32]*fetchSession{},
+			memory: memory, access: o.Authorizer,
+			limit: func() int { return int(o.Node().Broker().MaxIncrementalFetchSessionCacheSlots) / sessionShards }}
+	}
+	return s
+}
+
+// shardOf returns the shard of a session id. An invalid id still maps to some shard.
+func (s *fetchSessions) shardOf(id int32) *sessionShard {
+	return &s.shards[min(max(id, 0)/idsOfShard, sessionShards-1)]
+}
+
+// nextShard returns the shard for a new session.
+func (s *fetchSessions) nextShard() *sessionShard {
+	return &s.shards[(s.next.Add(1)-1)%sessionShards]
+}
+
+// sessionContext says how a fetch is answered.
+type sessionContext struct {
+	shard *sessionShard // of session
+	// session is set for an incremental fetch and for a full one that asks for a session.
+	session     *fetchSession
+	incremental bool
+	wantsNew    bool
+	// held is the session in which the connection's next fetches wait for this one.
+	held *fetchSession
+}
+
+// enter reports whether a fetch may start now. Kafka handles one request of a connection at a time, so a second fetch
+// of the session on that connection waits for the first. leave returns the waiting fetch when its turn comes.
+func (s *fetchSessions) enter(f *fetching) bool {
+	r := &f.request
+	if f.c.version() < sessionFetch || r.SessionID == 0 {
+		return true
+	}
+	shard := s.shardOf(r.SessionID)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	session := shard.byID[r.SessionID]
+	if session != nil && session.running == f.c.request.Conn {
+		f.c.waits(shard.clock())
+		session.queue = append(session.queue, f)
+		return false
+	}
+	return true
+}
+
+// leave notes that a fetch was answered, and returns the next waiting fetch, if any.
+func (s *fetchSessions) leave(f *fetching) *fetching {
+	session := f.session.held
+	if session == nil {
+		return nil
+	}
+	shard := s.shardOf(session.id)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	if session.running != f.c.request.Conn {
+		return nil
+	}
+	if len(session.queue) == 0 {
+		session.running = nil
+		return nil
+	}
+	next := session.queue[0]
+	session.queue = session.queue[1:]
+	next.session.held = session // even if it is refused
+	return next
+}
+
+// nextFetch starts the fetch that was waiting for answered.
+func (a *API) nextFetch(answered *fetching) {
+	if next := a.sessions.leave(answered); next != nil {
+		next.c.woken(a.Clock())
+		a.startFetch(next)
+	}
+}
+
+// begin decides which partitions a fetch is about, and puts them into f.wanted. It returns a code other than 0
+// when the session is unknown or out of step.
+func (s *fetchSessions) begin(f *fetching) int16 {
+	r := &f.request
+	shard := s.shardOf(r.SessionID)
+	shard.mu.Lock()
+	defer shard.mu.Unlock()
+	f.session.shard = shard
+	if f.c.version() < sessionFetch || r.SessionEpoch == initialEpoch || r.SessionEpoch == finalEpoch {
+		if shard.sessionOf(f) != nil {
+			shard.remove(r.SessionID)
+		}
+		f.session.wantsNew = f.c.version() >= sessionFetch && r.SessionEpoch == initialEpoch
+		if f.session.wantsNew {
+			f.session.shard = s.nextShard()
+		}
+		f.wantAll()
+		return none
+	}
+	return shard.continueSession(f)
+}
+
+// wantAll collects the partitions of a full fetch. A duplicate replaces the earlier entry.
+func (f *fetching) wantAll() {
+	n := 0
+	for _, t := range f.request.Topics {
+		n += len(t.Partitions)
+	}
+	f.wanted = make([]wanted, 0, n)
+	var seen map[partitionKey]int
+	if n > 1 {
+		seen = make(map[partitionKey]int, n)
+	}
+	for _, t := range f.request.Topics {
+		for _, p := range t.Partitions {
+			key := partitionKey{t.Name, t.ID, p.Index}
+			if i, again := seen[key]; again {
+				f.wanted[i].in = p
+				continue
+			}
+			if seen != nil {
+				seen[key] = len(f.wanted)
+			}
+			f.wanted = append(f.wanted, wanted{topic: t.Name, topicID: t.ID, in: p})
+		}
+	}
+}
+
+// sessionOf returns the session that a fetch names, or nil. With ACLs only its owner finds it, unlike in Kafka: an id
+// can be guessed, and responses name the session's topics.
+func (s *sessionShard) sessionOf(f *fetching) *fetchSession {
+	session := s.byID[f.request.SessionID]
+	if session != nil && session.owner != f.c.caller.Principal && s.access.UsesACLs() {
+		return nil
+	}
+	return session
+}
+
+// continueSession is begin for an incremental fetch.
+func (s *sessionShard) continueSession(f *fetching) int16 {
+	r := &f.request
+	session := s.sessionOf(f)
+	switch {
+	case session == nil:
+		return kerr.FetchSessionIDNotFound.Code
+	case session.epoch != r.SessionEpoch:
+		return kerr.InvalidFetchSessionEpoch.Code
+	case session.usesIDs != (f.c.version() >= idFetch):
+		return kerr.FetchSessionTopicIDError.Code
+	}
+	session.update(r)
+	if !s.resize(session) {
+		s.remove(session.id)
+		return kerr.FetchSessionIDNotFound.Code // the client starts over with a full fetch
+	}
+	session.used = s.clock()
+	if session.order.Len() == 0 {
+		s.remove(session.id)
+	} else {
+		session.epoch = nextEpoch(session.epoch)
+		f.session.session, f.session.incremental = session, true
+		f.session.held, session.running = session, f.c.request.Conn
+	}
+	f.wanted = make([]wanted, 0, session.order.Len())
+	for e := session.order.Front(); e != nil; e = e.Next() {
+		p := e.Value.(*sessionPartition)
+		f.wanted = append(f.wanted, wanted{topic: p.key.topic, topicID: p.key.topicID, in: p.in, cached: p,
+			sentMark: p.highWatermark})
+	}
+	return none
+}
+
+func nextEpoch(epoch int32) int32 {
+	if epoch == math.MaxInt32 {
+		return 1
+	}
+	return epoch + 1
+}
+
+// update applies the changes of an incremental fetch.
+func (session *fetchSession) update(r *protocol.FetchRequest) {
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			session.put(partitionKey{t.Name, t.ID, p.Index}, p)
+		}
+	}
+	for _, t := range r.Forgotten {
+		for _, p := range t.Partitions {
+			key := partitionKey{t.Name, t.ID, p}
+			if e := session.byKey[key]; e != nil {
+				session.order.Remove(e)
+				delete(session.byKey, key)
+			}
+		}
+	}
+}
+
+func (session *fetchSession) put(key partitionKey, in protocol.FetchPartition) *sessionPartition {
+	if e := session.byKey[key]; e != nil {
+		p := e.Value.(*sessionPartition)
+		p.in = in
+		return p
+	}
+	p := &sessionPartition{key: key, in: in, highWatermark: -1, logStartOffset: -1}
+	session.byKey[key] = session.order.PushBack(p)
+	return p
+}
+
+// respond builds the response. A full fetch gets every partition, an incremental fetch only the changed ones. A
+// partition that had records goes to the end of the session's order, so that a large one cannot starve the rest. It
+// overwrites read.
+func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResponse) *protocol.FetchResponse {
+	s := x.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x.wantsNew {
+		x.session = s.create(f)
+	}
+	response := &protocol.FetchResponse{}
+	if x.session != nil {
+		response.SessionID = x.session.id
+	}
+	if x.incremental && x.session.epoch != nextEpoch(f.request.SessionEpoch) {
+		response.ErrorCode = kerr.InvalidFetchSessionEpoch.Code
+		return response
+	}
+	kept := read[:0]
+	for i := range f.wanted {
+		w := &f.wanted[i]
+		changed := w.cached == nil || w.cached.note(&read[i])
+		if x.incremental && !changed {
+			continue
+		}
+		if x.incremental && w.sizeBytes > 0 {
+			if e := x.session.byKey[w.cached.key]; e != nil {
+				x.session.order.MoveToBack(e)
+			}
+		}
+		kept = append(kept, read[i])
+		addToTopic(response, w, kept)
+	}
+	return response
+}
+
+// addToTopic adds the last element of kept to the response's last topic, or starts a new topic if it belongs to
+// another. Each topic's partitions are a subslice of kept.
+func addToTopic(response *protocol.FetchResponse, w *wanted, kept []protocol.FetchPartitionResponse) {
+	n := len(response.Topics)
+	if n == 0 || response.Topics[n-1].Name != w.topic || response.Topics[n-1].ID != [16]byte(w.topicID) {
+		response.Topics = append(response.Topics, protocol.FetchTopicResponse{Name: w.topic, ID: w.topicID})
+		n++
+	}
+	topic := &response.Topics[n-1]
+	topic.Partitions = kept[len(kept)-len(topic.Partitions)-1:]
+}
+
+// note records the values of a response and reports whether the client needs them.
+func (p *sessionPartition) note(read *protocol.FetchPartitionResponse) bool {
+	changed := read.Records.SizeBytes() > 0 || read.DivergingEpoch != nil || read.PreferredReadReplica >= 0
+	if read.HighWatermark != p.highWatermark {
+		changed = true
+		p.highWatermark = read.HighWatermark
+	}
+	if read.LogStartOffset != p.logStartOffset {
+		changed = true
+		p.logStartOffset = read.LogStartOffset
+	}
+	if read.ErrorCode != none {
+		changed = true
+		p.highWatermark = -1 // so that the partition is answered once the error is gone
+	}
+	return changed
+}
+
+// create creates a session for a full fetch. If there is no room and no session can be evicted, it returns nil. The
+// protocol allows that: the client continues with full fetches.
+func (s *sessionShard) create(f *fetching) *fetchSession {
+	now := s.clock()
+	privileged := f.c.replicates
+	if len(s.byID) >= s.limit() && !s.evict(now, privileged, len(f.wanted)) {
+		return nil
+	}
+	bytes, ok := s.reserveFor(f.wanted, now, privileged)
+	if !ok {
+		return nil
+	}
+	session := &fetchSession{id: s.newID(), epoch: nextEpoch(initialEpoch), usesIDs: f.c.version() >= idFetch,
+		privileged: privileged, order: list.New(), byKey: map[partitionKey]*list.Element{}, created: now, used: now,
+		owner: f.c.caller.Principal, bytes: bytes}
+	for i := range f.wanted {
+		w := &f.wanted[i]
+		w.cached = session.put(partitionKey{w.topic, w.topicID, w.in.Index}, w.in)
+		if w.partition != nil {
+			w.cached.name = w.partition.Topic
+		}
+	}
+	s.byID[session.id] = session
+	return session
+}
+
+// newID draws a positive id of the shard that is not in use.
+func (s *sessionShard) newID() int32 {
+	for {
+		id := int32(s.number)*idsOfShard + int32(s.rand()%idsOfShard)
+		if _, taken := s.byID[id]; id != 0 && !taken {
+			return id
+		}
+	}
+}
+
+// evict removes the stale session that has been unused longest. If none is stale, it removes the smallest session that
+// the new one outranks. A follower outranks a consumer; among equals, the victim must be smaller and older than
+// sessionEvictable.
+func (s *sessionShard) evict(now time.Time, privileged bool, size int) bool {
+	var stale, smaller *fetchSession
+	for _, one := range s.byID {
+		if now.Sub(one.used) > sessionEvictable && (stale == nil || one.used.Before(stale.used)) {
+			stale = one
+		}
+		weaker := privileged && !one.privileged ||
+			privileged == one.privileged && one.order.Len() < size && now.Sub(one.created) > sessionEvictable
+		if weaker && (smaller == nil || one.order.Len() < smaller.order.Len()) {
+			smaller = one
+		}
+	}
+	victim := stale
+	if victim == nil {
+		victim = smaller
+	}
+	if victim == nil {
+		return false
+	}
+	s.remove(victim.id)
+	return true
+}

@@ -1,0 +1,152 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/quota"
+)
+
+// Forwarder passes requests to a remote controller in the name of a client (KIP-590). See [quorum.Observer].
+type Forwarder interface {
+	Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader, body []byte) ([]byte, error)
+	ControllerVersions() []protocol.Range
+	Await(ctx context.Context, offset int64) error
+}
+
+// forwardedKeys are the APIs that a remote controller answers.
+var forwardedKeys = []kmsg.Key{
+	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.CreatePartitions,
+	kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.ElectLeaders,
+	kmsg.AlterPartitionAssignments, kmsg.ListPartitionReassignments, kmsg.AlterClientQuotas,
+	kmsg.AlterUserSCRAMCredentials, kmsg.DescribeQuorum, kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.AddRaftVoter,
+	kmsg.RemoveRaftVoter,
+}
+
+// isForwardable also covers the changes of configs, of which a broker forwards only a part.
+func isForwardable(number int16) bool {
+	key := kmsg.Key(number)
+	return slices.Contains(forwardedKeys, key) || key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs
+}
+
+// withForwarding replaces the handlers that would submit a command to the local controller.
+func (a *API) withForwarding(local []handler) []handler {
+	if a.Forwarder == nil {
+		return local
+	}
+	all := slices.DeleteFunc(local, func(h handler) bool { return slices.Contains(forwardedKeys, kmsg.Key(h.Key)) })
+	for _, key := range forwardedKeys {
+		all = append(all, handler{protocol.KafkaRange(key.Int16()), (*API).forward})
+	}
+	return all
+}
+
+// limitToController removes the versions that this broker would forward and the controller would refuse.
+func (a *API) limitToController(keys []kmsg.ApiVersionsResponseApiKey) []kmsg.ApiVersionsResponseApiKey {
+	if a.Forwarder == nil {
+		return keys
+	}
+	theirs, kept := a.Forwarder.ControllerVersions(), keys[:0]
+	for _, k := range keys {
+		if isForwardable(k.ApiKey) {
+			common, ok := protocol.Range{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}.Intersect(theirs)
+			if !ok {
+				continue
+			}
+			k.MinVersion, k.MaxVersion = common.Min, common.Max
+		}
+		kept = append(kept, k)
+	}
+	return kept
+}
+
+// forward sends the bytes of a request to the controller. It decodes them first, so that a malformed request ends only
+// its own connection.
+func (a *API) forward(c *call) {
+	request, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+	if err != nil {
+		a.malformed(c, err)
+		return
+	}
+	if err := a.checkForwarded(c, request); err != nil {
+		c.reply(c.encode(a.refuseWhole(c, request, err)))
+		return
+	}
+	before := a.Metadata.Image()
+	response, err := a.askController(c, request, c.request.Body)
+	switch {
+	case errors.Is(err, kerr.UnsupportedVersion):
+		// The controller has changed. The client asks for the versions again when it reconnects.
+		c.reply(protocol.Response{Close: true, Err: err})
+	case err != nil:
+		c.reply(c.encode(a.refuseWhole(c, request, err)))
+	default:
+		a.auditForwarded(c, request, response, before)
+		c.reply(c.encodeForwarded(response))
+	}
+}
+
+// checkForwarded makes the checks of delegation tokens that Kafka makes on the broker.
+func (a *API) checkForwarded(c *call, request kmsg.Request) (err error) {
+	switch request := request.(type) {
+	case *kmsg.CreateDelegationTokenRequest:
+		_, err = a.checkNewToken(c, tokenOwner(c, request), request)
+	case *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest:
+		if !c.mayManageTokens() {
+			err = kerr.DelegationTokenRequestNotAllowed
+		}
+	}
+	return err
+}
+
+// askController forwards the encoded request under the call's header. Its errors are meant for the client.
+func (a *API) askController(c *call, request kmsg.Request, body []byte) (kmsg.Response, error) {
+	c.waits(a.Clock())
+	answer, err := a.Forwarder.Forward(c.ctx, c.request.Conn, c.request.Header, body)
+	c.woken(a.Clock())
+	switch {
+	case err == nil:
+		response := request.ResponseKind()
+		return response, response.ReadFrom(answer)
+	case errors.Is(err, kerr.UnsupportedVersion):
+		return nil, err
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), quorum.IsFailure(err):
+		return nil, kerr.RequestTimedOut // the controller may have executed it
+	default:
+		return nil, errors.New(err.Error()) // hides the code, which is about this broker's rights and not the client's
+	}
+}
+
+// encodeForwarded also mutes the client for the throttle time that the controller has set.
+func (c *call) encodeForwarded(response kmsg.Response) protocol.Response {
+	var wait time.Duration
+	if throttled, ok := response.(kmsg.ThrottleResponse); ok {
+		ms, _ := throttled.Throttle()
+		wait = time.Duration(ms) * time.Millisecond
+	}
+	if c.meter != nil {
+		c.meter.impose(quota.Mutation, wait)
+	}
+	reply := c.encode(response)
+	reply.Throttle = wait
+	return reply
+}
+
+// anyController returns the broker to name as the controller, or -1. All brokers forward, so a random one spreads the
+// load, and a client that asks again avoids a dead one.
+func (a *API) anyController(live []int32) int32 {
+	switch {
+	case len(live) == 0:
+		return -1
+	case !a.inCluster():
+		return live[len(live)-1]
+	}
+	return live[a.Rand()%uint64(len(live))]
+}

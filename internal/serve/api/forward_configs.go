@@ -1,0 +1,66 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+)
+
+// decideAlterations gets the outcomes of the accepted alterations. The local controller takes them as the command, and
+// a remote one as the request without its other resources.
+func (a *API) decideAlterations(c *call, request kmsg.Request, cmd controller.Command, all []alteration,
+) (result controller.AlterConfigsResult, err error) {
+	if a.Forwarder == nil {
+		return quorum.Ask[controller.AlterConfigsResult](c.ctx, a.Metadata, cmd, c.caller.Principal)
+	}
+	switch request := request.(type) {
+	case *kmsg.AlterConfigsRequest:
+		request.Resources = onlyAccepted(request.Resources, all)
+	case *kmsg.IncrementalAlterConfigsRequest:
+		request.Resources = onlyAccepted(request.Resources, all)
+	}
+	response, err := a.askController(c, request, request.AppendTo(nil))
+	if err != nil {
+		return result, err
+	}
+	outcomes := configOutcomes(response)
+	for _, x := range accepted(all) {
+		refused, answered := outcomes[x.resource]
+		if !answered {
+			refused = &controller.Error{Reason: controller.ErrUnknownServerError}
+		}
+		result.Resources = append(result.Resources, controller.AlteredResource{Resource: x.resource, Err: refused})
+	}
+	return result, nil
+}
+
+func onlyAccepted[R any](resources []R, all []alteration) (kept []R) {
+	for i, x := range all {
+		if x.err == nil && !x.done {
+			kept = append(kept, resources[i])
+		}
+	}
+	return kept
+}
+
+// configOutcomes returns a map, because the controller answers in its own order.
+func configOutcomes(response kmsg.Response) map[metadata.ConfigResource]*controller.Error {
+	outcomes := map[metadata.ConfigResource]*controller.Error{}
+	add := func(r kmsg.AlterConfigsResponseResource) {
+		resource := metadata.ConfigResource{Type: metadata.ResourceType(r.ResourceType), Name: r.ResourceName}
+		outcomes[resource] = quorum.RemoteError(r.ErrorCode, r.ErrorMessage)
+	}
+	switch response := response.(type) {
+	case *kmsg.AlterConfigsResponse:
+		for _, r := range response.Resources {
+			add(r)
+		}
+	case *kmsg.IncrementalAlterConfigsResponse:
+		for _, r := range response.Resources {
+			add(kmsg.AlterConfigsResponseResource(r))
+		}
+	}
+	return outcomes
+}

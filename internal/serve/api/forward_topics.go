@@ -1,0 +1,75 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
+)
+
+// creator is the client that causes an automatic creation, which may outlive its request. The zero value stands for the
+// broker itself.
+type creator struct {
+	principal auth.Principal
+	conn      *protocol.Conn
+	clientID  string
+}
+
+func (c *call) creator() creator {
+	return creator{c.caller.Principal, c.request.Conn, c.caller.ClientID}
+}
+
+// automaticVersion is the version of CreateTopics for automatic creation. Every KRaft controller has it.
+const automaticVersion = 7
+
+// submitAutomatic creates topics in the name of a client, so that a remote controller applies that client's ACLs and
+// quota.
+func (a *API) submitAutomatic(create controller.CreateTopics, who creator) (controller.CreateTopicsResult, error) {
+	ctx := context.Background()
+	if a.Forwarder == nil || who.conn == nil {
+		return quorum.Ask[controller.CreateTopicsResult](ctx, a.Metadata, create, who.principal)
+	}
+	request := quorum.CreateTopicsRequest(create)
+	request.Version = automaticVersion
+	header := protocol.RequestHeader{Key: request.Key(), Version: request.Version, ClientID: &who.clientID}
+	response := answerTo[*kmsg.CreateTopicsResponse](request)
+	answer, err := a.Forwarder.Forward(ctx, who.conn, header, request.AppendTo(nil))
+	if err == nil {
+		err = response.ReadFrom(answer)
+	}
+	var result controller.CreateTopicsResult
+	for _, t := range response.Topics {
+		result.Topics = append(result.Topics,
+			controller.CreatedTopic{Name: t.Topic, Err: quorum.RemoteError(t.ErrorCode, t.ErrorMessage)})
+	}
+	a.awaitTopics(result.Topics)
+	return result, err
+}
+
+// awaitTopics waits briefly until the image has the created topics, because the controller's answer may arrive first.
+func (a *API) awaitTopics(created []controller.CreatedTopic) {
+	ctx, cancel := context.WithTimeout(context.Background(), creationPatience)
+	defer cancel()
+	for _, t := range created {
+		for image := a.Metadata.Image(); t.Err == nil && image.Topic(t.Name) == nil; image = a.Metadata.Image() {
+			if a.Forwarder.Await(ctx, image.Offset()+1) != nil {
+				return
+			}
+		}
+	}
+}
+
+// applyOwnDefaults lets the defaults in this broker's settings override those of a remote controller, as in Kafka.
+func (a *API) applyOwnDefaults(topic *controller.NewTopic) {
+	node := a.Node()
+	if a.Forwarder != nil && node.IsSet("num.partitions") {
+		topic.Partitions = node.Broker().NumPartitions
+	}
+	if a.Forwarder != nil && node.IsSet("default.replication.factor") {
+		topic.ReplicationFactor = int16(node.Broker().DefaultReplicationFactor)
+	}
+}

@@ -1,0 +1,126 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// A query is a request that changes nothing, and whose answer grows with the broker's state and not with the request.
+// A connection runs one at a time. If the memory budget has no room for the answer, it is dropped, and built again once
+// there is room. So a small answer never waits for memory, and a waiting client holds none.
+
+// query is like message, for a query.
+func query[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
+	return coordinatorQuery(key, minVersion, maxVersion, func(a *API, c *call, request Q) kmsg.Response {
+		if !a.becomeBuilder(c) {
+			return nil
+		}
+		return answer(a, c, request)
+	})
+}
+
+// coordinatorQuery is like query, for one that uses [answerEach], which decides whether it counts as a builder.
+func coordinatorQuery[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response,
+) handler {
+	serve := func(a *API, c *call) {
+		decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
+		if err != nil {
+			a.malformed(c, err)
+			return
+		}
+		a.answerQuery(c, func() kmsg.Response { return answer(a, c, decoded.(Q)) })
+	}
+	return handler{Range: protocol.Range{Key: key, Min: minVersion, Max: maxVersion}, serve: serve}
+}
+
+// answerQuery sends the result of build, which it may call twice.
+func (a *API) answerQuery(c *call, build func() kmsg.Response) {
+	response := a.encodeQuery(c, build)
+	size := response.Body.MemoryBytes()
+	if c.request.Reserve(size) {
+		c.reply(response)
+		return
+	}
+	c.waits(a.Clock())
+	c.unanswerable, c.repeated = c.request.AwaitRoom(size), 0
+	c.woken(a.Clock())
+	c.reply(a.encodeQuery(c, build))
+}
+
+func (a *API) encodeQuery(c *call, build func() kmsg.Response) protocol.Response {
+	defer c.stopBuilding()
+	if c.unanswerable != nil {
+		return c.encode(nil)
+	}
+	return c.encode(build())
+}
+
+// smallQuery is the size up to which a query for one name is no builder. Consumers send such queries, and a builder
+// that waits for one coordinator would hold up those of all others.
+const smallQuery = 16 << 10
+
+// answerEach answers the entries of a query, in their order. answer may call its second argument later and from any
+// goroutine. The first entries of all names run together; repeated ones follow singly, until they reach their limit.
+func answerEach[Q any, K comparable, R any](a *API, c *call, asked []Q, name func(Q) K, answer func(Q, func(R))) []R {
+	if (len(asked) > 1 || len(c.request.Body) > smallQuery) && !a.becomeBuilder(c) {
+		return nil
+	}
+	answers, arrived := make([]R, len(asked)), make(chan struct{}, len(asked))
+	ask := func(i int) {
+		answer(asked[i], func(r R) {
+			answers[i] = r
+			arrived <- struct{}{}
+		})
+	}
+	var repeated []int
+	seen := seenNames[K]{}
+	for i, entry := range asked {
+		if seen.again(name(entry)) {
+			repeated = append(repeated, i)
+		} else {
+			ask(i)
+		}
+	}
+	if !a.awaitAnswers(c, arrived, len(seen)) {
+		return nil
+	}
+	for _, i := range repeated {
+		if ask(i); !a.awaitAnswers(c, arrived, 1) || !c.chargeRepeat(memoryOf(&answers[i])) {
+			return nil
+		}
+	}
+	return answers
+}
+
+func itself(name string) string { return name }
+
+// awaitAnswers waits for n signals. It returns false if the connection ends first.
+func (a *API) awaitAnswers(c *call, arrived <-chan struct{}, n int) bool {
+	c.waits(a.Clock())
+	defer func() { c.woken(a.Clock()) }()
+	for range n {
+		select {
+		case <-arrived:
+		case <-c.ctx.Done():
+			c.unanswerable = c.ctx.Err()
+			return false
+		}
+	}
+	return true
+}
+
+// awaitList runs the listing of a coordinator. If the connection ends first, the list is empty.
+func awaitList[T any](a *API, c *call, list func(done func([]T, error))) ([]T, error) {
+	var all []T
+	var failed error
+	arrived := make(chan struct{})
+	list(func(listed []T, err error) {
+		all, failed = listed, err
+		close(arrived)
+	})
+	if !a.awaitAnswers(c, arrived, 1) {
+		return nil, nil
+	}
+	return all, failed
+}

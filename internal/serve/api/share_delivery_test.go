@@ -1,0 +1,201 @@
+package api
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+)
+
+// deliveries is a world with one record in the topic "a", and a store whose writes end when the test says so.
+type deliveries struct {
+	*world
+	epoch  int32
+	writes chan func(error)
+	armed  atomic.Int32 // timers
+}
+
+func (d *deliveries) Read(_ sharestate.Key, _ int32, done func(sharestate.State, error)) {
+	done(sharestate.State{}, nil)
+}
+
+func (d *deliveries) Write(_ sharestate.Key, _ sharestate.State, done func(error)) { d.writes <- done }
+
+func newDeliveries(t *testing.T) *deliveries {
+	d := &deliveries{world: newWorld(t), writes: make(chan func(error), 10)}
+	d.replay(&metadata.FeatureLevelRecord{Name: shareVersionFeature, FeatureLevel: 1},
+		&metadata.RegisterBrokerRecord{BrokerID: other,
+			EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "other", Port: 9092}}})
+	d.topic("a", 1, self)
+	ask[*kmsg.ProduceResponse](d.world, produceRequest(t, "a", acksLeader, 0))
+	d.ShareFetches = sharefetch.NewManager(sharefetch.Options{Store: d, MaxSessions: 10, MaxBytes: 10_000,
+		Config: func(string) config.ShareDelivery {
+			return d.Node().ShareDelivery(metadata.Config{}.Get)
+		},
+		Clock: d.Clock, Logger: d.Logger, Timer: func(time.Duration, func()) func() {
+			d.armed.Add(1)
+			return func() { d.armed.Add(-1) }
+		}})
+	return d
+}
+
+// fetch sends a ShareFetch for some partitions. If accepts is set, it accepts offset 0 of the first.
+func (d *deliveries) fetch(ctx context.Context, partitions int32, accepts bool) <-chan protocol.Response {
+	topic := kmsg.ShareFetchRequestTopic{TopicID: topicID("a")}
+	for p := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	r := &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"), ShareSessionEpoch: d.epoch,
+		MinBytes: 1, MaxBytes: 1000, Topics: []kmsg.ShareFetchRequestTopic{topic}}
+	if accepts {
+		topic.Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+			{AcknowledgeTypes: []int8{share.Accept}}}
+	} else if partitions == 1 {
+		r.MaxRecords, r.MaxWaitMillis = 10, 1000
+	}
+	d.epoch++
+	return d.send(ctx, r)
+}
+
+func (d *deliveries) answer(c <-chan protocol.Response) *kmsg.ShareFetchResponse {
+	d.t.Helper()
+	select {
+	case r := <-c:
+		return read[*kmsg.ShareFetchResponse](d.t, &kmsg.ShareFetchRequest{Version: 2}, r)
+	case <-time.After(time.Minute):
+		d.t.Fatal("no answer")
+		panic("unreachable")
+	}
+}
+
+func TestAcknowledgementWaitsForTheStore(t *testing.T) {
+	d := newDeliveries(t)
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	if p := d.answer(d.fetch(ctx, 1, false)).Topics[0].Partitions[0]; len(p.AcquiredRecords) != 1 || len(p.Records) == 0 {
+		t.Fatalf("got %+v", p)
+	}
+	for _, result := range []error{coordinator.ErrNotAvailable, coordinator.ErrCannotWrite, nil} { // the lock is kept
+		answer := d.fetch(ctx, 1, true)
+		waiting(t, answer)
+		(<-d.writes)(result)
+		if got := d.answer(answer).Topics[0].Partitions[0].AcknowledgeErrorCode; got != code(result) {
+			t.Errorf("write ends with %v: error %d", result, got)
+		}
+	}
+	waiting(t, d.fetch(ctx, 1, false))
+	disconnect()
+	for deadline := time.Now().Add(time.Minute); d.ShareFetches.Census() != (sharefetch.Census{}); {
+		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
+			t.Fatalf("after the disconnect: %+v", d.ShareFetches.Census())
+		}
+	}
+	if n := d.armed.Load(); n != 0 || len(d.writes) > 0 {
+		t.Errorf("after the disconnect: %d timers, %d writes", n, len(d.writes))
+	}
+}
+
+func TestShareFetchNamesTheNewLeader(t *testing.T) {
+	d := newDeliveries(t)
+	d.answer(d.fetch(t.Context(), 1, false))
+	answer := d.fetch(t.Context(), 1, false)
+	waiting(t, answer)
+	log, err := d.Replicas.Partition("a", 0)
+	d.must(err)
+	d.replay(&metadata.PartitionRecord{TopicID: topicID("a"), Replicas: []int32{other, self}, ISR: []int32{other},
+		Leader: other, LeaderEpoch: 4, PartitionEpoch: 4})
+	d.ShareFetches.Resign(log)
+	for _, r := range []*kmsg.ShareFetchResponse{d.answer(answer), d.answer(d.fetch(t.Context(), 1, false))} {
+		p := r.Topics[0].Partitions[0]
+		if p.ErrorCode != kerr.NotLeaderForPartition.Code || p.CurrentLeader.LeaderID != other ||
+			p.CurrentLeader.LeaderEpoch != 4 || len(r.NodeEndpoints) != 1 || r.NodeEndpoints[0].Host != "other" {
+			t.Errorf("got %+v", r)
+		}
+	}
+	if n := d.armed.Load(); n != 0 {
+		t.Errorf("%d timers are left", n)
+	}
+}
+
+func TestShareSessionsHaveLimitedMemory(t *testing.T) {
+	d := newDeliveries(t)
+	for _, c := range []struct {
+		epoch, partitions int32
+		want              error
+	}{{0, 100, kerr.ShareSessionLimitReached}, {0, 50, nil}, {1, 100, kerr.ShareSessionLimitReached}, {1, 60, nil}} {
+		d.epoch = c.epoch
+		if got := d.answer(d.fetch(t.Context(), c.partitions, false)).ErrorCode; got != code(c.want) {
+			t.Errorf("%+v: error %d", c, got)
+		}
+	}
+}
+
+// lateStore is a store whose reads end when the test says so.
+type lateStore struct {
+	sharefetch.Store
+	reads chan func(sharestate.State, error)
+}
+
+func (s lateStore) Read(_ sharestate.Key, _ int32, done func(sharestate.State, error)) {
+	s.reads <- done
+}
+
+func TestFetchWithoutAMinimumWaitsOnlyForTheLoad(t *testing.T) {
+	d := newDeliveries(t)
+	store := lateStore{d, make(chan func(sharestate.State, error), 1)}
+	d.ShareFetches.Store = store
+	answer := d.send(t.Context(), &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"),
+		MaxBytes: 1000, MaxRecords: 10, MaxWaitMillis: 1000, Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: topicID("a"), Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}}})
+	waiting(t, answer)
+	(<-store.reads)(sharestate.State{StartOffset: 1}, nil)
+	if p := d.answer(answer).Topics[0].Partitions[0]; p.ErrorCode != 0 || len(p.AcquiredRecords) > 0 {
+		t.Errorf("got %+v", p)
+	}
+}
+
+// watchedContext never ends. It reports when a function stops waiting for that.
+type watchedContext struct {
+	context.Context
+	never, unwatched chan struct{}
+}
+
+func (c watchedContext) Done() <-chan struct{} { return c.never }
+
+func (c watchedContext) AfterFunc(func()) func() bool {
+	return func() bool {
+		close(c.unwatched)
+		return true
+	}
+}
+
+func TestGroupIsForgottenIfItsLoadFailsAfterTheClose(t *testing.T) {
+	d := newDeliveries(t)
+	m, store := d.ShareFetches, lateStore{d, make(chan func(sharestate.State, error), 1)}
+	m.Store = store
+	conn := watchedContext{context.Background(), make(chan struct{}), make(chan struct{})}
+	session, err := m.Open(conn, "g", "m", []sharefetch.ID{{Topic: topicID("a")}})
+	d.must(err)
+	m.Fetch(t.Context(), &sharefetch.Fetch{Session: session, Demand: share.Demand{MaxRecords: 1}, MaxBytes: 1000,
+		Find: func(sharefetch.ID) (*replica.Partition, error) { return d.Replicas.Partition("a", 0) },
+		Done: func([]sharefetch.Part) {}})
+	session.Close(nil, func() {})
+	(<-store.reads)(sharestate.State{}, sharestate.ErrEarlyRead)
+	select {
+	case <-conn.unwatched:
+	case <-time.After(time.Minute):
+		t.Error("the connection still holds the group")
+	}
+}

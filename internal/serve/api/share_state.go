@@ -1,0 +1,130 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// shareVersionFeature enables share groups in a cluster.
+const shareVersionFeature = "share.version"
+
+// shareGroups reports whether share groups are served.
+func (a *API) shareGroups() bool { return a.Metadata.Image().FeatureLevel(shareVersionFeature) >= 1 }
+
+// shareStateCodes maps the refusals of the share coordinator to Kafka's error codes; see codes.
+var shareStateCodes = []errorCode{
+	{sharestate.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch.Code},
+	{sharestate.ErrFencedStateEpoch, kerr.FencedStateEpoch.Code},
+	{sharestate.ErrUnknownPartition, kerr.UnknownTopicOrPartition.Code},
+	{sharestate.ErrInvalid, kerr.InvalidRequest.Code},
+}
+
+// createShareTopic begins to create __share_group_state.
+func (a *API) createShareTopic() { a.createAutomatic([]string{shareTopic}, creator{}, nil) }
+
+// stateRequest collects the parts of a request for the state of share partitions (keys 83 to 87).
+type stateRequest struct {
+	op    sharestate.Op
+	group string
+	parts []sharestate.Request
+	// hollow is set if a topic names no partition. Kafka then ignores the whole request.
+	hollow bool
+}
+
+func (r *stateRequest) add(topic metadata.UUID, partition int32, state sharestate.State) {
+	r.parts = append(r.parts, sharestate.Request{Op: r.op, State: state,
+		Key: sharestate.Key{Group: r.group, TopicID: topic, Partition: partition}})
+}
+
+// stateAnswer is the result for one share partition.
+type stateAnswer struct {
+	sharestate.State
+	partition int32
+	code      int16
+	text      *string
+}
+
+// stateTopic holds the results for one topic.
+type stateTopic struct {
+	id      metadata.UUID
+	answers []stateAnswer
+}
+
+// serveState runs all parts of a request. A share partition that is named twice gets the answer of the last part.
+func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
+	allowed := a.allowed(c, auth.ClusterAction, auth.Cluster)
+	if allowed && (r.hollow || r.group == "") {
+		r.parts = nil
+	}
+	if r.op == sharestate.Read && !c.chargeRepeatedStates(r.parts) {
+		done(nil)
+		return
+	}
+	c.waits(a.Clock())
+	put := gather(len(r.parts), func(answers []stateAnswer) {
+		c.woken(a.Clock())
+		var merged once[stateAnswer]
+		for i, answer := range answers {
+			merged.put(string(r.parts[i].Key.TopicID[:]), answer.partition, answer)
+		}
+		topics := make([]stateTopic, len(merged.topics))
+		for i, t := range merged.topics {
+			copy(topics[i].id[:], t.name)
+			for _, p := range t.partitions {
+				topics[i].answers = append(topics[i].answers, p.said)
+			}
+		}
+		done(topics)
+	})
+	for i, part := range r.parts {
+		answered := func(state sharestate.State, err error) {
+			if err != nil {
+				state = sharestate.State{DeliveryCompleteCount: sharestate.Unset}
+			}
+			put(i, stateAnswer{state, part.Key.Partition, a.failed(c, err), stateText(r.op, err)})
+		}
+		if allowed {
+			a.Shares.Do(part, answered)
+		} else {
+			answered(sharestate.State{}, kerr.ClusterAuthorizationFailed)
+		}
+	}
+}
+
+// chargeRepeatedStates charges each share partition that is read again as a large state, because all parts run at once.
+func (c *call) chargeRepeatedStates(parts []sharestate.Request) bool {
+	const stateBytes = 256 << 10
+	seen := seenNames[sharestate.Key]{}
+	for _, part := range parts {
+		if seen.again(part.Key) && !c.chargeRepeat(stateBytes) {
+			return false
+		}
+	}
+	return true
+}
+
+// stateFailures begin Kafka's messages for the failures of the coordinator itself, in the order of the API keys.
+var stateFailures = [...]string{"initialize share group state", "read share group state", "write share group state",
+	"delete share group state", "read share group state summary"}
+
+// stateText returns the message for an error of the share coordinator, or nil.
+func stateText(op sharestate.Op, err error) *string {
+	var invalid sharestate.InvalidError
+	switch n := code(err); {
+	case err == nil:
+		return nil
+	case errors.As(err, &invalid):
+		return new(string(invalid))
+	case n == kerr.UnknownServerError.Code:
+		return new("Unable to " + stateFailures[op-sharestate.Initialize] + ": " + err.Error())
+	case n == kerr.NotCoordinator.Code, n == kerr.CoordinatorLoadInProgress.Code, n == kerr.CoordinatorNotAvailable.Code:
+		return new("Unable to " + stateFailures[op-sharestate.Initialize] + ": " + *usualText(n))
+	default:
+		return usualText(n)
+	}
+}

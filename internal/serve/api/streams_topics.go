@@ -1,0 +1,145 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/streams"
+)
+
+// The internal topics of streams groups. A heartbeat starts their creation, and later heartbeats report a failure.
+
+const (
+	// maxAttempts limits the topics that are remembered. Others wait for a later heartbeat.
+	maxAttempts = 10_000
+	// maxFailureBytes limits the text of a failure, which can quote the client's configs.
+	maxFailureBytes = 500
+	// shownFailures is the number of failures that a status names.
+	shownFailures = 3
+)
+
+// attempts holds the creations that are running or have failed lately, by topic.
+type attempts struct {
+	mu      sync.Mutex
+	byTopic map[string]attempt
+}
+
+type attempt struct {
+	failure string    // "": it is running
+	retry   time.Time // of a failure
+}
+
+// createForStreams starts to create the missing topics of a group with the rights of the caller. It returns what the
+// status must add about them.
+func (a *API) createForStreams(c *call, answer *group.StreamsAnswer) string {
+	var forbidden []string
+	for _, t := range answer.Missing {
+		if !a.mayCreate(c, t.Name) {
+			forbidden = append(forbidden, t.Name)
+		}
+	}
+	if forbidden != nil {
+		return "; Unauthorized to CREATE on topics " + strings.Join(forbidden, ", ") + "."
+	}
+	topics, failures := a.attempts.begin(answer.Missing, a.Clock())
+	if topics != nil {
+		pause := 2 * time.Duration(answer.HeartbeatIntervalMs) * time.Millisecond
+		quota, who := c.automaticQuota(), c.creator()
+		go func() {
+			for _, some := range inCommands(topics) {
+				a.attempt(controller.CreateTopics{Topics: some, Quota: quota}, who, pause)
+			}
+		}()
+	}
+	if failures == nil {
+		return ""
+	}
+	text := strings.Join(failures[:min(len(failures), shownFailures)], ", ")
+	if len(failures) > shownFailures {
+		text += fmt.Sprintf(" and %d more", len(failures)-shownFailures)
+	}
+	return "; Creation failed: " + text + "."
+}
+
+// begin returns the topics that the caller must create now, and the recent failures of the others.
+func (all *attempts) begin(missing []streams.InternalTopic, now time.Time,
+) (topics []controller.NewTopic, failures []string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byTopic == nil {
+		all.byTopic = map[string]attempt{}
+	}
+	for name, one := range all.byTopic {
+		if one.failure != "" && !now.Before(one.retry) {
+			delete(all.byTopic, name)
+		}
+	}
+	for _, t := range missing {
+		switch one, known := all.byTopic[t.Name]; {
+		case one.failure != "":
+			failures = append(failures, t.Name+" ("+one.failure+")")
+		case !known && len(all.byTopic) < maxAttempts:
+			all.byTopic[t.Name] = attempt{}
+			topics = append(topics, newInternalTopic(t))
+		}
+	}
+	return topics, failures
+}
+
+func newInternalTopic(t streams.InternalTopic) controller.NewTopic {
+	n := controller.NewTopic{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: t.ReplicationFactor}
+	if n.ReplicationFactor == 0 {
+		n.ReplicationFactor = -1
+	}
+	for _, entry := range t.Configs {
+		n.Configs = append(n.Configs, controller.ConfigEntry{Key: entry.Key, Value: &entry.Value})
+	}
+	return n
+}
+
+// inCommands divides topics so that no command writes more records than the controller allows. A topic that is too
+// large by itself gets a command of its own, and so fails alone.
+func inCommands(topics []controller.NewTopic) (commands [][]controller.NewTopic) {
+	room := 0
+	for _, t := range topics {
+		records := 1 + int(t.Partitions) + len(t.Configs)
+		if records > room {
+			commands, room = append(commands, nil), controller.MaxRecords
+		}
+		commands[len(commands)-1] = append(commands[len(commands)-1], t)
+		room -= records
+	}
+	return commands
+}
+
+// attempt creates topics. Those that fail are not tried again before the pause is over.
+func (a *API) attempt(create controller.CreateTopics, who creator, pause time.Duration) {
+	result, err := a.submitAutomatic(create, who)
+	a.logNotCreated(create, result, err)
+	errs := map[string]error{}
+	for _, t := range result.Topics {
+		if t.Err != nil {
+			errs[t.Name] = t.Err
+		}
+	}
+	a.attempts.mu.Lock()
+	defer a.attempts.mu.Unlock()
+	for _, t := range create.Topics {
+		failed := errors.Join(err, errs[t.Name])
+		if failed == nil || errors.Is(failed, controller.ErrTopicExists) {
+			delete(a.attempts.byTopic, t.Name)
+			continue
+		}
+		text := orEmpty(errorText(failed))
+		if text == "" {
+			text = "see the log of the broker"
+		}
+		text = strings.ToValidUTF8(strings.Clone(text[:min(len(text), maxFailureBytes)]), "")
+		a.attempts.byTopic[t.Name] = attempt{text, a.Clock().Add(pause)}
+	}
+}

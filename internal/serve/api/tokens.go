@@ -1,0 +1,35 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/security/auth"
+)
+
+// mayManageTokens reports whether the caller proved an identity of its own. A login with a token does not count, or its
+// holder could get new tokens forever.
+func (c *call) mayManageTokens() bool {
+	return !c.request.Conn.UsesToken() && c.caller.Principal != auth.Anonymous
+}
+
+// tokenCommand is a command that changes the expiry of a token.
+type tokenCommand interface {
+	controller.RenewToken | controller.ExpireToken
+	controller.Command
+}
+
+// changeToken submits the command C for the token with this HMAC. It returns the error code and the new expiry.
+func changeToken[C tokenCommand](a *API, c *call, event string, hmac []byte, periodMs int64) (int16, int64) {
+	if !c.mayManageTokens() {
+		return a.failed(c, kerr.DelegationTokenRequestNotAllowed), -1
+	}
+	change := controller.TokenChange{ID: controller.TokenWithHMAC(a.Metadata.Image(), a.Node().Tokens().Secret, hmac),
+		Caller: c.caller.Principal.String(), PeriodMs: periodMs, Now: a.Clock().UnixMilli()}
+	expiry, err := quorum.Ask[int64](c.ctx, a.Metadata, C(change), c.caller.Principal)
+	if err == nil {
+		a.Audit.Changed(&c.caller, event, "token", change.ID, "expiry_ms", expiry)
+	}
+	return a.failed(c, err), expiry
+}

@@ -1,0 +1,49 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/record"
+)
+
+// countProduce counts one partition of a produce request. partition is nil if the request was refused before it was
+// found; only the totals count such a request, so that clients cannot invent series.
+func (a *API) countProduce(partition *replica.Partition, batch []byte, bytes int, err error) {
+	var records int64
+	if h, err := record.ParseHeader(batch); err == nil {
+		records = int64(h.Count)
+	}
+	a.Replicas.Traffic.Produced(records, bytes, err != nil)
+	if partition != nil {
+		partition.Traffic.Produced(records, bytes, err != nil)
+	}
+}
+
+// countFetch counts the partitions of a fetch that is about to be answered.
+func (a *API) countFetch(f *fetching, read []protocol.FetchPartitionResponse) {
+	for i := range read {
+		w, failed := &f.wanted[i], read[i].ErrorCode != none
+		if f.c.replicates {
+			a.Replicas.SentToFollower(w.partition, w.sizeBytes)
+			continue
+		}
+		if w.truncated || w.sizeBytes > int(w.in.MaxBytes) {
+			a.noteOversized(f.c, w)
+		}
+		a.Replicas.Traffic.Fetched(w.sizeBytes, failed)
+		if w.partition != nil {
+			w.partition.Traffic.Fetched(w.sizeBytes, failed)
+		}
+	}
+}
+
+// countConversion counts a conversion between record batches and the old message formats.
+func (a *API) countConversion(key kmsg.Key, bytes int, began time.Time) {
+	if a.Metrics.Conversion != nil {
+		a.Metrics.Conversion(key, bytes, a.Clock().Sub(began))
+	}
+}

@@ -1,0 +1,107 @@
+// Package incident remembers the latest requests that were refused or held up, because they leave no trace in a log
+// directory. Its memory is bounded, and a request that succeeds normally never enters it.
+package incident
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
+)
+
+// Kind says what happened to a request.
+type Kind int
+
+// The kinds of incidents.
+const (
+	Denied          Kind = iota // the authorizer refused Operation on Resource
+	Throttled                   // the client exceeded Quota
+	Oversized                   // the first batch exceeded the limit of a fetch, and was sent whole
+	Truncated                   // the same, but the fetch was too old to get the whole batch
+	NoAssignor                  // the group in Resource shares none of Assignors
+	UnknownAssignor             // the broker does not have the assignor in Assignors
+	kinds
+)
+
+// Subject identifies an incident. Fields that do not apply to its kind are zero.
+type Subject struct {
+	Kind       Kind
+	Principal  auth.Principal
+	ClientID   string
+	Host       netip.Addr
+	Resource   auth.Resource
+	Operation  auth.Operation
+	Quota      quota.Kind
+	Partition  int32
+	LimitBytes int32
+	Assignors  string
+}
+
+// Incident is a run of requests with the same subject and offset.
+type Incident struct {
+	Subject
+	Offset      int64
+	Wait        time.Duration // the sum of the throttle times
+	Count       int64
+	First, Last time.Time // Last includes the last throttle time
+}
+
+const (
+	lifetime     = 5 * time.Minute // after the last request
+	maxPerKind   = 64
+	maxTextBytes = 1024
+)
+
+// Log holds the incidents. The zero value is ready, and it is safe for concurrent use.
+type Log struct {
+	mu     sync.Mutex
+	byKind [kinds][]Incident
+}
+
+// Add records one request. It drops the request rather than wait for another goroutine: clients in trouble try again.
+func (l *Log) Add(s Subject, offset int64, wait time.Duration, now time.Time) {
+	if len(s.Principal.Name)+len(s.ClientID)+len(s.Resource.Name)+len(s.Assignors) > maxTextBytes || !l.mu.TryLock() {
+		return
+	}
+	defer l.mu.Unlock()
+	in := l.entry(s)
+	if in.Offset != offset || now.Sub(in.Last) > lifetime {
+		*in = Incident{Subject: in.Subject, Offset: offset, First: now}
+	}
+	in.Count++
+	in.Wait += wait
+	in.Last = now.Add(wait)
+}
+
+// entry returns the incident of a subject. If there is no room for a new one, it replaces the oldest.
+func (l *Log) entry(s Subject) *Incident {
+	all, slot := l.byKind[s.Kind], 0
+	for i := range all {
+		if all[i].Subject == s {
+			return &all[i]
+		}
+		if all[i].Last.Before(all[slot].Last) {
+			slot = i
+		}
+	}
+	if len(all) < maxPerKind {
+		slot, all = len(all), append(all, Incident{})
+		l.byKind[s.Kind] = all
+	}
+	for _, text := range []*string{&s.ClientID, &s.Resource.Name, &s.Assignors} {
+		*text = strings.Clone(*text) // the original may keep a request alive
+	}
+	all[slot] = Incident{Subject: s}
+	return &all[slot]
+}
+
+// Recent returns the incidents of the last five minutes.
+func (l *Log) Recent(now time.Time) []Incident {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Concat(l.byKind[:]...), func(in Incident) bool { return now.Sub(in.Last) > lifetime })
+}

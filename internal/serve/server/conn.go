@@ -1,0 +1,379 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/sasl"
+)
+
+// readBuffer has room for the small frames that a client sends together.
+const readBuffer = 4 << 10
+
+// conn is one connection. run reads requests and writes the responses that are ready at once; write sends those that
+// come later.
+type conn struct {
+	srv      *Server
+	listener *Listener
+	net      net.Conn
+	tls      net.Conn // wraps net after the handshake; nil without TLS
+	info     protocol.Conn
+	ctx      context.Context // ends when the connection does
+	cancel   context.CancelFunc
+	frames   frameReader
+	socket   *socket     // nil: read through package net
+	out      *partWriter // used by the goroutine that set writing
+	taken    []*exchange // scratch space of the reader
+	wakeups  atomic.Uint64
+
+	receiving, sending pace
+	largeAnswers       atomic.Int32 // unsent answers that the budget counts; changed under mu
+
+	// Only the reader uses these.
+	session    *sasl.Session // nil without SASL
+	refused    bool          // a failed login was reported
+	loginTimer *time.Timer   // nil unless a handshake or a login is under way
+
+	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
+	wakeReader chan struct{} // there is room for another request, or the connection is ending
+
+	resumed chan func() // work for the writer; unbuffered, so that only an idle writer gets any
+
+	draining atomic.Bool  // read no more
+	used     atomic.Int64 // time of the last request or response, in Unix nanoseconds
+	surplus  bool         // closed because there are too many; under Server.mu
+
+	mu         sync.Mutex
+	head, tail *exchange // requests in arrival order
+	inFlight   int
+	unsent     int64     // memory of the answers that are not written yet
+	dispatched *exchange // the exchange whose handler is running on the reader's goroutine
+	writing    bool      // the reader or the writer writes responses
+	drained    bool      // no more requests will be pushed
+	closing    bool      // a response that closes the connection is on its way
+	dead       bool
+	muteUntil  time.Time
+	reason     CloseReason // why dead
+	err        error       // detail of reason
+}
+
+func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
+	c := &conn{
+		srv: s, listener: l, net: nc,
+		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1), resumed: make(chan func()),
+	}
+	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
+	c.info.Local, c.info.SecurityProtocol = addrPort(nc.LocalAddr()), l.securityProtocol()
+	c.used.Store(s.opts.Now().UnixNano())
+	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	raw := rawConn(nc)
+	c.socket, c.out = newSocket(raw), newPartWriter(c, raw)
+	c.frames = frameReader{
+		in: bufio.NewReaderSize((*deadlineReader)(c), readBuffer), limit: s.opts.MaxRequestBytes, budget: s.budget,
+		pace: &c.receiving, client: &c.info, securityProtocol: c.info.SecurityProtocol,
+	}
+	c.receiving.evict = func() { c.fail(StalledFrame, errSlowSender) }
+	c.sending.evict = func() { c.fail(WriteTimeout, errSlowReader) }
+	return c
+}
+
+// rawConn returns a TCP socket for direct system calls, or nil for any other connection.
+func rawConn(nc net.Conn) syscall.RawConn {
+	t, ok := nc.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, err := t.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	return raw
+}
+
+// addrPort returns the address of a TCP socket, or zero for any other.
+func addrPort(a net.Addr) netip.AddrPort {
+	if t, ok := a.(*net.TCPAddr); ok {
+		ap := t.AddrPort()
+		return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
+	}
+	return netip.AddrPort{}
+}
+
+// deadlineReader sets a new deadline before each read of the socket.
+type deadlineReader conn
+
+func (r *deadlineReader) Read(p []byte) (int, error) {
+	c := (*conn)(r)
+	if err := c.net.SetReadDeadline(c.readDeadline()); err != nil {
+		return 0, err
+	}
+	if c.draining.Load() { // after the deadline was set, because drain sets both in the other order
+		return 0, os.ErrDeadlineExceeded
+	}
+	n, err := c.readSocket(p)
+	c.wakeups.Add(1) // a read that begins to wait is no wake-up; its end is
+	if c.frames.counted {
+		c.receiving.moved(c.srv.opts.Now(), int64(n))
+	}
+	return n, err
+}
+
+func (c *conn) readSocket(p []byte) (int, error) {
+	switch {
+	case c.tls != nil:
+		return c.tls.Read(p)
+	case c.socket != nil:
+		return c.socket.Read(p)
+	}
+	return c.net.Read(p)
+}
+
+func (c *conn) readDeadline() time.Time {
+	o := &c.srv.opts
+	wait := o.IdleTimeout
+	if o.MaxQueuedBytes > 0 && c.frames.inside && (wait < 0 || wait > o.StallTimeout) {
+		wait = o.StallTimeout
+	}
+	if wait < 0 {
+		return time.Time{}
+	}
+	return o.Now().Add(wait)
+}
+
+// run serves the connection until it ends.
+func (c *conn) run() {
+	defer c.endLogin()
+	if reason, err := c.secure(); err != nil {
+		c.fail(reason, err)
+		return
+	}
+	writer := make(chan struct{})
+	go func() {
+		defer close(writer)
+		c.write()
+	}()
+	reason, err := c.read()
+	if reason == OversizedFrame && c.loggingIn() {
+		c.delayFailure()
+	}
+	if reason == ServerClosed {
+		c.mu.Lock()
+		c.drained = true
+		c.mu.Unlock()
+		signal(c.wakeWriter)
+		<-writer
+	}
+	c.endTLS()
+	c.fail(reason, err)
+	<-writer
+}
+
+// read passes requests to the handler and returns why it stopped. The reason is ServerClosed after drain.
+func (c *conn) read() (CloseReason, error) {
+	receive := c.handle
+	if c.session != nil {
+		receive = c.screen
+	}
+	for {
+		if err := c.waitForRoom(c.maxInFlight()); err != nil {
+			return ServerClosed, err
+		}
+		buf, err := c.nextFrame()
+		switch {
+		case err == nil:
+		case c.draining.Load():
+			return ServerClosed, nil
+		case c.waiting() && isTimeout(err) && !c.frames.inside:
+			continue // not idle, because it waits for an answer
+		default:
+			return c.readReason(err), err
+		}
+		if reason, err := receive(buf); err != nil {
+			return reason, err
+		}
+	}
+}
+
+func isTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
+
+func (c *conn) waiting() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.inFlight > 0
+}
+
+func (c *conn) maxInFlight() int {
+	if c.loggingIn() {
+		return 1
+	}
+	return c.srv.opts.MaxInFlight
+}
+
+// waitForRoom waits until fewer than limit requests are in flight, and their answers take little memory.
+func (c *conn) waitForRoom(limit int) error {
+	for {
+		c.mu.Lock()
+		room := c.inFlight < limit && c.unsent <= maxUnsent
+		closing := c.closing
+		c.mu.Unlock()
+		if c.draining.Load() {
+			return errDraining
+		}
+		if closing { // Kafka would never read the next request either, because it answers one at a time
+			<-c.ctx.Done()
+			return c.ctx.Err()
+		}
+		if room {
+			return c.ctx.Err()
+		}
+		select {
+		case <-c.wakeReader:
+			c.wakeups.Add(1)
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		}
+	}
+}
+
+var errDraining = errors.New("server is stopping")
+
+func (c *conn) readReason(err error) CloseReason {
+	var oversized *oversizedError
+	switch {
+	case c.ctx.Err() != nil:
+		return ServerClosed
+	case errors.Is(err, io.EOF):
+		return ClientClosed
+	case errors.Is(err, errTruncated):
+		return TruncatedFrame
+	case errors.As(err, &oversized):
+		return OversizedFrame
+	case isTimeout(err) && c.frames.inside:
+		return StalledFrame
+	case isTimeout(err):
+		return IdleTimeout
+	case isReset(err) && !c.frames.inside:
+		return ClientClosed
+	}
+	return ReadFailed
+}
+
+// handle parses the header of a frame and calls the handler.
+func (c *conn) handle(buf *buffer) (CloseReason, error) {
+	x := &exchange{conn: c}
+	x.body.Store(buf)
+	names := c.info.Names()
+	if c.loggingIn() { // no budget counts the cache
+		names = nil
+	}
+	header, body, err := protocol.ParseRequestHeaderNames(buf.b, names)
+	if err != nil {
+		x.FreeBody()
+		return BadFrame, err
+	}
+	x.Request = protocol.Request{Header: header, Body: body, Conn: &c.info, Received: c.srv.opts.Now(), Owner: x}
+	c.used.Store(x.Received.UnixNano())
+	accepted := c.srv.opts.Versions.Accepts(header.Key, header.Version)
+	if !accepted && header.Key != protocol.KeyApiVersions { // ApiVersions is answered in any version
+		x.FreeBody()
+		return UnsupportedVersion, fmt.Errorf("key %d has no version %d", header.Key, header.Version)
+	}
+	c.srv.opts.Metrics.RequestReceived(header.Key, header.Version, sizeBytes+len(buf.b))
+	if !c.push(x) {
+		x.FreeBody()
+		return ServerClosed, c.ctx.Err()
+	}
+	if !accepted {
+		x.reply(protocol.Reply(c.srv.opts.Versions.UnsupportedApiVersions()))
+	} else if reason, err := c.dispatch(x); err != nil {
+		return reason, err
+	}
+	if c.taken = c.takeNow(x, c.taken[:0]); len(c.taken) > 0 {
+		c.respond(c.taken)
+	}
+	return 0, nil
+}
+
+// dispatch calls the handler. After that, x may already be finished.
+func (c *conn) dispatch(x *exchange) (reason CloseReason, err error) {
+	key := x.Header.Key
+	defer func() {
+		if p := recover(); p != nil {
+			c.srv.opts.Metrics.HandlerPanic(key)
+			reason, err = HandlerPanicked, fmt.Errorf("key %d: panic: %v\n%s", key, p, debug.Stack())
+		}
+	}()
+	c.srv.opts.Handler.Handle(c.ctx, &x.Request, x.reply)
+	return 0, nil
+}
+
+// fail ends the connection. The first call decides the reason.
+func (c *conn) fail(reason CloseReason, err error) {
+	c.mu.Lock()
+	if c.dead {
+		c.mu.Unlock()
+		return
+	}
+	c.dead, c.reason, c.err = true, reason, err
+	var answered, unanswered []*exchange
+	for x := c.head; x != nil; x = x.next {
+		if x.settled {
+			answered = append(answered, x)
+		} else {
+			x.settled = true
+			unanswered = append(unanswered, x)
+		}
+	}
+	c.head, c.tail = nil, nil
+	c.mu.Unlock()
+	c.cancel()
+	_ = c.net.Close() // nothing is left to save
+	signal(c.wakeWriter)
+	for _, x := range answered {
+		x.finish()
+	}
+	for _, x := range unanswered {
+		x.abandon()
+	}
+}
+
+// drain stops the reader. The connection closes after every request that was read is answered.
+func (c *conn) drain() {
+	c.draining.Store(true)
+	_ = c.net.SetReadDeadline(time.Unix(1, 0)) // fails only if the socket is dead, which ends the reader too
+	signal(c.wakeReader)
+}
+
+// report counts the end of the connection and logs it, once.
+func (c *conn) report() {
+	c.mu.Lock()
+	reason, err := c.reason, c.err
+	c.mu.Unlock()
+	c.srv.opts.Metrics.ConnectionClosed(c.listener.Name, reason)
+	attrs := []any{"listener", c.listener.Name, "client", c.info.Remote, "reason", reason.String()}
+	if err != nil {
+		attrs = append(attrs, "error", err)
+	}
+	if reason.ordinary() {
+		c.srv.opts.Logger.Debug("connection closed", attrs...)
+		return
+	}
+	level := slog.LevelWarn
+	if reason == HandlerPanicked {
+		level = slog.LevelError
+	}
+	c.srv.logLimited(&c.srv.logs.closed[reason], level, "connection closed", attrs...)
+}

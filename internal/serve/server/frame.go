@@ -1,0 +1,208 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// A request on the wire:
+//
+//	bytes  0        4
+//	      | size n | header and body, n bytes
+//	      | i32    |
+const sizeBytes = 4
+
+// maxChunk is the largest step in which the memory of an arriving frame grows.
+const maxChunk = 64 << 10
+
+var errSlowSender = errors.New("the client sent its request too slowly while others waited for memory")
+
+var errTruncated = errors.New("connection ended inside a frame")
+
+// oversizedError reports a frame size that is negative or above the limit.
+type oversizedError struct {
+	size, limit      int32
+	securityProtocol string // of the listener
+}
+
+func (e *oversizedError) Error() string {
+	if other := e.otherProtocol(); other != "" {
+		return other
+	}
+	return fmt.Sprintf("frame of %d bytes, the limit is %d", e.size, e.limit)
+}
+
+// otherProtocol returns advice if the four size bytes look like the start of TLS or HTTP, and "" otherwise.
+func (e *oversizedError) otherProtocol() string {
+	head := string(binary.BigEndian.AppendUint32(nil, uint32(e.size)))
+	switch {
+	case head[:2] == "\x16\x03":
+		return "the client speaks TLS, this listener does not: it needs security.protocol=" + e.securityProtocol
+	case slices.Contains([]string{"GET ", "POST", "PUT ", "HEAD", "OPTI", "DELE", "PATC", "CONN", "PRI "}, head):
+		return "the client speaks HTTP, this listener is for Kafka's clients: /metrics and /ready are on the admin port"
+	default:
+		return ""
+	}
+}
+
+// frameReader splits a stream into frames. A forged size must not take much memory, so a frame gets at most twice the
+// bytes that have arrived, or smallFrame. The exception saves producers a copy: a frame of up to upfront bytes gets all
+// its memory at once, if the pool has plenty of room.
+type frameReader struct {
+	in      *bufio.Reader
+	limit   int32
+	budget  *budget
+	pace    *pace
+	client  *protocol.Conn
+	upfront int  // the largest usual frame that the connection has completed
+	inside  bool // between the first byte of a frame and its last
+	counted bool // inside a frame that the budget counts
+
+	securityProtocol string // for advice in errors
+}
+
+// next reads a frame and strips its size. The caller must free the buffer. After a timeout between frames, next may be
+// called again.
+//
+// Errors: io.EOF between frames, errTruncated, *oversizedError, and the errors of ctx and the stream.
+func (r *frameReader) next(ctx context.Context) (*buffer, error) {
+	size, err := r.size()
+	if err != nil {
+		return nil, err
+	}
+	r.inside = true
+	buf, err := r.body(ctx, size)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errTruncated
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.inside = false
+	r.upfront = max(r.upfront, min(size, usualFrame))
+	return buf, nil
+}
+
+func (r *frameReader) size() (int, error) {
+	head, err := r.in.Peek(sizeBytes)
+	if errors.Is(err, io.EOF) && len(head) > 0 {
+		return 0, errTruncated
+	}
+	if err != nil {
+		r.inside = len(head) > 0
+		return 0, err
+	}
+	size := int32(binary.BigEndian.Uint32(head))
+	if size < 0 || size > r.limit {
+		return 0, &oversizedError{size, r.limit, r.securityProtocol}
+	}
+	_, err = r.in.Discard(sizeBytes)
+	return int(size), err
+}
+
+// body reads the bytes of a frame after its size.
+func (r *frameReader) body(ctx context.Context, size int) (*buffer, error) {
+	if r.counted = size > smallFrame; r.counted {
+		r.pace.start(r.budget.now())
+	}
+	first := newBuffer(min(size, smallFrame))
+	if _, err := io.ReadFull(r.in, first.b); err != nil {
+		first.free()
+		return nil, err
+	}
+	if !r.counted {
+		return first, nil
+	}
+	memory := &claim{budget: r.budget, lane: r.budget.requests.forFrame(int64(size)), client: r.pace}
+	f := arrivingFrame{r: r, size: size, claim: memory, chunks: []*buffer{first}, got: smallFrame}
+	whole, err := f.read(ctx)
+	if err != nil {
+		f.freeChunks()
+		memory.release()
+		return nil, err
+	}
+	r.pace.finish(r.budget.now())
+	r.counted, whole.claim = false, memory
+	return whole, nil
+}
+
+// arrivingFrame is a frame above smallFrame whose first chunk has been read.
+type arrivingFrame struct {
+	r      *frameReader
+	size   int
+	claim  *claim
+	chunks []*buffer
+	got    int // bytes in chunks
+	held   int // bytes that claim covers
+}
+
+// read reads the rest of the frame.
+func (f *arrivingFrame) read(ctx context.Context) (*buffer, error) {
+	proven := f.size <= f.r.upfront
+	if proven && f.claim.takeAhead(int64(f.size)) {
+		f.held = f.size
+	}
+	for f.got < f.size && (!proven || f.held < f.size) {
+		if err := f.readChunk(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if f.got == f.size { // the time of the copy is not the client's
+		f.r.pace.pause(f.r.budget.now())
+	}
+	whole, n := newBuffer(f.size), 0
+	for _, c := range f.chunks {
+		n += copy(whole.b[n:], c.b)
+	}
+	f.freeChunks()
+	if _, err := io.ReadFull(f.r.in, whole.b[n:]); err != nil {
+		whole.free()
+		return nil, err
+	}
+	return whole, nil
+}
+
+// readChunk takes memory for the next chunk once its first byte is there, and fills it.
+func (f *arrivingFrame) readChunk(ctx context.Context) error {
+	if _, err := f.r.in.Peek(1); err != nil {
+		return err
+	}
+	n := min(f.size-f.got, f.got, maxChunk)
+	if err := f.cover(ctx, f.got+n); err != nil {
+		return err
+	}
+	c := newBuffer(n)
+	f.chunks, f.got = append(f.chunks, c), f.got+n
+	_, err := io.ReadFull(f.r.in, c.b)
+	return err
+}
+
+// cover makes the claim cover n bytes. If the pool is full, it waits for a reservation of the whole rest.
+func (f *arrivingFrame) cover(ctx context.Context, n int) error {
+	if n <= f.held || f.claim.take(int64(n-f.held)) {
+		f.held = max(f.held, n)
+		return nil
+	}
+	now := f.r.budget.now
+	header, _, _ := protocol.ParseRequestHeaderNames(f.chunks[0].b, nil) // a bad one is refused later
+	if err := f.claim.await(ctx, int64(f.size-f.held), senderOf(f.r.client, header), f.r.pace.pause(now())); err != nil {
+		return err
+	}
+	f.r.pace.resume(now())
+	f.held = f.size
+	return nil
+}
+
+func (f *arrivingFrame) freeChunks() {
+	for _, c := range f.chunks {
+		c.free()
+	}
+	f.chunks = nil
+}

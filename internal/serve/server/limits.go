@@ -1,0 +1,246 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"tidemark/internal/security/quota"
+)
+
+// Limits restrict connections. They can change while the server runs. Unless a field says otherwise, 0 means no limit
+// and a negative number admits none. Rates are connections per second; a negative rate admits one connection after
+// another, with the longest delay.
+type Limits struct {
+	// MaxConnections limits the total (max.connections). Further connections wait. If the total exceeds the limit, the
+	// least recently used connections are closed.
+	MaxConnections int
+	// Descriptors is the number of file descriptors available for connections. Further connections are closed at once.
+	Descriptors int
+	// PerListener limits the connections of a listener by its name. A listener without an entry has no limit of its own.
+	PerListener map[string]int
+	// Protected optionally names a listener that is exempt from MaxConnections and CreationRate. Its connections count
+	// towards the total, but are never closed to make room.
+	Protected string
+	// PerIP limits the connections of one address (max.connections.per.ip). Further connections are closed. In
+	// PerIPOverrides, 0 blocks the address.
+	PerIP          int
+	PerIPOverrides map[netip.Addr]int
+
+	// CreationRate limits new connections across all listeners (max.connection.creation.rate), and CreationRates per
+	// listener name. A connection above the rate is delayed, and so are the connections after it.
+	CreationRate  int
+	CreationRates map[string]int
+	// IPCreationRate limits new connections per address (the IP quota connection_creation_rate), unless IPCreationRates
+	// overrides it. A connection above the rate is closed after a delay.
+	IPCreationRate  int
+	IPCreationRates map[netip.Addr]int
+}
+
+// limits counts connections in total, per listener and per address, and measures how fast they come.
+type limits struct {
+	windows quota.Windows
+	now     func() time.Time
+	began   time.Time // times of rates are counted from here
+
+	mu        sync.Mutex
+	bounds    Limits
+	total     int
+	listeners map[string]int
+	counts    map[netip.Addr]int
+	moved     chan struct{} // closed when there may be room
+
+	rate          quota.Rate
+	listenerRates map[string]*quota.Rate
+	ipRates       map[netip.Addr]*quota.Rate
+	swept         int64 // when idle addresses were last removed from ipRates
+}
+
+func newLimits(o *Options) *limits {
+	return &limits{windows: o.Windows, now: o.Now, began: o.Now(), bounds: o.Limits.clone(), listeners: map[string]int{},
+		counts: map[netip.Addr]int{}, moved: make(chan struct{}), listenerRates: map[string]*quota.Rate{},
+		ipRates: map[netip.Addr]*quota.Rate{}}
+}
+
+func (l Limits) clone() Limits {
+	l.PerListener, l.PerIPOverrides = maps.Clone(l.PerListener), maps.Clone(l.PerIPOverrides)
+	l.CreationRates, l.IPCreationRates = maps.Clone(l.CreationRates), maps.Clone(l.IPCreationRates)
+	return l
+}
+
+// SetLimits replaces the limits. If there are now too many connections, it closes the least recently used ones. A delay
+// that has already begun does not change.
+func (s *Server) SetLimits(l Limits) {
+	s.limits.set(l)
+	s.closeExcess()
+}
+
+func (l *limits) set(bounds Limits) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bounds = bounds.clone()
+	l.wakeLocked()
+}
+
+func (l *limits) wakeLocked() {
+	close(l.moved)
+	l.moved = make(chan struct{})
+}
+
+func (l *limits) nowMs() int64 { return l.now().Sub(l.began).Milliseconds() }
+
+// arrive counts a new connection and returns how long it must wait.
+//
+// Kafka: ConnectionQuotas (KIP-612).
+func (l *limits) arrive(listener string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.nowMs()
+	var wait time.Duration
+	if listener != l.bounds.Protected {
+		l.rate.Add(l.windows, now, 1)
+		wait = l.excess(&l.rate, now, l.bounds.CreationRate)
+	}
+	own := l.listenerRates[listener]
+	if own == nil {
+		own = &quota.Rate{}
+		l.listenerRates[listener] = own
+	}
+	own.Add(l.windows, now, 1)
+	return max(wait, l.excess(own, now, l.bounds.CreationRates[listener]))
+}
+
+// excess returns the delay of a connection, which is at most one window.
+func (l *limits) excess(r *quota.Rate, now int64, bound int) time.Duration {
+	if bound == 0 {
+		return 0
+	}
+	return min(r.Excess(l.windows, now, float64(max(bound, 0))), l.windows.Size)
+}
+
+// errTooMany refuses a connection whose address has reached its limit.
+var errTooMany = errors.New("too many connections from this address (max.connections.per.ip)")
+
+// errNoDescriptors refuses a connection for which the process would need more descriptors.
+var errNoDescriptors = errors.New("the process has too many open files: raise its limit (ulimit -n)")
+
+// tooFastError refuses a connection whose address exceeds its rate. The caller closes the connection after delay.
+type tooFastError struct{ delay time.Duration }
+
+func (e *tooFastError) Error() string {
+	return "this address exceeds its connection_creation_rate quota"
+}
+
+// admit counts a new connection, or refuses it with errNoDescriptors, errTooMany or a *tooFastError. As in Kafka, a
+// connection above max.connections waits, whereas a connection above max.connections.per.ip is refused. If ctx ends
+// during the wait, admit returns its error.
+func (l *limits) admit(ctx context.Context, listener string, ip netip.Addr) error {
+	for {
+		l.mu.Lock()
+		if l.roomLocked(listener) {
+			defer l.mu.Unlock()
+			return l.countLocked(listener, ip)
+		}
+		moved := l.moved
+		l.mu.Unlock()
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (l *limits) roomLocked(listener string) bool {
+	b := &l.bounds
+	return (listener == b.Protected || below(l.total, b.MaxConnections)) &&
+		below(l.listeners[listener], b.PerListener[listener])
+}
+
+func below(n, bound int) bool { return bound == 0 || n < bound }
+
+func (l *limits) countLocked(listener string, ip netip.Addr) error {
+	if !below(l.total, l.bounds.Descriptors) {
+		return errNoDescriptors
+	}
+	if wait := l.ipDelayLocked(listener, ip); wait > 0 {
+		return &tooFastError{wait}
+	}
+	limit, ok := l.bounds.PerIPOverrides[ip]
+	if !ok {
+		limit = l.bounds.PerIP
+	}
+	if l.counts[ip] >= limit && (limit != 0 || ok) {
+		return errTooMany
+	}
+	l.total++
+	l.listeners[listener]++
+	l.counts[ip]++
+	return nil
+}
+
+// ipDelayLocked counts a connection against the rate of its address. If it exceeds that rate, the connection is removed
+// from all rates and the result is positive.
+func (l *limits) ipDelayLocked(listener string, ip netip.Addr) time.Duration {
+	bound, ok := l.bounds.IPCreationRates[ip]
+	if !ok {
+		bound = l.bounds.IPCreationRate
+	}
+	if bound == 0 {
+		return 0
+	}
+	now := l.nowMs()
+	l.sweepLocked(now)
+	r := l.ipRates[ip]
+	if r == nil {
+		r = &quota.Rate{}
+		l.ipRates[ip] = r
+	}
+	r.Add(l.windows, now, 1)
+	wait := l.excess(r, now, bound)
+	if wait > 0 {
+		r.Add(l.windows, now, -1)
+		l.listenerRates[listener].Add(l.windows, now, -1)
+		if listener != l.bounds.Protected {
+			l.rate.Add(l.windows, now, -1)
+		}
+	}
+	return wait
+}
+
+// sweepLocked removes addresses that made no connection within the windows. It does so at most once per span of the
+// windows.
+func (l *limits) sweepLocked(now int64) {
+	if now-l.swept < int64(l.windows.Num)*l.windows.Size.Milliseconds() {
+		return
+	}
+	l.swept = now
+	maps.DeleteFunc(l.ipRates, func(_ netip.Addr, r *quota.Rate) bool { return r.Forgotten(l.windows, now) })
+}
+
+// leave removes an admitted connection from the counts.
+func (l *limits) leave(listener string, ip netip.Addr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.total--
+	if l.listeners[listener]--; l.listeners[listener] == 0 {
+		delete(l.listeners, listener)
+	}
+	if l.counts[ip]--; l.counts[ip] == 0 {
+		delete(l.counts, ip)
+	}
+	l.wakeLocked()
+}
+
+// above returns how many connections are above the limits, and the listener whose connections stay open.
+func (l *limits) above() (n int, protected string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.bounds.MaxConnections == 0 {
+		return 0, ""
+	}
+	return l.total - max(l.bounds.MaxConnections, 0), l.bounds.Protected
+}

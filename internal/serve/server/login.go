@@ -1,0 +1,162 @@
+package server
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/sasl"
+)
+
+// Logins configures the SASL logins of a listener.
+type Logins struct {
+	Offers []sasl.Offer
+	// MaxFrameBytes limits the size of a frame during a login (sasl.server.max.receive.size).
+	MaxFrameBytes int32
+	// FailureDelay passes before a failed login is answered (connection.failed.authentication.delay.ms).
+	FailureDelay time.Duration
+	// Report is called at the end of each attempt. refused is nil if the client has logged in.
+	Report func(c *protocol.Conn, l sasl.Login, refused error)
+}
+
+// loginBudgetBytes limits the frames of all clients that are logging in. They have a budget of their own, so that they
+// cannot hold up the requests of others.
+const loginBudgetBytes = 4 << 20
+
+// secure shakes hands if the listener uses TLS, and begins the login if it uses SASL. One deadline covers both.
+func (c *conn) secure() (CloseReason, error) {
+	l := c.listener
+	if l.TLS == nil && l.SASL == nil {
+		return 0, nil
+	}
+	c.beginLogin()
+	if l.SASL != nil {
+		c.session = sasl.NewSession(l.SASL.Offers, c.srv.opts.Versions)
+	} else {
+		defer c.endLogin()
+	}
+	return c.startTLS()
+}
+
+func (c *conn) loggingIn() bool { return c.loginTimer != nil }
+
+// beginLogin applies the limits of a login, unless they apply already. The timer ends the connection wherever it
+// waits: for the client's bytes, for memory, or for the client to read.
+func (c *conn) beginLogin() {
+	if c.loggingIn() {
+		return
+	}
+	timeout := c.srv.opts.LoginTimeout
+	c.loginTimer = time.AfterFunc(timeout, func() {
+		c.fail(LoginTimeout, fmt.Errorf("the client did not complete its handshake or login within %v", timeout))
+	})
+	if l := c.listener.SASL; l != nil {
+		c.frames.limit, c.frames.budget = l.MaxFrameBytes, c.srv.loginBudget
+	}
+}
+
+// endLogin lifts the limits of a login.
+func (c *conn) endLogin() {
+	if c.loggingIn() {
+		c.loginTimer.Stop()
+		c.loginTimer = nil
+		c.frames.limit, c.frames.budget = c.srv.opts.MaxRequestBytes, c.srv.budget
+	}
+}
+
+// screen carries out the session's verdict on a frame.
+func (c *conn) screen(buf *buffer) (CloseReason, error) {
+	v := c.verdictOn(buf.b)
+	if v.Action == sasl.Handle {
+		return c.handle(buf)
+	}
+	v.Answer = withSize(v.Answer)
+	clear(buf.b) // it may hold a password
+	buf.free()
+	// Requests from before a new login, or from before the end of the session, get their responses first.
+	if err := c.waitForRoom(1); err != nil {
+		return ServerClosed, err
+	}
+	switch v.Action {
+	case sasl.Continue:
+		if v.Announced != nil {
+			c.reportRefusal(v.Announced)
+		}
+		c.beginLogin()
+		return c.send(v.Answer)
+	case sasl.Accept:
+		login := c.session.Login()
+		c.info.SetPrincipal(protocol.Principal{Type: "User", Name: login.User}, login.Token)
+		c.listener.SASL.Report(&c.info, login, nil)
+		c.endLogin()
+		return c.send(v.Answer)
+	case sasl.Refuse:
+		c.reportRefusal(v.Err)
+		_, _ = c.send(v.Answer) // the connection ends either way
+		return LoginFailed, v.Err
+	default:
+		return c.explain(v.Err)
+	}
+}
+
+// reportRefusal reports and delays a failed login once, even if its mechanism refuses in two steps.
+func (c *conn) reportRefusal(err error) {
+	if !c.refused {
+		c.refused = true
+		c.listener.SASL.Report(&c.info, c.session.Login(), err)
+		c.delayFailure()
+	}
+}
+
+var errLoginPanicked = errors.New("panic during a login")
+
+func (c *conn) verdictOn(frame []byte) (v sasl.Verdict) {
+	defer func() {
+		if p := recover(); p != nil {
+			v = sasl.Verdict{Action: sasl.Close, Err: fmt.Errorf("%w: %v\n%s", errLoginPanicked, p, debug.Stack())}
+		}
+	}()
+	return c.session.Receive(frame, c.srv.opts.Now())
+}
+
+// explain says why the session has closed the connection.
+func (c *conn) explain(err error) (CloseReason, error) {
+	switch {
+	case errors.Is(err, errLoginPanicked):
+		return HandlerPanicked, err
+	case errors.Is(err, sasl.ErrExpired):
+		return SessionExpired, err
+	}
+	return NotAuthenticated, fmt.Errorf("%w; clients of this listener need security.protocol=%s", err,
+		c.info.SecurityProtocol)
+}
+
+// delayFailure slows down the guessing of passwords. The connection keeps its place in the connection limits meanwhile.
+// The delay does not count against the login's deadline, which may be shorter.
+func (c *conn) delayFailure() {
+	c.endLogin()
+	c.srv.opts.Sleep(c.srv.stopping, c.listener.SASL.FailureDelay)
+	c.beginLogin()
+}
+
+func withSize(frame []byte) []byte {
+	if frame == nil {
+		return nil
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
+}
+
+// send writes bytes past the queue of responses, which must be empty.
+func (c *conn) send(b []byte) (CloseReason, error) {
+	err := c.out.bytes(b)
+	if err == nil {
+		err = c.out.flush()
+	}
+	if err != nil {
+		return writeReason(err), err
+	}
+	return 0, nil
+}

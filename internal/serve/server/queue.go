@@ -1,0 +1,116 @@
+package server
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// peer is the part of a client's identity that it cannot choose freely.
+type peer struct {
+	address   netip.Addr
+	principal protocol.Principal
+}
+
+// sender identifies the connections of one application.
+type sender struct {
+	peer
+	clientID string
+}
+
+func senderOf(c *protocol.Conn, h protocol.RequestHeader) sender {
+	s := sender{peer: peer{c.Remote.Addr(), c.Principal()}}
+	if h.ClientID != nil {
+		s.clientID = *h.ClientID
+	}
+	return s
+}
+
+// waiter is a claim that waits for n bytes.
+type waiter struct {
+	claim    *claim
+	n        int64
+	sender   sender
+	urgentAt time.Time // before that, it lets others go first and has no holder closed
+	finished int       // frames of its connection
+	granted  chan struct{}
+
+	samePeer, sameSender *int // the numbers of such waiters
+}
+
+func (w *waiter) urgent(now time.Time) bool { return !now.Before(w.urgentAt) }
+
+// queue decides who gets memory next. Whether a client will stall shows only after it was served, so in the order of
+// arrival a crowd of such clients would cost everybody a paceGrace each. Every other turn therefore goes to the waiter
+// that is least likely to belong to the crowd. The rest go to the newest, and to the oldest so that none starves.
+type queue struct {
+	waiting []*waiter // in the order of arrival
+	turn    int
+	peers   tally[peer]
+	senders tally[sender]
+}
+
+func (q *queue) add(w *waiter) {
+	q.waiting = append(q.waiting, w)
+	w.samePeer, w.sameSender = q.peers.add(w.sender.peer), q.senders.add(w.sender)
+}
+
+// remove does nothing if w does not wait.
+func (q *queue) remove(w *waiter) {
+	if i := slices.Index(q.waiting, w); i >= 0 {
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+		q.peers.remove(w.sender.peer)
+		q.senders.remove(w.sender)
+	}
+}
+
+// next returns the waiter whose turn it is. The queue must not be empty.
+func (q *queue) next(now time.Time) *waiter {
+	var oldest, newest, best *waiter
+	for _, w := range q.waiting {
+		if !w.urgent(now) {
+			continue
+		}
+		oldest, newest = cmp.Or(oldest, w), w
+		if best == nil || cmp.Or(*w.samePeer-*best.samePeer, *w.sameSender-*best.sameSender, best.finished-w.finished) <= 0 {
+			best = w
+		}
+	}
+	return cmp.Or([...]*waiter{best, newest, best, oldest}[q.turn%4], q.waiting[0])
+}
+
+// wantedSince returns the bytes of the waiters that were urgent at a time.
+func (q *queue) wantedSince(t time.Time) (n int64) {
+	for _, w := range q.waiting {
+		if w.urgent(t) {
+			n += w.n
+		}
+	}
+	return n
+}
+
+// tally counts equal keys. The zero value is empty.
+type tally[K comparable] map[K]*int
+
+func (t *tally[K]) add(key K) *int {
+	if *t == nil {
+		*t = tally[K]{}
+	}
+	n := (*t)[key]
+	if n == nil {
+		n = new(int)
+		(*t)[key] = n
+	}
+	*n++
+	return n
+}
+
+func (t tally[K]) remove(key K) {
+	n := t[key]
+	if *n--; *n == 0 {
+		delete(t, key)
+	}
+}

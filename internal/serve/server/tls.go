@@ -1,0 +1,87 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// Handshake runs the server side of a TLS handshake on nc. It returns the encrypted connection and the client's
+// principal. It must return when ctx ends.
+type Handshake func(ctx context.Context, nc net.Conn) (net.Conn, protocol.Principal, error)
+
+// startTLS shakes hands, if the listener uses TLS. After that, requests and responses pass through c.tls.
+func (c *conn) startTLS() (CloseReason, error) {
+	if c.listener.TLS == nil {
+		return 0, nil
+	}
+	socket := &recordSocket{Conn: c.net}
+	encrypted, principal, err := c.listener.TLS(c.ctx, socket)
+	var header tls.RecordHeaderError
+	switch {
+	case err == nil:
+		c.info.SetPrincipal(principal, false)
+		c.tls, c.out.tls = encrypted, &tlsWriter{parts: c.out, socket: socket}
+		return 0, nil
+	case c.ctx.Err() != nil || c.draining.Load():
+		return ServerClosed, err
+	case !socket.heard: // a port check
+		return ClientClosed, err
+	case errors.As(err, &header):
+		return HandshakeFailed, errors.New("this listener speaks TLS, the client does not: it needs security.protocol=" +
+			c.info.SecurityProtocol)
+	}
+	return HandshakeFailed, err
+}
+
+// endTLS announces the end of the connection, which some clients would otherwise report as an error of TLS.
+func (c *conn) endTLS() {
+	if encrypted, ok := c.tls.(*tls.Conn); ok && !c.waiting() {
+		_ = encrypted.CloseWrite() // the client may be gone
+	}
+}
+
+// recordSocket lies between TLS and the socket. Package tls writes each record of 16 KiB by itself; recordSocket can
+// gather several for one system call.
+type recordSocket struct {
+	net.Conn
+	heard bool // the client has sent something
+
+	mu       sync.Mutex // reading can write too: an alert, or the answer to a key update
+	gathered []byte     // nil: write at once
+}
+
+func (s *recordSocket) Read(p []byte) (int, error) {
+	n, err := s.Conn.Read(p)
+	s.heard = s.heard || n > 0
+	return n, err
+}
+
+func (s *recordSocket) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.gathered == nil {
+		return s.Conn.Write(p)
+	}
+	s.gathered = append(s.gathered, p...)
+	return len(p), nil
+}
+
+// gather collects the next records in space, until send is called.
+func (s *recordSocket) gather(space []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gathered = space[:0]
+}
+
+func (s *recordSocket) send() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, err := s.Conn.Write(s.gathered)
+	s.gathered = nil
+	return err
+}

@@ -1,0 +1,275 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Config is the broker's log.cleaner.* configs. It may change while the cleaner runs.
+type Config struct {
+	Threads           int           // log.cleaner.threads; 0: nothing is compacted
+	DedupeBufferBytes int64         // log.cleaner.dedupe.buffer.size, of all threads together
+	LoadFactor        float64       // log.cleaner.io.buffer.load.factor
+	IOBufferBytes     int           // log.cleaner.io.buffer.size, of all threads together
+	BytesPerSecond    float64       // log.cleaner.io.max.bytes.per.second, read and written; ≤ 0: no limit
+	Backoff           time.Duration // log.cleaner.backoff.ms, when there was nothing to do
+}
+
+// DefaultConfig returns Kafka's defaults.
+func DefaultConfig() Config {
+	return Config{Threads: 1, DedupeBufferBytes: 128 << 20, LoadFactor: 0.9, IOBufferBytes: 512 << 10,
+		Backoff: 15 * time.Second}
+}
+
+// Options configures a cleaner. FS, Clock, Sleep and Logs are required.
+type Options struct {
+	FS     vfs.FS
+	Config Config
+	Clock  func() time.Time
+	// Sleep waits for d. It returns an error if the context ends first.
+	Sleep  func(ctx context.Context, d time.Duration) error
+	Logger *slog.Logger // nil: silent
+	// Logs lists the logs that can be worked on, whatever their cleanup.policy.
+	Logs func() []Partition
+	// Compacted, if set, is Logs without the logs whose cleanup.policy lacks compact. Every pass asks for them twice.
+	Compacted func() []Partition
+	// Failed, if set, receives errors of a directory's checkpoint file. Each log reports its own errors.
+	Failed func(dir string, err error)
+	// MaxDecompressedBytes bounds what one batch may decompress to; 0: 256 MiB.
+	MaxDecompressedBytes int64
+	Memory               record.Memory // budget for decompression; nil means no limit
+}
+
+// Cleaner compacts logs in the background. Make it with [New].
+type Cleaner struct {
+	o        Options
+	throttle throttle
+	points   checkpoints
+	metrics  Metrics
+
+	mu          sync.Mutex
+	cfg         Config
+	busy        map[checkpoint.TopicPartition]*job
+	paused      map[checkpoint.TopicPartition]int
+	uncleanable map[checkpoint.TopicPartition]Uncleanable
+	leftOut     map[checkpoint.TopicPartition]reasons // segments that rounds skip
+	stop        context.CancelFunc                    // stops the threads; nil if they are not running
+	ctx         context.Context                       // of the threads
+	rest        context.Context                       // idle threads sleep on it; a change of configs cancels it
+	wake        context.CancelFunc                    // ends rest
+	running     int
+	threads     sync.WaitGroup
+}
+
+// job is a round, or a deletion of old segments, under way.
+type job struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// Uncleanable is a partition whose compaction is suspended until the next start.
+type Uncleanable struct {
+	Name   checkpoint.TopicPartition
+	Dir    string // the log directory
+	Reason error
+}
+
+// New makes a cleaner that does nothing until [Cleaner.Start], or [Cleaner.Pass].
+func New(o Options) *Cleaner {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Compacted == nil {
+		o.Compacted = o.Logs
+	}
+	c := &Cleaner{o: o, cfg: o.Config,
+		busy:        make(map[checkpoint.TopicPartition]*job),
+		paused:      make(map[checkpoint.TopicPartition]int),
+		uncleanable: make(map[checkpoint.TopicPartition]Uncleanable),
+		leftOut:     make(map[checkpoint.TopicPartition]reasons),
+	}
+	c.points.fs, c.points.logger = o.FS, o.Logger
+	c.throttle = throttle{now: o.Clock, sleep: o.Sleep, rate: o.Config.BytesPerSecond}
+	return c
+}
+
+// Start starts the threads.
+func (c *Cleaner) Start() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stop != nil {
+		return
+	}
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	c.rest, c.wake = context.WithCancel(c.ctx)
+	c.startThreads()
+}
+
+// startThreads starts threads up to the configured number. The caller holds mu.
+func (c *Cleaner) startThreads() {
+	for ; c.running < c.cfg.Threads; c.running++ {
+		ctx := c.ctx
+		c.threads.Go(func() { c.work(ctx) })
+	}
+}
+
+// Stop cancels the running rounds, which remove their unfinished files, and waits for the threads.
+func (c *Cleaner) Stop() {
+	c.mu.Lock()
+	stop := c.stop
+	c.stop = nil
+	c.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
+	c.threads.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running = 0
+}
+
+// Configure changes the configs and wakes idle threads. The rate applies at once, and the rest from the next round.
+func (c *Cleaner) Configure(cfg Config) {
+	c.throttle.setRate(cfg.BytesPerSecond)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cfg == c.cfg {
+		return
+	}
+	c.cfg = cfg
+	maps.DeleteFunc(c.uncleanable, func(_ checkpoint.TopicPartition, u Uncleanable) bool {
+		return errors.Is(u.Reason, errNoRoom) // the buffer may be large enough now
+	})
+	if c.stop != nil {
+		c.wake()
+		c.rest, c.wake = context.WithCancel(c.ctx)
+		c.startThreads()
+	}
+}
+
+func (c *Cleaner) config() Config {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cfg
+}
+
+// work is the loop of one thread. It compacts the dirtiest log, or sleeps if no log is due.
+func (c *Cleaner) work(ctx context.Context) {
+	for ctx.Err() == nil && c.needed() {
+		if c.Pass(ctx) {
+			continue
+		}
+		c.mu.Lock()
+		rest, backoff := c.rest, c.cfg.Backoff
+		c.mu.Unlock()
+		_ = c.o.Sleep(rest, backoff) // the loop checks ctx
+	}
+}
+
+// needed reports whether the calling thread should continue. If not, it no longer counts as running.
+func (c *Cleaner) needed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running > c.cfg.Threads {
+		c.running--
+		return false
+	}
+	return true
+}
+
+// Pause cancels a running round on a partition and waits for it. No new round starts until the caller calls resume,
+// which it must do exactly once.
+func (c *Cleaner) Pause(tp checkpoint.TopicPartition) (resume func()) {
+	c.mu.Lock()
+	c.paused[tp]++
+	j := c.busy[tp]
+	c.mu.Unlock()
+	if j != nil {
+		j.cancel()
+		<-j.done
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.paused[tp]--; c.paused[tp] <= 0 {
+			delete(c.paused, tp)
+		}
+	}
+}
+
+// begin reserves a partition until the returned function is called. It fails if the partition is busy or paused.
+func (c *Cleaner) begin(ctx context.Context, tp checkpoint.TopicPartition) (context.Context, func(), bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy[tp] != nil || c.paused[tp] > 0 {
+		return nil, nil, false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	j := &job{cancel: cancel, done: make(chan struct{})}
+	c.busy[tp] = j
+	return ctx, func() {
+		c.mu.Lock()
+		delete(c.busy, tp)
+		c.mu.Unlock()
+		cancel()
+		close(j.done)
+	}, true
+}
+
+// Forget drops the state of partitions that were deleted from a log directory. Errors go to Options.Failed.
+func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
+	c.mu.Lock()
+	for _, tp := range tps {
+		delete(c.uncleanable, tp)
+		delete(c.leftOut, tp)
+	}
+	c.mu.Unlock()
+	c.note(dir, func(all checkpoint.Offsets) {
+		for _, tp := range tps {
+			delete(all, tp)
+		}
+	})
+}
+
+// Moved carries the first dirty offset of a paused partition to its new log directory.
+func (c *Cleaner) Moved(tp checkpoint.TopicPartition, from, to string) {
+	offset, known, _ := c.points.of(from, tp) // Forget reports the error; without an offset, the whole log is dirty
+	c.Forget(from, tp)
+	c.note(to, func(all checkpoint.Offsets) {
+		if delete(all, tp); known {
+			all[tp] = offset
+		}
+	})
+}
+
+// FirstDirty returns a partition's line in the checkpoint of a log directory, or false if it has none.
+func (c *Cleaner) FirstDirty(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
+	return c.points.of(dir, tp)
+}
+
+// Edit durably changes the checkpoint of a log directory. edit must not call the cleaner.
+func (c *Cleaner) Edit(dir string, edit func(checkpoint.Offsets)) error {
+	return c.points.change(dir, func(checkpoint.TopicPartition) bool { return true }, edit)
+}
+
+// note changes the checkpoint of a directory.
+func (c *Cleaner) note(dir string, change func(checkpoint.Offsets)) {
+	there := make(map[checkpoint.TopicPartition]bool)
+	for _, p := range c.o.Logs() {
+		if p.Dir == dir {
+			there[p.Name] = true
+		}
+	}
+	err := c.points.change(dir, func(tp checkpoint.TopicPartition) bool { return there[tp] }, change)
+	if err != nil && c.o.Failed != nil {
+		c.o.Failed(dir, err)
+	}
+}

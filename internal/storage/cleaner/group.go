@@ -1,0 +1,54 @@
+package cleaner
+
+import (
+	"math"
+
+	"tidemark/internal/storage/segment"
+)
+
+// limits caps the merging of segments, measured by their sizes before the round.
+type limits struct {
+	logBytes   int64 // segment.bytes
+	indexBytes int64 // segment.index.bytes
+}
+
+// group returns how many of the first segments fit into one, at least 1. All their offsets are below end.
+func (l limits) group(segments []*segment.Segment, end int64) (int, error) {
+	var sum sums
+	if err := sum.add(segments[0]); err != nil {
+		return 0, err
+	}
+	n := 1
+	for ; n < len(segments); n++ {
+		before := sum
+		if err := sum.add(segments[n]); err != nil {
+			return 0, err
+		}
+		next := end
+		if n+1 < len(segments) {
+			next = segments[n+1].BaseOffset()
+		}
+		// An empty segment has no offsets that must fit into the index of the group.
+		far := sum.log > before.log && next-1-segments[0].BaseOffset() > math.MaxInt32
+		if sum.log > l.logBytes || sum.offsets > l.indexBytes || sum.times > l.indexBytes || far {
+			break
+		}
+	}
+	return n, nil
+}
+
+// sums are the sizes of segments in bytes.
+type sums struct{ log, offsets, times int64 }
+
+func (s *sums) add(one *segment.Segment) error {
+	size, err := one.Size()
+	if err != nil {
+		return err
+	}
+	offsets, times, err := one.IndexSizes()
+	if err != nil {
+		return err
+	}
+	s.log, s.offsets, s.times = s.log+size, s.offsets+offsets, s.times+times
+	return nil
+}

@@ -1,0 +1,156 @@
+package cleaner
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// badSegment reports a segment that is damaged or holds an undecodable batch. A round leaves it out and continues.
+type badSegment struct {
+	segment *segment.Segment
+	cause   error
+}
+
+func (e *badSegment) Error() string {
+	return fmt.Sprintf("segment %020d: %v", e.segment.BaseOffset(), e.cause)
+}
+
+func (e *badSegment) Unwrap() error { return e.cause }
+
+// reasons records why segments are left out, by base offset.
+type reasons map[int64]error
+
+// asBadSegment wraps err in a *badSegment, unless it is nil, an I/O error or errStopped.
+func asBadSegment(s *segment.Segment, err error) error {
+	if err == nil || errors.Is(err, errStopped) || isDisk(err) {
+		return err
+	}
+	return &badSegment{s, err}
+}
+
+// leaveOut excludes a segment from the round. It rereads the segment, so that the log finds all damage and serves none.
+func (r *round) leaveOut(bad *badSegment) error {
+	r.leftOut[bad.segment.BaseOffset()] = bad.cause
+	return r.plan.Log.Reread(bad.segment, r.pace)
+}
+
+func (r *round) isLeftOut(s *segment.Segment) bool {
+	_, ok := r.leftOut[s.BaseOffset()]
+	return ok
+}
+
+// eachGood calls each for the good batches of a left-out segment, starting with the batch that holds offset.
+func (r *round) eachGood(s *segment.Segment, offset int64, each func(h record.Header, entry []byte) error) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	more := false // found damage that the segment does not know yet
+	err = s.Batches(offset, size, func(h record.Header, entry func() ([]byte, error)) error {
+		data, err := entry()
+		if err != nil {
+			if isDisk(err) {
+				return err
+			}
+			return nil
+		}
+		if err := r.pace(len(data)); err != nil {
+			return err
+		}
+		if !record.ValidCRC(data) {
+			more = true
+			return nil
+		}
+		return each(h, data)
+	})
+	if err == nil && more {
+		err = r.plan.Log.Reread(s, r.pace)
+	}
+	return err
+}
+
+// mapLeftOut adds the good batches of a left-out segment to the map, because they still supersede older records.
+func (r *round) mapLeftOut(s *segment.Segment, offset int64, txns *transactions) (full bool, err error) {
+	var it record.Iterator
+	defer it.Close()
+	err = r.eachGood(s, max(offset, r.plan.firstDirty), func(h record.Header, entry []byte) error {
+		if full {
+			return nil
+		}
+		r.stats.MapBytes += int64(len(entry))
+		// A batch that cannot be decoded supersedes nothing.
+		if full, _ = r.mapBatch(h, entry, &it, txns); !full {
+			r.offsets.latest = h.LastOffset
+		}
+		return nil
+	})
+	return full, err
+}
+
+// passBy records the transactions and keys of a left-out segment. Later segments must keep the matching markers and
+// tombstones, or else deleted records would reappear.
+func (r *round) passBy(i int) error {
+	segments, f := r.plan.held.Segments, &r.filter
+	aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, segments[i+1].BaseOffset())
+	if err != nil {
+		return err
+	}
+	f.txns.keep = nil
+	f.txns.add(aborted)
+	return r.eachGood(segments[i], segments[i].BaseOffset(), func(h record.Header, entry []byte) error {
+		if useless, err := f.follow(h, entry); err != nil || useless || h.IsControl() {
+			return nil // a marker that cannot be read ends nothing
+		}
+		f.older.addAll(entry, &f.it, f.options)
+		return nil
+	})
+}
+
+// keySet is a set of keys. If it overflows or a batch cannot be decoded, it contains every key.
+type keySet struct {
+	keys *offsetMap
+	all  bool
+}
+
+// addAll adds the keys of a batch.
+func (s *keySet) addAll(entry []byte, it *record.Iterator, o record.IterOptions) {
+	if s.all {
+		return
+	}
+	err := it.Reset(entry, o)
+	defer it.Close()
+	for err == nil && it.Next() {
+		if one := it.Record(); one.Key != nil && one.Value != nil && !s.keys.put(one.Key, one.Offset) {
+			s.all = true
+			return
+		}
+	}
+	s.all = err != nil || it.Err() != nil
+}
+
+func (s *keySet) has(key []byte) bool { return s.all || s.keys.get(key) >= 0 }
+
+// progress is the state to which a round returns if a group turns out to contain a bad segment.
+type progress struct {
+	txns  *transactions
+	stats Stats
+}
+
+func (r *round) progress() progress { return progress{r.filter.txns.clone(), r.stats} }
+
+func (r *round) goBack(to progress) { r.filter.txns, r.stats = to.txns, to.stats }
+
+func (t *transactions) clone() *transactions {
+	c := &transactions{ahead: slices.Clone(t.ahead), aborted: make(map[int64]*abortedTxn, len(t.aborted)),
+		committed: maps.Clone(t.committed)}
+	for id, one := range t.aborted {
+		copied := *one
+		c.aborted[id] = &copied
+	}
+	return c
+}

@@ -1,0 +1,357 @@
+package cleaner
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// flip changes a bit of a segment's log.
+func (w *world) flip(base, pos int64) error {
+	f, err := w.mem.OpenFile(worldDir+"/"+layout.FileName(base, layout.Log), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	var b [1]byte
+	if _, err = f.ReadAt(b[:], pos); err == nil {
+		b[0] ^= 1
+		_, err = f.WriteAt(b[:], pos)
+	}
+	return errors.Join(err, f.Close())
+}
+
+// readable calls a function for each batch that a reader of committed records gets who passes over damage, with the
+// aborted transactions. What has a wrong checksum such a reader sees for itself.
+func readable(log *commitlog.Log, each func(entry record.Batch, aborted func(offset int64) bool) error) error {
+	stable := log.LastStableOffset(log.EndOffset())
+	for offset := log.StartOffset(); offset < stable; {
+		s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: stable,
+			Isolation: commitlog.ReadCommitted})
+		if errors.Is(err, commitlog.ErrCorruptMessage) {
+			offset++
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		data, err := s.Bytes()
+		s.Release()
+		if err != nil || len(data) == 0 {
+			return err
+		}
+		b := record.Batch(data)
+		offset = b.NextOffset()
+		if !record.ValidCRC(data) {
+			continue
+		}
+		if err := each(b, func(offset int64) bool {
+			for _, t := range s.AbortedTxns {
+				if b.IsTransactional() && t.ProducerID == b.ProducerID() && t.FirstOffset <= offset && offset <= t.LastOffset {
+					return true
+				}
+			}
+			return false
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// state returns the last value that such a reader sees for each key.
+func state(log *commitlog.Log) (string, error) {
+	got := map[string]string{}
+	err := readable(log, func(b record.Batch, aborted func(int64) bool) error {
+		it, err := record.NewIterator(b, record.IterOptions{})
+		if err != nil {
+			return err
+		}
+		defer it.Close()
+		for it.Next() && !b.IsControl() {
+			one := it.Record()
+			if aborted(one.Offset) {
+				continue
+			}
+			if delete(got, string(one.Key)); one.Value != nil {
+				got[string(one.Key)] = string(one.Value)
+			}
+		}
+		return it.Err()
+	})
+	return fmt.Sprint(got), err
+}
+
+func (w *world) wantState(when, want string) {
+	w.t.Helper()
+	got, err := state(w.log)
+	must(w.t, err)
+	if got != "map["+want+"]" {
+		w.t.Errorf("%s: keys are %s, want %s", when, got, want)
+	}
+}
+
+// addSegment appends one batch for each row and rolls.
+func (w *world) addSegment(rows ...kv) {
+	w.t.Helper()
+	for _, r := range rows {
+		w.mustAppend(r)
+	}
+	must(w.t, w.log.Roll())
+}
+
+// TestDamagedSegmentIsLeftOut has one bad batch in a log of several segments: the others are compacted, in this round
+// and in all that follow, and the segment stays as it is.
+func TestDamagedSegmentIsLeftOut(t *testing.T) {
+	w := newWorld(t, smallLog())
+	must(t, w.open())
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")}, kv{"c", value("1")}) // 0
+	w.addSegment(kv{"a", value("2")}, kv{"b", value("2")})                      // 3
+	w.addSegment(kv{"c", value("2")}, kv{"d", value("1")}, kv{"d", value("2")}) // 5
+	must(t, w.flip(3, 70))
+	name := worldDir + "/" + layout.FileName(3, layout.Log)
+	spoiled, err := vfs.ReadFile(w.mem, name)
+	must(t, err)
+	if !pass(w) || w.dirty() != 8 || len(w.c.Uncleanable()) > 0 {
+		t.Fatalf("first dirty offset %d, want 8; uncleanable: %v", w.dirty(), w.c.Uncleanable())
+	}
+	w.wantState("after a round", "a:1 b:2 c:2 d:2") // the last a that can be read
+	for i := range 20 {
+		w.addSegment(kv{"a", value("%d", i)}, kv{"c", value("%d", i)})
+		if !pass(w) {
+			t.Fatal("nothing was compacted")
+		}
+	}
+	w.wantState("after more rounds", "a:19 b:2 c:19 d:2")
+	now, err := vfs.ReadFile(w.mem, name)
+	must(t, err)
+	segments, err := w.log.Segments()
+	must(t, err)
+	if string(now) != string(spoiled) || len(segments) > 4 {
+		t.Errorf("the damaged segment has changed, or the log has grown: %+v", segments)
+	}
+	for _, want := range []string{"compacts the others", "a log is damaged"} {
+		if n := strings.Count(w.out.String(), want); n != 1 || w.c.LeftOut() != 1 {
+			t.Errorf("%d segments left out, told %d times:\n%s", w.c.LeftOut(), n, w.out.String())
+		}
+	}
+	if _, err := w.log.Read(3, commitlog.ReadOptions{MaxBytes: 1, UpTo: 4}); !errors.Is(err, commitlog.ErrCorruptMessage) {
+		t.Errorf("read of the damaged batch: %v", err)
+	}
+}
+
+// TestUncleanableLogObeysRetention has logs that cannot be compacted, each for another reason: their old segments go.
+func TestUncleanableLogObeysRetention(t *testing.T) {
+	for name, spoil := range map[string]func(w *world){
+		"no room for keys": func(w *world) {
+			cfg := DefaultConfig()
+			cfg.DedupeBufferBytes = 0
+			w.c.Configure(cfg)
+		},
+		"a damaged segment": func(w *world) { must(w.t, w.flip(0, 70)) },
+		"a batch over the bound": func(w *world) {
+			w.c.o.MaxDecompressedBytes = 1000
+			_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
+			must(w.t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := smallLog()
+			cfg.CleanupPolicy |= commitlog.CleanupDelete
+			cfg.RetentionMs = 1000
+			w := newWorld(t, cfg)
+			must(t, w.open())
+			w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
+			spoil(w)
+			w.addSegment(kv{"a", value("2")})
+			w.mustAppend(kv{"c", value("1")})
+			pass(w)
+			if n := len(w.c.Uncleanable()) + w.c.LeftOut(); n != 1 || w.log.StartOffset() != 0 {
+				t.Fatalf("%d logs or segments cannot be compacted, the log starts at %d", n, w.log.StartOffset())
+			}
+			w.nowMs += 2000
+			pass(w)
+			if start, end := w.log.StartOffset(), w.log.EndOffset(); start != end {
+				t.Errorf("the log starts at %d though all of it, up to %d, is old", start, end)
+			}
+		})
+	}
+}
+
+// TestBatchOverTheBoundIsLeftOut uses a batch that decompresses to more than the limit. Its keys are unknown, so its
+// segment and every later tombstone must stay.
+func TestBatchOverTheBoundIsLeftOut(t *testing.T) {
+	cfg := smallLog()
+	cfg.DeleteRetentionMs = 0
+	w := newWorld(t, cfg)
+	must(t, w.open())
+	w.c.o.MaxDecompressedBytes = 1000
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
+	_, err := w.append(w.batchOptions(-1, record.Zstd, false), kv{"a", make([]byte, 5000)})
+	must(t, err)
+	must(t, w.log.Roll())
+	w.addSegment(kv{"b", value("2")}, kv{"a", nil}, kv{"b", value("3")})
+	for range 3 {
+		pass(w)
+		w.nowMs += 1000
+		w.addSegment(kv{"z", value("1")})
+	}
+	if len(w.c.Uncleanable()) > 0 || w.c.LeftOut() != 1 {
+		t.Errorf("uncleanable: %v, %d segments left out", w.c.Uncleanable(), w.c.LeftOut())
+	}
+	w.wantState("after three rounds", "b:3 z:1")
+}
+
+// TestTombstonesBehindALeftOutSegment: those of its keys stay, or its records would come back. All others go.
+func TestTombstonesBehindALeftOutSegment(t *testing.T) {
+	cfg := smallLog()
+	cfg.DeleteRetentionMs = 0
+	w := newWorld(t, cfg)
+	must(t, w.open())
+	w.addSegment(kv{"a", value("1")}, kv{"b", value("1")})
+	w.addSegment(kv{"a", nil}, kv{"b", nil}, kv{"c", nil}) // 2
+	must(t, w.flip(0, 74+70))                              // the batch of b
+	for range 3 {
+		w.nowMs += 1000
+		w.addSegment(kv{"z", value("1")})
+		pass(w)
+	}
+	var tombstones []string
+	must(t, readable(w.log, func(b record.Batch, _ func(int64) bool) error {
+		it, err := record.NewIterator(b, record.IterOptions{})
+		for err == nil && it.Next() {
+			if r := it.Record(); r.Value == nil {
+				tombstones = append(tombstones, string(r.Key))
+			}
+		}
+		return err
+	}))
+	if strings.Join(tombstones, " ") != "a" {
+		t.Errorf("tombstones of %q are left, want that of a alone", tombstones)
+	}
+	w.wantState("at the end", "z:1")
+}
+
+// TestMarkerOfALeftOutSegment has aborted data in a damaged segment. Its marker lies in a segment that is put together
+// with one in which damage is found only then, so that the group is begun twice: the marker stays all the same.
+func TestMarkerOfALeftOutSegment(t *testing.T) {
+	cfg := smallLog()
+	cfg.DeleteRetentionMs = 0
+	w := newWorld(t, cfg)
+	must(t, w.open())
+	_, err := w.append(w.batchOptions(7, record.None, true), kv{"a", value("aborted")}) // 0
+	must(t, err)
+	w.addSegment(kv{"x", value("1")}) // 1
+	must(t, w.flip(0, 78+70))
+	must(t, w.end(7, false))                 // 2
+	w.addSegment(kv{"b", make([]byte, 500)}) // 3
+	w.addSegment(kv{"c", make([]byte, 500)}, kv{"d", value("1")})
+	w.addSegment(kv{"b", value("2")}, kv{"c", value("2")})
+	pass(w)
+	w.wantState("before the second damage", "b:2 c:2 d:1")
+	must(t, w.flip(4, 70))
+	for range 4 {
+		w.nowMs += 1000
+		w.addSegment(kv{"b", value("3")})
+		pass(w)
+	}
+	if w.c.LeftOut() != 2 {
+		t.Errorf("%d segments left out, want 2", w.c.LeftOut())
+	}
+	w.wantState("at the end", "b:3 c:2")
+}
+
+// spoil damages a batch of a segment that takes no more appends, if there is one.
+func (m *model) spoil(r *rapid.T) {
+	segments, err := m.log.Segments()
+	m.must(r, err)
+	if len(segments) < 2 {
+		return
+	}
+	base := segments[rapid.IntRange(0, len(segments)-2).Draw(r, "segment")].BaseOffset
+	data, err := vfs.ReadFile(m.mem, worldDir+"/"+layout.FileName(base, layout.Log))
+	m.must(r, err)
+	var at []int64
+	for rest := data; len(rest) > 0; {
+		h, entry, after, err := record.NextEntry(rest)
+		if err != nil {
+			break // spoiled before
+		}
+		if h.Count > 0 && record.ValidCRC(entry) { // a second flip would mend it
+			at = append(at, int64(len(data)-len(rest)))
+		}
+		rest = after
+	}
+	if len(at) == 0 {
+		return
+	}
+	// In the records, or in the length, the magic, the checksum, the attributes, the last offset, or the producer's id.
+	in := rapid.SampledFrom([]int64{64, 64, 64, 9, 11, 16, 18, 22, 26, 43}).Draw(r, "byte")
+	m.must(r, m.flip(base, rapid.SampledFrom(at).Draw(r, "batch")+in))
+	if in == 64 {
+		return // the cleaner finds it
+	}
+	// Readers would go astray in a false header, so that there is nothing to compare with.
+	held, err := m.log.Hold()
+	m.must(r, err)
+	defer held.Release(len(held.Segments))
+	for _, s := range held.Segments {
+		if s.BaseOffset() == base {
+			m.must(r, m.log.Reread(s, func(int) error { return nil }))
+		}
+	}
+}
+
+// TestDamageCostsNoLiveKey spoils batches at random, markers too, while the log is written, compacted and restarted: no
+// round changes what readers of committed records learn of the keys.
+func TestDamageCostsNoLiveKey(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		m := &model{world: newWorld(t, smallLog()), open: make(map[int64]int64), seen: make(map[int64]int64)}
+		m.cfg.SegmentBytes = rapid.Int32Range(250, 2000).Draw(r, "segment bytes")
+		m.cfg.DeleteRetentionMs = rapid.SampledFrom([]int64{0, 1_000_000}).Draw(r, "delete.retention.ms")
+		m.must(r, m.world.open())
+		defer func() { _ = m.log.Abandon() }()
+		for range rapid.IntRange(10, 80).Draw(r, "steps") {
+			switch rapid.SampledFrom([]string{"write", "write", "transactional", "transactional", "end", "roll", "clock",
+				"spoil", "restart", "compact", "compact"}).Draw(r, "step") {
+			case "write":
+				m.write(r, -1, false)
+			case "transactional":
+				m.write(r, rapid.Int64Range(7, 9).Draw(r, "producer"), true)
+			case "end":
+				if ids := sortedKeys(m.open); len(ids) > 0 {
+					m.finish(r, rapid.SampledFrom(ids).Draw(r, "producer"), rapid.Bool().Draw(r, "commit"))
+				}
+			case "roll":
+				m.must(r, m.log.Roll())
+			case "clock":
+				m.nowMs += rapid.Int64Range(1, 3_000_000).Draw(r, "ms")
+			case "spoil":
+				m.spoil(r)
+			case "restart":
+				m.must(r, m.reopen(true))
+			case "compact":
+				m.compactAmidDamage(r)
+			}
+		}
+	})
+}
+
+func (m *model) compactAmidDamage(r *rapid.T) {
+	before, err := state(m.log)
+	m.must(r, err)
+	pass(m.world)
+	after, err := state(m.log)
+	m.must(r, err)
+	if after != before || len(m.c.Uncleanable()) > 0 {
+		r.Fatalf("committed state:\n before %s\n after  %s\nuncleanable: %v", before, after, m.c.Uncleanable())
+	}
+}

@@ -1,0 +1,349 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// round is one compaction of one log.
+type round struct {
+	ctx      context.Context
+	plan     *plan
+	nowMs    int64
+	options  record.IterOptions
+	offsets  *offsetMap
+	filter   filter
+	src      source
+	room     int // bytes gathered for one write
+	throttle *throttle
+	stats    Stats
+	out      []byte // the compacted form of the current batch
+	keys     []slot // of the current batch, not yet in the map
+	leftOut  reasons
+	older    *offsetMap // the keys in left-out segments
+}
+
+// Stats summarizes a round.
+type Stats struct {
+	MapBytes, MapRecords          int64 // read for the map
+	BytesRead, BytesWritten       int64 // by the rewriting
+	RecordsRead, RecordsWritten   int64
+	InvalidRecords                int64 // without a key: they were dropped
+	Keys                          int64 // in the map
+	BufferUtilization             float64
+	MapTook, Took                 time.Duration
+	SegmentsBefore, SegmentsAfter int64
+}
+
+// errStopped ends a canceled round.
+var errStopped = errors.New("compaction was stopped")
+
+// errNoRoom means that the map cannot hold a single key.
+var errNoRoom = errors.New("log.cleaner.dedupe.buffer.size is too small: raise it or lower log.cleaner.threads")
+
+// run compacts the log and returns the new first dirty offset. The error is errStopped, commitlog.ErrClosed,
+// commitlog.ErrChanged, or an I/O error from ReplaceFailed. Any other error means that the log is uncleanable.
+func (r *round) run(now func() time.Time) (int64, error) {
+	began := now()
+	r.nowMs = began.UnixMilli()
+	if err := r.fillMap(); err != nil {
+		return 0, r.classify(err)
+	}
+	r.stats.MapTook = now().Sub(began)
+	r.stats.Keys, r.stats.BufferUtilization = int64(r.offsets.size), r.offsets.utilization()
+	end := r.offsets.latest + 1
+	if end <= r.plan.firstDirty {
+		return 0, errNoRoom
+	}
+	if err := r.rewrite(end); err != nil {
+		return 0, r.classify(err)
+	}
+	r.stats.Took = now().Sub(began)
+	return end, nil
+}
+
+// classify reports an I/O error to the log, unless it came from the log.
+func (r *round) classify(err error) error {
+	known := errors.Is(err, commitlog.ErrFailed) || errors.Is(err, commitlog.ErrClosed)
+	if !known && isDisk(err) {
+		return r.plan.Log.ReplaceFailed(err)
+	}
+	return err
+}
+
+// isDisk reports whether err is an I/O error rather than bad content.
+func isDisk(err error) bool { return errors.As(err, new(*fs.PathError)) }
+
+// fillMap reads the dirty part into the map, until that is full.
+func (r *round) fillMap() error {
+	p := r.plan
+	segments := p.held.Segments[from(p.held.Segments, p.firstDirty):]
+	txns := newTransactions()
+	aborted, err := p.held.Aborted(from(p.held.Segments, p.firstDirty), p.firstDirty, p.end)
+	if err != nil {
+		return err
+	}
+	txns.add(aborted)
+	for i, s := range segments {
+		if s.BaseOffset() >= p.end {
+			break
+		}
+		limit, next := segments[i+1].BaseOffset(), int64(0)
+		full := false
+		if !r.isLeftOut(s) {
+			full, err = r.mapSegment(s, limit, txns)
+			if bad := (*badSegment)(nil); errors.As(err, &bad) {
+				next, err = r.src.next, r.leaveOut(bad)
+			}
+		}
+		if err == nil && r.isLeftOut(s) {
+			full, err = r.mapLeftOut(s, next, txns)
+		}
+		if full || err != nil {
+			return err
+		}
+		r.offsets.latest = limit - 1 // offsets may be missing at the end of the segment
+	}
+	return nil
+}
+
+// mapSegment adds one segment to the map, until the map is full. If it returns a *badSegment, r.src.next is the offset
+// after the last batch read.
+func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) (full bool, err error) {
+	r.src.next = s.BaseOffset()
+	pos := int64(0)
+	if first := r.plan.firstDirty; first > s.BaseOffset() {
+		size, err := s.Size()
+		if err != nil {
+			return false, err
+		}
+		at, found, err := s.Find(first, size)
+		if err != nil || !found {
+			return false, asBadSegment(s, err)
+		}
+		pos = at.Pos
+	}
+	if err := r.src.open(s, pos, limit); err != nil {
+		return false, err
+	}
+	var it record.Iterator
+	defer it.Close()
+	for r.src.scan() {
+		if err := r.pace(len(r.src.entry)); err != nil {
+			return false, err
+		}
+		r.stats.MapBytes += int64(len(r.src.entry))
+		h := r.src.batches.Header()
+		full, err := r.mapBatch(h, r.src.entry, &it, txns)
+		if err != nil {
+			return false, asBadSegment(s, r.src.locate(err))
+		}
+		if full {
+			return true, nil
+		}
+		if h.LastOffset >= r.plan.firstDirty {
+			r.offsets.latest = h.LastOffset
+		}
+	}
+	return false, asBadSegment(s, r.src.failure())
+}
+
+// mapBatch adds the keys of a batch only after decoding it. If readers cannot decode the batch, they still need the
+// older records of its keys.
+func (r *round) mapBatch(
+	h record.Header, entry []byte, it *record.Iterator, txns *transactions,
+) (full bool, err error) {
+	if h.IsControl() {
+		_, err := txns.control(h, entry, it)
+		r.stats.MapRecords++
+		return false, err
+	}
+	if txns.data(h) {
+		return false, nil
+	}
+	if err := it.Reset(entry, r.options); err != nil {
+		return false, err
+	}
+	r.keys = r.keys[:0]
+	for it.Next() {
+		if one := it.Record(); one.Key != nil && one.Offset >= r.plan.firstDirty {
+			r.keys = append(r.keys, r.offsets.slotOf(one.Key, one.Offset))
+		}
+		if r.stats.MapRecords++; len(r.keys) == maxKeys && !r.mapKeys() {
+			return true, nil
+		}
+	}
+	if err := it.Err(); err != nil {
+		return false, err
+	}
+	return !r.mapKeys(), nil
+}
+
+// maxKeys bounds the keys that are held back until their batch is decoded.
+const maxKeys = 1 << 16
+
+// mapKeys moves the held-back keys into the map. It returns false if the map is full.
+func (r *round) mapKeys() bool {
+	for _, one := range r.keys {
+		if !r.offsets.add(one) {
+			return false
+		}
+	}
+	r.keys = r.keys[:0]
+	return true
+}
+
+// pace accounts for bytes read or written, and waits where the throttle says so.
+func (r *round) pace(bytes int) error {
+	if r.ctx.Err() != nil {
+		return errStopped
+	}
+	return r.throttle.wait(r.ctx, bytes)
+}
+
+// rewrite compacts the segments below end, group by group.
+func (r *round) rewrite(end int64) error {
+	p := r.plan
+	legacy, err := r.oldDeleteHorizon()
+	if err != nil {
+		return err
+	}
+	n := 0
+	for n < len(p.held.Segments)-1 && p.held.Segments[n].BaseOffset() < end {
+		n++
+	}
+	r.filter = filter{
+		offsets: r.offsets, nowMs: r.nowMs, retentionMs: p.cfg.DeleteRetentionMs, end: p.end,
+		txns: newTransactions(), options: r.options, stats: &r.stats, older: keySet{keys: r.older},
+	}
+	for i := 0; i < n; {
+		if i, err = r.rewriteFrom(i, n, legacy); err != nil {
+			return err
+		}
+		p.held.Release(i)
+	}
+	return nil
+}
+
+// rewriteFrom compacts the next group in [i, n) or skips a left-out segment. It returns the index to continue with.
+func (r *round) rewriteFrom(i, n int, legacy int64) (int, error) {
+	p := r.plan
+	if r.isLeftOut(p.held.Segments[i]) {
+		return i + 1, r.passBy(i)
+	}
+	end := p.end
+	for j := i; j < n; j++ {
+		if s := p.held.Segments[j]; r.isLeftOut(s) {
+			n, end = j, s.BaseOffset()
+		}
+	}
+	bounds := limits{logBytes: int64(p.cfg.SegmentBytes), indexBytes: int64(p.cfg.SegmentIndexBytes)}
+	size, err := bounds.group(p.held.Segments[i:n], end)
+	if err != nil {
+		return i, err
+	}
+	before := r.progress()
+	err = r.rewriteGroup(i, i+size, legacy)
+	if bad := (*badSegment)(nil); errors.As(err, &bad) {
+		r.goBack(before)
+		return i, r.leaveOut(bad)
+	}
+	return i + size, err
+}
+
+// oldDeleteHorizon returns the horizon for tombstones of magic 0 and 1: a segment modified after it keeps them. It is
+// delete.retention.ms before the modification time of the last clean segment.
+func (r *round) oldDeleteHorizon() (int64, error) {
+	p := r.plan
+	if p.held.Segments[0].BaseOffset() >= p.firstDirty {
+		return 0, nil
+	}
+	last := p.held.Segments[from(p.held.Segments, p.firstDirty-1)]
+	modified, err := last.LastModified()
+	return modified.UnixMilli() - p.cfg.DeleteRetentionMs, err
+}
+
+// rewriteGroup compacts the segments [i, j) into one.
+func (r *round) rewriteGroup(i, j int, legacy int64) error {
+	group := r.plan.held.Segments[i:j]
+	out := &output{log: r.plan.Log, room: r.room}
+	if err := r.fillGroup(i, j, legacy, out); err != nil {
+		out.discard()
+		return err
+	}
+	modified, err := group[len(group)-1].LastModified()
+	if err == nil {
+		err = out.setTime(modified)
+	}
+	if err != nil {
+		out.discard()
+		return err
+	}
+	r.stats.BytesWritten += out.written
+	r.stats.SegmentsBefore += int64(len(group))
+	r.stats.SegmentsAfter += int64(len(out.done))
+	return r.plan.Log.ReplaceSegments(group, out.done)
+}
+
+func (r *round) fillGroup(i, j int, legacy int64, out *output) error {
+	segments := r.plan.held.Segments
+	if err := out.open(segments[i].BaseOffset()); err != nil {
+		return err
+	}
+	r.filter.producers = r.plan.Log.LastRecords()
+	r.filter.txns.keep = func(t index.AbortedTxn) error { return out.current.AppendAborted(t) }
+	for ; i < j; i++ {
+		s, limit := segments[i], segments[i+1].BaseOffset()
+		aborted, err := r.plan.held.Aborted(i, r.plan.held.Start, limit)
+		if err != nil {
+			return err
+		}
+		r.filter.txns.add(aborted)
+		modified, err := s.LastModified()
+		if err != nil {
+			return err
+		}
+		r.filter.oldDeletes = modified.UnixMilli() > legacy
+		if err := r.rewriteSegment(s, limit, out); err != nil {
+			return err
+		}
+	}
+	return out.finish()
+}
+
+func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *output) error {
+	if err := r.src.open(s, 0, limit); err != nil {
+		return err
+	}
+	for r.src.scan() {
+		if err := r.pace(len(r.src.entry)); err != nil {
+			return err
+		}
+		r.stats.BytesRead += int64(len(r.src.entry))
+		var err error
+		if r.out, err = r.filter.batch(r.out[:0], r.src.batches.Header(), r.src.entry); err != nil {
+			if isDisk(err) {
+				return err
+			}
+			return asBadSegment(s, r.src.locate(err))
+		}
+		if len(r.out) == 0 {
+			continue
+		}
+		if err := r.throttle.wait(r.ctx, len(r.out)); err != nil {
+			return err
+		}
+		if err := out.add(r.out); err != nil {
+			return fmt.Errorf("write the compacted log: %w", err)
+		}
+	}
+	return asBadSegment(s, r.src.failure())
+}

@@ -1,0 +1,113 @@
+package cleaner
+
+import (
+	"container/heap"
+
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// transactions tracks transactions during a scan, to decide which batches and markers can be removed.
+type transactions struct {
+	ahead     abortedHeap // aborted transactions that have not begun yet
+	aborted   map[int64]*abortedTxn
+	committed map[int64]bool // producers whose open transaction has data here, not aborted
+	// keep, if set, receives each aborted transaction whose data preceded its marker in this scan. Readers need its
+	// index entry for as long as that data exists.
+	keep func(index.AbortedTxn) error
+}
+
+// abortedTxn is an aborted transaction that has begun.
+type abortedTxn struct {
+	index.AbortedTxn
+	seen bool // the scan has seen one of its batches
+}
+
+func newTransactions() *transactions {
+	return &transactions{aborted: make(map[int64]*abortedTxn), committed: make(map[int64]bool)}
+}
+
+// add makes more aborted transactions known; some may be known already.
+func (t *transactions) add(txns []index.AbortedTxn) {
+	for _, one := range txns {
+		heap.Push(&t.ahead, one)
+	}
+}
+
+// begin starts the aborted transactions up to offset. A producer's earlier transaction stays current until its marker,
+// or until the marker's offset, because damage may have destroyed the marker.
+func (t *transactions) begin(offset int64) {
+	for len(t.ahead) > 0 && t.ahead[0].FirstOffset <= offset {
+		one := heap.Pop(&t.ahead).(index.AbortedTxn)
+		if before := t.aborted[one.ProducerID]; before == nil || before.LastOffset < one.FirstOffset {
+			t.aborted[one.ProducerID] = &abortedTxn{AbortedTxn: one}
+		}
+	}
+}
+
+// data records a data batch and reports whether it was aborted.
+func (t *transactions) data(h record.Header) bool {
+	t.begin(h.LastOffset)
+	if !h.IsTransactional() {
+		return false
+	}
+	if one := t.aborted[h.ProducerID]; one != nil && h.BaseOffset < one.LastOffset {
+		one.seen = true
+		return true
+	}
+	t.committed[h.ProducerID] = true
+	return false
+}
+
+// control records a control batch. A marker is useless if no data of its transaction is left. Other control records
+// always stay.
+func (t *transactions) control(h record.Header, entry []byte, it *record.Iterator) (useless bool, err error) {
+	t.begin(h.LastOffset)
+	if err := it.Reset(entry, record.IterOptions{}); err != nil {
+		return false, err
+	}
+	defer it.Close()
+	if !it.Next() {
+		return true, it.Err() // an earlier round removed the record
+	}
+	kind, err := record.ParseControlKey(it.Record().Key)
+	if err != nil {
+		return false, err
+	}
+	switch kind {
+	case record.ControlAbort:
+		one := t.aborted[h.ProducerID]
+		delete(t.aborted, h.ProducerID)
+		if one == nil || !one.seen {
+			return true, nil
+		}
+		if t.keep != nil {
+			err = t.keep(one.AbortedTxn)
+		}
+		return false, err
+	case record.ControlCommit:
+		met := t.committed[h.ProducerID]
+		delete(t.committed, h.ProducerID)
+		return !met, nil
+	default:
+		return false, nil
+	}
+}
+
+// abortedHeap is a heap by first offset.
+type abortedHeap []index.AbortedTxn
+
+func (h abortedHeap) Len() int           { return len(h) }
+func (h abortedHeap) Less(i, j int) bool { return h[i].FirstOffset < h[j].FirstOffset }
+func (h abortedHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+
+// Push implements heap.Interface.
+func (h *abortedHeap) Push(x any) { *h = append(*h, x.(index.AbortedTxn)) }
+
+// Pop implements heap.Interface.
+func (h *abortedHeap) Pop() any {
+	last := len(*h) - 1
+	x := (*h)[last]
+	*h = (*h)[:last]
+	return x
+}

@@ -1,0 +1,217 @@
+package commitlog
+
+import (
+	"errors"
+
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// Origin identifies the source of a batch, which determines the checks it must pass.
+type Origin uint8
+
+// The origins of a batch.
+const (
+	OriginClient      Origin = iota // a produce request: every check
+	OriginCoordinator               // a group or transaction coordinator; may write markers
+	OriginRaft                      // the leader of the metadata log; the batch must carry its epoch
+)
+
+// AppendOptions describe one append on the leader.
+type AppendOptions struct {
+	LeaderEpoch int32
+	Origin      Origin
+	// VerifiedTransaction says that the transaction coordinator confirmed this partition as part of the
+	// producer's open transaction.
+	VerifiedTransaction bool
+	// TransactionVersion is the version of the transaction that a marker ends; the marker itself does not store it.
+	// From version 2 on, the marker's epoch must be higher than the producer's last epoch (KIP-890).
+	TransactionVersion int16
+}
+
+// AppendInfo is the result of an append. After an error, every offset except LogStartOffset is -1.
+type AppendInfo struct {
+	BaseOffset     int64
+	LastOffset     int64
+	LogAppendTime  int64 // ms; -1 on CreateTime topics; for a duplicate, the stored batch's largest timestamp
+	LogStartOffset int64
+	MaxTimestamp   int64 // ms; the largest timestamp stored, or -1
+	LeaderEpoch    int32 // of the last batch, or -1
+	SizeBytes      int   // appended to the log; 0 for a duplicate
+	// Duplicate means that the log already holds the batch. The offsets then refer to the stored batch.
+	Duplicate bool
+	// RecordErrors are the records for which the batch was refused, in order.
+	RecordErrors []RecordError
+}
+
+func (l *Log) failedInfo() AppendInfo {
+	return AppendInfo{
+		BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, MaxTimestamp: -1, LeaderEpoch: -1,
+		LogStartOffset: l.StartOffset(),
+	}
+}
+
+// AppendAsLeader validates one magic-2 batch, assigns its offsets and appends it. It overwrites the base offset, the
+// leader epoch and, if the topic requires it, the timestamp in batch. It keeps no reference to batch.
+//
+// If the producer has sent the batch before, the result describes the stored batch. A refusal is an *AppendError, or a
+// producerstate error about the sequence number, epoch or transaction. Nothing is appended then, although a segment may
+// have been rolled. For I/O errors, see [ErrFailed]. Concurrent appends wait for each other.
+func (l *Log) AppendAsLeader(batch []byte, o AppendOptions) (AppendInfo, error) {
+	cfg := l.cfg.Load()
+	c := checker{cfg: cfg, name: l.name, opts: o, nowMs: l.now(),
+		decode: record.IterOptions{MaxBytes: l.o.MaxDecompressedBytes, Memory: l.o.Memory}}
+	good, err := c.check(batch)
+	if err != nil {
+		info := l.failedInfo()
+		var refused *AppendError
+		if errors.As(err, &refused) {
+			info.RecordErrors = refused.RecordErrors
+		}
+		return info, err
+	}
+	if err := l.retract(); err != nil {
+		return l.failedInfo(), err
+	}
+	l.mu.Lock()
+	defer l.unlock()
+	if err := l.writable(); err != nil {
+		return l.failedInfo(), err
+	}
+	return l.appendChecked(good, o, cfg)
+}
+
+// appendChecked sets the offsets, leader epoch and timestamp of a valid batch and stores it. The caller holds mu.
+func (l *Log) appendChecked(g checked, o AppendOptions, cfg *Config) (AppendInfo, error) {
+	info := l.failedInfo()
+	b := g.batch
+	nowMs := l.now()
+	b.SetLastOffset(l.EndOffset() + g.count - 1)
+	b.SetLeaderEpoch(o.LeaderEpoch)
+	if cfg.MessageTimestampType == record.LogAppendTime {
+		b.SetMaxTimestamp(nowMs, record.LogAppendTime)
+		info.LogAppendTime = nowMs
+	} else {
+		b.SetMaxTimestamp(g.maxTs, record.CreateTime)
+	}
+	w := write{bytes: b, first: b.Header(), lastOffset: b.LastOffset(), maxTs: b.MaxTimestamp(), nowMs: nowMs}
+	if err := l.prepareWrite(&w, cfg); err != nil {
+		return l.failedInfo(), err
+	}
+	pb, err := ProducerBatch(w.first, b)
+	if err != nil {
+		return l.failedInfo(), reject(ErrInvalidRecord, "%v", err)
+	}
+	if pb.ProducerID >= 0 && o.Origin == OriginClient {
+		if stored, ok := l.writer.producers.Duplicate(pb); ok {
+			return l.duplicate(stored, info), nil
+		}
+	}
+	update, err := l.producerUpdate(pb, o)
+	if err != nil {
+		return l.failedInfo(), err
+	}
+	if err := l.store(&w, update); err != nil {
+		return l.failedInfo(), err
+	}
+	info.BaseOffset, info.LastOffset = w.first.BaseOffset, w.lastOffset
+	info.MaxTimestamp, info.LeaderEpoch, info.SizeBytes = w.maxTs, o.LeaderEpoch, len(b)
+	return info, nil
+}
+
+// duplicate returns the result for a batch that the log already holds. As in Kafka, the append time is the largest
+// timestamp of the stored batch, even on CreateTime topics.
+func (l *Log) duplicate(stored producerstate.StoredBatch, info AppendInfo) AppendInfo {
+	info.Duplicate = true
+	info.BaseOffset, info.LastOffset = stored.BaseOffset(), stored.LastOffset
+	info.LogAppendTime = stored.Timestamp
+	info.LogStartOffset = l.StartOffset()
+	return info
+}
+
+// write is one append of whole batches whose offsets are assigned.
+type write struct {
+	bytes      []byte
+	first      record.Header
+	lastOffset int64
+	maxTs      int64 // over all batches
+	lastEpoch  int32 // leader epoch of the last batch; set only on a follower
+	nowMs      int64
+	segment    *segment.Segment
+	pos        int64
+}
+
+// prepareWrite records the leader epoch and rolls the segment if needed. As in Kafka, both stay in effect even if the
+// producer checks then refuse the batch.
+func (l *Log) prepareWrite(w *write, cfg *Config) error {
+	if err := l.noteEpochs(w); err != nil {
+		return l.failUnlessFull("append to "+l.name, err)
+	}
+	if len(w.bytes) > int(cfg.SegmentBytes) {
+		return reject(ErrRecordListTooLarge, "Message batch size is %d bytes in append to partition %s, "+
+			"which exceeds the maximum configured segment size of %d.", len(w.bytes), l.name, cfg.SegmentBytes)
+	}
+	if err := l.maybeRoll(w, cfg); err != nil {
+		return l.failUnlessFull("roll "+l.name, err)
+	}
+	w.segment = l.view.Load().active()
+	w.pos = l.view.Load().endPos
+	return nil
+}
+
+// store writes the batches and makes them visible. A transaction holds back the last stable offset before the log end
+// passes its first batch. The log end offset moves before the transaction index is written, so that an error in that
+// step cannot cause offsets to be assigned twice.
+func (l *Log) store(w *write, update *producerstate.Update) error {
+	what := "append to " + l.name
+	savepoint, err := w.segment.Savepoint()
+	if err != nil {
+		return l.fail(what, err)
+	}
+	pos, err := w.segment.Write(w.bytes, w.first.MaxTimestamp)
+	if err == nil {
+		err = l.index(w, pos)
+	}
+	if err != nil {
+		return l.undo(w, savepoint, what, err)
+	}
+	l.clearDiskFull()
+	if update != nil {
+		l.writer.producers.Apply(update)
+		l.refreshFirstUnstable() // a marker does not move it; only the high watermark does
+	}
+	v := *l.view.Load()
+	v.end, v.endPos = w.lastOffset+1, pos+int64(len(w.bytes))
+	l.view.Store(&v)
+	if update != nil {
+		for _, done := range update.Completed() {
+			if err := l.completeTxn(w.segment, done); err != nil {
+				return l.fail(what, err)
+			}
+		}
+	}
+	l.writer.producers.SetEndOffset(v.end)
+	if v.end-l.RecoveryPoint() >= l.cfg.Load().FlushMessages {
+		if err := l.flushLocked(v.end); err != nil {
+			return l.fail(what, err)
+		}
+	}
+	return nil
+}
+
+// index adds every batch of a write to the indexes.
+func (l *Log) index(w *write, pos int64) error {
+	for rest := w.bytes; len(rest) > 0; {
+		h, _, more, err := record.NextEntry(rest)
+		if err != nil {
+			return err
+		}
+		if err := w.segment.Index(segment.BatchOf(h, pos)); err != nil {
+			return err
+		}
+		pos += int64(h.SizeBytes)
+		rest = more
+	}
+	return nil
+}

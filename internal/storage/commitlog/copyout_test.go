@@ -1,0 +1,85 @@
+package commitlog
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/record"
+	"tidemark/vfs/faultfs"
+)
+
+// TestReadWhileCrowded reads while nearly as many files are in use as may be open: the reader gets the same first
+// bytes, and keeps no file open.
+func TestReadWhileCrowded(t *testing.T) {
+	w := newWorld(smallConfig())
+	must(t, w.open())
+	for i := range int64(4) {
+		_, err := w.append(record.None, -1, []row{{ts: i, value: strings.Repeat("v", 200)}})
+		must(t, err)
+	}
+	o := ReadOptions{MaxBytes: 1 << 20, UpTo: w.log.EndOffset()}
+	whole, err := w.log.Read(0, o)
+	must(t, err)
+	want, err := whole.Bytes()
+	must(t, err)
+	whole.Release()
+
+	var held []*filecache.File
+	for !w.log.o.Files.Crowded() {
+		f := w.log.o.Files.File(w.log.path("cut-test"+strings.Repeat("x", len(held))), syscall.O_RDWR|syscall.O_CREAT)
+		_, err := f.Acquire()
+		must(t, err)
+		held = append(held, f)
+	}
+	inUse := w.log.o.Files.Stats().InUse
+	s, err := w.log.Read(0, o)
+	must(t, err)
+	got, err := s.Bytes()
+	must(t, err)
+	if len(got) == 0 || !bytes.HasPrefix(want, got) || w.log.o.Files.Stats().InUse != inUse {
+		t.Errorf("%d of %d bytes, %d files in use after %d", len(got), len(want), w.log.o.Files.Stats().InUse, inUse)
+	}
+	s.Release()
+	for _, f := range held {
+		f.Release()
+		must(t, f.Close())
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestNoDescriptorIsNoFailure: an append for which no file can be opened is refused, and the next one is taken.
+func TestNoDescriptorIsNoFailure(t *testing.T) {
+	w := newWorld(smallConfig())
+	none := false
+	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if none && op == faultfs.Open {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.EMFILE}
+		}
+		return nil
+	}))
+	must(t, w.open())
+	refused := 0
+	for i := range int64(60) {
+		none = i%3 == 1
+		_, err := w.append(record.None, -1, []row{{ts: i, value: strings.Repeat("v", 300)}})
+		if !none && err != nil {
+			t.Fatalf("append %d: %v", i, err)
+		}
+		if err != nil {
+			refused++
+			if !errors.Is(err, ErrDiskFull) || strings.Contains(err.Error(), "disk is full") {
+				t.Fatalf("append %d without descriptors: %v", i, err)
+			}
+		}
+	}
+	if refused == 0 {
+		t.Error("no append needed a file")
+	}
+	must(t, w.check())
+	must(t, w.close())
+}

@@ -1,0 +1,112 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/storage/segment"
+)
+
+// dropZeros removes the bytes after the last good batch if they are all zero. Preallocation and crashes leave such
+// tails, and they hold nothing worth keeping.
+func (l *Log) dropZeros(s *segment.Segment, r segment.Recovered) (zeros bool, err error) {
+	if r.CutBytes == 0 {
+		return false, nil
+	}
+	if zeros, err = segment.ZerosOnly(s.Log(), r.SizeBytes, r.SizeBytes+r.CutBytes); !zeros || err != nil {
+		return false, err
+	}
+	l.o.Logger.Info("removing the zeros after the last batch of a segment", "segment", s.BaseOffset(), "position",
+		r.SizeBytes, "bytes", r.CutBytes)
+	return true, s.Cut(r.SizeBytes)
+}
+
+// cut moves the bytes after the last good batch of a segment to a cut-* file.
+func (l *Log) cut(s *segment.Segment, r segment.Recovered) error {
+	if zeros, err := l.dropZeros(s, r); zeros || err != nil {
+		return err
+	}
+	name := l.path(segment.CutName(s.BaseOffset(), r.SizeBytes))
+	name, err := segment.Keep(l.o.FS, s.Log(), name, r.SizeBytes, r.SizeBytes+r.CutBytes)
+	if err != nil {
+		return fmt.Errorf("keep the cut bytes of segment %020d: %w", s.BaseOffset(), err)
+	}
+	l.o.Metrics.CutBytes.Add(r.CutBytes)
+	l.o.Logger.Warn("cut a log at its first bad batch", "segment", s.BaseOffset(), "position", r.SizeBytes,
+		"bytes", r.CutBytes, "end", r.NextOffset, "kept", filepath.Base(name), "reason", r.Damage)
+	return s.Cut(r.SizeBytes)
+}
+
+// asideName returns an unused cut-* name for a whole segment.
+func (l *Log) asideName(base int64) (string, error) {
+	plain := segment.CutName(base, 0)
+	name := plain
+	for i := 1; ; i++ {
+		_, err := l.o.FS.Stat(l.path(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return name, nil
+		}
+		if err != nil {
+			return "", err
+		}
+		name = fmt.Sprintf("%s.%d", plain, i)
+	}
+}
+
+// setAsideFrom takes the segments from i on out of the log. It renames their .log files to cut-* and removes their
+// indexes and snapshots. A .log file that is empty or all zeros is removed too.
+func (l *Log) setAsideFrom(segments []*segment.Segment, i int) ([]*segment.Segment, error) {
+	for _, s := range segments[i:] {
+		if err := l.setAside(s); err != nil {
+			return nil, err
+		}
+	}
+	release(segments[i:])
+	if i > 0 {
+		segments[i-1].SetLimit(0)
+	}
+	l.opening.segments = segments[:i:i]
+	if i < len(segments) {
+		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+			return nil, err
+		}
+	}
+	return segments[:i:i], nil
+}
+
+func (l *Log) setAside(s *segment.Segment) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	empty, err := segment.ZerosOnly(s.Log(), 0, size)
+	if err != nil {
+		return err
+	}
+	name, err := l.asideName(s.BaseOffset())
+	if err != nil {
+		return err
+	}
+	if err := s.SetAside(name); err != nil {
+		return err
+	}
+	if !empty {
+		l.o.Logger.Warn("set aside a segment after the end of the log", "segment", s.BaseOffset(), "kept", name)
+	} else {
+		l.o.Logger.Info("removing an empty segment after the end of the log", "segment", s.BaseOffset())
+		if err := l.o.FS.Remove(l.path(name)); err != nil {
+			return err
+		}
+	}
+	return l.writer.producers.DeleteSnapshot(s.BaseOffset())
+}
+
+func (l *Log) setAsideAll(segments []*segment.Segment) ([]*segment.Segment, error) {
+	rest, err := l.setAsideFrom(segments, 0)
+	if err != nil {
+		return nil, err
+	}
+	return rest, l.writer.producers.TruncateFully(l.o.StartOffset)
+}

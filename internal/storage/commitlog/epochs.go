@@ -1,0 +1,188 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
+)
+
+// AssignEpoch durably records that a new leader epoch starts at the log end offset. Call it on becoming leader, even if
+// no append follows.
+func (l *Log) AssignEpoch(epoch int32) error {
+	changed, err := l.noteEpoch(epoch)
+	if err != nil || !changed {
+		return err
+	}
+	return l.flushEpochsUnlocked("assign leader epoch in ")
+}
+
+// NoteEpoch is like [Log.AssignEpoch], but leaves the write to [Log.FlushEpochs] or to the next append, flush or Close.
+// A crash before then loses only an epoch without records, which Open would drop anyway.
+func (l *Log) NoteEpoch(epoch int32) error {
+	_, err := l.noteEpoch(epoch)
+	return err
+}
+
+// FlushEpochs makes the leader epochs durable. If the disk is full, it leaves that to the next append.
+func (l *Log) FlushEpochs() error { return l.flushEpochsUnlocked("write leader epochs of ") }
+
+// EpochsPending reports whether the leader epochs have changes that are not on disk.
+func (l *Log) EpochsPending() bool { return l.epochs.Dirty() }
+
+// FlushEpochsTogether is [Log.FlushEpochs] for many logs, with two calls of sync in all. sync must make all their files
+// durable. It holds no lock of a log during a sync.
+func FlushEpochsTogether(logs []*Log, sync func() error) error {
+	staged := make([]*checkpoint.StagedEpochs, len(logs))
+	stage := func(i int) (err error) {
+		staged[i], err = logs[i].epochs.Stage()
+		return err
+	}
+	install := func(i int) error {
+		if staged[i] == nil {
+			return nil
+		}
+		return staged[i].Install()
+	}
+	for _, step := range []func(int) error{stage, install} {
+		// A rename frees the old file, which waits for the disk on some file systems.
+		err := inParallel(parallelSyncs, len(logs), func(i int) error {
+			l := logs[i]
+			l.flushMu.Lock()
+			defer l.flushMu.Unlock()
+			if l.closed.Load() {
+				staged[i] = nil
+				return nil
+			}
+			return l.epochsWritten("write leader epochs of ", step(i))
+		})
+		if err == nil {
+			err = sync()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, s := range staged {
+		if s != nil {
+			s.Confirm()
+		}
+	}
+	return nil
+}
+
+// trimEpochsAtOpen drops the epochs that lie outside the log. After a clean stop that is usually the last one, because
+// it got no records. A single node is about to assign the next epoch, so one write can cover both changes.
+func (l *Log) trimEpochsAtOpen(end int64) error {
+	canWait := l.o.Clean && !l.o.Replicated && !l.epochs.Dirty()
+	trimmed := l.epochs.TruncateFromEnd(end)
+	start := l.o.StartOffset
+	if l.o.Replicated && !l.HasHoles() {
+		start = l.StartOffset() // or the next start would take an interrupted deletion for a hole
+	}
+	if !l.epochs.TruncateFromStart(start) && canWait {
+		l.writer.epochsPending = trimmed
+		return nil
+	}
+	return l.epochs.Flush()
+}
+
+func (l *Log) noteEpoch(epoch int32) (changed bool, err error) {
+	l.mu.Lock()
+	defer l.unlock()
+	if err := l.writable(); err != nil {
+		return false, err
+	}
+	changed, err = l.epochs.Note(epoch, l.EndOffset())
+	if err != nil {
+		return changed, l.fail("assign leader epoch in "+l.name, err)
+	}
+	l.writer.epochsPending = l.writer.epochsPending || changed
+	return changed, nil
+}
+
+// flushEpochsUnlocked writes the leader epochs without holding mu, so that appends continue.
+func (l *Log) flushEpochsUnlocked(what string) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	return l.flushEpochs(what)
+}
+
+// flushEpochs writes the leader epochs if they have changed. If the disk is full, the next append tries again. The
+// caller does not hold mu, but flushMu or renameMu, either of which keeps the log from being closed.
+func (l *Log) flushEpochs(what string) error {
+	if l.closed.Load() {
+		return nil
+	}
+	return l.epochsWritten(what, l.epochs.Flush())
+}
+
+// epochsWritten handles the result of a write of the leader epochs. The caller does not hold mu.
+func (l *Log) epochsWritten(what string, err error) error {
+	if IsFull(err) {
+		l.mu.Lock()
+		l.writer.epochsPending = true
+		l.mu.Unlock()
+		return nil
+	}
+	if err != nil {
+		return l.fail(what+l.name, err)
+	}
+	return nil
+}
+
+// LatestEpoch returns the newest leader epoch, or false if none is known.
+func (l *Log) LatestEpoch() (int32, bool) {
+	e, ok := l.epochs.Latest()
+	return e.Epoch, ok
+}
+
+// StartEpoch returns the leader epoch that ListOffsets reports with the log start offset: the oldest known epoch, or -1
+// if that epoch began later.
+func (l *Log) StartEpoch() int32 {
+	if e, ok := l.epochs.Earliest(); ok && e.StartOffset <= l.StartOffset() {
+		return e.Epoch
+	}
+	return -1
+}
+
+// EpochEnd answers OffsetForLeaderEpoch. It returns the largest known epoch that is at most epoch, and the offset at
+// which the next epoch began. The newest epoch ends at the log end offset. An unknown epoch gives (-1, -1).
+func (l *Log) EpochEnd(epoch int32) (int32, int64) {
+	return l.epochs.EndOffsetFor(epoch, l.EndOffset())
+}
+
+// noteEpochs adds the leader epochs of the batches to the epoch cache. A batch in an old format has no epoch and clears
+// the cache, because the cache could not say where such data ends.
+func (l *Log) noteEpochs(w *write) error {
+	if l.writer.epochsPending {
+		if err := l.epochs.Flush(); err != nil {
+			return err
+		}
+		l.writer.epochsPending = false
+	}
+	for rest := w.bytes; len(rest) > 0; {
+		h, _, more, err := record.NextEntry(rest)
+		if err != nil {
+			return err
+		}
+		rest = more
+		if h.Magic >= 2 && h.LeaderEpoch < 0 {
+			continue // copied from a log that never had a leader; a leader always writes its epoch
+		}
+		if h.Magic >= 2 {
+			if _, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset); err != nil {
+				l.writer.epochsPending = true
+				return err
+			}
+			continue
+		}
+		if _, ok := l.epochs.Latest(); ok {
+			l.o.Logger.Warn("leader epochs cleared because a batch in an old format was appended", "magic", h.Magic)
+			l.epochs.Clear()
+			if err := l.epochs.Flush(); err != nil {
+				l.writer.epochsPending = true
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package commitlog
+
+import (
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// A clean start and NoteEpoch leave the file alone, but it is written before any record or clean marker.
+func TestDeferredEpochs(t *testing.T) {
+	appendIn := func(epoch int32) func(*Log) error {
+		return func(l *Log) error {
+			batch := newBatch(record.None, -1, 0, []row{{ts: 1, value: "v"}})
+			_, err := l.AppendAsLeader(batch, AppendOptions{LeaderEpoch: epoch})
+			return err
+		}
+	}
+	const before, noted = "0\n2\n0 0\n1 1\n", "0\n2\n0 0\n2 1\n"
+	for name, c := range map[string]struct {
+		epoch int32
+		next  func(*Log) error
+		want  string
+	}{
+		"append":                  {2, appendIn(2), noted},
+		"append in the old epoch": {0, appendIn(0), "0\n1\n0 0\n"},
+		"flush":                   {2, (*Log).Flush, noted},
+		"flush of the epochs":     {2, (*Log).FlushEpochs, noted},
+		"close":                   {2, (*Log).CloseUnsynced, noted},
+	} {
+		w := newWorld(smallConfig())
+		expect := func(when, want string) {
+			got, err := vfs.ReadFile(w.mem, worldDir+"/"+checkpoint.LeaderEpochFile)
+			if err != nil || string(got) != want {
+				t.Errorf("%s, %s: the file has %q, want %q (%v)", name, when, got, want, err)
+			}
+		}
+		must(t, w.open())
+		must(t, appendIn(0)(w.log))
+		must(t, w.log.AssignEpoch(1))
+		must(t, w.close())
+		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, file string) error {
+			if op == faultfs.WriteAt && strings.HasSuffix(file, layout.Log) {
+				expect("at the write", c.want)
+			}
+			return nil
+		}))
+		must(t, w.open())
+		must(t, w.log.NoteEpoch(c.epoch))
+		expect("before", before)
+		must(t, c.next(w.log))
+		expect("afterwards", c.want)
+		must(t, w.log.Abandon())
+	}
+}

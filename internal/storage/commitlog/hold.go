@@ -1,0 +1,61 @@
+package commitlog
+
+import (
+	"slices"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+)
+
+// Held is the state of a log at one moment, for compaction. Its segments keep their bytes until they are released.
+type Held struct {
+	Segments   []*segment.Segment // oldest first; the last one is active
+	Start, End int64              // log start and log end offset
+	LastStable int64              // last stable offset, at most the high watermark
+
+	log      *Log
+	view     *view
+	released int
+}
+
+// Hold takes a reference on every segment. The caller must call [Held.Release]. The only error is ErrClosed.
+func (l *Log) Hold() (*Held, error) {
+	for !l.closed.Load() {
+		v := l.view.Load()
+		h := &Held{
+			Segments: v.segments, Start: l.StartOffset(), End: v.end,
+			LastStable: l.LastStableOffset(min(l.highWatermark.Load(), v.end)), log: l, view: v, released: len(v.segments),
+		}
+		for i, s := range slices.Backward(v.segments) {
+			if !l.acquire(v, s) {
+				break
+			}
+			h.released = i
+		}
+		if h.released == 0 {
+			return h, nil
+		}
+		h.drop()
+		if l.view.Load() == v && l.closed.Load() {
+			break
+		}
+	}
+	return nil, ErrClosed
+}
+
+// drop releases the segments that an unsuccessful attempt of Hold has acquired.
+func (h *Held) drop() {
+	release(h.Segments[h.released:])
+}
+
+// Release releases the first n segments, except those that an earlier call released. n may exceed their number.
+func (h *Held) Release(n int) {
+	for ; h.released < min(n, len(h.Segments)); h.released++ {
+		h.Segments[h.released].Release()
+	}
+}
+
+// Aborted returns the aborted transactions that overlap [from, to) and end in segment i or later.
+func (h *Held) Aborted(i int, from, to int64) ([]index.AbortedTxn, error) {
+	return h.log.collectAborted(h.Segments[i:], from, to)
+}

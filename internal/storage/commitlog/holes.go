@@ -1,0 +1,187 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+)
+
+// A hole is a range of records before the last segment whose files were removed or shortened from outside. A leader
+// compares only the end of a follower's log, so it would not notice one. A gap in the offsets alone proves nothing: a
+// follower copies the gaps of its leader. The evidence is a leader epoch or a seal of the missing records.
+//
+// Open leaves holes as they are, because the other replicas may lack more. They are cut when the replica follows, and
+// accepted when it leads. Until then the evidence stays, so the next start finds them again.
+type holes struct {
+	first  int64   // the lowest missing offset
+	sealed []int64 // base offsets of the segments that are gone or shorter
+}
+
+// findHoles returns nil if there is no sign of a hole. It reads a segment only if the seals point to one.
+func (r *Reader) findHoles(found *listing, epochs *checkpoint.LeaderEpochs) (*holes, error) {
+	if len(found.logs) == 0 {
+		return nil, nil
+	}
+	h, err := r.holesBetweenSegments(found)
+	first, known := epochs.Earliest()
+	if from := max(first.StartOffset, r.o.StartOffset); known && from < found.logs[0] && !wasDeleting(found) {
+		if h == nil {
+			h = new(holes)
+		}
+		h.first = from
+	}
+	return h, err
+}
+
+// wasDeleting reports whether retention had just taken segments from the start of the log, perhaps too shortly before
+// the stop to drop their epochs.
+func wasDeleting(found *listing) bool {
+	return slices.ContainsFunc(found.others, func(name string) bool {
+		base, kind, _ := layout.ParseFile(name)
+		return kind == layout.Log+segment.DeletedSuffix && base < found.logs[0]
+	})
+}
+
+func (r *Reader) holesBetweenSegments(found *listing) (h *holes, err error) {
+	if len(found.logs) < 2 {
+		return nil, nil
+	}
+	seals, err := ReadSeals(r.o.FS, r.Dir())
+	if err != nil {
+		return nil, err
+	}
+	ends := map[int]int64{} // by index in found.logs
+	for _, base := range slices.Sorted(maps.Keys(seals)) {
+		i, present := slices.BinarySearch(found.logs, base)
+		if !present {
+			i--
+		}
+		if i < 0 || i == len(found.logs)-1 || base < r.o.FirstDirty || found.logs[i+1] <= r.o.StartOffset {
+			continue
+		}
+		name := r.path(layout.FileName(found.logs[i], layout.Log))
+		info, err := r.o.FS.Stat(name)
+		if err != nil {
+			return nil, err
+		}
+		if seals[base].SizeBytes == 0 || present && info.Size() >= seals[base].SizeBytes {
+			continue
+		}
+		if _, scanned := ends[i]; !scanned {
+			if ends[i], err = segment.ScanNextOffset(r.o.Files, name, found.logs[i]); err != nil {
+				return nil, err
+			}
+		}
+		if ends[i] >= found.logs[i+1] || !present && ends[i] > base {
+			continue // the seal is that of a segment before a truncation
+		}
+		if h == nil {
+			h = &holes{first: ends[i]}
+		}
+		h.sealed = append(h.sealed, base)
+	}
+	return h, nil
+}
+
+// CheckWhole returns an error if the log in a folder has holes, or if it is shorter than at its clean stop. It also
+// returns I/O errors. It changes nothing on disk.
+func CheckWhole(o Options) error {
+	r := newOffline(o)
+	found, err := r.listOffline()
+	if err != nil {
+		return err
+	}
+	name := r.path(checkpoint.LeaderEpochFile)
+	epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, name)
+	if errors.As(err, new(*checkpoint.MalformedError)) {
+		epochs, err = checkpoint.NewLeaderEpochs(r.o.FS, name, nil), nil
+	}
+	if err != nil {
+		return err
+	}
+	switch h, err := r.findHoles(found, epochs); {
+	case err != nil:
+		return err
+	case h != nil:
+		return fmt.Errorf("%s lacks records from offset %d on", r.Dir(), h.first)
+	}
+	last, closedAt := len(found.logs)-1, r.closedAt(found, epochs)
+	if !o.Clean || closedAt <= found.logs[last] {
+		return nil
+	}
+	s := r.openSegment(found, last)
+	defer s.Release()
+	end, _, err := endOf(s)
+	if err == nil && end < closedAt {
+		err = fmt.Errorf("%s ends at offset %d, but had reached %d", r.Dir(), end, closedAt)
+	}
+	return err
+}
+
+// HasHoles reports whether a replica lacks records before its last segment. It must not follow a leader before
+// [Log.CutHoles], and not lead before [Log.AcceptHoles].
+func (l *Log) HasHoles() bool { return l.holes.Load() != nil }
+
+// CutHoles ends the log at its first hole, so that it fetches the rest again. The later segments become cut-* files.
+func (l *Log) CutHoles() error {
+	l.lockAll()
+	defer l.unlockAll()
+	h := l.holes.Load()
+	if err := l.writable(); err != nil || h == nil {
+		return err
+	}
+	l.o.Logger.Warn("segment files are missing or shortened; moving the later ones to cut-* files to fetch them all "+
+		"again; remove those files once the replica is in sync", "offset", h.first, "end", l.EndOffset())
+	l.noteTruncation(h.first)
+	truncate := l.truncateTo
+	if h.first <= l.StartOffset() {
+		truncate = l.truncateFully
+	}
+	if err := truncate(h.first, l.keepSegment); err != nil {
+		return l.fail("truncate "+l.name, err)
+	}
+	l.holes.Store(nil)
+	return nil
+}
+
+// keepSegment is dropSegment, but keeps the records under a cut-* name. That needs no room on the disk.
+func (l *Log) keepSegment(s *segment.Segment) error {
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	name, err := l.asideName(s.BaseOffset())
+	if err != nil {
+		return err
+	}
+	if err := l.dropSegment(s); err != nil || size == 0 {
+		return err
+	}
+	l.o.Metrics.CutBytes.Add(size)
+	return l.o.FS.Rename(l.path(layout.FileName(s.BaseOffset(), layout.Log+segment.DeletedSuffix)), l.path(name))
+}
+
+// AcceptHoles makes the holes a part of the log, by removing their evidence. If that fails, they only count as holes
+// again at the next start.
+func (l *Log) AcceptHoles() {
+	h := l.holes.Swap(nil)
+	if h == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.o.Logger.Warn("leading a log whose segment files are missing or shortened", "offset", h.first)
+	if l.epochs.TruncateFromStart(l.StartOffset()) {
+		l.writer.epochsPending = true
+	}
+	for _, base := range h.sealed {
+		if err := l.seals.void(base, l.now()); err != nil {
+			l.o.Logger.Warn("the seal of a missing segment cannot be withdrawn", "segment", base, "error", err)
+		}
+	}
+}

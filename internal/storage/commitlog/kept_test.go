@@ -1,0 +1,116 @@
+package commitlog
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// TestCutBytesAreWhole cuts a torn batch that ends in zeros, as every record without headers does, with and without
+// preallocated space after it. Once repaired and copied back, the batch must be served again.
+func TestCutBytesAreWhole(t *testing.T) {
+	for _, zeros := range []int64{0, 1 << 20} {
+		w := newWorld(smallConfig())
+		must(t, w.open())
+		for i := range int64(3) {
+			_, err := w.append(record.None, -1, []row{{ts: t0 + i, value: "v"}})
+			must(t, err)
+		}
+		w.kill()
+		name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+		log, err := vfs.ReadFile(w.mem, name)
+		must(t, err)
+		from := len(log) / 3 * 2
+		log[from+record.HeaderSize] ^= 1
+		log = append(log, make([]byte, zeros)...)
+		must(t, vfs.WriteFileAtomic(w.mem, name, log))
+		must(t, w.open())
+		if end := w.log.EndOffset(); end != 2 {
+			t.Fatalf("the log ends at %d", end)
+		}
+		w.kill()
+		kept := keptBytes(t, w)
+		if kept != string(log[from:]) {
+			t.Fatalf("%d zeros behind: %d bytes kept of %d", zeros, len(kept), len(log)-from)
+		}
+		mended := append(log[:from:from], kept[:len(kept)-int(zeros)]...)
+		mended[from+record.HeaderSize] ^= 1
+		must(t, vfs.WriteFileAtomic(w.mem, name, mended))
+		must(t, w.open())
+		must(t, w.check())
+		must(t, w.log.Abandon())
+	}
+}
+
+// keptBytes is the content of the one cut file.
+func keptBytes(t *testing.T, w *world) string {
+	t.Helper()
+	var out []string
+	for name, content := range files(t, w.mem, worldDir) {
+		if strings.HasPrefix(name, "cut-") {
+			out = append(out, content)
+		}
+	}
+	if len(out) != 1 {
+		t.Fatalf("%d cut files", len(out))
+	}
+	return out[0]
+}
+
+// TestBytesAreKeptOnce has a crash between keeping bytes and cutting them: the next start finds them kept. Half a copy
+// goes.
+func TestBytesAreKeptOnce(t *testing.T) {
+	w := newWorld(smallConfig())
+	must(t, w.open())
+	_, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
+	must(t, err)
+	w.kill()
+	name := filepath.Join(worldDir, layout.FileName(0, layout.Log))
+	log, err := vfs.ReadFile(w.mem, name)
+	must(t, err)
+	cut := filepath.Join(worldDir, segment.CutName(0, int64(len(log))))
+	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "half"...)))
+	must(t, vfs.WriteFileAtomic(w.mem, cut, []byte("half")))
+	must(t, vfs.WriteFileAtomic(w.mem, cut+segment.TemporarySuffix, []byte("ha")))
+	must(t, w.open())
+	if kept := keptBytes(t, w); kept != "half" {
+		t.Errorf("kept %q", kept)
+	}
+	w.kill()
+	must(t, vfs.WriteFileAtomic(w.mem, name, append(log, "hard"...)))
+	must(t, w.open())
+	found := files(t, w.mem, worldDir)
+	if a, b := found[filepath.Base(cut)], found[filepath.Base(cut)+".1"]; a != "half" || b != "hard" {
+		t.Errorf("kept %q and %q", a, b)
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestEmptiedLogHasItsIndexes lets retention empty a log. A clean stop leaves the index files that Kafka leaves, for a
+// start that misses one complains and reads the log.
+func TestEmptiedLogHasItsIndexes(t *testing.T) {
+	w := newWorld(smallConfig())
+	w.cfg.RetentionMs = 60000
+	must(t, w.open())
+	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})
+	must(t, err)
+	_, err = w.log.DeleteOldSegments(w.clock())
+	must(t, err)
+	w.tick()
+	must(t, w.close())
+	for range 2 {
+		found := files(t, w.mem, worldDir)
+		for _, suffix := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
+			if content, ok := found[layout.FileName(1, suffix)]; !ok || len(content) > 0 {
+				t.Errorf("%s: there %v, %d bytes", suffix, ok, len(content))
+			}
+		}
+		must(t, w.open())
+		must(t, w.close())
+	}
+}

@@ -1,0 +1,68 @@
+package commitlog
+
+import (
+	"io/fs"
+	"slices"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// listing holds the names in a partition's folder, sorted by kind.
+type listing struct {
+	logs      []int64 // base offsets with a .log, ascending
+	present   map[int64]segment.Present
+	snapshots []int64
+	others    []string
+}
+
+var indexKinds = map[string]segment.Present{
+	layout.OffsetIndex: segment.HasIndex, layout.TimeIndex: segment.HasTime, layout.TxnIndex: segment.HasTxn,
+}
+
+func (r *Reader) list() (*listing, error) {
+	found := &listing{present: make(map[int64]segment.Present)}
+	err := vfs.EachEntry(r.o.FS, r.Dir(), func(e fs.DirEntry) error {
+		if e.IsDir() {
+			return nil
+		}
+		base, kind, ok := layout.ParseFile(e.Name())
+		switch {
+		case !ok:
+			found.others = append(found.others, e.Name())
+		case indexKinds[kind] != 0:
+			found.present[base] |= indexKinds[kind]
+		case kind == layout.Log:
+			found.logs = append(found.logs, base)
+		case kind == layout.Snapshot:
+			found.snapshots = append(found.snapshots, base)
+		default:
+			found.others = append(found.others, e.Name())
+		}
+		return nil
+	})
+	slices.Sort(found.logs)
+	slices.Sort(found.snapshots)
+	slices.Sort(found.others)
+	return found, err
+}
+
+func (r *Reader) openSegments(found *listing) []*segment.Segment {
+	out := make([]*segment.Segment, len(found.logs), len(found.logs)+1)
+	for i := range found.logs {
+		out[i] = r.openSegment(found, i)
+	}
+	return out
+}
+
+// openSegment returns segment i of a listing without touching its files.
+func (r *Reader) openSegment(found *listing, i int) *segment.Segment {
+	c := r.segmentConfig(r.cfg.Load())
+	c.PreallocateBytes = 0
+	s := segment.Open(r.env, found.logs[i], c, found.present[found.logs[i]])
+	if i+1 < len(found.logs) {
+		s.SetLimit(found.logs[i+1])
+	}
+	return s
+}

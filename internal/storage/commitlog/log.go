@@ -1,0 +1,124 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/producerstate"
+)
+
+// Log is the log of one partition: a [Reader] plus appends, flushes, truncation and retention. Create it with [Open]
+// and end it with [Log.Close] or [Log.Abandon].
+type Log struct {
+	Reader
+
+	// These fields can be read without a lock.
+	epochs             *checkpoint.LeaderEpochs // has its own lock
+	highWatermark      atomic.Int64
+	firstUnstable      atomic.Int64 // -1 if no transaction is open
+	recoveryPoint      atomic.Int64
+	lastFlushMs        atomic.Int64
+	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
+	verifyTransactions atomic.Bool
+	full               atomic.Bool           // the disk was full at the last append
+	retracted          atomic.Bool           // retract has succeeded since Open and since the last truncation
+	holes              atomic.Pointer[holes] // nil if the log has none
+	failure            atomic.Pointer[failure]
+
+	// flushMu allows one flush at a time. It is separate from mu so that appends continue during a sync.
+	flushMu sync.Mutex
+
+	// mu serializes appends and every other change of the view, and guards writer. Code that may queue a task must
+	// release it with [Log.unlock].
+	mu     sync.Mutex
+	writer struct {
+		producers     *producerstate.Manager
+		afterUnlock   []func()       // tasks for the background, which must not be called with a lock held
+		pending       []pendingFlush // rolled segments that wait for the background flush
+		flushing      bool           // a background task for pending is scheduled or running
+		epochsPending bool           // the leader epochs may not be on disk; the next append first flushes them
+		cutForCopy    int64          // see [Log.stateToCopy]
+	}
+
+	deleting deletionQueues
+	damage   damageState
+	scrub    scrubState
+}
+
+// failure holds the I/O error that failed the log.
+type failure struct{ err error }
+
+func newLog(o Options) *Log {
+	l := new(Log)
+	l.init(o)
+	l.afterRead = l.noticeDamage
+	l.verifyTransactions.Store(o.VerifyTransactions)
+	l.firstUnstable.Store(-1)
+	l.truncatedTo.Store(math.MaxInt64)
+	l.writer.cutForCopy = math.MaxInt64
+	l.lastFlushMs.Store(l.now())
+	return l
+}
+
+// SetDir updates all paths after the caller has renamed the partition's folder.
+func (l *Log) SetDir(dir string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.env.SetDir(dir)
+	for _, s := range l.view.Load().segments {
+		s.DirMoved()
+	}
+	l.writer.producers.SetDir(dir)
+	l.epochs.SetName(filepath.Join(dir, checkpoint.LeaderEpochFile))
+}
+
+// UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
+func (l *Log) UpdateConfig(c Config) { l.cfg.Store(&c) }
+
+// RecoveryPoint returns the offset below which everything is durable.
+func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }
+
+// LastFlush returns when the log was last flushed, or else when it was opened.
+func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.lastFlushMs.Load()) }
+
+// UnflushedMessages returns the number of offsets that are not durable yet.
+func (l *Log) UnflushedMessages() int64 { return l.EndOffset() - l.RecoveryPoint() }
+
+// writable returns an error if the log has failed or is closed. The caller holds mu.
+func (l *Log) writable() error {
+	if f := l.failure.Load(); f != nil {
+		return fmt.Errorf("%w: %w", ErrFailed, f.err)
+	}
+	if l.closed.Load() {
+		return ErrClosed
+	}
+	return nil
+}
+
+// fail records an I/O error and returns it wrapped in ErrFailed. The log refuses changes from now on.
+func (l *Log) fail(what string, err error) error {
+	err = fmt.Errorf("%s: %w", what, err)
+	if l.failure.CompareAndSwap(nil, &failure{err}) {
+		l.o.Logger.Error("log failed", "error", err)
+		if l.o.Failed != nil {
+			l.o.Failed(err)
+		}
+	}
+	return fmt.Errorf("%w: %w", ErrFailed, err)
+}
+
+// TopicID returns the id in partition.metadata, or Options.TopicID if that file does not exist.
+func (l *Log) TopicID() ([16]byte, error) {
+	id, err := checkpoint.ReadPartitionMetadata(l.o.FS, l.path(checkpoint.PartitionMetadataFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return l.o.TopicID, nil
+	}
+	return id, err
+}

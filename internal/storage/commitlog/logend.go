@@ -1,0 +1,124 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/segment"
+)
+
+// knownEnd returns an offset below which the log must not give out offsets again, or 0. After a crash only the recovery
+// point counts, because later records may never have reached the disk.
+func (l *Log) knownEnd(found *listing) int64 {
+	switch {
+	case l.o.Gapless || l.o.refetches():
+		return 0
+	case l.o.Clean:
+		return l.closedAt(found, l.epochs)
+	}
+	return l.o.RecoveryPoint
+}
+
+// closedAt returns where the log ended at a clean stop, as far as the checkpoints, snapshots and epochs show it.
+func (r *Reader) closedAt(found *listing, epochs *checkpoint.LeaderEpochs) int64 {
+	known := max(r.o.RecoveryPoint, r.o.HighWatermark)
+	if n := len(found.snapshots); n > 0 && len(found.logs) > 0 {
+		known = max(known, found.snapshots[n-1])
+	}
+	if latest, ok := epochs.Latest(); ok {
+		known = max(known, latest.StartOffset)
+	}
+	return known
+}
+
+// logEnd describes the end of a log that is being opened.
+type logEnd struct {
+	offset int64 // the log end offset
+	pos    int64 // the length of the last segment
+	// needsRoll means that the last segment is damaged or lacks records at its end, so appends need a new segment.
+	// Otherwise Kafka's recovery, which deletes everything from the first bad batch on, could delete them.
+	needsRoll bool
+}
+
+// establishEnd determines where the log ends. If the last segment ends in bad bytes, it recovers that segment, which
+// may cut it. After a clean stop the result is never below knownEnd, so that no offset is assigned twice.
+//
+// Kafka takes the end from the last batch headers, or uses the base offset of the last segment if the offset index
+// points past the batches.
+func (l *Log) establishEnd(segments []*segment.Segment) (e logEnd, err error) {
+	e.offset = l.o.StartOffset
+	if len(segments) > 0 {
+		last := segments[len(segments)-1]
+		if e, err = l.recoverEnd(last, segments); err != nil {
+			return e, err
+		}
+		e.needsRoll = last.Damaged() && !l.o.Gapless
+	}
+	if l.o.Clean && e.offset < l.opening.knownEnd {
+		l.o.Logger.Error("records are missing at the end of a log that was closed cleanly; their offsets will not "+
+			"be reused", "first_offset", e.offset, "next_offset", l.opening.knownEnd)
+		e.offset, e.needsRoll = l.opening.knownEnd, true
+	}
+	return e, nil
+}
+
+func (l *Log) recoverEnd(last *segment.Segment, segments []*segment.Segment) (e logEnd, err error) {
+	size, err := last.Size()
+	if err != nil {
+		return e, err
+	}
+	var damage error
+	if e.offset, e.pos, damage, err = last.End(size); err != nil || damage == nil {
+		return e, err
+	}
+	r, err := l.recoverSegment(last, segments[:len(segments)-1], segments, 0)
+	if err != nil {
+		return e, err
+	}
+	return l.keepOrCutTail(last, r)
+}
+
+// keepOrCutTail handles the bytes after the last good batch. If records are known to have been there and cannot be
+// fetched again, the bytes stay as damage. Otherwise they are cut.
+func (l *Log) keepOrCutTail(last *segment.Segment, r segment.Recovered) (logEnd, error) {
+	e := logEnd{offset: r.NextOffset, pos: r.SizeBytes}
+	if r.CutBytes == 0 {
+		return e, nil
+	}
+	reached := l.opening.knownEnd
+	if l.o.Clean && !l.o.refetches() && reached < r.NextOffset { // only the batches themselves show where the log ended
+		reached = endByHeaders(last, r)
+	}
+	if reached > r.NextOffset {
+		last.KeepTail(r, reached)
+		return logEnd{offset: reached, pos: r.SizeBytes + r.CutBytes}, nil
+	}
+	return e, l.cut(last, r)
+}
+
+// endByHeaders returns the offset after the last batch if the tail consists of complete batches with wrong checksums,
+// and 0 otherwise.
+func endByHeaders(s *segment.Segment, r segment.Recovered) int64 {
+	end := r.SizeBytes + r.CutBytes
+	var batches batchlog.Reader
+	batches.Reset(s.Log(), r.SizeBytes, end, batchlog.Options{Base: r.NextOffset, Limit: batchlog.NoLimit})
+	next := r.NextOffset
+	for batches.Next() {
+		next = batches.Header().NextOffset()
+	}
+	if batches.Err() != nil || batches.End() != end {
+		return 0
+	}
+	return next
+}
+
+// addSegment creates a new active segment during Open.
+func (l *Log) addSegment(segments []*segment.Segment, base int64) ([]*segment.Segment, error) {
+	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.cfg.Load()))
+	if err != nil {
+		return nil, err
+	}
+	if n := len(segments); n > 0 {
+		segments[n-1].SetLimit(base)
+	}
+	return append(segments[:len(segments):len(segments)], fresh), nil
+}

@@ -1,0 +1,194 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// OpenReader opens the log in a partition's folder for reading, even while a broker uses it. It changes nothing on
+// disk: it rebuilds bad indexes and completes interrupted replacements in memory, and it skips damage. The log ends
+// after the last good batch of the last segment. OpenReader returns only I/O errors.
+//
+// To share descriptors between logs, set Options.Files to a cache on a [vfs.Overlay]. That overlay then replaces
+// Options.FS.
+func OpenReader(o Options) (*Reader, error) {
+	r := newOffline(o)
+	if err := r.loadOffline(); err != nil {
+		return nil, fmt.Errorf("open log %s: %w", r.name, err)
+	}
+	return r, nil
+}
+
+func newOffline(o Options) *Reader {
+	if o.Files != nil {
+		o.FS = o.Files.FS()
+	} else {
+		o.FS = vfs.Overlay(o.FS)
+	}
+	o.Pages = nil
+	r := &Reader{offline: true}
+	r.init(o)
+	return r
+}
+
+func (r *Reader) loadOffline() error {
+	found, err := r.listOffline()
+	if err != nil {
+		return err
+	}
+	segments := r.openSegments(found)
+	end, endPos, err := endOf(segments[len(segments)-1])
+	if err != nil {
+		release(segments)
+		return err
+	}
+	r.view.Store(&view{segments: segments, end: end, endPos: endPos})
+	r.start.Store(max(r.o.StartOffset, segments[0].BaseOffset()))
+	return nil
+}
+
+// listOffline lists the folder as Open would leave it, so the listing has at least one segment.
+func (r *Reader) listOffline() (*listing, error) {
+	found, err := r.list()
+	if err != nil {
+		return nil, err
+	}
+	if found, err = r.finishSwap(found); err != nil || len(found.logs) > 0 {
+		return found, err
+	}
+	first, err := segment.Create(r.env, r.o.StartOffset, r.segmentConfig(r.cfg.Load()))
+	if err != nil {
+		return nil, err
+	}
+	first.Release()
+	return r.list()
+}
+
+// endOf returns the offset and the position after the last batch of the last segment.
+func endOf(last *segment.Segment) (end, pos int64, err error) {
+	size, err := last.Size()
+	if err != nil {
+		return 0, 0, err
+	}
+	end, pos, _, err = last.End(size)
+	return end, pos, err
+}
+
+// EachSegment calls each for every segment in a partition's folder, oldest first, until each fails. It returns the log
+// start and end offsets. Unlike [Reader.Segments], it keeps only the base offsets of the other segments in memory.
+func EachSegment(o Options, each func(SegmentInfo) error) (start, end int64, err error) {
+	o.Files = nil
+	r := newOffline(o)
+	found, err := r.listOffline()
+	if err != nil {
+		return 0, 0, fmt.Errorf("list log %s: %w", r.name, err)
+	}
+	start = max(r.o.StartOffset, found.logs[0])
+	for i, base := range found.logs {
+		info, err := r.describeListed(found, i)
+		if err != nil {
+			return 0, 0, fmt.Errorf("describe segment %020d: %w", base, err)
+		}
+		if err := each(info); err != nil {
+			return 0, 0, err
+		}
+		end = info.NextOffset
+	}
+	return start, end, nil
+}
+
+func (r *Reader) describeListed(found *listing, i int) (SegmentInfo, error) {
+	s := r.openSegment(found, i)
+	defer s.Release()
+	size, err := s.Size()
+	if err != nil {
+		return SegmentInfo{}, err
+	}
+	next, active := int64(0), i == len(found.logs)-1
+	if active {
+		if next, size, err = endOf(s); err != nil {
+			return SegmentInfo{}, err
+		}
+	} else {
+		next = found.logs[i+1]
+	}
+	info, err := describeSegment(s, size)
+	info.NextOffset, info.Active = next, active
+	return info, errors.Join(err, s.Unload())
+}
+
+// UnloadSegment closes the files of an inactive segment and frees its indexes if they were rebuilt in memory. Use it
+// when one goroutine reads a log from [OpenReader] front to back. On a [Log] it does nothing.
+func (r *Reader) UnloadSegment(base int64) error {
+	v := r.view.Load()
+	if i := v.floor(base); r.offline && i >= 0 && i < len(v.segments)-1 && v.segments[i].BaseOffset() == base {
+		return v.segments[i].Unload()
+	}
+	return nil
+}
+
+// LoadMaxima loads the largest timestamps of all segments in parallel, to speed up a following [Reader.MaxTimestamp].
+// It unloads the segments, so it is only for a Reader from [OpenReader] that no other goroutine uses.
+func (r *Reader) LoadMaxima() error {
+	segments := r.view.Load().segments
+	return inParallel(parallelReads, len(segments), func(i int) error {
+		if _, err := segments[i].Largest(); err != nil || i == len(segments)-1 {
+			return err
+		}
+		return segments[i].Unload()
+	})
+}
+
+// parallelReads limits how many segments are read at once.
+const parallelReads = 4
+
+// OffsetForTimeOnce is [Reader.OffsetForTime] over the whole log, for a caller of [OpenReader] that makes a single
+// look-up and does not share the Reader. It skips the old segments without checking their indexes, because that check
+// only pays off over many look-ups.
+func (r *Reader) OffsetForTimeOnce(ts int64, trace *Trace) (Found, bool, error) {
+	first, err := r.countOlder(ts)
+	if err != nil {
+		return Found{}, false, err
+	}
+	if trace == nil {
+		trace = new(Trace)
+	}
+	trace.reset()
+	trace.SegmentsConsidered = first
+	v := r.view.Load()
+	f, ok, err := r.searchFrom(v, first, ts, v.end, trace)
+	return f, ok, closedError(err)
+}
+
+// countOlder returns how many segments at the start of the log hold only records older than ts. It accepts the last
+// time index entry of a segment if the last batch confirms it, and otherwise checks the indexes. If an index overstates
+// its largest timestamp, the search merely starts too early.
+func (r *Reader) countOlder(ts int64) (int, error) {
+	segments := r.view.Load().segments
+	n := atomic.Int64{}
+	n.Store(int64(len(segments) - 1))
+	err := inParallel(parallelReads, len(segments)-1, func(i int) error {
+		if int64(i) >= n.Load() {
+			return nil
+		}
+		largest, confirmed, err := segments[i].PeekLargest(segments[i+1].BaseOffset(), ts)
+		if err == nil && !confirmed {
+			if largest, err = segments[i].Largest(); err == nil {
+				err = segments[i].Unload()
+			}
+		}
+		if err != nil || largest < ts {
+			return err
+		}
+		for { // lower n to i
+			if now := n.Load(); int64(i) >= now || n.CompareAndSwap(now, int64(i)) {
+				return nil
+			}
+		}
+	})
+	return int(n.Load()), err
+}

@@ -1,0 +1,211 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/segment"
+)
+
+// Open opens the log in an existing folder, or creates an empty log there. After a clean stop it lists the folder and
+// reads only the last segment. Otherwise it checks every batch, starting at the segment that holds the recovery point,
+// and moves the bytes after the last good batch to cut-* files. It returns only I/O errors.
+func Open(o Options) (*Log, error) {
+	l, err := open(o)
+	if errors.Is(err, errEndsBeforeStart) {
+		o.StartOffset = 0
+		return open(o)
+	}
+	return l, err
+}
+
+// errEndsBeforeStart makes a replica that has others ignore a log start offset beyond its records. The leader will name
+// the true one. If the replica began at a wrong one, it would skip records, and delete them everywhere once it leads.
+var errEndsBeforeStart = errors.New("the log ends before its start offset")
+
+func open(o Options) (*Log, error) {
+	l := newLog(o)
+	err := l.load()
+	if err == nil && o.Idle {
+		err = l.view.Load().active().CloseFiles()
+	}
+	if err != nil {
+		release(l.opening.segments)
+		return nil, fmt.Errorf("open log %s: %w", l.name, err)
+	}
+	l.opening.segments = nil
+	return l, nil
+}
+
+func (l *Log) load() error {
+	found, err := l.list()
+	if err != nil {
+		return err
+	}
+	if found, err = l.finishSwap(found); err != nil {
+		return err
+	}
+	if err := l.removeOrphans(found); err != nil {
+		return err
+	}
+	if err := l.makeSmallFiles(found); err != nil {
+		return err
+	}
+	if !slices.Contains(found.others, SealsFile) {
+		l.seals.forget()
+	}
+	if l.epochs, err = l.openEpochs(found); err != nil {
+		return err
+	}
+	l.opening.knownEnd = l.knownEnd(found)
+	if l.o.Replicated {
+		holes, err := l.findHoles(found, l.epochs)
+		if err != nil {
+			return err
+		}
+		l.holes.Store(holes)
+	}
+	segments, err := l.openAll(found)
+	if err != nil {
+		return err
+	}
+	return l.finishOpen(segments)
+}
+
+// makeSmallFiles creates partition.metadata and an empty leader-epoch-checkpoint if they are missing, so that the topic
+// id is on disk before any data. A new folder is not synced here, because the first flush of data syncs it.
+func (l *Log) makeSmallFiles(found *listing) error {
+	if !slices.Contains(found.others, checkpoint.PartitionMetadataFile) && l.o.TopicID != [16]byte{} {
+		write := checkpoint.WritePartitionMetadata
+		if len(found.logs) == 0 {
+			write = checkpoint.AddPartitionMetadata
+		}
+		if err := write(l.o.FS, l.path(checkpoint.PartitionMetadataFile), l.o.TopicID); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(found.others, checkpoint.LeaderEpochFile) {
+		return nil
+	}
+	f, err := l.o.FS.OpenFile(l.path(checkpoint.LeaderEpochFile), os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// openAll opens the segments and, unless the last stop was clean, recovers them. If the offsets of a segment span more
+// than an index can hold, it splits the segment and starts over.
+func (l *Log) openAll(found *listing) (segments []*segment.Segment, err error) {
+	var split []int64 // bases of segments that have no indexes yet
+	for {
+		l.writer.producers = l.newProducers(l.o.FS, found.snapshots)
+		segments = l.openSegments(found)
+		l.opening.segments = segments
+		from := len(segments)
+		if !l.o.Clean {
+			from = max((&view{segments: segments}).floor(l.o.RecoveryPoint), 0)
+		}
+		if err := l.recoverParts(segments[:from], segments, split); err != nil {
+			return nil, err
+		}
+		if !l.o.Clean {
+			if segments, err = l.recoverSegments(segments, from); err != nil {
+				return nil, err
+			}
+		}
+		wide, err := l.findWide(found, segments, from)
+		if wide == nil || err != nil {
+			return segments, err
+		}
+		bases, err := l.split(wide)
+		if bases == nil || err != nil {
+			return segments, err
+		}
+		release(segments)
+		split = append(split, bases...)
+		l.opening.segments = nil
+		if found, err = l.list(); err == nil {
+			found, err = l.finishSwap(found)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// finishOpen establishes the start and end of the log, publishes the first view and prepares for appends.
+func (l *Log) finishOpen(segments []*segment.Segment) error {
+	e, err := l.establishEnd(segments)
+	if err != nil {
+		return err
+	}
+	if l.o.refetches() && l.o.StartOffset > 0 && (e.offset < l.o.StartOffset || len(segments) == 0) {
+		l.o.Logger.Warn("the log ends before its start offset; taking that offset from the leader",
+			"start", l.o.StartOffset)
+		return errEndsBeforeStart
+	}
+	if e.offset < l.o.StartOffset {
+		l.o.Logger.Warn("the log ends before its start offset; moving its segments to cut-* files",
+			"end", e.offset, "start", l.o.StartOffset)
+		if segments, err = l.setAsideAll(segments); err != nil {
+			return err
+		}
+		l.epochs.Clear()
+		e.offset = l.o.StartOffset
+	}
+	if len(segments) == 0 || e.needsRoll {
+		if segments, err = l.addSegment(segments, e.offset); err != nil {
+			return err
+		}
+		e.pos = 0
+	}
+	end := e.offset
+	l.opening.segments = segments
+	l.view.Store(&view{segments: segments, end: end, endPos: e.pos})
+	l.start.Store(max(l.o.StartOffset, segments[0].BaseOffset()))
+	l.highWatermark.Store(l.start.Load())
+	l.recoveryPoint.Store(min(l.o.RecoveryPoint, end))
+	if l.o.Clean {
+		l.recoveryPoint.Store(end)
+	}
+	if err := segments[len(segments)-1].Activate(end); err != nil {
+		return err
+	}
+	if err := l.trimEpochsAtOpen(end); err != nil {
+		return err
+	}
+	if err := l.sealRecovered(segments[:len(segments)-1]); err != nil {
+		return err
+	}
+	if err := l.loadProducers(end); err != nil {
+		return err
+	}
+	if err := l.cutAfterCrash(); err != nil {
+		return err
+	}
+	return l.isolateDamageAtOpen()
+}
+
+// sealRecovered seals the segments that recovery has proven. Their old seals may describe the files before recovery, so
+// if a new seal cannot be written, the whole seal file is removed.
+func (l *Log) sealRecovered(segments []*segment.Segment) error {
+	for _, s := range segments {
+		if !s.Proven() {
+			continue
+		}
+		if l.seal(s); s.Sealed() {
+			continue
+		}
+		err := l.o.FS.Remove(l.path(SealsFile))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		l.seals.forget()
+	}
+	return nil
+}

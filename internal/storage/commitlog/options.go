@@ -1,0 +1,121 @@
+package commitlog
+
+import (
+	"log/slog"
+	"time"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Options configures a log. FS, Dir, Topic and Config are required.
+type Options struct {
+	FS        vfs.FS
+	Dir       string // the partition's folder
+	Topic     string
+	Partition int32
+	TopicID   [16]byte // written to partition.metadata before the first append; zero if unknown
+	Config    Config
+
+	Clock  func() time.Time // required by appends and retention
+	Rand   func() uint64    // source for segment.jitter.ms; nil turns jitter off
+	Logger *slog.Logger     // may be nil
+
+	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
+	RecoveryPoint int64
+	StartOffset   int64
+	// HighWatermark comes from its checkpoint file. After a clean stop, a sole replica never ends below it.
+	HighWatermark int64
+	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps. Only a replica needs it.
+	FirstDirty int64
+	// Clean means that the last stop was clean, so Open skips recovery.
+	Clean bool
+
+	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
+	// cut there, even if it is known to have been longer.
+	Gapless bool
+	// Replicated is for the partitions of a broker in a cluster, and Sole for those of them that have no other replica.
+	Replicated, Sole bool
+
+	// Idle means that the log will probably not be used soon, so Open leaves no file of its last segment open.
+	Idle bool
+
+	Files *filecache.Cache // limits open descriptors; if nil, the log creates its own
+	Pages *index.Cache     // caches index pages; if nil, the log creates its own
+
+	// SyncAll syncs the whole file system. Its cost depends on all dirty data there, so it is used only when at least
+	// SyncAllMinFiles files need a sync. If it is nil, every file is synced separately.
+	SyncAll         func() error
+	SyncAllMinFiles int // 0 means 64
+
+	// Background runs a task, such as the flush after a roll, on another goroutine. It must not run the task inline. If
+	// it is nil, the task runs before the call that caused it returns.
+	Background func(task func())
+	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
+	After func(delay time.Duration, task func())
+	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. The log is
+	// locked during the call, so Failed must not call back into it.
+	Failed func(error)
+
+	// Save, if set, is called when the recovery point has moved past damage, or past a leader's gap. The caller should
+	// checkpoint it, because a recovery may delete everything from there on. No lock is held during the call.
+	Save func()
+	// Retract, if set, is called before the first append after Open or a truncation. It must durably lower whatever the
+	// checkpoints say beyond the present state of the log, or they would seem to describe the new records. If it fails,
+	// so does the append. No lock is held during the call.
+	Retract func(*Log) error
+
+	Metrics *Metrics // may be nil
+
+	// MaxDecompressedBytes limits the decompressed size of a batch, whether incoming or stored; 0 means 256 MiB.
+	MaxDecompressedBytes int64
+	// Memory is the budget for decompression, shared by all logs of a process; nil means no limit.
+	Memory record.Memory
+
+	// RereadAfter is the age of a seal at which [Log.Scrub] reads the segment again; 0 means never.
+	RereadAfter time.Duration
+
+	// TimeStepsMinBytes is the batch size from which look-ups by time cache time steps in Pages; 0 means 16 KiB.
+	TimeStepsMinBytes int32
+
+	// ProducerIDExpirationMs is producer.id.expiration.ms; 0 means Kafka's default of one day.
+	ProducerIDExpirationMs int64
+	// VerifyTransactions refuses transactional batches that open a transaction without
+	// [AppendOptions.VerifiedTransaction] (transaction.partition.verification.enable).
+	VerifyTransactions bool
+}
+
+// refetches reports whether the log can get missing records back from another replica. Such a log must never skip their
+// offsets. Any other log must never give them out again.
+func (o Options) refetches() bool { return o.Replicated && !o.Sole }
+
+func (o Options) withDefaults() Options {
+	if o.Clock == nil {
+		o.Clock = func() time.Time { return time.Time{} }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Files == nil {
+		o.Files = filecache.New(o.FS, 64)
+		o.FS = o.Files.FS()
+	}
+	if o.Pages == nil {
+		o.Pages = index.NewCache(1 << 20)
+	}
+	if o.Metrics == nil {
+		o.Metrics = new(Metrics)
+	}
+	if o.SyncAllMinFiles == 0 {
+		o.SyncAllMinFiles = 64
+	}
+	if o.ProducerIDExpirationMs == 0 {
+		o.ProducerIDExpirationMs = defaultProducerExpirationMs
+	}
+	return o
+}
+
+// defaultProducerExpirationMs is Kafka's default of producer.id.expiration.ms.
+const defaultProducerExpirationMs = 86_400_000

@@ -1,0 +1,43 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// SegmentOutline describes a segment as far as that is possible without reading its files.
+type SegmentOutline struct {
+	BaseOffset int64
+	NextOffset int64 // the base of the next segment, or the log end offset
+	SizeBytes  int64
+	segment.Known
+}
+
+// Outline describes the segments, oldest first. Unlike [Reader.Segments] it checks nothing, and asks the disk only for
+// the size of each unused segment, once.
+func (r *Reader) Outline() ([]SegmentOutline, error) {
+	for {
+		v := r.view.Load()
+		if out, err := v.outline(); !r.outdated(v, err) {
+			return out, err
+		}
+	}
+}
+
+func (v *view) outline() ([]SegmentOutline, error) {
+	out := make([]SegmentOutline, len(v.segments))
+	for i, s := range v.segments {
+		size, err := v.endOf(i)
+		if err != nil {
+			return nil, err
+		}
+		out[i] = SegmentOutline{BaseOffset: s.BaseOffset(), NextOffset: v.end, SizeBytes: size, Known: s.Known()}
+		if i > 0 {
+			out[i-1].NextOffset = s.BaseOffset()
+		}
+	}
+	return out, nil
+}
+
+// FS returns the file system as the log sees it, which includes the indexes that were rebuilt in memory.
+func (r *Reader) FS() vfs.FS { return r.o.FS }

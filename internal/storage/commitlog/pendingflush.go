@@ -1,0 +1,116 @@
+package commitlog
+
+import (
+	"cmp"
+	"slices"
+
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+)
+
+// pendingFlush is a rolled segment whose files may not be on disk yet. It is flushed even if it is below the recovery
+// point, because finishing it wrote to its files again.
+type pendingFlush struct {
+	segment     *segment.Segment
+	next        int64 // base offset of the following segment
+	snapshot    int64 // offset of the producer snapshot, if hasSnapshot
+	hasSnapshot bool
+}
+
+// maxPerFlush limits how many segments are flushed together, because other flushes of the log must wait for them.
+const maxPerFlush = 1024
+
+// flushLater queues a segment after a roll. One background task per log empties the queue, so that many rolls in a row
+// share their syncs. The caller holds mu.
+func (l *Log) flushLater(r pendingFlush) {
+	if !r.segment.Acquire() {
+		return // a deleted segment needs no flush
+	}
+	l.writer.pending = append(l.writer.pending, r)
+	if !l.writer.flushing {
+		l.writer.flushing = true
+		l.afterUnlock(l.flushPending)
+	}
+}
+
+// flushPending flushes and seals the queued segments.
+func (l *Log) flushPending() {
+	for work := l.takePending(maxPerFlush); len(work) > 0; work = l.takePending(maxPerFlush) {
+		err := l.flushWork(work)
+		if err != nil {
+			l.o.Logger.Warn("flush after a roll failed", "error", err)
+		}
+		l.sealAndRelease(work, err == nil)
+	}
+}
+
+// takePending dequeues the oldest entries. If there are none, the background task must end.
+func (l *Log) takePending(most int) []pendingFlush {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := min(len(l.writer.pending), most)
+	work := l.writer.pending[:n:n]
+	if l.writer.pending = l.writer.pending[n:]; n == 0 {
+		l.writer.pending, l.writer.flushing = nil, false
+	}
+	return work
+}
+
+// flushWork makes the segments and their snapshots durable and moves the recovery point past them.
+func (l *Log) flushWork(work []pendingFlush) error {
+	l.flushMu.Lock()
+	defer l.flushMu.Unlock()
+	if l.closed.Load() {
+		return nil // the folder may have been renamed or removed
+	}
+	if f := l.failure.Load(); f != nil {
+		return l.fail("flush "+l.name, f.err)
+	}
+	next := min(work[len(work)-1].next, l.ActiveBaseOffset()) // a truncation may have undone the roll
+	segments := l.unflushed(next, false)
+	defer release(segments)
+	err := l.flushSegments(withPending(segments, work))
+	if err == nil {
+		err = l.syncSnapshots(work)
+	}
+	if err != nil {
+		return l.fail("flush "+l.name, err)
+	}
+	l.advanceRecoveryPoint(next)
+	return nil
+}
+
+// withPending merges the segments of work into a sorted list, without duplicates.
+func withPending(segments []*segment.Segment, work []pendingFlush) []*segment.Segment {
+	all := slices.Clone(segments)
+	for _, r := range work {
+		all = append(all, r.segment)
+	}
+	slices.SortStableFunc(all, func(a, b *segment.Segment) int { return cmp.Compare(a.BaseOffset(), b.BaseOffset()) })
+	return slices.Compact(all)
+}
+
+func (l *Log) syncSnapshots(work []pendingFlush) error {
+	var offsets []int64
+	for _, r := range work {
+		if r.hasSnapshot {
+			offsets = append(offsets, r.snapshot)
+		}
+	}
+	if len(offsets) >= l.o.SyncAllMinFiles && l.o.SyncAll != nil {
+		return l.o.SyncAll()
+	}
+	return inParallel(parallelSyncs, len(offsets), func(i int) error {
+		return producerstate.SyncSnapshot(l.o.FS, l.Dir(), offsets[i])
+	})
+}
+
+// sealAndRelease releases queued segments. It seals them first if they are durable.
+func (l *Log) sealAndRelease(work []pendingFlush, durable bool) {
+	for _, r := range work {
+		if durable {
+			l.seal(r.segment)
+		}
+		r.segment.Release()
+	}
+}

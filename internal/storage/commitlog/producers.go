@@ -1,0 +1,173 @@
+package commitlog
+
+import (
+	"fmt"
+	"time"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Producer returns the state of a producer, or false if the producer is unknown.
+func (l *Log) Producer(id int64) (e producerstate.Entry, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.Get(id)
+}
+
+// ConfigureProducers changes [Options.ProducerIDExpirationMs] and [Options.VerifyTransactions] of an open log.
+func (l *Log) ConfigureProducers(expirationMs int64, verify bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if expirationMs == 0 {
+		expirationMs = defaultProducerExpirationMs
+	}
+	l.producerExpirationMs.Store(expirationMs)
+	l.verifyTransactions.Store(verify)
+	l.writer.producers.SetExpiration(expirationMs)
+}
+
+// ActiveProducers returns the known producers, in snapshot order.
+func (l *Log) ActiveProducers() []producerstate.Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.ActiveProducers()
+}
+
+// CountProducers returns the result of [producerstate.Manager.Count].
+func (l *Log) CountProducers() (n int, txnWrittenMs int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.Count()
+}
+
+// ExpireProducers removes producers that have been idle too long and have no open transaction. It returns their number.
+func (l *Log) ExpireProducers(now time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writer.producers.Expire(now.UnixMilli())
+}
+
+// LastRecord describes the last data batch of a producer.
+type LastRecord struct {
+	Offset int64 // last offset of the batch, or -1 if there is none
+	Epoch  int16 // producer epoch
+}
+
+// LastRecords returns the last data batch of each known producer, by producer id.
+func (l *Log) LastRecords() map[int64]LastRecord {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := make(map[int64]LastRecord, l.writer.producers.Len())
+	for _, e := range l.writer.producers.ActiveProducers() {
+		last, _ := e.LastBatch()
+		out[e.ProducerID] = LastRecord{Offset: last.LastOffset, Epoch: e.ProducerEpoch}
+	}
+	return out
+}
+
+// newProducers returns an empty producer state that can load the given snapshots.
+func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Manager {
+	return producerstate.New(producerstate.Options{
+		FS: fsys, Dir: r.Dir(), Topic: r.o.Topic, Partition: r.o.Partition,
+		ExpirationMs: r.producerExpirationMs.Load(), Logger: r.o.Logger,
+	}, snapshots)
+}
+
+// ProducerBatch extracts the fields that the producer state needs. It reads entry only for a control batch, and fails
+// if the control record is malformed.
+func ProducerBatch(h record.Header, entry []byte) (producerstate.Batch, error) {
+	b := producerstate.Batch{
+		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch,
+		BaseSequence: h.BaseSequence, LastSequence: h.LastSequence(),
+		BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, MaxTimestamp: h.MaxTimestamp,
+		Transactional: h.IsTransactional(), Control: h.IsControl(),
+	}
+	if !b.Control || h.ProducerID < 0 {
+		return b, nil
+	}
+	var err error
+	b.Marker, err = parseMarker(entry)
+	return b, err
+}
+
+// parseMarker decodes the transaction marker in a control batch. It returns nil if compaction removed the record.
+func parseMarker(entry []byte) (*producerstate.Marker, error) {
+	it, err := record.NewIterator(entry, record.IterOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer it.Close()
+	if !it.Next() {
+		return nil, it.Err()
+	}
+	r := it.Record()
+	kind, message, err := record.ParseControl(r.Key, r.Value)
+	if err != nil {
+		return nil, err
+	}
+	end, ok := message.(record.EndTxn)
+	if !ok {
+		return nil, fmt.Errorf("a control record of type %v has a producer id", kind)
+	}
+	return &producerstate.Marker{
+		Abort: kind == record.ControlAbort, CoordinatorEpoch: end.CoordinatorEpoch, Timestamp: r.Timestamp,
+	}, nil
+}
+
+// producerUpdate checks a batch against the state of its producer. It returns nil if the batch has no producer id.
+func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producerstate.Update, error) {
+	if b.ProducerID < 0 {
+		return nil, nil
+	}
+	if l.verifyTransactions.Load() && b.Transactional && !b.Control && !o.VerifiedTransaction && o.Origin != OriginRaft &&
+		l.opensTransaction(b) {
+		return nil, reject(ErrInvalidTxnState, "Record was not part of an ongoing transaction")
+	}
+	if b.Marker != nil {
+		b.Marker.TransactionVersion = o.TransactionVersion
+	}
+	update := l.writer.producers.Begin(producerOrigin(o.Origin))
+	if err := update.Add(b); err != nil {
+		return nil, err
+	}
+	return update, nil
+}
+
+// opensTransaction reports whether a batch would begin a transaction in this partition. A batch with an old epoch does
+// not count, so that it is refused for its epoch instead.
+func (l *Log) opensTransaction(b producerstate.Batch) bool {
+	e, known := l.writer.producers.Get(b.ProducerID)
+	return !known || b.ProducerEpoch > e.ProducerEpoch ||
+		b.ProducerEpoch == e.ProducerEpoch && e.CurrentTxnFirstOffset < 0
+}
+
+func producerOrigin(o Origin) producerstate.Origin {
+	switch o {
+	case OriginCoordinator:
+		return producerstate.Coordinator
+	case OriginRaft:
+		return producerstate.RaftLeader
+	default:
+		return producerstate.Client
+	}
+}
+
+func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) error {
+	if done.Aborted {
+		if err := s.AppendAborted(abortedTxn(done, l.writer.producers.LastStableOffset(done))); err != nil {
+			return err
+		}
+	}
+	return l.writer.producers.CompleteTxn(done)
+}
+
+func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.AbortedTxn {
+	return index.AbortedTxn{
+		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
+		LastOffset: done.LastOffset, LastStableOffset: lastStable,
+	}
+}

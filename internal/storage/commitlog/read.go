@@ -1,0 +1,219 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Isolation is the isolation level of a read.
+type Isolation int8
+
+// The isolation levels, with their values on the wire.
+const (
+	ReadUncommitted Isolation = 0
+	ReadCommitted   Isolation = 1
+)
+
+// ReadOptions limits one [Reader.Read].
+type ReadOptions struct {
+	MaxBytes int
+	// MinOneBatch raises MaxBytes to the size of the first batch, so that a reader always makes progress.
+	MinOneBatch bool
+	// UpTo is the first offset that the reader may not see: the high watermark, last stable offset or log end offset.
+	// The data ends before the first batch that reaches it.
+	UpTo int64
+	// With ReadCommitted, the read also collects the aborted transactions. The caller must still set UpTo.
+	Isolation Isolation
+}
+
+// Slice is a byte range in a segment. It starts with a batch, and its last batch may be incomplete. It stays valid
+// until Release, whatever happens to the log.
+type Slice struct {
+	File        vfs.File // nil if SizeBytes is 0; read only below Pos + SizeBytes
+	Pos         int64
+	SizeBytes   int
+	SegmentBase int64 // base offset of the segment, -1 when none was read
+	// FirstBatchCut means that even the first batch is incomplete: it exceeds MaxBytes and MinOneBatch was not set.
+	FirstBatchCut bool
+	// AbortedTxns lists at least the aborted transactions that overlap the data, in the order of their markers. It is
+	// nil for ReadUncommitted and never nil for ReadCommitted.
+	AbortedTxns []index.AbortedTxn
+
+	segment *segment.Segment
+}
+
+// Release gives up the segment. It may be called more than once.
+func (s *Slice) Release() {
+	if s.segment == nil {
+		return
+	}
+	s.segment.Unpin()
+	s.segment.Release()
+	s.segment, s.File = nil, nil
+}
+
+// AppendTo reads the bytes and appends them to dst.
+func (s *Slice) AppendTo(dst []byte) ([]byte, error) {
+	if s.SizeBytes == 0 {
+		return dst, nil
+	}
+	have := len(dst)
+	dst = append(dst, make([]byte, s.SizeBytes)...)
+	if n, err := s.File.ReadAt(dst[have:], s.Pos); n < s.SizeBytes {
+		if err == nil || errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return dst[:have], fmt.Errorf("read segment %020d: %w", s.SegmentBase, err)
+	}
+	return dst, nil
+}
+
+// Bytes reads the bytes.
+func (s *Slice) Bytes() ([]byte, error) { return s.AppendTo(nil) }
+
+// Read returns the batches that start with the one holding offset, or with the next one if compaction left a gap. The
+// range ends at the end of the segment, at UpTo, or at MaxBytes, which may be inside a batch. The caller sends or reads
+// the Slice and then releases it.
+//
+// An offset outside [log start offset, log end offset] gives an *[OffsetOutOfRangeError]. Any other offset at or above
+// UpTo gives an empty slice. If the batch at offset is damaged, the error wraps [ErrCorruptMessage] and a
+// *record.CorruptError; a read that starts earlier ends before the damage. All other errors are I/O errors.
+func (r *Reader) Read(offset int64, o ReadOptions) (Slice, error) {
+	for {
+		v := r.view.Load()
+		if start := r.StartOffset(); offset < start || offset > v.end {
+			return Slice{}, &OffsetOutOfRangeError{Requested: offset, Start: start, End: v.end}
+		}
+		s, err := r.readView(v, offset, o)
+		if !r.outdated(v, err) {
+			r.afterRead()
+			return s, closedError(err)
+		}
+		s.Release()
+	}
+}
+
+func (r *Reader) readView(v *view, offset int64, o ReadOptions) (Slice, error) {
+	empty := Slice{SegmentBase: -1}
+	if o.Isolation == ReadCommitted {
+		empty.AbortedTxns = []index.AbortedTxn{}
+	}
+	upTo := min(o.UpTo, v.end)
+	if offset >= upTo {
+		return empty, nil
+	}
+	for i := max(v.floor(offset), 0); i < len(v.segments) && v.segments[i].BaseOffset() < upTo; i++ {
+		s, found, err := r.readSegment(v, i, offset, upTo, o)
+		if err != nil || found {
+			return s, err
+		}
+	}
+	return empty, nil
+}
+
+// readSegment reads from segment i. found is false if the segment has no batch at or after offset.
+func (r *Reader) readSegment(v *view, i int, offset, upTo int64, o ReadOptions) (out Slice, found bool, err error) {
+	s := v.segments[i]
+	out = Slice{SegmentBase: s.BaseOffset()}
+	if !r.acquire(v, s) {
+		return out, false, errGone
+	}
+	defer func() {
+		if out.segment == nil {
+			s.Release()
+		}
+	}()
+	end, err := v.endOf(i)
+	if err != nil {
+		return out, false, err
+	}
+	at, size, err := r.findIn(v, i, offset, upTo, end, o)
+	if err != nil || at.SizeBytes == 0 {
+		return out, false, err
+	}
+	if o.Isolation == ReadCommitted {
+		if out.AbortedTxns, err = r.abortedForRead(v, i, offset, at.Pos+size); err != nil {
+			return out, false, err
+		}
+	}
+	if size == 0 {
+		return out, true, nil
+	}
+	if r.o.Files.Crowded() {
+		err = r.copyOut(&out, s, at, size, o.MinOneBatch)
+		return out, true, err
+	}
+	if out.File, err = s.Pin(); err != nil {
+		return out, false, err
+	}
+	out.Pos, out.SizeBytes, out.segment = at.Pos, int(size), s
+	out.FirstBatchCut = size < at.SizeBytes
+	return out, true, nil
+}
+
+// findIn returns the first batch of a read in segment i, and how many bytes from there are visible and proven. The
+// Location is zero if there is no such batch.
+func (r *Reader) findIn(v *view, i int, offset, upTo, end int64, o ReadOptions) (segment.Location, int64, error) {
+	s := v.segments[i]
+	for bad := int64(-1); ; {
+		at, found, err := s.Find(offset, end)
+		if err != nil || !found {
+			return segment.Location{}, 0, damaged(err)
+		}
+		visible, err := r.visibleEnd(v, i, upTo, end)
+		if err != nil {
+			return at, 0, err
+		}
+		size := int64(max(o.MaxBytes, 0))
+		if o.MinOneBatch {
+			size = max(size, at.SizeBytes)
+		}
+		size = max(min(size, visible-at.Pos), 0)
+		if size == 0 {
+			return at, 0, nil
+		}
+		good, err := s.Prove(at.Pos, at.Pos+size, end)
+		if err != nil {
+			return at, 0, err
+		}
+		if good > at.Pos {
+			return at, good - at.Pos, nil
+		}
+		if at.Pos == bad {
+			return at, 0, damaged(&record.CorruptError{
+				File: s.LogName(), Pos: at.Pos, Offset: at.BaseOffset, Reason: "the batch cannot be read",
+			})
+		}
+		bad = at.Pos // Prove has recorded the damage, so the next Find takes it into account
+	}
+}
+
+// damaged wraps a *record.CorruptError in ErrCorruptMessage and returns other errors unchanged.
+func damaged(err error) error {
+	if errors.As(err, new(*record.CorruptError)) {
+		return fmt.Errorf("%w: %w", ErrCorruptMessage, err)
+	}
+	return err
+}
+
+// visibleEnd returns the position of the first batch in segment i that reaches upTo, or end if there is none.
+func (r *Reader) visibleEnd(v *view, i int, upTo, end int64) (int64, error) {
+	if upTo >= v.end || (i+1 < len(v.segments) && v.segments[i+1].BaseOffset() <= upTo) {
+		return end, nil
+	}
+	at, found, err := v.segments[i].Find(upTo, end)
+	var c *record.CorruptError
+	if errors.As(err, &c) && c.Pos >= 0 { // upTo is inside damage
+		return min(c.Pos, end), nil
+	}
+	if err != nil || !found {
+		return end, err
+	}
+	return at.Pos, nil
+}

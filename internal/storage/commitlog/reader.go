@@ -1,0 +1,168 @@
+package commitlog
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/segment"
+)
+
+// Reader is the part of a log that needs no writer: reads, look-ups and the list of segments. Every [Log] embeds one.
+// [OpenReader] returns one that stands alone.
+type Reader struct {
+	// These fields do not change once the log is open.
+	o         Options
+	name      string // topic-partition
+	env       *segment.Env
+	offline   bool   // there is no writer, and o.FS keeps all changes in memory
+	afterRead func() // lets the writer react to damage that a read or look-up has found
+
+	// The writer changes these fields under Log.mu. Readers load them without a lock.
+	view                 atomic.Pointer[view]
+	start                atomic.Int64
+	producerExpirationMs atomic.Int64
+	closed               atomic.Bool
+
+	cfg    atomic.Pointer[Config]
+	maxima maxima // has its own lock
+	seals  seals  // has its own lock
+
+	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated.
+	truncateMu sync.Mutex
+
+	// opening is used only by Open, before any other goroutine can see the log.
+	opening struct {
+		segments []*segment.Segment // stands in for the view, and is released if Open fails
+		knownEnd int64              // see [Log.knownEnd]
+	}
+}
+
+// init prepares a Reader that has no segments yet.
+func (r *Reader) init(o Options) {
+	o = o.withDefaults()
+	r.name = fmt.Sprintf("%s-%d", o.Topic, o.Partition)
+	o.Logger = o.Logger.With("partition", r.name)
+	r.o, r.afterRead, r.seals.log = o, func() {}, r
+	cfg := o.Config
+	r.cfg.Store(&cfg)
+	r.producerExpirationMs.Store(o.ProducerIDExpirationMs)
+	r.env = &segment.Env{
+		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
+		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
+		Aborted: r.abortedIn, Seal: r.seals.take,
+	}
+	r.env.SetDir(o.Dir)
+}
+
+// Close releases the segments. Their files close when the last [Slice] is released. The error is always nil.
+func (r *Reader) Close() error {
+	if r.closed.CompareAndSwap(false, true) {
+		release(r.view.Load().segments)
+	}
+	return nil
+}
+
+// Dir returns the current path of the partition's folder.
+func (r *Reader) Dir() string { return r.env.Dir() }
+
+func (r *Reader) path(name string) string { return filepath.Join(r.env.Dir(), name) }
+
+func (r *Reader) now() int64 { return r.o.Clock().UnixMilli() }
+
+// Config returns the current configs.
+func (r *Reader) Config() Config { return *r.cfg.Load() }
+
+// StartOffset returns the log start offset, the first offset that readers may ask for.
+func (r *Reader) StartOffset() int64 { return r.start.Load() }
+
+// EndOffset returns the log end offset, which the next record will get.
+func (r *Reader) EndOffset() int64 { return r.view.Load().end }
+
+// FirstBaseOffset returns the base offset of the first segment. Without a checkpoint, the log starts there.
+func (r *Reader) FirstBaseOffset() int64 { return r.view.Load().segments[0].BaseOffset() }
+
+// ActiveBaseOffset returns the base offset of the active segment.
+func (r *Reader) ActiveBaseOffset() int64 { return r.view.Load().active().BaseOffset() }
+
+// FirstDamage returns the lowest offset that is known to be damaged, or false if no damage is known.
+func (r *Reader) FirstDamage() (offset int64, found bool) {
+	for _, s := range r.view.Load().segments {
+		if damage := s.Damage(); len(damage) > 0 {
+			return damage[0].From, true
+		}
+	}
+	return 0, false
+}
+
+// SizeBytes returns the total size of the segments. It reads the size of each unused segment from disk once.
+func (r *Reader) SizeBytes() (int64, error) {
+	total := int64(0)
+	v := r.view.Load()
+	for i := range v.segments {
+		n, err := v.endOf(i)
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
+}
+
+// SegmentInfo describes one segment.
+type SegmentInfo struct {
+	BaseOffset       int64
+	NextOffset       int64 // the base of the next segment, or the log end offset
+	SizeBytes        int64
+	LargestTimestamp int64 // ms; the modification time of the .log file if no record has a timestamp ≥ 0
+	LastModified     time.Time
+	Active           bool
+}
+
+// Segments describes the segments, oldest first, and may read from disk. On a Reader from [OpenReader] it unloads each
+// inactive segment afterwards, so no other goroutine may use that Reader during the call.
+func (r *Reader) Segments() ([]SegmentInfo, error) {
+	v := r.view.Load()
+	out := make([]SegmentInfo, 0, len(v.segments))
+	for i, s := range v.segments {
+		size, err := v.endOf(i)
+		if err != nil {
+			return nil, err
+		}
+		info, err := describeSegment(s, size)
+		if err != nil {
+			return nil, err
+		}
+		if info.Active = i == len(v.segments)-1; info.Active {
+			info.NextOffset = v.end
+		} else {
+			info.NextOffset = v.segments[i+1].BaseOffset()
+		}
+		out = append(out, info)
+		if r.offline && !info.Active {
+			if err := s.Unload(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return out, nil
+}
+
+func describeSegment(s *segment.Segment, size int64) (SegmentInfo, error) {
+	modified, err := s.LastModified()
+	if err != nil {
+		return SegmentInfo{}, err
+	}
+	largest, err := s.Largest()
+	if err != nil {
+		return SegmentInfo{}, err
+	}
+	if largest < 0 {
+		largest = modified.UnixMilli()
+	}
+	return SegmentInfo{
+		BaseOffset: s.BaseOffset(), SizeBytes: size, LargestTimestamp: largest, LastModified: modified,
+	}, nil
+}

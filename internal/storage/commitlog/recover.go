@@ -1,0 +1,149 @@
+package commitlog
+
+import (
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// recoverSegments checks the segments from index from on, after a crash. Bad bytes stay as damage if a good batch
+// follows anywhere in the log, or if they were durable. Everything else after the last good batch is cut or set aside.
+func (l *Log) recoverSegments(segments []*segment.Segment, from int) ([]*segment.Segment, error) {
+	if from > 0 && segments[from].BaseOffset() == l.o.RecoveryPoint {
+		segments[from-1].RequireRebuild()
+	}
+	if err := l.countRecoveryBytes(segments[from:]); err != nil {
+		return nil, err
+	}
+	results := make([]segment.Recovered, len(segments))
+	last, next := from, int64(-1)
+	for i := from; i < len(segments); i++ {
+		s := segments[i]
+		if next >= 0 && s.BaseOffset() < next { // s is empty, or else the overlapping batches would have been refused
+			l.o.Logger.Warn("a segment overlaps the previous segment", "segment", s.BaseOffset(), "end", next)
+			var err error
+			if segments, err = l.setAsideFrom(segments, i); err != nil {
+				return nil, err
+			}
+			break
+		}
+		limit, err := nextBase(segments, i)
+		if err != nil {
+			return nil, err
+		}
+		if results[i], err = l.recoverSegment(s, segments[:i], segments, limit); err != nil {
+			return nil, err
+		}
+		next = results[i].NextOffset
+		if results[i].SizeBytes > 0 {
+			last = i
+		}
+	}
+	return l.endRecovery(segments, results, from, last)
+}
+
+// countRecoveryBytes publishes the total in advance, so that progress can be shown.
+func (l *Log) countRecoveryBytes(segments []*segment.Segment) error {
+	for _, s := range segments {
+		size, err := s.Size()
+		if err != nil {
+			return err
+		}
+		l.o.Metrics.RecoveryBytes.Add(size)
+	}
+	return nil
+}
+
+// nextBase returns the base offset of segment i+1, or 0 if that segment is empty or does not exist.
+func nextBase(segments []*segment.Segment, i int) (int64, error) {
+	if i+1 >= len(segments) {
+		return 0, nil
+	}
+	size, err := segments[i+1].Size()
+	if err != nil || size == 0 {
+		return 0, err
+	}
+	return segments[i+1].BaseOffset(), nil
+}
+
+// endRecovery keeps or cuts the bad tail of each recovered segment. last is the last segment with a good batch.
+func (l *Log) endRecovery(segments []*segment.Segment, results []segment.Recovered, from, last int) (
+	[]*segment.Segment, error,
+) {
+	for i := from; i < last; i++ {
+		next := segments[i+1].BaseOffset()
+		zeros := false
+		if results[i].NextOffset == next { // no offset is missing, so the tail may be preallocated space
+			var err error
+			if zeros, err = l.dropZeros(segments[i], results[i]); err != nil {
+				return nil, err
+			}
+		}
+		if !zeros {
+			segments[i].KeepTail(results[i], next)
+		}
+	}
+	if last < len(segments) && results[last].NextOffset < l.opening.knownEnd {
+		for i := last; i < len(segments)-1; i++ {
+			segments[i].KeepTail(results[i], segments[i+1].BaseOffset())
+		}
+		i := len(segments) - 1
+		_, err := l.keepOrCutTail(segments[i], results[i])
+		return segments, err
+	}
+	for i := last; i < len(segments); i++ {
+		if results[i].CutBytes > 0 {
+			if err := l.cut(segments[i], results[i]); err != nil {
+				return nil, err
+			}
+			return l.setAsideFrom(segments, i+1)
+		}
+	}
+	return segments, nil
+}
+
+// recoverSegment checks one segment and rebuilds its indexes. It derives the producer state at the start of s from the
+// segments in before. all lists every segment of the log, and limit is the next base offset, or 0.
+//
+// Because it writes and deletes producer snapshots, it also replaces writer.producers with an empty state that knows
+// the new set of snapshots. loadProducers fills that state at the end of Open.
+func (l *Log) recoverSegment(
+	s *segment.Segment, before, all []*segment.Segment, limit int64,
+) (segment.Recovered, error) {
+	l.o.Logger.Info("recovering segment", "segment", s.BaseOffset())
+	l.o.Metrics.SegmentsRecovered.Add(1)
+	producers := l.newProducers(l.o.FS, l.writer.producers.Snapshots())
+	replay := replayer{log: &l.Reader, producers: producers, snapshotAt: lastBases(all)}
+	if err := replay.load(before, l.o.StartOffset, s.BaseOffset()); err != nil {
+		return segment.Recovered{}, err
+	}
+	done := int64(0)
+	r, err := s.Recover(true, limit, func(h record.Header, entry func() ([]byte, error)) error {
+		l.o.Metrics.RecoveryBytesRead.Add(int64(h.SizeBytes))
+		done += int64(h.SizeBytes)
+		if h.Magic < 2 {
+			return nil
+		}
+		if err := l.noteRecoveredEpoch(h); err != nil {
+			return err
+		}
+		return replay.batch(h, entry, s.AppendAborted)
+	})
+	if err != nil {
+		return r, err
+	}
+	l.o.Metrics.RecoveryBytesRead.Add(r.SizeBytes + r.CutBytes - done)
+	if _, _, err := producers.Snapshot(true); err != nil {
+		return r, err
+	}
+	l.writer.producers = l.newProducers(l.o.FS, producers.Snapshots())
+	return r, nil
+}
+
+func (l *Log) noteRecoveredEpoch(h record.Header) error {
+	latest, known := l.epochs.Latest()
+	if h.LeaderEpoch < 0 || known && h.LeaderEpoch <= latest.Epoch {
+		return nil
+	}
+	_, err := l.epochs.Assign(h.LeaderEpoch, h.BaseOffset)
+	return err
+}

@@ -1,0 +1,53 @@
+package commitlog
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+	"tidemark/test/golden"
+	"tidemark/vfs"
+)
+
+// Kafka's log of transactions loses the end of its last segment after a clean stop, between two batches or inside one.
+// The replica fetches the rest, and must then name the same aborted transactions as the whole log.
+func TestReplicaRefetchesAbortedTransactions(t *testing.T) {
+	const last = "00000000000000000241.log"
+	c := golden.Load(t, "06-transactions-all-decided")
+	content, err := os.ReadFile(filepath.Join(c.TreePath(t, golden.Dir0), last))
+	must(t, err)
+	refetched := func(t *testing.T, keep, whole int) []index.AbortedTxn {
+		fsys := vfs.NewMem()
+		c.CopyTo(t, fsys, golden.Dir0, worldDir)
+		f, err := fsys.OpenFile(filepath.Join(worldDir, last), os.O_RDWR, 0)
+		must(t, err)
+		must(t, f.Truncate(int64(keep)))
+		must(t, f.Close())
+		l, err := Open(Options{FS: fsys, Dir: worldDir, Topic: "t", Config: DefaultConfig(), Clean: true,
+			Replicated: true, Files: filecache.New(fsys, 16), Pages: index.NewCache(64 << 10)})
+		must(t, err)
+		defer func() { must(t, l.Abandon()) }()
+		must(t, l.Replicate(content[whole:], 0, 0))
+		aborted, err := l.collectAborted(l.view.Load().segments, 0, l.EndOffset())
+		must(t, err)
+		return aborted
+	}
+	want := refetched(t, len(content), len(content))
+	if len(want) == 0 {
+		t.Fatal("the log has no aborted transaction")
+	}
+	for pos := 0; pos < len(content); pos += record.Batch(content[pos:]).SizeBytes() {
+		for _, keep := range []int{pos, pos + 20} {
+			t.Run(fmt.Sprint(keep), func(t *testing.T) {
+				if got := refetched(t, keep, pos); !reflect.DeepEqual(got, want) {
+					t.Errorf("the aborted transactions are %v, want %v", got, want)
+				}
+			})
+		}
+	}
+}

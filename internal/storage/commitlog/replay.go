@@ -1,0 +1,132 @@
+package commitlog
+
+import (
+	"errors"
+	"slices"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// replayer feeds batches of the log to a producer state.
+type replayer struct {
+	log        *Reader
+	producers  *producerstate.Manager
+	snapshotAt []int64 // base offsets at which to write a snapshot during the replay
+}
+
+// lastBases returns the base offsets of the last two segments. Kafka writes snapshots there, so that a truncation near
+// the end need not replay the whole log.
+func lastBases(segments []*segment.Segment) []int64 {
+	var out []int64
+	for _, s := range segments[max(len(segments)-2, 0):] {
+		out = append(out, s.BaseOffset())
+	}
+	return out
+}
+
+// batch replays one batch. If the batch aborts a transaction and aborted is not nil, it calls aborted.
+func (r *replayer) batch(h record.Header, entry func() ([]byte, error), aborted func(index.AbortedTxn) error) error {
+	if !h.HasProducerID() {
+		r.producers.SetEndOffset(h.NextOffset())
+		return nil
+	}
+	var data []byte
+	if h.IsControl() {
+		var err error
+		if data, err = entry(); err != nil {
+			return err
+		}
+	}
+	b, err := ProducerBatch(h, data)
+	if err != nil {
+		return &record.CorruptError{Pos: -1, Offset: h.BaseOffset, Reason: err.Error()}
+	}
+	done, lastStable, err := r.producers.Replay(b)
+	if err != nil {
+		return &record.CorruptError{Pos: -1, Offset: h.BaseOffset, Reason: err.Error()}
+	}
+	if done != nil && done.Aborted && aborted != nil {
+		return aborted(abortedTxn(*done, lastStable))
+	}
+	return nil
+}
+
+// load restores the newest usable snapshot, replays the batches up to end and writes a snapshot there.
+func (r *replayer) load(segments []*segment.Segment, start, end int64) error {
+	if err := r.producers.TruncateAndReload(start, end, r.log.now()); err != nil {
+		return err
+	}
+	v := view{segments: segments}
+	for i := max(v.floor(r.producers.EndOffset()), 0); i < len(segments); i++ {
+		if segments[i].BaseOffset() >= end || r.producers.EndOffset() >= end {
+			break
+		}
+		if err := r.segment(segments, i, start, end); err != nil {
+			return err
+		}
+	}
+	r.producers.SetEndOffset(end)
+	_, _, err := r.producers.Snapshot(true)
+	return err
+}
+
+// errStop ends an iteration over batches early.
+var errStop = errors.New("stop iteration")
+
+// segment replays the batches of segment i that are below end and not yet part of the state. It skips damage.
+func (r *replayer) segment(segments []*segment.Segment, i int, start, end int64) error {
+	s := segments[i]
+	from := max(s.BaseOffset(), r.producers.EndOffset(), start)
+	r.producers.SetEndOffset(from)
+	if from == s.BaseOffset() && slices.Contains(r.snapshotAt, from) {
+		if _, _, err := r.producers.Snapshot(true); err != nil {
+			return err
+		}
+	}
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	err = s.Batches(from, size, func(h record.Header, entry func() ([]byte, error)) error {
+		if h.BaseOffset >= end {
+			return errStop
+		}
+		if h.Magic < 2 {
+			return nil
+		}
+		err := r.batch(h, entry, nil)
+		if errors.As(err, new(*record.CorruptError)) {
+			r.log.o.Logger.Warn("skipping a batch while restoring producer state", "segment", s.BaseOffset(), "error", err)
+			return nil
+		}
+		return err
+	})
+	if errors.Is(err, errStop) {
+		return nil
+	}
+	return err
+}
+
+// loadProducers brings the producer state up to the log end offset and writes a snapshot there.
+//
+// If there is no snapshot after a clean stop, Kafka assumes an old log and starts with an empty state. This code
+// replays the whole log instead, because otherwise consumers could see records of open transactions.
+func (l *Log) loadProducers(end int64) error {
+	v := l.view.Load()
+	var bases []int64
+	for _, s := range v.segments {
+		bases = append(bases, s.BaseOffset())
+	}
+	if err := l.writer.producers.RemoveStraySnapshots(bases); err != nil {
+		return err
+	}
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(v.segments)}
+	if err := replay.load(v.segments, l.StartOffset(), end); err != nil {
+		return err
+	}
+	l.refreshFirstUnstable()
+	return nil
+}

@@ -1,0 +1,187 @@
+package commitlog
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// Replicate stores a leader's answer to a fetch in the given leader epoch, and follows its log start offset. Unlike
+// [Log.AppendFetched], whose errors it returns, it accepts whatever a leader can hold. After an error, some of the
+// batches may have been appended. Calls must not overlap with each other or with a truncation.
+func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
+	singly := len(batches) > int(l.cfg.Load().SegmentBytes)
+	for len(batches) > 0 {
+		w, err := l.followerWrite(nextPiece(batches, singly), epoch)
+		if err != nil {
+			return err
+		}
+		if len(w.bytes) == 0 {
+			break
+		}
+		if err := l.rewindFor(w.first, leaderStart); err != nil {
+			return err
+		}
+		end := l.EndOffset()
+		if err := l.storeReplicated(&w); err != nil {
+			return err
+		}
+		if err := l.secureGap(end); err != nil {
+			return err
+		}
+		batches = batches[len(w.bytes):]
+	}
+	if start := min(leaderStart, l.EndOffset()); start > l.StartOffset() {
+		return l.SetStartOffset(start)
+	}
+	return nil
+}
+
+// secureGap saves a recovery point beyond a gap of the leader, if a write at end has put that gap between two segments.
+// After a crash it would otherwise look like lost records; see firstLostInCrash.
+func (l *Log) secureGap(end int64) error {
+	base := l.ActiveBaseOffset()
+	if base <= end || l.cfg.Load().CleanupPolicy.Compact() || l.o.Save == nil {
+		return nil
+	}
+	if err := l.flushTo(base, false); err != nil {
+		return err
+	}
+	l.o.Save()
+	return nil
+}
+
+// nextPiece returns the batches for one write. It ends at a marker, whose entry in the transaction index must not
+// depend on later batches.
+func nextPiece(batches []byte, singly bool) []byte {
+	for rest := batches; ; {
+		h, _, more, err := record.NextEntry(rest)
+		if err != nil {
+			return batches
+		}
+		if rest = more; singly || h.IsControl() {
+			return batches[:len(batches)-len(rest)]
+		}
+	}
+}
+
+// rewindFor makes room for a batch that spans the log end, if all records of the log count as deleted. That happens
+// when DeleteRecords has put the log start offset inside a batch.
+func (l *Log) rewindFor(first record.Header, leaderStart int64) error {
+	end := l.EndOffset()
+	if first.BaseOffset < end && end <= first.LastOffset && max(l.StartOffset(), leaderStart) >= end {
+		return l.TruncateFully(first.BaseOffset)
+	}
+	return nil
+}
+
+func (l *Log) storeReplicated(w *write) error {
+	if err := l.retract(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.unlock()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	cfg := l.Config()
+	cfg.SegmentBytes = max(cfg.SegmentBytes, int32(len(w.bytes))) // the limit may have been higher for the leader
+	err := l.storeFetched(w, &cfg)
+	// The epochs of batches that were not stored must go, or the next attempt would move the start of an earlier epoch.
+	if err != nil && l.epochs.TruncateFromEnd(l.EndOffset()) {
+		l.writer.epochsPending = true
+	}
+	return err
+}
+
+// TruncateReplica is like [Log.TruncateTo], but leaves no gap if offset is inside a batch: the log then ends where that
+// batch began. With keep, it first copies the bytes to cut-* files, and changes nothing if that fails.
+func (l *Log) TruncateReplica(offset int64, keep bool) error {
+	offset, err := l.prepareTruncation(offset, keep)
+	if err != nil {
+		return fmt.Errorf("truncate log %s: %w", l.name, err)
+	}
+	if offset < l.StartOffset() { // the older records are deleted, and their epochs with them
+		return l.TruncateFully(offset)
+	}
+	return l.TruncateTo(offset)
+}
+
+func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
+	held, err := l.Hold()
+	if err != nil {
+		return 0, err
+	}
+	defer held.Release(len(held.Segments))
+	v := held.view
+	first := max(v.floor(offset), 0)
+	for i := first; offset < v.end && i < len(v.segments) && (keep || i == first); i++ {
+		s := v.segments[i]
+		end, err := v.endOf(i)
+		if err != nil {
+			return 0, err
+		}
+		from := int64(0)
+		if offset > s.BaseOffset() {
+			if at, found, _ := s.Find(offset, end); found { // CutPosition reports the error
+				offset = min(offset, at.BaseOffset)
+			}
+			if from, err = s.CutPosition(offset, end); err != nil {
+				return 0, err
+			}
+		}
+		if keep && from < end {
+			if _, err := segment.Keep(l.o.FS, s.Log(), l.path(segment.CutName(s.BaseOffset(), from)), from, end); err != nil {
+				return 0, fmt.Errorf("keep the cut bytes of segment %020d: %w", s.BaseOffset(), err)
+			}
+			l.o.Metrics.CutBytes.Add(end - from)
+		}
+	}
+	return offset, nil
+}
+
+// cutAfterCrash ends a recovered replica at the first records that the crash has lost. A follower fetches only from its
+// log end, so it would never get them back, and would lose them for all replicas once it leads.
+func (l *Log) cutAfterCrash() error {
+	if !l.o.refetches() || l.o.Clean {
+		return nil
+	}
+	hole, found, err := l.firstLostInCrash()
+	if err != nil || !found {
+		return err
+	}
+	l.o.Logger.Warn("records were lost in a crash; moving the later ones to cut-* files to fetch them all again",
+		"offset", hole, "end", l.EndOffset())
+	err = l.TruncateReplica(hole, true)
+	l.opening.segments = l.view.Load().segments // Open releases these after an error
+	return err
+}
+
+// firstLostInCrash looks above the recovery point for damage, and for a gap between segments that compaction cannot
+// explain, not even under an earlier cleanup policy.
+func (l *Log) firstLostInCrash() (offset int64, found bool, err error) {
+	v := l.view.Load()
+	for i := max(v.floor(l.o.RecoveryPoint-1), 0); i < len(v.segments); i++ {
+		s := v.segments[i]
+		for _, d := range s.Damage() {
+			// From equals To if the lost bytes include the base offset of the next batch, which no checksum covers.
+			if d.To > l.o.RecoveryPoint || d.From >= l.o.RecoveryPoint {
+				return d.From, true, nil
+			}
+		}
+		if s == v.active() || v.segments[i+1].BaseOffset() <= max(l.o.RecoveryPoint, l.o.FirstDirty) ||
+			l.cfg.Load().CleanupPolicy.Compact() {
+			continue
+		}
+		size, err := s.Size()
+		if err != nil {
+			return 0, false, err
+		}
+		end, _, damage, err := s.End(size)
+		if err != nil || damage == nil && end < v.segments[i+1].BaseOffset() {
+			return end, true, err
+		}
+	}
+	return 0, false, nil
+}

@@ -1,0 +1,161 @@
+package commitlog
+
+import (
+	"time"
+
+	"tidemark/internal/storage/segment"
+)
+
+// WarningKind is the cause of a [RetentionWarning], worded as a log message.
+type WarningKind string
+
+// The kinds of retention warnings.
+const (
+	// FutureTimestamp means that the oldest segment has a timestamp in the future. No segment is deleted until
+	// retention.ms after that time.
+	FutureTimestamp WarningKind = "a record with a timestamp in the future holds back deletion"
+	// YoungRecord means that one record keeps the oldest segment alive, although the next segment has expired.
+	YoungRecord WarningKind = "a record that is newer than the next segment holds back deletion"
+	// OldOnArrival means that a segment is deleted although it was written less than retention.ms ago.
+	OldOnArrival WarningKind = "records are deleted early: their timestamps are older than their arrival"
+	// NoTimestamp means that no record in the segment has a timestamp, so the file's modification time counts.
+	NoTimestamp WarningKind = "no record has a timestamp: the file's time of last change decides on deletion"
+)
+
+// RetentionWarning explains a surprising effect of retention by time.
+type RetentionWarning struct {
+	Kind      WarningKind
+	Segment   int64 // base offset
+	Offset    int64 // of the record with the largest timestamp, or the base offset if there is none
+	Timestamp int64 // ms; of that record, or the file's modification time
+	Unit      string
+}
+
+// retentionClock compares timestamps with retention.ms at one moment.
+type retentionClock struct {
+	nowMs, retentionMs int64
+}
+
+func (t retentionClock) old(largest int64) bool { return t.nowMs-largest > t.retentionMs }
+
+// muchLater reports whether ms is later by more than clock skew and network delay can explain: a tenth of retention.ms,
+// and at least a minute.
+func (t retentionClock) muchLater(ms, than int64) bool {
+	return ms > than && ms-than > max(t.retentionMs/10, time.Minute.Milliseconds())
+}
+
+// RetentionWarnings predicts which segments [Log.DeleteOldSegments] will delete by time and reports any surprise. It
+// does not block appends, so the log may change in the meantime.
+//
+// Kafka applies the same rules, but warns only about timestamps in the future.
+func (l *Log) RetentionWarnings(now time.Time) ([]RetentionWarning, error) {
+	cfg := l.cfg.Load()
+	if cfg.RetentionMs < 0 || !cfg.CleanupPolicy.Delete() {
+		return nil, nil
+	}
+	t := retentionClock{now.UnixMilli(), cfg.RetentionMs}
+	v := l.view.Load()
+	kept := 0 // index of the first segment that stays
+	for ; kept < len(v.segments); kept++ {
+		largest, err := largestOrModified(v.segments[kept])
+		if err != nil {
+			return nil, err
+		}
+		if !t.old(largest) {
+			break
+		}
+	}
+	var warnings []RetentionWarning
+	for _, check := range []func(*view, int, retentionClock) (*RetentionWarning, error){l.warnOfDeleted, l.warnOfKept} {
+		w, err := check(v, kept, t)
+		if err != nil {
+			return nil, err
+		}
+		if w != nil {
+			warnings = append(warnings, *w)
+		}
+	}
+	return warnings, nil
+}
+
+// warnOfDeleted examines the segments before i, which have expired. The newest is enough: if it was written long enough
+// ago, so were the others.
+func (l *Log) warnOfDeleted(v *view, i int, t retentionClock) (*RetentionWarning, error) {
+	if i == 0 {
+		return nil, nil
+	}
+	s := v.segments[i-1]
+	if end, err := v.endOf(i - 1); err != nil || end == 0 {
+		return nil, err
+	}
+	largest, err := s.Largest()
+	if err != nil {
+		return nil, err
+	}
+	if largest < 0 {
+		return l.newWarning(NoTimestamp, v, i-1)
+	}
+	modified, err := s.LastModified()
+	if err != nil || t.old(modified.UnixMilli()) || !t.muchLater(modified.UnixMilli(), largest) {
+		return nil, err
+	}
+	return l.newWarning(OldOnArrival, v, i-1)
+}
+
+// warnOfKept examines segment i, the first that has not expired.
+func (l *Log) warnOfKept(v *view, i int, t retentionClock) (*RetentionWarning, error) {
+	if i >= len(v.segments) {
+		return nil, nil
+	}
+	if end, err := v.endOf(i); err != nil || end == 0 {
+		return nil, err
+	}
+	largest, err := v.segments[i].Largest()
+	switch {
+	case err != nil:
+		return nil, err
+	case largest < 0:
+		return l.newWarning(NoTimestamp, v, i)
+	case t.muchLater(largest, t.nowMs):
+		return l.newWarning(FutureTimestamp, v, i)
+	case i+1 >= len(v.segments):
+		return nil, nil
+	}
+	if end, err := v.endOf(i + 1); err != nil || end == 0 {
+		return nil, err
+	}
+	next, err := v.segments[i+1].Largest()
+	if err != nil || next < 0 || !t.old(next) || !t.muchLater(largest, next) {
+		return nil, err
+	}
+	return l.newWarning(YoungRecord, v, i)
+}
+
+// newWarning builds a warning about segment i that names the record responsible.
+func (l *Log) newWarning(kind WarningKind, v *view, i int) (*RetentionWarning, error) {
+	s := v.segments[i]
+	w := &RetentionWarning{Kind: kind, Segment: s.BaseOffset(), Offset: s.BaseOffset()}
+	if !l.acquire(v, s) {
+		return nil, nil // the log has changed in the meantime
+	}
+	defer s.Release()
+	if kind == NoTimestamp {
+		modified, err := s.LastModified()
+		w.Timestamp = modified.UnixMilli()
+		return w, err
+	}
+	end, err := v.endOf(i)
+	if err != nil {
+		return nil, err
+	}
+	var found segment.Found
+	var ok bool
+	if found, ok, err = s.MaxTimestamp(end); err != nil {
+		return nil, err
+	}
+	if w.Timestamp, err = s.Largest(); ok {
+		w.Offset, w.Timestamp = found.Offset, found.Timestamp
+	}
+	w.Unit = unitOf(w.Timestamp, l.o.Clock().UnixMilli())
+	return w, err
+}

@@ -1,0 +1,245 @@
+package commitlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// month is how old a seal may become in these tests.
+const month = 30 * 24 * time.Hour
+
+// after closes a world's log and opens it again, as a broker does some time later.
+func (w *world) after(t *testing.T, later time.Duration) {
+	t.Helper()
+	must(t, w.close())
+	w.nowMs += later.Milliseconds()
+	must(t, w.open())
+	w.log.o.RereadAfter = month
+}
+
+// spoilSealed flips a bit in the middle batch of the second segment, where a seal has no sum.
+func (w *world) spoilSealed(t *testing.T) {
+	t.Helper()
+	must(t, w.spoil(command{"spoil", map[string]string{
+		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",
+	}}))
+}
+
+// TestScrubReadsSealedSegmentsAgain has bit rot after a segment was sealed: when the seal is old enough the scrub finds
+// it, and the damaged batch is served no more, after the next start neither.
+func TestScrubReadsSealedSegmentsAgain(t *testing.T) {
+	w := threeSegments(t)
+	w.after(t, 0)
+	w.spoilSealed(t)
+	var log strings.Builder
+	w.logger = slog.New(slog.NewTextHandler(&log, nil))
+	w.after(t, month/2)
+	scrubAll(t, w.log)
+	if m := w.log.o.Metrics; m.Reread.Load() != 0 || m.Segment.Damages.Load() != 0 {
+		t.Errorf("after half of the time: %d segments read again", m.Reread.Load())
+	}
+	w.after(t, month/2)
+	scrubAll(t, w.log)
+	if m := w.log.o.Metrics; m.Reread.Load() != 2 || m.Segment.Damages.Load() != 1 || m.Segment.DamagedBytes.Load() == 0 {
+		t.Errorf("when it is time: %d segments read again, %d damages", m.Reread.Load(), m.Segment.Damages.Load())
+	}
+	for _, want := range []string{"partition=t-0", layout.FileName(3, layout.Log), "offset 4"} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log does not tell %q:\n%s", want, log.String())
+		}
+	}
+	for _, when := range []string{"at once", "after a restart"} {
+		if _, err := w.log.Read(4, ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: 9}); !errors.Is(err, ErrCorruptMessage) {
+			t.Errorf("%s: read of the damaged batch: %v", when, err)
+		}
+		got, err := w.readAround()
+		must(t, err)
+		must(t, w.checkTimes(got))
+		if len(got) != 8 {
+			t.Errorf("%s: %d records are served, want all but one of 9", when, len(got))
+		}
+		w.after(t, 0)
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestScrubGoesOnWithItsSchedule reads one segment in each run of the broker: the next run does not begin again.
+func TestScrubGoesOnWithItsSchedule(t *testing.T) {
+	w := threeSegments(t)
+	w.after(t, month)
+	for run := range 3 {
+		_, done, err := w.log.Scrub(1)
+		for err == nil && !done && w.log.o.Metrics.Reread.Load() == 0 {
+			_, done, err = w.log.Scrub(1)
+		}
+		must(t, err)
+		if n, want := w.log.o.Metrics.Reread.Load(), int64(min(1, 2-run)); n != want {
+			t.Errorf("run %d: %d segments read again, want %d", run, n, want)
+		}
+		w.after(t, time.Minute)
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestScrubFindsRotInIndexes spoils an entry in the middle of an index under a log that uses it.
+func TestScrubFindsRotInIndexes(t *testing.T) {
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+		w := threeSegments(t)
+		w.after(t, month)
+		must(t, w.check())
+		name := worldDir + "/" + layout.FileName(3, suffix)
+		good, err := vfs.ReadFile(w.mem, name)
+		must(t, err)
+		must(t, w.spoil(command{"spoil", map[string]string{"file": layout.FileName(3, suffix), "at": "3", "xor": "1"}}))
+		scrubAll(t, w.log)
+		if now, err := vfs.ReadFile(w.mem, name); err != nil || string(now) != string(good) {
+			t.Errorf("%s: %x %v, want %x", suffix, now, err, good)
+		}
+		must(t, w.check())
+		must(t, w.log.Abandon())
+	}
+}
+
+// TestVoidSeal has a scrub that finds more than a seal can hold: the old seal must not be taken later.
+func TestVoidSeal(t *testing.T) {
+	w := threeSegments(t)
+	w.after(t, 0)
+	must(t, w.log.seals.void(3, w.nowMs))
+	must(t, w.close())
+	seals, err := ReadSeals(w.mem, worldDir)
+	must(t, err)
+	if _, ok := seals[0]; !ok || len(seals) != 1 {
+		t.Errorf("seals of %v, want that of segment 0 alone", seals)
+	}
+}
+
+// TestSealsOfDataFormat1 opens a folder that the first release left: its seals hold, and have no dates, so that the
+// scrub reads the segment at once. What is written then the first release can read: to it dates are seals of no
+// segment.
+func TestSealsOfDataFormat1(t *testing.T) {
+	w := newWorld(smallConfig())
+	w.nowMs, w.clean = 1_798_000_000_000, true
+	const folder = "testdata/data-format-1"
+	entries, err := os.ReadDir(folder)
+	must(t, err)
+	for _, e := range entries {
+		data, err := os.ReadFile(filepath.Join(folder, e.Name()))
+		must(t, err)
+		must(t, vfs.WriteFileAtomic(w.mem, worldDir+"/"+e.Name(), data))
+	}
+	for run, want := range []int64{1, 0} {
+		must(t, w.open())
+		w.log.o.RereadAfter = month
+		scrubAll(t, w.log)
+		m := w.log.o.Metrics
+		if m.Reread.Load() != want || m.Seals.Load() != 0 || m.Segment.SealsVoid.Load() != 0 {
+			t.Errorf("run %d: %d segments read again, want %d; %d sealed, %d seals void", run, m.Reread.Load(), want,
+				m.Seals.Load(), m.Segment.SealsVoid.Load())
+		}
+		must(t, w.close())
+	}
+	data, err := vfs.ReadFile(w.mem, worldDir+"/"+SealsFile)
+	must(t, err)
+	last := map[int64][]byte{} // as the first release reads the file
+	for rest := data[8:]; len(rest) > 0; {
+		size := binary.BigEndian.Uint32(rest)
+		body := rest[8 : 8+size]
+		last[int64(binary.BigEndian.Uint64(body))] = body
+		rest = rest[8+size:]
+	}
+	if seal, err := segment.DecodeSeal(last[0]); err != nil || seal.SizeBytes != 826 {
+		t.Errorf("the first release reads the seal of segment 0 as %+v, %v", seal, err)
+	}
+}
+
+// TestSealsFileStaysSmall renews seals many times: what does not count any more goes.
+func TestSealsFileStaysSmall(t *testing.T) {
+	w := threeSegments(t)
+	for range 200 {
+		w.log.o.RereadAfter = time.Millisecond
+		w.nowMs += 10
+		scrubAll(t, w.log)
+	}
+	info, err := w.mem.Stat(worldDir + "/" + SealsFile)
+	must(t, err)
+	if info.Size() > 20_000 {
+		t.Errorf("%d bytes for 2 segments", info.Size())
+	}
+	w.after(t, 0)
+	scrubAll(t, w.log)
+	if n := w.log.o.Metrics.Seals.Load() + w.log.o.Metrics.Reread.Load(); n != 0 {
+		t.Errorf("%d segments were read again after a restart", n)
+	}
+	must(t, w.log.Abandon())
+}
+
+// TestRereadFailures lets each I/O of a scrub fail that reads sealed segments again, one of them damaged since. The
+// next scrub, in the same run or after a restart, finds the damage.
+func TestRereadFailures(t *testing.T) {
+	w := threeSegments(t)
+	must(t, w.close())
+	w.spoilSealed(t)
+	w.nowMs += month.Milliseconds()
+	var after *world
+	fresh := func() vfs.FS {
+		after = w.crash(rand.New(rand.NewPCG(1, 1)), 1)
+		after.clean = true
+		return after.mem
+	}
+	damaged := func() error {
+		_, err := after.log.Read(4, ReadOptions{MaxBytes: 1, UpTo: 9})
+		if !errors.Is(err, ErrCorruptMessage) {
+			return fmt.Errorf("read of the damaged batch: %w", err)
+		}
+		return nil
+	}
+	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
+		after.fs = fsys
+		if err := after.open(); err != nil {
+			return err
+		}
+		after.log.o.RereadAfter = month
+		_, done, err := after.log.Scrub(1 << 20)
+		if err == nil && done {
+			must(t, damaged())
+		}
+		must(t, after.log.Abandon())
+		after.fs, after.clean = after.mem, true
+		must(t, after.open())
+		after.log.o.RereadAfter = month
+		scrubAll(t, after.log)
+		must(t, damaged())
+		must(t, after.log.Abandon())
+		return err
+	})
+}
+
+// An operator copies a damaged segment from another replica. It has the same fingerprint.
+func TestSealedDamageEndsWithItsBytes(t *testing.T) {
+	w := threeSegments(t)
+	w.after(t, 0)
+	w.spoilSealed(t)
+	w.after(t, month)
+	scrubAll(t, w.log)
+	if _, damaged := w.log.FirstDamage(); !damaged {
+		t.Fatal("the scrub finds no damage")
+	}
+	w.spoilSealed(t) // flips the bit back
+	w.after(t, 0)
+	if got, err := readAll(w.log); err != nil || len(got) != 9 {
+		t.Errorf("%d of 9 records are served: %v", len(got), err)
+	}
+}

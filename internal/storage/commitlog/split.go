@@ -1,0 +1,109 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// findWide returns a segment whose offsets span more than an index can hold, or nil. It examines only the segments that
+// Kafka reads at startup: those from index from on, and those without an offset index. Other wide segments are served
+// as they are.
+func (l *Log) findWide(found *listing, segments []*segment.Segment, from int) (*segment.Segment, error) {
+	if vfs.IsOverlay(l.o.FS) {
+		return nil, nil // an overlay would hold the copies in memory
+	}
+	for i, s := range segments {
+		if i < from && found.present[s.BaseOffset()]&segment.HasIndex != 0 {
+			continue
+		}
+		next := int64(0)
+		if i+1 < len(segments) {
+			next = segments[i+1].BaseOffset()
+		}
+		if wide, err := s.Wide(next); wide || err != nil {
+			return s, err
+		}
+	}
+	return nil, nil
+}
+
+// split copies a wide segment into several .swap segments, which [Reader.finishSwap] puts in place, now or after a
+// crash. It returns their base offsets. If the segment is damaged or the disk is full, it returns none, and the segment
+// is served as it is.
+//
+// The resulting files match those of Kafka's LocalLog.splitOverflowedSegment.
+func (l *Log) split(s *segment.Segment) (bases []int64, err error) {
+	parts, err := s.Parts()
+	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == s.BaseOffset() {
+		return nil, err
+	}
+	for i, p := range parts {
+		err := s.CopyPart(p)
+		if IsFull(err) {
+			l.o.Logger.Warn("disk is full; cannot split a segment with too wide an offset range", "segment", s.BaseOffset())
+			return nil, l.removeCopies(parts[:i])
+		}
+		if err != nil {
+			return nil, err
+		}
+		bases = append(bases, p.Base)
+	}
+	l.o.Logger.Info("splitting a segment whose offset range is too wide for one index", "segment", s.BaseOffset(),
+		"into", bases)
+	if err := l.renameLog(s.BaseOffset(), bases[0]); err != nil {
+		return nil, err
+	}
+	return bases, l.renameAllToSwap(len(bases), func(i int) error {
+		name := l.path(layout.FileName(bases[i], layout.Log))
+		return l.o.FS.Rename(name+segment.CleanedSuffix, name+segment.SwapSuffix)
+	})
+}
+
+func (l *Log) removeCopies(parts []segment.Part) error {
+	for _, p := range parts {
+		if err := l.o.FS.Remove(l.path(layout.FileName(p.Base, layout.Log) + segment.CleanedSuffix)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// renameLog names a segment after its first record, because finishSwap removes it only if its name is in the range of
+// the .swap files. The indexes are relative to the old base offset, so they are removed first.
+func (l *Log) renameLog(from, to int64) error {
+	if from == to {
+		return nil
+	}
+	for kind := range indexKinds {
+		if err := l.o.FS.Remove(l.path(layout.FileName(from, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return l.o.FS.Rename(l.path(layout.FileName(from, layout.Log)), l.path(layout.FileName(to, layout.Log)))
+}
+
+// recoverParts builds the indexes of the segments that a split created. some holds the segments that recovery skips.
+func (l *Log) recoverParts(some, all []*segment.Segment, made []int64) error {
+	for i, s := range some {
+		if !slices.Contains(made, s.BaseOffset()) {
+			continue
+		}
+		limit, err := nextBase(all, i)
+		if err != nil {
+			return err
+		}
+		r, err := l.recoverSegment(s, all[:i], all, limit)
+		if err != nil {
+			return err
+		}
+		if i+1 < len(all) {
+			s.KeepTail(r, all[i+1].BaseOffset())
+		}
+	}
+	return nil
+}

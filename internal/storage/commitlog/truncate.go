@@ -1,0 +1,190 @@
+package commitlog
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"tidemark/internal/storage/segment"
+)
+
+// TruncateTo removes the records from offset on, for a follower that has diverged from its leader. It never raises the
+// log end offset. Slices that are in use keep their bytes.
+func (l *Log) TruncateTo(offset int64) error {
+	if offset < 0 {
+		return fmt.Errorf("truncate log %s: offset %d is negative", l.name, offset)
+	}
+	l.lockAll()
+	defer l.unlockAll()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	l.noteTruncation(offset)
+	err := l.truncateTo(offset, l.dropSegment)
+	if err != nil {
+		return l.fail("truncate "+l.name, err)
+	}
+	return nil
+}
+
+// retract withdraws what other files say about records beyond the log end. It must precede every append; waiting until
+// then lets the truncations of many logs share one write of the checkpoints. The caller holds no lock.
+func (l *Log) retract() error {
+	if l.retracted.Load() || l.closed.Load() || l.failure.Load() != nil {
+		return nil
+	}
+	var err error
+	if l.o.Replicated { // only a replica fills the same offsets again
+		err = l.seals.voidFrom(l.ActiveBaseOffset(), l.now())
+	}
+	if err == nil && l.o.Retract != nil {
+		err = l.o.Retract(l)
+	}
+	if err != nil {
+		return l.failUnlessFull("correct the checkpoints and seals of "+l.name, err)
+	}
+	l.retracted.Store(true)
+	return nil
+}
+
+// noteTruncation records offset for the checkpoints, the cleaner and a copy. The caller holds mu.
+func (l *Log) noteTruncation(offset int64) {
+	l.retracted.Store(false)
+	l.truncatedTo.Store(min(l.truncatedTo.Load(), offset))
+	l.writer.cutForCopy = min(l.writer.cutForCopy, offset)
+}
+
+// TruncatedTo returns the lowest offset to which the log was truncated since the last call, or false if it was not
+// truncated. The caller must discard its knowledge of the offsets from there on.
+func (l *Log) TruncatedTo() (int64, bool) {
+	to := l.truncatedTo.Swap(math.MaxInt64)
+	return to, to != math.MaxInt64
+}
+
+// dropFunc takes a segment's files out of the log.
+type dropFunc func(*segment.Segment) error
+
+func (l *Log) truncateTo(offset int64, drop dropFunc) error {
+	v := l.view.Load()
+	if offset >= v.end {
+		l.epochs.TruncateFromEnd(v.end)
+		return l.epochs.Flush()
+	}
+	if offset < v.segments[0].BaseOffset() {
+		return l.truncateFully(offset, drop)
+	}
+	keep := v.floor(offset)
+	last := v.segments[keep]
+	end, err := v.endOf(keep)
+	if err != nil {
+		return err
+	}
+	pos, err := last.CutPosition(offset, end)
+	if err != nil {
+		return err
+	}
+	// Publish the shorter view before calling Shared; see acquire. Readers of an older view then start over, and
+	// readers of the new view see only bytes that stay. If a reader holds the segment, it keeps the old file.
+	l.truncateMu.Lock()
+	defer l.truncateMu.Unlock()
+	next := view{segments: v.segments[: keep+1 : keep+1], end: offset, endPos: pos, generation: v.generation + 1}
+	l.view.Store(&next)
+	l.scrub.restart.Store(true)
+	if err := l.dropFromEnd(v.segments[keep+1:], drop); err != nil {
+		return err
+	}
+	if last.Shared() {
+		fresh, err := last.Replace(offset, pos)
+		if err != nil {
+			return err
+		}
+		replaced := view{segments: slices.Clone(next.segments), end: offset, endPos: pos, generation: next.generation + 1}
+		replaced.segments[keep] = fresh
+		l.view.Store(&replaced)
+		last.Release()
+	} else if err := last.Truncate(offset, pos); err != nil {
+		return err
+	}
+	return l.afterTruncation(offset)
+}
+
+// dropFromEnd removes the last segments of the log in an order in which a crash leaves no gap. A leader compares only
+// the end of a follower's log, so it would not notice one.
+func (l *Log) dropFromEnd(segments []*segment.Segment, drop dropFunc) error {
+	for _, s := range slices.Backward(segments) {
+		if err := drop(s); err != nil {
+			return err
+		}
+		if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// afterTruncation updates the state that depends on the log end and makes the truncation durable. Otherwise a power
+// loss could bring back records that contradict those fetched from the leader since.
+func (l *Log) afterTruncation(offset int64) error {
+	if err := l.view.Load().active().Flush(); err != nil {
+		return err
+	}
+	if err := l.o.FS.SyncDir(l.Dir()); err != nil {
+		return err
+	}
+	l.epochs.TruncateFromEnd(offset)
+	if err := l.epochs.Flush(); err != nil {
+		return err
+	}
+	l.start.Store(min(l.StartOffset(), offset))
+	// If offset was inside a batch, the whole batch is gone and the records end below offset. Recovery assumes that
+	// nothing is missing below the recovery point, so move that point back to the start of the segment.
+	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
+	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
+	segments := l.view.Load().segments
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(segments)}
+	if err := replay.load(segments, l.StartOffset(), offset); err != nil {
+		return err
+	}
+	l.refreshFirstUnstable()
+	return nil
+}
+
+// TruncateFully removes all records and sets both the log start and the log end offset to start.
+func (l *Log) TruncateFully(start int64) error {
+	l.lockAll()
+	defer l.unlockAll()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	l.noteTruncation(start)
+	if err := l.truncateFully(start, l.dropSegment); err != nil {
+		return l.fail("truncate "+l.name, err)
+	}
+	return nil
+}
+
+func (l *Log) truncateFully(start int64, drop dropFunc) error {
+	v := l.view.Load()
+	for _, s := range v.segments { // rename first, because the new segment may need the same name
+		if err := drop(s); err != nil {
+			return err
+		}
+	}
+	fresh, err := segment.Create(l.env, start, l.segmentConfig(l.cfg.Load()))
+	if err != nil {
+		return err
+	}
+	l.start.Store(start)
+	l.view.Store(&view{segments: []*segment.Segment{fresh}, end: start, generation: v.generation + 1})
+	l.recoveryPoint.Store(min(l.RecoveryPoint(), start))
+	l.highWatermark.Store(start)
+	l.epochs.Clear()
+	if err := l.epochs.Flush(); err != nil {
+		return err
+	}
+	if err := l.writer.producers.TruncateFully(start); err != nil {
+		return err
+	}
+	l.refreshFirstUnstable()
+	return nil
+}

@@ -1,0 +1,91 @@
+package commitlog
+
+import (
+	"errors"
+
+	"tidemark/internal/storage/segment"
+)
+
+// view is an immutable state of the log for readers: at least one segment, oldest first, and the end of the log.
+type view struct {
+	segments   []*segment.Segment
+	end        int64  // log end offset
+	endPos     int64  // bytes of batches in the last segment
+	generation uint64 // rises with each truncation or compaction; a reader that sees it change starts over
+}
+
+func (v *view) active() *segment.Segment { return v.segments[len(v.segments)-1] }
+
+// floor returns the index of the last segment whose base offset is at most offset, or -1.
+func (v *view) floor(offset int64) int {
+	lo, hi := 0, len(v.segments)
+	for lo < hi {
+		mid := int(uint(lo+hi) >> 1)
+		if v.segments[mid].BaseOffset() <= offset {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	return lo - 1
+}
+
+// endOf returns the length of segment i in bytes.
+func (v *view) endOf(i int) (int64, error) {
+	if i == len(v.segments)-1 {
+		return v.endPos, nil
+	}
+	return v.segments[i].Size()
+}
+
+// errGone means that a segment cannot be acquired, because the view is out of date or the log is closed.
+var errGone = errors.New("segment is gone")
+
+// acquire takes a reference on a segment of view v. It returns false if the segment is gone or the view is out of date.
+//
+// The order matters. A truncation first publishes its view and then cuts the file in place if no reader holds it. A
+// reader first takes its reference and then checks the view, so at least one of the two sees the other. Without the
+// check, the reader would scan up to an end that no longer exists and record the missing bytes as damage.
+func (r *Reader) acquire(v *view, s *segment.Segment) bool {
+	if !s.Acquire() {
+		return false
+	}
+	if r.view.Load().generation != v.generation {
+		s.Release()
+		return false
+	}
+	return true
+}
+
+func release(segments []*segment.Segment) {
+	for _, s := range segments {
+		s.Release()
+	}
+}
+
+// outdated reports whether the caller must discard a result from view v and try again: the log was truncated or
+// compacted in the meantime, or retention deleted a segment and may have caused err.
+func (r *Reader) outdated(v *view, err error) bool {
+	if err != nil { // a truncation in progress may be the cause, so wait for its final view
+		r.truncateMu.Lock()
+		defer r.truncateMu.Unlock()
+	}
+	now := r.view.Load()
+	return now.generation != v.generation || err != nil && now.segments[0] != v.segments[0]
+}
+
+// closedError turns errGone into ErrClosed, the only cause left if the view is not outdated.
+func closedError(err error) error {
+	if errors.Is(err, errGone) {
+		return ErrClosed
+	}
+	return err
+}
+
+// currentSegments returns the segments of the view or, during Open, the segments found so far.
+func (r *Reader) currentSegments() []*segment.Segment {
+	if v := r.view.Load(); v != nil {
+		return v.segments
+	}
+	return r.opening.segments
+}

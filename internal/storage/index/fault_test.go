@@ -1,0 +1,109 @@
+package index
+
+import (
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// indexScript appends, truncates and trims. It returns the entries that were written, and the first error.
+func indexScript(x *OffsetIndex, y *TimeIndex, z *TxnIndex) (n [3]int, err error) {
+	for i := int64(1); i <= 4; i++ {
+		if err := x.Append(i, i*10); err != nil {
+			return n, err
+		}
+		n[0]++
+		if _, err := y.Append(i, i, false); err != nil {
+			return n, err
+		}
+		n[1]++
+		if err := z.Append(AbortedTxn{1, i, i, i + 1}); err != nil {
+			return n, err
+		}
+		n[2]++
+	}
+	for i, truncate := range []func(int64) error{x.Truncate, y.Truncate} {
+		if err := truncate(3); err != nil {
+			return n, err
+		}
+		n[i] = 2
+	}
+	for _, step := range []func() error{x.Sync, y.Sync, z.Sync, x.Trim, y.Trim, x.Grow, y.Grow, x.Trim, y.Trim,
+		x.Close, y.Close, z.Close} {
+		if err := step(); err != nil {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// Whatever call fails, the indexes hold the entries whose appends succeeded.
+func TestFailuresLeaveEntries(t *testing.T) {
+	var disk *vfs.Mem
+	fresh := func() vfs.FS {
+		disk = vfs.NewMem()
+		must(t, disk.MkdirAll("/p", 0o755))
+		return disk
+	}
+	faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
+		o := Options{Files: filecache.New(fsys, 2), Pages: NewCache(1 << 16), MaxSizeBytes: 240}
+		named := func(name string) Options { o.Name = "/p/0." + name; return o }
+		x, y, z := OpenOffsetIndex(named("index")), OpenTimeIndex(named("timeindex")), OpenTxnIndex(named("txnindex"))
+		want, err := indexScript(x, y, z)
+		for i, length := range []func() (int, error){x.Len, y.Len, z.Len} {
+			if got, lerr := length(); lerr != nil || got != want[i] {
+				t.Errorf("script: %v; index %d has %d entries, want %d: %v", err, i, got, want[i], lerr)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		o.Files = filecache.New(disk, 2)
+		x, y, z = OpenOffsetIndex(named("index")), OpenTimeIndex(named("timeindex")), OpenTxnIndex(named("txnindex"))
+		for i, length := range []func() (int, error){x.Len, y.Len, z.Len} {
+			if got, err := length(); err != nil || got != want[i] {
+				t.Errorf("index %d reopened has %d entries, want %d: %v", i, got, want[i], err)
+			}
+		}
+		return nil
+	})
+}
+
+func TestSyncReachesTheDiskOnlyAfterAChangeOrAFailure(t *testing.T) {
+	var syncs int
+	var failure error
+	disk := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op != faultfs.Sync {
+			return nil
+		}
+		syncs++
+		return failure
+	}))
+	o := Options{Files: filecache.New(disk, 2), Name: "/0.index", MaxSizeBytes: 240}
+	x := OpenOffsetIndex(o)
+	for i, change := range []func() error{
+		func() error { return nil }, // Sync creates the file
+		func() error { return x.Append(1, 10) },
+		x.Trim, x.Grow, x.Reset, x.Remove,
+		func() error { x = OpenOffsetIndex(o); return nil }, // a killed process may have left unsynced bytes
+		func() error {
+			must(t, x.Reset())
+			if failure = syscall.EIO; x.Sync() == nil {
+				t.Error("a failed sync returned no error")
+			}
+			failure = nil
+			return nil
+		},
+	} {
+		must(t, change())
+		syncs = 0
+		must(t, x.Sync())
+		must(t, x.Sync())
+		if syncs != 1 {
+			t.Errorf("change %d: %d syncs, want 1", i, syncs)
+		}
+	}
+}

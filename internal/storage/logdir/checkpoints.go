@@ -1,0 +1,203 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// keepRecovered flushes the recovered logs of a directory and writes the recovery points if they moved. The next start,
+// whether by Tidemark or Kafka, then skips the recovered part, including any damage that stays in it.
+func (s *Set) keepRecovered(d *directory) error {
+	if s.opts.ReadOnly != nil {
+		return nil
+	}
+	if !d.clean.Found {
+		if err := s.flushAll(d); err != nil {
+			return err
+		}
+	}
+	if maps.Equal(s.recoveryPoints(d), d.recoveryPoints) {
+		return nil
+	}
+	return s.checkpointRecoveryPoints(d)
+}
+
+// flushAll flushes every log of a directory. If there are many logs, it syncs the file system once.
+func (s *Set) flushAll(d *directory) error {
+	together := map[vfs.Whole][]*commitlog.Log{}
+	var group errgroup.Group
+	group.SetLimit(diskWorkers)
+	held := s.entriesIn(d)
+	for _, e := range held {
+		if e.whole != nil && len(held) >= syncedTogether {
+			together[e.whole] = append(together[e.whole], e.log)
+			continue
+		}
+		group.Go(e.log.Flush)
+	}
+	err := group.Wait()
+	for whole, logs := range together {
+		err = errors.Join(err, commitlog.FlushAll(logs, whole.Sync))
+	}
+	if err != nil {
+		return fmt.Errorf("make recovered logs durable: %w", err)
+	}
+	return nil
+}
+
+func (s *Set) recoveryPoints(d *directory) checkpoint.Offsets {
+	points := s.keptForLinks(d, d.recoveryPoints)
+	for tp, log := range s.checkpointed(d) {
+		points[tp] = log.RecoveryPoint()
+	}
+	for tp, e := range s.inMemory() {
+		if e.dir == d {
+			points[tp] = d.recoveryPoints[tp] // nothing has reached the disk since loading
+		}
+	}
+	return points
+}
+
+// saveRecoveryPoints writes the checkpoint immediately, after a log has moved its recovery point past damage.
+func (s *Set) saveRecoveryPoints(d *directory) {
+	s.mu.RLock()
+	// Writing before Load is done would drop the entries of the logs that are not open yet.
+	ready := s.loaded && !s.closed && s.opts.ReadOnly == nil
+	s.mu.RUnlock()
+	if !ready || s.failed(d) {
+		return
+	}
+	if err := s.checkpointRecoveryPoints(d); err != nil {
+		s.opts.Logger.Warn("cannot write recovery points; the next checkpoint will retry", "dir", d.path, "error", err)
+	}
+}
+
+// checkpointed iterates over the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
+// copies, unless the same directory also serves the partition. The loop's body runs under mu.
+func (s *Set) checkpointed(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
+	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		for tp, e := range s.logs {
+			if e.dir.path == d.path && !yield(tp, e.log) {
+				return
+			}
+		}
+		for tp, e := range s.copies {
+			served := s.logs[tp]
+			if e.dir.path == d.path && (served == nil || served.dir.path != d.path) && !yield(tp, e.log) {
+				return
+			}
+		}
+	}
+}
+
+// startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
+// their old entries, because their deleted records would otherwise reappear.
+func (s *Set) startOffsets(d *directory) checkpoint.Offsets {
+	starts := s.keptForLinks(d, d.startOffsets)
+	for tp, log := range s.checkpointed(d) {
+		if start := log.StartOffset(); start > log.FirstBaseOffset() {
+			starts[tp] = start
+		}
+	}
+	for tp, e := range s.inMemory() {
+		if start := e.log.StartOffset(); e.dir == d && start > 0 {
+			starts[tp] = start // the segments on the disk may begin earlier
+		}
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for tp, e := range s.abandoned {
+		if e.dir == d {
+			starts[tp] = e.log.StartOffset()
+		}
+	}
+	return starts
+}
+
+func (s *Set) checkpointRecoveryPoints(d *directory) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	return d.saved.recoveryPoints.write(s.recoveryPoints(d))
+}
+
+func (s *Set) checkpointStartOffsets(d *directory) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	return d.saved.startOffsets.write(s.startOffsets(d))
+}
+
+// Checkpoint writes the recovery points and log start offsets now, for example after records were deleted.
+func (s *Set) Checkpoint() {
+	s.eachOnline(s.checkpointRecoveryPoints)
+	s.eachOnline(s.checkpointStartOffsets)
+}
+
+// WriteHighWatermarks writes the high watermark checkpoint of every online directory, unless it is up to date. It calls
+// of for each partition, and omits the partition if ok is false. As the most frequent writer, it also retracts the
+// lines of deleted and truncated logs, for the sake of a Kafka that takes over after a crash.
+func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
+	s.eachOnline(func(d *directory) error {
+		d.writing.Lock()
+		defer d.writing.Unlock()
+		highWatermarks := s.keptForLinks(d, d.highWatermarks)
+		for tp := range s.online(d) {
+			if hw, ok := of(tp); ok {
+				highWatermarks[tp] = hw
+			}
+		}
+		if err := d.saved.highWatermarks.write(highWatermarks); err != nil {
+			return err
+		}
+		return s.retract(d)
+	})
+}
+
+// HighWatermark returns a partition's high watermark from the checkpoint that Load read, or 0 if it has no entry.
+func (s *Set) HighWatermark(tp checkpoint.TopicPartition) int64 {
+	hw, _ := s.CheckpointedHighWatermark(tp)
+	return hw
+}
+
+// CheckpointedHighWatermark is like HighWatermark, but also reports whether the checkpoint has an entry.
+func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64, known bool) {
+	s.mu.RLock()
+	held := s.logs[tp]
+	s.mu.RUnlock()
+	if held != nil && held.created {
+		return 0, false
+	}
+	if held != nil {
+		hw, known = held.dir.highWatermarks[tp] // another directory may have an entry for a -future copy
+		return hw, known
+	}
+	for _, d := range s.all() {
+		if hw, known = d.highWatermarks[tp]; known {
+			return hw, true
+		}
+	}
+	return 0, false
+}
+
+// CleanShutdown reports whether every directory had a clean marker when loading began. It also returns the broker epoch
+// from the clean markers, or -1 if unknown.
+func (s *Set) CleanShutdown() (clean bool, brokerEpoch int64) {
+	clean, brokerEpoch = true, -1
+	for _, d := range s.all() {
+		clean = clean && d.clean.Found
+		brokerEpoch = max(brokerEpoch, d.clean.BrokerEpoch)
+	}
+	if !clean {
+		brokerEpoch = -1
+	}
+	return clean, brokerEpoch
+}

@@ -1,0 +1,106 @@
+package logdir
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"testing"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// TestRecoveryIsNotRepeated kills a broker, starts it, and cuts the power. The next start must read only the last
+// segments and lose nothing. The test covers both separate syncs and one sync for all logs.
+func TestRecoveryIsNotRepeated(t *testing.T) {
+	for _, partitions := range []int{3, syncedTogether} {
+		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(1, 1))
+			fsys := vfs.NewMem()
+			s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
+			for i := range partitions {
+				tp := checkpoint.TopicPartition{Topic: "a", Partition: int32(i)}
+				log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+				must(t, err)
+				for range 3 {
+					appendOne(t, log, "v")
+					must(t, log.Roll())
+				}
+				appendOne(t, log, "v")
+			}
+			must(t, vfs.WriteFileAtomic(fsys, "/data/"+checkpoint.RecoveryPointFile, []byte("0\n0\n")))
+			fsys = fsys.CrashClone(rng, 1)
+			for start, want := range []int{4 * partitions, partitions, partitions} {
+				o := testOptions(fsys, &byHand{}, "/data")
+				o.Metrics = new(commitlog.Metrics)
+				s := openSet(t, o)
+				if got := int(o.Metrics.SegmentsRecovered.Load()); got != want {
+					t.Errorf("start %d: %d segments read, not %d", start, got, want)
+				}
+				for _, tp := range s.Partitions() {
+					log, err := s.Log(tp)
+					must(t, err)
+					if end := log.EndOffset(); end != 4 {
+						t.Errorf("start %d: %v ends at %d", start, tp, end)
+					}
+				}
+				fsys = fsys.CrashClone(rng, 0)
+			}
+		})
+	}
+}
+
+// When a reader finds damage, the recovery point on disk moves past it immediately.
+func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
+	fsys := vfs.NewMem()
+	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
+	log, err := s.Create(checkpoint.TopicPartition{Topic: "a"}, [16]byte{1}, commitlog.DefaultConfig())
+	must(t, err)
+	for range 4 {
+		appendOne(t, log, "v")
+	}
+	must(t, s.Close(1))
+	name := "/data/a-0/" + layout.FileName(0, layout.Log)
+	data := mustRead(t, fsys, name)
+	data[len(data)/4+record.HeaderSize] ^= 1
+	writeFile(t, fsys, name, data)
+
+	s = openSet(t, testOptions(fsys, &byHand{}, "/data"))
+	log, err = s.Log(checkpoint.TopicPartition{Topic: "a"})
+	must(t, err)
+	appendOne(t, log, "behind")
+	slice, err := log.Read(0, commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})
+	must(t, err)
+	slice.Release()
+	points := string(mustRead(t, fsys, "/data/"+checkpoint.RecoveryPointFile))
+	if base := log.ActiveBaseOffset(); base != 5 || points != "0\n1\na 0 5\n" {
+		t.Errorf("the active segment is %d, recovery points %q", base, points)
+	}
+	must(t, s.Close(1))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Writers of one checkpoint share a temporary file. If they overlapped, a rename would fail the directory.
+func TestCheckpointsFromSeveralGoroutines(t *testing.T) {
+	s := openSet(t, testOptions(faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(faultfs.Op, string) error {
+		runtime.Gosched()
+		return nil
+	})), &byHand{}, "/data"))
+	var writers sync.WaitGroup
+	for range 50 {
+		writers.Go(s.Checkpoint)
+	}
+	writers.Wait()
+	succeed(t, s.Directories()[0].Err, s.Close(-1))
+}

@@ -1,0 +1,129 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+)
+
+// Close flushes and closes every log, writes the checkpoints and releases the locks. If Load had completed, it also
+// writes the clean markers with brokerEpoch (-1 if unknown). The caller must first stop the scheduler and write the
+// high watermarks.
+//
+// A directory gets no clean marker if closing it fails or if one of its folders could not be checked. Close returns the
+// joined errors of all directories.
+func (s *Set) Close(brokerEpoch int64) error {
+	s.mu.Lock()
+	if s.closed {
+		s.mu.Unlock()
+		return nil
+	}
+	s.closed = true
+	loaded := s.loaded && s.opts.ReadOnly == nil
+	s.abandonInMemory()
+	for _, l := range s.links {
+		if l.unclean {
+			s.unclean[l.dir] = l.folder
+		}
+	}
+	s.mu.Unlock()
+
+	s.cleaner.Stop()
+	var errs []error
+	for _, d := range s.all() {
+		if s.failed(d) {
+			continue
+		}
+		err := s.closeDirectory(d, loaded, brokerEpoch)
+		if commitlog.IsFull(err) {
+			s.opts.Logger.Warn("the disk is full: no clean marker is written, the next start recovers the log directory",
+				"dir", d.path, "error", err)
+		} else if err != nil {
+			errs = append(errs, fmt.Errorf("close log directory %s: %w", d.path, err))
+		}
+	}
+	errs = append(errs, s.unlock())
+	return errors.Join(errs...)
+}
+
+func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error {
+	logs := s.entriesIn(d)
+	if !loaded {
+		for _, e := range logs {
+			_ = e.log.Abandon() // the next start recovers it
+		}
+		return nil
+	}
+	points, starts := s.keptForLinks(d, d.recoveryPoints), s.startOffsets(d)
+	for tp, log := range s.checkpointed(d) {
+		points[tp] = log.EndOffset()
+	}
+	if err := s.closeLogs(d, logs); err != nil {
+		return err
+	}
+	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.RecoveryPointFile), points); err != nil {
+		return err
+	}
+	if err := checkpoint.WriteOffsets(s.opts.FS, d.file(checkpoint.LogStartOffsetFile), starts); err != nil {
+		return err
+	}
+	if folder, unclean := s.unclean[d]; unclean {
+		s.opts.Logger.Warn("a folder could not be checked, so no clean marker is written; "+
+			"the next start recovers the log directory", "dir", d.path, "folder", folder)
+		return nil
+	}
+	return checkpoint.WriteCleanShutdown(s.opts.FS, d.path, brokerEpoch)
+}
+
+// entriesIn returns the logs of a directory, including -future copies.
+func (s *Set) entriesIn(d *directory) (all []*entry) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {
+		for _, e := range held {
+			if e.dir == d {
+				all = append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+// With syncedTogether or more logs, one sync of the whole file system replaces several syncs per log, if the platform
+// supports it.
+const syncedTogether = 32
+
+// diskWorkers is the minimum number of goroutines that close or create logs. They mostly wait for the disk.
+const diskWorkers = 8
+
+// closeLogs closes logs and makes them durable.
+func (s *Set) closeLogs(d *directory, logs []*entry) error {
+	together := d.whole != nil && len(logs) >= syncedTogether
+	var synced error
+	if pending, _ := pendingEpochs(logs); pending != nil {
+		synced = commitlog.FlushEpochsTogether(pending, d.whole.Sync)
+	}
+	var group errgroup.Group
+	group.SetLimit(max(diskWorkers, s.settings().RecoveryThreadsPerDataDir))
+	for _, e := range logs {
+		closeLog := e.log.Close
+		if together && e.whole != nil {
+			closeLog = e.log.CloseUnsynced
+		}
+		group.Go(func() error {
+			if err := closeLog(); err != nil {
+				return fmt.Errorf("close %s: %w", e.log.Dir(), err)
+			}
+			return nil
+		})
+	}
+	err := errors.Join(synced, group.Wait())
+	if err == nil && together {
+		err = d.whole.Sync()
+	}
+	return err
+}

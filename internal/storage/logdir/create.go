@@ -1,0 +1,229 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// New describes a partition to create.
+type New struct {
+	Partition checkpoint.TopicPartition
+	TopicID   [16]byte
+	Config    commitlog.Config
+
+	// Known means that the partition existed before this start. If its log may be in an offline directory, it is created
+	// only with Options.AcceptLost.
+	Known bool
+	// Directory is the id of the partition's log directory in the cluster metadata, or zero if unknown.
+	Directory [16]byte
+}
+
+// Created holds the log of a [New] partition, or the error.
+type Created struct {
+	Log *commitlog.Log
+	Err error
+}
+
+// Create creates a partition's log in the online directory with the fewest partitions. If the log exists, Create
+// returns it.
+//
+// Errors: ErrNoDirectory; *OfflineError if the partition is in a failed directory or an I/O error occurs. An I/O error
+// takes the directory offline, unless the disk is merely full.
+func (s *Set) Create(tp checkpoint.TopicPartition, topicID [16]byte, c commitlog.Config) (*commitlog.Log, error) {
+	made := s.CreateAll([]New{{Partition: tp, TopicID: topicID, Config: c}})[0]
+	return made.Log, made.Err
+}
+
+// creation tracks one partition during CreateAll.
+type creation struct {
+	New
+	dir     *directory
+	path    string
+	whole   vfs.Whole
+	existed bool // the folder existed already
+	made    *Created
+}
+
+// CreateAll creates distinct partitions in parallel and syncs each directory once. It returns the results in the order
+// of the partitions. With Options.Replicated it also names them in the recovery points, so that a [Survey] can
+// distinguish a folder that was removed from one that never existed.
+func (s *Set) CreateAll(all []New) []Created {
+	results := make([]Created, len(all))
+	choose := s.chooser()
+	var begun []*creation
+	for i, n := range all {
+		c := &creation{New: n, made: &results[i]}
+		if s.place(c, choose) {
+			begun = append(begun, c)
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(diskWorkers)
+	for _, c := range begun {
+		group.Go(func() error {
+			c.made.Log, c.made.Err = s.makeLog(c)
+			return nil
+		})
+	}
+	_ = group.Wait()
+	s.commitCreated(begun)
+	return results
+}
+
+// place chooses a partition's directory. It returns false if the log exists or cannot be created.
+func (s *Set) place(c *creation, choose func() *directory) bool {
+	if s.isClosed() {
+		c.made.Err = ErrNoDirectory
+		return false
+	}
+	if c.made.Log, c.made.Err = s.Log(c.Partition); !errors.Is(c.made.Err, ErrUnknownPartition) {
+		return false
+	}
+	if c.made.Err = s.mayBeElsewhere(c.New); c.made.Err != nil {
+		return false
+	}
+	if c.dir = s.takePreferred(c.Partition); c.dir == nil {
+		c.dir = choose()
+	}
+	if c.dir == nil {
+		c.made.Err = ErrNoDirectory
+		return false
+	}
+	c.path = filepath.Join(c.dir.path, c.Partition.String())
+	if err := s.vacate(c); err != nil {
+		s.failUnlessFull(c.dir, err)
+		c.made.Err = &OfflineError{Dir: c.dir.path, Cause: err}
+		return false
+	}
+	return true
+}
+
+// vacate makes sure that a new log inherits nothing: no line of a checkpoint, and no folder of another topic.
+func (s *Set) vacate(c *creation) error {
+	if err := s.retractFor(c.dir, c.Partition, nil); err != nil {
+		return fmt.Errorf("create partition %s: %w", c.Partition, err)
+	}
+	_, err := s.opts.FS.Stat(c.path)
+	if c.existed = err == nil; !c.existed {
+		return nil
+	}
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(c.path, checkpoint.PartitionMetadataFile))
+	if err != nil || id == c.TopicID || c.TopicID == [16]byte{} {
+		return nil //nolint:nilerr // without an id, the folder is the remains of an earlier attempt
+	}
+	c.existed = false
+	s.leaveUnclean(c.dir, c.Partition.String()) // the stray has not been checked
+	_, err = s.setReplacedStray(found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}, c.path)
+	return err
+}
+
+// makeLog creates the folder and opens the log, without syncing either.
+func (s *Set) makeLog(c *creation) (*commitlog.Log, error) {
+	if err := s.opts.FS.MkdirAll(c.path, 0o755); err != nil {
+		return nil, fmt.Errorf("create partition: %w", err)
+	}
+	c.whole = c.dir.whole
+	if c.existed { // it may be a link to another disk
+		c.whole = c.dir.wholeOf(c.path)
+	}
+	f := found{dir: c.dir, folder: c.Partition.String(), tp: c.Partition}
+	o := s.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
+	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.existed
+	log, err := commitlog.Open(o)
+	if err != nil {
+		return nil, fmt.Errorf("create partition %s: %w", c.Partition, err)
+	}
+	return log, nil
+}
+
+// commitCreated makes the new folders durable and adds their logs to the set.
+func (s *Set) commitCreated(begun []*creation) {
+	synced := map[*directory]error{}
+	for _, c := range begun {
+		if _, done := synced[c.dir]; !done {
+			synced[c.dir] = s.opts.FS.SyncDir(c.dir.path)
+		}
+		if err := synced[c.dir]; err != nil && c.made.Err == nil {
+			_ = c.made.Log.Abandon()
+			c.made.Err = fmt.Errorf("create partition %s: %w", c.Partition, err)
+		}
+		if c.made.Err != nil {
+			*c.made = Created{Err: s.notCreated(c.dir, c.Partition, c.path, c.made.Err)}
+			continue
+		}
+		s.mu.Lock()
+		s.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole, created: true}
+		s.mu.Unlock()
+	}
+	if s.opts.Replicated {
+		for d := range synced {
+			s.saveRecoveryPoints(d)
+		}
+	}
+}
+
+// chooser returns a function that picks the online directory with the fewest partitions, counting its own earlier
+// picks. Cordoned directories are a last resort. The function returns nil if no directory is online.
+func (s *Set) chooser() func() *directory {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	count := map[*directory]int{}
+	if len(s.dirs) > 1 {
+		for _, e := range s.logs {
+			count[e.dir]++
+		}
+	}
+	var online, cordoned []*directory
+	for _, d := range s.dirs {
+		switch {
+		case d.failure != nil:
+		case slices.Contains(s.cordoned, d.path):
+			cordoned = append(cordoned, d)
+		default:
+			online = append(online, d)
+		}
+	}
+	if len(online) == 0 {
+		online = cordoned
+	}
+	return func() *directory {
+		if len(online) == 0 {
+			return nil
+		}
+		best := slices.MinFunc(online, func(a, b *directory) int { return count[a] - count[b] })
+		count[best]++
+		return best
+	}
+}
+
+// notCreated cleans up after a failed Create. If the disk is merely full, it removes the folder and the directory stays
+// online. If part of the folder may remain, the partition must not be created elsewhere, because the next start would
+// find it twice.
+func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string, err error) error {
+	if errors.Is(err, fs.ErrExist) { // a broken link has the partition's name
+		s.opts.Logger.Error("cannot create partition: a file or broken link has its name; remove it or mount the disk",
+			"partition", tp.String(), "folder", path, "error", err)
+		return &OfflineError{Dir: d.path, Cause: err}
+	}
+	if commitlog.IsFull(err) {
+		rerr := removeFolder(s.opts.FS, path)
+		if rerr == nil {
+			return &OfflineError{Dir: d.path, Cause: err}
+		}
+		err = fmt.Errorf("%w, after %s", rerr, err.Error()) // must no longer count as a full disk
+	}
+	s.mu.Lock()
+	s.begun[tp] = d
+	s.mu.Unlock()
+	s.fail(d, err)
+	return &OfflineError{Dir: d.path, Cause: err}
+}

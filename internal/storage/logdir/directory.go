@@ -1,0 +1,177 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// directory is one entry of log.dirs.
+type directory struct {
+	fs          vfs.FS
+	path        string
+	lock        io.Closer
+	made        []string  // the lock file and the directories that opening has created, innermost first
+	whole       vfs.Whole // nil if the file system cannot be synced as a whole
+	device      uint64    // device number of the file system; 0 if unknown
+	meta        checkpoint.MetaProperties
+	formatted   bool
+	identityErr error // why a used directory has no identity; see Set.RestoreID
+	failure     error // guarded by Set.mu; why the directory is offline
+	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
+	// Set.mu guards it.
+	retry   bool
+	backoff backoff // of Set.RetryOffline
+	// writing serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
+	// Set.mu.
+	writing sync.Mutex
+	saved   savedCheckpoints // guarded by writing
+	// full is set while logs are in memory. A disk can be full despite free bytes, if it has run out of inodes.
+	full atomic.Bool
+
+	// Read at the start of loading, not changed afterwards.
+	clean          checkpoint.CleanShutdown
+	recoveryPoints checkpoint.Offsets
+	startOffsets   checkpoint.Offsets
+	highWatermarks checkpoint.Offsets
+}
+
+// makeDirectory creates a missing log directory. It syncs the parent, because a power loss could otherwise remove the
+// directory together with data that was already synced. It returns the directories that it created, innermost first.
+func makeDirectory(fsys vfs.FS, path string) (made []string, err error) {
+	for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err = fsys.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		made = append(made, dir)
+	}
+	if made != nil {
+		if err = fsys.MkdirAll(path, 0o755); err == nil {
+			err = fsys.SyncDir(filepath.Dir(path))
+		} else if errors.Is(err, fs.ErrExist) {
+			err = fmt.Errorf("%s is a broken link: mount the disk that it points to, or fix the link: %w", path, err)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create log directory: %w", err)
+	}
+	return made, nil
+}
+
+// openDirectory locks an existing directory and reads its meta.properties.
+func openDirectory(fsys vfs.FS, path string, readOnly bool) (*directory, error) {
+	lockFile := filepath.Join(path, layout.LockFile)
+	_, absent := fsys.Stat(lockFile)
+	lock, err := fsys.Lock(lockFile)
+	if err != nil && !errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("lock log directory: %w", err)
+	}
+	if err != nil {
+		//nolint:staticcheck // Kafka's text
+		return nil, fmt.Errorf("Failed to acquire lock on file .lock in %s. A Kafka instance in another process or "+
+			"thread is using this directory: %w", path, err)
+	}
+	d := &directory{fs: fsys, path: path, lock: lock}
+	if errors.Is(absent, fs.ErrNotExist) {
+		d.made = []string{lockFile}
+	}
+	if !readOnly {
+		if d.whole, err = vfs.OpenWhole(fsys, path); err != nil {
+			return nil, errors.Join(fmt.Errorf("open file system of log directory: %w", err), d.withdraw())
+		}
+		if place, ok := placeOf(fsys, path); ok {
+			d.device = place.Device
+		}
+	}
+	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(checkpoint.MetaPropertiesFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err != nil && readOnly:
+	case errors.As(err, new(*checkpoint.MalformedError)), errors.As(err, new(*checkpoint.ZooKeeperError)):
+		d.identityErr = err
+	case err != nil:
+		return nil, errors.Join(fmt.Errorf("read identity of log directory %s: %w", path, err), d.withdraw())
+	default:
+		d.formatted = true
+	}
+	return d, nil
+}
+
+func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
+
+// withdraw removes what opening the directory has created, and then unlocks it. Whatever remains does no harm.
+func (d *directory) withdraw() error {
+	if d.lock != nil {
+		for _, path := range d.made {
+			_ = d.fs.Remove(path)
+		}
+	}
+	return d.unlock()
+}
+
+func (d *directory) unlock() error {
+	if d.lock == nil {
+		return nil
+	}
+	err := d.lock.Close()
+	d.lock = nil
+	if d.whole != nil {
+		err = errors.Join(err, d.whole.Close())
+	}
+	return err
+}
+
+// readCheckpoints reads and removes the clean marker, and reads the checkpoint files. It keeps the usable lines of a
+// malformed file, whereas Kafka takes the directory offline.
+func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
+	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
+		return err
+	}
+	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
+		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
+		kept := ""
+		if *into, kept, err = checkpoint.MendOffsets(d.fs, d.file(name), d.endOf); err != nil {
+			return err
+		}
+		if kept != "" {
+			logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
+				d.file(name), "lines", len(*into), "kept", kept)
+		}
+	}
+	d.saved = savedCheckpoints{
+		recoveryPoints: offsetsFile{fs: d.fs, name: d.file(checkpoint.RecoveryPointFile), lines: d.recoveryPoints},
+		startOffsets:   offsetsFile{fs: d.fs, name: d.file(checkpoint.LogStartOffsetFile), lines: d.startOffsets},
+		highWatermarks: offsetsFile{fs: d.fs, name: d.file(checkpoint.HighWatermarkFile), lines: d.highWatermarks},
+	}
+	return nil
+}
+
+// endOf reads a partition's log end offset from its files, without opening the log.
+func (d *directory) endOf(tp checkpoint.TopicPartition) (int64, bool) {
+	_, end, err := commitlog.EachSegment(commitlog.Options{FS: d.fs, Dir: d.file(tp.String()), Topic: tp.Topic,
+		Partition: tp.Partition, Config: commitlog.DefaultConfig()}, func(commitlog.SegmentInfo) error { return nil })
+	return end, err == nil
+}
+
+// readCheckpointsLeniently is the read-only variant of readCheckpoints. It ignores files that it cannot read.
+func (d *directory) readCheckpointsLeniently(logger *slog.Logger) {
+	var err error
+	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
+		logger.Warn("clean marker cannot be read: logs are recovered in memory", "dir", d.path, "error", err)
+	}
+	for name, offsets := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
+		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
+		if *offsets, err = checkpoint.ReadOffsets(d.fs, d.file(name)); err != nil {
+			logger.Warn("checkpoint cannot be read and is ignored", "error", err)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package logdir
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+// epochsTogether is the number of logs whose leader epochs share two syncs of the file system. It is limited because a
+// stop waits for the running task.
+const epochsTogether = 4000
+
+// FlushEpochsSoon writes the pending leader epochs of all logs in the background. Close writes those that are left.
+func (s *Set) FlushEpochsSoon() {
+	s.opts.Scheduler.Background(func() {
+		for _, d := range s.all() {
+			together, apart := pendingEpochs(s.entriesIn(d))
+			s.flushEpochsInSteps(d, together, apart)
+		}
+	})
+}
+
+// pendingEpochs returns the logs whose leader epochs are not on disk. One sync of the directory's file system covers
+// those in together.
+func pendingEpochs(entries []*entry) (together, apart []*commitlog.Log) {
+	for _, e := range entries {
+		switch {
+		case !e.log.EpochsPending():
+		case e.whole != nil:
+			together = append(together, e.log)
+		default:
+			apart = append(apart, e.log)
+		}
+	}
+	if len(together) < syncedTogether {
+		return nil, slices.Concat(together, apart)
+	}
+	return together, apart
+}
+
+// flushEpochsInSteps takes a few logs in each background task.
+func (s *Set) flushEpochsInSteps(d *directory, together, apart []*commitlog.Log) {
+	if len(together)+len(apart) == 0 {
+		return
+	}
+	s.opts.Scheduler.Background(func() {
+		if s.failed(d) {
+			return
+		}
+		if n := min(len(together), epochsTogether); n > 0 {
+			if err := commitlog.FlushEpochsTogether(together[:n], d.whole.Sync); err != nil {
+				s.fail(d, fmt.Errorf("write leader epochs: %w", err))
+			}
+			s.flushEpochsInSteps(d, together[n:], apart)
+			return
+		}
+		n := min(len(apart), diskWorkers)
+		var group sync.WaitGroup
+		for _, log := range apart[:n] {
+			group.Go(func() { _ = log.FlushEpochs() }) // an error takes the directory offline
+		}
+		group.Wait()
+		s.flushEpochsInSteps(d, nil, apart[n:])
+	})
+}

@@ -1,0 +1,198 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+// found is a partition folder in a directory listing.
+type found struct {
+	dir    *directory
+	folder string
+	tp     checkpoint.TopicPartition
+	state  layout.State
+	link   bool  // the folder is a symbolic link
+	broken error // why the link cannot be followed
+	// unclean means that the log needs recovery even if its directory had a clean marker.
+	unclean bool
+}
+
+func (f found) path() string { return filepath.Join(f.dir.path, f.folder) }
+
+// closedCleanly reports whether the directory's clean marker covers a folder. A clean stop gives each log a recovery
+// point, so a partition without one was put there later, perhaps from a broker that was running.
+func (f found) closedCleanly() bool {
+	_, listed := f.dir.recoveryPoints[f.tp]
+	return f.dir.clean.Found && !f.unclean && (listed || len(f.dir.recoveryPoints) == 0 || f.state != layout.Live)
+}
+
+// NameError reports a folder in a log directory that is not named like a partition.
+type NameError struct{ Dir, Name string }
+
+// Error returns Kafka's text.
+func (e *NameError) Error() string {
+	return fmt.Sprintf("Found directory %s/%s, '%s' is not in the form of topic-partition or "+
+		"topic-partition.uniqueId-delete (if marked for deletion). Kafka's log directories (and children) "+
+		"should only contain Kafka topic data.", e.Dir, e.Name, e.Name)
+}
+
+func parseFolder(name string) (checkpoint.TopicPartition, layout.State, bool) {
+	f, ok := layout.ParseFolder(name)
+	return checkpoint.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.State, ok
+}
+
+func folderName(tp checkpoint.TopicPartition, unique [16]byte, state layout.State) string {
+	return layout.Folder{Topic: tp.Topic, Partition: tp.Partition, State: state}.Name(unique)
+}
+
+// list returns the partition folders of all directories. It removes the clean markers last, so that a refused start
+// does not force a recovery.
+func (s *Set) list() ([]found, error) {
+	if s.opts.ReadOnly != nil {
+		return s.listReadOnly(), nil
+	}
+	folders, err := s.listAll()
+	if err == nil {
+		folders, err = s.withoutDuplicates(folders)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range s.dirs {
+		if s.failed(d) {
+			continue
+		}
+		err := d.readCheckpoints(s.opts.Logger)
+		if err == nil {
+			err = s.dropInherited(d, folders)
+		}
+		if err != nil {
+			s.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
+		}
+	}
+	return folders, nil
+}
+
+func (s *Set) listAll() (folders []found, err error) {
+	for _, d := range s.dirs {
+		if s.failed(d) || d.lock == nil { // without a lock, the directory is yet to be created
+			continue
+		}
+		listed, err := s.listDirectory(d)
+		if err != nil {
+			return nil, err
+		}
+		folders = append(folders, listed...)
+	}
+	return folders, s.checkShared(folders)
+}
+
+// CheckFolders returns the error with which [Set.Load] would refuse the folders, and changes nothing on disk.
+func (s *Set) CheckFolders(assign Assign) error {
+	folders, err := s.listAll()
+	if err != nil {
+		return err
+	}
+	used := make(map[checkpoint.TopicPartition]found, len(folders))
+	for _, f := range folders {
+		if f.state != layout.Live {
+			continue
+		}
+		if earlier, twice := used[f.tp]; twice {
+			if f, _, err = s.choose(earlier, f, assign); err != nil {
+				return err
+			}
+		}
+		used[f.tp] = f
+	}
+	return nil
+}
+
+// listReadOnly returns the folders named in Options.ReadOnly.
+func (s *Set) listReadOnly() (folders []found) {
+	for _, d := range s.dirs {
+		d.readCheckpointsLeniently(s.opts.Logger)
+		for _, f := range s.opts.ReadOnly[d.path] {
+			folders = append(folders, found{dir: d, folder: f.Name, tp: f.Partition})
+		}
+		_ = s.dropInherited(d, folders) // it writes nothing here
+	}
+	return folders
+}
+
+func (s *Set) listDirectory(d *directory) ([]found, error) {
+	entries, err := d.fs.ReadDir(d.path)
+	if err != nil {
+		s.fail(d, fmt.Errorf("list log directory: %w", err))
+		return nil, nil
+	}
+	folders := make([]found, 0, len(entries))
+	for _, e := range entries {
+		isFolder, isLink, err := d.folderOf(e)
+		if !isFolder && err == nil || e.Name() == layout.MetadataFolder || e.Name() == layout.RemoteCacheFolder {
+			continue
+		}
+		tp, state, ok := parseFolder(e.Name())
+		if !ok && err != nil {
+			continue // Kafka ignores broken links
+		}
+		if !ok {
+			return nil, &NameError{Dir: d.path, Name: e.Name()}
+		}
+		folders = append(folders, found{dir: d, folder: e.Name(), tp: tp, state: state, link: isLink, broken: err})
+	}
+	return folders, nil
+}
+
+// PartitionFolder locates a partition on disk.
+type PartitionFolder struct {
+	Path      string
+	Partition checkpoint.TopicPartition
+	Err       error // set if the folder is a broken link
+}
+
+// Folders lists the live partition folders, including links. It may be called before Load. If one of several
+// directories cannot be listed, that directory goes offline.
+func (s *Set) Folders() ([]PartitionFolder, error) {
+	var out []PartitionFolder
+	for _, d := range s.all() {
+		if s.failed(d) {
+			continue
+		}
+		entries, err := d.fs.ReadDir(d.path)
+		if isNotExist(err) {
+			continue // a new directory
+		}
+		if err != nil && len(s.opts.Dirs) > 1 {
+			s.fail(d, fmt.Errorf("list log directory: %w", err))
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list log directory: %w", err)
+		}
+		for _, e := range entries {
+			tp, state, ok := parseFolder(e.Name())
+			if !ok || state != layout.Live || e.Name() == layout.MetadataFolder {
+				continue
+			}
+			if isFolder, _, err := d.folderOf(e); isFolder || err != nil {
+				out = append(out, PartitionFolder{Path: filepath.Join(d.path, e.Name()), Partition: tp, Err: err})
+			}
+		}
+	}
+	return out, nil
+}
+
+func (s *Set) renameFolder(from, to string) error {
+	if err := s.opts.FS.Rename(from, to); err != nil {
+		return fmt.Errorf("rename folder of partition: %w", err)
+	}
+	return nil
+}
+
+func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

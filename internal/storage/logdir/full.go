@@ -1,0 +1,271 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// minFreeBytes is the free space needed to move in-memory logs back to disk. With less free space, deleted files are
+// removed without the usual delay.
+const minFreeBytes = 512 << 10
+
+// memoryFiles limits the open files of an in-memory log.
+const memoryFiles = 4
+
+// memoryDisk lets a log open on a full disk by keeping the writes of recovery in memory. Once full is set, appends fail
+// with ENOSPC.
+type memoryDisk struct {
+	vfs.FS
+	full atomic.Bool
+}
+
+func (d *memoryDisk) Open(name string) (vfs.File, error) { return d.wrap(name)(d.FS.Open(name)) }
+
+func (d *memoryDisk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	return d.wrap(name)(d.FS.OpenFile(name, flag, perm))
+}
+
+func (d *memoryDisk) wrap(name string) func(vfs.File, error) (vfs.File, error) {
+	return func(f vfs.File, err error) (vfs.File, error) {
+		if err != nil || !strings.HasSuffix(name, layout.Log) {
+			return f, err
+		}
+		return &memoryLog{File: f, disk: d, name: name}, nil
+	}
+}
+
+type memoryLog struct {
+	vfs.File
+	disk *memoryDisk
+	name string
+}
+
+func (f *memoryLog) WriteAt(p []byte, pos int64) (int, error) {
+	if f.disk.full.Load() {
+		return 0, &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
+	}
+	return f.File.WriteAt(p, pos)
+}
+
+// openInMemory opens a log on a full disk, so that it can be read. It writes nothing to the disk.
+func (s *Set) openInMemory(f found, a Assignment, start int64) (*entry, error) {
+	disk := &memoryDisk{FS: vfs.Overlay(s.opts.FS)}
+	o := s.logOptions(f, nil, a)
+	o.FS, o.Files, o.Pages, o.Save, o.Retract = disk, filecache.New(disk, memoryFiles), nil, nil, nil
+	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
+	log, err := commitlog.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	disk.full.Store(true)
+	f.dir.full.Store(true)
+	return &entry{log: log, dir: f.dir, memory: &f, first: log.FirstBaseOffset()}, nil
+}
+
+// openWithFallback opens the log in a folder, and falls back to memory if the disk is full.
+func (s *Set) openWithFallback(f found, a Assignment) (*entry, error) {
+	log, whole, err := s.openLog(f, a)
+	if err == nil {
+		return &entry{log: log, dir: f.dir, whole: whole}, nil
+	}
+	if !vfs.IsFull(err) || s.opts.ReadOnly != nil {
+		return nil, err
+	}
+	s.opts.Logger.Error("the disk is full: the partition can be read, but refuses writes until space is freed",
+		"partition", f.tp.String(), "dir", f.dir.path, "error", err)
+	s.watchingSpace.Do(s.watchSpace)
+	return s.openInMemory(f, a, 0)
+}
+
+// watchSpace schedules persistInMemory. A broker that never found its disk full need not wake up for it.
+func (s *Set) watchSpace() {
+	s.opts.Scheduler.Every(spaceCheckInterval, spaceCheckInterval, func() {
+		s.mu.RLock()
+		loaded := s.loaded
+		s.mu.RUnlock()
+		if loaded { // an earlier checkpoint would drop the entries of the logs that are not open yet
+			s.persistInMemory()
+		}
+	})
+}
+
+// inMemory returns the online logs that were opened by openInMemory.
+func (s *Set) inMemory() map[checkpoint.TopicPartition]*entry {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	var out map[checkpoint.TopicPartition]*entry
+	for tp, e := range s.logs {
+		if e.memory == nil || e.dir.failure != nil || s.closed {
+			continue
+		}
+		if out == nil {
+			out = map[checkpoint.TopicPartition]*entry{}
+		}
+		out[tp] = e
+	}
+	return out
+}
+
+// abandonInMemory drops the in-memory logs and leaves them to the next start's recovery. Their log start offsets still
+// go into the checkpoint. The caller holds mu.
+func (s *Set) abandonInMemory() {
+	for tp, e := range s.logs {
+		if e.memory == nil {
+			continue
+		}
+		s.unclean[e.dir] = e.memory.folder
+		s.abandoned[tp] = e
+		_ = e.log.Abandon() // it never fails
+		delete(s.logs, tp)
+	}
+}
+
+// persistInMemory runs periodically and reopens the in-memory logs on disk as soon as there is space.
+func (s *Set) persistInMemory() {
+	waiting := s.inMemory()
+	for tp, e := range waiting {
+		if err := s.dropDeleted(e); err != nil {
+			s.fail(e.dir, fmt.Errorf("remove deleted segments of %s: %w", tp, err))
+			continue
+		}
+		if s.isNearlyFull(e.dir) || commitlog.NoRoomToOpen(s.opts.FS, e.memory.path()) || !e.backoff.due() {
+			continue
+		}
+		if err := s.reopenOnDisk(tp, e); err != nil {
+			s.fail(e.dir, fmt.Errorf("load %s: %w", tp, err))
+		}
+	}
+	left, full := s.inMemory(), map[*directory]bool{}
+	for _, e := range left {
+		full[e.dir] = true
+	}
+	for _, d := range s.all() {
+		d.full.Store(full[d])
+	}
+	if len(left) < len(waiting) {
+		s.Checkpoint() // otherwise deleted records would reappear after a crash
+	}
+}
+
+func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
+	if !e.replacing.TryLock() {
+		return nil // a move is switching to its copy
+	}
+	defer e.replacing.Unlock()
+	start := e.log.StartOffset()
+	if err := e.log.Abandon(); err != nil {
+		return err
+	}
+	a, err := s.assignment(*e.memory, s.assign)
+	if err != nil {
+		return s.unlessDeleted(tp, e, err)
+	}
+	whole := e.dir.wholeOf(e.memory.path())
+	o := s.logOptions(*e.memory, whole, a)
+	o.Clean, o.StartOffset = false, max(o.StartOffset, start)
+	next := &entry{dir: e.dir, whole: whole}
+	next.log, err = commitlog.Open(o)
+	if vfs.IsFull(err) {
+		next, err = s.openInMemory(*e.memory, a, start)
+	}
+	if err != nil {
+		return s.unlessDeleted(tp, e, err)
+	}
+	if next.memory != nil {
+		next.backoff = e.backoff
+		next.backoff.failed()
+	}
+	s.mu.Lock()
+	held := s.logs[tp] == e
+	if held {
+		s.logs[tp] = next
+	}
+	s.mu.Unlock()
+	if !held { // the partition was deleted meanwhile
+		return next.log.Abandon()
+	}
+	if next.memory == nil {
+		s.opts.Logger.Info("partition accepts writes again after disk space was freed", "partition", tp.String(),
+			"dir", e.dir.path)
+	}
+	if s.opts.Online != nil {
+		s.opts.Online(e.dir.path, []checkpoint.TopicPartition{tp})
+	}
+	return nil
+}
+
+// unlessDeleted returns err, or nil if the partition was deleted in the meantime.
+func (s *Set) unlessDeleted(tp checkpoint.TopicPartition, e *entry, err error) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.logs[tp] != e {
+		return nil
+	}
+	return err
+}
+
+// dropDeleted frees disk space by removing the segments that retention or DeleteRecords dropped from an in-memory log.
+// It keeps the last segment on disk, because that segment records where the log ends.
+func (s *Set) dropDeleted(e *entry) error {
+	first, dir := e.log.FirstBaseOffset(), e.log.Dir()
+	if first == e.first {
+		return nil
+	}
+	entries, err := s.opts.FS.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // the partition was deleted
+	}
+	if err != nil {
+		return err
+	}
+	last := int64(-1)
+	for _, one := range entries {
+		if base, suffix, _ := layout.ParseFile(one.Name()); suffix == layout.Log {
+			last = max(last, base)
+		}
+	}
+	for _, one := range entries {
+		base, _, ok := layout.ParseFile(one.Name())
+		if !ok || base < e.first || base >= min(first, last) {
+			continue
+		}
+		if err := s.opts.FS.Remove(filepath.Join(dir, one.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// LacksRoom reports whether the disk of a partition has no space for a few small files.
+func (s *Set) LacksRoom(tp checkpoint.TopicPartition) bool {
+	s.mu.RLock()
+	e := s.logs[tp]
+	s.mu.RUnlock()
+	return e != nil && (s.isNearlyFull(e.dir) || commitlog.NoRoomToOpen(s.opts.FS, e.log.Dir()))
+}
+
+// isNearlyFull returns false if the free space is unknown.
+func (s *Set) isNearlyFull(d *directory) bool {
+	free, known, err := vfs.FreeBytes(s.opts.FS, d.path)
+	return err == nil && known && free < minFreeBytes
+}
+
+// removalDelay returns how long to keep deleted files: the usual delay, or zero on a full disk.
+func (s *Set) removalDelay(d *directory, delay time.Duration) time.Duration {
+	if d.full.Load() || s.isNearlyFull(d) {
+		return 0
+	}
+	return delay
+}

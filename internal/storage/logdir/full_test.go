@@ -1,0 +1,195 @@
+package logdir
+
+import (
+	"errors"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// openSmall opens a directory whose partitions have small segments.
+func openSmall(t *testing.T, fsys vfs.FS) *Set {
+	t.Helper()
+	s, err := Open(testOptions(fsys, &byHand{}, "/one"))
+	if err == nil {
+		err = s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment {
+			return Assignment{Assigned: true, TopicID: [16]byte{9}, Config: smallSegments()}
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func smallSegments() commitlog.Config {
+	c := commitlog.DefaultConfig()
+	c.SegmentBytes = 200
+	return c
+}
+
+// A partition that is recovered on a full disk can be read. Deleting its records removes all segments but the last from
+// the disk. Once there is space, appends continue at the old end, and a crash brings no deleted record back.
+func TestRecordsDeletedOnAFullDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openSmall(t, mem)
+	log, err := s.Create(partitionA, [16]byte{9}, smallSegments())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 12 {
+		appendOne(t, log, "a value of some length")
+	}
+	last := log.EndOffset()
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
+	}
+	remove(t, mem, "/one/"+cleanMarker)
+
+	full := true
+	s = openSmall(t, faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if full && op == faultfs.WriteAt {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}
+		return nil
+	})))
+	if log, err = s.Log(partitionA); err != nil || log.EndOffset() != last {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	if _, err := log.AppendAsLeader(oneRecord(t), commitlog.AppendOptions{}); !errors.Is(err, commitlog.ErrDiskFull) {
+		t.Errorf("append on a full disk: %v", err)
+	}
+	log.UpdateHighWatermark(last)
+	if err := log.SetStartOffset(last - 1); err != nil {
+		t.Fatal(err)
+	}
+	before := countSegments(t, mem)
+	s.retain()
+	s.persistInMemory()
+	if n := countSegments(t, mem); n != 1 || before < 3 {
+		t.Errorf("%d of %d segments stay on the disk, want 1", n, before)
+	}
+
+	full = false
+	s.persistInMemory()
+	if log, err = s.Log(partitionA); err != nil || log.StartOffset() != last-1 {
+		t.Fatalf("the log starts at %d, want %d: %v", log.StartOffset(), last-1, err)
+	}
+	if offset := appendOne(t, log, "when there is room"); offset != last {
+		t.Errorf("appended at %d, want %d", offset, last)
+	}
+	mem.SyncAll()
+	s = openSmall(t, mem.CrashClone(rand.New(rand.NewPCG(1, 1)), 1))
+	if log, err = s.Log(partitionA); err != nil || log.StartOffset() != last-1 || log.EndOffset() != last+1 {
+		t.Errorf("after a crash the log goes from %d to %d: %v", log.StartOffset(), log.EndOffset(), err)
+	}
+}
+
+func oneRecord(t *testing.T) []byte {
+	t.Helper()
+	b := record.NewBuilder(record.DefaultBuilderOptions())
+	if err := b.Append(testNow.UnixMilli(), nil, []byte("v"), nil); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func countSegments(t *testing.T, fsys vfs.FS) (n int) {
+	t.Helper()
+	entries, err := fsys.ReadDir("/one/a-0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".log") {
+			n++
+		}
+	}
+	return n
+}
+
+// A disk without inodes still reports free bytes, but deleting files is just as urgent.
+func TestNoRemovalDelayWhileLogsAreInMemory(t *testing.T) {
+	mem := vfs.NewMem()
+	fillPartition(t, mem, checkpoint.TopicPartition{Topic: "a"}, 3, "/data")
+	for _, name := range []string{".kafka_cleanshutdown", "a-0/" + layout.FileName(0, layout.TimeIndex)} {
+		if err := mem.Remove("/data/" + name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var freed atomic.Bool
+	s := openSet(t, testOptions(faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {
+		if op == faultfs.WriteAt && !freed.Load() {
+			return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
+		}
+		return nil
+	})), &byHand{}, "/data"))
+	for _, want := range []time.Duration{0, time.Minute} {
+		if got := s.removalDelay(s.dirs[0], time.Minute); got != want {
+			t.Errorf("with %d logs in memory: delay %v, want %v", len(s.inMemory()), got, want)
+		}
+		freed.Store(true)
+		s.persistInMemory()
+	}
+}
+
+// A disk may be full although it reports free bytes. The periodic check must not recover the log again each time.
+func TestLogInMemoryIsNotRecoveredAtEachCheck(t *testing.T) {
+	for _, c := range []struct {
+		name, refused   string // the files that find no room
+		reopens, checks int    // reopens in 20 checks; checks until new room is used
+	}{
+		{"no file fits", "/a-0/", 0, 1},
+		{"small files fit", layout.TimeIndex, 5, 17},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			fillPartition(t, mem, partitionA, 3, "/data")
+			remove(t, mem, "/data/"+cleanMarker)
+			remove(t, mem, "/data/a-0/"+layout.FileName(0, layout.TimeIndex))
+			writeFile(t, mem, "/data/a-0/probe-9.deleted", nil) // as a crash leaves it
+			disk := &noInodes{FS: mem, refused: c.refused}
+			o, reopens := testOptions(disk, &byHand{}, "/data"), 0
+			o.Online = func(string, []checkpoint.TopicPartition) { reopens++ }
+			s := openSet(t, o)
+			for range 20 {
+				s.persistInMemory()
+			}
+			if len(s.inMemory()) != 1 || reopens != c.reopens {
+				t.Errorf("%d logs in memory, reopened %d times, want %d", len(s.inMemory()), reopens, c.reopens)
+			}
+			disk.refused = "no file"
+			for range c.checks {
+				s.persistInMemory()
+			}
+			if left := strings.Join(names(t, mem, "/data/a-0"), " "); len(s.inMemory()) > 0 || strings.Contains(left, "probe") {
+				t.Errorf("with room: %d logs in memory; files: %s", len(s.inMemory()), left)
+			}
+		})
+	}
+}
+
+// noInodes refuses to create files whose names contain a text.
+type noInodes struct {
+	vfs.FS
+	refused string
+}
+
+func (d *noInodes) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if _, err := d.Stat(name); err != nil && flag&os.O_CREATE != 0 && strings.Contains(name, d.refused) {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOSPC}
+	}
+	return d.FS.OpenFile(name, flag, perm)
+}

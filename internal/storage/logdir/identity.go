@@ -1,0 +1,177 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// IdentityError reports a log directory whose identity is unreadable or conflicts with another directory.
+type IdentityError struct {
+	Reason   string
+	Together []string // directories that can be read together: from the first cluster, without copies
+	Cause    error    // may be nil
+}
+
+func (e *IdentityError) Error() string { return e.Reason }
+
+// Unwrap returns the cause.
+func (e *IdentityError) Unwrap() error { return e.Cause }
+
+// identityError builds an IdentityError. Together omits the directory except and the directories of other clusters.
+func identityError(dirs []*directory, cluster, except, format string, args ...any) *IdentityError {
+	e := &IdentityError{Reason: fmt.Sprintf(format, args...)}
+	for _, d := range dirs {
+		if (!d.formatted || d.meta.ClusterID == cluster) && d.path != except {
+			e.Together = append(e.Together, d.path)
+		}
+	}
+	return e
+}
+
+// checkIdentities checks that all directories belong to one node of one cluster and have distinct ids.
+func checkIdentities(dirs []*directory) error {
+	first, found := identityOf(dirs)
+	for _, d := range dirs {
+		if errors.As(d.identityErr, new(*checkpoint.ZooKeeperError)) {
+			e := identityError(dirs, first.ClusterID, "", "%v", d.identityErr)
+			if e.Cause = d.identityErr; found {
+				e.Together = []string{d.path}
+			}
+			return e
+		}
+	}
+	if !found {
+		return nil
+	}
+	ids := map[[16]byte]string{}
+	for _, d := range dirs {
+		if !d.formatted {
+			continue
+		}
+		if d.meta.ClusterID != first.ClusterID || d.meta.NodeID != first.NodeID {
+			return identityError(dirs, first.ClusterID, "", "log directory %s belongs to node %d of cluster %s, "+
+				"but another belongs to node %d of cluster %s: list only one node's directories in log.dirs",
+				d.path, d.meta.NodeID, d.meta.ClusterID, first.NodeID, first.ClusterID)
+		}
+		if other, twice := ids[d.meta.DirectoryID]; twice && d.meta.DirectoryID != [16]byte{} {
+			return identityError(dirs, first.ClusterID, d.path,
+				"log directories %s and %s have the same directory.id %s: one is a copy of the other",
+				other, d.path, checkpoint.FormatID(d.meta.DirectoryID))
+		}
+		ids[d.meta.DirectoryID] = d.path
+	}
+	return nil
+}
+
+// Identity returns the meta.properties of the first formatted directory. If none is formatted, found is false.
+func (s *Set) Identity() (m checkpoint.MetaProperties, found bool) { return identityOf(s.all()) }
+
+func identityOf(dirs []*directory) (m checkpoint.MetaProperties, found bool) {
+	for _, d := range dirs {
+		if d.formatted {
+			return d.meta, true
+		}
+	}
+	return m, false
+}
+
+// isUsed reports whether a directory holds a partition or the metadata log.
+func (d *directory) isUsed() bool {
+	entries, err := d.fs.ReadDir(d.path)
+	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		_, state, ok := parseFolder(e.Name())
+		return ok && state == layout.Live && e.IsDir()
+	})
+}
+
+// RestoreID restores the id of a directory that has lost its meta.properties. The caller takes the id from the cluster
+// metadata, and [Set.Format] writes it.
+func (s *Set) RestoreID(path string, id [16]byte) {
+	for _, d := range s.dirs {
+		if d.path == path && d.identityErr != nil {
+			d.meta, _ = s.Identity()
+			d.meta.DirectoryID, d.formatted = id, true
+		}
+	}
+}
+
+// Format writes a meta.properties with a new directory id to each online directory that lacks one. An unwritable
+// directory goes offline. Format fails if no directory remains online.
+func (s *Set) Format(clusterID string, nodeID int32) error {
+	if err := s.makeAbsent(); err != nil {
+		return err
+	}
+	var errs []error
+	online := 0
+	for _, d := range s.dirs {
+		if d.failure != nil {
+			continue
+		}
+		if err := s.formatOne(d, clusterID, nodeID); err != nil {
+			errs = append(errs, err)
+			s.fail(d, err)
+			continue
+		}
+		online++
+	}
+	if online == 0 {
+		return errors.Join(errs...)
+	}
+	return nil
+}
+
+func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
+	if d.formatted && d.identityErr == nil {
+		return nil
+	}
+	m := checkpoint.MetaProperties{ClusterID: clusterID, NodeID: nodeID, DirectoryID: d.meta.DirectoryID}
+	if m.DirectoryID == [16]byte{} {
+		m.DirectoryID = s.opts.NewID()
+	}
+	name := d.file(checkpoint.MetaPropertiesFile)
+	kept := ""
+	err := d.identityErr
+	if errors.As(err, new(*checkpoint.MalformedError)) {
+		kept, err = vfs.SetAside(s.opts.FS, name)
+	}
+	if err == nil || errors.Is(err, errNoIdentity) {
+		err = checkpoint.WriteMetaProperties(s.opts.FS, name, m, s.opts.Clock())
+	}
+	if err != nil {
+		return fmt.Errorf("format log directory %s: %w", d.path, err)
+	}
+	if d.identityErr != nil {
+		s.opts.Logger.Warn("meta.properties was missing or malformed and has been restored from the other log directories "+
+			"and the metadata log", "dir", d.path, "directory_id", checkpoint.FormatID(m.DirectoryID), "kept", kept,
+			"cause", d.identityErr)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d.meta, d.formatted, d.identityErr = m, true, nil
+	return nil
+}
+
+// AddIDs gives an id to each online directory that a Kafka before 3.7 has formatted. Call it after Format, and only if
+// the metadata records such ids: the older Kafkas refuse directories whose meta.properties differ in any key.
+func (s *Set) AddIDs() error {
+	for _, d := range s.all() {
+		if d.meta.DirectoryID != [16]byte{} || s.failed(d) {
+			continue
+		}
+		m := d.meta
+		m.DirectoryID = s.opts.NewID()
+		if err := checkpoint.WriteMetaProperties(d.fs, d.file(checkpoint.MetaPropertiesFile), m, s.opts.Clock()); err != nil {
+			return fmt.Errorf("give log directory %s an id: %w", d.path, err)
+		}
+		s.mu.Lock()
+		d.meta = m
+		s.mu.Unlock()
+	}
+	return nil
+}

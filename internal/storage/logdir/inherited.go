@@ -1,0 +1,69 @@
+package logdir
+
+import (
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// dropInherited drops the lines that describe an earlier log of a folder's name. Kafka leaves such lines after it has
+// renamed a stray, and older releases after any deletion, if they crash before their next checkpoint. Call it before
+// the logs of the directory are opened.
+func (s *Set) dropInherited(d *directory, folders []found) error {
+	if d.clean.Found {
+		return nil // a clean stop writes every line again
+	}
+	ended := map[checkpoint.TopicPartition]bool{}
+	for _, f := range folders {
+		if f.dir == d && (f.state == layout.Deleted || f.state == layout.Stray) {
+			ended[f.tp] = true
+		}
+	}
+	var heirs []checkpoint.TopicPartition
+	for _, f := range folders {
+		if f.dir == d && f.state == layout.Live && f.broken == nil && inherits(f, ended[f.tp]) {
+			s.opts.Logger.Warn("ignoring checkpoint entries that describe an earlier log of this name",
+				"partition", f.tp.String(), "dir", d.path)
+			heirs = append(heirs, f.tp)
+		}
+	}
+	if heirs == nil {
+		return nil
+	}
+	if err := s.dropLines(d, heirs); !commitlog.IsFull(err) {
+		return err
+	}
+	return nil
+}
+
+// inherits reports whether the lines of a folder's name are those of an earlier log. ended says that the folder of such
+// a log is still there. Any one sign can mislead, for example in a copy that has not kept the times of its files, so it
+// takes two.
+func inherits(f found, ended bool) bool {
+	start := f.dir.startOffsets[f.tp]
+	if start == 0 {
+		return ended && f.dir.recoveryPoints[f.tp] > 0 && madeAfter(f, checkpoint.RecoveryPointFile)
+	}
+	if !ended && !madeAfter(f, checkpoint.LogStartOffsetFile) {
+		return false
+	}
+	// A log drops its older leader epochs as soon as its start rises, which is before the checkpoint says so.
+	epochs, err := checkpoint.OpenLeaderEpochs(f.dir.fs, filepath.Join(f.path(), checkpoint.LeaderEpochFile))
+	if err != nil {
+		return false
+	}
+	first, _ := epochs.Earliest()
+	return first.StartOffset < start
+}
+
+// madeAfter reports whether a folder got its topic id after the last write of a checkpoint file.
+func madeAfter(f found, file string) bool {
+	made, err := f.dir.fs.Stat(filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+	if err != nil {
+		return false
+	}
+	written, err := f.dir.fs.Stat(f.dir.file(file))
+	return err == nil && made.ModTime().After(written.ModTime())
+}

@@ -1,0 +1,78 @@
+package logdir
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// byDelay is a scheduler that runs the tasks with a given delay when a test says so.
+type byDelay struct {
+	byHand
+	tasks map[time.Duration][]func()
+}
+
+func (s *byDelay) After(delay time.Duration, task func()) {
+	s.tasks[delay] = append(s.tasks[delay], task)
+}
+
+func (s *byDelay) run(delay time.Duration) {
+	tasks := s.tasks[delay]
+	delete(s.tasks, delay)
+	for _, task := range tasks {
+		task()
+	}
+}
+
+// fullWhile is a disk that is full as long as a folder exists.
+type fullWhile struct {
+	vfs.FS
+	folder string
+}
+
+func (d *fullWhile) FreeBytes(string) (int64, bool, error) {
+	if info, _ := d.Stat(d.folder); info != nil {
+		return 0, true, nil
+	}
+	return 1 << 40, true, nil
+}
+
+func TestDeletedFoldersStayUntilTheirTimeOrAFullDisk(t *testing.T) {
+	disk, timers := &fullWhile{FS: vfs.NewMem(), folder: "/none"}, &byDelay{tasks: map[time.Duration][]func(){}}
+	o := testOptions(disk, timers, "/one")
+	o.Settings.KeepDeleted = new(time.Hour)
+	s := openSet(t, o)
+	var folders []string
+	for i := range int32(3) {
+		tp := checkpoint.TopicPartition{Topic: "a", Partition: i}
+		log, err := s.Create(tp, [16]byte{9}, commitlog.DefaultConfig())
+		if err == nil {
+			err = s.Delete(tp)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		folders = append(folders, log.Dir())
+	}
+	expect := func(when string, want []string) {
+		t.Helper()
+		timers.run(keptCheckInterval)
+		got := slices.DeleteFunc(slices.Clone(folders), func(f string) bool { return !exists(t, disk, f) })
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s: got folders %q, want %q", when, got, want)
+		}
+	}
+	timers.run(o.Settings.DeleteDelay)
+	expect("after Kafka's delay", folders)
+	disk.folder = folders[1]
+	expect("on a full disk", folders[2:])
+	timers.run(time.Hour)
+	expect("after the hour", nil)
+	if len(timers.tasks[keptCheckInterval]) > 0 {
+		t.Error("the free space is still checked, though no folder is kept")
+	}
+}

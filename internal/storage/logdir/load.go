@@ -1,0 +1,242 @@
+package logdir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Assignment holds the cluster's metadata about a partition that was found in a log directory.
+type Assignment struct {
+	// Assigned means that the partition, with this topic id, belongs to this node. Otherwise its folder is renamed to
+	// -stray after loading, and its files are kept.
+	Assigned bool
+	TopicID  [16]byte
+	// Directory is the id of the log directory that should hold the partition, or zero for any.
+	Directory [16]byte
+	Config    commitlog.Config
+	Sole      bool // the partition has no replica on another node
+}
+
+// Assign looks up a partition in the cluster metadata. topicID comes from the folder's partition.metadata, and is zero
+// if that file is missing.
+type Assign func(tp checkpoint.TopicPartition, topicID [16]byte) Assignment
+
+// Load opens the logs of all partitions in parallel, recovers them if the last stop was unclean, and starts the
+// periodic work. It removes a directory's clean marker before it opens the first log there.
+//
+// If the checkpoints or logs of a directory cannot be read, only that directory goes offline. Load fails if no
+// directory remains online, if a folder is not named like a partition (*NameError), or if a partition is in two
+// directories and the metadata does not decide between them.
+func (s *Set) Load(ctx context.Context, assign Assign) error {
+	start := s.opts.Clock()
+	s.assign = assign
+	folders, err := s.list()
+	if err != nil {
+		return err
+	}
+	s.progress.total.Store(int64(len(folders)))
+	s.progress.began.Store(&start)
+	stopReport := s.reportProgress(start)
+	defer stopReport()
+
+	partitions, others := s.sortFolders(folders, assign)
+	if err := s.eachFolder(partitions, func(f found) error { return s.loadFolder(ctx, f, assign) }); err != nil {
+		return err
+	}
+	if err := s.eachFolder(others, func(f found) error { return s.loadOther(ctx, f, assign) }); err != nil {
+		return err
+	}
+	return s.finishLoading(start, len(partitions))
+}
+
+// eachFolder calls load in parallel, with a separate limit on goroutines for each directory.
+func (s *Set) eachFolder(folders []found, load func(found) error) error {
+	byDir := make(map[*directory][]found, len(s.dirs))
+	for _, f := range folders {
+		if byDir[f.dir] == nil {
+			byDir[f.dir] = make([]found, 0, len(folders)/len(s.dirs))
+		}
+		byDir[f.dir] = append(byDir[f.dir], f)
+	}
+	done := make(chan error, len(byDir))
+	for _, some := range byDir {
+		go func() { done <- s.loadInParallel(some, load) }()
+	}
+	var errs []error
+	for range byDir {
+		errs = append(errs, <-done)
+	}
+	return errors.Join(errs...)
+}
+
+// loadInParallel reuses its goroutines, because a new one would grow its stack again for each folder.
+func (s *Set) loadInParallel(folders []found, load func(found) error) error {
+	var group errgroup.Group
+	var next atomic.Int64
+	for range min(max(1, s.settings().RecoveryThreadsPerDataDir), len(folders)) {
+		group.Go(func() (err error) {
+			for i := next.Add(1) - 1; i < int64(len(folders)); i = next.Add(1) - 1 {
+				err = cmp.Or(err, load(folders[i]))
+				s.progress.done.Add(1)
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+func (s *Set) finishLoading(start time.Time, folders int) error {
+	s.mu.Lock()
+	s.loaded = true
+	online := 0
+	for _, d := range s.dirs {
+		if d.failure == nil {
+			online++
+		}
+	}
+	s.mu.Unlock()
+	if online == 0 {
+		return fmt.Errorf("load log directories: %w", ErrNoDirectory)
+	}
+	s.eachOnline(s.keepRecovered)
+	s.opts.Logger.Info("log directories loaded", "partitions", folders,
+		"took", s.opts.Clock().Sub(start).Round(time.Millisecond))
+	s.schedule()
+	return nil
+}
+
+// loadFolder opens the log in one folder. If that fails, the directory goes offline. Only the error of ctx is returned.
+func (s *Set) loadFolder(ctx context.Context, f found, assign Assign) error {
+	s.progress.begun.Add(1)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if s.failed(f.dir) {
+		return nil
+	}
+	a, err := s.assignment(f, assign)
+	if err != nil {
+		s.notLoaded(f, err)
+		return nil
+	}
+	e, err := s.openWithFallback(f, a)
+	if err != nil {
+		s.notLoaded(f, fmt.Errorf("load %s: %w", f.tp, err))
+		return nil
+	}
+	if !a.Assigned {
+		s.setStray(f, e)
+		return nil
+	}
+	s.mu.Lock()
+	s.logs[f.tp] = e
+	if len(s.dirs) > 1 && a.Directory != f.dir.meta.DirectoryID {
+		s.misplaced[f.tp] = a.Directory
+	}
+	s.mu.Unlock()
+	return nil
+}
+
+// assignment reads a folder's topic id and looks the partition up. It sets a malformed partition.metadata aside, so
+// that the log rewrites the file with the id from the cluster metadata.
+func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
+	name := filepath.Join(f.path(), checkpoint.PartitionMetadataFile)
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, name)
+	if f.state == layout.Live && errors.As(err, new(*checkpoint.MalformedError)) {
+		kept := ""
+		if kept, err = vfs.SetAside(s.opts.FS, name); err == nil {
+			s.opts.Logger.Warn("partition.metadata was malformed and will be rewritten", "file", name, "kept", kept)
+		}
+	}
+	if err != nil && !isNotExist(err) {
+		return Assignment{}, fmt.Errorf("read topic id of %s: %w", f.path(), err)
+	}
+	a := assign(f.tp, id)
+	if a.TopicID == ([16]byte{}) {
+		a.TopicID = id
+	}
+	return a, nil
+}
+
+// openLog opens the log in a folder. It also returns the file system, if one sync of it can cover this log.
+func (s *Set) openLog(f found, a Assignment) (*commitlog.Log, vfs.Whole, error) {
+	whole := f.dir.wholeOf(f.path())
+	o := s.logOptions(f, whole, a)
+	o.Idle = o.Clean && s.progress.total.Load() >= manyFolders
+	log, err := commitlog.Open(o)
+	return log, whole, err
+}
+
+// From manyFolders on, a clean start closes the files of each log at once. Otherwise they would fill the file cache,
+// and the kernel stalls all threads that open a file whenever it doubles the table of descriptors.
+const manyFolders = 32
+
+// notLoaded handles an unreadable folder by taking its directory offline. In read-only mode, it only skips the folder.
+func (s *Set) notLoaded(f found, err error) {
+	if s.opts.ReadOnly == nil {
+		s.fail(f.dir, err)
+		return
+	}
+	s.opts.Logger.Error("partition cannot be read and is left out", "partition", f.tp.String(), "dir", f.dir.path,
+		"error", err)
+}
+
+func (s *Set) logOptions(f found, whole vfs.Whole, a Assignment) commitlog.Options {
+	settings, d, tp := s.settings(), f.dir, f.tp // the callbacks live as long as the log, so they must not hold f
+	o := commitlog.Options{
+		FS: s.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
+		Clock: s.opts.Clock, Rand: s.opts.Rand, Logger: s.opts.Logger,
+		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
+		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.closedCleanly(),
+		Files: s.opts.Files, Pages: s.opts.Pages, Replicated: s.opts.Replicated, Sole: a.Sole || !a.Assigned,
+		Background:             s.opts.Scheduler.Background,
+		After:                  func(delay time.Duration, task func()) { s.afterOnDisk(s.removalDelay(d, delay), task) },
+		Failed:                 func(err error) { s.fail(d, err) },
+		Save:                   func() { s.saveRecoveryPoints(d) },
+		Metrics:                s.opts.Metrics,
+		Memory:                 s.opts.Memory,
+		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
+		VerifyTransactions:     settings.VerifyTransactions,
+		RereadAfter:            settings.ScrubSealedInterval,
+	}
+	if o.Replicated {
+		o.FirstDirty = firstDirty(s.cleaner.FirstDirty(d.path, tp))
+	}
+	if f.state != layout.Live && (f.state != layout.Future || !a.Assigned) {
+		// The checkpoint entries describe another folder of the same partition.
+		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
+	}
+	if s.opts.ReadOnly == nil {
+		o.Retract = func(log *commitlog.Log) error { return s.retractFor(d, tp, log) }
+	}
+	if whole != nil {
+		o.SyncAll = whole.Sync
+	}
+	return o
+}
+
+// firstDirty assumes that a whole log is compacted if the cleaner's checkpoint cannot be read.
+func firstDirty(offset int64, _ bool, err error) int64 {
+	if err != nil {
+		return math.MaxInt64
+	}
+	return offset
+}
+
+// afterOnDisk runs a task with slow I/O after a delay, in the background so that it does not block timed tasks.
+func (s *Set) afterOnDisk(delay time.Duration, task func()) {
+	s.opts.Scheduler.After(delay, func() { s.opts.Scheduler.Background(task) })
+}

@@ -1,0 +1,216 @@
+package logdir
+
+import (
+	"errors"
+	"path/filepath"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+)
+
+const (
+	// copyStepBytes is the most that one step copies, unless a single batch is larger.
+	copyStepBytes = 1 << 20
+	// copyPause is the longest wait between two steps, so that a new rate or a cancellation takes effect soon.
+	copyPause = 100 * time.Millisecond
+	// The switch blocks the partition while it flushes the copy. So the copy is flushed beforehand, up to
+	// maxEarlyFlushes times, until less than copyStepBytes arrived during a flush.
+	maxEarlyFlushes = 4
+)
+
+// move is the state of one queued move. Only the steps use it, one after the other.
+type move struct {
+	tp          checkpoint.TopicPartition
+	copy        *entry
+	interrupted bool // the copy has not been compared with the original yet
+
+	resumeCleaner func() // nil until the copying begins
+	unflushed     int    // bytes
+	flushes       int
+}
+
+// errCancelled ends a move whose copy was deleted or replaced.
+var errCancelled = errors.New("the move was cancelled")
+
+// enqueue adds a move unless its copy is queued already. The caller holds moves.mu.
+func (s *Set) enqueue(m *move) {
+	if m.copy.queued.Swap(true) {
+		return
+	}
+	s.moves.queue = append(s.moves.queue, m)
+	if !s.moves.running {
+		s.moves.running = true
+		s.afterOnDisk(0, s.stepMoves)
+	}
+}
+
+// stepMoves advances the first move and schedules the next step. As in Kafka, partitions move one at a time, which
+// keeps the disks sequential and frees space early.
+func (s *Set) stepMoves() {
+	s.moves.mu.Lock()
+	m := s.moves.queue[0]
+	s.moves.mu.Unlock()
+
+	wait, done, err := s.step(m)
+
+	s.moves.mu.Lock()
+	defer s.moves.mu.Unlock()
+	if done || err != nil {
+		m.copy.queued.Store(false)
+		s.moves.queue[0] = nil
+		s.moves.queue = s.moves.queue[1:]
+		s.endMove(m, err)
+	}
+	if s.moves.running = len(s.moves.queue) > 0; s.moves.running {
+		s.afterOnDisk(wait, s.stepMoves)
+	}
+}
+
+// originalOf returns the log that a move copies, or an error if the move cannot go on.
+func (s *Set) originalOf(m *move) (*entry, error) {
+	original, copied, err := s.moving(m.tp)
+	if copied != m.copy || errors.Is(err, ErrUnknownPartition) {
+		return nil, errCancelled
+	}
+	return original, errors.Join(err, s.failureOf(copied.dir))
+}
+
+func (s *Set) step(m *move) (wait time.Duration, done bool, err error) {
+	original, err := s.originalOf(m)
+	if err != nil {
+		return 0, false, err
+	}
+	budget, wait := s.moves.throttle.allow(s.opts.Clock(), s.settings().MoveBytesPerSecond)
+	switch {
+	case wait > 0:
+	case m.resumeCleaner == nil:
+		err = s.prepare(m)
+	case m.interrupted:
+		err = s.check(m, original, budget)
+	default:
+		done, err = s.copySome(m, original, budget)
+	}
+	if errors.Is(err, commitlog.ErrClosed) { // cancelled, or the original is being reopened; the next step sees which
+		return copyPause, false, nil
+	}
+	return wait, done, err
+}
+
+// prepare stops the compaction of the original.
+func (s *Set) prepare(m *move) error {
+	m.resumeCleaner = s.cleaner.Pause(m.tp)
+	c := m.copy.log.Config()
+	c.FileDeleteDelayMs = 0 // a copy has no readers, and a removal would miss its files after the switch
+	m.copy.log.UpdateConfig(c)
+	return s.correctMetadata(m.tp, m.copy.dir)
+}
+
+func (s *Set) checkpointDirectory(d *directory) error {
+	err := s.checkpointRecoveryPoints(d)
+	if err == nil {
+		err = s.checkpointStartOffsets(d)
+	}
+	if err != nil {
+		s.failUnlessFull(d, err)
+	}
+	return err
+}
+
+// check verifies a part of an interrupted copy. At the end it decides whether to continue the copy or to begin again.
+func (s *Set) check(m *move, original *entry, budget int) error {
+	read, done, err := m.copy.log.Scrub(int64(budget))
+	s.moves.throttle.spend(int(read))
+	if err != nil || !done {
+		return err
+	}
+	state, err := m.copy.log.CompareCopy(original.log)
+	if err != nil {
+		return err
+	}
+	s.moves.mu.Lock()
+	defer s.moves.mu.Unlock()
+	if _, err := s.originalOf(m); err != nil {
+		return err
+	}
+	target := m.copy.dir
+	switch {
+	case state == commitlog.CopyDiverged || original.dir == target:
+		err = s.setCopyStray(m)
+	case state == commitlog.CopyStale:
+		err = s.dropCopy(m.tp)
+	default:
+		m.interrupted = false
+		return s.setSpareCopiesStray(m.tp)
+	}
+	if err == nil && original.dir != target {
+		err = s.beginMove(m.tp, original, target)
+	}
+	return err
+}
+
+// setCopyStray keeps a copy that may hold the only instance of some records. The caller holds moves.mu.
+func (s *Set) setCopyStray(m *move) error {
+	if err := m.copy.log.Close(); err != nil {
+		s.leaveUnclean(m.copy.dir, m.copy.log.Dir())
+	}
+	s.mu.Lock()
+	delete(s.copies, m.tp)
+	s.mu.Unlock()
+	s.noteSpareCopy(found{dir: m.copy.dir, folder: filepath.Base(m.copy.log.Dir()), tp: m.tp})
+	return s.setSpareCopiesStray(m.tp)
+}
+
+// copySome copies about budget bytes, and switches to the copy if that has caught up.
+func (s *Set) copySome(m *move, original *entry, budget int) (done bool, err error) {
+	end := original.log.EndOffset()
+	n, err := m.copy.log.CopyFrom(original.log, budget)
+	s.moves.throttle.spend(n)
+	m.unflushed += n
+	switch {
+	case err != nil || m.copy.log.EndOffset() < end:
+		return false, err
+	case m.unflushed > copyStepBytes && m.flushes < maxEarlyFlushes:
+		m.unflushed = 0
+		m.flushes++
+		return false, m.copy.log.Flush()
+	}
+	return true, s.switchToCopy(m)
+}
+
+// endMove deletes the copy if its disk is full, because other partitions need that space. After other errors the copy
+// stays, since it may have records that the original's disk can no longer deliver. The caller holds moves.mu.
+func (s *Set) endMove(m *move, err error) {
+	if m.resumeCleaner != nil {
+		m.resumeCleaner()
+	}
+	if err == nil || errors.Is(err, errCancelled) {
+		return
+	}
+	text := "move of a partition stopped; repeat the reassignment to continue it, or cancel it"
+	if _, blocked := s.originalOf(m); blocked == nil && commitlog.IsFull(err) {
+		text = "move of a partition cancelled; free some space and repeat the reassignment"
+		err = errors.Join(err, s.dropCopy(m.tp))
+	}
+	s.opts.Logger.Error(text, "partition", m.tp.String(), "to", m.copy.dir.path, "error", err)
+}
+
+// throttle limits the bytes per second of all moves. It keeps a debt rather than a deadline, so that a higher rate
+// also shortens a wait that has begun.
+type throttle struct {
+	debt float64 // bytes
+	at   time.Time
+}
+
+func (t *throttle) spend(bytes int) { t.debt += float64(bytes) }
+
+// allow returns how many bytes a step may copy now, or how long it must wait.
+func (t *throttle) allow(now time.Time, bytesPerSecond int64) (budget int, wait time.Duration) {
+	rate := float64(bytesPerSecond)
+	t.debt, t.at = max(0, t.debt-rate*max(0, now.Sub(t.at).Seconds())), now
+	if rate == 0 {
+		return 0, copyPause
+	}
+	seconds := min(t.debt/rate, copyPause.Seconds())
+	return int(min(copyStepBytes, rate*copyPause.Seconds())), time.Duration(seconds * float64(time.Second))
+}

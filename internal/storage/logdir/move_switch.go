@@ -1,0 +1,116 @@
+package logdir
+
+import (
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// Hold runs work while a partition takes no appends or reads and the cluster metadata does not change. Afterwards the
+// partition must use the log, or the error, that [Set.Log] returns. If the partition cannot be held at the moment, Hold
+// returns commitlog.ErrClosed.
+type Hold func(tp checkpoint.TopicPartition, work func(Record) error) error
+
+// Record durably writes a partition's log directory to the cluster metadata. After an error, the metadata on disk may
+// name the old or the new directory.
+type Record func(directory [16]byte) error
+
+// switchToCopy completes a copy and makes it the partition's log.
+func (s *Set) switchToCopy(m *move) error {
+	var original *entry
+	err := s.opts.Hold(m.tp, func(record Record) (err error) {
+		s.moves.mu.Lock()
+		defer s.moves.mu.Unlock()
+		if original, err = s.originalOf(m); err != nil {
+			return err
+		}
+		if !original.replacing.TryLock() {
+			return commitlog.ErrClosed
+		}
+		defer original.replacing.Unlock()
+		if err := s.completeCopy(m, original); err != nil {
+			return err
+		}
+		return s.exchange(m, original, record)
+	})
+	if err != nil {
+		return err
+	}
+	from, to := original.dir, m.copy.dir
+	s.removeLater(from, m.tp, original.log.Dir(), s.removalDelay(from, s.settings().DeleteDelay))
+	s.cleaner.Moved(m.tp, from.path, to.path)
+	s.opts.Logger.Info("partition moved", "partition", m.tp.String(), "from", from.path, "to", to.path)
+	// An error takes the directory offline, or the periodic task repeats the work.
+	_, _ = s.checkpointDirectory(to), s.checkpointDirectory(from)
+	return nil
+}
+
+// completeCopy leaves a copy that a crash cannot make differ from the original.
+func (s *Set) completeCopy(m *move, original *entry) error {
+	log, settings := m.copy.log, s.settings()
+	log.ConfigureProducers(settings.ProducerIDExpirationMs, settings.VerifyTransactions)
+	err := log.CompleteCopy(original.log)
+	if err == nil && log.StartOffset() > log.FirstBaseOffset() {
+		err = s.checkpointDirectory(m.copy.dir) // otherwise deleted records could reappear
+	}
+	return err
+}
+
+// exchange renames the two folders. They hold the same records, and after an error neither takes any more, so the next
+// start may choose either.
+//
+// Once the metadata names the target, the original goes first: Kafka and Tidemark both promote a lone copy there,
+// whereas Kafka refuses to start with two plain folders. If the metadata could not be written, a lone copy would be
+// ignored, so the copy goes first, as it does in Kafka.
+func (s *Set) exchange(m *move, original *entry, record Record) error {
+	before := s.assign(m.tp, [16]byte{}).Directory
+	recorded := record(m.copy.dir.meta.DirectoryID) == nil
+	_ = original.log.Abandon() // it never fails
+	order := []*entry{original, m.copy}
+	if !recorded {
+		order = []*entry{m.copy, original}
+	}
+	names := map[*entry]string{original: folderName(m.tp, s.opts.NewID(), layout.Deleted), m.copy: m.tp.String()}
+	for _, e := range order {
+		if err := s.renameLog(e.log, e.dir, names[e]); err != nil {
+			s.fail(e.dir, err)
+			if e == m.copy {
+				s.strand(m, original, recorded)
+			}
+			return err
+		}
+	}
+	s.serveCopy(m)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if recorded {
+		delete(s.misplaced, m.tp)
+	} else if _, known := s.misplaced[m.tp]; !known {
+		s.misplaced[m.tp] = before
+	}
+	return nil
+}
+
+// strand takes a partition offline with the target, which has failed during the switch. The original stays on its
+// disk, in case the target does not come back.
+func (s *Set) strand(m *move, original *entry, renamed bool) {
+	s.mu.Lock()
+	s.unclean[original.dir], s.abandoned[m.tp] = m.tp.String(), original
+	s.mu.Unlock()
+	s.serveCopy(m)
+	if renamed {
+		deleted := found{dir: original.dir, folder: filepath.Base(original.log.Dir()), tp: m.tp}
+		if _, err := s.setReplacedStray(deleted, m.copy.log.Dir()); err != nil {
+			s.fail(original.dir, err)
+		}
+	}
+}
+
+func (s *Set) serveCopy(m *move) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.logs[m.tp] = m.copy
+	delete(s.copies, m.tp)
+}

@@ -1,0 +1,160 @@
+package logdir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/vfs"
+)
+
+// Open locks the directories and reads their meta.properties. It opens no log and creates only directories and .lock
+// files. If no directory is formatted yet, it creates the missing ones; otherwise it leaves that to [Set.Format].
+//
+// If one of several directories cannot be opened, that directory is offline; see [Set.Directories].
+//
+// Errors: vfs.ErrLocked; I/O errors if no directory can be opened; *IdentityError if the only meta.properties is
+// malformed (wrapping *checkpoint.MalformedError), if a directory is of ZooKeeper mode (wrapping
+// *checkpoint.ZooKeeperError), or if two directories differ in cluster or node or share an id.
+func Open(o Options) (*Set, error) {
+	if len(o.Dirs) == 0 {
+		return nil, errors.New("open log directories: none given")
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	s := &Set{opts: o, logs: map[checkpoint.TopicPartition]*entry{}, begun: map[checkpoint.TopicPartition]*directory{},
+		misplaced: map[checkpoint.TopicPartition][16]byte{}, unserved: newUnserved()}
+	s.cleaner = s.newCleaner()
+	s.loading, s.stopLoading = context.WithCancel(context.Background())
+	open := s.openAll
+	if o.ReadOnly != nil {
+		open = s.openReadOnly
+	}
+	if err := open(); err != nil {
+		return nil, errors.Join(err, s.Withdraw())
+	}
+	return s, nil
+}
+
+// Withdraw takes the place of Close if the start is refused before [Set.Format]. It removes the lock files and the
+// directories that Open has created.
+func (s *Set) Withdraw() error {
+	var errs []error
+	for _, d := range slices.Backward(s.all()) {
+		errs = append(errs, d.withdraw())
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Set) openReadOnly() error {
+	for _, path := range s.opts.Dirs {
+		path, err := filepath.Abs(path)
+		if err != nil {
+			return fmt.Errorf("log directory %s: %w", path, err)
+		}
+		d := (*directory)(nil)
+		if _, err = makeDirectory(s.opts.FS, path); err == nil {
+			d, err = openDirectory(s.opts.FS, path, true)
+		}
+		if err != nil {
+			return err
+		}
+		s.dirs = append(s.dirs, d)
+	}
+	return nil
+}
+
+// openAll opens log.dirs. A directory that cannot be opened starts offline and is retried later.
+func (s *Set) openAll() error {
+	var failures []error
+	for _, path := range s.opts.Dirs {
+		path, err := filepath.Abs(path)
+		if err != nil {
+			return fmt.Errorf("log directory %s: %w", path, err)
+		}
+		d, err := s.openOne(path)
+		if err != nil {
+			return err
+		}
+		if d.failure != nil {
+			failures = append(failures, d.failure)
+		}
+		s.dirs = append(s.dirs, d)
+	}
+	if len(failures) == len(s.dirs) {
+		return errors.Join(failures...)
+	}
+	if err := checkIdentities(s.dirs); err != nil {
+		return err
+	}
+	_, known := s.Identity()
+	for _, d := range s.dirs {
+		switch {
+		case d.identityErr != nil && !known:
+			return &IdentityError{Reason: fmt.Sprintf("read identity of log directory %s: %v", d.path, d.identityErr),
+				Together: s.opts.Dirs, Cause: d.identityErr}
+		case known && !d.formatted && d.identityErr == nil && d.lock != nil && d.isUsed():
+			d.identityErr = errNoIdentity
+		}
+	}
+	if known {
+		return nil
+	}
+	return s.makeAbsent()
+}
+
+// openOne opens one directory, but does not create it. It returns only errors that must abort the start.
+func (s *Set) openOne(path string) (*directory, error) {
+	other := &directory{fs: s.opts.FS, path: path}
+	if _, err := s.opts.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return other, nil
+	}
+	d, err := openDirectory(s.opts.FS, path, false)
+	switch {
+	case err == nil:
+		return d, nil
+	case !isDiskError(err):
+		return nil, err
+	}
+	other.failure, other.retry = err, true
+	if m, err := checkpoint.ReadMetaProperties(s.opts.FS, other.file(checkpoint.MetaPropertiesFile)); err == nil {
+		other.meta, other.formatted = m, true // the disk is read-only
+	}
+	return other, nil
+}
+
+// isDiskError excludes errors that say nothing about the disk: a held lock and a lack of file descriptors.
+func isDiskError(err error) bool {
+	return !errors.Is(err, vfs.ErrLocked) && !vfs.NoDescriptor(err)
+}
+
+// makeAbsent creates the directories that do not exist.
+func (s *Set) makeAbsent() error {
+	for i, d := range s.dirs {
+		if d.failure != nil || d.lock != nil {
+			continue
+		}
+		made := (*directory)(nil)
+		created, err := makeDirectory(s.opts.FS, d.path)
+		if err == nil {
+			made, err = openDirectory(s.opts.FS, d.path, false)
+		}
+		if err != nil && (!isDiskError(err) || len(s.dirs) == 1) {
+			return err
+		}
+		s.mu.Lock()
+		if err == nil {
+			made.made, s.dirs[i] = append(made.made, created...), made
+		} else {
+			d.failure, d.retry = err, true
+		}
+		s.mu.Unlock()
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package logdir
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/cleaner"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Options configure a [Set]. FS, Dirs, Clock and NewID are required, and Load also needs Scheduler.
+type Options struct {
+	FS        vfs.FS
+	Dirs      []string // log.dirs, in order
+	Settings  Settings
+	Clock     func() time.Time
+	Rand      func() uint64      // for segment.jitter.ms; nil: no jitter
+	NewID     func() [16]byte    // returns a random id for a directory or a renamed folder
+	Scheduler Scheduler          // runs the periodic work
+	Logger    *slog.Logger       // nil: silent
+	Files     *filecache.Cache   // limits the open files of all logs
+	Pages     *index.Cache       // index pages of all logs
+	Metrics   *commitlog.Metrics // nil: not counted
+	Memory    record.Memory      // shared budget for decompression; nil: no shared limit
+
+	// ReadOnly, if not nil, lists the only folders to load from each of Dirs. The directories may belong to different
+	// nodes. Unreadable folders are skipped, retention is off, and Close writes no checkpoints. FS must keep all changes
+	// in memory.
+	ReadOnly map[string][]Folder
+
+	// Replicated is set for a broker in a cluster; see commitlog.Options.Replicated.
+	Replicated bool
+
+	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see New.Known.
+	AcceptLost bool
+
+	// Hold is needed to move partitions.
+	Hold Hold
+
+	// Offline, if not nil, is called with a directory's partitions when its disk fails.
+	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
+	// Online, if not nil, is called with partitions whose logs were opened after Load, because their directory came
+	// online, their link can be followed, or their disk has space again. If a link led to the log of a deleted topic,
+	// the partition has no log, and can now be created.
+	Online func(dir string, partitions []checkpoint.TopicPartition)
+}
+
+// Folder is the folder of a partition in a log directory.
+type Folder struct {
+	Name      string
+	Partition checkpoint.TopicPartition
+}
+
+// Scheduler runs work later; the broker has one for the whole process.
+type Scheduler interface {
+	// Background runs a task soon on another goroutine, never synchronously. Such tasks may be many and slow, so they
+	// must not delay the tasks of After and Every.
+	Background(task func())
+	// After runs a task once a delay has passed.
+	After(delay time.Duration, task func())
+	// Every runs a task first after delay, and then period after the end of each run.
+	Every(delay, period time.Duration, task func())
+}
+
+// Settings are the broker configs that concern log directories.
+type Settings struct {
+	RecoveryThreadsPerDataDir    int           // num.recovery.threads.per.data.dir
+	InitialTaskDelay             time.Duration // log.initial.task.delay.ms
+	RetentionCheckInterval       time.Duration // log.retention.check.interval.ms
+	FlushSchedulerInterval       time.Duration // log.flush.scheduler.interval.ms
+	RecoveryPointInterval        time.Duration // log.flush.offset.checkpoint.interval.ms
+	StartOffsetInterval          time.Duration // log.flush.start.offset.checkpoint.interval.ms
+	ProducerIDExpirationMs       int64         // producer.id.expiration.ms
+	ProducerIDExpirationInterval time.Duration // producer.id.expiration.check.interval.ms
+	VerifyTransactions           bool          // transaction.partition.verification.enable
+	DeleteDelay                  time.Duration // log.segment.delete.delay.ms, also for deleted partitions
+	ScrubInterval                time.Duration // tidemark.scrub.interval.ms, between scrubs; 0: none
+	ScrubBytesPerSecond          int64         // tidemark.scrub.bytes.per.second
+	ScrubSealedInterval          time.Duration // tidemark.scrub.sealed.interval.ms; 0: never
+	MoveBytesPerSecond           int64         // replica.alter.log.dirs.io.max.bytes.per.second; 0: moves wait
+
+	KeepDeleted *time.Duration // tidemark.deleted.topics.keep.ms; nil: DeleteDelay
+
+	Cleaner cleaner.Config // log.cleaner.*; the zero value turns compaction off
+}
+
+// DefaultSettings returns Kafka's defaults.
+func DefaultSettings() Settings {
+	return Settings{
+		RecoveryThreadsPerDataDir:    2,
+		InitialTaskDelay:             30 * time.Second,
+		RetentionCheckInterval:       5 * time.Minute,
+		FlushSchedulerInterval:       1<<63 - 1,
+		RecoveryPointInterval:        time.Minute,
+		StartOffsetInterval:          time.Minute,
+		ProducerIDExpirationMs:       86_400_000,
+		ProducerIDExpirationInterval: 10 * time.Minute,
+		VerifyTransactions:           true,
+		DeleteDelay:                  time.Minute,
+		ScrubInterval:                time.Hour,
+		ScrubBytesPerSecond:          20 << 20,
+		ScrubSealedInterval:          30 * 24 * time.Hour,
+		MoveBytesPerSecond:           1<<63 - 1,
+	}
+}
+
+// Dynamic holds the settings that can change while the broker runs.
+type Dynamic struct {
+	RecoveryThreadsPerDataDir int           // num.recovery.threads.per.data.dir
+	ProducerIDExpirationMs    int64         // producer.id.expiration.ms
+	VerifyTransactions        bool          // transaction.partition.verification.enable
+	DeleteDelay               time.Duration // log.segment.delete.delay.ms
+	Cordoned                  []string      // cordoned.log.dirs: get new partitions only as a last resort
+	MoveBytesPerSecond        int64         // replica.alter.log.dirs.io.max.bytes.per.second
+}
+
+// Configure applies the settings to existing and future logs.
+func (s *Set) Configure(d Dynamic) {
+	s.mu.Lock()
+	c := &s.opts.Settings
+	same := c.ProducerIDExpirationMs == d.ProducerIDExpirationMs && c.VerifyTransactions == d.VerifyTransactions
+	c.RecoveryThreadsPerDataDir, c.DeleteDelay = d.RecoveryThreadsPerDataDir, d.DeleteDelay
+	c.ProducerIDExpirationMs, c.VerifyTransactions = d.ProducerIDExpirationMs, d.VerifyTransactions
+	c.MoveBytesPerSecond = d.MoveBytesPerSecond
+	s.cordoned = slices.Clone(d.Cordoned)
+	s.mu.Unlock()
+	if same {
+		return
+	}
+	for _, dir := range s.all() {
+		for _, log := range s.online(dir) {
+			log.ConfigureProducers(d.ProducerIDExpirationMs, d.VerifyTransactions)
+		}
+	}
+}
+
+func (s *Set) settings() Settings {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.opts.Settings
+}

@@ -1,0 +1,90 @@
+package logdir
+
+import (
+	"errors"
+	"log/slog"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+const (
+	// warningsAtOnce limits the warnings of one retention check.
+	warningsAtOnce = 20
+	// warnedAtMost limits the memory that is used to suppress repeated warnings.
+	warnedAtMost = 100_000
+)
+
+// warningKey identifies the cause of a retention warning.
+type warningKey struct {
+	tp      checkpoint.TopicPartition
+	kind    commitlog.WarningKind
+	segment int64
+}
+
+// retentionWarnings logs surprising effects of retention by time, once per cause. It needs no lock, because only the
+// retention task uses it.
+type retentionWarnings struct {
+	warned    map[warningKey]bool
+	left      int // warnings that this check may still log
+	postponed int
+}
+
+// begin starts a check of all logs.
+func (w *retentionWarnings) begin() {
+	if w.warned == nil || len(w.warned) > warnedAtMost {
+		w.warned = map[warningKey]bool{}
+	}
+	w.left, w.postponed = warningsAtOnce, 0
+}
+
+// end logs how many warnings were postponed to the next check.
+func (w *retentionWarnings) end(logger *slog.Logger) {
+	if w.postponed > 0 {
+		logger.Warn("more retention warnings follow at the next check", "causes", w.postponed)
+	}
+}
+
+// check logs the warnings for one log. It must run before retention deletes the log's old segments.
+func (w *retentionWarnings) check(logger *slog.Logger, tp checkpoint.TopicPartition, log *commitlog.Log,
+	now time.Time) {
+	found, err := log.RetentionWarnings(now)
+	if err != nil && !errors.Is(err, commitlog.ErrClosed) {
+		logger.Debug("cannot check for retention warnings", "partition", tp.String(), "error", err)
+	}
+	for _, warning := range found {
+		key := warningKey{tp, warning.Kind, warning.Segment}
+		if warning.Kind == commitlog.NoTimestamp {
+			key.segment = 0 // warn once per partition, because all of its segments are affected
+		}
+		if w.warned[key] {
+			continue
+		}
+		if w.left == 0 {
+			w.postponed++
+			continue
+		}
+		w.left--
+		w.warned[key] = true
+		logger.Warn("retention: "+string(warning.Kind), warningFields(tp, log, warning, now)...)
+	}
+}
+
+func warningFields(tp checkpoint.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
+	now time.Time) []any {
+	retentionMs := log.Config().RetentionMs
+	fields := []any{"topic", tp.Topic, "partition", tp.Partition,
+		"segment", layout.FileName(w.Segment, layout.Log), "offset", w.Offset,
+		"timestamp_ms", w.Timestamp, "timestamp", time.UnixMilli(w.Timestamp).UTC().Format(time.RFC3339),
+		"retention_ms", retentionMs}
+	if w.Unit != "" {
+		fields = append(fields, "likely_unit", w.Unit)
+	}
+	if w.Kind == commitlog.FutureTimestamp || w.Kind == commitlog.YoungRecord {
+		held := time.Duration(min(w.Timestamp-now.UnixMilli()+retentionMs, int64(never/time.Millisecond))) * time.Millisecond
+		fields = append(fields, "held_for", held.Round(time.Second).String())
+	}
+	return fields
+}

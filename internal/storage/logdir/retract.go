@@ -1,0 +1,139 @@
+package logdir
+
+import (
+	"maps"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+)
+
+// A line of a checkpoint file names a topic and a partition, but no topic id. After a crash it is applied to whatever
+// log has that name. One rule keeps that right, however the earlier log or its last records went away: before a folder
+// is made, and before a log grows again, no line on the disk says more than is true of that log.
+//
+// So deletions and truncations need no checkpoint. They work on a full disk, and any number of them share one rewrite.
+
+// checkpointFile is one of the four files with a line for each partition.
+type checkpointFile struct {
+	line func(checkpoint.TopicPartition) (int64, bool, error)
+	edit func(func(checkpoint.Offsets)) error
+	most func(*commitlog.Log) int64 // the highest line that is true of a log
+}
+
+// checkpointFiles returns the files of a directory. The caller holds d.writing while it uses them.
+func (s *Set) checkpointFiles(d *directory) []checkpointFile {
+	own := func(f *offsetsFile, most func(*commitlog.Log) int64) checkpointFile {
+		return checkpointFile{edit: f.edit, most: most, line: func(tp checkpoint.TopicPartition) (int64, bool, error) {
+			offset, found := f.lines[tp]
+			return offset, found, nil
+		}}
+	}
+	return []checkpointFile{
+		own(&d.saved.startOffsets, (*commitlog.Log).StartOffset),
+		own(&d.saved.recoveryPoints, (*commitlog.Log).RecoveryPoint),
+		own(&d.saved.highWatermarks, (*commitlog.Log).EndOffset),
+		{
+			line: func(tp checkpoint.TopicPartition) (int64, bool, error) { return s.cleaner.FirstDirty(d.path, tp) },
+			edit: func(edit func(checkpoint.Offsets)) error { return s.cleaner.Edit(d.path, edit) },
+			most: (*commitlog.Log).EndOffset,
+		},
+	}
+}
+
+// retractFor makes sure that a directory's checkpoints say nothing untrue of one log. If log is nil, the partition is
+// about to get a new folder there, and must have no line at all.
+func (s *Set) retractFor(d *directory, tp checkpoint.TopicPartition, log *commitlog.Log) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for _, f := range s.checkpointFiles(d) {
+		offset, found, err := f.line(tp)
+		if err != nil {
+			return err
+		}
+		if found && (log == nil || offset > f.most(log)) {
+			return s.retract(d)
+		}
+	}
+	return nil
+}
+
+// retractDeleted removes the lines of a deleted log before its folder goes. Without that folder, [Survey.Traces] would
+// take them for the lines of the next topic of that name.
+func (s *Set) retractDeleted(d *directory, tp checkpoint.TopicPartition) {
+	s.mu.RLock()
+	due := s.opts.Replicated && s.loaded && !s.closed && d.failure == nil && s.logs[tp] == nil
+	s.mu.RUnlock()
+	if due {
+		_ = s.retractFor(d, tp, nil) // a full disk needs the removal first, and the next checkpoint reports other errors
+	}
+}
+
+// retract removes the lines of the logs that a directory no longer has, and lowers those of logs that have shrunk. It
+// writes only the files that change. The caller holds d.writing, and the directory is loaded.
+func (s *Set) retract(d *directory) error {
+	kept := s.notOpenOnDisk(d)
+	logs := maps.Collect(s.checkpointed(d))
+	for _, f := range s.checkpointFiles(d) {
+		err := f.edit(func(lines checkpoint.Offsets) {
+			for tp, offset := range lines {
+				switch log := logs[tp]; {
+				case kept[tp]:
+				case log == nil:
+					delete(lines, tp)
+				default:
+					lines[tp] = min(offset, f.most(log))
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// notOpenOnDisk returns the partitions that have a folder in a directory, but no open log that shows its state. Call it
+// before listing the open logs; see keptForLinks.
+func (s *Set) notOpenOnDisk(d *directory) map[checkpoint.TopicPartition]bool {
+	kept := map[checkpoint.TopicPartition]bool{}
+	for _, l := range s.linksIn(d) {
+		kept[l.tp] = true
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for tp, e := range s.logs {
+		if e.dir == d && e.memory != nil {
+			kept[tp] = true
+		}
+	}
+	for tp, e := range s.abandoned {
+		if e.dir == d {
+			kept[tp] = true
+		}
+	}
+	return kept
+}
+
+// dropLines removes the lines of some partitions, from the files and from what loading has read.
+func (s *Set) dropLines(d *directory, tps []checkpoint.TopicPartition) error {
+	drop := func(lines checkpoint.Offsets) {
+		for _, tp := range tps {
+			delete(lines, tp)
+		}
+	}
+	for _, read := range []*checkpoint.Offsets{&d.recoveryPoints, &d.startOffsets, &d.highWatermarks} {
+		*read = maps.Clone(*read)
+		drop(*read)
+	}
+	if s.opts.ReadOnly != nil {
+		return nil
+	}
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for _, f := range s.checkpointFiles(d) {
+		if err := f.edit(drop); err != nil {
+			return err
+		}
+	}
+	return nil
+}

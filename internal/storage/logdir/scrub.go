@@ -1,0 +1,91 @@
+package logdir
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/commitlog"
+)
+
+// scrubPause is the time between two steps of a scrub. Each step reads the bytes that the rate allows for this time.
+const scrubPause = 250 * time.Millisecond
+
+// scrub starts a rate-limited pass that verifies the checksums of unproven segments, unless a pass is running.
+func (s *Set) scrub() {
+	if !s.scrubbing.CompareAndSwap(false, true) {
+		return
+	}
+	round := &scrubRound{set: s, budget: max(s.opts.Settings.ScrubBytesPerSecond/int64(time.Second/scrubPause), 1)}
+	for _, d := range s.all() {
+		for _, log := range s.online(d) {
+			round.logs = append(round.logs, log)
+		}
+	}
+	round.step()
+}
+
+// scrubRound is one pass over all logs.
+type scrubRound struct {
+	set    *Set
+	logs   []*commitlog.Log // remaining logs
+	budget int64            // bytes per step
+	read   int64
+}
+
+// step reads up to the budget and schedules the next step.
+func (r *scrubRound) step() {
+	for left := r.budget; len(r.logs) > 0 && left > 0 && !r.set.isClosed(); {
+		log := r.logs[0]
+		n, done, err := log.Scrub(left)
+		left -= n
+		r.read += n
+		r.set.scrubbed.Add(n)
+		if err != nil && !errors.Is(err, commitlog.ErrClosed) {
+			r.set.opts.Logger.Error("cannot verify the checksums of a log", "dir", log.Dir(), "error", err)
+		}
+		if done || errors.Is(err, commitlog.ErrClosed) {
+			r.logs = r.logs[1:]
+		} else if n == 0 && err == nil { // the log is being changed
+			break
+		}
+	}
+	if len(r.logs) == 0 || r.set.isClosed() {
+		if r.read > 0 {
+			r.set.opts.Logger.Info("scrub finished verifying checksums", "bytes", r.read)
+		}
+		r.set.scrubbing.Store(false)
+		return
+	}
+	r.set.opts.Scheduler.After(scrubPause, r.step)
+}
+
+// Proven counts the segments of the online directories. A segment is proven if each of its batches has a verified
+// checksum or is known to be damaged. A segment that has not been used yet counts as unproven, even if it has a seal.
+func (s *Set) Proven() (proven, unproven int64) {
+	for _, d := range s.all() {
+		for _, log := range s.online(d) {
+			n, total := log.Proven()
+			proven += int64(n)
+			unproven += int64(total - n)
+		}
+	}
+	return proven, unproven
+}
+
+// ScrubState describes the scrub's work since the start.
+type ScrubState struct {
+	Running   bool
+	BytesRead int64
+}
+
+// Scrubbed returns the state of the scrub.
+func (s *Set) Scrubbed() ScrubState {
+	return ScrubState{Running: s.scrubbing.Load(), BytesRead: s.scrubbed.Load()}
+}
+
+// scrubs holds the scrub's part of a Set.
+type scrubs struct {
+	scrubbing atomic.Bool
+	scrubbed  atomic.Int64
+}

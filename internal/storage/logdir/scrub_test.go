@@ -1,0 +1,91 @@
+package logdir
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// Each step over unsealed segments stays within the rate, and all segments end up proven.
+func TestScrubIsRateLimited(t *testing.T) {
+	fsys, hand := vfs.NewMem(), &byHand{}
+	o := testOptions(fsys, hand, "/d")
+	o.Settings.ScrubBytesPerSecond = 4 << 20
+	s := openSet(t, o)
+	tp := checkpoint.TopicPartition{Topic: "t"}
+	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 6 {
+		for range 6 {
+			appendOne(t, log, strings.Repeat("v", 500_000))
+		}
+		if err := log.Roll(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
+	}
+	if err := fsys.Remove("/d/t-0/" + commitlog.SealsFile); err != nil {
+		t.Fatal(err)
+	}
+	s, err = Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := func(checkpoint.TopicPartition, [16]byte) Assignment {
+		return Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
+	}
+	if err := s.Load(context.Background(), all); err != nil {
+		t.Fatal(err)
+	}
+	if proven, unproven := s.Proven(); proven > 1 || unproven < 6 {
+		t.Errorf("%d proven, %d unproven at the start", proven, unproven)
+	}
+	s.scrub()
+	steps := 1
+	for last := int64(0); s.Scrubbed().Running; steps++ {
+		if n := s.Scrubbed().BytesRead - last; n > 1<<20+600_000 {
+			t.Fatalf("a step read %d bytes", n)
+		}
+		last = s.Scrubbed().BytesRead
+		hand.runAfter()
+	}
+	if steps < 10 {
+		t.Errorf("%d steps for 18 MB at 1 MiB a step", steps)
+	}
+	if proven, unproven := s.Proven(); unproven > 1 {
+		t.Errorf("%d proven, %d unproven at the end", proven, unproven)
+	}
+	if err := s.Close(-1); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestScrubRereadsAfterTheSealedInterval(t *testing.T) {
+	hand, now := &byHand{}, testNow
+	o := testOptions(vfs.NewMem(), hand, "/d")
+	o.Clock, o.Metrics = func() time.Time { return now }, &commitlog.Metrics{}
+	s := openSet(t, o)
+	log, err := s.Create(partitionA, [16]byte{1}, commitlog.DefaultConfig())
+	succeed(t, err)
+	appendOne(t, log, "v")
+	succeed(t, log.Roll())
+	for intervals := range int64(2) {
+		for s.scrub(); s.Scrubbed().Running; {
+			hand.runAfter()
+		}
+		if got := o.Metrics.Reread.Load(); got != intervals {
+			t.Errorf("%d segments read again after %d intervals", got, intervals)
+		}
+		now = now.Add(o.Settings.ScrubSealedInterval)
+	}
+	succeed(t, s.Close(-1))
+}

@@ -1,0 +1,242 @@
+package logdir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/cleaner"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// Set manages the log directories of one node.
+type Set struct {
+	opts Options
+
+	mu       sync.RWMutex // guards opts.Settings too
+	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
+	cordoned []string
+	logs     map[checkpoint.TopicPartition]*entry
+	loaded   bool // Load has completed, so Close may write clean markers
+	assign   Assign
+	missing  [][16]byte // see SetMissingIDs
+
+	loading     context.Context // for the loading by RetryOffline
+	stopLoading context.CancelFunc
+	closed      bool
+	begun       map[checkpoint.TopicPartition]*directory // where a failed Create may have left a folder
+	preferred   map[checkpoint.TopicPartition]string     // see Prefer
+	// misplaced holds the directory that the metadata on disk named when a log was found or put elsewhere. On a full
+	// disk the correction stays in memory, so assign does not show this.
+	misplaced map[checkpoint.TopicPartition][16]byte
+
+	watchingSpace sync.Once
+
+	moves    moves
+	kept     keptFolders
+	cleaner  *cleaner.Cleaner
+	progress progress
+	warnings retentionWarnings
+	scrubs
+	unserved
+}
+
+// entry is one partition of the set.
+type entry struct {
+	log   *commitlog.Log
+	dir   *directory
+	whole vfs.Whole // syncs this log together with others; nil: sync it separately
+	// created means that the log began in this run, so the lines that loading has read are those of another log.
+	created bool
+
+	memory  *found  // the folder, if the log is in memory because the disk is full
+	first   int64   // first base offset of the in-memory log when it was opened
+	backoff backoff // of the attempts to move the in-memory log to disk
+
+	replacing sync.Mutex  // held while a move or reopenOnDisk replaces the entry; only ever tried
+	queued    atomic.Bool // the entry is a copy in moves.queue; changed under moves.mu
+}
+
+// ErrUnknownPartition means that the set has no log for a partition.
+var ErrUnknownPartition = errors.New("no such partition in the log directories")
+
+// ErrNoDirectory is returned when no log directory is online to hold a new partition.
+var ErrNoDirectory = errors.New("no log directory is online")
+
+// OfflineError reports an operation on a directory that is offline.
+type OfflineError struct {
+	Dir   string
+	Cause error
+}
+
+// Error returns Kafka's text, followed by the cause.
+func (e *OfflineError) Error() string {
+	return fmt.Sprintf("The log dir %s is already offline due to a previous IO exception: %v", e.Dir, e.Cause)
+}
+
+// Unwrap returns the cause.
+func (e *OfflineError) Unwrap() error { return e.Cause }
+
+// Directory describes one log directory.
+type Directory struct {
+	Path        string
+	ID          [16]byte // zero before Format, or if unreadable
+	Formatted   bool     // it has a meta.properties
+	Err         error    // why the directory is offline, or nil
+	IdentityErr error    // why a used directory has no identity; see Set.RestoreID
+	Partitions  int
+	Cordoned    bool // listed in cordoned.log.dirs
+}
+
+// Directories describes the log directories, in the order of log.dirs.
+func (s *Set) Directories() []Directory {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	out := make([]Directory, len(s.dirs))
+	for i, d := range s.dirs {
+		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, IdentityErr: d.identityErr,
+			Formatted: d.formatted, Cordoned: slices.Contains(s.cordoned, d.path)}
+	}
+	for _, e := range s.logs {
+		for i, d := range s.dirs {
+			if e.dir == d {
+				out[i].Partitions++
+			}
+		}
+	}
+	return out
+}
+
+// Log returns the log of a partition.
+//
+// Errors: ErrUnknownPartition; *OfflineError if its directory has failed.
+func (s *Set) Log(tp checkpoint.TopicPartition) (*commitlog.Log, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	e, ok := s.logs[tp]
+	if !ok {
+		return nil, ErrUnknownPartition
+	}
+	if e.dir.failure != nil {
+		return nil, &OfflineError{Dir: e.dir.path, Cause: e.dir.failure}
+	}
+	return e.log, nil
+}
+
+// Partitions returns all partitions, including offline ones, in no particular order.
+func (s *Set) Partitions() []checkpoint.TopicPartition {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	out := make([]checkpoint.TopicPartition, 0, len(s.logs))
+	for tp := range s.logs {
+		out = append(out, tp)
+	}
+	return out
+}
+
+// DirectoryOf returns the log directory that holds a partition.
+func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	e, ok := s.logs[tp]
+	if !ok {
+		return Directory{}, false
+	}
+	return Directory{Path: e.dir.path, ID: e.dir.meta.DirectoryID, Err: e.dir.failure}, true
+}
+
+// online iterates over the logs that a directory has at the time of the call, or over none if it is offline.
+func (s *Set) online(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
+	type named struct {
+		tp  checkpoint.TopicPartition
+		log *commitlog.Log
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	logs := make([]named, 0, len(s.logs)/len(s.dirs))
+	for tp, e := range s.logs {
+		if e.dir == d && d.failure == nil {
+			logs = append(logs, named{tp, e.log})
+		}
+	}
+	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+		for _, l := range logs {
+			if !yield(l.tp, l.log) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Set) unlock() error {
+	var errs []error
+	for _, d := range s.all() {
+		errs = append(errs, d.unlock())
+	}
+	return errors.Join(errs...)
+}
+
+// all returns the directories. The slice is safe to use without the lock, because it is replaced and never changed
+// after loading.
+func (s *Set) all() []*directory {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.dirs
+}
+
+func (s *Set) isClosed() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.closed
+}
+
+// partitionsIn returns the partitions in a directory. The caller holds mu.
+func (s *Set) partitionsIn(d *directory) (in []checkpoint.TopicPartition) {
+	for tp, e := range s.logs {
+		if e.dir == d {
+			in = append(in, tp)
+		}
+	}
+	return in
+}
+
+// Located is a log with its log directory.
+type Located struct {
+	Partition checkpoint.TopicPartition
+	Log       *commitlog.Log
+	Dir       string
+	Future    bool // the log is the copy of a move
+}
+
+// Locate lists all logs at one moment, so that a partition that moves is never missed. The copies come last.
+func (s *Set) Locate() []Located {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	all := make([]Located, 0, len(s.logs)+len(s.copies))
+	for tp, e := range s.logs {
+		all = append(all, Located{Partition: tp, Log: e.log, Dir: e.dir.path})
+	}
+	for tp, e := range s.copies {
+		all = append(all, Located{Partition: tp, Log: e.log, Dir: e.dir.path, Future: true})
+	}
+	return all
+}
+
+// Space returns the total and usable bytes of a log directory's disk, or -1 if they are unknown.
+func (s *Set) Space(path string) (total, usable int64, err error) {
+	total, known, err := vfs.TotalBytes(s.opts.FS, path)
+	if err != nil {
+		return -1, -1, err
+	}
+	usable, known2, err := vfs.FreeBytes(s.opts.FS, path)
+	if err != nil || !known || !known2 {
+		return -1, -1, err
+	}
+	return total, usable, nil
+}

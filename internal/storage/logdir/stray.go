@@ -1,0 +1,123 @@
+package logdir
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+// withoutDuplicates resolves partitions that are in two log directories. That happens when a disk comes back after its
+// loss was accepted. If the cluster metadata names one of the directories, the other folder is renamed to -stray. Kafka
+// refuses to start in this case.
+func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
+	at := make(map[checkpoint.TopicPartition]int, len(folders)) // index in single
+	single := make([]found, 0, len(folders))
+	for _, f := range folders {
+		i, twice := at[f.tp]
+		if !twice || f.state != layout.Live {
+			if f.state == layout.Live {
+				at[f.tp] = len(single)
+			}
+			single = append(single, f)
+			continue
+		}
+		used, other, err := s.choose(single[i], f, s.assign)
+		if err != nil {
+			return nil, err
+		}
+		single[i] = used
+		stray, err := s.setReplacedStray(other, used.path())
+		if err != nil {
+			s.fail(other.dir, err)
+			continue
+		}
+		single = append(single, stray)
+	}
+	return single, nil
+}
+
+// choose picks the folder that matches the cluster metadata. It fails if both match equally.
+func (s *Set) choose(a, b found, assign Assign) (used, other found, err error) {
+	forA, forB := s.assignmentOf(a, assign), s.assignmentOf(b, assign)
+	inA := forA.Assigned && forA.Directory == a.dir.meta.DirectoryID
+	inB := forB.Assigned && forB.Directory == b.dir.meta.DirectoryID
+	switch {
+	case forB.Assigned && !forA.Assigned, inB && !inA:
+		return b, a, nil
+	case !forB.Assigned, inA && !inB:
+		return a, b, nil
+	}
+	//nolint:staticcheck // Kafka's text
+	return a, b, fmt.Errorf("Duplicate log directories for %s are found in both %s and %s. It is likely because log "+
+		"directory failure happened while broker was replacing current replica with future replica. Recover broker "+
+		"from this failure by manually deleting one of the two directories for this partition. It is recommended to "+
+		"delete the partition in the log directory that is known to have failed recently.", b.tp, b.path(), a.path())
+}
+
+// assignmentOf returns the assignment of a folder that is not loaded yet.
+func (s *Set) assignmentOf(f found, assign Assign) Assignment {
+	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+	if err != nil { // loading the folder deals with the error
+		id = [16]byte{}
+	}
+	return assign(f.tp, id)
+}
+
+// setStray closes the log of a partition that does not belong to this node and renames its folder to -stray.
+func (s *Set) setStray(f found, e *entry) {
+	if e.memory != nil {
+		s.leaveUnclean(f.dir, f.folder)
+	}
+	if err := e.log.Close(); err != nil {
+		s.fail(f.dir, fmt.Errorf("close stray %s: %w", f.tp, err))
+		return
+	}
+	renamed := filepath.Join(f.dir.path, folderName(f.tp, s.opts.NewID(), layout.Stray))
+	err := s.renameFolder(f.path(), renamed)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		s.fail(f.dir, err)
+		return
+	}
+	s.opts.Logger.Warn("partition is not assigned to this node: its folder was renamed, nothing was removed",
+		"partition", f.tp.String(), "folder", renamed)
+}
+
+// withoutReplaced renames folders to -stray if their partitions were created elsewhere while this directory was
+// offline.
+func (s *Set) withoutReplaced(folders []found) (left []found, err error) {
+	for _, f := range folders {
+		s.mu.RLock()
+		other := s.logs[f.tp]
+		s.mu.RUnlock()
+		if other != nil && f.state == layout.Live {
+			if f, err = s.setReplacedStray(f, other.log.Dir()); err != nil {
+				return nil, err
+			}
+		}
+		left = append(left, f)
+	}
+	return left, nil
+}
+
+// setReplacedStray renames a folder to -stray because another directory serves its partition. It keeps the files and
+// returns the renamed folder.
+func (s *Set) setReplacedStray(f found, other string) (found, error) {
+	stray := f
+	stray.folder, stray.state = folderName(f.tp, s.opts.NewID(), layout.Stray), layout.Stray
+	renamed := stray.path()
+	err := s.renameFolder(f.path(), renamed)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		return f, err
+	}
+	s.opts.Logger.Warn("partition is in two log directories: the folder that the cluster no longer uses "+
+		"was renamed, nothing was removed", "partition", f.tp.String(), "folder", renamed, "used", other)
+	return stray, nil
+}

@@ -1,0 +1,208 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// Survey describes the log directories before [Set.Load] changes them. A member of a cluster uses it to find out
+// whether it still has what the controller expects.
+type Survey struct {
+	set     *Set
+	folders map[checkpoint.TopicPartition][]found
+	dirs    map[*directory]surveyed
+}
+
+type surveyed struct {
+	marker                         checkpoint.CleanShutdown
+	recoveryPoints, highWatermarks checkpoint.Offsets
+	startOffsets, firstDirty       checkpoint.Offsets // firstDirty is nil if it is unreadable
+	listsLogs                      bool               // it has a checkpoint, and none is unreadable
+}
+
+// Survey lists the folders and reads the clean markers. A directory that cannot be read goes offline.
+//
+// Errors: *NameError.
+func (s *Set) Survey() (*Survey, error) {
+	v := &Survey{set: s, folders: map[checkpoint.TopicPartition][]found{}, dirs: map[*directory]surveyed{}}
+	for _, d := range s.all() {
+		if s.failed(d) {
+			continue
+		}
+		marker, err := checkpoint.ReadCleanShutdown(d.fs, d.path)
+		if err != nil {
+			s.fail(d, err)
+			continue
+		}
+		folders, err := s.listDirectory(d)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range folders {
+			v.folders[f.tp] = append(v.folders[f.tp], f)
+		}
+		v.dirs[d] = surveyCheckpoints(d, marker)
+	}
+	return v, nil
+}
+
+// surveyCheckpoints leaves it to Load to report a checkpoint that cannot be read.
+func surveyCheckpoints(d *directory, marker checkpoint.CleanShutdown) surveyed {
+	exists := func(name string) bool {
+		_, err := d.fs.Stat(d.file(name))
+		return err == nil
+	}
+	points, pointsErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.RecoveryPointFile))
+	marks, marksErr := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.HighWatermarkFile))
+	starts, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.LogStartOffsetFile))
+	dirty, _ := checkpoint.ReadOffsets(d.fs, d.file(checkpoint.CleanerOffsetFile))
+	return surveyed{marker, points, marks, starts, dirty, pointsErr == nil && marksErr == nil &&
+		(exists(checkpoint.RecoveryPointFile) || exists(checkpoint.HighWatermarkFile))}
+}
+
+func (in surveyed) closedBefore(brokerEpoch int64) bool {
+	return in.marker.BrokerEpoch >= 0 && in.marker.BrokerEpoch < brokerEpoch
+}
+
+// PreviousEpoch returns the broker epoch of the last clean stop. As in Kafka, it is -1 unless all directories are
+// online and agree on it, because a directory from a backup has the clean marker of another time.
+func (v *Survey) PreviousEpoch() int64 {
+	dirs := v.set.all()
+	epoch := v.dirs[dirs[0]].marker.BrokerEpoch
+	for _, d := range dirs {
+		if v.set.failed(d) || v.dirs[d].marker.BrokerEpoch != epoch {
+			return checkpoint.UnknownBrokerEpoch
+		}
+	}
+	return epoch
+}
+
+// Expected describes a log that the cluster relies on.
+type Expected struct {
+	Partition checkpoint.TopicPartition
+	TopicID   [16]byte
+	Directory [16]byte // zero if the metadata names none
+	// BrokerEpoch is the last epoch in which the directory was in use, or -1 to accept a directory of any age.
+	BrokerEpoch int64
+	Sole        bool // the partition has no replica on another node
+}
+
+// Check returns why a log may have lost records. It returns nil if there is no sign of that, and also if the log is in
+// an offline directory, where the controller does not count on it.
+func (v *Survey) Check(e Expected) error {
+	f, ok := v.folderOf(e)
+	if !ok {
+		if err := v.set.checkOnline(e.Directory); err != nil && !errors.Is(err, errNotGiven) && e.Directory != [16]byte{} {
+			return nil
+		}
+		return errors.New("its folder is missing")
+	}
+	if f.broken != nil {
+		return layout.BrokenLink(f.path(), f.broken)
+	}
+	id, err := checkpoint.ReadPartitionMetadata(f.dir.fs, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+	if err == nil && id != e.TopicID {
+		return fmt.Errorf("%s belongs to another topic of that name", f.path())
+	}
+	in := v.dirs[f.dir]
+	if in.closedBefore(e.BrokerEpoch) {
+		return fmt.Errorf("%s is an old copy: it was closed in broker epoch %d, but the broker last ran in epoch %d",
+			f.dir.path, in.marker.BrokerEpoch, e.BrokerEpoch)
+	}
+	// Records that were both flushed and committed survive a power loss and a change of leader.
+	if err := checkReaches(f, min(in.recoveryPoints[f.tp], in.highWatermarks[f.tp])); err != nil || e.Sole {
+		return err
+	}
+	// Others may have more. A follower learns of a commit late, so after a clean stop every record counts.
+	o := commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition,
+		Config: commitlog.DefaultConfig(), Clean: in.marker.Found, RecoveryPoint: in.recoveryPoints[f.tp],
+		HighWatermark: in.highWatermarks[f.tp], StartOffset: in.startOffsets[f.tp], FirstDirty: in.firstDirty[f.tp]}
+	if in.firstDirty == nil {
+		o.FirstDirty = math.MaxInt64
+	}
+	return commitlog.CheckWhole(o)
+}
+
+// folderOf returns the folder that Load will serve.
+func (v *Survey) folderOf(e Expected) (found, bool) {
+	expected := func(f found) bool { return f.dir.meta.DirectoryID == e.Directory }
+	folders := v.folders[e.Partition]
+	for _, fits := range []func(found) bool{
+		func(f found) bool { return f.state == layout.Live && expected(f) },
+		func(f found) bool { return f.state == layout.Live },
+		func(f found) bool { return f.state == layout.Future && expected(f) },
+	} {
+		if i := slices.IndexFunc(folders, fits); i >= 0 {
+			return folders[i], true
+		}
+	}
+	return found{}, false
+}
+
+// checkReaches returns an error if a log ends before offset. It opens the log only if the file names leave that open.
+func checkReaches(f found, offset int64) error {
+	entries, err := f.dir.fs.ReadDir(f.path())
+	if err != nil {
+		return err
+	}
+	end := int64(-1)
+	for _, e := range entries {
+		if base, suffix, ok := layout.ParseFile(e.Name()); ok && strings.HasPrefix(suffix, ".log") {
+			end = max(end, base)
+		}
+	}
+	if end < 0 {
+		return fmt.Errorf("%s has no segment", f.path())
+	}
+	if end >= offset {
+		return nil
+	}
+	log, err := commitlog.OpenReader(commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic,
+		Partition: f.tp.Partition, Config: commitlog.DefaultConfig()})
+	if err != nil {
+		return err
+	}
+	if end = log.EndOffset(); end < offset {
+		err = fmt.Errorf("%s ends at offset %d, but had reached %d", f.path(), end, offset)
+	}
+	return errors.Join(err, log.Close())
+}
+
+// Restamp writes a new broker epoch into the clean markers. If the start fails before Load, the directories would
+// otherwise look like old copies.
+func (v *Survey) Restamp(brokerEpoch int64) {
+	v.set.eachOnline(func(d *directory) error {
+		if !v.dirs[d].marker.Found {
+			return nil
+		}
+		return checkpoint.WriteCleanShutdown(d.fs, d.path, brokerEpoch)
+	})
+}
+
+// RenewID durably gives the online directory with this id a new one, if there is such a directory. Call it before Load.
+func (s *Set) RenewID(id [16]byte) error {
+	for _, d := range s.all() {
+		if d.meta.DirectoryID != id || s.failed(d) {
+			continue
+		}
+		m := d.meta
+		m.DirectoryID = s.opts.NewID()
+		if err := checkpoint.WriteMetaProperties(d.fs, d.file(checkpoint.MetaPropertiesFile), m, s.opts.Clock()); err != nil {
+			return fmt.Errorf("give log directory %s a new id: %w", d.path, err)
+		}
+		s.mu.Lock()
+		d.meta.DirectoryID = m.DirectoryID
+		s.mu.Unlock()
+		s.opts.Logger.Warn("log directory has a new id, because logs are missing in it", "dir", d.path,
+			"old", checkpoint.FormatID(id), "new", checkpoint.FormatID(m.DirectoryID))
+	}
+	return nil
+}

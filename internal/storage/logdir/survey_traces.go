@@ -1,0 +1,74 @@
+package logdir
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+// A member names a log in a checkpoint before the log takes a record; see [Set.CreateAll]. So the checkpoints
+// distinguish a folder that was removed from one that never existed.
+
+// Covers reports whether the directory with this id is online and lists the logs that it had in a broker epoch. A wiped
+// directory and an old copy do not.
+func (v *Survey) Covers(id [16]byte, brokerEpoch int64) bool {
+	for d, in := range v.dirs {
+		if d.meta.DirectoryID == id {
+			return !v.set.failed(d) && in.listsLogs && !in.closedBefore(brokerEpoch)
+		}
+	}
+	return false
+}
+
+// Traces reports whether the directories show that a topic's partition has had a log here. A line of a checkpoint has
+// no topic id. It counts unless the last run never saw this topic and knew an earlier one of that name. lastSeen is
+// the id that the name had in the metadata of that run, or zero.
+func (v *Survey) Traces(tp checkpoint.TopicPartition, topicID, lastSeen [16]byte) bool {
+	named, hadEarlier := false, lastSeen != [16]byte{}
+	for _, in := range v.dirs {
+		named = named || in.names(tp)
+	}
+	for _, f := range v.folders[tp] {
+		id, err := checkpoint.ReadPartitionMetadata(f.dir.fs, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+		// A live folder that no checkpoint names is a creation that a crash has interrupted.
+		if f.broken != nil || err == nil && id == topicID && (named || f.state != layout.Live) {
+			return true
+		}
+		hadEarlier = hadEarlier || err == nil // the lines of a deleted log outlast it by a few seconds
+	}
+	return named && (lastSeen == topicID || !hadEarlier)
+}
+
+// Disown removes the lines that earlier topics have left under the names of partitions without [Survey.Traces]. If this
+// start fails before Load, the next one would take them for traces, because by then the metadata has the new topics.
+func (v *Survey) Disown(tps []checkpoint.TopicPartition) {
+	v.set.eachOnline(func(d *directory) error {
+		in := v.dirs[d]
+		if !slices.ContainsFunc(tps, in.names) {
+			return nil
+		}
+		for name, lines := range map[string]checkpoint.Offsets{checkpoint.RecoveryPointFile: in.recoveryPoints,
+			checkpoint.HighWatermarkFile: in.highWatermarks} {
+			if lines == nil {
+				continue // Load reports a file that cannot be read
+			}
+			lines = maps.Clone(lines)
+			for _, tp := range tps {
+				delete(lines, tp)
+			}
+			if err := checkpoint.WriteOffsets(d.fs, d.file(name), lines); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (in surveyed) names(tp checkpoint.TopicPartition) bool {
+	_, flushed := in.recoveryPoints[tp]
+	_, replicated := in.highWatermarks[tp]
+	return flushed || replicated
+}

@@ -1,0 +1,208 @@
+package logdir
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// unserved tracks the folders that the directories hold but do not serve. Set.mu guards it.
+type unserved struct {
+	// copies holds the logs of -future folders, which are on their way to another directory; see move.go.
+	copies map[checkpoint.TopicPartition]*entry
+	// spareCopies holds the -future folders that cannot be loaded, or whose partition has another copy.
+	spareCopies map[checkpoint.TopicPartition][]found
+	// links holds the partitions whose folder is a broken link.
+	links map[checkpoint.TopicPartition]*brokenLink
+	// abandoned holds the logs that Close or a failed move has dropped, for their log start offsets.
+	abandoned map[checkpoint.TopicPartition]*entry
+	// unclean maps a directory to a folder that could not be checked. Such a directory gets no clean marker, so that the
+	// next start recovers it.
+	unclean map[*directory]string
+}
+
+func newUnserved() unserved {
+	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, links: map[checkpoint.TopicPartition]*brokenLink{},
+		abandoned: map[checkpoint.TopicPartition]*entry{}, unclean: map[*directory]string{},
+		spareCopies: map[checkpoint.TopicPartition][]found{}}
+}
+
+// leaveUnclean prevents Close from writing the directory's clean marker.
+func (s *Set) leaveUnclean(d *directory, folder string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unclean[d] = folder
+}
+
+// sortFolders separates the partitions to serve from the other folders, which must still be checked before the
+// directory can count as clean. It schedules the removal of deleted folders.
+func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []found) {
+	partitions = make([]found, 0, len(folders))
+	served := make(map[checkpoint.TopicPartition]bool, len(folders))
+	for _, f := range folders {
+		if f.state == layout.Live {
+			served[f.tp] = true
+		}
+	}
+	for _, f := range folders {
+		switch {
+		case s.failed(f.dir):
+		case f.state == layout.Deleted:
+			s.keepDeleted(f.dir, f.tp, f.path())
+		case f.broken != nil:
+			s.noteBroken(f)
+		case f.state == layout.Live:
+			partitions = append(partitions, f)
+		case f.state == layout.Future && !served[f.tp] && s.promote(&f, assign):
+			served[f.tp] = true
+			partitions = append(partitions, f)
+		default:
+			others = append(others, f)
+		}
+	}
+	return partitions, others
+}
+
+// promote turns a -future copy into the partition's log if the cluster has already assigned the partition to the copy's
+// directory. It is called when no other log exists, because a move was interrupted before the copy was renamed.
+func (s *Set) promote(f *found, assign Assign) bool {
+	a, err := s.assignment(*f, assign)
+	if err != nil || !a.Assigned || a.Directory != f.dir.meta.DirectoryID || a.Directory == [16]byte{} {
+		return false
+	}
+	plain := filepath.Join(f.dir.path, f.tp.String())
+	err = s.renameFolder(f.path(), plain)
+	if err == nil {
+		err = s.opts.FS.SyncDir(f.dir.path)
+	}
+	if err != nil {
+		s.fail(f.dir, err)
+		return false
+	}
+	s.opts.Logger.Warn("partition is served from the copy of an unfinished move between log directories, "+
+		"because the original is missing", "partition", f.tp.String(), "folder", plain)
+	f.folder, f.state = f.tp.String(), layout.Live
+	return true
+}
+
+// loadOther handles a folder that is not served: it recovers the log unless the directory is clean, and keeps the log
+// open if it is a -future copy. If loading fails, the folder is left alone.
+func (s *Set) loadOther(ctx context.Context, f found, assign Assign) error {
+	s.progress.begun.Add(1)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if s.failed(f.dir) {
+		return nil
+	}
+	a, err := s.assignment(f, assign)
+	copied := err == nil && f.state == layout.Future && a.Assigned
+	if copied {
+		s.opts.Logger.Info("found an unfinished move to another log directory", "partition", f.tp.String(),
+			"folder", f.path())
+	} else {
+		s.opts.Logger.Warn("folder left alone: it holds no partition of this node", "dir", f.dir.path, "folder", f.folder)
+	}
+	if !copied && f.dir.clean.Found {
+		return nil
+	}
+	if err == nil {
+		err = s.recoverOther(f, a, copied)
+	}
+	if err != nil && f.state == layout.Future {
+		s.noteSpareCopy(f)
+	}
+	if err != nil {
+		s.leaveUnclean(f.dir, f.folder)
+		s.opts.Logger.Error("a folder that is not served cannot be loaded", "folder", f.path(), "error", err)
+	}
+	return nil
+}
+
+func (s *Set) recoverOther(f found, a Assignment, copied bool) error {
+	log, whole, err := s.openLog(f, a)
+	if err != nil {
+		return err
+	}
+	if !copied {
+		return log.Close()
+	}
+	return s.keepCopy(f, &entry{log: log, dir: f.dir, whole: whole})
+}
+
+// keepCopy adds a -future copy to the set. If the directory is clean, Kafka replaces the original with the copy without
+// checking it. A damaged copy is therefore truncated, so that Kafka copies that part again.
+func (s *Set) keepCopy(f found, e *entry) error {
+	s.mu.RLock()
+	original := s.logs[f.tp]
+	s.mu.RUnlock()
+	if bad, damaged := e.log.FirstDamage(); damaged {
+		if original == nil || !isIntact(original.log, e.log.EndOffset()) {
+			_ = e.log.Abandon()
+			return fmt.Errorf("the copy is damaged at offset %d, and the original is missing, damaged or shorter", bad)
+		}
+		if err := e.log.TruncateTo(bad); err != nil {
+			_ = e.log.Abandon()
+			return err
+		}
+		s.opts.Logger.Warn("unfinished copy was truncated at damage; the original still has the records",
+			"partition", f.tp.String(), "folder", f.path(), "offset", bad)
+	}
+	s.mu.Lock()
+	twice := s.copies[f.tp] != nil
+	if !twice {
+		s.copies[f.tp] = e
+	}
+	s.mu.Unlock()
+	if twice {
+		s.noteSpareCopy(f)
+		return e.log.Close()
+	}
+	return nil
+}
+
+// isIntact reports whether a log reaches the offset and has no known damage.
+func isIntact(log *commitlog.Log, to int64) bool {
+	_, damaged := log.FirstDamage()
+	return !damaged && log.EndOffset() >= to
+}
+
+// Copies returns the -future logs in a log directory.
+func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	out := map[checkpoint.TopicPartition]*commitlog.Log{}
+	for tp, e := range s.copies {
+		if e.dir.path == path && e.dir.failure == nil {
+			out[tp] = e.log
+		}
+	}
+	return out
+}
+
+func (s *Set) noteSpareCopy(f found) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spareCopies[f.tp] = append(s.spareCopies[f.tp], f)
+}
+
+// withdrawCopy is like withdraw for a -future copy. It returns a nil directory if there is no copy.
+func (s *Set) withdrawCopy(tp checkpoint.TopicPartition) (*directory, error) {
+	s.mu.Lock()
+	e := s.copies[tp]
+	if e != nil && e.dir.failure != nil {
+		e = nil
+	}
+	if e != nil {
+		delete(s.copies, tp)
+	}
+	s.mu.Unlock()
+	if e == nil {
+		return nil, nil
+	}
+	return e.dir, s.discard(tp, e)
+}

@@ -1,0 +1,85 @@
+package segment
+
+import (
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// Env holds the settings and services that the segments of one log share. Its exported fields must not change after
+// the first use.
+type Env struct {
+	Files   *filecache.Cache
+	Pages   *index.Cache
+	Logger  *slog.Logger
+	Clock   func() time.Time
+	Metrics *Metrics
+	// MaxDecompressedBytes limits the decompressed size of one batch; 0 means [record.DefaultMaxBytes].
+	MaxDecompressedBytes int64
+	// Memory, if not nil, limits the memory of all decompressions together.
+	Memory record.Memory
+	// TimeStepsMinBytes is the size of the smallest batch that gets time steps; 0 means 16 KiB. For a compressed
+	// batch, which costs more to read, an eighth of that size is enough.
+	TimeStepsMinBytes int32
+	// Aborted returns the aborted transactions that end in s; each iterates over the batches of s. A segment cannot
+	// work them out alone, because a transaction may begin in an earlier segment. If Aborted is nil, transaction
+	// indexes are never rebuilt.
+	Aborted func(s *Segment, each func(Each) error) ([]index.AbortedTxn, error)
+	// Seal, if not nil, returns the stored seal of a segment. The segment checks whether the seal still matches.
+	Seal func(base int64) (Seal, bool)
+
+	dir     atomic.Pointer[string]
+	lowered atomic.Int64
+	damages atomic.Int64
+}
+
+// Metrics counts events in segments. The counters may be read at any time.
+type Metrics struct {
+	IndexesRebuilt    atomic.Int64 // rebuilds of an offset and a time index
+	TxnIndexesRebuilt atomic.Int64 // rebuilds of a transaction index
+	BadBatches        atomic.Int64 // batches that a look-up by time skipped because it could not decode them
+	Damages           atomic.Int64 // damaged ranges found
+	DamagedBytes      atomic.Int64
+	SealsVoid         atomic.Int64 // seals that no longer matched their segments
+	Marked            atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
+}
+
+// Damages returns a counter that rises whenever a segment finds damage.
+func (e *Env) Damages() int64 { return e.damages.Load() }
+
+// Lowered returns a counter that rises whenever the largest timestamp of a segment falls, because of damage or a
+// truncation. Callers that cache the result of [Segment.Largest] watch it.
+func (e *Env) Lowered() int64 { return e.lowered.Load() }
+
+// Dir returns the partition's folder.
+func (e *Env) Dir() string { return *e.dir.Load() }
+
+// SetDir sets the partition's folder. Call it before the first use, and again after the folder was renamed.
+func (e *Env) SetDir(dir string) {
+	if dir != "" {
+		dir = filepath.Clean(dir)
+	}
+	e.dir.Store(&dir)
+}
+
+// join returns the path of a file in the folder. It is cheaper than filepath.Join, because SetDir has cleaned the path.
+func (e *Env) join(name string) string {
+	switch dir := e.Dir(); dir {
+	case "", ".":
+		return name
+	case string(filepath.Separator):
+		return dir + name
+	default:
+		return dir + string(filepath.Separator) + name
+	}
+}
+
+// decodeOptions decodes only the offsets and timestamps of records.
+func (e *Env) decodeOptions() record.IterOptions {
+	return record.IterOptions{SkipKV: true, MaxBytes: e.MaxDecompressedBytes, Memory: e.Memory}
+}

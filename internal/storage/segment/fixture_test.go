@@ -1,0 +1,214 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// testConfig gives every third batch of 200 bytes an index entry.
+var testConfig = Config{IndexIntervalBytes: 500, MaxIndexBytes: 1 << 17}
+
+// nth returns batch i of the standard segment: 200 bytes, the offsets 100+2i and 101+2i, and the timestamp 1000+i.
+func nth(t testing.TB, i int64) record.Batch { return sized(t, 100+2*i, 200, 1000+i, 1000+i) }
+
+// written returns an active standard segment of n batches.
+func written(t testing.TB, n int64) *Segment {
+	t.Helper()
+	s, err := Create(testEnv(t), 100, testConfig)
+	must(t, err)
+	for i := range n {
+		add(t, s, nth(t, i))
+	}
+	return s
+}
+
+// unsealed returns an inactive standard segment of n batches, as after a restart.
+func unsealed(t testing.TB, n int64) *Segment { return restart(t, written(t, n)) }
+
+// restart opens the segment again as after a clean stop.
+func restart(t testing.TB, s *Segment) *Segment {
+	t.Helper()
+	must(t, s.Finish())
+	return reopen(s)
+}
+
+// reopen opens the files as they are, as after a crash of the process.
+func reopen(s *Segment) *Segment {
+	s.Release()
+	var present Present
+	for i, p := range []Present{HasIndex, HasTime, HasTxn} {
+		if _, err := s.env.Files.FS().Stat(s.path(fileKinds[i+1])); err == nil {
+			present |= p
+		}
+	}
+	return Open(s.env, s.base, s.cfg, present)
+}
+
+// sealed scrubs the segment, stores its seal, and opens it again.
+func sealed(t testing.TB, s *Segment) *Segment {
+	t.Helper()
+	must(t, s.Finish())
+	for done := false; !done; {
+		var err error
+		_, done, err = s.Scrub(1000)
+		must(t, err)
+	}
+	seal, ok, err := s.Seal()
+	if !ok || err != nil {
+		t.Fatalf("no seal after a scrub: %v", err)
+	}
+	s.env.Seal = func(int64) (Seal, bool) { return seal, true }
+	return reopen(s)
+}
+
+func sizeOf(t testing.TB, s *Segment) int64 {
+	t.Helper()
+	size, err := s.Size()
+	must(t, err)
+	return size
+}
+
+func content(t testing.TB, s *Segment, kind string) []byte {
+	t.Helper()
+	data, err := vfs.ReadFile(s.env.Files.FS(), s.path(kind))
+	must(t, err)
+	return data
+}
+
+// A fault changes the bytes of a file. If it returns nil, the file is removed.
+type fault func([]byte) []byte
+
+func flip(pos int) fault    { return func(b []byte) []byte { b[pos] ^= 4; return b } }
+func shorten(n int) fault   { return func(b []byte) []byte { return b[:len(b)-n] } }
+func addZeros(n int) fault  { return func(b []byte) []byte { return append(b, make([]byte, n)...) } }
+func emptied([]byte) []byte { return []byte{} }
+func removed([]byte) []byte { return nil }
+
+// spoil changes a file without the segment's knowledge.
+func spoil(t testing.TB, s *Segment, kind string, change fault) {
+	t.Helper()
+	fsys, data := s.env.Files.FS(), change(content(t, s, kind))
+	if data == nil {
+		must(t, fsys.Remove(s.path(kind)))
+		return
+	}
+	must(t, writeSynced(fsys, s.path(kind), func(f vfs.File) error { _, err := f.WriteAt(data, 0); return err }))
+}
+
+// wantSameFiles finishes both segments and compares their files.
+func wantSameFiles(t testing.TB, got, want *Segment) {
+	t.Helper()
+	must(t, errors.Join(got.Finish(), want.Finish()))
+	for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
+		if a, b := content(t, got, kind), content(t, want, kind); !bytes.Equal(a, b) {
+			t.Errorf("%s differs: %d bytes, want %d", kind, len(a), len(b))
+		}
+	}
+}
+
+func wantLargest(t testing.TB, s *Segment, want int64) {
+	t.Helper()
+	if got, err := s.Largest(); got != want || err != nil {
+		t.Errorf("largest timestamp %d, %v, want %d", got, err, want)
+	}
+}
+
+// wantTrust checks the level, and the number of rebuilds since the Env was made.
+func wantTrust(t testing.TB, s *Segment, want trust, rebuilds int64) {
+	t.Helper()
+	if got, n := trust(s.check.level.Load()), s.env.Metrics.IndexesRebuilt.Load(); got != want || n != rebuilds {
+		t.Errorf("level %d after %d rebuilds, want %d after %d", got, n, want, rebuilds)
+	}
+}
+
+func noAction(record.Header, func() ([]byte, error)) error { return nil }
+
+func recheck(s *Segment) error {
+	for r := s.Recheck(); ; {
+		if _, done, err := r.Step(1000); done || err != nil {
+			return err
+		}
+	}
+}
+
+func testEnv(t testing.TB) *Env {
+	t.Helper()
+	mem := vfs.NewMem()
+	if err := mem.MkdirAll("/d", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	e := &Env{
+		Files: filecache.New(mem, 8), Pages: index.NewCache(1 << 20), Logger: slog.New(slog.DiscardHandler),
+		Clock: func() time.Time { return time.UnixMilli(1_700_000_000_000) }, Metrics: new(Metrics),
+	}
+	e.SetDir("/d")
+	return e
+}
+
+// sized returns a batch of exactly size bytes, with one record for each timestamp.
+func sized(t testing.TB, base int64, size int, timestamps ...int64) record.Batch {
+	t.Helper()
+	o := record.DefaultBuilderOptions()
+	o.BaseOffset, o.LeaderEpoch = base, 0
+	for pad := 0; ; pad++ {
+		b := record.NewBuilder(o)
+		for i, ts := range timestamps {
+			value := ""
+			if i == 0 {
+				value = strings.Repeat("v", pad+max(size-len(timestamps)*20-record.HeaderSize, 0))
+			}
+			if err := b.Append(ts, nil, []byte(value), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		batch := b.Bytes()
+		if len(batch) == size {
+			return bytes.Clone(batch)
+		}
+		if len(batch) > size {
+			t.Fatalf("no batch of %d bytes", size)
+		}
+	}
+}
+
+// add appends a batch as the log does.
+func add(t testing.TB, s *Segment, b record.Batch) {
+	t.Helper()
+	pos, err := s.Write(b, b.MaxTimestamp())
+	if err == nil {
+		err = s.Index(BatchOf(b.Header(), pos))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantFound looks up a time and expects the offset want, or no record if want is negative.
+func wantFound(t testing.TB, s *Segment, ts, want int64) {
+	t.Helper()
+	size, err := s.Size()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, ok, err := s.OffsetForTime(ts, 0, size, nil)
+	if err != nil || ok != (want >= 0) || ok && f.Offset != want {
+		t.Errorf("time %d: %+v %v %v, want offset %d", ts, f, ok, err, want)
+	}
+}

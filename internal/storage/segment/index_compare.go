@@ -1,0 +1,148 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// compare reads all headers in the first size bytes of the log and compares every index entry with them. It returns the
+// first problem of the offset or time index and the first problem of the transaction index; "" means none. The caller
+// holds check.mu.
+func (s *Segment) compare(size int64) (problem, txnProblem string, err error) {
+	f := s.files()
+	c := comparison{s: s, largest: s.noLargest()}
+	if err := c.attach(f.offsets, f.times); err != nil {
+		return "", "", err
+	}
+	txns, err := s.startTxnCheck()
+	if err != nil {
+		return "", "", err
+	}
+	sc := s.scan(0, size, scanOptions{gaps: true})
+	defer sc.close()
+	for sc.next() {
+		if problem, err = c.batch(sc.Header(), sc.Pos()); problem != "" || err != nil {
+			return problem, "", err
+		}
+		if err := txns.batch(&sc); err != nil {
+			return "", "", err
+		}
+	}
+	if err := sc.ioErr(); err != nil {
+		return "", "", err
+	}
+	if s.active.Load() {
+		return c.endOfActive(sc.offsetAfterLast(), size), txns.problem, nil
+	}
+	return c.endOfInactive(), txns.problem, nil
+}
+
+// comparison walks the offset and time index alongside the batches of the log. Its checks return a problem, or "".
+type comparison struct {
+	s          *Segment
+	offsets    cursor[index.OffsetEntry]
+	times      cursor[index.TimeEntry]
+	largest    index.TimeEntry // of the batches so far
+	needsEntry bool            // a batch began after the first index interval
+	overflow   bool            // a batch had an offset that no entry can store, so entries may be missing
+}
+
+// attach starts or continues the comparison with these indexes.
+func (c *comparison) attach(offsets *index.OffsetIndex, times *index.TimeIndex) error {
+	if err := c.offsets.attach(offsets.Len, offsets.Entry); err != nil {
+		return err
+	}
+	return c.times.attach(times.Len, times.Entry)
+}
+
+// batch checks the entries up to the next batch of the log.
+func (c *comparison) batch(h record.Header, pos int64) (string, error) {
+	c.needsEntry = c.needsEntry || pos > c.s.cfg.IndexIntervalBytes
+	c.overflow = c.overflow || !c.s.CanHold(h.LastOffset)
+	c.largest = larger(c.largest, h.MaxTimestamp, h.LastOffset)
+	for c.offsets.i < c.offsets.n && c.offsets.e.Pos <= pos {
+		// A larger offset is legal; see confirmOffsetEntry.
+		if e := c.offsets.e; e.Pos < pos || e.Offset < h.LastOffset {
+			return wrongOffsetEntry(e), nil
+		}
+		if err := c.offsets.advance(); err != nil {
+			return "", err
+		}
+	}
+	for c.times.i < c.times.n && c.times.e.Offset <= h.LastOffset {
+		e := c.times.e
+		if e.Timestamp != c.largest.Timestamp || h.LastOffset != c.largest.Offset || h.Magic >= 2 && e.Offset < h.BaseOffset {
+			return fmt.Sprintf("time index entry (%d, %d) does not name the first batch with the running maximum %d",
+				e.Timestamp, e.Offset, c.largest.Timestamp), nil
+		}
+		if err := c.times.advance(); err != nil {
+			return "", err
+		}
+	}
+	return "", nil
+}
+
+// endOfInactive checks that no entry is left over or missing after the last batch.
+func (c *comparison) endOfInactive() string {
+	switch {
+	case c.offsets.i < c.offsets.n:
+		return fmt.Sprintf("offset index entry (%d, %d) lies past the end of the log", c.offsets.e.Offset, c.offsets.e.Pos)
+	case c.times.i < c.times.n:
+		return fmt.Sprintf("time index entry (%d, %d) lies past the end of the log", c.times.e.Timestamp, c.times.e.Offset)
+	case c.offsets.n == 0 && c.needsEntry && !c.overflow:
+		return reasonEmpty
+	case c.times.n == 0 && c.largest.Timestamp >= 0 && !c.overflow,
+		c.times.n > 0 && c.times.e.Timestamp != c.largest.Timestamp && !c.overflow:
+		return fmt.Sprintf("the largest timestamp %d is missing in the time index", c.largest.Timestamp)
+	}
+	return ""
+}
+
+// endOfActive checks that the remaining entries belong to batches that this process appended, from the offset next and
+// the position size on.
+func (c *comparison) endOfActive(next, size int64) string {
+	switch {
+	case c.offsets.i < c.offsets.n && c.offsets.e.Pos < size:
+		return wrongOffsetEntry(c.offsets.e)
+	case c.times.i < c.times.n && c.times.e.Offset < next:
+		return wrongTimeEntry(c.times.e)
+	}
+	return ""
+}
+
+func wrongOffsetEntry(e index.OffsetEntry) string {
+	return fmt.Sprintf("offset index entry (%d, %d) does not point at a batch with that offset", e.Offset, e.Pos)
+}
+
+func wrongTimeEntry(e index.TimeEntry) string {
+	return fmt.Sprintf("time index entry (%d, %d) does not match any batch", e.Timestamp, e.Offset)
+}
+
+// cursor iterates over the entries of an index.
+type cursor[E any] struct {
+	entry func(int) (E, error)
+	i, n  int
+	e     E // entry i or, once i has reached n, the last entry
+}
+
+// attach keeps the cursor's place, so that an index can be closed and opened again in between.
+func (c *cursor[E]) attach(length func() (int, error), entry func(int) (E, error)) error {
+	n, err := length()
+	if err != nil {
+		return err
+	}
+	c.n, c.entry = n, entry
+	if c.i < n {
+		c.e, err = entry(c.i)
+	}
+	return err
+}
+
+func (c *cursor[E]) advance() (err error) {
+	if c.i++; c.i < c.n {
+		c.e, err = c.entry(c.i)
+	}
+	return err
+}

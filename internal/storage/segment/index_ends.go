@@ -1,0 +1,173 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+
+	"tidemark/internal/storage/index"
+)
+
+const (
+	// wholeIndexBytes is the size of the largest index file that checkEnds reads completely.
+	wholeIndexBytes = 64 << 10
+	// Of a larger file, checkEnds reads the first entry and tailEntries at the end.
+	tailEntries = 16
+)
+
+// checkEnds is the quick check for the trust level endsChecked. It looks for the usual results of a crash: an index
+// that is missing, ends in zeros, or ends elsewhere than the log. It returns the problem, or "" if there is none.
+func (s *Segment) checkEnds() (string, error) {
+	if s.check.mustRebuild.Load() {
+		return reasonRolled, nil
+	}
+	if !s.has(HasIndex) {
+		return "the offset index is missing", nil
+	}
+	if !s.has(HasTime) {
+		return "the time index is missing", nil
+	}
+	if err := errors.Join(s.checkOffsetOrder(), s.checkTimeOrder()); err != nil {
+		if isBadIndex(err) {
+			return err.Error(), nil
+		}
+		return "", err
+	}
+	size, err := s.Size()
+	if err != nil {
+		return "", err
+	}
+	e, ok, err := s.files().offsets.Last()
+	if err != nil {
+		return "", err
+	}
+	if !ok && size > fullCheckBytes {
+		return reasonEmpty, nil
+	}
+	if ok {
+		fits, err := s.confirmOffsetEntry(e, size)
+		if err != nil {
+			return "", err
+		}
+		if !fits || e.Pos >= size {
+			return wrongOffsetEntry(e), nil
+		}
+	}
+	return s.checkLastBatches(e, size)
+}
+
+// checkLastBatches reads the headers from the last time index entry to the end of the log. That entry must match its
+// batch, no later batch may be newer unless its offset is too large for an entry, and neither index may name an offset
+// past the log. If all is well, it caches the largest timestamp.
+func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64) (string, error) {
+	f := s.files()
+	last, ok, err := f.times.Last()
+	if err != nil {
+		return "", err
+	}
+	at, found, err := f.offsets.Lookup(last.Offset)
+	if err != nil {
+		return "", err
+	}
+	if !ok {
+		at.Pos = 0
+	} else if found {
+		if fits, err := s.confirmOffsetEntry(at, size); err != nil || !fits {
+			return wrongOffsetEntry(at), err
+		}
+	}
+	sc := s.scan(at.Pos, size, scanOptions{mayBeTorn: true})
+	defer sc.close()
+	largest := last
+	for met := !ok; sc.next(); {
+		h := sc.Header()
+		largest = larger(largest, h.MaxTimestamp, h.LastOffset)
+		switch {
+		case !met && h.LastOffset < last.Offset:
+			continue
+		case !met:
+			met = true
+			if h.MaxTimestamp != last.Timestamp {
+				return wrongTimeEntry(last), nil
+			}
+		case h.MaxTimestamp > last.Timestamp && s.CanHold(h.LastOffset):
+			return fmt.Sprintf("timestamp %d is newer than the last time index entry (%d, %d)",
+				h.MaxTimestamp, last.Timestamp, last.Offset), nil
+		}
+	}
+	if ok && sc.Batches() == 0 {
+		return "the last time index entry lies past the end of the log", nil
+	}
+	if err := sc.ioErr(); err != nil {
+		return "", err
+	}
+	// An entry past the log would put the next append out of order. If the log ends in damage, the entry may be right.
+	highest := max(last.Offset, lastOffsetEntry.Offset)
+	if sc.Err() == nil && sc.Batches() > 0 && highest > sc.Header().LastOffset {
+		return fmt.Sprintf("an index entry for offset %d lies past the end of the log", highest), nil
+	}
+	s.setLargest(largest)
+	return "", nil
+}
+
+func (s *Segment) checkOffsetOrder() error {
+	f := s.files()
+	size, err := s.Size()
+	if err != nil {
+		return err
+	}
+	n, err := f.offsets.Len()
+	if err != nil {
+		return err
+	}
+	if n*index.OffsetEntrySize <= wholeIndexBytes {
+		return ignoreOversized(f.offsets.Check(index.CheckOptions{LogSizeBytes: size}))
+	}
+	return checkTailOrder(n, f.offsets.Name(), f.offsets.Entry, func(a, b index.OffsetEntry) bool {
+		return b.Offset > a.Offset && b.Pos > a.Pos && b.Pos < size
+	})
+}
+
+func (s *Segment) checkTimeOrder() error {
+	f := s.files()
+	n, err := f.times.Len()
+	if err != nil {
+		return err
+	}
+	if n*index.TimeEntrySize <= wholeIndexBytes {
+		return ignoreOversized(f.times.Check(index.CheckOptions{}))
+	}
+	return checkTailOrder(n, f.times.Name(), f.times.Entry, func(a, b index.TimeEntry) bool {
+		return b.Timestamp > a.Timestamp && b.Offset >= a.Offset
+	})
+}
+
+// checkTailOrder checks that the last entries of a large index rise and lie above the first entry.
+func checkTailOrder[E any](n int, name string, entry func(int) (E, error), rises func(a, b E) bool) error {
+	prev, err := entry(0)
+	if err != nil {
+		return err
+	}
+	for i := n - tailEntries; i < n; i++ {
+		e, err := entry(i)
+		if err != nil {
+			return err
+		}
+		if !rises(prev, e) {
+			return &index.CorruptError{
+				Name: name, Entry: int64(i), Kind: index.NotIncreasing, Reason: fmt.Sprintf("%v after %v", e, prev),
+			}
+		}
+		prev = e
+	}
+	return nil
+}
+
+// ignoreOversized accepts an index that is larger than segment.index.bytes, because that config may have been larger
+// when the index was written.
+func ignoreOversized(err error) error {
+	var damaged *index.CorruptError
+	if errors.As(err, &damaged) && damaged.Kind == index.Oversized {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+package segment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+
+	"tidemark/internal/storage/index"
+)
+
+// These reasons for a rebuild do not indicate a fault, so they are not logged as warnings.
+const (
+	reasonRolled = "the segment rolled just before an unclean stop"
+	// An empty offset index is legal if few batches arrived between restarts, because each start resets the count of
+	// bytes since the last entry.
+	reasonEmpty = "the offset index is empty"
+)
+
+// isBadIndex reports whether err means that an index is corrupt or missing, which a rebuild cures.
+func isBadIndex(err error) bool {
+	return errors.As(err, new(*index.CorruptError)) || errors.Is(err, fs.ErrNotExist)
+}
+
+// rebuild writes the offset and time index from scratch, and raises the trust level to compared. It verifies every
+// batch and never changes the log. Appends wait meanwhile.
+func (s *Segment) rebuild(reason string) error {
+	known := s.damage.count.Load()
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	if s.trusts(compared) && s.check.damageAtBuild >= known { // another goroutine rebuilt them while this one waited
+		return nil
+	}
+	return s.rebuildLocked(reason)
+}
+
+// rebuildLocked rebuilds regardless of the trust level. The caller holds check.mu.
+func (s *Segment) rebuildLocked(reason string) error {
+	if s.disk.replaced.Load() {
+		return errReplaced
+	}
+	s.env.Metrics.IndexesRebuilt.Add(1)
+	level := slog.LevelWarn
+	if reason == reasonRolled || reason == reasonEmpty {
+		level = slog.LevelInfo
+	}
+	s.env.Logger.Log(context.Background(), level, "rebuild indexes of a segment",
+		"segment", s.LogName(), "reason", reason)
+	txnProblem, err := s.rebuildIndexes()
+	if err != nil {
+		return fmt.Errorf("rebuild indexes of segment %020d: %w", s.base, err)
+	}
+	return s.finishComparison(txnProblem)
+}
+
+// rebuildIndexes also checks the transaction index in the same pass, and returns its problem or "".
+func (s *Segment) rebuildIndexes() (txnProblem string, err error) {
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	size, err := s.indexedSizeLocked()
+	if err != nil {
+		return "", err
+	}
+	txns, err := s.startTxnCheck()
+	if err != nil {
+		return "", err
+	}
+	b, err := s.startBuild()
+	if err != nil {
+		return "", err
+	}
+	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
+	defer sc.close()
+	for sc.next() {
+		if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {
+			return "", err
+		}
+		if err := txns.batch(&sc); err != nil {
+			return "", err
+		}
+	}
+	if err := sc.ioErr(); err != nil {
+		return "", err
+	}
+	s.check.damageAtBuild = s.damage.count.Load()
+	s.setProven(0, sc.End())
+	if s.active.Load() {
+		s.writer.sinceEntry = size - b.lastPos
+		s.setLargest(b.largest)
+		return txns.problem, nil
+	}
+	return txns.problem, b.finish()
+}
+
+// damagedSinceBuild reports whether the indexes may still describe batches that have turned out to be damaged.
+func (s *Segment) damagedSinceBuild() bool {
+	known := s.damage.count.Load()
+	if known == 0 {
+		return false
+	}
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	return s.check.damageAtBuild < known
+}
+
+// indexBuilder writes the offset and time index from the batches of the log.
+type indexBuilder struct {
+	s       *Segment
+	f       *files
+	largest index.TimeEntry
+	lastPos int64 // of the last batch that got an entry
+	full    bool  // an index has no room for more entries
+}
+
+// startBuild empties both indexes. The caller holds check.mu and writer.mu.
+func (s *Segment) startBuild() (*indexBuilder, error) {
+	f := s.files()
+	s.flush.dirty.Store(true)
+	s.setPresent(HasIndex | HasTime)
+	if err := f.offsets.Reset(); err != nil {
+		return nil, err
+	}
+	if err := f.times.Reset(); err != nil {
+		return nil, err
+	}
+	return &indexBuilder{s: s, f: f, largest: s.noLargest()}, nil
+}
+
+// add indexes the next batch. If its offset is too far from the base offset, it gets no entry and look-ups scan for it.
+func (b *indexBuilder) add(batch Batch) error {
+	b.largest = larger(b.largest, batch.MaxTimestamp, batch.LastOffset)
+	if batch.Pos-b.lastPos <= b.s.cfg.IndexIntervalBytes || b.full || !b.s.CanHold(batch.LastOffset) {
+		return nil
+	}
+	err := b.f.offsets.Append(batch.LastOffset, batch.Pos)
+	if err == nil {
+		_, err = b.f.times.Append(b.largest.Timestamp, b.largest.Offset, false)
+		b.lastPos = batch.Pos
+	}
+	if errors.Is(err, index.ErrFull) { // segment.index.bytes was lowered since; look-ups scan the rest
+		b.full, err = true, nil
+	}
+	return err
+}
+
+// finish leaves the indexes as [Segment.Finish] does.
+func (b *indexBuilder) finish() error {
+	if b.s.CanHold(b.largest.Offset) {
+		_, err := b.f.times.Append(b.largest.Timestamp, b.largest.Offset, true)
+		if err != nil && !errors.Is(err, index.ErrFull) {
+			return err
+		}
+	}
+	if err := b.f.offsets.Trim(); err != nil {
+		return err
+	}
+	if err := b.f.times.Trim(); err != nil {
+		return err
+	}
+	b.s.setLargest(b.largest)
+	return nil
+}

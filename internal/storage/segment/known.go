@@ -1,0 +1,19 @@
+package segment
+
+import "tidemark/internal/storage/index"
+
+// Known holds what a segment knows about itself without any I/O.
+type Known struct {
+	Largest  int64 // the largest timestamp in ms; -1 if there is none or it was not needed yet
+	Verified bool  // the indexes were compared with the log, or this process wrote them
+	Damaged  bool
+}
+
+// Known returns the results of the checks so far. It starts none.
+func (s *Segment) Known() Known {
+	k := Known{Largest: index.NoTimestamp, Verified: s.trusts(txnsChecked), Damaged: s.Damaged()}
+	if e, known := s.cachedLargest(); known {
+		k.Largest = e.Timestamp
+	}
+	return k
+}

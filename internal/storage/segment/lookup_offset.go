@@ -1,0 +1,164 @@
+package segment
+
+import (
+	"cmp"
+	"errors"
+	"os"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// Location describes where a batch lies in a segment.
+type Location struct {
+	Pos        int64
+	SizeBytes  int64
+	BaseOffset int64 // from the header; for a compressed batch of magic 0 or 1, that is its last offset
+	LastOffset int64
+}
+
+// Find returns the first batch before the position end whose last offset is at least offset, or false if there is
+// none. It reads about one index interval of the log. If the offset was lost to damage, the error is a
+// *record.CorruptError.
+func (s *Segment) Find(offset, end int64) (Location, bool, error) {
+	if err := s.lostError(offset); err != nil {
+		return Location{}, false, err
+	}
+	start, err := s.offsetFloor(offset, end)
+	if err != nil {
+		return Location{}, false, err
+	}
+	sc := s.scan(start.Pos, end, scanOptions{})
+	defer sc.close()
+	found := sc.seek(offset)
+	lost := s.lostError(offset) // the scan may have found new damage
+	if !found {
+		return Location{}, false, cmp.Or(lost, sc.Err())
+	}
+	h := sc.Header()
+	return Location{
+		Pos: sc.Pos(), SizeBytes: int64(h.SizeBytes), BaseOffset: h.BaseOffset, LastOffset: h.LastOffset,
+	}, true, lost
+}
+
+// offsetFloor returns the last offset index entry at or below offset, or the start of the segment. Below the trust
+// level compared, it confirms the entry with the log, and rebuilds the indexes if the entry is wrong.
+func (s *Segment) offsetFloor(offset, end int64) (index.OffsetEntry, error) {
+	if err := s.ensure(usable); err != nil {
+		return index.OffsetEntry{}, err
+	}
+	trusted := s.trusts(compared) // before the look-up: a rebuild in between would not make an old entry right
+	e, ok, err := s.files().offsets.Lookup(offset)
+	if err != nil || !ok || trusted {
+		return e, err
+	}
+	if right, err := s.confirmOffsetEntry(e, end); err != nil || right {
+		return e, err
+	}
+	if err := s.rebuild(wrongOffsetEntry(e)); err != nil {
+		return e, err
+	}
+	e, _, err = s.files().offsets.Lookup(offset)
+	return e, err
+}
+
+// confirmOffsetEntry reports whether an entry points at a batch that fits it. A scan that began at a wrong position
+// would mistake the bytes there for damage.
+//
+// Older versions of Kafka wrote one entry for several batches that were appended together, with the position of the
+// first and the last offset of the last. The batch may therefore end before the entry's offset, but never after it.
+func (s *Segment) confirmOffsetEntry(e index.OffsetEntry, end int64) (bool, error) {
+	if e.Pos >= end {
+		return true, nil // the caller reads nothing there
+	}
+	h, ok, err := s.headerAt(e.Pos, end)
+	return ok && h.LastOffset <= e.Offset && h.LastOffset >= s.base, err
+}
+
+// UpperBound returns the offset of the first offset index entry at or after a position, or false if there is none.
+//
+// If pos is exactly the position of the first entry, the result is the second entry, as in Kafka
+// (AbstractIndex.binarySearch).
+func (s *Segment) UpperBound(pos int64) (int64, bool, error) {
+	if err := s.ensure(usable); err != nil {
+		return 0, false, err
+	}
+	offsets := s.files().offsets
+	e, ok, err := offsets.LookupEnd(pos)
+	if err != nil || !ok || e.Pos != pos {
+		return e.Offset, ok, err
+	}
+	first, err := offsets.Entry(0)
+	if err != nil || first != e {
+		return e.Offset, true, err
+	}
+	if n, err := offsets.Len(); err != nil || n == 1 {
+		return 0, false, err
+	}
+	e, err = offsets.Entry(1)
+	return e.Offset, true, err
+}
+
+// End finds the end of the log before the position end, by a scan from the last index entry. It returns the offset and
+// the position after the last good batch, or after known damage that follows that batch. If the remaining bytes are not
+// a good batch, damage is the *record.CorruptError that says why.
+//
+// End verifies the checksum of the last batch, because the log end offset comes from its header.
+func (s *Segment) End(end int64) (next, pos int64, damage, err error) {
+	if err := s.ensure(endsChecked); err != nil {
+		return 0, 0, nil, err
+	}
+	last, _, err := s.files().offsets.Last()
+	if err != nil {
+		return 0, 0, nil, err
+	}
+	sc := s.scan(last.Pos, end, scanOptions{mayBeTorn: true})
+	defer sc.close()
+	sc.readTo(end)
+	if err := sc.ioErr(); err != nil {
+		return 0, 0, nil, err
+	}
+	next, _ = sc.NextOffset()
+	rejected, err := sc.VerifyLast()
+	if rejected {
+		next, err = s.nextOffsetAt(sc.End())
+	}
+	return next, sc.End(), sc.Err(), err
+}
+
+// Batches calls each for every batch before the position end whose last offset is at least from. It skips damage, and
+// stops at the first error of each.
+func (s *Segment) Batches(from, end int64, each Each) error {
+	start, err := s.offsetFloor(from, end)
+	if err != nil {
+		return err
+	}
+	sc := s.scan(start.Pos, end, scanOptions{})
+	defer sc.close()
+	load := sc.Batch
+	for sc.seek(from) {
+		if err := each(sc.Header(), load); err != nil {
+			return err
+		}
+	}
+	return sc.ioErr()
+}
+
+// ScanNextOffset returns the offset after the last batch of a .log file that is not open as a segment, or base if the
+// file has no batch.
+func ScanNextOffset(files *filecache.Cache, name string, base int64) (int64, error) {
+	f := files.File(name, os.O_RDONLY)
+	size, err := f.Size()
+	if err != nil {
+		return 0, err
+	}
+	sc := record.NewScanner(f, 0, size)
+	sc.File = name
+	next := base
+	for sc.Next() {
+		next = sc.Header().NextOffset()
+	}
+	return next, errors.Join(batchlog.IgnoreDamage(sc.Err()), f.Close())
+}

@@ -1,0 +1,121 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/record"
+)
+
+// Recovered is the result of [Segment.Recover].
+type Recovered struct {
+	NextOffset int64 // after the last good batch, or the base offset if there is none
+	SizeBytes  int64 // position after the last good batch
+	CutBytes   int64 // length of the rest of the file
+	Damage     error // the *record.CorruptError that stopped the scan before the end of the file, or nil
+}
+
+// Each receives the batches of a segment in order. load returns the bytes of the batch, which are valid during the
+// call.
+type Each func(h record.Header, load func() ([]byte, error)) error
+
+// Recover reads every batch after an unclean stop, and rebuilds the offset and time index. It empties the transaction
+// index, which each must fill again. limit is the base offset of the next segment, or 0 if there is none.
+//
+// If strict is true, Recover verifies checksums and gaps, and skips damage that good batches follow. Otherwise it stops
+// at the first bad header. If each returns a *record.CorruptError, the batch counts as damage. Any other error ends the
+// recovery.
+//
+// Recover does not change the log, because the fate of a bad tail depends on the later segments. The caller chooses
+// between [Segment.Cut] and [Segment.KeepTail].
+func (s *Segment) Recover(strict bool, limit int64, each Each) (Recovered, error) {
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	s.writer.mu.Lock()
+	defer s.writer.mu.Unlock()
+	r, err := s.recoverLocked(strict, limit, each)
+	if err != nil {
+		return r, fmt.Errorf("recover segment %020d: %w", s.base, err)
+	}
+	return r, nil
+}
+
+func (s *Segment) recoverLocked(strict bool, limit int64, each Each) (Recovered, error) {
+	r := Recovered{NextOffset: s.base}
+	f := s.files()
+	size, err := f.log.Size()
+	if err != nil {
+		return r, err
+	}
+	s.size.Store(size)
+	b, err := s.startBuild()
+	if err != nil {
+		return r, err
+	}
+	if s.has(HasTxn) {
+		if err := f.txns.Reset(); err != nil {
+			return r, err
+		}
+	}
+	o := scanOptions{checksums: strict, gaps: strict, stopAtDamage: !strict, noIndex: true, mayBeTorn: true}
+	s.limit.Store(limit)
+	sc := s.scan(0, size, o)
+	defer sc.close()
+	for sc.next() {
+		if err := s.recoverBatch(&sc, &r, b, each); err != nil {
+			return r, err
+		}
+	}
+	if err := sc.ioErr(); err != nil {
+		return r, err
+	}
+	r.Damage, r.CutBytes = sc.Err(), size-r.SizeBytes
+	if err := b.finish(); err != nil {
+		return r, err
+	}
+	s.trustOwnIndexes()
+	if strict {
+		s.setProven(0, r.SizeBytes)
+	}
+	return r, nil
+}
+
+func (s *Segment) recoverBatch(sc *scanner, r *Recovered, b *indexBuilder, each Each) error {
+	err := each(sc.Header(), sc.Batch)
+	if damaged := batchlog.AsDamage(err); damaged != nil {
+		sc.Reject(damaged.Reason)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {
+		return err
+	}
+	r.NextOffset, r.SizeBytes = sc.Header().NextOffset(), sc.Pos()+int64(sc.Header().SizeBytes)
+	return nil
+}
+
+// KeepTail records the bytes after the last good batch as damage instead of cutting them. next is the base offset of
+// the next segment.
+func (s *Segment) KeepTail(r Recovered, next int64) {
+	cause := batchlog.AsDamage(r.Damage)
+	if r.CutBytes == 0 || cause == nil {
+		return
+	}
+	s.recordDamage(Damage{Pos: r.SizeBytes, End: r.SizeBytes + r.CutBytes, From: r.NextOffset, To: next, Err: cause})
+	s.setProven(r.SizeBytes, r.SizeBytes+r.CutBytes)
+}
+
+// Cut shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past that
+// point.
+func (s *Segment) Cut(size int64) error {
+	defer s.dropTimeSteps()
+	s.flush.dirty.Store(true)
+	if err := s.files().log.Truncate(size); err != nil {
+		return fmt.Errorf("cut segment %020d: %w", s.base, err)
+	}
+	s.size.Store(size)
+	s.dropDamage(size)
+	return nil
+}

@@ -1,0 +1,223 @@
+package segment
+
+import (
+	"errors"
+	"sync"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/record"
+)
+
+var readers = sync.Pool{New: func() any { return new(batchlog.Reader) }}
+
+// scanOptions configures a scanner. The zero value reads only headers and skips damage.
+type scanOptions struct {
+	checksums, gaps bool // see batchlog.Options
+	noIndex         bool // the search after damage must not use the offset index, which may be under construction
+	stopAtDamage    bool
+	// mayBeTorn does not record damage that no good batch follows. A crash leaves such a tail, and the caller decides
+	// what becomes of it. A caller that holds writer.mu must set it, because recording the tail takes that lock.
+	mayBeTorn bool
+}
+
+// scanner reads the good batches of a part of the log. It adds the segment's memory to a batchlog.Reader: it jumps
+// over known damage, and records new damage. Move it with next, not with the reader's Next.
+type scanner struct {
+	*batchlog.Reader
+	s       *Segment
+	opts    scanOptions
+	end     int64
+	decoded int // batches whose records a look-up by time has read
+	done    bool
+	failure error // an I/O error while skipping damage
+}
+
+// scan returns a scanner over the bytes [pos, end). A batch must begin at pos. The caller closes the scanner.
+func (s *Segment) scan(pos, end int64, o scanOptions) scanner {
+	log, limit := s.files().log, s.limit.Load()
+	if limit == 0 {
+		limit = batchlog.NoLimit
+	}
+	r := readers.Get().(*batchlog.Reader)
+	r.Reset(log, pos, end, batchlog.Options{
+		Name: log.Name(), Base: s.base, Limit: limit, Checksums: o.checksums, Gaps: o.gaps,
+	})
+	return scanner{Reader: r, s: s, opts: o, end: end}
+}
+
+// close returns the buffer to the pool, which invalidates the batches that were loaded.
+func (sc *scanner) close() {
+	sc.Reset(nil, 0, 0, batchlog.Options{})
+	readers.Put(sc.Reader)
+	sc.Reader = nil
+}
+
+// next moves to the next good batch and reports whether there is one.
+func (sc *scanner) next() bool {
+	for !sc.done {
+		if sc.skipKnownDamage() {
+			continue
+		}
+		if sc.Next() {
+			return true
+		}
+		skipped := false
+		if !sc.opts.stopAtDamage && batchlog.AsDamage(sc.Err()) != nil {
+			skipped, sc.failure = sc.skipNewDamage()
+		}
+		sc.done = !skipped
+	}
+	return false
+}
+
+// seek moves to the next batch whose last offset is at least offset, and reports whether there is one.
+func (sc *scanner) seek(offset int64) bool {
+	for sc.next() {
+		if sc.Header().LastOffset >= offset {
+			return true
+		}
+	}
+	return false
+}
+
+// readTo reads batches until one ends at or after pos, or until none is left.
+func (sc *scanner) readTo(pos int64) {
+	for more := true; more && sc.End() < pos; {
+		more = sc.next()
+	}
+}
+
+// Err returns why next stopped: nil at the end, a *record.CorruptError at damage that no good batch follows, or an
+// I/O error.
+func (sc *scanner) Err() error {
+	if sc.failure != nil {
+		return sc.failure
+	}
+	return sc.Reader.Err()
+}
+
+// ioErr is Err for callers that treat a damaged tail as the end of the log.
+func (sc *scanner) ioErr() error { return batchlog.IgnoreDamage(sc.Err()) }
+
+// offsetAfterLast returns the offset after the last good batch, or the base offset if there was none.
+func (sc *scanner) offsetAfterLast() int64 {
+	if sc.Batches() == 0 {
+		return sc.s.base
+	}
+	return sc.Header().NextOffset()
+}
+
+func (sc *scanner) skipKnownDamage() bool {
+	list := sc.s.knownDamage()
+	if len(list) == 0 || sc.opts.stopAtDamage || sc.Err() != nil || sc.End() >= sc.end {
+		return false
+	}
+	d, known := list.at(sc.End())
+	if known {
+		sc.resumeAfter(d)
+	}
+	return known
+}
+
+func (sc *scanner) resumeAfter(d Damage) {
+	sc.Resume(d.End, sc.end)
+	if d.To != batchlog.NoLimit {
+		sc.Expect(d.To)
+	}
+}
+
+// skipNewDamage measures and records the damage at which the reader stopped. It reports whether a good batch follows.
+func (sc *scanner) skipNewDamage() (bool, error) {
+	search, err := sc.prepareSearch()
+	if err != nil {
+		return false, err
+	}
+	s := sc.s
+	d := Damage{Pos: sc.End(), From: search.Offsets.From, Err: batchlog.AsDamage(sc.Err())}
+	for {
+		next, found, err := search.After(d.Pos)
+		if found {
+			d.End, d.To = next.Pos, s.firstOffset(next.Header, next.Pos, d.From)
+			s.recordDamage(d)
+			sc.resumeAfter(d)
+			return true, nil
+		}
+		if err != nil || sc.opts.mayBeTorn {
+			return false, err
+		}
+		d.End, d.To = sc.end, search.Offsets.Limit
+		if s.active.Load() {
+			var written int64
+			if written, d.To = s.writtenEnd(); written > sc.end {
+				sc.end, search.End = written, written // a batch that was appended meanwhile may end the damage
+				continue
+			}
+		}
+		s.recordDamage(d)
+		return false, nil
+	}
+}
+
+// prepareSearch returns the search for the first good batch after the damage at which the reader stopped.
+func (sc *scanner) prepareSearch() (search batchlog.Search, err error) {
+	if err := sc.LocateDamage(); err != nil {
+		return search, err
+	}
+	search = sc.Search()
+	if !sc.opts.noIndex {
+		search.Index = sc.s.entryAfter
+	}
+	if _, exact := sc.NextOffset(); !exact {
+		search.Offsets.From, err = sc.s.nextOffsetAt(sc.End())
+	}
+	return search, err
+}
+
+// entryAfter implements batchlog.Search.Index. If the index cannot be read, the search does without it.
+func (s *Segment) entryAfter(after int64) (pos, lastOffset int64, ok bool) {
+	e, found, err := s.files().offsets.LookupEnd(after + 1)
+	return e.Pos, e.Offset, found && err == nil
+}
+
+// nextOffsetAt returns the offset after the last batch that ends at or before pos. It reads every header up to there.
+func (s *Segment) nextOffsetAt(pos int64) (int64, error) {
+	sc := s.scan(0, pos, scanOptions{noIndex: true, mayBeTorn: true})
+	defer sc.close()
+	sc.readTo(pos)
+	return sc.offsetAfterLast(), sc.ioErr()
+}
+
+// firstOffset returns the offset of the first record of the good batch at pos. A compressed batch of magic 0 or 1 has
+// only its last offset in the header, so it must be decoded. If that fails, the result is lowest.
+func (s *Segment) firstOffset(h record.Header, pos, lowest int64) int64 {
+	if h.Magic >= 2 || h.Codec() == record.None {
+		return h.BaseOffset
+	}
+	var sc record.Scanner
+	sc.Reset(s.files().log, pos, pos+int64(h.SizeBytes))
+	if !sc.Next() {
+		return lowest
+	}
+	entry, err := sc.Batch()
+	if err != nil {
+		return lowest
+	}
+	it, err := record.NewIterator(entry, s.env.decodeOptions())
+	if err != nil {
+		return lowest
+	}
+	defer it.Close()
+	if !it.Next() {
+		return lowest
+	}
+	return max(it.Record().Offset, lowest)
+}
+
+// headerAt reads the header at pos. It returns false if the bytes there are not a header.
+func (s *Segment) headerAt(pos, end int64) (record.Header, bool, error) {
+	h, err := batchlog.HeaderAt(s.files().log, pos, end)
+	if errors.Is(err, record.ErrShort) {
+		return h, false, nil
+	}
+	return h, err == nil, batchlog.IgnoreDamage(err)
+}

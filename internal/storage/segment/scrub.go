@@ -1,0 +1,147 @@
+package segment
+
+import (
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+)
+
+// Scrub does one step of the first full check of an inactive segment. It proves about budget more bytes, and returns
+// how many. When done is true, the segment is proven and its indexes are checked, so [Segment.Seal] can seal it.
+func (s *Segment) Scrub(budget int64) (read int64, done bool, err error) {
+	if err := s.ensure(endsChecked); err != nil { // a matching seal makes the rest unnecessary
+		return 0, false, err
+	}
+	size, err := s.Size()
+	if err != nil {
+		return 0, false, err
+	}
+	if !s.Proven() {
+		pos := s.provenTo(0)
+		if _, err := s.prove(pos, min(pos+budget, size), size); err != nil {
+			return 0, false, err
+		}
+		read = max(s.provenTo(0), pos) - pos
+		if s.provenTo(0) < size {
+			return read, false, nil
+		}
+		s.setAllProven(size)
+	}
+	return read, true, s.ensure(txnsChecked)
+}
+
+// Recheck repeats the full check of an inactive segment, to find bytes that went bad on the disk since it was proven.
+// Unlike [Segment.Scrub], it ignores the seal, the proven spans and the cached pages of the offset and time index. It
+// is not safe for concurrent use.
+type Recheck struct {
+	s       *Segment
+	pos     int64 // where the next step begins
+	next    int64 // lowest offset that the batch there may have
+	indexes comparison
+	txns    *txnCheck
+	problem string // the first problem of the offset or time index
+}
+
+// recheckCacheBytes is the size of a step's private page cache. The shared cache could hide a change on the disk.
+const recheckCacheBytes = 64 << 10
+
+// Recheck starts a new check. [Recheck.Step] does the work.
+func (s *Segment) Recheck() *Recheck {
+	return &Recheck{s: s, next: s.base, indexes: comparison{s: s, largest: s.noLargest()}}
+}
+
+// Segment returns the segment that is being checked.
+func (r *Recheck) Segment() *Segment { return r.s }
+
+// Step reads about budget bytes and returns how many it read. When done is true, all damage is recorded, wrong indexes
+// are rebuilt, and [Segment.Seal] returns an up-to-date seal.
+func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
+	size, err := r.s.Size()
+	if err != nil {
+		return 0, false, err
+	}
+	if r.txns == nil {
+		if r.txns, err = r.s.startTxnCheck(); err != nil {
+			return 0, false, err
+		}
+	}
+	closeIndexes, err := r.openIndexes()
+	if err != nil {
+		return 0, false, err
+	}
+	defer closeIndexes()
+	from := r.pos
+	ended, err := r.scan(min(from+max(budget, 1), size), size)
+	if err != nil || !ended {
+		return r.pos - from, false, err
+	}
+	return max(size, from) - from, true, r.finish(size)
+}
+
+// openIndexes opens the index files for one step, unless they are already known to be wrong.
+func (r *Recheck) openIndexes() (closeAll func(), err error) {
+	if r.problem != "" {
+		return func() {}, nil
+	}
+	pages := index.NewCache(recheckCacheBytes)
+	options := func(suffix string) index.Options {
+		return index.Options{Files: r.s.env.Files, Pages: pages, Name: r.s.path(suffix), BaseOffset: r.s.base, ReadOnly: true}
+	}
+	offsets, times := index.OpenOffsetIndex(options(layout.OffsetIndex)), index.OpenTimeIndex(options(layout.TimeIndex))
+	closeAll = func() {
+		_ = offsets.Close() // nothing was written
+		_ = times.Close()
+	}
+	if err := r.recordBadIndex(r.indexes.attach(offsets, times)); err != nil {
+		closeAll()
+		return nil, err
+	}
+	return closeAll, nil
+}
+
+// recordBadIndex turns the error of a corrupt or missing index into a problem, and returns any other error.
+func (r *Recheck) recordBadIndex(err error) error {
+	if isBadIndex(err) {
+		r.problem = err.Error()
+		return nil
+	}
+	return err
+}
+
+// scan checks batches until one ends at or after upTo. ended is true if no batch is left.
+func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
+	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true})
+	defer sc.close()
+	sc.Expect(r.next)
+	for sc.next() {
+		if r.problem == "" {
+			problem, err := r.indexes.batch(sc.Header(), sc.Pos())
+			if err = r.recordBadIndex(err); err != nil {
+				return false, err
+			}
+			if problem != "" {
+				r.problem = problem
+			}
+		}
+		if err := r.txns.batch(&sc); err != nil {
+			return false, err
+		}
+		if r.pos, r.next = sc.End(), sc.Header().NextOffset(); r.pos >= upTo && r.pos < size {
+			return false, nil
+		}
+	}
+	return true, sc.ioErr()
+}
+
+func (r *Recheck) finish(size int64) error {
+	s := r.s
+	s.check.mu.Lock()
+	defer s.check.mu.Unlock()
+	s.setAllProven(size)
+	if r.problem == "" {
+		r.problem = r.indexes.endOfInactive()
+	}
+	if r.problem != "" {
+		return s.rebuildLocked(r.problem)
+	}
+	return s.finishComparison(r.txns.problem)
+}

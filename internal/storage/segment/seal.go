@@ -1,0 +1,231 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+// Seal is the stored result of a full check of an inactive segment: its log was proven and its indexes matched. The
+// seal lets later runs skip that check. It carries a fingerprint of the files, because Kafka or an operator may change
+// them between two runs. A seal whose fingerprint no longer matches is void.
+type Seal struct {
+	BaseOffset int64
+	SizeBytes  int64  // of the log
+	First      uint32 // CRC-32C of the first header; 0 if the log is empty
+	Last       uint32 // CRC-32C of the last header, which lies at LastPos
+	LastPos    int64
+	Largest    index.TimeEntry
+	Aborts     bool       // the transaction index has entries
+	Indexes    [3]FileSum // of the offset, time and transaction index
+	Damage     []Damage
+}
+
+// FileSum is the fingerprint of an index file.
+type FileSum struct {
+	SizeBytes int64  // -1 if the file does not exist
+	Sum       uint32 // CRC-32C of the file or, if it is larger than 64 KiB, of its first and last 32 KiB
+}
+
+// sumPart is the number of bytes at each end of an index file that its sum covers. It limits the cost of matching a
+// seal.
+const sumPart = 32 << 10
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Seal computes the seal of the segment, for the caller to store. It returns false if the segment is active, replaced
+// or not fully checked, if it has too much damage to list, or if new damage was found during the call.
+func (s *Segment) Seal() (Seal, bool, error) {
+	if s.active.Load() || !s.Proven() || !s.trusts(txnsChecked) {
+		return Seal{}, false, nil
+	}
+	size, err := s.Size()
+	if err != nil {
+		return Seal{}, false, err
+	}
+	before := s.damage.list.Load()
+	list := s.knownDamage()
+	if len(list) > sealMaxDamage {
+		return Seal{}, false, nil
+	}
+	seal := Seal{BaseOffset: s.base, SizeBytes: size, Damage: list}
+	if seal.Largest, err = s.largestEntry(); err != nil {
+		return Seal{}, false, err
+	}
+	if seal.LastPos, err = s.lastBatchPos(size); err != nil {
+		return Seal{}, false, err
+	}
+	if seal.First, seal.Last, err = s.headerSums(size, seal.LastPos); err != nil {
+		return Seal{}, false, err
+	}
+	if seal.Indexes, err = s.indexSums(); err != nil {
+		return Seal{}, false, err
+	}
+	seal.Aborts = seal.Indexes[2].SizeBytes > 0
+	return seal, s.damage.list.Load() == before && !s.disk.replaced.Load(), nil
+}
+
+// Sealed reports whether the segment is known to have a matching seal.
+func (s *Segment) Sealed() bool { return s.check.sealed.Load() }
+
+// SetSealed records that the caller has stored the seal.
+func (s *Segment) SetSealed() { s.check.sealed.Store(true) }
+
+// trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds check.mu.
+func (s *Segment) trySeal() error {
+	if s.env.Seal == nil || s.check.sealTried || s.active.Load() {
+		return nil
+	}
+	s.check.sealTried = true
+	seal, ok := s.env.Seal(s.base)
+	if !ok {
+		return nil
+	}
+	reason, err := s.whyVoid(seal)
+	if err != nil {
+		return err
+	}
+	if reason != "" {
+		s.env.Metrics.SealsVoid.Add(1)
+		s.env.Logger.Info("segment changed since it was sealed; it will be checked again",
+			"segment", s.LogName(), "reason", reason)
+		return nil
+	}
+	for _, d := range seal.Damage {
+		d.Err.File = s.LogName()
+		s.recordDamage(d)
+	}
+	s.setLargest(seal.Largest)
+	s.setAllProven(seal.SizeBytes)
+	s.check.damageAtBuild = s.damage.count.Load()
+	if max(seal.Indexes[0].SizeBytes, seal.Indexes[1].SizeBytes) <= 2*sumPart {
+		s.raise(compared)
+	} else {
+		s.raise(txnsChecked) // the sums miss the middle of the files, so entries still need confirmation
+	}
+	s.check.sealed.Store(true)
+	return nil
+}
+
+// whyVoid returns how the files differ from a seal, or "" if they match.
+func (s *Segment) whyVoid(seal Seal) (string, error) {
+	size, err := s.Size()
+	if err != nil {
+		return "", err
+	}
+	if size != seal.SizeBytes {
+		return fmt.Sprintf("the log has %d bytes, not %d", size, seal.SizeBytes), nil
+	}
+	first, last, err := s.headerSums(size, seal.LastPos)
+	if err != nil {
+		return "", err
+	}
+	if first != seal.First || last != seal.Last {
+		return "the first or the last batch has changed", nil
+	}
+	sums, err := s.indexSums()
+	if err != nil {
+		return "", err
+	}
+	if sums != seal.Indexes {
+		return "an index has changed", nil
+	}
+	for _, d := range seal.Damage {
+		if mended, err := s.isMended(d); mended || err != nil {
+			return "damaged bytes were replaced", err
+		}
+	}
+	return "", nil
+}
+
+// isMended reports whether damage has given way to a good batch, as in a file that was copied from another replica. The
+// fingerprint does not cover those bytes.
+func (s *Segment) isMended(d Damage) (bool, error) {
+	var batches batchlog.Reader
+	batches.Reset(s.files().log, d.Pos, d.End, batchlog.Options{Base: d.From, Limit: d.To, Checksums: true})
+	return batches.Next(), batchlog.IgnoreDamage(batches.Err())
+}
+
+// lastBatchPos returns 0 if there is no batch.
+func (s *Segment) lastBatchPos(size int64) (int64, error) {
+	last, _, err := s.files().offsets.Last()
+	if err != nil {
+		return 0, err
+	}
+	sc := s.scan(last.Pos, size, scanOptions{mayBeTorn: true})
+	defer sc.close()
+	pos := int64(0)
+	for sc.next() {
+		pos = sc.Pos()
+	}
+	return pos, sc.ioErr()
+}
+
+func (s *Segment) headerSums(size, lastPos int64) (first, last uint32, err error) {
+	if first, err = s.headerSum(0, size); err != nil {
+		return 0, 0, err
+	}
+	last, err = s.headerSum(lastPos, size)
+	return first, last, err
+}
+
+func (s *Segment) headerSum(pos, size int64) (uint32, error) {
+	var buf [record.HeaderSize]byte
+	part := buf[:max(min(int64(len(buf)), size-pos), 0)]
+	if len(part) == 0 {
+		return 0, nil
+	}
+	if err := readFull(s.files().log, part, pos); err != nil {
+		return 0, err
+	}
+	return crc32.Checksum(part, castagnoli), nil
+}
+
+func (s *Segment) indexSums() (sums [3]FileSum, err error) {
+	s.disk.mu.Lock()
+	names := [3]string{s.pathLocked(layout.OffsetIndex), s.pathLocked(layout.TimeIndex), s.pathLocked(layout.TxnIndex)}
+	s.disk.mu.Unlock()
+	for i, p := range []Present{HasIndex, HasTime, HasTxn} {
+		sums[i].SizeBytes = -1
+		if !s.has(p) {
+			continue
+		}
+		if sums[i], err = s.fileSum(names[i]); err != nil {
+			return sums, err
+		}
+	}
+	return sums, nil
+}
+
+func (s *Segment) fileSum(name string) (FileSum, error) {
+	f, err := s.env.Files.FS().Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return FileSum{SizeBytes: -1}, nil
+	}
+	if err != nil {
+		return FileSum{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return FileSum{}, err
+	}
+	sum := FileSum{SizeBytes: info.Size()}
+	head := min(info.Size(), sumPart)
+	tail := max(head, info.Size()-sumPart)
+	buf := make([]byte, head+info.Size()-tail)
+	if err := readFull(f, buf[:head], 0); err != nil {
+		return sum, err
+	}
+	if err := readFull(f, buf[head:], tail); err != nil {
+		return sum, err
+	}
+	sum.Sum = crc32.Checksum(buf, castagnoli)
+	return sum, nil
+}

@@ -1,0 +1,95 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+const (
+	sealFixedSize  = 8 + 8 + 4 + 4 + 8 + 8 + 8 + 1 + 3*12 + 2
+	sealDamageSize = 5*8 + 2
+	sealMaxDamage  = 1000
+	sealMaxReason  = 500
+)
+
+// ErrSeal reports bytes that are not an encoded seal.
+var ErrSeal = errors.New("malformed seal")
+
+// AppendTo appends the encoded seal:
+//
+//	 0      8      16      20     24        32           40          48      49        85        87
+//	+------+------+-------+------+---------+------------+-----------+-------+---------+---------+----------+
+//	| base | log  | first | last | last    | largest    | of        | flags | 3 × size| damages | damage … |
+//	|      | size | crc   | crc  | pos     | timestamp  | offset    |       | and crc |         |          |
+//	+------+------+-------+------+---------+------------+-----------+-------+---------+---------+----------+
+//
+// Sizes are int64, CRCs uint32, the flags int8 (1 means Aborts), and the number of damages uint16. Each damage has Pos,
+// End, From, To and the offset in the bad header as int64, then the length of the reason as uint16, and the reason.
+func (s Seal) AppendTo(dst []byte) []byte {
+	be := binary.BigEndian
+	dst = be.AppendUint64(dst, uint64(s.BaseOffset))
+	dst = be.AppendUint64(dst, uint64(s.SizeBytes))
+	dst = be.AppendUint32(dst, s.First)
+	dst = be.AppendUint32(dst, s.Last)
+	dst = be.AppendUint64(dst, uint64(s.LastPos))
+	dst = be.AppendUint64(dst, uint64(s.Largest.Timestamp))
+	dst = be.AppendUint64(dst, uint64(s.Largest.Offset))
+	flags := byte(0)
+	if s.Aborts {
+		flags = 1
+	}
+	dst = append(dst, flags)
+	for _, f := range s.Indexes {
+		dst = be.AppendUint64(dst, uint64(f.SizeBytes))
+		dst = be.AppendUint32(dst, f.Sum)
+	}
+	dst = be.AppendUint16(dst, uint16(len(s.Damage)))
+	for _, d := range s.Damage {
+		for _, n := range []int64{d.Pos, d.End, d.From, d.To, d.Err.Offset} {
+			dst = be.AppendUint64(dst, uint64(n))
+		}
+		reason := d.Err.Reason[:min(len(d.Err.Reason), sealMaxReason)]
+		dst = be.AppendUint16(dst, uint16(len(reason)))
+		dst = append(dst, reason...)
+	}
+	return dst
+}
+
+// DecodeSeal decodes a seal that fills all of b. The only error is ErrSeal.
+func DecodeSeal(b []byte) (Seal, error) {
+	if len(b) < sealFixedSize {
+		return Seal{}, ErrSeal
+	}
+	be := binary.BigEndian
+	i64 := func(at int) int64 { return int64(be.Uint64(b[at:])) }
+	s := Seal{
+		BaseOffset: i64(0), SizeBytes: i64(8), First: be.Uint32(b[16:]), Last: be.Uint32(b[20:]), LastPos: i64(24),
+		Largest: index.TimeEntry{Timestamp: i64(32), Offset: i64(40)}, Aborts: b[48]&1 != 0,
+	}
+	for i := range s.Indexes {
+		s.Indexes[i] = FileSum{SizeBytes: i64(49 + 12*i), Sum: be.Uint32(b[57+12*i:])}
+	}
+	n := int(be.Uint16(b[85:]))
+	b = b[sealFixedSize:]
+	for range n {
+		if len(b) < sealDamageSize {
+			return Seal{}, ErrSeal
+		}
+		size := int(be.Uint16(b[40:]))
+		if len(b) < sealDamageSize+size {
+			return Seal{}, ErrSeal
+		}
+		s.Damage = append(s.Damage, Damage{
+			Pos: i64(0), End: i64(8), From: i64(16), To: i64(24),
+			Err: &record.CorruptError{Pos: i64(0), Offset: i64(32), Reason: string(b[42 : 42+size])},
+		})
+		b = b[sealDamageSize+size:]
+	}
+	if len(b) > 0 {
+		return Seal{}, ErrSeal
+	}
+	return s, nil
+}

@@ -1,0 +1,157 @@
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"sort"
+
+	"tidemark/internal/kafka/wire"
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// timeSteps is a small time index over one batch, so that a look-up need not decode the batch. A step is a record that
+// is newer than all records before it. The first record at or after any given time is always a step. Records of the
+// same millisecond, with LogAppendTime, or out of order add no step, and most steps take two bytes.
+//
+// The steps are grouped in blocks of stepsPerBlock. A binary search over the first steps of the blocks leaves one
+// block to walk through:
+//
+//	 0        61       65                                65+20n
+//	┌────────┬────────┬─────────────────────────────────┬───────────────────────────────
+//	│ header │ blocks │ n × first timestamp and offset, │ further steps, each: Δtimestamp,
+//	│ of the │ n      │ position of its further steps   │ Δoffset uvarlong
+//	│ batch  │ uint32 │ int64, int64, uint32            │
+//	└────────┴────────┴─────────────────────────────────┴───────────────────────────────
+//
+// Time steps live only in the cache of index pages. They are built from proven bytes, so their use needs no further
+// checksum. As with all proven bytes, a look-up does not notice if they go bad on the disk later.
+type timeSteps []byte
+
+const (
+	stepsPerBlock  = 64
+	stepBlockBytes = 20
+	stepBlocksAt   = record.HeaderSize + 4
+	// A batch whose time steps would exceed maxStepsBytes gets none.
+	maxStepsBytes = 256 << 10
+	// Below defaultStepsMinBytes, decoding a batch costs little more than fetching its time steps.
+	defaultStepsMinBytes = 16 << 10
+)
+
+func (e *Env) wantsTimeSteps(h record.Header) bool {
+	least := e.TimeStepsMinBytes
+	if least == 0 {
+		least = defaultStepsMinBytes
+	}
+	if h.Codec() != record.None {
+		least /= 8
+	}
+	return h.Magic >= 2 && h.Count > 1 && h.SizeBytes >= least
+}
+
+func (x timeSteps) block(i int) (timestamp, offset int64, pos uint32) {
+	b := x[stepBlocksAt+i*stepBlockBytes:]
+	be := binary.BigEndian
+	return int64(be.Uint64(b)), int64(be.Uint64(b[8:])), be.Uint32(b[16:])
+}
+
+// first returns the first record whose timestamp is at least ts, or false if there is none.
+func (x timeSteps) first(ts int64) (timestamp, offset int64, ok bool) {
+	n := int(binary.BigEndian.Uint32(x[record.HeaderSize:]))
+	i := sort.Search(n, func(i int) bool { timestamp, _, _ := x.block(i); return timestamp >= ts })
+	// The answer is a later step of block i-1 or, failing that, the first step of block i.
+	steps := x[stepBlocksAt+n*stepBlockBytes:]
+	if i < n {
+		var end uint32
+		timestamp, offset, end = x.block(i)
+		steps = steps[:end]
+	}
+	if i == 0 {
+		return timestamp, offset, n > 0
+	}
+	t, o, pos := x.block(i - 1)
+	for steps = steps[pos:]; len(steps) > 0; {
+		dt, used := wire.Uvarlong(steps)
+		do, more := wire.Uvarlong(steps[used:])
+		steps = steps[used+more:]
+		t, o = t+int64(dt), o+int64(do)
+		if t >= ts {
+			return t, o, true
+		}
+	}
+	return timestamp, offset, i < n
+}
+
+// stepsBuilder collects the time steps of a batch from its records.
+type stepsBuilder struct {
+	blocks, steps     []byte
+	n                 int
+	timestamp, offset int64 // of the last step
+	complete          bool  // all records were added
+}
+
+func (sb *stepsBuilder) add(offset, timestamp int64) {
+	if sb.n > 0 && timestamp <= sb.timestamp || sb.tooLarge() {
+		return
+	}
+	if sb.n%stepsPerBlock == 0 {
+		be := binary.BigEndian
+		sb.blocks = be.AppendUint64(sb.blocks, uint64(timestamp))
+		sb.blocks = be.AppendUint64(sb.blocks, uint64(offset))
+		sb.blocks = be.AppendUint32(sb.blocks, uint32(len(sb.steps)))
+	} else {
+		sb.steps = wire.AppendUvarlong(sb.steps, uint64(timestamp-sb.timestamp))
+		sb.steps = wire.AppendUvarlong(sb.steps, uint64(offset-sb.offset))
+	}
+	sb.n++
+	sb.timestamp, sb.offset = timestamp, offset
+}
+
+func (sb *stepsBuilder) size() int { return stepBlocksAt + len(sb.blocks) + len(sb.steps) }
+
+func (sb *stepsBuilder) tooLarge() bool { return sb.size() > maxStepsBytes }
+
+func (sb *stepsBuilder) build(header []byte) timeSteps {
+	b := append(make([]byte, 0, sb.size()), header...)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(sb.blocks)/stepBlockBytes))
+	return append(append(b, sb.blocks...), sb.steps...)
+}
+
+// stepsSlot is the place of one batch in the cache. It holds nothing, only the header of the batch (after the first
+// visit), or its time steps.
+type stepsSlot struct {
+	cache      *index.Cache
+	generation uint64
+	pos        int64
+	header     [record.HeaderSize]byte
+}
+
+// stepsSlot returns the slot of the scanner's batch. Call it before reading the records. If the log is truncated
+// meanwhile, the steps then go to the old generation, where no look-up finds them.
+func (s *Segment) stepsSlot(sc *scanner) (stepsSlot, error) {
+	slot := stepsSlot{cache: s.env.Pages, generation: s.stepsGeneration.Load(), pos: sc.Pos()}
+	raw, err := sc.Scanner().RawHeader()
+	copy(slot.header[:], raw)
+	return slot, err
+}
+
+// load ignores content with another header, because that describes an earlier batch at the same position.
+func (slot *stepsSlot) load() (steps timeSteps, visited bool) {
+	note := slot.cache.Note(slot.generation, slot.pos)
+	visited = bytes.HasPrefix(note, slot.header[:])
+	if visited && len(note) > record.HeaderSize {
+		steps = note
+	}
+	return steps, visited
+}
+
+func (slot *stepsSlot) storeVisit() {
+	slot.cache.PutNote(slot.generation, slot.pos, bytes.Clone(slot.header[:]))
+}
+
+func (slot *stepsSlot) store(b *stepsBuilder) {
+	slot.cache.PutNote(slot.generation, slot.pos, b.build(slot.header[:]))
+}
+
+// dropTimeSteps makes the segment's time steps unreachable. The cache evicts them in time.
+func (s *Segment) dropTimeSteps() { s.stepsGeneration.Store(s.env.Pages.NewGeneration()) }

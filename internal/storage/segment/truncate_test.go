@@ -1,0 +1,116 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"tidemark/internal/storage/layout"
+)
+
+func TestUndoLeavesNoTrace(t *testing.T) {
+	for n := range int64(5) {
+		s := written(t, n)
+		p, err := s.Savepoint()
+		must(t, err)
+		for i := range int64(7) {
+			add(t, s, sized(t, 100+2*n+i, 300, 5000+i))
+		}
+		must(t, s.Undo(p, 100+2*n))
+		for i := n; i < 10; i++ {
+			add(t, s, nth(t, i))
+		}
+		wantSameFiles(t, s, written(t, 10))
+	}
+}
+
+// eachTruncation runs a test with Truncate and with Replace.
+func eachTruncation(t *testing.T, test func(t *testing.T, truncate func(s *Segment, offset int64) *Segment)) {
+	for _, name := range []string{"Truncate", "Replace"} {
+		t.Run(name, func(t *testing.T) {
+			test(t, func(s *Segment, offset int64) *Segment {
+				pos, err := s.CutPosition(offset, sizeOf(t, s))
+				must(t, err)
+				if name == "Replace" {
+					s, err = s.Replace(offset, pos)
+				} else {
+					err = s.Truncate(offset, pos)
+				}
+				must(t, err)
+				return s
+			})
+		})
+	}
+}
+
+func TestTruncationEqualsAShorterSegment(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		for offset := int64(100); offset <= 116; offset++ {
+			s := truncate(unsealed(t, 8), offset)
+			wantTrust(t, s, compared, 0)
+			wantSameFiles(t, s, written(t, (offset-100)/2))
+		}
+	})
+}
+
+func TestTruncatedSegmentNeedsANewSeal(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		if truncate(sealed(t, written(t, 8)), 104).Sealed() {
+			t.Error("the seal of the longer segment still counts")
+		}
+	})
+}
+
+// The index leads straight to the cut, so the truncation itself is the first to meet the damage before it.
+func TestTruncationJustAfterUnknownDamage(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		s := written(t, 20)
+		spoil(t, s, layout.Log, flip(8*200+16))
+		s = truncate(s, 119)
+		wantLargest(t, s, 1007)
+		if d := s.Damage(); len(d) != 1 || d[0].Pos != 1600 || d[0].End != 1800 {
+			t.Errorf("damage %+v", d)
+		}
+	})
+}
+
+func TestDamageAfterATruncationCountsAsNew(t *testing.T) {
+	eachTruncation(t, func(t *testing.T, truncate func(*Segment, int64) *Segment) {
+		s := unsealed(t, 20)
+		spoil(t, s, layout.Log, flip(19*200+150))
+		wantNewest(t, s, 136)
+		s = truncate(s, 122)
+		spoil(t, s, layout.Log, flip(10*200+16))
+		wantNewest(t, s, 118)
+	})
+}
+
+func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
+	old := unsealed(t, 20)
+	wantFound(t, old, 1010, 120)
+	before := content(t, old, layout.Log)
+	fresh, err := old.Replace(110, 1000)
+	must(t, err)
+	for i := range int64(20) {
+		add(t, fresh, sized(t, 110+i, 333, 2000+i))
+	}
+	entries := content(t, fresh, layout.OffsetIndex)
+
+	held := make([]byte, len(before))
+	if must(t, readFull(old.Log(), held, 0)); !bytes.Equal(held, before) {
+		t.Error("the bytes of a reader changed")
+	}
+	if err := recheck(old); !errors.Is(err, errReplaced) {
+		t.Errorf("recheck: %v", err)
+	}
+	if _, ok, _ := old.Seal(); ok {
+		t.Error("the old segment got a seal")
+	}
+	sc := old.scan(1666, 4000, scanOptions{}) // where an entry of the new index points
+	sc.next()
+	sc.close()
+	if n := old.env.Metrics.Damages.Load(); n != 0 || !bytes.Equal(content(t, fresh, layout.OffsetIndex), entries) {
+		t.Errorf("%d damages were reported, or the new index changed", n)
+	}
+	wantFound(t, fresh, 2010, 120)
+}

@@ -1,0 +1,96 @@
+package segment
+
+import (
+	"errors"
+	"sync"
+
+	"tidemark/internal/storage/index"
+	"tidemark/vfs"
+)
+
+// pendingTxns holds entries of the transaction index that did not fit on a full disk. They follow the entries in the
+// file.
+type pendingTxns struct {
+	mu   sync.Mutex
+	txns []index.AbortedTxn
+}
+
+// AppendAborted records an aborted transaction whose marker lies in this segment. The marker is already in the log, so
+// a full disk is not an error: the entry stays in memory, visible to readers, and is written later.
+func (s *Segment) AppendAborted(t index.AbortedTxn) error {
+	s.setPresent(HasTxn)
+	s.pending.mu.Lock()
+	defer s.pending.mu.Unlock()
+	s.pending.txns = append(s.pending.txns, t)
+	err := s.writePendingLocked()
+	if vfs.IsFull(err) {
+		return nil
+	}
+	return err
+}
+
+func (s *Segment) writePendingTxns() error {
+	s.pending.mu.Lock()
+	defer s.pending.mu.Unlock()
+	return s.writePendingLocked()
+}
+
+func (s *Segment) writePendingLocked() error {
+	for len(s.pending.txns) > 0 {
+		err := s.files().txns.Append(s.pending.txns[0])
+		// If the index already ends with this entry, a rebuild found the marker in the log first.
+		var order *index.OrderError
+		if err != nil && !(errors.As(err, &order) && order.Got == order.Last) {
+			return err
+		}
+		s.pending.txns = s.pending.txns[1:]
+	}
+	return nil
+}
+
+// CollectAborted returns the aborted transactions that end in this segment and overlap the offsets [from, to). If done
+// is true, later segments have no more of them.
+func (s *Segment) CollectAborted(from, to int64) (txns []index.AbortedTxn, done bool, err error) {
+	if err := s.ensure(txnsChecked); err != nil {
+		return nil, false, err
+	}
+	if !s.has(HasTxn) {
+		return nil, false, nil
+	}
+	txns, done, err = s.files().txns.Collect(from, to)
+	if err != nil || done {
+		return txns, done, err
+	}
+	txns, done = s.collectPending(txns, from, to)
+	return txns, done, nil
+}
+
+// collectPending adds the pending entries to txns, by the rules of [index.TxnIndex.Collect].
+func (s *Segment) collectPending(txns []index.AbortedTxn, from, to int64) (all []index.AbortedTxn, done bool) {
+	s.pending.mu.Lock()
+	defer s.pending.mu.Unlock()
+	for _, t := range s.pending.txns {
+		if t.LastOffset >= from && t.FirstOffset < to {
+			txns = append(txns, t)
+		}
+		if t.Settles(to) {
+			return txns, true
+		}
+	}
+	return txns, false
+}
+
+// TxnsReady reports whether the transaction index was checked. If not, CollectAborted may have to read all headers.
+func (s *Segment) TxnsReady() bool { return s.trusts(txnsChecked) }
+
+// SetOpenTxn caches a value for [Segment.OpenTxn]. The segment itself does not use it.
+func (s *Segment) SetOpenTxn(first int64) { s.openTxn.Store(&first) }
+
+// OpenTxn returns the first offset of the oldest transaction that was open at the start of the segment, or false before
+// SetOpenTxn.
+func (s *Segment) OpenTxn() (first int64, known bool) {
+	if p := s.openTxn.Load(); p != nil {
+		return *p, true
+	}
+	return 0, false
+}

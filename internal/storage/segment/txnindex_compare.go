@@ -1,0 +1,82 @@
+package segment
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/index"
+	"tidemark/record"
+)
+
+// txnCheck walks the transaction index alongside the markers in the log.
+type txnCheck struct {
+	txns    []index.AbortedTxn
+	i       int
+	problem string // the first one found
+}
+
+func (s *Segment) startTxnCheck() (*txnCheck, error) {
+	t := &txnCheck{}
+	if !s.has(HasTxn) {
+		return t, nil
+	}
+	err := s.files().txns.Check()
+	if isBadIndex(err) {
+		t.problem = err.Error()
+		return t, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.txns, err = s.files().txns.All()
+	return t, err
+}
+
+// batch checks the next batch of the log.
+//
+// An abort marker without an entry counts as a problem, although the transaction may have written nothing to this
+// partition. Only the producer state can decide that, and rebuildTxns consults it. Two other mismatches are fine: a
+// marker with a delete horizon needs no entry, because compaction has removed its records; and an entry may have no
+// batch at all, because compaction or damage took the marker.
+func (t *txnCheck) batch(sc *scanner) error {
+	h := sc.Header()
+	for t.i < len(t.txns) && t.txns[t.i].LastOffset < h.BaseOffset {
+		t.i++
+	}
+	listed := t.i < len(t.txns) && t.txns[t.i].LastOffset <= h.LastOffset
+	if t.problem != "" || !listed && (!h.IsControl() || !h.HasProducerID()) {
+		return nil
+	}
+	aborts, err := isAbort(h, sc.Batch)
+	if err != nil {
+		return err
+	}
+	switch {
+	case listed && !(aborts && t.txns[t.i].ProducerID == h.ProducerID):
+		t.problem = fmt.Sprintf("the transaction index has an abort at offset %d, but the log has none",
+			t.txns[t.i].LastOffset)
+	case aborts && !listed && !h.HasDeleteHorizon():
+		t.problem = fmt.Sprintf("the abort at offset %d is not in the transaction index", h.LastOffset)
+	}
+	return nil
+}
+
+// isAbort reports whether a batch is a producer's abort marker. A batch that cannot be decoded is not.
+func isAbort(h record.Header, load func() ([]byte, error)) (bool, error) {
+	if !h.IsControl() || !h.HasProducerID() {
+		return false, nil
+	}
+	batch, err := load()
+	if err != nil {
+		return false, err
+	}
+	it, err := record.NewIterator(batch, record.IterOptions{})
+	if err != nil {
+		return false, nil
+	}
+	defer it.Close()
+	if !it.Next() {
+		return false, nil
+	}
+	kind, err := record.ParseControlKey(it.Record().Key)
+	return err == nil && kind == record.ControlAbort, nil
+}
