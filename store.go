@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
@@ -103,7 +104,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	assign := func(_ checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
+	assign := func(_ kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, TopicID: id, Config: s.config}
 	}
 	if err := s.set.Load(context.Background(), assign); err != nil {
@@ -181,7 +182,7 @@ func (s *Store) refuseNode() error {
 	return nil
 }
 
-func newID() (id [16]byte) {
+func newID() (id kafka.UUID) {
 	_, _ = rand.Read(id[:]) // it never fails
 	return id
 }
@@ -232,7 +233,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if s.set == nil {
 		return nil, ErrReadOnly
 	}
-	if topic == layout.MetadataTopic {
+	if topic == kafka.MetadataTopic {
 		return nil, fmt.Errorf("create %s-%d: the topic name is reserved for the metadata of a node", topic, partition)
 	}
 	if err := config.CheckTopicName(topic); err != nil {
@@ -241,7 +242,7 @@ func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if partition < 0 {
 		return nil, fmt.Errorf("create %s-%d: the partition number must not be negative", topic, partition)
 	}
-	tp := checkpoint.TopicPartition{Topic: topic, Partition: partition}
+	tp := kafka.TopicPartition{Topic: topic, Partition: partition}
 	log, err := s.set.Create(tp, newID(), s.config)
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", tp, err)
@@ -269,7 +270,7 @@ func (s *Store) Log(topic string, partition int32) (*Log, error) {
 }
 
 func (s *Store) open(p Partition) (*Log, error) {
-	tp := checkpoint.TopicPartition{Topic: p.Topic, Partition: p.Number}
+	tp := kafka.TopicPartition{Topic: p.Topic, Partition: p.Number}
 	if s.set != nil {
 		log, err := s.set.Log(tp)
 		if err != nil {

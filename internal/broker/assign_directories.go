@@ -27,11 +27,11 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 			continue
 		}
 		known := topic.Partition(p.ID)
-		if known == nil || len(known.Directories) != 1 || known.Directories[0] == metadata.UUID(dir.ID) {
+		if known == nil || len(known.Directories) != 1 || known.Directories[0] == dir.ID {
 			continue
 		}
 		command.Assignments = append(command.Assignments, controller.DirectoryAssignment{
-			Directory: metadata.UUID(dir.ID), TopicID: p.TopicID, Partition: p.ID})
+			Directory: dir.ID, TopicID: p.TopicID, Partition: p.ID})
 	}
 	if len(command.Assignments) == 0 {
 		return nil

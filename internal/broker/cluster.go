@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -94,13 +95,13 @@ func (b *Broker) features() protocol.Features {
 			f.Finalized = append(f.Finalized, protocol.FinalizedFeature{Name: name, Min: level, Max: level})
 		}
 	}
-	if b.quorum.VoterDirectory() != metadata.ZeroUUID { // only a dynamic quorum has one
+	if b.quorum.VoterDirectory() != kafka.ZeroUUID { // only a dynamic quorum has one
 		f.Finalized = append(f.Finalized, protocol.FinalizedFeature{Name: "kraft.version", Min: 1, Max: 1})
 	}
 	return f
 }
 
-func (b *Broker) registration(incarnation metadata.UUID) controller.Registration {
+func (b *Broker) registration(incarnation kafka.UUID) controller.Registration {
 	c := b.config()
 	_, previous := b.dirs.CleanShutdown()
 	r := controller.Registration{BrokerID: c.NodeID, ClusterID: b.clusterID(), IncarnationID: incarnation,

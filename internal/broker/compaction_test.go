@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -40,7 +41,7 @@ func TestCompactionByConfigs(t *testing.T) {
 	if err != nil || alter[0].Err != nil {
 		t.Fatal(err, alter)
 	}
-	name := checkpoint.TopicPartition{Topic: "live"}
+	name := kafka.TopicPartition{Topic: "live"}
 	wait(t, "the topic is compacted", func() bool {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.CleanerOffsetFile))
 		return err == nil && all[name] > 30

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/logdir"
 )
@@ -33,13 +34,13 @@ func (b *Broker) nameDirectories() error {
 
 // idOf infers the id of a log directory from the partitions in it, or takes the only id that no other directory has. If
 // the metadata offers no id, it returns a new one.
-func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID, error) {
+func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (kafka.UUID, error) {
 	node := b.config().NodeID
-	taken := map[metadata.UUID]bool{}
+	taken := map[kafka.UUID]bool{}
 	for _, other := range b.dirs.Directories() {
 		taken[other.ID] = true
 	}
-	found := map[metadata.UUID]int{} // by id, how many folders of d the metadata places there
+	found := map[kafka.UUID]int{} // by id, how many folders of d the metadata places there
 	if last := image.Broker(node); last != nil {
 		for _, id := range last.LogDirs {
 			found[id] = 0
@@ -47,7 +48,7 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID,
 	}
 	folders, err := b.dirs.Folders()
 	if err != nil {
-		return metadata.ZeroUUID, err
+		return kafka.ZeroUUID, err
 	}
 	for _, f := range folders {
 		topic := image.Topic(f.Partition.Topic)
@@ -60,13 +61,13 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (metadata.UUID,
 			}
 		}
 	}
-	maps.DeleteFunc(found, func(id metadata.UUID, _ int) bool { return id.Reserved() || taken[id] })
+	maps.DeleteFunc(found, func(id kafka.UUID, _ int) bool { return id.Reserved() || taken[id] })
 	return bestID(found), nil
 }
 
 // bestID returns the id with the most folders, or a new id if there is no single best one.
-func bestID(folders map[metadata.UUID]int) metadata.UUID {
-	best, most := metadata.UUID(newID()), -1
+func bestID(folders map[kafka.UUID]int) kafka.UUID {
+	best, most := kafka.UUID(newID()), -1
 	for id, n := range folders {
 		if n > most {
 			best, most = id, n

@@ -3,7 +3,7 @@ package broker
 import (
 	"fmt"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // probeDirectories makes an idle node notice a failed disk as soon as Kafka does, which writes its high watermarks at
@@ -18,7 +18,7 @@ func (b *Broker) probeDirectories() {
 
 // directoryFailed is called by logdir, possibly while partitions are still loading. It must not block, because the
 // append that hit the failure holds its partition's lock.
-func (b *Broker) directoryFailed(dir string, partitions []checkpoint.TopicPartition, err error) {
+func (b *Broker) directoryFailed(dir string, partitions []kafka.TopicPartition, err error) {
 	if b.member != nil || b.control != nil {
 		b.scheduler.Soon(func() { b.tellCluster(dir, err) })
 	}

@@ -15,6 +15,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
@@ -55,7 +56,7 @@ func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tp := checkpoint.TopicPartition{Topic: "a"}
+		tp := kafka.TopicPartition{Topic: "a"}
 		expect("new partition", checkpoint.Offsets{tp: 0})
 		p, _ := b.replicas.Partition("a", 0)
 		batch := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -18,7 +19,7 @@ func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
 			ShareConfig: b.shareConfig, StreamsConfig: b.streamsConfig,
-			NewShortID: func() string { return metadata.UUID(newID()).String() }, Counters: &b.metrics.groups},
+			NewShortID: func() string { return kafka.UUID(newID()).String() }, Counters: &b.metrics.groups},
 		Loaded: b.metrics.watchLoads("group"), Shares: b.shareStore,
 		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.logger(coordinatorLogger),

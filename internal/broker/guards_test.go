@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -112,7 +113,7 @@ func TestReadOnlyNeedsNoPolicies(t *testing.T) {
 
 func TestStoredACLsKeepOthersOut(t *testing.T) {
 	d := metadata.NewDelta(metadata.NewImage())
-	acl := &metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, ResourceType: 2, ResourceName: "orders",
+	acl := &metadata.AccessControlEntryRecord{ID: kafka.UUID{1}, ResourceType: 2, ResourceName: "orders",
 		PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, PermissionType: 3}
 	if err := d.Replay(metadata.Record{Body: acl}); err != nil {
 		t.Fatal(err)

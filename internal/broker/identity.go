@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
@@ -46,7 +47,7 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 }
 
 // newID returns a random id.
-func newID() [16]byte {
+func newID() kafka.UUID {
 	id, err := controller.NewUUID(rand.Reader)
 	if err != nil {
 		panic(err) // the system's random source does not fail
@@ -59,7 +60,7 @@ func (b *Broker) identify(context.Context) error {
 	needsIDs := metadata.SupportsDirectories(b.expected.MetadataVersion())
 	b.writing, b.expected = true, nil
 	b.handleLost()
-	cluster := cmp.Or(b.clusterID(), checkpoint.FormatID(newID()))
+	cluster := cmp.Or(b.clusterID(), newID().String())
 	if b.opts.ClusterID != "" && b.opts.ClusterID != cluster {
 		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
 			"configured", b.opts.ClusterID, "stored", cluster)

@@ -10,18 +10,18 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
 )
 
 // lostDirectory is a log directory that the metadata lists for this node but that is not online.
 type lostDirectory struct {
-	id         metadata.UUID
+	id         kafka.UUID
 	path       string // "" if no directory in log.dirs has this id
-	partitions []checkpoint.TopicPartition
+	partitions []kafka.TopicPartition
 }
 
 // name returns the path, or the id if the path is unknown.
@@ -40,16 +40,16 @@ func (b *Broker) findLost(image *metadata.Image) ([]*lostDirectory, error) {
 	if err != nil {
 		return nil, err
 	}
-	there := map[checkpoint.TopicPartition]bool{}
+	there := map[kafka.TopicPartition]bool{}
 	for _, f := range folders {
 		there[f.Partition] = true
 	}
-	online, paths := map[metadata.UUID]bool{}, map[metadata.UUID]string{}
+	online, paths := map[kafka.UUID]bool{}, map[kafka.UUID]string{}
 	for _, d := range b.dirs.Directories() {
-		online[metadata.UUID(d.ID)], paths[metadata.UUID(d.ID)] = d.Err == nil, d.Path
+		online[d.ID], paths[d.ID] = d.Err == nil, d.Path
 	}
-	lost := map[metadata.UUID]*lostDirectory{}
-	note := func(id metadata.UUID) *lostDirectory {
+	lost := map[kafka.UUID]*lostDirectory{}
+	note := func(id kafka.UUID) *lostDirectory {
 		if id.Reserved() || online[id] {
 			return nil
 		}
@@ -65,7 +65,7 @@ func (b *Broker) findLost(image *metadata.Image) ([]*lostDirectory, error) {
 	}
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
-			name := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
+			name := kafka.TopicPartition{Topic: topic.Name, Partition: id}
 			if dir, ok := p.Directory(node); ok && !there[name] {
 				if l := note(dir); l != nil {
 					l.partitions = append(l.partitions, name)
@@ -87,7 +87,7 @@ var errNotMounted = errors.New("it is empty, and a log directory of this node is
 // handleLost logs the missing log directories. While one is missing, it keeps empty directories out of use, because
 // they may be the mount points of disks that are not mounted.
 func (b *Broker) handleLost() {
-	ids := make([][16]byte, len(b.lost))
+	ids := make([]kafka.UUID, len(b.lost))
 	for i, l := range b.lost {
 		ids[i] = l.id
 		named := l.partitions[:min(len(l.partitions), maxNoted)]
@@ -108,7 +108,7 @@ func (b *Broker) handleLost() {
 
 // directoryStates counts the online log directories and returns a line of text for each of the others.
 func (b *Broker) directoryStates() (online int, offline []string) {
-	there := map[metadata.UUID]bool{}
+	there := map[kafka.UUID]bool{}
 	for _, d := range b.dirs.Directories() {
 		if d.Err != nil {
 			offline = append(offline, fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err))
@@ -130,7 +130,7 @@ func (b *Broker) directoryStates() (online int, offline []string) {
 }
 
 // directoryOnline is called by logdir when a log directory or a single partition has come back.
-func (b *Broker) directoryOnline(_ string, partitions []checkpoint.TopicPartition) {
+func (b *Broker) directoryOnline(_ string, partitions []kafka.TopicPartition) {
 	b.scheduler.Soon(func() {
 		b.replicas.Online(partitions)
 		if b.ready.Load() {
@@ -154,14 +154,14 @@ func (b *Broker) announceOnline() {
 }
 
 // onlineIDs returns the sorted ids of the online log directories.
-func (b *Broker) onlineIDs() []metadata.UUID {
-	var ids []metadata.UUID
+func (b *Broker) onlineIDs() []kafka.UUID {
+	var ids []kafka.UUID
 	for _, d := range b.dirs.Directories() {
 		if d.Err == nil {
 			ids = append(ids, d.ID)
 		}
 	}
-	slices.SortFunc(ids, metadata.UUID.Compare)
+	slices.SortFunc(ids, kafka.UUID.Compare)
 	return ids
 }
 

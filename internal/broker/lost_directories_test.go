@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/ledger"
@@ -38,7 +39,7 @@ func makeTwoDisks(t *testing.T) twoDisks {
 		if code := produceOne(t, c, p); code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
-		if dir, _ := b.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "a", Partition: p}); dir.Path == d.second {
+		if dir, _ := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p}); dir.Path == d.second {
 			d.onSecond = append(d.onSecond, p)
 		}
 	}
@@ -249,7 +250,7 @@ func TestNotReadyWithoutADisk(t *testing.T) {
 func (d twoDisks) checkNotMade(t *testing.T) {
 	t.Helper()
 	for _, p := range d.onSecond {
-		name := checkpoint.TopicPartition{Topic: "a", Partition: p}.String()
+		name := kafka.TopicPartition{Topic: "a", Partition: p}.String()
 		if _, err := os.Stat(filepath.Join(d.first, name)); err == nil {
 			t.Errorf("%s was made again on the other disk", name)
 		}
@@ -308,7 +309,7 @@ func TestLostLogsAreAccepted(t *testing.T) {
 				t.Fatalf("with the old disk back: %v", err)
 			}
 			for _, p := range d.onSecond {
-				at, ok := b.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "a", Partition: p})
+				at, ok := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p})
 				if !ok || at.Path == d.second {
 					t.Errorf("a-%d is in %s again", p, at.Path)
 				}

@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
@@ -49,7 +49,7 @@ func leads(b *Broker, topic string) bool {
 // The controller releases a broker only when all others have reported its shutdown as applied.
 func TestBrokerLeavesBesideABusyOne(t *testing.T) {
 	t.Parallel()
-	const offsetsLog = "/data/" + coordinator.OffsetsTopic + "-0/00000000000000000000.log"
+	const offsetsLog = "/data/" + kafka.OffsetsTopic + "-0/00000000000000000000.log"
 	disk := &stalledDisk{mem: vfs.NewMem(), match: func(op faultfs.Op, name string) bool {
 		return op == faultfs.MkdirAll && strings.HasPrefix(name, "/data/new") || op == faultfs.ReadAt && name == offsetsLog
 	}}
@@ -57,7 +57,7 @@ func TestBrokerLeavesBesideABusyOne(t *testing.T) {
 	busy, leaving := joinNode(t, first, "2", faultfs.Wrap(disk.mem, disk)), joinNode(t, first, "3", vfs.NewMem())
 	admin := kadm.NewClient(client(t, busy))
 	createOn(t, first, "old", 3, 2)
-	createOn(t, first, coordinator.OffsetsTopic, 3, 2)
+	createOn(t, first, kafka.OffsetsTopic, 3, 2)
 	var offsets kadm.Offsets
 	offsets.AddOffset("old", 0, 0, -1)
 	waitFor(t, "a commit", func() bool { return admin.CommitAllOffsets(t.Context(), "g", offsets) == nil })

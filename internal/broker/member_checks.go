@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 )
@@ -157,9 +157,9 @@ func (b *Broker) checkMembership(image *metadata.Image) error {
 			config.MembershipKey, membership,
 			b.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.MaxMetadataVersion))
 	}
-	internal := slices.Concat(b.hosted(image, coordinator.OffsetsTopic), b.hosted(image, coordinator.TransactionsTopic))
+	internal := slices.Concat(b.hosted(image, kafka.OffsetsTopic), b.hosted(image, kafka.TransactionsTopic))
 	if image.FeatureLevel("share.version") > 0 { // without it, the topic is unused
-		internal = append(internal, b.hosted(image, coordinator.ShareStateTopic)...)
+		internal = append(internal, b.hosted(image, kafka.ShareStateTopic)...)
 	}
 	if membership == config.Chosen && len(internal) > 0 {
 		return fmt.Errorf("with %[1]s=%[2]s the broker coordinates no groups or transactions, but it has replicas of "+

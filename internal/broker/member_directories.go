@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -85,7 +86,7 @@ func (b *Broker) resign(ctx context.Context, partitions []*replica.Partition) er
 	defer b.member.assign.raise()
 	var away, back []controller.DirectoryAssignment
 	for _, p := range partitions {
-		a := controller.DirectoryAssignment{Directory: metadata.DirLost, TopicID: p.TopicID, Partition: p.ID}
+		a := controller.DirectoryAssignment{Directory: kafka.DirLost, TopicID: p.TopicID, Partition: p.ID}
 		away = append(away, a)
 		a.Directory = b.recordedDirectory(b.quorum.Image(), p)
 		if dir, found := b.dirs.DirectoryOf(p.Name()); found {

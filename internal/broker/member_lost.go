@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
@@ -14,20 +15,15 @@ import (
 
 // The controller takes the id of a log directory as a promise that nothing is missing in it. If it elected a replica
 // that has lost records, the other replicas would truncate their logs to match. So a directory with such a replica gets
-// a new id, and the replica is assigned to metadata.DirLost until it is in sync again. That assignment outlives a
+// a new id, and the replica is assigned to kafka.DirLost until it is in sync again. That assignment outlives a
 // restart, after which the recreated log could not be distinguished from a whole one.
-
-type replicaID struct {
-	topic     metadata.UUID
-	partition int32
-}
 
 // ownReplica is a replica on this broker, as an image shows it.
 type ownReplica struct {
 	*metadata.Partition
-	id        replicaID
-	name      checkpoint.TopicPartition
-	directory metadata.UUID
+	id        kafka.TopicIDPartition
+	name      kafka.TopicPartition
+	directory kafka.UUID
 }
 
 func (b *Broker) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
@@ -36,8 +32,8 @@ func (b *Broker) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
 		for topic := range image.Topics() {
 			for id, p := range topic.Partitions() {
 				directory, here := p.Directory(node)
-				name := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
-				if here && !yield(ownReplica{p, replicaID{topic.ID, id}, name, directory}) {
+				name := kafka.TopicPartition{Topic: topic.Name, Partition: id}
+				if here && !yield(ownReplica{p, kafka.TopicIDPartition{TopicID: topic.ID, Partition: id}, name, directory}) {
 					return
 				}
 			}
@@ -45,8 +41,8 @@ func (b *Broker) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
 	}
 }
 
-func (r ownReplica) assignedTo(directory metadata.UUID) controller.DirectoryAssignment {
-	return controller.DirectoryAssignment{Directory: directory, TopicID: r.id.topic, Partition: r.id.partition}
+func (r ownReplica) assignedTo(directory kafka.UUID) controller.DirectoryAssignment {
+	return controller.DirectoryAssignment{Directory: directory, TopicID: r.id.TopicID, Partition: r.id.Partition}
 }
 
 // findLostLogs checks every replica that the controller could elect.
@@ -60,7 +56,7 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 	unfit, fresh := b.unfitToLead(image)
 	m.survey.Disown(fresh)
 	for r, why := range unfit {
-		if r.directory != metadata.DirLost {
+		if r.directory != kafka.DirLost {
 			m.previousEpoch = checkpoint.UnknownBrokerEpoch
 		}
 		if err := b.dirs.RenewID(r.directory); err != nil {
@@ -86,18 +82,18 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 
 // unfitToLead returns the replicas that must not lead, each with the reason. fresh are those that lack a log only
 // because they have never had one.
-func (b *Broker) unfitToLead(image *metadata.Image) (lost map[ownReplica]string, fresh []checkpoint.TopicPartition) {
+func (b *Broker) unfitToLead(image *metadata.Image) (lost map[ownReplica]string, fresh []kafka.TopicPartition) {
 	node, lost := b.config().NodeID, map[ownReplica]string{}
 	last := image.Broker(node)
 	for r := range b.ownReplicas(image) {
-		if r.directory == metadata.DirLost {
+		if r.directory == kafka.DirLost {
 			lost[r] = "an earlier start found it incomplete"
 			continue
 		}
 		if !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
 			continue
 		}
-		e := logdir.Expected{Partition: r.name, TopicID: r.id.topic, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
+		e := logdir.Expected{Partition: r.name, TopicID: r.id.TopicID, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
 			Sole: len(r.Replicas) == 1}
 		if !r.directory.Reserved() {
 			e.Directory = r.directory
@@ -122,14 +118,14 @@ func (b *Broker) neverHad(r ownReplica, last *metadata.Broker) bool {
 	if !b.leftByLastRun(last) {
 		return false
 	}
-	if !r.directory.Reserved() && !slices.Equal(last.LogDirs, []metadata.UUID{r.directory}) {
+	if !r.directory.Reserved() && !slices.Equal(last.LogDirs, []kafka.UUID{r.directory}) {
 		return false // among several directories, only the broker can have named one
 	}
-	var seenID metadata.UUID
+	var seenID kafka.UUID
 	if seen := b.member.lastSeen.Topic(r.name.Topic); seen != nil {
 		seenID = seen.ID
 	}
-	return !b.member.survey.Traces(r.name, r.id.topic, seenID)
+	return !b.member.survey.Traces(r.name, r.id.TopicID, seenID)
 }
 
 // leftByLastRun reports whether the metadata log and the checkpoints of all log directories are those that the broker
@@ -139,7 +135,7 @@ func (b *Broker) leftByLastRun(last *metadata.Broker) bool {
 	if last == nil || seen == nil || seen.Epoch != last.Epoch || len(last.LogDirs) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(last.LogDirs, func(id metadata.UUID) bool {
+	return !slices.ContainsFunc(last.LogDirs, func(id kafka.UUID) bool {
 		return !b.member.survey.Covers(id, last.Epoch)
 	})
 }
@@ -168,7 +164,7 @@ func (b *Broker) reportLostLogs(ctx context.Context) error {
 	err := b.sendAssignments(ctx, func() (all []controller.DirectoryAssignment) {
 		for r := range b.ownReplicas(b.quorum.Image()) {
 			if b.member.lost.has(r.id) {
-				all = append(all, r.assignedTo(metadata.DirLost))
+				all = append(all, r.assignedTo(kafka.DirLost))
 			}
 		}
 		return all
@@ -190,7 +186,7 @@ func (b *Broker) stillLost() (names []string) {
 		return nil
 	}
 	for r := range b.ownReplicas(b.quorum.Image()) {
-		if r.directory == metadata.DirLost {
+		if r.directory == kafka.DirLost {
 			names = append(names, r.name.String())
 		}
 	}

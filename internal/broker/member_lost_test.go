@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
@@ -106,7 +107,7 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 			t.Parallel()
 			c := newCrashing(t, dirs)
 			c.create("again", "grown", "removed")
-			removed, _ := c.second.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "removed"})
+			removed, _ := c.second.dirs.DirectoryOf(kafka.TopicPartition{Topic: "removed"})
 			produceValues(t, client(t, c.second), "again", 0, 3)
 			c.crash()
 			c.submit(controller.DeleteTopics{Names: []string{"again"}})
@@ -202,8 +203,8 @@ func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
 func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	t.Parallel()
 	c := newCrashing(t, "/data")
-	other := c.first.registration(metadata.UUID{3})
-	other.BrokerID, other.LogDirs, other.Features = 3, []metadata.UUID{{3, 1}}, memberFeatures
+	other := c.first.registration(kafka.UUID{3})
+	other.BrokerID, other.LogDirs, other.Features = 3, []kafka.UUID{{3, 1}}, memberFeatures
 	epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
 	createOn(t, c.first, "a", 2, 3)
 	waitFor(t, "the log", func() bool { return leads(c.second, "a") })
@@ -248,12 +249,12 @@ func TestALostLogIsWholeOnlyAfterItHasEnteredTheInSyncSet(t *testing.T) {
 		{[]state{{1, []int32{1, 2}, nil}, outside}, false},
 	} {
 		var logs lostLogs
-		id := replicaID{topic: metadata.UUID{9}}
+		id := kafka.TopicIDPartition{TopicID: kafka.UUID{9}}
 		logs.add(id)
 		for _, s := range c.states {
 			d := metadata.NewDelta(metadata.NewImage())
-			topic := &metadata.TopicRecord{Name: "a", TopicID: id.topic}
-			p := &metadata.PartitionRecord{TopicID: id.topic, Replicas: []int32{1, 2}, Leader: s.leader, ISR: s.isr,
+			topic := &metadata.TopicRecord{Name: "a", TopicID: id.TopicID}
+			p := &metadata.PartitionRecord{TopicID: id.TopicID, Replicas: []int32{1, 2}, Leader: s.leader, ISR: s.isr,
 				EligibleLeaderReplicas: s.elr}
 			if err := errors.Join(d.Replay(metadata.Record{Body: topic}), d.Replay(metadata.Record{Body: p})); err != nil {
 				t.Fatal(err)

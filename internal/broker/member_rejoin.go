@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -14,19 +15,19 @@ import (
 // there. So the replica must have been seen outside the set, or beside a leader, in this run.
 type lostLogs struct {
 	mu         sync.Mutex
-	wasOutside map[replicaID]bool
+	wasOutside map[kafka.TopicIDPartition]bool
 }
 
-func (l *lostLogs) add(id replicaID) {
+func (l *lostLogs) add(id kafka.TopicIDPartition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.wasOutside == nil {
-		l.wasOutside = map[replicaID]bool{}
+		l.wasOutside = map[kafka.TopicIDPartition]bool{}
 	}
 	l.wasOutside[id] = false
 }
 
-func (l *lostLogs) has(id replicaID) bool {
+func (l *lostLogs) has(id kafka.TopicIDPartition) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, lost := l.wasOutside[id]
@@ -46,8 +47,8 @@ func (l *lostLogs) follow(image *metadata.Image, node int32) {
 	defer l.mu.Unlock()
 	for id, wasOutside := range l.wasOutside {
 		var p *metadata.Partition
-		if topic := image.TopicByID(id.topic); topic != nil {
-			p = topic.Partition(id.partition)
+		if topic := image.TopicByID(id.TopicID); topic != nil {
+			p = topic.Partition(id.Partition)
 		}
 		switch {
 		case p == nil:

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -105,10 +106,10 @@ func (b *Broker) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c := b.member.current(), b.config()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: b.epoch, CurrentOffset: b.member.observer.Applied(),
 		WantFence: state < running || b.standby(), WantShutdown: state == leaving}
-	cordoned := []metadata.UUID{}
+	cordoned := []kafka.UUID{}
 	for _, d := range b.dirs.Directories() {
 		switch {
-		case d.ID == [16]byte{}:
+		case d.ID == kafka.ZeroUUID:
 		case d.Err != nil:
 			h.OfflineDirs = append(h.OfflineDirs, d.ID)
 		case d.Cordoned || c.Member.Membership != config.FullMember:
@@ -116,7 +117,7 @@ func (b *Broker) nextHeartbeat() controller.BrokerHeartbeat {
 		}
 	}
 	if metadata.SupportsCordonedDirectories(b.quorum.Image().MetadataVersion()) {
-		slices.SortFunc(cordoned, metadata.UUID.Compare)
+		slices.SortFunc(cordoned, kafka.UUID.Compare)
 		h.CordonedDirs = cordoned
 	}
 	return h

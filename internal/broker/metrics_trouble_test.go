@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -35,8 +35,8 @@ func startTroubled(t *testing.T) *troubled {
 		"log.dirs": b.first + "," + b.second, "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0",
 		"offsets.topic.num.partitions": "1"}}))
 	t.Cleanup(func() { stopBroker(t, b.Broker) })
-	b.dirs.Prefer(checkpoint.TopicPartition{Topic: "a"}, b.second)
-	b.dirs.Prefer(checkpoint.TopicPartition{Topic: "__consumer_offsets"}, b.first)
+	b.dirs.Prefer(kafka.TopicPartition{Topic: "a"}, b.second)
+	b.dirs.Prefer(kafka.TopicPartition{Topic: "__consumer_offsets"}, b.first)
 	c := client(t, b.Broker)
 	must(kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"))
 	produceValues(t, c, "a", 0, 2)
@@ -105,7 +105,7 @@ func TestScrapeOfAReadOnlyBroker(t *testing.T) {
 
 func TestMetricsShowAMoveThatDamageHasStopped(t *testing.T) {
 	t.Parallel()
-	b, tp := startTroubled(t), checkpoint.TopicPartition{Topic: "a"}
+	b, tp := startTroubled(t), kafka.TopicPartition{Topic: "a"}
 	file := must(os.OpenFile(b.second+"/a-0/00000000000000000000.log", os.O_WRONLY, 0))
 	must(file.WriteAt([]byte("xx"), 66))
 	must(0, file.Close())

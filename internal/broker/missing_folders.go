@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // warnOfMissing logs the partitions that existed before but that this start has to recreate, because their folders were
@@ -13,9 +13,9 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 		for id, p := range topic.Partitions() {
 			directory, here := p.Directory(node)
 			if !here || p.LeaderEpoch == 0 { // at epoch 0 the folder may not have been created yet
-				directory = metadata.ZeroUUID
+				directory = kafka.ZeroUUID
 			}
-			tp := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
+			tp := kafka.TopicPartition{Topic: topic.Name, Partition: id}
 			lost, found := b.dirs.FindMissing(tp, directory)
 			if !found || lost.End == 0 {
 				continue

@@ -3,13 +3,13 @@ package broker
 import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 )
 
 // holdPartition implements logdir.Hold.
-func (b *Broker) holdPartition(tp checkpoint.TopicPartition, work func(logdir.Record) error) error {
+func (b *Broker) holdPartition(tp kafka.TopicPartition, work func(logdir.Record) error) error {
 	if b.member != nil && b.ready.Load() {
 		return b.holdAsMember(tp, work)
 	}
@@ -24,7 +24,7 @@ func (b *Broker) holdPartition(tp checkpoint.TopicPartition, work func(logdir.Re
 		if err != nil {
 			return commitlog.ErrClosed // it was deleted a moment ago
 		}
-		record := func(directory [16]byte) error {
+		record := func(directory kafka.UUID) error {
 			result, err := submit(controller.AssignReplicasToDirs{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch,
 				Assignments: []controller.DirectoryAssignment{{Directory: directory, TopicID: p.TopicID, Partition: p.ID}}})
 			if err != nil {

@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.
 func keepMoving(ctx context.Context, b *Broker, dirs []string) {
-	tp := checkpoint.TopicPartition{Topic: "a"}
+	tp := kafka.TopicPartition{Topic: "a"}
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 		target := dirs[0]
 		if at, _ := b.dirs.DirectoryOf(tp); at.Path == target {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -94,7 +94,7 @@ func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 		t.Fatalf("%v, %v", answer, err)
 	}
 	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "a")
-	if at, _ := b.dirs.DirectoryOf(checkpoint.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
+	if at, _ := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
 		t.Errorf("created in %q: %v", at.Path, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -160,8 +161,8 @@ func (b *Broker) checkNoStrays(home logdir.Directory, image *metadata.Image) err
 // stray is a folder that the metadata does not place on this node.
 type stray struct {
 	path      string
-	partition checkpoint.TopicPartition
-	topicID   [16]byte
+	partition kafka.TopicPartition
+	topicID   kafka.UUID
 }
 
 // neverAssigned leaves out the folders that the metadata log has placed here in the past. A crash has interrupted their
@@ -190,13 +191,13 @@ func andMore(n int) string {
 
 // ownIncarnation returns a new incarnation id by which a later start recognises that Tidemark ran last. The id is a
 // UUID of version 8, whereas Kafka's random ids have version 4.
-func ownIncarnation() metadata.UUID {
-	id := metadata.UUID(newID())
+func ownIncarnation() kafka.UUID {
+	id := kafka.UUID(newID())
 	id[6] = id[6]&0x0f | 0x80
 	return id
 }
 
-func isOwnIncarnation(id metadata.UUID) bool { return id[6]>>4 == 8 }
+func isOwnIncarnation(id kafka.UUID) bool { return id[6]>>4 == 8 }
 
 // checkNodeID compares the configured node id with the one in meta.properties.
 func (b *Broker) checkNodeID() error {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 )
@@ -304,8 +304,8 @@ func TestReplicasElsewhereAreRefused(t *testing.T) {
 	}{{"ours", []int32{1}, false}, {"shared", []int32{1, 2}, true}, {"another's", []int32{2}, true}} {
 		d := metadata.NewDelta(metadata.NewImage())
 		for _, body := range []metadata.Body{
-			&metadata.TopicRecord{Name: "a", TopicID: metadata.UUID{1}},
-			&metadata.PartitionRecord{TopicID: metadata.UUID{1}, Replicas: c.replicas, ISR: c.replicas,
+			&metadata.TopicRecord{Name: "a", TopicID: kafka.UUID{1}},
+			&metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: c.replicas, ISR: c.replicas,
 				Leader: c.replicas[0]},
 		} {
 			if err := d.Replay(metadata.Record{Body: body}); err != nil {
@@ -328,8 +328,8 @@ func TestPartitionsTellTheirLogDirectory(t *testing.T) {
 	}
 	told := func() (n int) {
 		for id, p := range b.quorum.Image().Topic("a").Partitions() {
-			name := checkpoint.TopicPartition{Topic: "a", Partition: id}
-			if dir, ok := b.dirs.DirectoryOf(name); ok && p.Directories[0] == metadata.UUID(dir.ID) {
+			name := kafka.TopicPartition{Topic: "a", Partition: id}
+			if dir, ok := b.dirs.DirectoryOf(name); ok && p.Directories[0] == dir.ID {
 				n++
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -24,7 +24,7 @@ func (b *Broker) checkFolders(context.Context) error {
 	if b.controllerOnly() {
 		return nil
 	}
-	return b.dirs.CheckFolders(func(tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
+	return b.dirs.CheckFolders(func(tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
 		return b.assignment(b.expected, tp, id)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -26,14 +27,14 @@ import (
 type foundPartitions struct {
 	dirs        []string                   // log directories, in the order they were found
 	folders     map[string][]logdir.Folder // by log directory
-	places      map[checkpoint.TopicPartition]string
-	ids         map[string][16]byte // topic ids from the folders
-	idFrom      map[string]string   // the folder that each id came from
-	nodeID      int32               // from the first usable meta.properties, or -1
-	cluster     string              // from the same file, or ""
-	clusterFrom string              // the log directory with that file
-	stored      *metadata.Image     // from the metadata log; empty if there is none
-	storedIn    string              // the log directory with that metadata log, or ""
+	places      map[kafka.TopicPartition]string
+	ids         map[string]kafka.UUID // topic ids from the folders
+	idFrom      map[string]string     // the folder that each id came from
+	nodeID      int32                 // from the first usable meta.properties, or -1
+	cluster     string                // from the same file, or ""
+	clusterFrom string                // the log directory with that file
+	stored      *metadata.Image       // from the metadata log; empty if there is none
+	storedIn    string                // the log directory with that metadata log, or ""
 	// unreadable is the reason why stored may lack the latest changes, or nil.
 	unreadable error
 }
@@ -43,8 +44,8 @@ func (b *Broker) readOnly() bool { return len(b.opts.ReadOnly) > 0 }
 // findPartitions looks for partitions in Options.ReadOnly. It runs first, because the configs depend on the result.
 func (b *Broker) findPartitions(context.Context) error {
 	b.opts.FS = vfs.Overlay(b.opts.FS)
-	f := &foundPartitions{folders: map[string][]logdir.Folder{}, places: map[checkpoint.TopicPartition]string{},
-		ids: map[string][16]byte{}, idFrom: map[string]string{}, nodeID: -1}
+	f := &foundPartitions{folders: map[string][]logdir.Folder{}, places: map[kafka.TopicPartition]string{},
+		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1}
 	for _, path := range b.opts.ReadOnly {
 		path, err := filepath.Abs(path)
 		if err != nil {
@@ -133,7 +134,7 @@ func (b *Broker) addFolder(f *foundPartitions, path string, target layout.Locati
 		return fmt.Errorf("serve read-only: %s: %q is not a valid topic name: rename the copy, as in events-0", folder,
 			target.Topic)
 	}
-	tp := checkpoint.TopicPartition{Topic: target.Topic, Partition: target.Partition}
+	tp := kafka.TopicPartition{Topic: target.Topic, Partition: target.Partition}
 	if target.State == layout.Live && name != tp.String() {
 		b.log.Warn("the folder's name is not TOPIC-PARTITION", "folder", folder, "served_as", tp.String())
 	}
@@ -166,8 +167,8 @@ func (b *Broker) noteTopicID(f *foundPartitions, topic, folder string) error {
 	}
 	if other, known := f.ids[topic]; known && other != id {
 		return fmt.Errorf("serve read-only: topic %s has the id %s in %s and %s in %s: the folders belong to two "+
-			"topics of that name; pass the folders of only one", topic, checkpoint.FormatID(other), f.idFrom[topic],
-			checkpoint.FormatID(id), folder)
+			"topics of that name; pass the folders of only one", topic, other.String(), f.idFrom[topic],
+			id.String(), folder)
 	}
 	f.ids[topic], f.idFrom[topic] = id, folder
 	return nil
@@ -175,11 +176,11 @@ func (b *Broker) noteTopicID(f *foundPartitions, topic, folder string) error {
 
 // checkTopicIDs refuses two topics with the same id.
 func (f *foundPartitions) checkTopicIDs() error {
-	topics := map[[16]byte]string{}
+	topics := map[kafka.UUID]string{}
 	for topic, id := range f.ids {
 		if other, twice := topics[id]; twice {
 			return fmt.Errorf("serve read-only: topics %s and %s have the same id %s: one is a copy of the other under "+
-				"another name, give only one of them", min(topic, other), max(topic, other), checkpoint.FormatID(id))
+				"another name, give only one of them", min(topic, other), max(topic, other), id.String())
 		}
 		topics[id] = topic
 	}
@@ -216,7 +217,7 @@ func (b *Broker) openReadOnly(context.Context) error {
 
 // loadReadOnly loads every log that was found, with its configs from the metadata log.
 func (b *Broker) loadReadOnly(ctx context.Context) error {
-	return b.dirs.Load(ctx, func(tp checkpoint.TopicPartition, _ [16]byte) logdir.Assignment {
+	return b.dirs.Load(ctx, func(tp kafka.TopicPartition, _ kafka.UUID) logdir.Assignment {
 		log, err := b.node.Load().Topic(b.found.topicConfigs(tp.Topic))
 		if err != nil { // logged later, when the partition gets its role
 			log, _ = b.node.Load().Topic(nil)

@@ -10,17 +10,16 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // maxGap is the largest partition count up to which gaps in the numbering are filled.
 const maxGap = 100_000
 
 // topicID returns the id from the topic's folders, or else from the metadata log, or else one derived from its name.
-func (f *foundPartitions) topicID(topic string) metadata.UUID {
+func (f *foundPartitions) topicID(topic string) kafka.UUID {
 	if id, ok := f.ids[topic]; ok {
 		return id
 	}
@@ -32,9 +31,9 @@ func (f *foundPartitions) topicID(topic string) metadata.UUID {
 
 // derivedID hashes text to an id. It clears the first bit, because the text form of Kafka's ids never begins with a
 // dash.
-func derivedID(text string) metadata.UUID {
+func derivedID(text string) kafka.UUID {
 	sum := sha256.Sum256([]byte("tidemark " + text))
-	id := metadata.UUID(sum[:16])
+	id := kafka.UUID(sum[:16])
 	id[0] &= 0x7f
 	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // a UUID of version 8
 	return id
@@ -43,7 +42,7 @@ func derivedID(text string) metadata.UUID {
 // freeze builds the image of the loaded partitions. It never changes afterwards.
 func (b *Broker) freeze(context.Context) error {
 	if b.found.cluster == "" {
-		b.found.cluster = checkpoint.FormatID(derivedID("cluster " + strings.Join(b.found.dirs, "\n")))
+		b.found.cluster = derivedID("cluster " + strings.Join(b.found.dirs, "\n")).String()
 	}
 	d := metadata.NewDelta(metadata.NewImage())
 	records := append(controller.BootstrapFeatures(), b.readOnlyRecords()...)
@@ -69,7 +68,7 @@ func (b *Broker) readOnlyRecords() []metadata.Record {
 		id := b.found.topicID(topic.name)
 		records = append(records, metadata.Record{Body: &metadata.TopicRecord{Name: topic.name, TopicID: id}})
 		for partition := range topic.partitions() {
-			body := b.partitionRecord(checkpoint.TopicPartition{Topic: topic.name, Partition: partition}, topic)
+			body := b.partitionRecord(kafka.TopicPartition{Topic: topic.name, Partition: partition}, topic)
 			body.TopicID = id
 			records = append(records, metadata.Record{Body: body})
 		}
@@ -96,11 +95,11 @@ func (b *Broker) readOnlyTopics() []readOnlyTopic {
 		}
 		byName[tp.Topic].found = append(byName[tp.Topic].found, tp.Partition)
 	}
-	if byName[coordinator.OffsetsTopic] == nil {
-		byName[coordinator.OffsetsTopic] = &readOnlyTopic{name: coordinator.OffsetsTopic, fill: 1}
+	if byName[kafka.OffsetsTopic] == nil {
+		byName[kafka.OffsetsTopic] = &readOnlyTopic{name: kafka.OffsetsTopic, fill: 1}
 	}
-	b.completeGroups(byName[coordinator.OffsetsTopic], b.config().OffsetsTopic)
-	b.completeGroups(byName[coordinator.ShareStateTopic], b.config().ShareStateTopic)
+	b.completeGroups(byName[kafka.OffsetsTopic], b.config().OffsetsTopic)
+	b.completeGroups(byName[kafka.ShareStateTopic], b.config().ShareStateTopic)
 	var topics []readOnlyTopic
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		slices.Sort(byName[name].found)
@@ -150,7 +149,7 @@ func (t readOnlyTopic) partitions() func(yield func(int32) bool) {
 }
 
 // partitionRecord makes this broker the leader of a partition that is present. A missing partition gets no leader.
-func (b *Broker) partitionRecord(tp checkpoint.TopicPartition, topic readOnlyTopic) *metadata.PartitionRecord {
+func (b *Broker) partitionRecord(tp kafka.TopicPartition, topic readOnlyTopic) *metadata.PartitionRecord {
 	node := b.config().NodeID
 	body := &metadata.PartitionRecord{PartitionID: tp.Partition, Replicas: []int32{node}, ISR: []int32{node}, Leader: node}
 	log, err := b.dirs.Log(tp)
@@ -200,7 +199,7 @@ type cluster interface {
 	Subscribe(f func(d *metadata.Delta, i *metadata.Image)) (cancel func())
 	LeaderEpoch() int32
 	EndOffset() int64
-	VoterDirectory() metadata.UUID
+	VoterDirectory() kafka.UUID
 	Close() error
 }
 
@@ -223,6 +222,6 @@ func (f frozen) LeaderEpoch() int32 { return f.image.Epoch() }
 
 func (f frozen) EndOffset() int64 { return f.image.Offset() + 1 }
 
-func (frozen) VoterDirectory() metadata.UUID { return metadata.UUID{} }
+func (frozen) VoterDirectory() kafka.UUID { return kafka.ZeroUUID }
 
 func (frozen) Close() error { return nil }

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -49,7 +50,7 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
 			b.log.Warn("the folders belong to an older topic of that name than the one in the metadata log, so its "+
 				"configs are unknown",
-				"topic", topic, "id", metadata.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
+				"topic", topic, "id", kafka.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
 		}
 	}
 }

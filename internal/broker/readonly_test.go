@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
 	"tidemark/vfs"
@@ -373,7 +373,7 @@ func TestReadOnlyServesZooKeeperDirectories(t *testing.T) {
 
 func TestDerivedIDs(t *testing.T) {
 	t.Parallel()
-	seen := map[metadata.UUID]bool{}
+	seen := map[kafka.UUID]bool{}
 	for i := range 1000 {
 		id := derivedID(fmt.Sprint("topic t", i))
 		if seen[id] || id.Reserved() || id.String()[0] == '-' || id != derivedID(fmt.Sprint("topic t", i)) {
@@ -482,7 +482,7 @@ func TestReadOnlyTellsWhatTheMetadataLogLacks(t *testing.T) {
 	dir := writtenDirs(t, 2, false, "d")[0]
 	for p := range 4 {
 		write(t, filepath.Join(dir, fmt.Sprintf("a-%d/partition.metadata", p)), "version: 0\ntopic_id: "+
-			checkpoint.FormatID([16]byte{1, 2, 3, 15: 4}))
+			kafka.UUID{1, 2, 3, 15: 4}.String())
 	}
 	if _, logged := start(dir); !strings.Contains(logged, "an older topic of that name") {
 		t.Errorf("logged:\n%s", logged)
@@ -508,7 +508,7 @@ func TestReadOnlyTellsWhatKafkaTold(t *testing.T) {
 	want, partitions := c.Rows(t, "topics.tsv"), 0
 	for _, row := range want {
 		topic, ok := topics[row["topic"]]
-		if !ok || checkpoint.FormatID(topic.ID) != row["id"] {
+		if !ok || topic.ID.String() != row["id"] {
 			t.Errorf("topic %s: %v, id %s, want %s", row["topic"], ok, topic.ID, row["id"])
 			continue
 		}

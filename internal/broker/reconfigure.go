@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -48,19 +48,19 @@ func cordonedPaths(c *config.Broker) []string {
 
 // cordonedIDs returns the ids of the log directories that take no new partitions. It returns nil if neither the config
 // nor the metadata lists any.
-func (b *Broker) cordonedIDs() []metadata.UUID {
+func (b *Broker) cordonedIDs() []kafka.UUID {
 	paths := cordonedPaths(b.config())
 	self := b.quorum.Image().Broker(b.config().NodeID)
 	if len(paths) == 0 && (self == nil || len(self.CordonedLogDirs) == 0) {
 		return nil
 	}
-	ids := []metadata.UUID{}
+	ids := []kafka.UUID{}
 	for _, d := range b.dirs.Directories() {
 		if slices.Contains(paths, d.Path) {
 			ids = append(ids, d.ID)
 		}
 	}
-	slices.SortFunc(ids, metadata.UUID.Compare)
+	slices.SortFunc(ids, kafka.UUID.Compare)
 	return ids
 }
 

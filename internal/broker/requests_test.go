@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -37,7 +39,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 	r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, 1000, 1, 1<<20, -1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes, p.CurrentLeaderEpoch = 1<<20, -1
-	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: [16]byte(b.quorum.Image().Topic("a").ID),
+	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: kafka.UUID(b.quorum.Image().Topic("a").ID),
 		Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
 		t.Fatal(err)

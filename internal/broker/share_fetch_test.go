@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 )
 
 // queue is a broker whose share group "g" begins at offset 0 of the topic "a".
@@ -24,7 +25,7 @@ type queue struct {
 	*Broker
 	t      *testing.T
 	client *kgo.Client
-	topic  [16]byte
+	topic  kafka.UUID
 }
 
 func startQueue(t *testing.T, more map[string]string) *queue {
@@ -32,7 +33,7 @@ func startQueue(t *testing.T, more map[string]string) *queue {
 	more["share.coordinator.state.topic.num.partitions"] = "1"
 	q := &queue{Broker: startBroker(t, t.TempDir(), more), t: t}
 	q.client = client(t, q.Broker)
-	q.topic = must(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID
+	q.topic = kafka.UUID(must(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID)
 	done := make(chan error)
 	q.shareStore.Initialize(sharestate.Key{Group: "g", TopicID: q.topic}, 1, 0, func(err error) { done <- err })
 	if err := <-done; err != nil {

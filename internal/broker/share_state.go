@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -22,7 +23,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 		o.InMemory, routes = true, nil
 	case b.readOnly():
 		o.InitializeOnRead, o.IgnoreLeaderEpochs = true, true
-		o.InMemory = b.quorum.Image().Topic(coordinator.ShareStateTopic) == nil
+		o.InMemory = b.quorum.Image().Topic(kafka.ShareStateTopic) == nil
 	default:
 		o.SnapshotEvery, o.PruneEvery = c.ColdSnapshotInterval, c.PruneInterval
 	}
@@ -37,7 +38,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 
 // notifyShareState lets the share coordinator remove the state of deleted topics.
 func (b *Broker) notifyShareState(d *metadata.Delta) {
-	deleted := map[metadata.UUID]bool{}
+	deleted := map[kafka.UUID]bool{}
 	for _, change := range d.Topics() {
 		if change.After == nil {
 			deleted[change.Before.ID] = true

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 )
 
 // firstShared returns the first offset of the topic "a" that the group "queue" gets, and acknowledges it.
@@ -62,7 +63,7 @@ func TestReadOnlyShareState(t *testing.T) {
 		want    int64
 	}{{"complete", -1, 2}, {"without the partition", own, 0}, {"without the topic", 1 - own, 0}} {
 		t.Run(c.name, func(t *testing.T) {
-			if err := os.RemoveAll(filepath.Join(dir, fmt.Sprint(coordinator.ShareStateTopic, "-", c.missing))); err != nil {
+			if err := os.RemoveAll(filepath.Join(dir, fmt.Sprint(kafka.ShareStateTopic, "-", c.missing))); err != nil {
 				t.Fatal(err)
 			}
 			if got := firstShared(t, startReadOnly(t, dir)); got != c.want {

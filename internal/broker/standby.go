@@ -10,7 +10,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/replica"
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/logdir"
@@ -106,7 +106,7 @@ func standbyRecords(image *metadata.Image, node int32) (records []metadata.Body)
 	for topic := range image.Topics() {
 		before := len(records)
 		for id, p := range topic.Partitions() {
-			if slices.Contains(p.Replicas, node) && topic.Name != coordinator.OffsetsTopic {
+			if slices.Contains(p.Replicas, node) && topic.Name != kafka.OffsetsTopic {
 				records = append(records, &metadata.PartitionRecord{TopicID: topic.ID, PartitionID: id, Replicas: self,
 					ISR: self, Leader: node, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch})
 			}
@@ -119,7 +119,7 @@ func standbyRecords(image *metadata.Image, node int32) (records []metadata.Body)
 }
 
 func ownOffsetsTopic(node int32) []metadata.Body {
-	id, self := derivedID("topic "+coordinator.OffsetsTopic), []int32{node}
-	return []metadata.Body{&metadata.TopicRecord{Name: coordinator.OffsetsTopic, TopicID: id},
+	id, self := derivedID("topic "+kafka.OffsetsTopic), []int32{node}
+	return []metadata.Body{&metadata.TopicRecord{Name: kafka.OffsetsTopic, TopicID: id},
 		&metadata.PartitionRecord{TopicID: id, Replicas: self, ISR: self, Leader: node}}
 }

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
@@ -163,7 +163,7 @@ func (b *Broker) loadPartitions(ctx context.Context) error {
 }
 
 func (b *Broker) loadLogs(ctx context.Context, image func() *metadata.Image) error {
-	return b.dirs.Load(ctx, func(tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
+	return b.dirs.Load(ctx, func(tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
 		return b.assignment(image(), tp, id)
 	})
 }
@@ -174,9 +174,9 @@ func (b *Broker) scheduleHighWatermarks() {
 }
 
 // assignment returns the metadata's view of a partition that was found in a log directory.
-func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) logdir.Assignment {
+func (b *Broker) assignment(image *metadata.Image, tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
 	topic := image.Topic(tp.Topic)
-	if topic == nil || id != [16]byte{} && topic.ID != metadata.UUID(id) {
+	if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
 		return logdir.Assignment{Config: commitlog.DefaultConfig()}
 	}
 	a := logdir.Assignment{TopicID: topic.ID, Config: b.topicConfig(image, tp.Topic).Log,
@@ -190,9 +190,9 @@ func (b *Broker) assignment(image *metadata.Image, tp checkpoint.TopicPartition,
 
 // isAssigned reports whether the metadata places a replica of the partition on this node. id is the topic id from the
 // folder, or zero if the folder has none.
-func (b *Broker) isAssigned(image *metadata.Image, tp checkpoint.TopicPartition, id [16]byte) bool {
+func (b *Broker) isAssigned(image *metadata.Image, tp kafka.TopicPartition, id kafka.UUID) bool {
 	topic := image.Topic(tp.Topic)
-	if topic == nil || id != [16]byte{} && topic.ID != metadata.UUID(id) {
+	if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
 		return false
 	}
 	p := topic.Partition(tp.Partition)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/oracle"
 )
@@ -173,7 +174,7 @@ func (d dice) anyEligible() bool {
 }
 
 func (d dice) directoryChange(broker int32, topic *metadata.Topic, id int32) kmsg.Request {
-	to := [][16]byte{playedDirectory(broker, 0), playedDirectory(broker, int(broker%2)), metadata.DirLost}[d.IntN(3)]
+	to := [][16]byte{playedDirectory(broker, 0), playedDirectory(broker, int(broker%2)), kafka.DirLost}[d.IntN(3)]
 	moved := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: topic.ID,
 		Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: id + d.skew()}}}
 	return &kmsg.AssignReplicasToDirsRequest{BrokerID: broker, BrokerEpoch: d.epochOf(broker),

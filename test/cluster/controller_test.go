@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/proc"
@@ -64,8 +65,8 @@ func controllerKillsScenario(t *testing.T, c *Cluster) {
 }
 
 // keepCreatingTopics returns the acknowledged topics by name. The map may be read when the load has stopped.
-func (w *Load) keepCreatingTopics(via *Node) map[string]metadata.UUID {
-	created, number := map[string]metadata.UUID{}, 0
+func (w *Load) keepCreatingTopics(via *Node) map[string]kafka.UUID {
+	created, number := map[string]kafka.UUID{}, 0
 	conn := w.cluster.security.dialer().To(via.Addr, proc.Patience)
 	w.repeat("creator", 200*time.Millisecond, func() error {
 		number++
@@ -97,7 +98,7 @@ func (c *Cluster) compareMetadataLogs(t testing.TB) {
 	eventually(t, "equal metadata logs", func(context.Context) error {
 		var copies []storedLog
 		for _, n := range c.Nodes() {
-			log, err := n.storedLog(layout.MetadataTopic, 0)
+			log, err := n.storedLog(kafka.MetadataTopic, 0)
 			if err != nil {
 				return err
 			}

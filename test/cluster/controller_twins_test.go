@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 )
@@ -24,10 +25,10 @@ type twin struct {
 	*Node
 	epoch    int32
 	image    *metadata.Image
-	replaced metadata.UUID // the incarnation before the last start
+	replaced kafka.UUID // the incarnation before the last start
 }
 
-func (w *twin) incarnation() (id metadata.UUID) {
+func (w *twin) incarnation() (id kafka.UUID) {
 	for c := range w.image.Controllers() {
 		id = c.IncarnationID
 	}

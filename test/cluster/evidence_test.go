@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -81,7 +82,7 @@ func (c *Cluster) storedReplicas(topic string, partitions []Partition) (all [][]
 func (n *Node) electedLeaders(topic string) (map[term]int32, error) {
 	log, err := n.storedLog("__cluster_metadata", 0)
 	leaders, epochs := map[term]int32{}, map[int32]int32{}
-	var id metadata.UUID
+	var id kafka.UUID
 	for _, stored := range log.records {
 		if stored.Attrs.IsControl() {
 			continue

@@ -15,10 +15,11 @@ import (
 
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/test/proc"
 )
 
-var coordinatorTopics = []string{coordinator.OffsetsTopic, coordinator.TransactionsTopic}
+var coordinatorTopics = []string{kafka.OffsetsTopic, kafka.TransactionsTopic}
 
 // UseCoordinators adds a group of each protocol, a client that commits offsets, and transactions. The ids of the three
 // tellers hash to the three partitions of the internal topics.
@@ -78,7 +79,7 @@ func (w *Load) startCommitter() {
 
 // coordinatorEpoch returns the leader epoch of a group's partition, as one broker knows it.
 func coordinatorEpoch(ctx context.Context, conn *peer.Conn, group string) (int32, error) {
-	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(coordinator.OffsetsTopic)}}}
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(kafka.OffsetsTopic)}}}
 	resp, err := req.RequestWith(ctx, conn)
 	if err != nil {
 		return 0, err

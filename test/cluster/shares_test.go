@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/test/proc"
 )
 
@@ -61,17 +61,17 @@ func sharesScenario(t *testing.T, c *Cluster) {
 	q.configureGroups(t)
 	q.round(t)
 
-	q.rotateLeaders(t, queueTopic, coordinator.ShareStateTopic)
+	q.rotateLeaders(t, queueTopic, kafka.ShareStateTopic)
 	q.round(t)
 
-	for _, topic := range []string{queueTopic, coordinator.ShareStateTopic, coordinator.OffsetsTopic} {
+	for _, topic := range []string{queueTopic, kafka.ShareStateTopic, kafka.OffsetsTopic} {
 		c.WaitInSync(t, topic)
 	}
 	c.Broker(2).Kill(t)
 	c.Broker(2).Start(t)
 	q.round(t)
 
-	for _, topic := range []string{queueTopic, coordinator.ShareStateTopic} {
+	for _, topic := range []string{queueTopic, kafka.ShareStateTopic} {
 		c.WaitInSync(t, topic)
 		c.CompareReplicas(t, topic)
 	}

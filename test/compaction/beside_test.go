@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/oracle"
@@ -76,7 +77,7 @@ func compactBeside(b *testing.B, p *proc.Process, addr, dir string, keys int) {
 	before, began := cpu(b, p), time.Now()
 	b.ResetTimer()
 	setConfigs(b, c.Client, topic, "cleanup.policy", "compact")
-	for name := (checkpoint.TopicPartition{Topic: topic}); ; time.Sleep(5 * time.Millisecond) {
+	for name := (kafka.TopicPartition{Topic: topic}); ; time.Sleep(5 * time.Millisecond) {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.CleanerOffsetFile))
 		if err != nil {
 			b.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
@@ -128,7 +129,7 @@ func sameBytes(t *testing.T, kafka *oracle.Node) {
 	}
 }
 
-func (s *subject) round(t *testing.T, kafka *oracle.Node, client *conn) {
+func (s *subject) round(t *testing.T, node *oracle.Node, client *conn) {
 	for range s.steps {
 		send(t, client, s.topic, s.traffic.next())
 	}
@@ -141,19 +142,19 @@ func (s *subject) round(t *testing.T, kafka *oracle.Node, client *conn) {
 
 	folder := s.topic + "-0"
 	before := t.TempDir()
-	copyFolder(t, filepath.Join(kafka.Dir, folder), filepath.Join(before, folder))
+	copyFolder(t, filepath.Join(node.Dir, folder), filepath.Join(before, folder))
 	points := checkpoint.CleanerOffsetFile
-	copyFile(t, filepath.Join(kafka.Dir, points), filepath.Join(before, points))
+	copyFile(t, filepath.Join(node.Dir, points), filepath.Join(before, points))
 	setConfigs(t, client.Client, s.topic, "cleanup.policy", "compact")
-	waitCompacted(t, kafka.Dir, s.topic)
+	waitCompacted(t, node.Dir, s.topic)
 	setConfigs(t, client.Client, s.topic, "cleanup.policy", "delete")
 	after := t.TempDir()
-	copyFolder(t, filepath.Join(kafka.Dir, folder), filepath.Join(after, folder))
+	copyFolder(t, filepath.Join(node.Dir, folder), filepath.Join(after, folder))
 
 	now := cleanedAt(t, before, after, folder, s.config().DeleteRetentionMs)
 	s.compact(t, before, now)
 	compareFolders(t, filepath.Join(after, folder), filepath.Join(before, folder))
-	want, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(kafka.Dir, checkpoint.CleanerOffsetFile))
+	want, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(node.Dir, checkpoint.CleanerOffsetFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +162,7 @@ func (s *subject) round(t *testing.T, kafka *oracle.Node, client *conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := checkpoint.TopicPartition{Topic: s.topic}
+	name := kafka.TopicPartition{Topic: s.topic}
 	if got[name] != want[name] {
 		t.Errorf("first dirty offset: kafka %d, tidemark %d", want[name], got[name])
 	}
@@ -170,7 +171,7 @@ func (s *subject) round(t *testing.T, kafka *oracle.Node, client *conn) {
 // compact lets Tidemark do as many rounds on a folder as there are to do.
 func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	t.Helper()
-	name := checkpoint.TopicPartition{Topic: s.topic}
+	name := kafka.TopicPartition{Topic: s.topic}
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: filepath.Join(root, name.String()), Topic: s.topic,
 		Config: s.config(), Clock: time.Now, ProducerIDExpirationMs: 1 << 50,
 		RecoveryPoint: activeBase(t, filepath.Join(root, name.String()))})
@@ -274,7 +275,7 @@ func activeBase(t *testing.T, folder string) int64 {
 // waitCompacted waits until a broker has compacted a topic up to its active segment.
 func waitCompacted(t *testing.T, root, topic string) {
 	t.Helper()
-	name := checkpoint.TopicPartition{Topic: topic}
+	name := kafka.TopicPartition{Topic: topic}
 	at := int64(-1)
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(root, checkpoint.CleanerOffsetFile))

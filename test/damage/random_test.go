@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -66,7 +67,7 @@ func (s *spoiler) place(template string, c golden.Case) string {
 	bases := s.bases()
 	if !*c.Info.CleanShutdown {
 		point := []int64{0, bases[len(bases)-1], bases[s.rng.IntN(len(bases))], 166}[s.rng.IntN(4)]
-		points := checkpoint.Offsets{checkpoint.TopicPartition{Topic: topic}: point}
+		points := checkpoint.Offsets{kafka.TopicPartition{Topic: topic}: point}
 		must(s.t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
 		s.note("recovery point %d", point)
 	}

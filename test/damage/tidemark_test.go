@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -78,7 +79,7 @@ func place(t *testing.T, template string, c golden.Case) (dir string) {
 	must(t, os.WriteFile(filepath.Join(folder, checkpoint.PartitionMetadataFile), id, 0o644))
 	points := checkpoint.Offsets{}
 	if p := *c.Info.RecoveryPoint; p > 0 {
-		points[checkpoint.TopicPartition{Topic: topic}] = p
+		points[kafka.TopicPartition{Topic: topic}] = p
 	}
 	must(t, checkpoint.WriteOffsets(vfs.OS(), filepath.Join(dir, checkpoint.RecoveryPointFile), points))
 	if !*c.Info.CleanShutdown {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/ledger"
@@ -239,7 +240,7 @@ func (c *compactedTopic) idle() {
 				t.Fatal(err)
 			}
 			bases := c.bases(folder)
-			at := all[checkpoint.TopicPartition{Topic: name[:i], Partition: partition}]
+			at := all[kafka.TopicPartition{Topic: name[:i], Partition: partition}]
 			for _, file := range c.w.names(folder) {
 				if strings.HasSuffix(file, ".deleted") {
 					dirty = append(dirty, file)

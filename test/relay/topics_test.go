@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 	"tidemark/test/ledger"
 )
@@ -235,7 +235,7 @@ func (w *world) continueProducers(s *server) {
 					got.Err(), err)
 			}
 			w.excused = append(w.excused, fmt.Sprintf("Error processing append operation on partition %s:%s-%d ",
-				metadata.UUID(tp.id), tp.name, partition))
+				kafka.UUID(tp.id), tp.name, partition))
 			gap := p.batch(tp, 0)
 			gap.Sequence += 5
 			got, err = s.Produce(tp.name, int32(partition), w.encode(gap))

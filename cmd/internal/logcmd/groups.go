@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -60,7 +61,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	if status != nil && !errors.As(status, new(*cli.Exit)) {
 		return status
 	}
-	wholeNode := slices.ContainsFunc(named, func(t inspect.Target) bool { return t.Topic == inspect.GroupsTopic })
+	wholeNode := slices.ContainsFunc(named, func(t inspect.Target) bool { return t.Topic == kafka.OffsetsTopic })
 	all = slices.DeleteFunc(all, func(p *inspect.GroupPosition) bool {
 		return len(ids) > 0 && !slices.Contains(ids, p.Group) || !o.wantedPartition(p.Topic, p.Partition) ||
 			!wholeNode && !slices.ContainsFunc(named, p.In)
@@ -81,7 +82,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 // readPositions returns the readable positions even if it fails.
 func (o *options) readPositions(in input) (all []*inspect.GroupPosition, err error) {
 	sources := slices.DeleteFunc(slices.Clone(in.targets), func(t inspect.Target) bool {
-		return t.Topic != inspect.GroupsTopic
+		return t.Topic != kafka.OffsetsTopic
 	})
 	if len(sources) == 0 {
 		return nil, errors.New("found no partition of __consumer_offsets: give all log directories of the node; " +

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 	"tidemark/test/golden"
 )
 
@@ -13,7 +13,7 @@ func TestNoRetentionForMetadataLog(t *testing.T) {
 	for command, deletes := range map[string]string{
 		"stats": "next pass deletes", "report -o -": "next pass deletes", "stats --json": "expiredReason",
 	} {
-		for topic, want := range map[string]bool{"t-a": true, layout.MetadataTopic: false} {
+		for topic, want := range map[string]bool{"t-a": true, kafka.MetadataTopic: false} {
 			out, errs, status := callLog(t, command+" --set retention.bytes=0 --topic "+topic, dir)
 			if status != 0 || strings.Contains(out, deletes) != want {
 				t.Errorf("%s of %s: status %d\n%s%s", command, topic, status, out, errs)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -122,7 +123,7 @@ const (
 
 func (c DeleteACLs) decide(d *decider) (any, error) {
 	res := DeleteACLsResult{Filters: make([]MatchedACLs, len(c.Filters))}
-	removed, matches := map[metadata.UUID]bool{}, 0
+	removed, matches := map[kafka.UUID]bool{}, 0
 	for i, f := range c.Filters {
 		out := &res.Filters[i]
 		if out.Err = checkFilter(f); out.Err != nil {

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -10,11 +11,11 @@ import (
 type Registration struct {
 	BrokerID      int32
 	ClusterID     string
-	IncarnationID metadata.UUID // random for each process
+	IncarnationID kafka.UUID // random for each process
 	Endpoints     []metadata.Endpoint
 	Features      []metadata.FeatureRange // must include metadata.version
 	Rack          *string
-	LogDirs       []metadata.UUID // all online directories
+	LogDirs       []kafka.UUID // all online directories
 	// PreviousEpoch is the broker epoch that the last clean stop recorded, or -1 if the broker was not stopped cleanly.
 	PreviousEpoch int64
 }
@@ -152,8 +153,8 @@ type BrokerHeartbeat struct {
 	CurrentOffset int64 // of the last metadata record that the broker replayed
 	WantFence     bool
 	WantShutdown  bool
-	OfflineDirs   []metadata.UUID
-	CordonedDirs  []metadata.UUID // nil if not reported
+	OfflineDirs   []kafka.UUID
+	CordonedDirs  []kafka.UUID // nil if not reported
 
 	// These come from the sessions of a controller with several brokers.
 	Leaving   bool // an earlier heartbeat began a controlled shutdown
@@ -249,9 +250,9 @@ func (d *decider) beginShutdown(b *metadata.Broker) {
 
 // directoriesOffline takes a broker out of the in-sync sets of partitions in
 // directories that failed.
-func (d *decider) directoriesOffline(b *metadata.Broker, offline []metadata.UUID) {
-	var online []metadata.UUID
-	failed := map[metadata.UUID]bool{}
+func (d *decider) directoriesOffline(b *metadata.Broker, offline []kafka.UUID) {
+	var online []kafka.UUID
+	failed := map[kafka.UUID]bool{}
 	for _, dir := range b.LogDirs {
 		if slices.Contains(offline, dir) {
 			failed[dir] = true
@@ -269,11 +270,11 @@ func (d *decider) directoriesOffline(b *metadata.Broker, offline []metadata.UUID
 	d.add(2, &metadata.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: online})
 }
 
-func cordonedChange(b *metadata.Broker, dirs []metadata.UUID) bool {
+func cordonedChange(b *metadata.Broker, dirs []kafka.UUID) bool {
 	if b.CordonedLogDirs == nil {
 		return true
 	}
-	sorted := slices.SortedFunc(slices.Values(dirs), metadata.UUID.Compare)
+	sorted := slices.SortedFunc(slices.Values(dirs), kafka.UUID.Compare)
 	return !slices.Equal(sorted, b.CordonedLogDirs)
 }
 
@@ -297,7 +298,7 @@ func (c UnregisterBroker) decide(d *decider) (any, error) {
 // RegisterController records this node's endpoints as a controller. It has no result.
 type RegisterController struct {
 	ControllerID  int32
-	IncarnationID metadata.UUID
+	IncarnationID kafka.UUID
 	Endpoints     []metadata.Endpoint
 	Features      []metadata.FeatureRange
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -157,24 +158,24 @@ func TestUncleanElectionWhereAllowed(t *testing.T) {
 
 func TestDirectories(t *testing.T) {
 	k := newCluster(t)
-	d1, d2 := metadata.UUID{0: 5, 15: 1}, metadata.UUID{0: 5, 15: 2}
+	d1, d2 := kafka.UUID{0: 5, 15: 1}, kafka.UUID{0: 5, 15: 2}
 	epoch := k.addBroker(1, d1, d2)
 	a := k.create(simple("a")).ID
-	dir := func() metadata.UUID {
+	dir := func() kafka.UUID {
 		d, _ := k.image.Topic("a").Partition(0).Directory(1)
 		return d
 	}
-	if dir() != metadata.DirUnassigned {
+	if dir() != kafka.DirUnassigned {
 		t.Errorf("new replica on a broker with two directories: %v", dir())
 	}
 	res := k.do(AssignReplicasToDirs{1, epoch, []DirectoryAssignment{
-		{d2, a, 0}, {d2, a, 1}, {d2, metadata.UUID{0: 1}, 0}}}).(AssignReplicasToDirsResult)
+		{d2, a, 0}, {d2, a, 1}, {d2, kafka.UUID{0: 1}, 0}}}).(AssignReplicasToDirsResult)
 	if res.Errs[0] != nil || dir() != d2 || !errors.Is(res.Errs[1], ErrUnknownTopic) ||
 		!errors.Is(res.Errs[2], ErrUnknownTopicID) {
 		t.Errorf("assigned: %v %v", dir(), res.Errs)
 	}
 	k.expect("assigned", "a", "1@0 isr=[1] elr=[] last=[]")
-	beat := BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: epoch, OfflineDirs: []metadata.UUID{d2}}
+	beat := BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: epoch, OfflineDirs: []kafka.UUID{d2}}
 	k.do(beat)
 	k.expect("its directory failed", "a", "-1@1 isr=[] elr=[1] last=[1]")
 	if b := k.image.Broker(1); len(b.LogDirs) != 1 || b.LogDirs[0] != d1 {
@@ -183,14 +184,14 @@ func TestDirectories(t *testing.T) {
 	if d, err := k.decide(beat); err != nil || len(d.Records) != 0 {
 		t.Errorf("told again: %d records, %v", len(d.Records), err)
 	}
-	back := DirectoriesOnline{BrokerID: 1, BrokerEpoch: epoch, LogDirs: []metadata.UUID{d1, d2}}
+	back := DirectoriesOnline{BrokerID: 1, BrokerEpoch: epoch, LogDirs: []kafka.UUID{d1, d2}}
 	k.do(back)
 	k.expect("its directory is back", "a", "1@2 isr=[1] elr=[] last=[]")
 	if d, err := k.decide(back); err != nil || len(d.Records) != 0 {
 		t.Errorf("told again that it is back: %d records, %v", len(d.Records), err)
 	}
-	beat.OfflineDirs = []metadata.UUID{d2}
-	beat.CordonedDirs = []metadata.UUID{d1}
+	beat.OfflineDirs = []kafka.UUID{d2}
+	beat.CordonedDirs = []kafka.UUID{d1}
 	k.do(beat)
 	if got := k.create(simple("b")); got.Err == nil || !strings.Contains(got.Err.Message, "cordoned") {
 		t.Errorf("replica on a cordoned directory: %+v", got)
@@ -201,8 +202,8 @@ func TestRegistrationRefusals(t *testing.T) {
 	k := newCluster(t)
 	k.addBroker(1)
 	good := Registration{
-		BrokerID: 2, ClusterID: "4L6g3nShT-eMCtK--X86sw", IncarnationID: metadata.UUID{0: 3}, PreviousEpoch: -1,
-		Features: SupportedFeatures(), LogDirs: []metadata.UUID{{0: 9, 15: 2}},
+		BrokerID: 2, ClusterID: "4L6g3nShT-eMCtK--X86sw", IncarnationID: kafka.UUID{0: 3}, PreviousEpoch: -1,
+		Features: SupportedFeatures(), LogDirs: []kafka.UUID{{0: 9, 15: 2}},
 	}
 	for _, tt := range []struct {
 		name   string
@@ -214,12 +215,12 @@ func TestRegistrationRefusals(t *testing.T) {
 			"Expected cluster ID 4L6g3nShT-eMCtK--X86sw, but got cluster ID x"},
 		{"no dirs", func(r *RegisterBroker) { r.LogDirs = nil }, ErrInvalidRegistration,
 			"No directories specified in request"},
-		{"reserved dir", func(r *RegisterBroker) { r.LogDirs = []metadata.UUID{{15: 2}} }, ErrInvalidRegistration,
+		{"reserved dir", func(r *RegisterBroker) { r.LogDirs = []kafka.UUID{{15: 2}} }, ErrInvalidRegistration,
 			"Reserved directory ID in request"},
 		{"same dir twice", func(r *RegisterBroker) { r.LogDirs = append(r.LogDirs, r.LogDirs[0]) }, ErrInvalidRegistration,
 			"Duplicate directory ID in request"},
-		{"dir of broker 1", func(r *RegisterBroker) { r.LogDirs = []metadata.UUID{{0: 9, 15: 1}} }, ErrInvalidRegistration,
-			"Broker 1 is already registered with directory " + metadata.UUID{0: 9, 15: 1}.String()},
+		{"dir of broker 1", func(r *RegisterBroker) { r.LogDirs = []kafka.UUID{{0: 9, 15: 1}} }, ErrInvalidRegistration,
+			"Broker 1 is already registered with directory " + kafka.UUID{0: 9, 15: 1}.String()},
 		{"no metadata.version", func(r *RegisterBroker) { r.Features = r.Features[:2] }, ErrInvalidRegistration,
 			"Request features do not contain 'metadata.version'"},
 		{"old metadata.version", func(r *RegisterBroker) { r.Features[3].Max = 29 }, ErrUnsupportedVersion,

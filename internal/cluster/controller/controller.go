@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -129,22 +130,22 @@ type decider struct {
 
 	upgradeKRaft bool
 	// returned holds the log directories that the command brings back online. The image does not list them yet.
-	returned []metadata.UUID
+	returned []kafka.UUID
 }
 
 func (d *decider) add(version int16, body metadata.Body) {
 	d.records = append(d.records, metadata.Record{Version: version, Body: body})
 }
 
-func (d *decider) randomID() (metadata.UUID, error) {
+func (d *decider) randomID() (kafka.UUID, error) {
 	return NewUUID(d.Random)
 }
 
 // NewUUID draws a version 4 id that is not reserved and does not begin with a hyphen in its text form, as in Kafka, so
 // that it can be used on a command line.
-func NewUUID(random io.Reader) (metadata.UUID, error) {
+func NewUUID(random io.Reader) (kafka.UUID, error) {
 	for range 1000 {
-		var id metadata.UUID
+		var id kafka.UUID
 		if _, err := io.ReadFull(random, id[:]); err != nil {
 			return id, fmt.Errorf("draw a random id: %w", err)
 		}
@@ -154,7 +155,7 @@ func NewUUID(random io.Reader) (metadata.UUID, error) {
 			return id, nil
 		}
 	}
-	return metadata.UUID{}, fmt.Errorf("draw a random id: the source repeats itself")
+	return kafka.ZeroUUID, fmt.Errorf("draw a random id: the source repeats itself")
 }
 
 const elrFeature = "eligible.leader.replicas.version"

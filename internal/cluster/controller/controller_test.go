@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -83,14 +84,14 @@ func (k *cluster) apply(d Decision) any {
 }
 
 // addBroker registers and unfences a broker.
-func (k *cluster) addBroker(id int32, dirs ...metadata.UUID) int64 {
+func (k *cluster) addBroker(id int32, dirs ...kafka.UUID) int64 {
 	k.t.Helper()
 	if dirs == nil {
-		dirs = []metadata.UUID{{0: 9, 15: byte(id)}}
+		dirs = []kafka.UUID{{0: 9, 15: byte(id)}}
 	}
 	epoch := k.do(RegisterBroker{Registration: Registration{
 		BrokerID: id, ClusterID: "4L6g3nShT-eMCtK--X86sw",
-		IncarnationID: metadata.UUID{0: 8, 1: byte(k.image.Offset()), 15: byte(id)},
+		IncarnationID: kafka.UUID{0: 8, 1: byte(k.image.Offset()), 15: byte(id)},
 		Features:      SupportedFeatures(), LogDirs: dirs, PreviousEpoch: -1,
 	}}).(BrokerRegistered).Epoch
 	reply := k.do(BrokerHeartbeat{BrokerID: id, BrokerEpoch: epoch, CurrentOffset: epoch}).(HeartbeatReply)
@@ -212,21 +213,21 @@ func TestDeleteTopics(t *testing.T) {
 	k := newCluster(t)
 	k.addBroker(1)
 	a, b, c := k.create(simple("a")).ID, k.create(simple("b")).ID, k.create(simple("c")).ID
-	none := metadata.UUID{0: 1}
+	none := kafka.UUID{0: 1}
 	res := k.do(DeleteTopics{
-		IDs:   []metadata.UUID{a, none, b, c, c},
+		IDs:   []kafka.UUID{a, none, b, c, c},
 		Names: []string{"b", "no", "no", "gone"},
 	}).(DeleteTopicsResult)
 	want := []struct {
-		id   metadata.UUID
+		id   kafka.UUID
 		name string
 		err  string
 	}{
 		{none, "", "This server does not host this topic ID."},
 		{c, "", "Duplicate topic id."},
 		{b, "b", "The provided topic name maps to an ID that was already supplied."},
-		{metadata.UUID{}, "no", "Duplicate topic name."},
-		{metadata.UUID{}, "gone", "This server does not host this topic-partition."},
+		{kafka.ZeroUUID, "no", "Duplicate topic name."},
+		{kafka.ZeroUUID, "gone", "This server does not host this topic-partition."},
 		{a, "a", ""},
 	}
 	if len(res.Topics) != len(want) {

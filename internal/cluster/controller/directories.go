@@ -3,13 +3,14 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
 // DirectoryAssignment says in which log directory a broker has a replica.
 type DirectoryAssignment struct {
-	Directory metadata.UUID
-	TopicID   metadata.UUID
+	Directory kafka.UUID
+	TopicID   kafka.UUID
 	Partition int32
 }
 
@@ -77,7 +78,7 @@ func (d *decider) assignDirectory(b *metadata.Broker, a DirectoryAssignment) (*m
 type DirectoriesOnline struct {
 	BrokerID    int32
 	BrokerEpoch int64
-	LogDirs     []metadata.UUID // all that are online
+	LogDirs     []kafka.UUID // all that are online
 }
 
 func (c DirectoriesOnline) decide(d *decider) (any, error) {

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -18,7 +19,7 @@ type partitionChange struct {
 	// isr is the new in-sync set.
 	isr []int32
 	// directories, if not nil, holds the replicas' new directories.
-	directories []metadata.UUID
+	directories []kafka.UUID
 	// uncleanlyStopped are brokers that may have lost records.
 	uncleanlyStopped []int32
 	election         electionKind

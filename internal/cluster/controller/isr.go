@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -15,7 +16,7 @@ type AlterPartition struct {
 
 // ISRProposal is the in-sync set that a leader wants. Its epochs name the state on which the leader based it.
 type ISRProposal struct {
-	TopicID             metadata.UUID
+	TopicID             kafka.UUID
 	Partition           int32
 	LeaderEpoch         int32
 	PartitionEpoch      int32

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -131,7 +132,7 @@ func kafkaDecisions(log *kafkaLog) []kafkaDecision {
 		return BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: epoch}
 	}
 	cordoned := func(epoch int64) BrokerHeartbeat {
-		return BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, WantFence: true, CordonedDirs: []metadata.UUID{}}
+		return BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, WantFence: true, CordonedDirs: []kafka.UUID{}}
 	}
 	shutdown := func(epoch int64) BrokerHeartbeat {
 		return BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: epoch, WantShutdown: true}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/oracle"
 )
@@ -230,7 +231,7 @@ func (b both) deleteTopics() {
 		b.compare("delete "+name, answer(res.Topics[0].Err),
 			kafkaAnswer(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
 	}
-	id := metadata.UUID{0: 3}
+	id := kafka.UUID{0: 3}
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis = 10000
 	rt := kmsg.NewDeleteTopicsRequestTopic()
@@ -240,7 +241,7 @@ func (b both) deleteTopics() {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	res := b.k.do(DeleteTopics{IDs: []metadata.UUID{id}}).(DeleteTopicsResult)
+	res := b.k.do(DeleteTopics{IDs: []kafka.UUID{id}}).(DeleteTopicsResult)
 	b.compare("delete by id", answer(res.Topics[0].Err),
 		kafkaAnswer(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -228,16 +229,16 @@ func (d *decider) newPartition(replicas []int32) *metadata.Partition {
 
 // defaultDirectory returns the log directory for a new replica. If the broker has several, the choice is left to the
 // broker.
-func (d *decider) defaultDirectory(broker int32) metadata.UUID {
+func (d *decider) defaultDirectory(broker int32) kafka.UUID {
 	b := d.Image.Broker(broker)
 	switch {
 	case b == nil:
-		return metadata.DirUnassigned
+		return kafka.DirUnassigned
 	case len(b.LogDirs) == 0:
-		return metadata.ZeroUUID
+		return kafka.ZeroUUID
 	case len(b.LogDirs) == 1:
 		return b.LogDirs[0]
 	default:
-		return metadata.DirUnassigned
+		return kafka.DirUnassigned
 	}
 }

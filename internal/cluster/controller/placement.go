@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -99,7 +100,7 @@ func (d *decider) usableBrokers() (usable, unfenced []*metadata.Broker) {
 }
 
 func allCordoned(b *metadata.Broker) bool {
-	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool {
+	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(dir kafka.UUID) bool {
 		return !slices.Contains(b.CordonedLogDirs, dir)
 	})
 }

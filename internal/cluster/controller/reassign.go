@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -162,7 +163,7 @@ func (c *partitionChange) bumpEpochOnRemoval() {
 func (c *partitionChange) setAssignment() {
 	a, p, r := c.assignment, c.partition, c.record
 	if metadata.SupportsDirectories(c.d.level) {
-		var dirs []metadata.UUID
+		var dirs []kafka.UUID
 		for _, b := range a.replicas {
 			dir, ok := p.Directory(b)
 			if !ok {

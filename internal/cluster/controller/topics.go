@@ -3,8 +3,8 @@ package controller
 import (
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
 )
 
 const maxTopicNameLength = 249
@@ -44,7 +44,7 @@ type CreateTopics struct {
 // created.
 type CreatedTopic struct {
 	Name              string
-	ID                metadata.UUID
+	ID                kafka.UUID
 	Partitions        int32
 	ReplicationFactor int16
 	Err               *Error
@@ -85,9 +85,9 @@ func (c CreateTopics) separate() (topics []NewTopic, refused []CreatedTopic) {
 		case n > 1:
 			count[t.Name] = -1
 			refused = append(refused, CreatedTopic{Name: t.Name, Err: refuse(ErrInvalidRequest, "Duplicate topic name.")})
-		case t.Name == layout.MetadataTopic:
+		case t.Name == kafka.MetadataTopic:
 			refused = append(refused, CreatedTopic{Name: t.Name,
-				Err: refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", layout.MetadataTopic)})
+				Err: refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", kafka.MetadataTopic)})
 		default:
 			topics = append(topics, t)
 		}
@@ -198,7 +198,7 @@ func (d *decider) newTopicConfigs(t NewTopic) ([]metadata.Record, error) {
 // DeleteTopics deletes topics by id or by name. Its result is a
 // [DeleteTopicsResult].
 type DeleteTopics struct {
-	IDs   []metadata.UUID
+	IDs   []kafka.UUID
 	Names []string
 	Quota MutationQuota
 }
@@ -206,7 +206,7 @@ type DeleteTopics struct {
 // DeletedTopic is one topic of a [DeleteTopicsResult]. For an unknown id, Name is empty. For an unknown name, ID is
 // zero.
 type DeletedTopic struct {
-	ID   metadata.UUID
+	ID   kafka.UUID
 	Name string
 	Err  *Error
 }
@@ -220,7 +220,7 @@ func (c DeleteTopics) decide(d *decider) (any, error) {
 	if d.NoTopicDeletion {
 		return nil, &Error{Reason: ErrTopicDeletionDisabled}
 	}
-	x := deletion{chosen: map[metadata.UUID]*metadata.Topic{}}
+	x := deletion{chosen: map[kafka.UUID]*metadata.Topic{}}
 	for _, id := range unique(c.IDs) {
 		x.byID(d.Image.TopicByID(id.value), id)
 	}
@@ -237,8 +237,8 @@ func (c DeleteTopics) decide(d *decider) (any, error) {
 
 // deletion collects the topics that a request deletes, and its refusals.
 type deletion struct {
-	chosen map[metadata.UUID]*metadata.Topic // nil: refused after all
-	order  []metadata.UUID
+	chosen map[kafka.UUID]*metadata.Topic // nil: refused after all
+	order  []kafka.UUID
 	result DeleteTopicsResult
 }
 
@@ -252,7 +252,7 @@ func (x *deletion) choose(t *metadata.Topic) {
 	x.order = append(x.order, t.ID)
 }
 
-func (x *deletion) byID(t *metadata.Topic, id counted[metadata.UUID]) {
+func (x *deletion) byID(t *metadata.Topic, id counted[kafka.UUID]) {
 	switch {
 	case id.times > 1:
 		x.chosen[id.value] = nil

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"tidemark/internal/kafka"
 	"tidemark/test/scripted"
 )
 
@@ -66,7 +67,7 @@ func TestVersions(t *testing.T) {
 			return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{
 				{ApiKey: 1, MaxVersion: 16}, {ApiKey: 2, MaxVersion: 99}, {ApiKey: 3, MinVersion: 90, MaxVersion: 99}}}
 		case *kmsg.FetchRequest:
-			if p := req.Topics[0].Partitions[0]; p.HighWatermark != math.MaxInt64 || p.ReplicaDirectoryID != [16]byte{} {
+			if p := req.Topics[0].Partitions[0]; p.HighWatermark != math.MaxInt64 || p.ReplicaDirectoryID != kafka.ZeroUUID {
 				t.Errorf("version %d has tags of later versions: %+v", req.Version, p)
 			}
 		}
@@ -74,7 +75,7 @@ func TestVersions(t *testing.T) {
 	})
 	l.expect(kerr.UnsupportedVersion, "ApiVersions")
 	fetch := &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{
-		{Partitions: []kmsg.FetchRequestTopicPartition{{HighWatermark: 5, ReplicaDirectoryID: [16]byte{1}}}}}}
+		{Partitions: []kmsg.FetchRequestTopicPartition{{HighWatermark: 5, ReplicaDirectoryID: kafka.UUID{1}}}}}}
 	for want, req := range map[int16]kmsg.Request{16: fetch, 11: kmsg.NewPtrListOffsetsRequest()} {
 		if _, err := l.Request(t.Context(), req); err != nil || req.GetVersion() != want {
 			t.Errorf("%T: version %d, want %d: %v", req, req.GetVersion(), want, err)

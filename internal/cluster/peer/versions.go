@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -46,7 +47,7 @@ func dropNewerTags(req kmsg.Request) {
 		for _, t := range req.Topics {
 			for i := range t.Partitions {
 				if req.Version < 17 {
-					t.Partitions[i].ReplicaDirectoryID = [16]byte{}
+					t.Partitions[i].ReplicaDirectoryID = kafka.ZeroUUID
 				}
 				if req.Version < 18 {
 					t.Partitions[i].HighWatermark = math.MaxInt64

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/vfs"
@@ -80,7 +81,7 @@ func work(fsys vfs.FS) (answered []string, err error) {
 	defer func() { err = errors.Join(err, q.Close()) }()
 	ctx := context.Background()
 	_, err = q.Submit(ctx, controller.RegisterBroker{Registration: controller.Registration{
-		BrokerID: 1, ClusterID: clusterID, Features: controller.SupportedFeatures(), LogDirs: []metadata.UUID{dirID},
+		BrokerID: 1, ClusterID: clusterID, Features: controller.SupportedFeatures(), LogDirs: []kafka.UUID{dirID},
 	}}, auth.Anonymous)
 	if err != nil {
 		return nil, err

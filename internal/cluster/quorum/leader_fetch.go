@@ -10,14 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
 // Fetch is a broker's request for the records from Offset on.
 type Fetch struct {
 	ReplicaID     int32 // -1 if the broker does not name itself
-	DirectoryID   metadata.UUID
+	DirectoryID   kafka.UUID
 	LeaderEpoch   int32
 	Offset        int64
 	LastEpoch     int32 // of the record before Offset
@@ -38,7 +38,7 @@ type Fetched struct {
 // Follower is the position of a broker that copies the metadata log.
 type Follower struct {
 	ID                  int32
-	DirectoryID         metadata.UUID
+	DirectoryID         kafka.UUID
 	EndOffset           int64
 	FetchMs, CaughtUpMs int64 // -1: never
 }

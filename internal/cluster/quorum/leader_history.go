@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -23,7 +23,7 @@ var ErrLostRecords = errors.New("the controller's metadata is older than a broke
 // out. The caller holds the turn.
 func (l *Leader) checkHistory(f Fetch, got Fetched) error {
 	reusedEpoch := f.LastEpoch == l.epoch && f.Offset > l.sent
-	if got.Diverging == nil && !reusedEpoch || f.DirectoryID == metadata.ZeroUUID { // brokers name their directory
+	if got.Diverging == nil && !reusedEpoch || f.DirectoryID == kafka.ZeroUUID { // brokers name their directory
 		return nil
 	}
 	who := fmt.Sprintf("the broker with directory.id %v", f.DirectoryID)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -37,8 +37,8 @@ func newOffice(t *testing.T, fsys vfs.FS) *office {
 
 func (o *office) enrol(id int32, incarnation byte) error {
 	_, err := o.Submit(o.t.Context(), controller.RegisterBroker{Registration: controller.Registration{BrokerID: id,
-		ClusterID: clusterID, IncarnationID: metadata.UUID{incarnation}, Features: controller.SupportedFeatures(),
-		LogDirs: []metadata.UUID{{byte(id)}}}}, auth.Anonymous)
+		ClusterID: clusterID, IncarnationID: kafka.UUID{incarnation}, Features: controller.SupportedFeatures(),
+		LogDirs: []kafka.UUID{{byte(id)}}}}, auth.Anonymous)
 	return err
 }
 
@@ -59,7 +59,7 @@ func (o *office) pass(seconds int, alive ...int32) {
 }
 
 func (o *office) fetch(offset int64, lastEpoch int32) (Fetched, error) {
-	return o.Fetch(o.t.Context(), Fetch{ReplicaID: 2, DirectoryID: metadata.UUID{2}, LeaderEpoch: o.epoch, Offset: offset,
+	return o.Fetch(o.t.Context(), Fetch{ReplicaID: 2, DirectoryID: kafka.UUID{2}, LeaderEpoch: o.epoch, Offset: offset,
 		LastEpoch: lastEpoch, MaxBytes: 1 << 20})
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -120,7 +121,7 @@ func (j *journal) logOptions(clean bool) commitlog.Options {
 	config.MaxMessageBytes = maxBatchBytes
 	config.RetentionMs, config.RetentionBytes = -1, -1
 	return commitlog.Options{
-		FS: j.o.FS, Dir: j.dir, Topic: layout.MetadataTopic, TopicID: topicID, Config: config, Clean: clean,
+		FS: j.o.FS, Dir: j.dir, Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Config: config, Clean: clean,
 		Gapless: true,
 		Clock:   j.o.Clock, Logger: j.o.Logger, Files: j.o.Files, Pages: j.o.Pages,
 		Background: j.o.Background, After: j.o.After, Failed: j.o.Failed, Metrics: j.o.Metrics,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -146,7 +147,7 @@ func (ob *Observer) MaybeSnapshot() (SnapshotID, bool, error) {
 func (ob *Observer) LeaderEpoch() int32 { return ob.Image().Epoch() }
 
 // VoterDirectory returns zero, because an observer is not a voter.
-func (*Observer) VoterDirectory() metadata.UUID { return metadata.ZeroUUID }
+func (*Observer) VoterDirectory() kafka.UUID { return kafka.ZeroUUID }
 
 // whileRunning returns a context that also ends when the observer does, and then has the same cause.
 func (ob *Observer) whileRunning(ctx context.Context) (context.Context, context.CancelFunc) {

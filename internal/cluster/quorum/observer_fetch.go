@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 )
 
 const (
@@ -77,7 +77,7 @@ func (f *fetcher) fetchRequest() *kmsg.FetchRequest {
 	req.ClusterID, req.ReplicaID, req.ReplicaState.ID = &f.remote.ClusterID, f.replicaID(), f.replicaID()
 	req.MaxWaitMillis, req.MaxBytes = int32(fetchWait.Milliseconds()), fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{
-		{Topic: layout.MetadataTopic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return req
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 )
 
 // A controller counts a fetch with a voter's node id as that voter's acknowledgement. A broker with such an id would
@@ -54,7 +54,7 @@ func (f *fetcher) checkVoters() error {
 
 func (f *fetcher) askVoters() (voters []int32, err error) {
 	resp, err := f.conn.Request(f.life, &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: layout.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
+		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}})
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -92,11 +93,11 @@ func TestObserverFollowsKafka(t *testing.T) {
 }
 
 func joinAs(t *testing.T, ob *Observer, id int32) (epoch int64) {
-	r := controller.Registration{BrokerID: id, ClusterID: oracle.ClusterID, IncarnationID: metadata.UUID{1},
+	r := controller.Registration{BrokerID: id, ClusterID: oracle.ClusterID, IncarnationID: kafka.UUID{1},
 		Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 1}}, PreviousEpoch: -1,
-		Features: controller.SupportedFeatures(), LogDirs: []metadata.UUID{{byte(id), 1}, {byte(id), 2}}}
+		Features: controller.SupportedFeatures(), LogDirs: []kafka.UUID{{byte(id), 1}, {byte(id), 2}}}
 	epoch = askRemote[controller.BrokerRegistered](t, ob, controller.RegisterBroker{Registration: r}).Epoch
-	for _, cordoned := range [][]metadata.UUID{r.LogDirs, {}} {
+	for _, cordoned := range [][]kafka.UUID{r.LogDirs, {}} {
 		askRemote[controller.HeartbeatReply](t, ob, controller.BrokerHeartbeat{BrokerID: id, BrokerEpoch: epoch,
 			CurrentOffset: epoch, CordonedDirs: cordoned})
 		eventually(t, "the heartbeat's effect", func() bool {
@@ -130,7 +131,7 @@ func changePartitions(t *testing.T, ob *Observer, epoch int64) {
 	assign := controller.AssignReplicasToDirs{BrokerID: 1, BrokerEpoch: epoch}
 	for p := range int32(len(topic.Assignments) + 1) {
 		assign.Assignments = append(assign.Assignments,
-			assignment{Directory: metadata.UUID{1, byte(1 + p%2)}, TopicID: id, Partition: p})
+			assignment{Directory: kafka.UUID{1, byte(1 + p%2)}, TopicID: id, Partition: p})
 	}
 	for p, err := range askRemote[controller.AssignReplicasToDirsResult](t, ob, assign).Errs {
 		if exists := p < len(topic.Assignments); exists != (err == nil) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -65,7 +65,7 @@ func (f *fetcher) fetchPiece(id SnapshotID, position int64) (*kmsg.FetchSnapshot
 	resp, err := f.conn.Request(f.life, &kmsg.FetchSnapshotRequest{
 		ClusterID: &f.remote.ClusterID, ReplicaID: f.replicaID(), MaxBytes: fetchBytes,
 		Topics: []kmsg.FetchSnapshotRequestTopic{
-			{Topic: layout.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}},
+			{Topic: kafka.MetadataTopic, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{p}}},
 	})
 	if err != nil {
 		return nil, retriable{err}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -92,12 +92,12 @@ func (ob *Observer) register(ctx context.Context, r controller.Registration) (an
 }
 
 // wireIDs sorts directory ids. It keeps nil apart from an empty list, which lifts a cordon.
-func wireIDs(ids []metadata.UUID) [][16]byte {
+func wireIDs(ids []kafka.UUID) [][16]byte {
 	if ids == nil {
 		return nil
 	}
 	out := make([][16]byte, 0, len(ids))
-	for _, id := range slices.SortedFunc(slices.Values(ids), metadata.UUID.Compare) {
+	for _, id := range slices.SortedFunc(slices.Values(ids), kafka.UUID.Compare) {
 		out = append(out, id)
 	}
 	return out

@@ -8,20 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 )
 
 // maxAssignments is the most partitions that a controller accepts in one AssignReplicasToDirs.
 const maxAssignments = 2250
 
-type partitionKey struct {
-	topic     metadata.UUID
-	partition int32
-}
-
 // groupBy splits a list into the groups that have the same key, in the order of their first elements.
-func groupBy[T any](list []T, key func(T) metadata.UUID) (groups [][]T) {
-	index := map[metadata.UUID]int{}
+func groupBy[T any](list []T, key func(T) kafka.UUID) (groups [][]T) {
+	index := map[kafka.UUID]int{}
 	for _, v := range list {
 		i, seen := index[key(v)]
 		if !seen {
@@ -47,7 +42,7 @@ func inOrder[Q, A any, K comparable](questions []Q, answers map[K]A, key func(Q)
 
 func (ob *Observer) alterPartition(ctx context.Context, c controller.AlterPartition) (any, error) {
 	req := &kmsg.AlterPartitionRequest{BrokerID: c.BrokerID, BrokerEpoch: c.BrokerEpoch}
-	for _, group := range groupBy(c.Proposals, func(p controller.ISRProposal) metadata.UUID { return p.TopicID }) {
+	for _, group := range groupBy(c.Proposals, func(p controller.ISRProposal) kafka.UUID { return p.TopicID }) {
 		topic := kmsg.AlterPartitionRequestTopic{TopicID: group[0].TopicID}
 		for _, p := range group {
 			topic.Partitions = append(topic.Partitions, wireProposal(p))
@@ -58,16 +53,16 @@ func (ob *Observer) alterPartition(ctx context.Context, c controller.AlterPartit
 	if err != nil {
 		return nil, err
 	}
-	answers := map[partitionKey]controller.AlteredPartition{}
+	answers := map[kafka.TopicIDPartition]controller.AlteredPartition{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			answers[partitionKey{t.TopidID, p.Partition}] = controller.AlteredPartition{
+			answers[kafka.TopicIDPartition{TopicID: t.TopidID, Partition: p.Partition}] = controller.AlteredPartition{
 				Err: RemoteError(p.ErrorCode, nil), Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch,
 				PartitionEpoch: p.PartitionEpoch, ISR: p.ISR, LeaderRecoveryState: p.LeaderRecoveryState}
 		}
 	}
-	list, err := inOrder(c.Proposals, answers, func(p controller.ISRProposal) partitionKey {
-		return partitionKey{p.TopicID, p.Partition}
+	list, err := inOrder(c.Proposals, answers, func(p controller.ISRProposal) kafka.TopicIDPartition {
+		return kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.Partition}
 	})
 	return controller.AlterPartitionResult{Partitions: list}, err
 }
@@ -89,7 +84,7 @@ func (ob *Observer) assignDirectories(ctx context.Context, c controller.AssignRe
 	answers := map[assignment]*controller.Error{}
 	for chunk := range slices.Chunk(c.Assignments, maxAssignments) {
 		req := &kmsg.AssignReplicasToDirsRequest{BrokerID: c.BrokerID, BrokerEpoch: c.BrokerEpoch}
-		for _, group := range groupBy(chunk, func(a assignment) metadata.UUID { return a.Directory }) {
+		for _, group := range groupBy(chunk, func(a assignment) kafka.UUID { return a.Directory }) {
 			req.Directories = append(req.Directories, wireDirectory(group))
 		}
 		resp, err := send(ctx, ob, commandLane, req, func(r *kmsg.AssignReplicasToDirsResponse) int16 { return r.ErrorCode })
@@ -111,7 +106,7 @@ func (ob *Observer) assignDirectories(ctx context.Context, c controller.AssignRe
 // wireDirectory encodes the assignments to one directory.
 func wireDirectory(list []assignment) kmsg.AssignReplicasToDirsRequestDirectory {
 	dir := kmsg.AssignReplicasToDirsRequestDirectory{ID: list[0].Directory}
-	for _, group := range groupBy(list, func(a assignment) metadata.UUID { return a.TopicID }) {
+	for _, group := range groupBy(list, func(a assignment) kafka.UUID { return a.TopicID }) {
 		topic := kmsg.AssignReplicasToDirsRequestDirectoryTopic{TopicID: group[0].TopicID}
 		for _, a := range group {
 			topic.Partitions = append(topic.Partitions,

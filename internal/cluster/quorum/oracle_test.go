@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -26,7 +27,7 @@ import (
 )
 
 // diskOptions returns options for a directory on disk.
-func diskOptions(t *testing.T, dir string, id metadata.UUID) Options {
+func diskOptions(t *testing.T, dir string, id kafka.UUID) Options {
 	t.Helper()
 	o := testOptions(vfs.OS(), newClock())
 	o.LogDir, o.DirectoryID, o.Clock = dir, id, time.Now
@@ -37,7 +38,7 @@ func diskOptions(t *testing.T, dir string, id metadata.UUID) Options {
 }
 
 // format makes a log directory as a broker does at its first start.
-func format(t *testing.T, dir string, id metadata.UUID) {
+func format(t *testing.T, dir string, id kafka.UUID) {
 	t.Helper()
 	must(t, os.MkdirAll(dir, 0o755))
 	must(t, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(dir, checkpoint.MetaPropertiesFile),
@@ -136,7 +137,7 @@ func TestKafkaTakesOver(t *testing.T) {
 }
 
 // writeOurs fills a directory and returns how many records each partition has.
-func writeOurs(t *testing.T, dir string, id metadata.UUID, mode string) checkpoint.Offsets {
+func writeOurs(t *testing.T, dir string, id kafka.UUID, mode string) checkpoint.Offsets {
 	t.Helper()
 	q := mustOpen(t, diskOptions(t, dir, id))
 	epoch := startOn(t, q, id, -1)
@@ -149,7 +150,7 @@ func writeOurs(t *testing.T, dir string, id metadata.UUID, mode string) checkpoi
 	for topic := range q.Image().Topics() {
 		for p := range topic.Partitions() {
 			partitionFolder(t, dir, topic, p, 5+int(p))
-			ends[checkpoint.TopicPartition{Topic: topic.Name, Partition: p}] = int64(5 + p)
+			ends[kafka.TopicPartition{Topic: topic.Name, Partition: p}] = int64(5 + p)
 		}
 	}
 	if mode == "from a snapshot" {
@@ -168,17 +169,17 @@ func writeOurs(t *testing.T, dir string, id metadata.UUID, mode string) checkpoi
 	return ends
 }
 
-func startOn(t *testing.T, q *Quorum, dir metadata.UUID, previous int64) int64 {
+func startOn(t *testing.T, q *Quorum, dir kafka.UUID, previous int64) int64 {
 	t.Helper()
 	id, err := controller.NewUUID(q.o.Random)
 	must(t, err)
 	epoch := ask[controller.BrokerRegistered](t, q, controller.RegisterBroker{Registration: controller.Registration{
 		BrokerID: 1, ClusterID: clusterID, IncarnationID: id, PreviousEpoch: previous,
 		Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}},
-		Features:  controller.SupportedFeatures(), LogDirs: []metadata.UUID{dir},
+		Features:  controller.SupportedFeatures(), LogDirs: []kafka.UUID{dir},
 	}}).Epoch
 	ask[controller.HeartbeatReply](t, q, controller.BrokerHeartbeat{BrokerID: 1, BrokerEpoch: epoch,
-		CurrentOffset: q.Image().Offset(), CordonedDirs: []metadata.UUID{}})
+		CurrentOffset: q.Image().Offset(), CordonedDirs: []kafka.UUID{}})
 	return epoch
 }
 
@@ -199,7 +200,7 @@ func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 		must(t, err)
 		clear(got)
 		listed.Each(func(o kadm.ListedOffset) {
-			got[checkpoint.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Offset
+			got[kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Offset
 		})
 	}
 	configs, err := admin.DescribeTopicConfigs(ctx, "a")
@@ -225,7 +226,7 @@ func produce(t *testing.T, addr, topic string, partition int32) {
 }
 
 // backAgain reopens the directory after Kafka has used it.
-func backAgain(t *testing.T, dir string, id metadata.UUID) {
+func backAgain(t *testing.T, dir string, id kafka.UUID) {
 	t.Helper()
 	q := mustOpen(t, diskOptions(t, dir, id))
 	if topic := q.Image().Topic("made-by-kafka"); topic == nil || topic.NumPartitions() != 2 {
@@ -249,7 +250,7 @@ func TestKafkaTakesOverItsVoters(t *testing.T) {
 	k := oracle.Get(t, oracle.Version)
 	dir := filepath.Join(t.TempDir(), "data")
 	copyFolder(t, vfs.OS(), "testdata/formatted", dir)
-	id, err := checkpoint.ParseID("wZR4C01_SbSRU6_8qooLFw")
+	id, err := kafka.ParseUUID("wZR4C01_SbSRU6_8qooLFw")
 	must(t, err)
 	ends := writeOurs(t, dir, id, "from a snapshot")
 	n := k.Start(t, oracle.NodeOptions{Dir: dir, Properties: map[string]string{

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
@@ -32,9 +33,9 @@ var (
 // Options configure a [Quorum] or an [Observer]. An observer needs no Controller, Endpoints, OtherDirs or Random.
 type Options struct {
 	FS          vfs.FS
-	LogDir      string        // the log directory with the folder of the metadata log
-	DirectoryID metadata.UUID // of LogDir
-	OtherDirs   []string      // log directories that have copies of the bootstrap file
+	LogDir      string     // the log directory with the folder of the metadata log
+	DirectoryID kafka.UUID // of LogDir
+	OtherDirs   []string   // log directories that have copies of the bootstrap file
 	NodeID      int32
 	Controller  *controller.Controller
 	// Endpoints are this node's controller addresses. They are only recorded in the metadata.
@@ -170,9 +171,9 @@ func (q *Quorum) LeaderEpoch() int32 { return q.epoch }
 
 // VoterDirectory returns the directory id that identifies this voter. It is zero in a static quorum, which identifies
 // voters by node id alone.
-func (q *Quorum) VoterDirectory() metadata.UUID {
+func (q *Quorum) VoterDirectory() kafka.UUID {
 	if !q.dynamic.Load() {
-		return metadata.ZeroUUID
+		return kafka.ZeroUUID
 	}
 	return q.o.DirectoryID
 }
@@ -197,6 +198,3 @@ func (q *Quorum) Close() (err error) {
 }
 
 const folder = layout.MetadataFolder
-
-// topicID is Kafka's fixed id of the metadata topic.
-var topicID = [16]byte{15: 1}

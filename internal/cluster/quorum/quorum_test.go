@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -24,7 +24,7 @@ import (
 
 const clusterID = "4L6g3nShT-eMCtK--X86sw"
 
-var dirID = metadata.UUID{0: 7, 15: 9}
+var dirID = kafka.UUID{0: 7, 15: 9}
 
 // clock is a clock that a test moves.
 type clock struct{ now time.Time }
@@ -78,12 +78,12 @@ func ask[R any](t testing.TB, q *Quorum, cmd controller.Command) R {
 func start(t testing.TB, q *Quorum, previousEpoch int64) int64 {
 	t.Helper()
 	epoch := ask[controller.BrokerRegistered](t, q, controller.RegisterBroker{Registration: controller.Registration{
-		BrokerID: 1, ClusterID: clusterID, IncarnationID: metadata.UUID{0: 5, 15: byte(q.LeaderEpoch())},
+		BrokerID: 1, ClusterID: clusterID, IncarnationID: kafka.UUID{0: 5, 15: byte(q.LeaderEpoch())},
 		Endpoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}},
-		Features:  controller.SupportedFeatures(), LogDirs: []metadata.UUID{dirID}, PreviousEpoch: previousEpoch,
+		Features:  controller.SupportedFeatures(), LogDirs: []kafka.UUID{dirID}, PreviousEpoch: previousEpoch,
 	}}).Epoch
 	reply := ask[controller.HeartbeatReply](t, q, controller.BrokerHeartbeat{
-		BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: q.Image().Offset(), CordonedDirs: []metadata.UUID{},
+		BrokerID: 1, BrokerEpoch: epoch, CurrentOffset: q.Image().Offset(), CordonedDirs: []kafka.UUID{},
 	})
 	if reply.IsFenced {
 		t.Fatal("the broker is still fenced")
@@ -305,7 +305,7 @@ func copyFolder(t testing.TB, fsys vfs.FS, from, to string) {
 
 // TestKafkaDirectories opens directories that Kafka wrote.
 func TestKafkaDirectories(t *testing.T) {
-	kafka := filepath.Join(golden.Load(t, "13-data").Path, "data")
+	data := filepath.Join(golden.Load(t, "13-data").Path, "data")
 	for _, tt := range []struct {
 		name, from, to string
 		directory      string
@@ -313,7 +313,7 @@ func TestKafkaDirectories(t *testing.T) {
 		topics         int
 		replays        bool // the snapshot's image is checked against the log alone
 	}{
-		{"static quorum", kafka, "/data", "", 2, 4, false},
+		{"static quorum", data, "/data", "", 2, 4, false},
 		{"restarts and snapshots", "../../kafka/metadata/testdata/restarts", "/data/__cluster_metadata-0", "", 4, 2, true},
 		{"formatted with the voters in the log", "testdata/formatted", "/data", "wZR4C01_SbSRU6_8qooLFw", 1, 0, false},
 		{"voters in the log", "testdata/dynamic", "/data", "wZR4C01_SbSRU6_8qooLFw", 4, 1, true},
@@ -325,7 +325,7 @@ func TestKafkaDirectories(t *testing.T) {
 				o := testOptions(fsys, newClock())
 				o.Clean = clean
 				if tt.directory != "" {
-					o.DirectoryID, _ = checkpoint.ParseID(tt.directory)
+					o.DirectoryID, _ = kafka.ParseUUID(tt.directory)
 				}
 				q := mustOpen(t, o)
 				if q.LeaderEpoch() != tt.epoch || q.Image().NumTopics() != tt.topics || q.Image().MetadataVersion() != 30 {
@@ -384,7 +384,7 @@ func TestNotSoleVoter(t *testing.T) {
 		"another directory": func(fsys vfs.FS, o *Options) { copyFolder(t, fsys, "testdata/dynamic", "/data") },
 		"another node in the log": func(fsys vfs.FS, o *Options) {
 			copyFolder(t, fsys, "testdata/dynamic", "/data")
-			o.NodeID, o.DirectoryID = 2, metadata.UUID{}
+			o.NodeID, o.DirectoryID = 2, kafka.ZeroUUID
 		},
 		"three voters": func(fsys vfs.FS, o *Options) {
 			must(t, fsys.MkdirAll("/data/"+folder, 0o755))

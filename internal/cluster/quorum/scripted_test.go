@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 	"tidemark/test/scripted"
@@ -84,7 +85,7 @@ func (s *stage) add(body metadata.Body) *stage {
 	return s
 }
 
-func idOf(topic string) (id metadata.UUID) {
+func idOf(topic string) (id kafka.UUID) {
 	copy(id[:], topic)
 	return id
 }

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -97,7 +97,7 @@ func (q *Quorum) checkVoters(state electionState) error {
 	}
 	// A controller of several brokers gets a new directory id with a new disk, or when its own broker has lost a log.
 	if v := q.voters.list.Voters[0]; v.DirectoryID != q.o.DirectoryID && !q.o.Shared {
-		return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, metadata.UUID(v.DirectoryID))
+		return fmt.Errorf("%w: voter %d in directory %v", ErrNotSoleVoter, v.ID, kafka.UUID(v.DirectoryID))
 	}
 	return nil
 }

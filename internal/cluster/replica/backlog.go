@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // backlog holds the new partitions of a broker in a cluster until their logs exist. The controller releases a broker
@@ -18,14 +18,14 @@ type backlog struct {
 	creating sync.Mutex // held from the first folder of a batch until its partitions are known; taken before changing
 
 	// Manager.changing guards these.
-	waiting map[checkpoint.TopicPartition]*metadata.LocalPartition
+	waiting map[kafka.TopicPartition]*metadata.LocalPartition
 	queue   []*metadata.LocalPartition // those that have left waiting were deleted
 	queued  chan struct{}              // closed when the logs of queue exist
 	busy    bool                       // createBacklog runs
 }
 
-func nameOf(tp metadata.LocalPartition) checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
+func nameOf(tp metadata.LocalPartition) kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: tp.Topic.Name, Partition: tp.ID}
 }
 
 // postpone moves the partitions that are new to the manager from changes to the backlog. The caller holds changing, and
@@ -103,7 +103,7 @@ func (r *replication) createBatch(batch []*metadata.LocalPartition) {
 		delete(r.backlog.waiting, nameOf(tp))
 		delete(a.created, nameOf(tp))
 	}
-	var deleted []checkpoint.TopicPartition
+	var deleted []kafka.TopicPartition
 	for name := range a.created {
 		deleted = append(deleted, name)
 	}

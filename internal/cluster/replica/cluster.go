@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/quota"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // Cluster connects a [Manager] to the other nodes. All functions are required.
@@ -74,7 +74,7 @@ func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
 		proposals: proposalQueue{added: newSignal()}, filled: newSignal(),
 		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
-	r.backlog.waiting = map[checkpoint.TopicPartition]*metadata.LocalPartition{}
+	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
 		if r.ctx.Err() == nil {

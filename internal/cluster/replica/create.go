@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 )
@@ -17,7 +17,7 @@ import (
 // createAll creates or finds the logs of all partitions that are new to the manager. The partitions of the first image
 // existed before this start, so if their log directory is offline, they must not be created in another one.
 func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
-	a.created = map[checkpoint.TopicPartition]logdir.Created{}
+	a.created = map[kafka.TopicPartition]logdir.Created{}
 	var all []logdir.New
 	for _, list := range [][]metadata.LocalPartition{changes.Leaders, changes.Followers} {
 		for i, tp := range list {
@@ -50,11 +50,11 @@ func (m *Manager) createAll(a *applying, changes metadata.LocalChanges) {
 const createdTogether = 250
 
 // directoryOf returns the id of the log directory in which the cluster knows this broker's replica, or the zero id.
-func (m *Manager) directoryOf(tp metadata.LocalPartition) metadata.UUID {
+func (m *Manager) directoryOf(tp metadata.LocalPartition) kafka.UUID {
 	if dir, ok := tp.Partition.Directory(m.opts.NodeID); ok && !dir.Reserved() {
 		return dir
 	}
-	return metadata.ZeroUUID
+	return kafka.ZeroUUID
 }
 
 // epochsAtOnce limits how many logs write their leader epochs at the same time. They mostly wait for the disk.
@@ -121,7 +121,7 @@ func (m *Manager) obtain(a *applying, tp metadata.LocalPartition) (*Partition, e
 	}
 	m.mu.Lock()
 	m.partitions[name] = p
-	m.byID[idPartition{p.TopicID, p.ID}] = p
+	m.byID[kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}] = p
 	m.mu.Unlock()
 	return p, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -51,10 +51,10 @@ func (f *fetcher) takeFetch(x *exchange, r *kmsg.FetchResponse) error {
 		return err
 	}
 	f.session.answered(r.SessionID)
-	answers := map[idPartition]*kmsg.FetchResponseTopicPartition{}
+	answers := map[kafka.TopicIDPartition]*kmsg.FetchResponseTopicPartition{}
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
-			answers[idPartition{t.TopicID, t.Partitions[i].Partition}] = &t.Partitions[i]
+			answers[kafka.TopicIDPartition{TopicID: t.TopicID, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	for _, one := range x.asked {
@@ -89,10 +89,10 @@ func (f *fetcher) takePartition(one *followed, a *kmsg.FetchResponseTopicPartiti
 
 // takeOffsets handles a log end that is out of the leader's range: first it may be too high, then too low.
 func (f *fetcher) takeOffsets(x *exchange, r *kmsg.ListOffsetsResponse) {
-	answers := map[checkpoint.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}
+	answers := map[kafka.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
-			answers[checkpoint.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
+			answers[kafka.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}] = &t.Partitions[i]
 		}
 	}
 	for _, one := range x.asked {

@@ -3,6 +3,8 @@ package replica
 import (
 	"math"
 
+	"tidemark/internal/kafka"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,7 +14,7 @@ import (
 type fetchSession struct {
 	id    int32
 	epoch int32 // of the next request; 0: it lists everything, and replaces the session with that id
-	known map[idPartition]fetchPoint
+	known map[kafka.TopicIDPartition]fetchPoint
 }
 
 var sessionErrors = []error{kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError}
@@ -33,7 +35,7 @@ func (s *fetchSession) answered(id int32) {
 // exactly the wanted ones. It assumes that the request arrives; after a failure, the caller starts over.
 func (s *fetchSession) update(wanted []*followed) (moved []*followed, forgotten []kmsg.FetchRequestForgottenTopic) {
 	if !s.incremental() {
-		s.known = make(map[idPartition]fetchPoint, len(wanted))
+		s.known = make(map[kafka.TopicIDPartition]fetchPoint, len(wanted))
 	}
 	for _, one := range wanted {
 		if at, listed := s.known[one.key()]; !listed || at != one.at {
@@ -45,15 +47,18 @@ func (s *fetchSession) update(wanted []*followed) (moved []*followed, forgotten 
 		return moved, nil
 	}
 	gone := s.known
-	s.known = make(map[idPartition]fetchPoint, len(wanted))
+	s.known = make(map[kafka.TopicIDPartition]fetchPoint, len(wanted))
 	for _, one := range wanted {
 		s.known[one.key()] = one.at
 		delete(gone, one.key())
 	}
 	for key := range gone {
-		forgotten = append(forgotten, kmsg.FetchRequestForgottenTopic{TopicID: key.topic, Partitions: []int32{key.partition}})
+		forgotten = append(forgotten,
+			kmsg.FetchRequestForgottenTopic{TopicID: key.TopicID, Partitions: []int32{key.Partition}})
 	}
 	return moved, forgotten
 }
 
-func (one *followed) key() idPartition { return idPartition{one.partition.TopicID, one.partition.ID} }
+func (one *followed) key() kafka.TopicIDPartition {
+	return kafka.TopicIDPartition{TopicID: one.partition.TopicID, Partition: one.partition.ID}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
@@ -121,7 +122,7 @@ func (f folder) survey(sole bool) error {
 	defer func() { f.w.must(dirs.Close(-1)) }()
 	v, err := dirs.Survey()
 	f.w.must(err)
-	return v.Check(logdir.Expected{Partition: checkpoint.TopicPartition{Topic: "a"}, TopicID: f.w.partition.TopicID,
+	return v.Check(logdir.Expected{Partition: kafka.TopicPartition{Topic: "a"}, TopicID: f.w.partition.TopicID,
 		BrokerEpoch: -1, Sole: sole})
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 )
@@ -49,16 +49,11 @@ type Manager struct {
 	applied  atomic.Bool // an image was applied
 
 	mu         sync.RWMutex
-	partitions map[checkpoint.TopicPartition]*Partition
-	byID       map[idPartition]*Partition
+	partitions map[kafka.TopicPartition]*Partition
+	byID       map[kafka.TopicIDPartition]*Partition
 
 	wakeUps atomic.Int64
 	ending  atomic.Bool // see EndWaits
-}
-
-type idPartition struct {
-	topic     metadata.UUID
-	partition int32
 }
 
 // NewManager returns a manager without partitions. Apply adds them.
@@ -66,8 +61,8 @@ func NewManager(o Options) *Manager {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	m := &Manager{opts: o, partitions: map[checkpoint.TopicPartition]*Partition{},
-		byID: map[idPartition]*Partition{}}
+	m := &Manager{opts: o, partitions: map[kafka.TopicPartition]*Partition{},
+		byID: map[kafka.TopicIDPartition]*Partition{}}
 	if o.Cluster != nil {
 		m.cluster = newReplication(m)
 	}
@@ -80,7 +75,7 @@ func NewManager(o Options) *Manager {
 func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if p := m.partitions[checkpoint.TopicPartition{Topic: topic, Partition: partition}]; p != nil {
+	if p := m.partitions[kafka.TopicPartition{Topic: topic, Partition: partition}]; p != nil {
 		return p, nil
 	}
 	return nil, ErrUnknownPartition
@@ -89,10 +84,10 @@ func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
 // PartitionByID finds a partition by the id of its topic.
 //
 // Errors: ErrUnknownPartition, also if the topic itself is unknown.
-func (m *Manager) PartitionByID(topic metadata.UUID, partition int32) (*Partition, error) {
+func (m *Manager) PartitionByID(topic kafka.UUID, partition int32) (*Partition, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if p := m.byID[idPartition{topic, partition}]; p != nil {
+	if p := m.byID[kafka.TopicIDPartition{TopicID: topic, Partition: partition}]; p != nil {
 		return p, nil
 	}
 	return nil, ErrUnknownPartition
@@ -148,14 +143,14 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 
 // remove removes partitions and deletes their logs.
 func (m *Manager) remove(gone []metadata.LocalPartition) error {
-	var names []checkpoint.TopicPartition
+	var names []kafka.TopicPartition
 	for _, tp := range gone {
 		name := nameOf(tp)
 		m.mu.Lock()
 		p := m.partitions[name]
 		if p != nil {
 			delete(m.partitions, name)
-			delete(m.byID, idPartition{p.TopicID, p.ID})
+			delete(m.byID, kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID})
 		}
 		m.mu.Unlock()
 		if p == nil {
@@ -171,7 +166,7 @@ func (m *Manager) remove(gone []metadata.LocalPartition) error {
 	return m.deleteLogs(names)
 }
 
-func (m *Manager) deleteLogs(names []checkpoint.TopicPartition) error {
+func (m *Manager) deleteLogs(names []kafka.TopicPartition) error {
 	var errs []error
 	for _, err := range m.opts.Dirs.DeleteAll(names) {
 		if !errors.Is(err, logdir.ErrUnknownPartition) && !errors.As(err, new(*logdir.OfflineError)) {
@@ -185,7 +180,7 @@ func (m *Manager) deleteLogs(names []checkpoint.TopicPartition) error {
 type applying struct {
 	image   *metadata.Image
 	configs map[string]TopicConfig // by topic; resolved when first needed
-	created map[checkpoint.TopicPartition]logdir.Created
+	created map[kafka.TopicPartition]logdir.Created
 }
 
 func newApplying(image *metadata.Image) *applying {
@@ -279,7 +274,7 @@ func (m *Manager) begin(p *Partition, log *commitlog.Log) bool {
 
 // Online opens the partitions of a log directory that came back online; see logdir.Options.Online. It deletes the logs
 // of topics that were deleted in the meantime.
-func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
+func (m *Manager) Online(partitions []kafka.TopicPartition) {
 	if m.cluster != nil { // the logs of an unfinished batch would look deleted
 		m.cluster.backlog.creating.Lock()
 		defer m.cluster.backlog.creating.Unlock()
@@ -300,7 +295,7 @@ func (m *Manager) Online(partitions []checkpoint.TopicPartition) {
 			continue // it failed again
 		}
 		id, err := log.TopicID()
-		if err == nil && unknown == nil && p.TopicID == metadata.UUID(id) {
+		if err == nil && unknown == nil && p.TopicID == id {
 			m.begin(p, log)
 			continue
 		}
@@ -353,7 +348,7 @@ func (p *Partition) reconfigure(c TopicConfig) {
 }
 
 // Offline takes the partitions of a failed log directory offline; see logdir.Options.Offline.
-func (m *Manager) Offline(dir string, partitions []checkpoint.TopicPartition, cause error) {
+func (m *Manager) Offline(dir string, partitions []kafka.TopicPartition, cause error) {
 	for _, tp := range partitions {
 		m.mu.RLock()
 		p := m.partitions[tp]
@@ -368,7 +363,7 @@ func (m *Manager) Offline(dir string, partitions []checkpoint.TopicPartition, ca
 // CheckpointHighWatermarks writes the high watermarks of all partitions. The broker calls it every
 // replica.high.watermark.checkpoint.interval.ms, and at a clean stop.
 func (m *Manager) CheckpointHighWatermarks() {
-	m.opts.Dirs.WriteHighWatermarks(func(tp checkpoint.TopicPartition) (int64, bool) {
+	m.opts.Dirs.WriteHighWatermarks(func(tp kafka.TopicPartition) (int64, bool) {
 		p, err := m.Partition(tp.Topic, tp.Partition)
 		if err != nil {
 			return 0, false

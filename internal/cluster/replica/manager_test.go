@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Before the first image every partition is unknown, which must not count as deleted.
@@ -13,5 +13,5 @@ func TestOnlineBeforeTheFirstImageLeavesLogsAlone(t *testing.T) {
 			t.Error("Online used the log directories")
 		}
 	}()
-	NewManager(Options{NodeID: self, Dirs: nil}).Online([]checkpoint.TopicPartition{{Topic: "a"}})
+	NewManager(Options{NodeID: self, Dirs: nil}).Online([]kafka.TopicPartition{{Topic: "a"}})
 }

@@ -5,8 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -19,7 +18,7 @@ const Consumer = -1
 // Partition is one partition of which this broker has a replica.
 type Partition struct {
 	Topic   string
-	TopicID metadata.UUID
+	TopicID kafka.UUID
 	ID      int32
 	Traffic Traffic
 
@@ -66,7 +65,7 @@ type State struct {
 	MinInSyncReplicas int
 }
 
-func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Partition {
+func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
 		state: noState(), watchers: map[watcher]struct{}{}}
 }
@@ -75,8 +74,8 @@ func newPartition(topic string, id metadata.UUID, partition, nodeID int32) *Part
 func noState() State { return State{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1} }
 
 // Name returns the topic and partition.
-func (p *Partition) Name() checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: p.Topic, Partition: p.ID}
+func (p *Partition) Name() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: p.Topic, Partition: p.ID}
 }
 
 // State returns the partition's current metadata. Its slices must not be changed.

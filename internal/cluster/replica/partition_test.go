@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -34,7 +34,7 @@ func testPartition(t *testing.T, c commitlog.Config) *Partition {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = log.Close() })
-	p := newPartition("a", metadata.UUID{1}, 0, self)
+	p := newPartition("a", kafka.UUID{1}, 0, self)
 	p.open(log, 0)
 	return p
 }

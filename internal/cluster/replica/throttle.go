@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/quota"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // throttle limits the bytes that this broker sends as a leader, or receives as a follower (KIP-73). All traffic of the
@@ -26,7 +26,7 @@ type throttleRules struct {
 	windows        quota.Windows
 	clock          func() time.Time
 	topics         map[string]bool // with all their partitions
-	partitions     map[checkpoint.TopicPartition]bool
+	partitions     map[kafka.TopicPartition]bool
 }
 
 // throttlePause is the time after which a fetcher measures the rate again.
@@ -46,7 +46,7 @@ func (r *replication) throttleRules(side string, windows quota.Windows) *throttl
 		return nil
 	}
 	rules := &throttleRules{bytesPerSecond: float64(max(rate, 1)), windows: windows, clock: r.Clock,
-		topics: map[string]bool{}, partitions: map[checkpoint.TopicPartition]bool{}}
+		topics: map[string]bool{}, partitions: map[kafka.TopicPartition]bool{}}
 	for resource, config := range image.ConfigResources() {
 		if list, set := config.Get(prefix + "replicas"); set && resource.Type == metadata.ResourceTopic {
 			rules.add(resource.Name, list, node)
@@ -64,7 +64,7 @@ func (r *throttleRules) add(topic, list string, node int) {
 		if left == "*" {
 			r.topics[topic] = true
 		} else if badPartition == nil && badBroker == nil && broker == node {
-			r.partitions[checkpoint.TopicPartition{Topic: topic, Partition: int32(partition)}] = true
+			r.partitions[kafka.TopicPartition{Topic: topic, Partition: int32(partition)}] = true
 		}
 	}
 }

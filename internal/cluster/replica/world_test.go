@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -69,7 +69,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		config: TopicConfig{Log: commitlog.DefaultConfig(), MinInSyncReplicas: 2},
 		settings: Settings{LagTime: lagTime, FetchWait: time.Second, FetchBackoff: time.Second, Fetchers: 1,
 			FetchMaxBytes: 500, ResponseMaxBytes: 1 << 20},
-		partition: metadata.PartitionRecord{TopicID: metadata.UUID{1}, Replicas: []int32{0, 1, 2}}}
+		partition: metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: []int32{0, 1, 2}}}
 	w.config.Log.SegmentBytes, w.config.Log.SegmentIndexBytes, w.config.Log.IndexIntervalBytes = 1200, 240, 200
 	w.records = []metadata.Body{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, FeatureLevel: 30},
 		&metadata.TopicRecord{Name: "a", TopicID: w.partition.TopicID}}
@@ -101,11 +101,11 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 	n := &node{w: w, id: id, disk: disk, image: metadata.NewImage()}
 	fsys := faultfs.Wrap(disk, n)
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
-		Clock: w.clock, NewID: func() [16]byte { return [16]byte{9} }, Scheduler: idle{}, Replicated: true,
+		Clock: w.clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{}, Replicated: true,
 		Files: filecache.New(fsys, 1000), Pages: index.NewCache(64 << 10)})
 	w.must(err)
 	w.must(dirs.Format("cluster", id))
-	w.must(dirs.Load(w.t.Context(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {
+	w.must(dirs.Load(w.t.Context(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, TopicID: w.partition.TopicID, Config: w.config.Log}
 	}))
 	n.Manager = NewManager(Options{NodeID: id, Dirs: dirs, Timer: RealTimer,

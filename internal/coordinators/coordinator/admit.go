@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // Admission asks whether a producer may write to partitions in its transaction.
 type Admission struct {
 	ID         string // transactional id
 	Producer   txn.Producer
-	Partitions []checkpoint.TopicPartition
+	Partitions []kafka.TopicPartition
 	// Adding adds the partitions to the transaction (transactions v2); otherwise they must be in it.
 	Adding bool
 }
@@ -66,7 +66,7 @@ func (t *Transactions) remoteCoordinator(id string) *metadata.Broker {
 	if !ok {
 		return nil
 	}
-	return t.o.Routes.remoteLeader(t.o.Image(), checkpoint.TopicPartition{Topic: TransactionsTopic, Partition: partition})
+	return t.o.Routes.remoteLeader(t.o.Image(), kafka.TopicPartition{Topic: kafka.TransactionsTopic, Partition: partition})
 }
 
 // version2 is the transaction version at which partitions are added by produce requests (KIP-890).

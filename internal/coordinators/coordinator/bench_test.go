@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -63,13 +63,13 @@ func groupsOnDisk(b *testing.B) *Groups {
 			b.Fatal(err)
 		}
 	}
-	image := testImage(b, map[string]int{OffsetsTopic: 1})
+	image := testImage(b, map[string]int{kafka.OffsetsTopic: 1})
 	set, err := logdir.Open(logdir.Options{FS: vfs.OS(), Dirs: []string{b.TempDir()},
-		Settings: logdir.DefaultSettings(), Clock: time.Now, NewID: func() [16]byte { return [16]byte{15: 1} },
+		Settings: logdir.DefaultSettings(), Clock: time.Now, NewID: func() kafka.UUID { return kafka.UUID{15: 1} },
 		Scheduler: idle{}, Files: filecache.New(vfs.OS(), 64), Pages: index.NewCache(1 << 20)})
 	check(err)
 	check(set.Format("test", 1))
-	check(set.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {
+	check(set.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
 	}))
 	loaded := make(chan struct{}, 1)

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -85,13 +86,13 @@ func (d *disk) start() {
 	d.starts++
 	guarded := dyingFS{d.fs, func() { d.write() }}
 	set, err := logdir.Open(logdir.Options{FS: guarded, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
-		Clock: d.clock, NewID: func() [16]byte { return [16]byte{15: 1} }, Scheduler: idle{},
+		Clock: d.clock, NewID: func() kafka.UUID { return kafka.UUID{15: 1} }, Scheduler: idle{},
 		Files: filecache.New(guarded, 64), Pages: index.NewCache(1 << 20)})
 	d.check(err)
 	if _, found := set.Identity(); !found {
 		d.check(set.Format("test", 1))
 	}
-	d.check(set.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {
+	d.check(set.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
 	}))
 	d.set = set
@@ -157,7 +158,7 @@ func (d *disk) until(ask func(done func(error))) error {
 }
 
 // admit adds a partition to a transaction, as a request does that writes there.
-func (d *disk) admit(id string, p txn.Producer, tp checkpoint.TopicPartition, version int16,
+func (d *disk) admit(id string, p txn.Producer, tp kafka.TopicPartition, version int16,
 	done func(*replica.Partition, *replica.Verification, error)) {
 	partition, err := d.replicas.Partition(tp.Topic, tp.Partition)
 	if err != nil {
@@ -169,7 +170,7 @@ func (d *disk) admit(id string, p txn.Producer, tp checkpoint.TopicPartition, ve
 		done(partition, v, err)
 		return
 	}
-	partitions := []checkpoint.TopicPartition{tp}
+	partitions := []kafka.TopicPartition{tp}
 	if version >= version2 {
 		d.coord.Admit(Admission{ID: id, Producer: p, Partitions: partitions, Adding: true},
 			func(each []error) { done(partition, v, each[0]) })
@@ -179,7 +180,7 @@ func (d *disk) admit(id string, p txn.Producer, tp checkpoint.TopicPartition, ve
 }
 
 // produce appends a batch in a transaction, as a produce request does.
-func (d *disk) produce(id string, p txn.Producer, tp checkpoint.TopicPartition, version int16, value string,
+func (d *disk) produce(id string, p txn.Producer, tp kafka.TopicPartition, version int16, value string,
 	done func(error)) {
 	d.admit(id, p, tp, version, func(partition *replica.Partition, v *replica.Verification, err error) {
 		if err != nil {
@@ -218,7 +219,7 @@ func (d *disk) commitOffset(id string, p txn.Producer, version int16, offset int
 	})
 }
 
-var offsetsTP = checkpoint.TopicPartition{Topic: OffsetsTopic}
+var offsetsTP = kafka.TopicPartition{Topic: kafka.OffsetsTopic}
 
 // committedOffset is the offset of group "g"; -1: none. It is an error while a transaction is open.
 func (d *disk) committedOffset() int64 {
@@ -238,7 +239,7 @@ func (d *disk) committedOffset() int64 {
 }
 
 // contents are the values of a partition in order, with its markers.
-func (d *disk) contents(tp checkpoint.TopicPartition) string {
+func (d *disk) contents(tp kafka.TopicPartition) string {
 	p, err := d.replicas.Partition(tp.Topic, tp.Partition)
 	d.check(err)
 	result, err := p.Read(replica.ReadRequest{LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
@@ -300,7 +301,7 @@ func TestTransactionsOnDisk(t *testing.T) {
 
 // dieOnDisk runs a transaction and dies at the first-th point, and then at the second-th from there (0: not).
 func dieOnDisk(t *testing.T, version int16, commit bool, first, second int) (died1, died2 bool) {
-	d := newDisk(t, vfs.NewMem(), testImage(t, map[string]int{TransactionsTopic: 1, OffsetsTopic: 1, "d": 2}))
+	d := newDisk(t, vfs.NewMem(), testImage(t, map[string]int{kafka.TransactionsTopic: 1, kafka.OffsetsTopic: 1, "d": 2}))
 	d.settle(t)
 	points := 0
 	d.write = func() {
@@ -352,14 +353,15 @@ func TestGoldenDirectoryContinues(t *testing.T) {
 	c := golden.Load(t, "13-data")
 	fs := vfs.NewMem()
 	c.CopyTo(t, fs, golden.Data, "/data")
-	id, err := checkpoint.ReadPartitionMetadata(fs, "/data/"+TransactionsTopic+"-0/"+checkpoint.PartitionMetadataFile)
+	id, err := checkpoint.ReadPartitionMetadata(fs,
+		"/data/"+kafka.TransactionsTopic+"-0/"+checkpoint.PartitionMetadataFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	delta := metadata.NewDelta(metadata.NewImage())
-	for _, body := range []metadata.Body{&metadata.TopicRecord{Name: TransactionsTopic, TopicID: id},
+	for _, body := range []metadata.Body{&metadata.TopicRecord{Name: kafka.TransactionsTopic, TopicID: id},
 		&metadata.PartitionRecord{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1,
-			Directories: []metadata.UUID{metadata.DirUnassigned}, LeaderEpoch: 1}} {
+			Directories: []kafka.UUID{kafka.DirUnassigned}, LeaderEpoch: 1}} {
 		if err := delta.Replay(metadata.Record{Body: body}); err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -52,7 +53,7 @@ func NewGroups(o GroupsOptions) *Groups {
 	g.topicsCreated.Store(-1)
 	g.o.Machine.Logger, g.o.Machine.Image, g.o.Machine.TopicsCreatedAt = o.Logger, o.Image, g.topicsCreated.Load
 	g.runtime = NewRuntime(Options[*groupShard]{
-		Topic: OffsetsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger, WriteTimeout: o.WriteTimeout,
+		Topic: kafka.OffsetsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger, WriteTimeout: o.WriteTimeout,
 		LoadBytes: o.LoadBytes, Codec: o.Codec, Loaded: o.Loaded, NewShard: g.newShard,
 	})
 	return g
@@ -61,7 +62,7 @@ func NewGroups(o GroupsOptions) *Groups {
 // Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
 func (g *Groups) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
 	switch {
-	case p.Topic != OffsetsTopic:
+	case p.Topic != kafka.OffsetsTopic:
 	case leads:
 		g.runtime.Elect(p.ID, leaderEpoch, PartitionLog(p, leaderEpoch))
 	default:
@@ -74,7 +75,7 @@ func (g *Groups) Close() { g.runtime.Close() }
 
 // Partition returns a group's partition of __consumer_offsets. ok is false if the topic does not exist.
 func (g *Groups) Partition(id string) (partition int32, ok bool) {
-	topic := g.o.Image().Topic(OffsetsTopic)
+	topic := g.o.Image().Topic(kafka.OffsetsTopic)
 	if topic == nil || topic.NumPartitions() == 0 {
 		return 0, false
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -18,7 +19,7 @@ type groupWorld struct {
 
 func newGroupWorld(t *testing.T) *groupWorld {
 	w := &groupWorld{machinery: newMachinery(), t: t, log: newMemLog()}
-	image := testImage(t, map[string]int{OffsetsTopic: 1})
+	image := testImage(t, map[string]int{kafka.OffsetsTopic: 1})
 	config := group.Config{RetentionMs: 1 << 40, MaxSize: 10, MaxSessionTimeoutMs: 1 << 20}
 	w.Groups = NewGroups(GroupsOptions{Machine: group.Options{Config: func() group.Config { return config },
 		NewID: func() string { return "id" }},
@@ -28,7 +29,7 @@ func newGroupWorld(t *testing.T) *groupWorld {
 	return w
 }
 
-func (w *groupWorld) commitOffset(topicID metadata.UUID, offset, retentionMs int64) {
+func (w *groupWorld) commitOffset(topicID kafka.UUID, offset, retentionMs int64) {
 	w.Commit(&group.CommitRequest{Group: "g", Generation: -1, RetentionMs: retentionMs, Topics: []group.CommitTopic{
 		{Topic: "d", TopicID: topicID, Partitions: []group.CommitPartition{{Offset: offset, CommitMs: -1}}}}},
 		func(_ []error, err error) {
@@ -66,16 +67,16 @@ func (w *groupWorld) expectOffset(want int64) {
 
 func TestExpiryLeavesALaterCommit(t *testing.T) {
 	w := newGroupWorld(t)
-	w.commitOffset(metadata.UUID{1}, 1, 0)
+	w.commitOffset(kafka.UUID{1}, 1, 0)
 	w.queueExpiry()
-	w.commitOffset(metadata.UUID{1}, 2, -1)
+	w.commitOffset(kafka.UUID{1}, 2, -1)
 	w.settle(t)
 	w.expectOffset(2)
 }
 
 func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
 	w := newGroupWorld(t)
-	w.commitOffset(metadata.UUID{1}, 1, 0)
+	w.commitOffset(kafka.UUID{1}, 1, 0)
 	w.queueExpiry()
 	w.Join(&group.JoinRequest{Group: "g", SessionTimeoutMs: 1 << 20, RebalanceTimeoutMs: 1 << 20, ProtocolType: "other",
 		Protocols: []group.Protocol{{Name: "p"}}}, func(group.JoinResponse) {})
@@ -89,9 +90,9 @@ func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
 
 func TestADeletedTopicLeavesTheOffsetsOfItsSuccessor(t *testing.T) {
 	w := newGroupWorld(t)
-	w.commitOffset(metadata.UUID{1}, 1, -1)
-	w.TopicsDeleted([]group.DeletedTopic{{Name: "d", ID: metadata.UUID{1}}})
-	w.commitOffset(metadata.UUID{2}, 2, -1)
+	w.commitOffset(kafka.UUID{1}, 1, -1)
+	w.TopicsDeleted([]group.DeletedTopic{{Name: "d", ID: kafka.UUID{1}}})
+	w.commitOffset(kafka.UUID{2}, 2, -1)
 	w.settle(t)
 	w.expectOffset(2)
 }

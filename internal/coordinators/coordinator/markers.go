@@ -7,15 +7,9 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
-)
-
-// The internal topics of coordinators.
-const (
-	OffsetsTopic      = "__consumer_offsets"
-	TransactionsTopic = "__transaction_state"
 )
 
 // Marker is the end of a producer's transaction, as it is written to a partition.
@@ -31,7 +25,7 @@ type Marker struct {
 type Markers interface {
 	// Write writes one marker to each partition and calls done once, with one error per partition. A nil error means
 	// that the marker is on all in-sync replicas. It does not block; done may be called before it returns.
-	Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error))
+	Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error))
 }
 
 // ErrTimedOut: a marker was appended but is not on all in-sync replicas in time. REQUEST_TIMED_OUT (7).
@@ -48,11 +42,11 @@ type LocalMarkers struct {
 }
 
 // Write implements [Markers]. Errors: those of replica.Partition.Append and of Offsets, ErrTimedOut.
-func (l *LocalMarkers) Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error)) {
+func (l *LocalMarkers) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
 	results := newGathering(len(partitions), done)
 	var appended []appendedMarker
 	for i, tp := range partitions {
-		if tp.Topic == OffsetsTopic && l.Offsets != nil {
+		if tp.Topic == kafka.OffsetsTopic && l.Offsets != nil {
 			l.Offsets(tp.Partition, m, func(err error) { results.set(i, err) })
 			continue
 		}
@@ -72,7 +66,7 @@ func (l *LocalMarkers) Write(m Marker, partitions []checkpoint.TopicPartition, d
 	}
 }
 
-func (l *LocalMarkers) append(m Marker, tp checkpoint.TopicPartition) (appendedMarker, error) {
+func (l *LocalMarkers) append(m Marker, tp kafka.TopicPartition) (appendedMarker, error) {
 	p, err := l.Replicas.Partition(tp.Topic, tp.Partition)
 	if err != nil {
 		return appendedMarker{}, err

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // Conn is a connection to another broker. It reconnects after an error, and Close interrupts a request.
@@ -57,12 +57,12 @@ type lane struct {
 // remoteCall is the part of a request for one transaction or one share partition.
 type remoteCall struct {
 	owner      owner
-	partitions []checkpoint.TopicPartition
+	partitions []kafka.TopicPartition
 	addTo      func(kmsg.Request)
 	done       func(each []error)
-	shared     func(sharestate.State, error)       // replaces partitions and done for a share partition
-	ends       map[checkpoint.TopicPartition]int64 // receives the offsets of ListOffsets
-	slot       int32                               // selects one of several lanes
+	shared     func(sharestate.State, error)  // replaces partitions and done for a share partition
+	ends       map[kafka.TopicPartition]int64 // receives the offsets of ListOffsets
+	slot       int32                          // selects one of several lanes
 }
 
 // owner identifies a call in a response: a marker by its producer id, an admission by its transactional id.
@@ -82,7 +82,7 @@ type ownedPartition struct {
 }
 
 // remoteLeader returns the leader of a partition if it is another live broker, and otherwise nil.
-func (r *Routes) remoteLeader(image *metadata.Image, tp checkpoint.TopicPartition) *metadata.Broker {
+func (r *Routes) remoteLeader(image *metadata.Image, tp kafka.TopicPartition) *metadata.Broker {
 	topic := image.Topic(tp.Topic)
 	if topic == nil || topic.Partition(tp.Partition) == nil {
 		return nil
@@ -239,7 +239,7 @@ func (r *Routes) Close() {
 	r.sending.Wait()
 }
 
-func byTopic(partitions []checkpoint.TopicPartition) map[string][]int32 {
+func byTopic(partitions []kafka.TopicPartition) map[string][]int32 {
 	topics := map[string][]int32{}
 	for _, tp := range partitions {
 		topics[tp.Topic] = append(topics[tp.Topic], tp.Partition)

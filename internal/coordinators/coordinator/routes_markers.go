@@ -3,12 +3,12 @@ package coordinator
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // Write implements [Markers] for partitions on any broker. Another broker's refusals are *kerr.Error.
-func (r *Routes) Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error)) {
+func (r *Routes) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
 	image, results := r.Image(), newGathering(len(partitions), done)
 	byLeader := map[*metadata.Broker][]int{}
 	for i, tp := range partitions {
@@ -16,7 +16,7 @@ func (r *Routes) Write(m Marker, partitions []checkpoint.TopicPartition, done fu
 		byLeader[leader] = append(byLeader[leader], i)
 	}
 	for leader, indexes := range byLeader {
-		led := make([]checkpoint.TopicPartition, len(indexes))
+		led := make([]kafka.TopicPartition, len(indexes))
 		for i, index := range indexes {
 			led[i] = partitions[index]
 		}
@@ -34,7 +34,7 @@ func (r *Routes) Write(m Marker, partitions []checkpoint.TopicPartition, done fu
 	}
 }
 
-func (m Marker) addTo(request *kmsg.WriteTxnMarkersRequest, partitions []checkpoint.TopicPartition) {
+func (m Marker) addTo(request *kmsg.WriteTxnMarkersRequest, partitions []kafka.TopicPartition) {
 	one := kmsg.WriteTxnMarkersRequestMarker{ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
 		Committed: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: int8(m.Version)}
 	for topic, ids := range byTopic(partitions) {

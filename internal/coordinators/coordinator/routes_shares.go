@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -75,7 +76,7 @@ func addShare(request kmsg.Request, q sharestate.Request) {
 
 func shareResultsOf(response kmsg.Response) shareResults {
 	results := shareResults{}
-	put := func(id metadata.UUID, partition int32, code int16, text *string, state sharestate.State) {
+	put := func(id kafka.UUID, partition int32, code int16, text *string, state sharestate.State) {
 		results[sharestate.Key{TopicID: id, Partition: partition}] = shareResult{code, text, state}
 	}
 	switch r := response.(type) {

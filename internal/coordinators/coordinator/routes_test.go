@@ -12,8 +12,8 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // otherBroker hands its requests to the test. It also stands for the local partitions, and refuses their markers.
@@ -32,13 +32,13 @@ func (b otherBroker) Request(_ context.Context, r kmsg.Request) (kmsg.Response, 
 
 func (b otherBroker) Close() { close(b.responses) }
 
-func (otherBroker) Write(_ Marker, partitions []checkpoint.TopicPartition, done func([]error)) {
+func (otherBroker) Write(_ Marker, partitions []kafka.TopicPartition, done func([]error)) {
 	done(repeated(errBroken, len(partitions)))
 }
 
 // newRoutes returns the routes of broker 2. Broker 1 leads everything.
 func newRoutes(t *testing.T) (*Routes, otherBroker) {
-	d := metadata.NewDelta(testImage(t, map[string]int{dataTP(0).Topic: 2, TransactionsTopic: 1}))
+	d := metadata.NewDelta(testImage(t, map[string]int{dataTP(0).Topic: 2, kafka.TransactionsTopic: 1}))
 	if err := d.Replay(metadata.Record{Body: &metadata.RegisterBrokerRecord{BrokerID: 1}}); err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func newRoutes(t *testing.T) (*Routes, otherBroker) {
 func TestMarkersForAnotherBroker(t *testing.T) {
 	r, other := newRoutes(t)
 	answers := make(chan []error, 10)
-	write := func(producerID int64, partitions ...checkpoint.TopicPartition) {
+	write := func(producerID int64, partitions ...kafka.TopicPartition) {
 		r.Write(Marker{Producer: txn.Producer{ID: producerID}}, partitions, func(errs []error) { answers <- errs })
 	}
 	write(7, dataTP(1), dataTP(9), dataTP(0))
@@ -91,7 +91,7 @@ func TestAdmissionAtAnotherBroker(t *testing.T) {
 	for code, want := range map[int16]error{0: nil, kerr.ProducerFenced.Code: txn.ErrFenced,
 		kerr.TransactionAbortable.Code: txn.ErrAbortable, kerr.NotCoordinator.Code: kerr.NotCoordinator} {
 		answers := make(chan []error, 1)
-		c.Admit(Admission{ID: "a", Partitions: []checkpoint.TopicPartition{dataTP(0)}}, func(e []error) { answers <- e })
+		c.Admit(Admission{ID: "a", Partitions: []kafka.TopicPartition{dataTP(0)}}, func(e []error) { answers <- e })
 		respond(kerr.ConcurrentTransactions.Code)
 		respond(code)
 		wantAnswers(t, <-answers, want)

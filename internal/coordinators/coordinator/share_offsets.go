@@ -7,14 +7,14 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // ShareOffset is the position of a share group in one partition.
 type ShareOffset struct {
-	checkpoint.TopicPartition
-	TopicID metadata.UUID // zero if the topic does not exist
+	kafka.TopicPartition
+	TopicID kafka.UUID // zero if the topic does not exist
 
 	StartOffset int64 // sharestate.Unset if the group has none
 	LeaderEpoch int32
@@ -28,7 +28,7 @@ type ShareOffset struct {
 
 // Offsets fills in the positions of a group in distinct partitions, and then calls done. localEnd returns the high
 // watermark of a partition that no other broker leads.
-func (s *ShareStore) Offsets(group string, all []ShareOffset, localEnd func(checkpoint.TopicPartition) (int64, error),
+func (s *ShareStore) Offsets(group string, all []ShareOffset, localEnd func(kafka.TopicPartition) (int64, error),
 	done func()) {
 	image := s.local.o.Image()
 	gathered := newGathering(len(all), func([]error) { s.measure(all, localEnd, done) })
@@ -52,7 +52,7 @@ func (s *ShareStore) Offsets(group string, all []ShareOffset, localEnd func(chec
 }
 
 // measure sets the lags, with one request to each other leader.
-func (s *ShareStore) measure(all []ShareOffset, localEnd func(checkpoint.TopicPartition) (int64, error), done func()) {
+func (s *ShareStore) measure(all []ShareOffset, localEnd func(kafka.TopicPartition) (int64, error), done func()) {
 	image, remote := s.local.o.Image(), map[*metadata.Broker][]*ShareOffset{}
 	for i := range all {
 		o := &all[i]
@@ -84,7 +84,7 @@ func (o *ShareOffset) endsAt(end int64, err error) {
 // measure asks a leader for the high watermarks of its partitions. Such calls have the same owner, so each gets a
 // request of its own.
 func (r *Routes) measure(leader *metadata.Broker, led []*ShareOffset, done func()) {
-	c := remoteCall{ends: map[checkpoint.TopicPartition]int64{}}
+	c := remoteCall{ends: map[kafka.TopicPartition]int64{}}
 	for _, o := range led {
 		c.partitions = append(c.partitions, o.TopicPartition)
 	}
@@ -114,7 +114,7 @@ func (c remoteCall) answerWithEnds(response *kmsg.ListOffsetsResponse) {
 	results := remoteResults{}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			c.ends[checkpoint.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			c.ends[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
 			results[ownedPartition{topic: t.Topic, partition: p.Partition}] = p.ErrorCode
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // The pauses between the attempts of a call double from the first to the longest. The patience outlasts the election
@@ -157,7 +157,7 @@ func (s *ShareStore) attempt(c *shareCall) {
 		}
 	}
 	if s.routes != nil {
-		tp := checkpoint.TopicPartition{Topic: ShareStateTopic, Partition: partition}
+		tp := kafka.TopicPartition{Topic: kafka.ShareStateTopic, Partition: partition}
 		if remote := s.routes.remoteLeader(s.local.o.Image(), tp); remote != nil {
 			s.routes.share(remote, c.Request, answered)
 			return
@@ -166,7 +166,7 @@ func (s *ShareStore) attempt(c *shareCall) {
 	s.local.doOn(partition, key, c.Request, answered)
 }
 
-var errNoShareTopic = errors.New(ShareStateTopic + " does not exist; if that lasts, compare " +
+var errNoShareTopic = errors.New(kafka.ShareStateTopic + " does not exist; if that lasts, compare " +
 	"share.coordinator.state.topic.replication.factor with the number of brokers")
 
 // mayPass reports whether another attempt could succeed. A coordinator may learn of a topic later than this broker.

@@ -8,12 +8,10 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
-
-// ShareStateTopic holds the state of share partitions.
-const ShareStateTopic = "__share_group_state"
 
 // SharesOptions configures the share coordinator. Image, Clock and Timer are required.
 type SharesOptions struct {
@@ -53,8 +51,9 @@ type Shares struct {
 func NewShares(o SharesOptions) *Shares {
 	c := &Shares{o: o}
 	c.runtime = NewRuntime(Options[*shareShard]{
-		Topic: ShareStateTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger, WriteTimeout: o.WriteTimeout,
-		LoadBytes: o.LoadBytes, Codec: o.Codec, Loaded: o.Loaded, NewShard: c.newShard,
+		Topic: kafka.ShareStateTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger,
+		WriteTimeout: o.WriteTimeout,
+		LoadBytes:    o.LoadBytes, Codec: o.Codec, Loaded: o.Loaded, NewShard: c.newShard,
 	})
 	if o.InMemory {
 		c.runtime.Elect(0, 0, &forgetfulLog{})
@@ -65,7 +64,7 @@ func NewShares(o SharesOptions) *Shares {
 // Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
 func (c *Shares) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
 	switch {
-	case p.Topic != ShareStateTopic || c.o.InMemory:
+	case p.Topic != kafka.ShareStateTopic || c.o.InMemory:
 	case leads:
 		c.runtime.Elect(p.ID, leaderEpoch, PartitionLog(p, leaderEpoch))
 	default:
@@ -81,7 +80,7 @@ func (c *Shares) partition(key string) (partition int32, ok bool) {
 	if c.o.InMemory {
 		return 0, true
 	}
-	topic := c.o.Image().Topic(ShareStateTopic)
+	topic := c.o.Image().Topic(kafka.ShareStateTopic)
 	if topic == nil || topic.NumPartitions() == 0 {
 		return 0, false
 	}
@@ -128,7 +127,7 @@ func (c *Shares) doOn(partition int32, key string, r sharestate.Request, done fu
 }
 
 // TopicsDeleted removes the state of topics that are gone.
-func (c *Shares) TopicsDeleted(deleted map[metadata.UUID]bool) {
+func (c *Shares) TopicsDeleted(deleted map[kafka.UUID]bool) {
 	for _, partition := range c.runtime.Partitions() {
 		c.runtime.Do(partition, Command[*shareShard]{Run: func(s *shareShard) *Write {
 			for _, k := range s.machine.OfTopics(deleted) {

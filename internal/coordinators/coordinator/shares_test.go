@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -40,7 +41,7 @@ const upkeepEvery = time.Minute
 
 func newShareWorld(t *testing.T) *shareWorld {
 	w := &shareWorld{machinery: newMachinery(), t: t, log: prunedLog{newMemLog()},
-		image: testImage(t, map[string]int{"data": 3, ShareStateTopic: 1})}
+		image: testImage(t, map[string]int{"data": 3, kafka.ShareStateTopic: 1})}
 	w.ShareStore = NewShareStore(NewShares(SharesOptions{Image: func() *metadata.Image { return w.image },
 		Clock: w.clock, Timer: w.timer, Go: w.run, UpdatesPerSnapshot: 5, SnapshotEvery: upkeepEvery,
 		PruneEvery: upkeepEvery}), nil)
@@ -135,7 +136,7 @@ func TestShareStateOfDeletedTopicsIsDropped(t *testing.T) {
 			w.elect() // a shard that is loading misses the news
 			wait = upkeepEvery
 		}
-		w.local.TopicsDeleted(map[metadata.UUID]bool{k.TopicID: true})
+		w.local.TopicsDeleted(map[kafka.UUID]bool{k.TopicID: true})
 		w.Summary(k, func(_ sharestate.State, err error) { w.note(err) })
 		if w.expect(wait+time.Second, sharestate.ErrUnknownPartition); w.local.Held.Load() != 0 {
 			t.Errorf("told: %v: the state is still there", told)
@@ -246,7 +247,7 @@ func TestShareStateInMemory(t *testing.T) {
 }
 
 func TestShareStateAtAnotherBroker(t *testing.T) {
-	d := metadata.NewDelta(testImage(t, map[string]int{"data": 3, ShareStateTopic: 1}))
+	d := metadata.NewDelta(testImage(t, map[string]int{"data": 3, kafka.ShareStateTopic: 1}))
 	if err := d.Replay(metadata.Record{Body: &metadata.RegisterBrokerRecord{BrokerID: 1}}); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // simClient is a producer that runs transactions under one transactional id. Answers reach it or are lost; it asks
@@ -28,7 +28,7 @@ type simClient struct {
 	ending  bool
 	commit  bool // the outcome it asked for
 	n       int  // of the transaction
-	written map[checkpoint.TopicPartition]bool
+	written map[kafka.TopicPartition]bool
 	waiting bool // for an answer
 	asked   int  // counts requests, to recognise late answers
 }
@@ -108,7 +108,7 @@ func (c *simClient) init() {
 func (c *simClient) begin() {
 	c.n++
 	c.open, c.ending = false, false
-	c.written = map[checkpoint.TopicPartition]bool{}
+	c.written = map[kafka.TopicPartition]bool{}
 }
 
 func (c *simClient) txnName() string { return fmt.Sprintf("%s.%d", c.name, c.n) }
@@ -123,7 +123,7 @@ func (c *simClient) produce() {
 	c.open = true // the client does not know before the answer
 	c.ask(func(done func(error)) {
 		began := d.producer(p.ID).generation
-		c.w.coord.Add(c.id, p, []checkpoint.TopicPartition{tp}, c.w.version, func(err error) {
+		c.w.coord.Add(c.id, p, []kafka.TopicPartition{tp}, c.w.version, func(err error) {
 			if err == nil {
 				err = d.data(p, name, began)
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/producerstate"
 )
 
@@ -152,7 +152,7 @@ func (s *transactionShard) expire() {
 // writeMarkers writes the markers that a settled transaction lacks, and then closes it.
 func (s *transactionShard) writeMarkers(m txn.Markers) {
 	s.env.StopTimer(retryTimer + m.ID)
-	var there, gone []checkpoint.TopicPartition
+	var there, gone []kafka.TopicPartition
 	for _, tp := range m.Partitions {
 		if s.exists(tp) {
 			there = append(there, tp)
@@ -175,7 +175,7 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 	})
 }
 
-func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
+func (s *transactionShard) exists(tp kafka.TopicPartition) bool {
 	topic := s.t.o.Image().Topic(tp.Topic)
 	return topic != nil && topic.Partition(tp.Partition) != nil
 }
@@ -184,10 +184,10 @@ func (s *transactionShard) exists(tp checkpoint.TopicPartition) bool {
 //
 // If a partition has a later producer epoch, the transaction has already ended there. Kafka gives such a transaction up
 // and leaves its id blocked until the next load.
-func (s *transactionShard) marked(m txn.Markers, partitions []checkpoint.TopicPartition, errs []error) *Write {
+func (s *transactionShard) marked(m txn.Markers, partitions []kafka.TopicPartition, errs []error) *Write {
 	var fenced *producerstate.TransactionCoordinatorFencedError
 	var later *producerstate.InvalidProducerEpochError
-	var ended []checkpoint.TopicPartition
+	var ended []kafka.TopicPartition
 	for i, tp := range partitions {
 		switch err := errs[i]; {
 		case err == nil:

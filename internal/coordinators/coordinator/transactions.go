@@ -9,8 +9,8 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // TransactionsOptions configures the transaction coordinator. All but Routes, Go, Logger and Loaded are required.
@@ -52,7 +52,7 @@ func NewTransactions(o TransactionsOptions) *Transactions {
 	}
 	t := &Transactions{o: o}
 	t.runtime = NewRuntime(Options[*transactionShard]{
-		Topic: TransactionsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger,
+		Topic: kafka.TransactionsTopic, Clock: o.Clock, Timer: o.Timer, Go: o.Go, Logger: o.Logger,
 		WriteTimeout: o.WriteTimeout, LoadBytes: o.LoadBytes, Loaded: o.Loaded,
 		NewShard: func(e *Env) *transactionShard {
 			return &transactionShard{t: t, env: e, machine: txn.New(o.Machine), stuck: map[string]bool{}}
@@ -64,7 +64,7 @@ func NewTransactions(o TransactionsOptions) *Transactions {
 // Leadership handles a change of leader and ignores other topics; see replica.Options.Leadership.
 func (t *Transactions) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
 	switch {
-	case p.Topic != TransactionsTopic:
+	case p.Topic != kafka.TransactionsTopic:
 	case leads:
 		t.runtime.Elect(p.ID, leaderEpoch, PartitionLog(p, leaderEpoch))
 	default:
@@ -82,7 +82,7 @@ func (t *Transactions) Close() {
 
 // Partition returns an id's partition of __transaction_state. ok is false if the topic does not exist.
 func (t *Transactions) Partition(id string) (partition int32, ok bool) {
-	topic := t.o.Image().Topic(TransactionsTopic)
+	topic := t.o.Image().Topic(kafka.TransactionsTopic)
 	if topic == nil || topic.NumPartitions() == 0 {
 		return 0, false
 	}
@@ -131,7 +131,7 @@ func first(written, refused error) error {
 }
 
 // Add adds partitions to a producer's transaction; see txn.Machine.Add.
-func (t *Transactions) Add(id string, p txn.Producer, partitions []checkpoint.TopicPartition, version int16,
+func (t *Transactions) Add(id string, p txn.Producer, partitions []kafka.TopicPartition, version int16,
 	done func(error)) {
 	if id == "" {
 		done(txn.ErrInvalidRequest)
@@ -146,7 +146,7 @@ func (t *Transactions) Add(id string, p txn.Producer, partitions []checkpoint.To
 }
 
 // Verify checks for each partition whether it is in the producer's transaction; see txn.Machine.Verify.
-func (t *Transactions) Verify(id string, p txn.Producer, partitions []checkpoint.TopicPartition,
+func (t *Transactions) Verify(id string, p txn.Producer, partitions []kafka.TopicPartition,
 	done func(each []error, err error)) {
 	if id == "" {
 		done(nil, txn.ErrInvalidRequest)

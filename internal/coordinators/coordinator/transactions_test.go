@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/producerstate"
 )
 
@@ -79,7 +79,7 @@ type txnWorld struct {
 	*machinery
 	t       testing.TB
 	log     *memLog
-	data    map[checkpoint.TopicPartition]*dataPartition
+	data    map[kafka.TopicPartition]*dataPartition
 	image   *metadata.Image
 	coord   *Transactions
 	epoch   int32
@@ -93,20 +93,20 @@ type txnWorld struct {
 
 func newTxnWorld(t testing.TB, partitions int) *txnWorld {
 	w := &txnWorld{machinery: newMachinery(), t: t, log: newMemLog(), nextID: 1000, version: 2,
-		data: map[checkpoint.TopicPartition]*dataPartition{}, point: func() {},
+		data: map[kafka.TopicPartition]*dataPartition{}, point: func() {},
 		failMarker: func(bool) error { return nil }}
 	w.log.before = func() { w.point() }
 	w.log.after = func() { w.point() }
 	for i := range partitions {
 		w.data[dataTP(i)] = &dataPartition{producers: map[int64]*producerEntry{}}
 	}
-	w.image = testImage(t, map[string]int{TransactionsTopic: 1, "d": partitions})
+	w.image = testImage(t, map[string]int{kafka.TransactionsTopic: 1, "d": partitions})
 	w.start()
 	return w
 }
 
-func dataTP(i int) checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: "d", Partition: int32(i)}
+func dataTP(i int) kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: "d", Partition: int32(i)}
 }
 
 // testImage is an image with topics of so many partitions, all led by broker 1.
@@ -121,11 +121,11 @@ func testImage(t testing.TB, topics map[string]int) *metadata.Image {
 	n := byte(0)
 	for name, partitions := range topics {
 		n++
-		id := metadata.UUID{0: n, 15: 1}
+		id := kafka.UUID{0: n, 15: 1}
 		replay(&metadata.TopicRecord{Name: name, TopicID: id})
 		for i := range partitions {
 			replay(&metadata.PartitionRecord{PartitionID: int32(i), TopicID: id, Replicas: []int32{1}, ISR: []int32{1},
-				Leader: 1, Directories: []metadata.UUID{metadata.DirUnassigned}})
+				Leader: 1, Directories: []kafka.UUID{kafka.DirUnassigned}})
 		}
 	}
 	return d.Image()
@@ -153,7 +153,7 @@ func (w *txnWorld) start() {
 }
 
 // Write implements [Markers]; each partition answers in its own time.
-func (w *txnWorld) Write(m Marker, partitions []checkpoint.TopicPartition, done func(errs []error)) {
+func (w *txnWorld) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
 	g := newGathering(len(partitions), done)
 	for i, tp := range partitions {
 		w.run(func() {
@@ -227,11 +227,11 @@ func (w *txnWorld) round(id, name string, commit bool) {
 	w.must(func(done func(error)) {
 		w.coord.Init(id, 60_000, txn.NoProducer, func(got txn.Producer, err error) { p = got; done(err) })
 	})
-	var all []checkpoint.TopicPartition
+	var all []kafka.TopicPartition
 	for i := range len(w.data) {
 		all = append(all, dataTP(i))
 	}
-	began := map[checkpoint.TopicPartition]int{}
+	began := map[kafka.TopicPartition]int{}
 	for _, tp := range all {
 		began[tp] = w.data[tp].producer(p.ID).generation
 	}
@@ -352,7 +352,7 @@ func TestPartitionsThatAreGoneNeedNoMarker(t *testing.T) {
 	w := newTxnWorld(t, 2)
 	w.failMarker = func(bool) error { return errBroken }
 	w.round("t1", "a", true)
-	w.image = testImage(t, map[string]int{TransactionsTopic: 1, "d": 1})
+	w.image = testImage(t, map[string]int{kafka.TransactionsTopic: 1, "d": 1})
 	w.failMarker = func(bool) error { return nil }
 	w.quiet("t1")
 	if got := w.data[dataTP(1)].events; len(got) != 0 {
@@ -377,7 +377,7 @@ func TestOpenTransactionsAreAbortedInTime(t *testing.T) {
 		w.coord.Init("t1", 5000, txn.NoProducer, func(got txn.Producer, err error) { p = got; done(err) })
 	})
 	w.must(func(done func(error)) {
-		w.coord.Add("t1", p, []checkpoint.TopicPartition{dataTP(0)}, 2, done)
+		w.coord.Add("t1", p, []kafka.TopicPartition{dataTP(0)}, 2, done)
 	})
 	if err := w.data[dataTP(0)].data(p, "a", 0); err != nil {
 		t.Fatal(err)
@@ -427,7 +427,7 @@ func TestIDsExpire(t *testing.T) {
 
 func TestListIsInTheOrderOfIDs(t *testing.T) {
 	w := newTxnWorld(t, 1)
-	w.image = testImage(t, map[string]int{TransactionsTopic: 5, "d": 1})
+	w.image = testImage(t, map[string]int{kafka.TransactionsTopic: 5, "d": 1})
 	for i := range int32(4) {
 		w.coord.runtime.Elect(i+1, w.epoch, newMemLog())
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // The assignors of consumer groups.
@@ -32,20 +32,20 @@ type assignmentSpec struct {
 type assignee struct {
 	id         string
 	instanceID *string
-	topics     map[wire.UUID]bool // existing topics only
-	had        target             // the previous target
+	topics     map[kafka.UUID]bool // existing topics only
+	had        target              // the previous target
 }
 
 // topicToAssign is a topic with its subscribers.
 type topicToAssign struct {
-	id          wire.UUID
+	id          kafka.UUID
 	partitions  int32
 	subscribers []int // indices of members, ascending
 }
 
 // topics returns the topics to assign, sorted by id.
 func (s *assignmentSpec) topics() []topicToAssign {
-	byID := map[wire.UUID]*topicToAssign{}
+	byID := map[kafka.UUID]*topicToAssign{}
 	for i, m := range s.members {
 		for id := range m.topics {
 			t := byID[id]
@@ -122,12 +122,12 @@ func assignUniform(s *assignmentSpec) map[string]target {
 type uniform struct {
 	s      *assignmentSpec
 	topics []topicToAssign
-	owners map[wire.UUID][]int // member of each partition; -1: none
-	loads  []int               // partitions of each member
+	owners map[kafka.UUID][]int // member of each partition; -1: none
+	loads  []int                // partitions of each member
 }
 
 func newUniform(s *assignmentSpec) *uniform {
-	u := &uniform{s: s, topics: s.topics(), owners: map[wire.UUID][]int{}, loads: make([]int, len(s.members))}
+	u := &uniform{s: s, topics: s.topics(), owners: map[kafka.UUID][]int{}, loads: make([]int, len(s.members))}
 	for _, t := range u.topics {
 		owners := make([]int, t.partitions)
 		for p := range owners {

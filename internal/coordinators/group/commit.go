@@ -3,8 +3,8 @@ package group
 import (
 	"unicode/utf16"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // CommitRequest commits offsets. Generation is negative if the consumer is not a member, for example because it assigns
@@ -22,7 +22,7 @@ type CommitRequest struct {
 // CommitTopic holds the offsets for one topic.
 type CommitTopic struct {
 	Topic      string
-	TopicID    wire.UUID
+	TopicID    kafka.UUID
 	Partitions []CommitPartition
 }
 
@@ -51,7 +51,7 @@ func (c *committer) needsNoMember(g group) bool {
 }
 
 // commitCheck returns an error if the offset of a partition must not be committed.
-type commitCheck func(topicID wire.UUID, topic string, partition int32) error
+type commitCheck func(topicID kafka.UUID, topic string, partition int32) error
 
 // versionWithGroupErrors is the first version of OffsetCommit that may return the errors of consumer groups.
 const versionWithGroupErrors = 9
@@ -116,7 +116,7 @@ func (m *Machine) checkPartitions(check commitCheck, r *CommitRequest) error {
 	}
 	for _, t := range r.Topics {
 		id := t.TopicID
-		if topic := m.o.Image().Topic(t.Topic); topic != nil && id == (wire.UUID{}) {
+		if topic := m.o.Image().Topic(t.Topic); topic != nil && id == kafka.ZeroUUID {
 			id = topic.ID
 		}
 		for _, p := range t.Partitions {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // consumer is a group of the consumer protocol (KIP-848): the coordinator assigns the partitions, and each member moves
@@ -21,7 +21,7 @@ type consumer struct {
 	oldMetadata bool // there is a record of partition metadata, to be removed
 
 	// owners holds the epoch in which each partition is owned.
-	owners map[wire.UUID]map[int32]int32
+	owners map[kafka.UUID]map[int32]int32
 	// joinTimers are the members of the classic protocol that must rejoin.
 	joinTimers map[string]bool
 	// heardMs holds when the session of each static member was last renewed.
@@ -44,10 +44,10 @@ const (
 )
 
 // owned maps a member's partitions to the epoch in which it received each.
-type owned map[wire.UUID]map[int32]int32
+type owned map[kafka.UUID]map[int32]int32
 
 // target holds the sorted partitions that a member should own.
-type target map[wire.UUID][]int32
+type target map[kafka.UUID][]int32
 
 // consumerMember is a member of a consumer group. It is not changed once it is in the group.
 type consumerMember struct {
@@ -74,7 +74,7 @@ type classicMetadata struct {
 func newConsumer(m *Machine, id string) *consumer {
 	return &consumer{epochs: newEpochs(m, id),
 		members: map[string]*consumerMember{}, static: map[string]string{},
-		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[wire.UUID]map[int32]int32{},
+		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[kafka.UUID]map[int32]int32{},
 		joinTimers: map[string]bool{}, heardMs: map[string]int64{}}
 }
 
@@ -118,7 +118,7 @@ func (o owned) same(p owned) bool {
 	return maps.EqualFunc(o, p, func(a, b map[int32]int32) bool { return maps.Equal(a, b) })
 }
 
-func (o owned) has(id wire.UUID, partition int32) bool {
+func (o owned) has(id kafka.UUID, partition int32) bool {
 	_, ok := o[id][partition]
 	return ok
 }
@@ -199,7 +199,7 @@ func (c *consumer) checkCommit(by *committer) (each commitCheck, err error) {
 	case by.generation > m.epoch:
 		return nil, stale
 	}
-	return func(id wire.UUID, _ string, partition int32) error {
+	return func(id kafka.UUID, _ string, partition int32) error {
 		since, ok := m.assigned[id][partition]
 		if !ok {
 			since, ok = m.revoking[id][partition]

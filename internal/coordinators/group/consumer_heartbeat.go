@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // ConsumerHeartbeat is the heartbeat of a member, with its subscription and the partitions that it owns. A nil field is
@@ -28,7 +28,7 @@ type ConsumerHeartbeat struct {
 
 // OwnedPartitions are partitions of a topic that a member has.
 type OwnedPartitions struct {
-	TopicID    wire.UUID
+	TopicID    kafka.UUID
 	Partitions []int32
 }
 

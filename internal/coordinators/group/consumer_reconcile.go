@@ -3,7 +3,7 @@ package group
 import (
 	"maps"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // reconcile moves a member as close to its target as is possible now, and records the result.
@@ -49,7 +49,7 @@ type reconciler struct {
 	to     target
 	epoch  int32             // of the target
 	has    []OwnedPartitions // partitions that the member reports; nil if it sent none
-	topics map[wire.UUID]bool
+	topics map[kafka.UUID]bool
 }
 
 // next returns the member's next state, or nil if it is unchanged.

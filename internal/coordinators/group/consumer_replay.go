@@ -3,7 +3,7 @@ package group
 import (
 	"slices"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 func (c *consumer) replay(key Key, value []byte) (err error) {
@@ -145,7 +145,7 @@ func (c *consumer) release(m *consumerMember) {
 }
 
 // isHeld reports whether some member holds a partition.
-func (c *consumer) isHeld(id wire.UUID, partition int32) bool {
+func (c *consumer) isHeld(id kafka.UUID, partition int32) bool {
 	_, ok := c.owners[id][partition]
 	return ok
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // TestConsumerSimulation has members of a consumer group work over a net that loses and doubles messages, with a
@@ -33,7 +33,7 @@ func simulateConsumers(t *testing.T, seed uint64) {
 	s := &simulation{t: t, w: w, rng: rand.New(rand.NewPCG(seed, 2)), bad: true}
 	var all []*consumerClient
 	for i := range simulatedMembers {
-		c := &consumerClient{s: s, name: fmt.Sprintf("c%d", i), has: map[wire.UUID][]int32{}}
+		c := &consumerClient{s: s, name: fmt.Sprintf("c%d", i), has: map[kafka.UUID][]int32{}}
 		if i%3 == 2 {
 			instance := fmt.Sprintf("i%d", i)
 			c.instanceID = &instance
@@ -145,7 +145,7 @@ type consumerClient struct {
 	memberID   string
 	epoch      int32
 	topics     []string
-	has        map[wire.UUID][]int32 // what it works on
+	has        map[kafka.UUID][]int32 // what it works on
 	dead       bool
 	asked      int
 	full       bool // send all fields, because an answer was lost

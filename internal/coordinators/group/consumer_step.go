@@ -8,8 +8,8 @@ import (
 	"regexp/syntax"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // membership holds the members of a consumer group after a step, sorted by id.
@@ -291,8 +291,8 @@ func (c *consumer) assignorFor(all membership) string {
 }
 
 // topicIDs returns the ids of the existing topics that a member subscribes to.
-func (c *consumer) topicIDs(image *metadata.Image, m *consumerMember) map[wire.UUID]bool {
-	ids := map[wire.UUID]bool{}
+func (c *consumer) topicIDs(image *metadata.Image, m *consumerMember) map[kafka.UUID]bool {
+	ids := map[kafka.UUID]bool{}
 	add := func(names []string) {
 		for _, name := range names {
 			if t := image.Topic(name); t != nil {

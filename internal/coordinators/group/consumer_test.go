@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 func init() {
@@ -69,7 +69,7 @@ func consumeCommand(w *world, a *args) {
 	w.printf("%s", s)
 }
 
-func nameOf(id wire.UUID) string { return strings.TrimRight(string(id[:]), "\x00") }
+func nameOf(id kafka.UUID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
 func showTarget(t target) string {
 	s := ""

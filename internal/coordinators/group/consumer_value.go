@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -139,7 +140,7 @@ func decodeClassicMember(b []byte) (*classicMetadata, error) {
 func encodeTarget(t target) []byte { return wire.AppendTags(appendTarget(newValue(), t, nil)) }
 
 // appendTarget appends partitions by topic. If names is not nil, each topic's name follows its id.
-func appendTarget(b []byte, t target, names map[wire.UUID]string) []byte {
+func appendTarget(b []byte, t target, names map[kafka.UUID]string) []byte {
 	b = wire.AppendCompactArrayLen(b, len(t))
 	for _, id := range sortedIDs(t) {
 		if b = wire.AppendUUID(b, id); names != nil {
@@ -169,7 +170,7 @@ func decodeTarget(b []byte) (target, error) {
 }
 
 // readTarget reads what appendTarget wrote, and adds the topics' names to names.
-func readTarget(r *wire.Reader, f framing, names map[wire.UUID]string) target {
+func readTarget(r *wire.Reader, f framing, names map[kafka.UUID]string) target {
 	t := target{}
 	for range max(0, f.length(smallestTopicEntry)) {
 		id := r.UUID()
@@ -314,11 +315,11 @@ func sortedTopics(names []string) []string {
 	return slices.Compact(names)
 }
 
-func sortedIDs[V any](m map[wire.UUID]V) []wire.UUID {
+func sortedIDs[V any](m map[kafka.UUID]V) []kafka.UUID {
 	return slices.SortedFunc(maps.Keys(m), compareIDs)
 }
 
-func compareIDs(a, b wire.UUID) int {
+func compareIDs(a, b kafka.UUID) int {
 	for i := range a {
 		if c := cmp.Compare(a[i], b[i]); c != 0 {
 			return c

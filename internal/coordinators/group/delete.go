@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // Delete removes groups with their offsets. It returns one error per group, which is nil on success.
@@ -103,7 +103,7 @@ func (c *classic) checkOffsetDelete() error {
 // DeletedTopic identifies a deleted topic.
 type DeletedTopic struct {
 	Name string
-	ID   wire.UUID
+	ID   kafka.UUID
 }
 
 // TopicsDeleted removes the offsets of deleted topics, in writes of about batchBytes.

@@ -3,8 +3,8 @@ package group
 import (
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // Listed is a group in a list.
@@ -116,7 +116,7 @@ type DescribedConsumer struct {
 // DescribedPartitions are partitions of a topic.
 type DescribedPartitions struct {
 	Topic      string
-	TopicID    wire.UUID
+	TopicID    kafka.UUID
 	Partitions []int32
 }
 

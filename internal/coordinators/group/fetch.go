@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // FetchedTopic holds the offsets of one topic.
 type FetchedTopic struct {
 	Topic      string
-	TopicID    wire.UUID
+	TopicID    kafka.UUID
 	Partitions []FetchedPartition
 }
 
@@ -73,8 +73,8 @@ func (m *Machine) fetch(group string, t TopicPartitions, partition int32, stable
 }
 
 // otherTopic reports whether both ids are known and differ.
-func otherTopic(a, b wire.UUID) bool {
-	return a != b && a != wire.UUID{} && b != wire.UUID{}
+func otherTopic(a, b kafka.UUID) bool {
+	return a != b && a != kafka.ZeroUUID && b != kafka.ZeroUUID
 }
 
 func (o Offset) fetched(partition int32) FetchedPartition {

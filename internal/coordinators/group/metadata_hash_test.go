@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -87,7 +88,7 @@ func TestMetadataHash(t *testing.T) {
 // The hash of a topic with racks is the one that the implementation Kafka uses gives of the same fields.
 func TestHashWithRacks(t *testing.T) {
 	rack := "r1"
-	id := metadata.UUID{1, 2, 3, 4, 5, 6, 7, 8, 0x11, 0x12, 0x13, 0x14, 0x15, 0x16, 0x17, 0x18}
+	id := kafka.UUID{1, 2, 3, 4, 5, 6, 7, 8, 0x11, 0x12, 0x13, 0x14, 0x15, 0x16, 0x17, 0x18}
 	records := []metadata.Body{&metadata.RegisterBrokerRecord{BrokerID: 1, Rack: &rack},
 		&metadata.TopicRecord{Name: "tópic-a", TopicID: id}}
 	for p := range int32(3) {

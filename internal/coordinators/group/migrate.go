@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // The ways in which groups may change their protocol while they have members
@@ -207,7 +206,7 @@ func ownedByID(image *metadata.Image, all []topicPartitionsByName) []OwnedPartit
 	has := []OwnedPartitions{}
 	for _, t := range all {
 		if topic := image.Topic(t.topic); topic != nil {
-			has = append(has, OwnedPartitions{TopicID: wire.UUID(topic.ID), Partitions: t.partitions})
+			has = append(has, OwnedPartitions{TopicID: topic.ID, Partitions: t.partitions})
 		}
 	}
 	return has

@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -12,8 +13,8 @@ type Offset struct {
 	LeaderEpoch int32 // of the last record read; -1: not known
 	Metadata    string
 	CommitMs    int64
-	ExpireMs    int64     // -1: by the group's retention
-	TopicID     wire.UUID // zero: not known
+	ExpireMs    int64      // -1: by the group's retention
+	TopicID     kafka.UUID // zero: not known
 
 	record  int64 // offset of the record in __consumer_offsets
 	movedMs int64 // when this offset was first committed
@@ -58,7 +59,7 @@ func (o Offset) AppendTo(b []byte) []byte {
 	b = wire.AppendInt32(b, o.LeaderEpoch)
 	b = wire.AppendCompactString(b, o.Metadata)
 	b = wire.AppendInt64(b, o.CommitMs)
-	if o.TopicID == (wire.UUID{}) {
+	if o.TopicID == kafka.ZeroUUID {
 		return wire.AppendTags(b)
 	}
 	return wire.AppendTags(b, wire.Tag{Tag: tagTopicID, Data: wire.AppendUUID(nil, o.TopicID)})

@@ -1,6 +1,6 @@
 package group
 
-import "tidemark/internal/kafka/wire"
+import "tidemark/internal/kafka"
 
 // offsetTable holds offsets by group, topic and partition.
 type offsetTable map[string]map[string]map[int32]Offset
@@ -172,6 +172,6 @@ func (m *Machine) ReplayMarker(producer int64, commit bool) {
 // TopicPartitions names partitions of a topic.
 type TopicPartitions struct {
 	Topic      string
-	TopicID    wire.UUID // zero: not known
+	TopicID    kafka.UUID // zero: not known
 	Partitions []int32
 }

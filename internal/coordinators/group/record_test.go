@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -75,7 +75,7 @@ func FuzzReplay(f *testing.F) {
 	one, shared := target{topicID("t"): {0}}, newShareGroup(nil, "g")
 	f.Add(shared.key(kindShareCurrent, "a"), (&shareMember{assigned: one}).encodeCurrent())
 	f.Add(shared.key(kindShareMember, "a"), (&shareMember{topics: []string{"t"}}).encodeWishes())
-	f.Add(shared.key(kindShareStates, ""), (&shareStates{one, one, one, map[wire.UUID]string{}}).encode())
+	f.Add(shared.key(kindShareStates, ""), (&shareStates{one, one, one, map[kafka.UUID]string{}}).encode())
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		w := newWorld()
 		w.quiet = true

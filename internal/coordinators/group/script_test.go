@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -92,7 +93,7 @@ func (a *args) topics() []CommitTopic {
 		p := CommitPartition{Partition: partition, Offset: offset, LeaderEpoch: int32(a.int("epoch", -1)),
 			Metadata: a.optional("metadata"), CommitMs: -1}
 		if len(out) == 0 || out[len(out)-1].Topic != name {
-			id := wire.UUID{}
+			id := kafka.ZeroUUID
 			id[15] = byte(a.int("id", 0))
 			out = append(out, CommitTopic{Topic: name, TopicID: id})
 		}
@@ -106,7 +107,7 @@ func (a *args) partitions() []TopicPartitions {
 	var out []TopicPartitions
 	for _, one := range a.list("of") {
 		name, partition := splitPartition(one)
-		id := wire.UUID{}
+		id := kafka.ZeroUUID
 		id[15] = byte(a.int("id", 0))
 		out = append(out, TopicPartitions{Topic: name, TopicID: id, Partitions: []int32{partition}})
 	}
@@ -178,7 +179,7 @@ var commands = map[string]func(w *world, a *args){
 		w.each(each, errors.Join(err, w.write(write)))
 	},
 	"topic-deleted": func(w *world, a *args) {
-		id := wire.UUID{}
+		id := kafka.ZeroUUID
 		id[15] = byte(a.int("id", 0))
 		for i, write := range w.m.TopicsDeleted([]DeletedTopic{{a.who(), id}}, int(a.int("batch", 16384))) {
 			w.printf("batch %d", i)

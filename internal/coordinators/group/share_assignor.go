@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -47,7 +48,7 @@ type spreading struct {
 }
 
 // spread returns the readers of each partition. had holds each member's previous target, of which it keeps what fits.
-func spread(partitions []SharePartition, had []target) [][]int {
+func spread(partitions []kafka.TopicIDPartition, had []target) [][]int {
 	if len(partitions) == 0 {
 		return nil
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -18,7 +19,8 @@ func (s *shareStates) doomed(t *metadata.Topic) ShareDeletion {
 	d := ShareDeletion{DescribedPartitions: DescribedPartitions{Topic: t.Name, TopicID: t.ID}}
 	_, again := s.deleting[t.ID]
 	for p := range int32(t.NumPartitions()) {
-		if one := (SharePartition{t.ID, p}); again || s.initialized.has(one) || s.initializing.has(one) {
+		one := kafka.TopicIDPartition{TopicID: t.ID, Partition: p}
+		if again || s.initialized.has(one) || s.initializing.has(one) {
 			d.Partitions = append(d.Partitions, p)
 		}
 	}

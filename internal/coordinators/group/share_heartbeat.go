@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -173,15 +174,15 @@ func (s *shareStep) takeWishes(r *ShareHeartbeat, old *shareMember) (changed boo
 
 // hasUnassigned reports whether the targets miss an initialized partition of the subscribed topics.
 func (g *shareGroup) hasUnassigned(image *metadata.Image, topics []string) bool {
-	assigned := map[SharePartition]bool{}
+	assigned := map[kafka.TopicIDPartition]bool{}
 	for _, t := range g.targets {
 		for id, partitions := range t {
 			for _, p := range partitions {
-				assigned[SharePartition{id, p}] = true
+				assigned[kafka.TopicIDPartition{TopicID: id, Partition: p}] = true
 			}
 		}
 	}
-	return slices.ContainsFunc(g.assignable(image, topics), func(p SharePartition) bool { return !assigned[p] })
+	return slices.ContainsFunc(g.assignable(image, topics), func(p kafka.TopicIDPartition) bool { return !assigned[p] })
 }
 
 // retarget computes the targets of all members and returns the target of the one that sent the heartbeat.

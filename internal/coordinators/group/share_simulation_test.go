@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"tidemark/internal/kafka"
 )
 
 // TestShareSimulation drives a share group through lost writes and answers, failed initializations, changing topics,
@@ -13,7 +15,7 @@ import (
 func TestShareSimulation(t *testing.T) {
 	for seed := range seeds(100) {
 		s := &shareSimulation{t: t, seed: seed, w: newWorld(), rng: rand.New(rand.NewPCG(seed, 0)),
-			epochs: map[string]int32{}, stored: map[SharePartition]bool{}}
+			epochs: map[string]int32{}, stored: map[kafka.TopicIDPartition]bool{}}
 		s.w.quiet, s.w.consumers.AssignmentIntervalMs = true, int32(seed%2)*1000
 		for range 300 {
 			s.step()
@@ -28,10 +30,10 @@ type shareSimulation struct {
 	seed   uint64
 	w      *world
 	rng    *rand.Rand
-	topics []string                // that exist; a name is used only once
-	made   int                     // topics so far
-	epochs map[string]int32        // as the members know them
-	stored map[SharePartition]bool // by the share coordinator
+	topics []string                        // that exist; a name is used only once
+	made   int                             // topics so far
+	epochs map[string]int32                // as the members know them
+	stored map[kafka.TopicIDPartition]bool // by the share coordinator
 }
 
 var simulatedSharers = []string{"a", "b", "c", "d", "e"}
@@ -98,7 +100,7 @@ func (s *shareSimulation) beat(member string, epoch int32, topics []string) {
 func (s *shareSimulation) initialize(failingPartition int32) {
 	for _, p := range s.w.initializations[0].Starts {
 		if p.Partition != failingPartition {
-			s.stored[p.SharePartition] = true
+			s.stored[p.TopicIDPartition] = true
 		}
 	}
 	s.w.initialized(failingPartition)
@@ -164,7 +166,7 @@ func (s *shareSimulation) administer() {
 	}
 	for _, t := range all {
 		for _, p := range t.Partitions {
-			delete(s.stored, SharePartition{t.TopicID, p})
+			delete(s.stored, kafka.TopicIDPartition{TopicID: t.TopicID, Partition: p})
 		}
 	}
 	switch {

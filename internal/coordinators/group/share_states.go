@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 // shareStates lists the partitions for which the share coordinator has, or may have, state of a group. Each change is
@@ -15,18 +15,12 @@ import (
 type shareStates struct {
 	initializing, initialized target
 	deleting                  target // whole topics; the partitions are nil
-	names                     map[wire.UUID]string
-}
-
-// SharePartition is a partition that a share group reads.
-type SharePartition struct {
-	TopicID   wire.UUID
-	Partition int32
+	names                     map[kafka.UUID]string
 }
 
 // ShareStart is the offset at which a share group begins to read a partition.
 type ShareStart struct {
-	SharePartition
+	kafka.TopicIDPartition
 	Offset int64 // -1: share.auto.offset.reset decides
 }
 
@@ -40,13 +34,13 @@ type Initialization struct {
 // edit returns a copy for changing. It shares the slices of partitions, which must be replaced instead of changed.
 func (s *shareStates) edit() *shareStates {
 	if s == nil {
-		return &shareStates{target{}, target{}, target{}, map[wire.UUID]string{}}
+		return &shareStates{target{}, target{}, target{}, map[kafka.UUID]string{}}
 	}
 	return &shareStates{maps.Clone(s.initializing), maps.Clone(s.initialized), maps.Clone(s.deleting),
 		maps.Clone(s.names)}
 }
 
-func (t target) has(p SharePartition) bool {
+func (t target) has(p kafka.TopicIDPartition) bool {
 	_, ok := slices.BinarySearch(t[p.TopicID], p.Partition)
 	return ok
 }
@@ -65,11 +59,11 @@ func (g *shareGroup) putStates(next *shareStates) *Write {
 }
 
 // partitionsOf returns the partitions of the named topics that exist.
-func partitionsOf(image *metadata.Image, topics []string) (all []SharePartition) {
+func partitionsOf(image *metadata.Image, topics []string) (all []kafka.TopicIDPartition) {
 	for _, name := range topics {
 		if t := image.Topic(name); t != nil {
 			for p := range int32(t.NumPartitions()) {
-				all = append(all, SharePartition{t.ID, p})
+				all = append(all, kafka.TopicIDPartition{TopicID: t.ID, Partition: p})
 			}
 		}
 	}
@@ -77,8 +71,8 @@ func partitionsOf(image *metadata.Image, topics []string) (all []SharePartition)
 }
 
 // assignable returns the initialized partitions of topics.
-func (g *shareGroup) assignable(image *metadata.Image, topics []string) []SharePartition {
-	return slices.DeleteFunc(partitionsOf(image, topics), func(p SharePartition) bool {
+func (g *shareGroup) assignable(image *metadata.Image, topics []string) []kafka.TopicIDPartition {
+	return slices.DeleteFunc(partitionsOf(image, topics), func(p kafka.TopicIDPartition) bool {
 		return g.states == nil || !g.states.initialized.has(p)
 	})
 }
@@ -125,12 +119,12 @@ func (m *Machine) Initialized(task Initialization, each []error) *Write {
 	if g == nil || g.states == nil {
 		return nil
 	}
-	ended, ready := map[SharePartition]bool{}, target{}
+	ended, ready := map[kafka.TopicIDPartition]bool{}, target{}
 	for i, p := range task.Starts {
-		if !g.states.initializing.has(p.SharePartition) {
+		if !g.states.initializing.has(p.TopicIDPartition) {
 			continue
 		}
-		if ended[p.SharePartition] = true; each[i] == nil {
+		if ended[p.TopicIDPartition] = true; each[i] == nil {
 			ready[p.TopicID] = append(ready[p.TopicID], p.Partition)
 		}
 	}
@@ -142,7 +136,7 @@ func (m *Machine) Initialized(task Initialization, each []error) *Write {
 	next.initializing = target{}
 	for id, partitions := range g.states.initializing {
 		for _, p := range partitions {
-			if !ended[SharePartition{id, p}] {
+			if !ended[kafka.TopicIDPartition{TopicID: id, Partition: p}] {
 				next.initializing[id] = append(next.initializing[id], p)
 			}
 		}

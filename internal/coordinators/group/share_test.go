@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -30,7 +31,8 @@ func init() {
 		var starts []ShareStart
 		for _, t := range a.topics() {
 			for _, p := range t.Partitions {
-				starts = append(starts, ShareStart{SharePartition{topicID(t.Topic), p.Partition}, p.Offset})
+				id := kafka.TopicIDPartition{TopicID: topicID(t.Topic), Partition: p.Partition}
+				starts = append(starts, ShareStart{id, p.Offset})
 			}
 		}
 		task, write, err := w.m.AlterShareOffsets(a.text("group", "g"), starts)
@@ -153,9 +155,9 @@ func showShareRecord(key Key, value []byte) string {
 // spreadOver spreads the partitions of one topic, and checks the result.
 func spreadOver(t *testing.T, count int, had []target) []target {
 	t.Helper()
-	var partitions []SharePartition
+	var partitions []kafka.TopicIDPartition
 	for p := range int32(count) {
-		partitions = append(partitions, SharePartition{topicID("t"), p})
+		partitions = append(partitions, kafka.TopicIDPartition{TopicID: topicID("t"), Partition: p})
 	}
 	to, sharing := make([]target, len(had)), (len(had)+count-1)/count
 	for p, readers := range spread(partitions, had) {

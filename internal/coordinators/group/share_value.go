@@ -1,6 +1,7 @@
 package group
 
 import (
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -83,7 +84,7 @@ func decodeShareStates(b []byte) (*shareStates, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &shareStates{deleting: target{}, names: map[wire.UUID]string{}}
+	s := &shareStates{deleting: target{}, names: map[kafka.UUID]string{}}
 	s.initializing, s.initialized = readTarget(r, f, s.names), readTarget(r, f, s.names)
 	for range max(0, f.length(smallestTopicEntry)) {
 		id := r.UUID()

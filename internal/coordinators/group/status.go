@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // Status describes a group of any type, for diagnosis. A deleted group is Dead and has only a history.
@@ -30,9 +30,9 @@ type MemberStatus struct {
 // Committed is a committed offset with its times.
 type Committed struct {
 	Position
-	TopicID  wire.UUID // zero if unknown
-	CommitMs int64     // of the last commit
-	MovedMs  int64     // of the first commit of this offset
+	TopicID  kafka.UUID // zero if unknown
+	CommitMs int64      // of the last commit
+	MovedMs  int64      // of the first commit of this offset
 }
 
 func (o Offset) committed(topic string, partition int32) Committed {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/streams"
-	"tidemark/internal/kafka/wire"
+	"tidemark/internal/kafka"
 )
 
 // StreamsConfig holds the settings of one streams group. Times are in ms.
@@ -136,7 +136,7 @@ func (g *streamsGroup) checkCommit(by *committer) (each commitCheck, err error) 
 	case by.generation > m.Epoch:
 		return nil, stale
 	}
-	return func(_ wire.UUID, topic string, partition int32) error {
+	return func(_ kafka.UUID, topic string, partition int32) error {
 		subtopology, reads := g.readers[topic]
 		d := streams.Duty{Task: streams.Task{Subtopology: subtopology, Partition: partition}}
 		since, ok := m.Assigned[d]

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/kafka/wire"
 )
 
 var errLost = errors.New("not replicated in time")
@@ -79,7 +79,7 @@ func (w *world) newID() string {
 }
 
 // topicID is the id of a topic of the world: its name.
-func topicID(name string) (id wire.UUID) {
+func topicID(name string) (id kafka.UUID) {
 	copy(id[:], name)
 	return id
 }
@@ -239,7 +239,7 @@ func showOffset(o Offset) string {
 	if o.ExpireMs >= 0 {
 		s += fmt.Sprintf(" expires=%d", o.ExpireMs)
 	}
-	if o.TopicID != (wire.UUID{}) {
+	if o.TopicID != kafka.ZeroUUID {
 		s += fmt.Sprintf(" id=%x", o.TopicID[15])
 	}
 	return s

@@ -3,7 +3,7 @@ package txn
 import (
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // End settles the outcome of the producer's transaction. version is the client's transaction version. With version 2,
@@ -141,13 +141,13 @@ func (m *Machine) AbortTimedOut(id string, nowMs int64) (*Write, error) {
 
 // Marked records that partitions have their markers. It reports whether all partitions have one; the caller must then
 // call Complete. It ignores a producer other than that of the ending transaction.
-func (m *Machine) Marked(id string, p Producer, partitions ...checkpoint.TopicPartition) (done bool) {
+func (m *Machine) Marked(id string, p Producer, partitions ...kafka.TopicPartition) (done bool) {
 	t := m.byID[id]
 	if t == nil || !t.State.preparing() || t.Producer != p {
 		return false
 	}
 	marked := setOf(partitions)
-	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp checkpoint.TopicPartition) bool {
+	t.Partitions = slices.DeleteFunc(slices.Clone(t.Partitions), func(tp kafka.TopicPartition) bool {
 		return marked[tp]
 	})
 	return len(t.Partitions) == 0

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"tidemark/internal/java/javahash"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // topicPartitions are the partitions of one topic in a record.
@@ -17,7 +17,7 @@ type topicPartitions struct {
 //
 // Kafka: TransactionLog walks a HashSet of partitions and groups them in a HashMap, so the order follows from
 // Java's hash codes; partitions that share a bucket stay in the order of insertion.
-func byTopic(all []checkpoint.TopicPartition) []topicPartitions {
+func byTopic(all []kafka.TopicPartition) []topicPartitions {
 	ordered := inHashOrder(all, hashCode)
 	var topics []topicPartitions
 	index := make(map[string]int)
@@ -34,7 +34,7 @@ func byTopic(all []checkpoint.TopicPartition) []topicPartitions {
 }
 
 // hashCode returns the Java hash code of Kafka's TopicPartition.
-func hashCode(tp checkpoint.TopicPartition) int32 {
+func hashCode(tp kafka.TopicPartition) int32 {
 	return 31*(31+tp.Partition) + javahash.String(tp.Topic)
 }
 

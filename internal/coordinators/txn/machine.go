@@ -3,7 +3,7 @@ package txn
 import (
 	"fmt"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Transaction versions (KIP-890): at v2 each end of a transaction raises the epoch.
@@ -44,7 +44,7 @@ type txn struct {
 	// completedMs is the time at which the outcome was settled. The closing record carries this time.
 	completedMs int64
 	// added is Partitions as a set, or nil until Verify needs it.
-	added map[checkpoint.TopicPartition]bool
+	added map[kafka.TopicPartition]bool
 }
 
 // blocked reports whether commands for the id must wait.
@@ -87,7 +87,7 @@ type Markers struct {
 	Producer   Producer
 	Commit     bool
 	Version    int16 // transaction version; with 2, partitions check the epoch strictly
-	Partitions []checkpoint.TopicPartition
+	Partitions []kafka.TopicPartition
 }
 
 // New makes a machine without ids.
@@ -184,7 +184,7 @@ func (m *Machine) Committed(w *Write, nowMs int64) []Markers {
 
 func (t *txn) markers(id string) Markers {
 	return Markers{ID: id, Producer: t.Producer, Commit: t.State == PrepareCommit, Version: t.ClientVersion,
-		Partitions: append([]checkpoint.TopicPartition(nil), t.Partitions...)}
+		Partitions: append([]kafka.TopicPartition(nil), t.Partitions...)}
 }
 
 // Unmarked returns the markers that the settled transaction of an id still lacks, for a retry. ok is false if there is

@@ -11,14 +11,14 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-func sorted(tps []checkpoint.TopicPartition) []checkpoint.TopicPartition {
+func sorted(tps []kafka.TopicPartition) []kafka.TopicPartition {
 	out := slices.Clone(tps)
-	slices.SortFunc(out, func(a, b checkpoint.TopicPartition) int {
+	slices.SortFunc(out, func(a, b kafka.TopicPartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out
@@ -96,7 +96,7 @@ func showMarkers(m Markers) string {
 		showPartitions(m.Partitions))
 }
 
-func showPartitions(tps []checkpoint.TopicPartition) string {
+func showPartitions(tps []kafka.TopicPartition) string {
 	names := make([]string, len(tps))
 	for i, tp := range tps {
 		names[i] = tp.String()
@@ -139,7 +139,7 @@ func (w *world) answer(err error, format string, args ...any) {
 type request struct {
 	id         string
 	producer   Producer
-	partitions []checkpoint.TopicPartition
+	partitions []kafka.TopicPartition
 	version    int16
 	timeoutMs  int32
 }
@@ -168,13 +168,13 @@ func parseRequest(t *testing.T, d *datadriven.TestData) request {
 	return r
 }
 
-func parsePartition(t *testing.T, s string) checkpoint.TopicPartition {
+func parsePartition(t *testing.T, s string) kafka.TopicPartition {
 	i := strings.LastIndex(s, "-")
 	n, err := strconv.Atoi(s[i+1:])
 	if err != nil {
 		t.Fatal(err)
 	}
-	return checkpoint.TopicPartition{Topic: s[:i], Partition: int32(n)}
+	return kafka.TopicPartition{Topic: s[:i], Partition: int32(n)}
 }
 
 func (w *world) run(t *testing.T, d *datadriven.TestData) string {

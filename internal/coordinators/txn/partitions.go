@@ -3,14 +3,14 @@ package txn
 import (
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Add adds partitions to the producer's transaction; the first partition begins it. version is the client's transaction
 // version. If all partitions were already added, Add returns no Write and no error.
 //
 // Errors: ErrInvalidRequest, ErrConcurrent, ErrInvalidMapping, ErrFenced.
-func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartition, version int16,
+func (m *Machine) Add(id string, p Producer, partitions []kafka.TopicPartition, version int16,
 	nowMs int64) (*Write, error) {
 	if id == "" {
 		return nil, ErrInvalidRequest
@@ -39,7 +39,7 @@ func (m *Machine) Add(id string, p Producer, partitions []checkpoint.TopicPartit
 }
 
 // union returns a followed by the elements of b that a lacks. It does not change a.
-func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
+func union(a, b []kafka.TopicPartition) []kafka.TopicPartition {
 	seen, out := setOf(a), slices.Clip(a)
 	for _, tp := range b {
 		if !seen[tp] {
@@ -50,8 +50,8 @@ func union(a, b []checkpoint.TopicPartition) []checkpoint.TopicPartition {
 	return out
 }
 
-func setOf(partitions []checkpoint.TopicPartition) map[checkpoint.TopicPartition]bool {
-	set := make(map[checkpoint.TopicPartition]bool, len(partitions))
+func setOf(partitions []kafka.TopicPartition) map[kafka.TopicPartition]bool {
+	set := make(map[kafka.TopicPartition]bool, len(partitions))
 	for _, tp := range partitions {
 		set[tp] = true
 	}
@@ -62,7 +62,7 @@ func setOf(partitions []checkpoint.TopicPartition) map[checkpoint.TopicPartition
 //
 // Errors, for all of them at once: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent when the outcome
 // is already settled. An appended record that is not yet on all in-sync replicas counts.
-func (m *Machine) Verify(id string, p Producer, partitions []checkpoint.TopicPartition) ([]error, error) {
+func (m *Machine) Verify(id string, p Producer, partitions []kafka.TopicPartition) ([]error, error) {
 	if id == "" {
 		return nil, ErrInvalidRequest
 	}

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Description is the result of DescribeTransactions for one id.
@@ -15,7 +15,7 @@ type Description struct {
 	StartMs   int64
 	// Partitions lists the transaction's partitions in Kafka's order. While markers are written, it lists only the
 	// partitions that still lack one.
-	Partitions []checkpoint.TopicPartition
+	Partitions []kafka.TopicPartition
 }
 
 // Describe returns the state of one transactional id.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // State is the state of a transactional id, numbered as in the log.
@@ -76,7 +76,7 @@ type Value struct {
 	LastEpoch     int16
 	TimeoutMs     int32
 	State         State
-	Partitions    []checkpoint.TopicPartition // in the order they were added
+	Partitions    []kafka.TopicPartition // in the order they were added
 	LastUpdateMs  int64
 	StartMs       int64 // -1: no transaction yet
 	ClientVersion int16 // the client's transaction version, 0 or 2
@@ -222,7 +222,7 @@ func (v *Value) readPartitions(r *wire.Reader, flexible bool) {
 		topic := text()
 		partitions := length(partitionSizeBytes)
 		for range partitions {
-			v.Partitions = append(v.Partitions, checkpoint.TopicPartition{Topic: topic, Partition: r.Int32()})
+			v.Partitions = append(v.Partitions, kafka.TopicPartition{Topic: topic, Partition: r.Int32()})
 		}
 		if flexible {
 			r.Tags(func(uint32, []byte) {})

@@ -10,8 +10,8 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 )
@@ -118,7 +118,7 @@ func TestValueRoundTrip(t *testing.T) {
 			for _, topic := range rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z.]{1,8}`), 0, 20,
 				func(s string) string { return s }).Draw(t, "topics") {
 				for p := range rapid.IntRange(1, 5).Draw(t, "partitions") {
-					v.Partitions = append(v.Partitions, checkpoint.TopicPartition{Topic: topic, Partition: int32(p)})
+					v.Partitions = append(v.Partitions, kafka.TopicPartition{Topic: topic, Partition: int32(p)})
 				}
 			}
 		}

@@ -7,18 +7,19 @@ import (
 	"strings"
 
 	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
 )
 
 type aclRecord = AccessControlEntryRecord
 
 // aclSet holds each ACL in three orders, so that no creation and no usual deletion looks at all of them.
 type aclSet struct {
-	byID                ordered.Map[UUID, *aclRecord]
+	byID                ordered.Map[kafka.UUID, *aclRecord]
 	byName, byPrincipal ordered.Map[*aclRecord, struct{}]
 }
 
 func newACLSet() aclSet {
-	return aclSet{byID: ordered.New[UUID, *aclRecord](UUID.Compare),
+	return aclSet{byID: ordered.New[kafka.UUID, *aclRecord](kafka.UUID.Compare),
 		byName: ordered.New[*aclRecord, struct{}](func(a, b *aclRecord) int {
 			return cmp.Or(compareContent(a, b), a.ID.Compare(b.ID))
 		}),
@@ -41,7 +42,7 @@ func (s aclSet) with(r *aclRecord) aclSet {
 	return aclSet{s.byID.Set(r.ID, r), s.byName.Set(r, struct{}{}), s.byPrincipal.Set(r, struct{}{})}
 }
 
-func (s aclSet) without(id UUID) (rest aclSet, found bool) {
+func (s aclSet) without(id kafka.UUID) (rest aclSet, found bool) {
 	r, found := s.byID.Get(id)
 	if !found {
 		return s, false
@@ -59,7 +60,7 @@ func (i *Image) ACLsSince(earlier *Image) (removed, added []*AccessControlEntryR
 
 // HasACL reports whether an ACL equals r in everything but the id.
 func (i *Image) HasACL(r AccessControlEntryRecord) bool {
-	r.ID = ZeroUUID
+	r.ID = kafka.ZeroUUID
 	for next := range i.acls.byName.From(&r) {
 		return compareContent(next, &r) == 0
 	}

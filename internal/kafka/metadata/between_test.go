@@ -3,6 +3,8 @@ package metadata
 import (
 	"fmt"
 	"testing"
+
+	"tidemark/internal/kafka"
 )
 
 func TestBetweenIncludesDeletions(t *testing.T) {
@@ -15,7 +17,7 @@ func TestBetweenIncludesDeletions(t *testing.T) {
 		}
 		return d.Image()
 	}
-	old, again := UUID{1}, UUID{2}
+	old, again := kafka.UUID{1}, kafka.UUID{2}
 	d := Between(
 		imageOf(&TopicRecord{Name: "a", TopicID: old}, &PartitionRecord{TopicID: old, Replicas: []int32{1}},
 			&RegisterBrokerRecord{BrokerID: 7},

@@ -3,21 +3,23 @@ package metadata
 import (
 	"slices"
 	"strings"
+
+	"tidemark/internal/kafka"
 )
 
 // Broker is the registration of a broker; read only.
 type Broker struct {
 	ID                   int32
 	Epoch                int64 // offset of the record that registered this incarnation
-	IncarnationID        UUID
+	IncarnationID        kafka.UUID
 	Endpoints            []Endpoint     // by name
 	Features             []FeatureRange // by name
 	Rack                 *string
 	Fenced               bool
 	InControlledShutdown bool
 	IsMigratingZkBroker  bool
-	LogDirs              []UUID // online directories, ascending
-	CordonedLogDirs      []UUID // nil if not reported
+	LogDirs              []kafka.UUID // online directories, ascending
+	CordonedLogDirs      []kafka.UUID // nil if not reported
 }
 
 // Active reports whether the broker may lead and be given replicas.
@@ -45,8 +47,8 @@ func (b *Broker) Feature(name string) FeatureRange {
 
 // HasLogDir reports whether the broker has a directory online. The ids for unassigned and migrating always count as
 // online.
-func (b *Broker) HasLogDir(dir UUID) bool {
-	return dir == DirUnassigned || dir == ZeroUUID || slices.Contains(b.LogDirs, dir)
+func (b *Broker) HasLogDir(dir kafka.UUID) bool {
+	return dir == kafka.DirUnassigned || dir == kafka.ZeroUUID || slices.Contains(b.LogDirs, dir)
 }
 
 func newBroker(r *RegisterBrokerRecord) *Broker {
@@ -100,7 +102,7 @@ func (b *Broker) record(level int16) Record {
 // Controller is the registration of a controller; read only.
 type Controller struct {
 	ID               int32
-	IncarnationID    UUID
+	IncarnationID    kafka.UUID
 	ZkMigrationReady bool
 	Endpoints        []Endpoint     // by name
 	Features         []FeatureRange // by name
@@ -136,11 +138,11 @@ func sortedBy[T any](list []T, compare func(a, b T) int) []T {
 	return slices.CompactFunc(list, func(a, b T) bool { return compare(a, b) == 0 })
 }
 
-func sortedDirs(list []UUID) []UUID {
+func sortedDirs(list []kafka.UUID) []kafka.UUID {
 	if list == nil {
 		return nil
 	}
-	list = append([]UUID{}, list...)
-	slices.SortFunc(list, UUID.Compare)
+	list = append([]kafka.UUID{}, list...)
+	slices.SortFunc(list, kafka.UUID.Compare)
 	return list
 }

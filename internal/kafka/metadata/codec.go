@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -75,7 +76,7 @@ func (c *codec) float64(v *float64) {
 	c.w = wire.AppendFloat64(c.w, *v)
 }
 
-func (c *codec) uuid(v *UUID) {
+func (c *codec) uuid(v *kafka.UUID) {
 	if c.reading() {
 		*v = c.r.UUID()
 		return
@@ -137,12 +138,12 @@ func array[T any](c *codec, v *[]T, nullable bool, minSize int, element func(*co
 	}
 }
 
-func (c *codec) int32s(v *[]int32)   { array(c, v, false, 4, (*codec).int32) }
-func (c *codec) uuids(v *[]UUID)     { array(c, v, false, 16, (*codec).uuid) }
-func (c *codec) strings(v *[]string) { array(c, v, false, 1, (*codec).string) }
+func (c *codec) int32s(v *[]int32)     { array(c, v, false, 4, (*codec).int32) }
+func (c *codec) uuids(v *[]kafka.UUID) { array(c, v, false, 16, (*codec).uuid) }
+func (c *codec) strings(v *[]string)   { array(c, v, false, 1, (*codec).string) }
 
-func (c *codec) nullableInt32s(v *[]int32) { array(c, v, true, 4, (*codec).int32) }
-func (c *codec) nullableUUIDs(v *[]UUID)   { array(c, v, true, 16, (*codec).uuid) }
+func (c *codec) nullableInt32s(v *[]int32)     { array(c, v, true, 4, (*codec).int32) }
+func (c *codec) nullableUUIDs(v *[]kafka.UUID) { array(c, v, true, 16, (*codec).uuid) }
 
 // tag is one tagged field: written when it is not at its default, and only in
 // versions from since on.

@@ -3,6 +3,8 @@ package metadata
 import (
 	"maps"
 	"slices"
+
+	"tidemark/internal/kafka"
 )
 
 // Delta holds records replayed on top of an image. [Delta.Image] returns the result at any time. Replaying costs in
@@ -11,7 +13,7 @@ type Delta struct {
 	base *Image
 	next Image
 
-	topics   map[UUID]struct{} // created, changed or deleted
+	topics   map[kafka.UUID]struct{} // created, changed or deleted
 	configs  map[ConfigResource]struct{}
 	brokers  map[int32]struct{}
 	features bool
@@ -23,7 +25,7 @@ type Delta struct {
 func NewDelta(base *Image) *Delta {
 	return &Delta{
 		base: base, next: *base,
-		topics:  map[UUID]struct{}{},
+		topics:  map[kafka.UUID]struct{}{},
 		configs: map[ConfigResource]struct{}{},
 		brokers: map[int32]struct{}{},
 	}

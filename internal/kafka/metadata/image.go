@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
 )
 
 // Image is the state of the cluster after a prefix of the metadata log. It
@@ -19,9 +20,9 @@ type Image struct {
 	features       ordered.Map[string, int16]
 	brokers        ordered.Map[int32, *Broker]
 	controllers    ordered.Map[int32, *Controller]
-	topicIDs       ordered.Map[string, UUID]
+	topicIDs       ordered.Map[string, kafka.UUID]
 	mixable        ordered.Map[string, []string] // names with a period or an underscore, by metricName
-	topics         ordered.Map[UUID, *Topic]
+	topics         ordered.Map[kafka.UUID, *Topic]
 	numPartitions  int
 	configs        ordered.Map[ConfigResource, Config]
 	nextProducerID int64 // -1 before the first block
@@ -39,9 +40,9 @@ func NewImage() *Image {
 		features:    ordered.New[string, int16](strings.Compare),
 		brokers:     ordered.New[int32, *Broker](cmp.Compare[int32]),
 		controllers: ordered.New[int32, *Controller](cmp.Compare[int32]),
-		topicIDs:    ordered.New[string, UUID](strings.Compare),
+		topicIDs:    ordered.New[string, kafka.UUID](strings.Compare),
 		mixable:     ordered.New[string, []string](strings.Compare),
-		topics:      ordered.New[UUID, *Topic](UUID.Compare),
+		topics:      ordered.New[kafka.UUID, *Topic](kafka.UUID.Compare),
 		configs:     ordered.New[ConfigResource, Config](ConfigResource.Compare),
 		quotas:      ordered.New[string, *ClientQuota](strings.Compare),
 		acls:        newACLSet(),
@@ -84,7 +85,7 @@ func (i *Image) MixedUpWith(name string) string {
 func metricName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 // TopicByID returns the topic of that id, or nil.
-func (i *Image) TopicByID(id UUID) *Topic {
+func (i *Image) TopicByID(id kafka.UUID) *Topic {
 	t, _ := i.topics.Get(id)
 	return t
 }
@@ -92,7 +93,7 @@ func (i *Image) TopicByID(id UUID) *Topic {
 // Topics yields all topics, by name.
 func (i *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topicIDs.All()(func(_ string, id UUID) bool { return yield(i.TopicByID(id)) })
+		i.topicIDs.All()(func(_ string, id kafka.UUID) bool { return yield(i.TopicByID(id)) })
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/kafka"
+
 	"pgregory.net/rapid"
 )
 
@@ -44,12 +46,12 @@ func replayAll(t testing.TB, base *Image, bodies ...Body) *Delta {
 	return d
 }
 
-func topicID(n byte) UUID { return UUID{0: 7, 15: n} }
+func topicID(n byte) kafka.UUID { return kafka.UUID{0: 7, 15: n} }
 
-func partitionRecord(topic UUID, id int32, brokers ...int32) *PartitionRecord {
-	dirs := make([]UUID, len(brokers))
+func partitionRecord(topic kafka.UUID, id int32, brokers ...int32) *PartitionRecord {
+	dirs := make([]kafka.UUID, len(brokers))
 	for i, b := range brokers {
-		dirs[i] = UUID{0: 9, 15: byte(b)}
+		dirs[i] = kafka.UUID{0: 9, 15: byte(b)}
 	}
 	return &PartitionRecord{
 		TopicID: topic, PartitionID: id, Replicas: brokers, ISR: brokers, Leader: brokers[0], Directories: dirs,
@@ -95,7 +97,7 @@ func TestReplayRefuses(t *testing.T) {
 		&TopicRecord{Name: "b", TopicID: topicID(1)},
 		partitionRecord(topicID(9), 0, 1),
 		NewPartitionChange(topicID(1), 3),
-		&PartitionRecord{TopicID: topicID(1), Replicas: []int32{1}, Directories: make([]UUID, 2)},
+		&PartitionRecord{TopicID: topicID(1), Replicas: []int32{1}, Directories: make([]kafka.UUID, 2)},
 		&RemoveTopicRecord{TopicID: topicID(9)},
 		&ClearELRRecord{TopicName: "none"},
 		&BrokerRegistrationChangeRecord{BrokerID: 2},
@@ -124,7 +126,7 @@ func TestDeltaSaysWhatChanged(t *testing.T) {
 		partitionRecord(topicID(2), 1, 1),
 		&ConfigRecord{ResourceType: ResourceTopic, ResourceName: "gone", Name: "k", Value: ptr("v")}).Image()
 	move := NewPartitionChange(topicID(2), 0)
-	move.Replicas, move.ISR, move.Leader, move.Directories = []int32{2}, []int32{2}, 2, []UUID{topicID(8)}
+	move.Replicas, move.ISR, move.Leader, move.Directories = []int32{2}, []int32{2}, 2, []kafka.UUID{topicID(8)}
 	shrink := NewPartitionChange(topicID(2), 1)
 	shrink.ISR = []int32{1}
 	d := replayAll(t, base, &RemoveTopicRecord{TopicID: topicID(1)},
@@ -266,12 +268,12 @@ func TestMixedUpWith(t *testing.T) {
 		}
 	}
 	for i, name := range []string{"a.b", "a_b", "ab", "c"} {
-		replay(&TopicRecord{Name: name, TopicID: UUID{15: byte(i + 1)}})
+		replay(&TopicRecord{Name: name, TopicID: kafka.UUID{15: byte(i + 1)}})
 	}
 	check("a.b", "a.b")
-	replay(&RemoveTopicRecord{TopicID: UUID{15: 1}})
+	replay(&RemoveTopicRecord{TopicID: kafka.UUID{15: 1}})
 	check("a.b", "a_b")
-	replay(&RemoveTopicRecord{TopicID: UUID{15: 2}})
+	replay(&RemoveTopicRecord{TopicID: kafka.UUID{15: 2}})
 	check("a.b", "")
 	check("ab", "")
 	check("c", "")

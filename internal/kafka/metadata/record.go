@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -86,7 +87,7 @@ func empty[T any, P interface {
 	return P(new(T))
 }
 
-func emptyPartitionChange() Body { return NewPartitionChange(ZeroUUID, 0) }
+func emptyPartitionChange() Body { return NewPartitionChange(kafka.ZeroUUID, 0) }
 
 // String returns the name that Kafka's dump tool prints.
 func (k Kind) String() string {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"tidemark/internal/kafka"
+
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 )
@@ -17,7 +19,7 @@ func (d drawer) int(max int) int     { return rapid.IntRange(0, max).Draw(d.T, "
 func (d drawer) bool() bool          { return d.int(1) == 1 }
 func (d drawer) int32() int32        { return int32(d.int(3)) }
 func (d drawer) int64() int64        { return int64(d.int(3)) }
-func (d drawer) uuid() UUID          { return UUID{0: 1, 15: byte(d.int(3))} }
+func (d drawer) uuid() kafka.UUID    { return kafka.UUID{0: 1, 15: byte(d.int(3))} }
 func (d drawer) string() string      { return string(rune('a' + d.int(3))) }
 func (d drawer) nullable() *string   { return orNil(d, d.string()) }
 func (d drawer) int32s() []int32     { return list(d, d.int32) }
@@ -73,7 +75,7 @@ func (d drawer) topicBody() Body {
 			LeaderRecoveryState: int8(d.int(1)), LeaderEpoch: d.int32(), PartitionEpoch: d.int32(),
 			EligibleLeaderReplicas: d.nullable32(), LastKnownELR: d.nullable32(),
 		}
-		r.Directories = make([]UUID, len(r.Replicas))
+		r.Directories = make([]kafka.UUID, len(r.Replicas))
 		return r
 	case 2, 3:
 		return &PartitionChangeRecord{
@@ -173,7 +175,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		equateEmpty := cmp.FilterValues(func(a, b []UUID) bool { return len(a)+len(b) == 0 }, cmp.Ignore())
+		equateEmpty := cmp.FilterValues(func(a, b []kafka.UUID) bool { return len(a)+len(b) == 0 }, cmp.Ignore())
 		if diff := cmp.Diff(rec, got, equateEmpty); diff != "" {
 			t.Fatal(diff)
 		}

@@ -1,18 +1,20 @@
 package metadata
 
+import "tidemark/internal/kafka"
+
 // RegisterBrokerRecord begins a broker's registration, or replaces it.
 type RegisterBrokerRecord struct {
 	BrokerID             int32
 	IsMigratingZkBroker  bool // since version 2
-	IncarnationID        UUID
+	IncarnationID        kafka.UUID
 	BrokerEpoch          int64
 	EndPoints            []Endpoint
 	Features             []FeatureRange
 	Rack                 *string
 	Fenced               bool
-	InControlledShutdown bool   // since version 1
-	LogDirs              []UUID // since version 3
-	CordonedLogDirs      []UUID // since version 4; nil if not reported
+	InControlledShutdown bool         // since version 1
+	LogDirs              []kafka.UUID // since version 3
+	CordonedLogDirs      []kafka.UUID // since version 4; nil if not reported
 }
 
 // Endpoint is one listener of a broker or controller.
@@ -126,10 +128,10 @@ const (
 type BrokerRegistrationChangeRecord struct {
 	BrokerID             int32
 	BrokerEpoch          int64
-	Fenced               int8   // -1 unfence, 0 no change, 1 fence
-	InControlledShutdown int8   // 0 no change, 1 yes; since version 1
-	LogDirs              []UUID // empty = no change; since version 2
-	CordonedLogDirs      []UUID // nil = no change; since version 3
+	Fenced               int8         // -1 unfence, 0 no change, 1 fence
+	InControlledShutdown int8         // 0 no change, 1 yes; since version 1
+	LogDirs              []kafka.UUID // empty = no change; since version 2
+	CordonedLogDirs      []kafka.UUID // nil = no change; since version 3
 }
 
 // Kind implements [Body].
@@ -149,7 +151,7 @@ func (r *BrokerRegistrationChangeRecord) fields(c *codec) {
 // RegisterControllerRecord says how a controller is reached.
 type RegisterControllerRecord struct {
 	ControllerID     int32
-	IncarnationID    UUID
+	IncarnationID    kafka.UUID
 	ZkMigrationReady bool
 	EndPoints        []Endpoint
 	Features         []FeatureRange

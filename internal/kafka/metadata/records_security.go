@@ -1,5 +1,7 @@
 package metadata
 
+import "tidemark/internal/kafka"
+
 // ClientQuotaRecord sets or removes one quota of an entity.
 type ClientQuotaRecord struct {
 	Entity []QuotaEntity
@@ -69,7 +71,7 @@ func (r *RemoveUserScramCredentialRecord) fields(c *codec) {
 
 // AccessControlEntryRecord adds an ACL.
 type AccessControlEntryRecord struct {
-	ID             UUID
+	ID             kafka.UUID
 	ResourceType   int8
 	ResourceName   string
 	PatternType    int8
@@ -96,7 +98,7 @@ func (r *AccessControlEntryRecord) fields(c *codec) {
 
 // RemoveAccessControlEntryRecord removes an ACL.
 type RemoveAccessControlEntryRecord struct {
-	ID UUID
+	ID kafka.UUID
 }
 
 // Kind implements [Body].

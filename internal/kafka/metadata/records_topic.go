@@ -1,5 +1,7 @@
 package metadata
 
+import "tidemark/internal/kafka"
+
 // NoLeader is the leader of a partition that has none.
 const NoLeader int32 = -1
 
@@ -20,7 +22,7 @@ const (
 // TopicRecord creates a topic, at first without partitions.
 type TopicRecord struct {
 	Name    string
-	TopicID UUID
+	TopicID kafka.UUID
 }
 
 // Kind implements [Body].
@@ -34,7 +36,7 @@ func (r *TopicRecord) fields(c *codec) {
 
 // RemoveTopicRecord deletes a topic with its partitions and configuration.
 type RemoveTopicRecord struct {
-	TopicID UUID
+	TopicID kafka.UUID
 }
 
 // Kind implements [Body].
@@ -48,7 +50,7 @@ func (r *RemoveTopicRecord) fields(c *codec) {
 // PartitionRecord creates a partition or replaces all that is known of it.
 type PartitionRecord struct {
 	PartitionID            int32
-	TopicID                UUID
+	TopicID                kafka.UUID
 	Replicas               []int32
 	ISR                    []int32
 	RemovingReplicas       []int32
@@ -57,9 +59,9 @@ type PartitionRecord struct {
 	LeaderRecoveryState    int8
 	LeaderEpoch            int32
 	PartitionEpoch         int32
-	Directories            []UUID  // one for each replica; since version 1
-	EligibleLeaderReplicas []int32 // nil = none; since version 2
-	LastKnownELR           []int32 // nil = none; since version 2
+	Directories            []kafka.UUID // one for each replica; since version 1
+	EligibleLeaderReplicas []int32      // nil = none; since version 2
+	LastKnownELR           []int32      // nil = none; since version 2
 }
 
 // Kind implements [Body].
@@ -87,20 +89,20 @@ func (r *PartitionRecord) fields(c *codec) {
 // [NewPartitionChange].
 type PartitionChangeRecord struct {
 	PartitionID            int32
-	TopicID                UUID
+	TopicID                kafka.UUID
 	ISR                    []int32
 	Leader                 int32 // NoLeaderChange, NoLeader or a broker
 	Replicas               []int32
 	RemovingReplicas       []int32
 	AddingReplicas         []int32
 	LeaderRecoveryState    int8
-	EligibleLeaderReplicas []int32 // since version 2
-	LastKnownELR           []int32 // since version 2
-	Directories            []UUID  // since version 1
+	EligibleLeaderReplicas []int32      // since version 2
+	LastKnownELR           []int32      // since version 2
+	Directories            []kafka.UUID // since version 1
 }
 
 // NewPartitionChange returns a record that changes nothing yet.
-func NewPartitionChange(topic UUID, partition int32) *PartitionChangeRecord {
+func NewPartitionChange(topic kafka.UUID, partition int32) *PartitionChangeRecord {
 	return &PartitionChangeRecord{
 		TopicID: topic, PartitionID: partition,
 		Leader: NoLeaderChange, LeaderRecoveryState: NoRecoveryChange,

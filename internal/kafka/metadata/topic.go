@@ -7,17 +7,18 @@ import (
 	"slices"
 
 	"tidemark/internal/base/ordered"
+	"tidemark/internal/kafka"
 )
 
 // Topic is a topic with its partitions; read only.
 type Topic struct {
 	Name string
-	ID   UUID
+	ID   kafka.UUID
 
 	partitions ordered.Map[int32, *Partition]
 }
 
-func newTopic(name string, id UUID) *Topic {
+func newTopic(name string, id kafka.UUID) *Topic {
 	return &Topic{Name: name, ID: id, partitions: ordered.New[int32, *Partition](cmp.Compare[int32])}
 }
 
@@ -41,8 +42,8 @@ func (t *Topic) with(id int32, p *Partition) *Topic {
 
 // Partition is the state of one partition; read only.
 type Partition struct {
-	Replicas            []int32 // in order of preference
-	Directories         []UUID  // one for each replica, in the same order
+	Replicas            []int32      // in order of preference
+	Directories         []kafka.UUID // one for each replica, in the same order
 	ISR                 []int32
 	RemovingReplicas    []int32
 	AddingReplicas      []int32
@@ -56,10 +57,10 @@ type Partition struct {
 
 // Directory returns the log directory of a replica, and false when broker has no
 // replica of the partition.
-func (p *Partition) Directory(broker int32) (UUID, bool) {
+func (p *Partition) Directory(broker int32) (kafka.UUID, bool) {
 	i := slices.Index(p.Replicas, broker)
 	if i < 0 || i >= len(p.Directories) {
-		return ZeroUUID, false
+		return kafka.ZeroUUID, false
 	}
 	return p.Directories[i], true
 }
@@ -84,11 +85,11 @@ func newPartition(r *PartitionRecord) (*Partition, error) {
 }
 
 // directoriesOr fills in the migrating id for every replica when dirs is empty.
-func directoriesOr(dirs []UUID, replicas int) []UUID {
+func directoriesOr(dirs []kafka.UUID, replicas int) []kafka.UUID {
 	if len(dirs) > 0 {
 		return dirs
 	}
-	return make([]UUID, replicas)
+	return make([]kafka.UUID, replicas)
 }
 
 // With returns the partition after a change. The partition epoch rises by one,
@@ -138,7 +139,7 @@ func (p *Partition) clearELR() *Partition {
 
 // Record returns the record that creates the partition as it is, in the version
 // of that level of metadata.version.
-func (p *Partition) Record(topic UUID, id int32, level int16) Record {
+func (p *Partition) Record(topic kafka.UUID, id int32, level int16) Record {
 	r := &PartitionRecord{
 		PartitionID:         id,
 		TopicID:             topic,

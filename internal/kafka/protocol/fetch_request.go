@@ -3,6 +3,8 @@ package protocol
 import (
 	"errors"
 	"math"
+
+	"tidemark/internal/kafka"
 )
 
 // FetchRequest is the body of a Fetch request, version 0 to 18.
@@ -61,7 +63,7 @@ type FetchRequest struct {
 // FetchTopic is one topic of a Fetch request. It has a Name up to version 12 and an ID from version 13 on.
 type FetchTopic struct {
 	Name       string
-	ID         [16]byte
+	ID         kafka.UUID
 	Partitions []FetchPartition
 }
 
@@ -74,14 +76,14 @@ type FetchPartition struct {
 	LastFetchedEpoch   int32
 	LogStartOffset     int64
 	MaxBytes           int32
-	ReplicaDirectoryID [16]byte // zero when not given
-	HighWatermark      int64    // MaxInt64 when not given
+	ReplicaDirectoryID kafka.UUID // zero when not given
+	HighWatermark      int64      // MaxInt64 when not given
 }
 
 // ForgottenTopic names partitions that leave a fetch session.
 type ForgottenTopic struct {
 	Name       string
-	ID         [16]byte
+	ID         kafka.UUID
 	Partitions []int32
 }
 

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -40,7 +41,7 @@ type FetchResponse struct {
 // FetchTopicResponse is the answer for one topic.
 type FetchTopicResponse struct {
 	Name       string
-	ID         [16]byte
+	ID         kafka.UUID
 	Partitions []FetchPartitionResponse
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 
+	"tidemark/internal/kafka"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +19,7 @@ import (
 var (
 	anyName  = rapid.StringMatching(`[a-z0-9._-]{0,40}`)
 	anyBytes = rapid.SliceOfN(rapid.Byte(), 0, 300)
-	anyID    = rapid.Custom(func(t *rapid.T) (id [16]byte) {
+	anyID    = rapid.Custom(func(t *rapid.T) (id kafka.UUID) {
 		copy(id[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "id"))
 		return id
 	})
@@ -173,7 +175,7 @@ func anyFetchRequest(t *rapid.T, version int16) *kmsg.FetchRequest {
 	return r
 }
 
-func nameOrID(t *rapid.T, version int16) (name string, id [16]byte) {
+func nameOrID(t *rapid.T, version int16) (name string, id kafka.UUID) {
 	if version >= 13 {
 		return "", anyID.Draw(t, "id")
 	}

@@ -1,5 +1,7 @@
 package protocol
 
+import "tidemark/internal/kafka"
+
 // ProduceRequest is the body of a Produce request, version 0 to 13.
 //
 //	transactional id  string, null           v3+
@@ -29,7 +31,7 @@ type ProduceRequest struct {
 // ProduceTopic holds the records for one topic, named by Name up to version 12 and by ID from version 13 on.
 type ProduceTopic struct {
 	Name       string
-	ID         [16]byte
+	ID         kafka.UUID
 	Partitions []ProducePartition
 }
 

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -33,7 +34,7 @@ type ProduceResponse struct {
 // ProduceTopicResponse is the outcome for one topic of the request.
 type ProduceTopicResponse struct {
 	Name       string
-	ID         [16]byte
+	ID         kafka.UUID
 	Partitions []ProducePartitionResponse
 }
 

@@ -1,6 +1,9 @@
 package protocol
 
-import "tidemark/internal/kafka/wire"
+import (
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/wire"
+)
 
 // ShareFetchResponse is the body of a ShareFetch response, version 1 or 2. Lengths are compact, and each struct ends
 // with tagged fields.
@@ -31,7 +34,7 @@ type ShareFetchResponse struct {
 
 // SharePartitionResponse is the answer for one partition.
 type SharePartitionResponse struct {
-	TopicID       [16]byte
+	TopicID       kafka.UUID
 	Index         int32
 	ErrorCode     int16
 	AckErrorCode  int16

@@ -3,6 +3,8 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+
+	"tidemark/internal/kafka"
 )
 
 // AppendBool appends one byte, 1 for true.
@@ -34,7 +36,7 @@ func AppendFloat64(b []byte, v float64) []byte {
 }
 
 // AppendUUID appends sixteen bytes.
-func AppendUUID(b []byte, id UUID) []byte { return append(b, id[:]...) }
+func AppendUUID(b []byte, id kafka.UUID) []byte { return append(b, id[:]...) }
 
 // AppendString appends a STRING; s must be shorter than 32768 bytes.
 func AppendString(b []byte, s string) []byte {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"tidemark/internal/kafka"
 )
 
 // Reader reads values from the front of a byte slice. After the first error every method returns a zero value, and
@@ -104,7 +106,7 @@ func (r *Reader) Int64() int64 {
 func (r *Reader) Float64() float64 { return math.Float64frombits(uint64(r.Int64())) }
 
 // UUID reads sixteen bytes.
-func (r *Reader) UUID() (id UUID) {
+func (r *Reader) UUID() (id kafka.UUID) {
 	copy(id[:], r.Raw(len(id)))
 	return id
 }

@@ -38,6 +38,3 @@ var (
 	// ErrTag means that tagged fields are not in ascending order.
 	ErrTag = errors.New("tagged fields are out of order")
 )
-
-// UUID is Kafka's 16-byte identifier; all zero stands for "none".
-type UUID = [16]byte

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/inspect"
@@ -35,7 +36,7 @@ func (s *source) readGroups(targets []inspect.Target) {
 	s.positions = map[string][]web.Position{}
 	s.siblings, s.gap = inspect.WithSiblings(s.fs, targets)
 	for _, t := range s.siblings {
-		if t.Topic != inspect.GroupsTopic {
+		if t.Topic != kafka.OffsetsTopic {
 			continue
 		}
 		stored, err := inspect.ReadGroups(s.fs, t, s.o.Settings, nil)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -30,7 +31,7 @@ func (l lag) addTo(p *Page, records, seconds string, labels ...string) {
 
 // position is a committed offset in one incarnation of a partition.
 type position struct {
-	topicID   [16]byte
+	topicID   kafka.UUID
 	partition int32
 	offset    int64
 }

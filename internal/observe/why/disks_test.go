@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 )
@@ -107,13 +107,13 @@ var compaction = []scenario{
 	{"uncompacted-offsets", "its cleanup.policy lacks compact", both, func(w *world) {
 		w.create(1)
 		w.commit(0)
-		w.alter(inspect.GroupsTopic, "cleanup.policy", either(w, "delete", "compact,delete"))
+		w.alter(kafka.OffsetsTopic, "cleanup.policy", either(w, "delete", "compact,delete"))
 	}},
 	{"uncompacted-offsets", "of __consumer_offsets-0 stay uncompacted because the cleaner is", both, func(w *world) {
 		w.start(either(w, "log.cleaner.enable=false", "log.cleaner.enable=true"))
 		w.create(1)
 		w.commit(0)
-		w.alter(inspect.GroupsTopic, "segment.ms", "1")
+		w.alter(kafka.OffsetsTopic, "segment.ms", "1")
 		time.Sleep(5 * time.Millisecond) // the next commit rolls the segment
 		w.commit(0)
 		w.question.Patience = time.Hour

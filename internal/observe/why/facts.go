@@ -5,10 +5,10 @@ import (
 
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/serve/incident"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -30,7 +30,7 @@ type facts struct {
 	image      *metadata.Image // empty if unknown
 	groups     []group.Status
 	partitions []*partition // by name
-	byName     map[checkpoint.TopicPartition]*partition
+	byName     map[kafka.TopicPartition]*partition
 	topics     map[string][]*partition
 	bytes      int64 // of all partitions
 	offline    []unavailable
@@ -43,7 +43,7 @@ type facts struct {
 }
 
 type partition struct {
-	checkpoint.TopicPartition
+	kafka.TopicPartition
 	*inspect.Profile
 	folder string
 	config commitlog.Config
@@ -72,8 +72,8 @@ type leftover struct {
 	layout.Location
 	bytes     int64
 	renamedMs int64
-	inUse     bool          // a broker runs in its log directory
-	topicID   metadata.UUID // zero if unknown
+	inUse     bool       // a broker runs in its log directory
+	topicID   kafka.UUID // zero if unknown
 }
 
 // transaction is the coordinator's view of a producer.
@@ -84,7 +84,7 @@ type transaction struct {
 }
 
 func (f *facts) partition(topic string, index int32) *partition {
-	return f.byName[checkpoint.TopicPartition{Topic: topic, Partition: index}]
+	return f.byName[kafka.TopicPartition{Topic: topic, Partition: index}]
 }
 
 // lasted reports whether a state that began at sinceMs has outlasted the patience while the broker ran.

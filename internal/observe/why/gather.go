@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/security/auth"
@@ -54,7 +55,7 @@ type candidate struct {
 func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
 	return &gatherer{q: q, fs: fsys, cleaned: map[string]checkpoint.Offsets{}, inUse: map[string]bool{}, facts: facts{
 		nowMs: now.UnixMilli(), patienceMs: cmp.Or(q.Patience, DefaultPatience).Milliseconds(), image: metadata.NewImage(),
-		byName: map[checkpoint.TopicPartition]*partition{}, topics: map[string][]*partition{},
+		byName: map[kafka.TopicPartition]*partition{}, topics: map[string][]*partition{},
 		txns: map[int64]transaction{},
 	}}
 }
@@ -125,10 +126,10 @@ func (g *gatherer) noteOffline(topic string, partition int32, reason, advice str
 }
 
 // positions returns the offsets at which consumers stand. A member without an offset stands at 0.
-func (g *gatherer) positions() map[checkpoint.TopicPartition][]int64 {
-	all := map[checkpoint.TopicPartition][]int64{}
+func (g *gatherer) positions() map[kafka.TopicPartition][]int64 {
+	all := map[kafka.TopicPartition][]int64{}
 	add := func(topic string, partition int32, offset int64) {
-		tp := checkpoint.TopicPartition{Topic: topic, Partition: partition}
+		tp := kafka.TopicPartition{Topic: topic, Partition: partition}
 		all[tp] = append(all[tp], offset)
 	}
 	for _, s := range g.groups {
@@ -171,7 +172,7 @@ func (g *gatherer) readPartitions(ctx context.Context, all []candidate, budget i
 	slices.SortFunc(all, func(a, b candidate) int { return cmp.Compare(a.bytes, b.bytes) })
 	positions := g.positions()
 	for i, c := range all {
-		tp := checkpoint.TopicPartition{Topic: c.Topic, Partition: c.Partition}
+		tp := kafka.TopicPartition{Topic: c.Topic, Partition: c.Partition}
 		profile, err := inspect.ReadProfile(ctx, g.fs, c.Target, inspect.ProfileOptions{
 			Config: c.known.config, Log: c.log, Memory: g.memory, InUse: g.inUse[c.LogDir], NowMs: g.nowMs,
 			WrittenMs: g.runningMs, Offsets: positions[tp],

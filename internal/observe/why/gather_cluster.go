@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
 )
 
 func (g *gatherer) inCluster() bool { return len(slices.Collect(g.image.Brokers())) > 1 }
@@ -33,13 +33,13 @@ func (g *gatherer) limitToNode() {
 
 // coordinatorHint names the broker to ask about the group in the question, or returns "".
 func (g *gatherer) coordinatorHint() string {
-	topic := g.image.Topic(inspect.GroupsTopic)
+	topic := g.image.Topic(kafka.OffsetsTopic)
 	if topic == nil || topic.NumPartitions() == 0 || !g.inCluster() {
 		return ""
 	}
 	p := topic.Partition(coordinator.PartitionFor(g.q.Group, int32(topic.NumPartitions())))
 	if p == nil || p.Leader == metadata.NoLeader {
-		return " (its partition of " + inspect.GroupsTopic + " has no leader)"
+		return " (its partition of " + kafka.OffsetsTopic + " has no leader)"
 	}
 	return fmt.Sprintf(" (its coordinator is broker %d)", p.Leader)
 }

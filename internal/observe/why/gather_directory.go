@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -86,7 +87,7 @@ func (g *diskGatherer) findLogDirs() (dirs []string) {
 
 func (g *diskGatherer) readGroups() {
 	for _, t := range g.siblings {
-		if t.Topic != inspect.GroupsTopic || t.Lost() != nil || g.q.Group == "" && !g.q.covers(Consumers) {
+		if t.Topic != kafka.OffsetsTopic || t.Lost() != nil || g.q.Group == "" && !g.q.covers(Consumers) {
 			continue
 		}
 		stored, err := inspect.ReadGroups(g.fs, t, g.disk.Settings, nil)
@@ -126,7 +127,7 @@ func (g *diskGatherer) findMissingFolders(dir string) {
 	for topic := range g.image.Topics() {
 		for index, p := range topic.Partitions() {
 			id, _ := p.Directory(node.NodeID)
-			if id != node.DirectoryID || listed[checkpoint.TopicPartition{Topic: topic.Name, Partition: index}] == 0 {
+			if id != node.DirectoryID || listed[kafka.TopicPartition{Topic: topic.Name, Partition: index}] == 0 {
 				continue
 			}
 			path := filepath.Join(dir, fmt.Sprintf("%s-%d", topic.Name, index))
@@ -159,7 +160,7 @@ func (g *diskGatherer) candidates() (all []candidate) {
 func (g *diskGatherer) readTransactions() {
 	open := g.openProducers()
 	for _, t := range g.siblings {
-		if t.Topic != inspect.TransactionsTopic || len(open) == 0 {
+		if t.Topic != kafka.TransactionsTopic || len(open) == 0 {
 			continue
 		}
 		err := inspect.EachTransactionState(g.fs, t, func(id string, v txn.Value) {

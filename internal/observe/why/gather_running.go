@@ -10,10 +10,10 @@ import (
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/serve/incident"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -93,7 +93,7 @@ func (g *nodeGatherer) askGroups(ctx context.Context) {
 }
 
 func (g *nodeGatherer) candidates() (all []candidate) {
-	uncleanable := map[checkpoint.TopicPartition]error{}
+	uncleanable := map[kafka.TopicPartition]error{}
 	for _, u := range g.node.Dirs.Cleaner().Uncleanable() {
 		uncleanable[u.Name] = u.Reason
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/human/shell"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/kafka"
 )
 
 // These rules find bytes that compaction does not remove.
@@ -100,7 +100,7 @@ func dirtyRatio(f *facts, p *partition) *Finding {
 }
 
 func uncompactedOffsets(f *facts, p *partition) *Finding {
-	if p.Topic != inspect.GroupsTopic || p.SizeBytes == 0 {
+	if p.Topic != kafka.OffsetsTopic || p.SizeBytes == 0 {
 		return nil
 	}
 	if f.image.Topic(p.Topic) != nil && !p.config.CleanupPolicy.Compact() && !f.readOnly {

@@ -7,8 +7,8 @@ import (
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 )
 
@@ -35,7 +35,7 @@ func tooFewReplicas(_ *facts, p *partition) *Finding {
 		return nil
 	}
 	effect := "Consumers of %s see no new records"
-	if p.Topic == inspect.GroupsTopic {
+	if p.Topic == kafka.OffsetsTopic {
 		effect = "The groups in %s cannot commit or rebalance"
 	}
 	return found(Error, effect+" because only the brokers %v of %v are in sync, and min.insync.replicas is %d.",
@@ -92,7 +92,7 @@ func openTransaction(f *facts, p *partition) *Finding {
 	switch {
 	case what == "":
 		return nil
-	case p.Topic == inspect.GroupsTopic:
+	case p.Topic == kafka.OffsetsTopic:
 		return found(Error, "Consumers wait for offsets that are pending in %s because %s.", p, what).advise("%s", advice)
 	}
 	return found(Error, "Consumers of %s with read_committed stop at offset %d of %d because %s.",
@@ -127,7 +127,7 @@ func (p *partition) undecided(offset int64) bool {
 // ofOldTopic reports whether an offset was committed for an earlier topic of the same name.
 func (f *facts) ofOldTopic(c group.Committed) bool {
 	topic := f.image.Topic(c.Topic)
-	return topic != nil && c.TopicID != metadata.UUID{} && c.TopicID != topic.ID
+	return topic != nil && c.TopicID != kafka.ZeroUUID && c.TopicID != topic.ID
 }
 
 func resetAdvice(g *group.Status, topic string) string {
@@ -144,7 +144,7 @@ func resetAdvice(g *group.Status, topic string) string {
 func (f *facts) undeleteAdvice(name string) string {
 	topic := f.image.Topic(name)
 	if topic == nil || !slices.ContainsFunc(f.leftovers, func(l leftover) bool {
-		return l.Topic == name && l.State == layout.Deleted && l.topicID != metadata.UUID{} && l.topicID != topic.ID
+		return l.Topic == name && l.State == layout.Deleted && l.topicID != kafka.ZeroUUID && l.topicID != topic.ID
 	}) {
 		return ""
 	}
@@ -180,7 +180,7 @@ func (f *facts) stillMissing(g *group.Status, r group.Removal) bool {
 
 func removedWithTopic(f *facts, g *group.Status, r group.Removal) *Finding {
 	p := f.partition(r.Topic, r.Partition)
-	shrunk := p != nil && !p.mayLag && r.Offset > p.End && r.TopicID == metadata.UUID{}
+	shrunk := p != nil && !p.mayLag && r.Offset > p.End && r.TopicID == kafka.ZeroUUID
 	if r.Expired || g.State == group.Dead.String() && !f.stillMissing(g, r) || !f.ofOldTopic(r.Committed) && !shrunk {
 		return nil
 	}

@@ -2,6 +2,7 @@ package why
 
 import (
 	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 )
@@ -46,9 +47,9 @@ func futureTimestamp(f *facts, p *partition) *Finding {
 func noRetention(f *facts, all []*partition) *Finding {
 	p, setting := all[0], "neither retention.ms nor retention.bytes limits it"
 	switch policy := p.config.CleanupPolicy; {
-	case policy.Compact() || p.tiered || p.Topic == inspect.GroupsTopic:
+	case policy.Compact() || p.tiered || p.Topic == kafka.OffsetsTopic:
 		return nil
-	case p.Topic == inspect.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
+	case p.Topic == kafka.ShareStateTopic: // its coordinator prunes it, and a retention would lose state
 		return nil
 	case !policy.Delete():
 		setting = "its cleanup.policy is empty"

@@ -3,6 +3,7 @@ package why
 import (
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
 )
@@ -10,7 +11,7 @@ import (
 func TestShareStateNeedsNoRetention(t *testing.T) {
 	p := &partition{Profile: new(inspect.Profile), config: commitlog.DefaultConfig()}
 	p.SizeBytes, p.config.RetentionMs = 1<<30, -1
-	for topic, want := range map[string]bool{"orders": true, inspect.ShareStateTopic: false} {
+	for topic, want := range map[string]bool{"orders": true, kafka.ShareStateTopic: false} {
 		if p.Topic = topic; (noRetention(new(facts), []*partition{p}) != nil) != want {
 			t.Errorf("%s: want a finding: %v", topic, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -63,7 +64,7 @@ func (c *folderCheck) otherFile(name string) {
 	_, kind, numbered := layout.ParseFile(name)
 	switch {
 	case slices.Contains(knownNames, name), strings.HasPrefix(name, "cut-"),
-		c.target.Topic == layout.MetadataTopic && isMetadataSnapshot(name):
+		c.target.Topic == kafka.MetadataTopic && isMetadataSnapshot(name):
 	case strings.HasSuffix(name, segment.DeletedSuffix):
 		if !c.tidied {
 			c.add(Note, Leftover, name, -1, "the file was waiting to be deleted when the broker stopped",
@@ -187,7 +188,7 @@ func (c *folderCheck) checkTopicID(s *Settings) error {
 	case ok && known != id:
 		c.add(Error, NotAssigned, checkpoint.PartitionMetadataFile, -1,
 			fmt.Sprintf("the topic's id is %s; the metadata log has a topic of that name with the id %s",
-				checkpoint.FormatID(id), checkpoint.FormatID(known)),
+				id.String(), known.String()),
 			"Kafka starts, but cannot apply the metadata, so clients find no topics",
 			"none: the folder may belong to an earlier topic with this name; move it away")
 	case !ok && s.metadata(c.target.LogDir).whole:

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -96,7 +97,7 @@ type evidence struct {
 }
 
 // evidence returns the highest offset that any checkpoint has for a partition.
-func (s *dirState) evidence(tp checkpoint.TopicPartition) (t evidence) {
+func (s *dirState) evidence(tp kafka.TopicPartition) (t evidence) {
 	for _, f := range s.offsetFiles() {
 		if offset, ok := (*f.lines)[tp]; ok && (t.file == "" || offset > t.end) {
 			t = evidence{f.name, offset}

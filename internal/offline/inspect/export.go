@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -132,7 +133,7 @@ func (x *exporter) write(h record.Header, entry []byte) error {
 	if x.to == nil {
 		id, err := checkpoint.ReadPartitionMetadata(x.fs, filepath.Join(x.target.Dir, checkpoint.PartitionMetadataFile))
 		if err != nil {
-			id = [16]byte{} // the copy has none either
+			id = kafka.ZeroUUID // the copy has none either
 		}
 		x.cfg.Preallocate = false
 		x.to, err = commitlog.Open(commitlog.Options{

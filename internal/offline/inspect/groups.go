@@ -15,13 +15,6 @@ import (
 	"tidemark/vfs"
 )
 
-// The topics of the coordinators.
-const (
-	GroupsTopic       = "__consumer_offsets"
-	TransactionsTopic = "__transaction_state"
-	ShareStateTopic   = "__share_group_state"
-)
-
 // StoredGroups is the content of one partition of __consumer_offsets.
 type StoredGroups struct {
 	Groups []group.Status

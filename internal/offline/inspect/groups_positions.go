@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -24,7 +25,7 @@ type GroupPosition struct {
 	Lag             int64  `json:"lag"` // in offsets, including markers
 	UnreadTimestamp int64  `json:"unreadTimestamp"`
 
-	topicID [16]byte
+	topicID kafka.UUID
 }
 
 // In reports whether the position is in the partition of a target.
@@ -65,7 +66,7 @@ func MeasureLag(ctx context.Context, fsys vfs.FS, t Target, settings *Settings, 
 		next, unread := b.Next[p.Offset]
 		p.EndOffset, p.Lag = b.End, b.End-p.Offset
 		switch {
-		case idKnown && p.topicID != [16]byte{} && p.topicID != id:
+		case idKnown && p.topicID != kafka.ZeroUUID && p.topicID != id:
 			p.Status, p.Lag = "recreated", -1
 		case p.Offset > b.End:
 			p.Status, p.Lag = "beyond-end", -1

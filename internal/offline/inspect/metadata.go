@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -74,7 +75,7 @@ func (s *Settings) metadataDir(dir string) (logDir string, another bool) {
 		return dir, false
 	}
 	own, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile))
-	if err != nil || own.DirectoryID == [16]byte{} {
+	if err != nil || own.DirectoryID == kafka.ZeroUUID {
 		return "", false
 	}
 	named := slices.Clone(s.near)

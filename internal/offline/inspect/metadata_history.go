@@ -3,6 +3,7 @@ package inspect
 import (
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -11,10 +12,10 @@ import (
 
 // history records when topics were created, as far back as the metadata log reaches.
 type history struct {
-	made   map[metadata.UUID]int64 // creation time, ms
-	names  map[string]int          // how many topics had the name
-	latest map[metadata.UUID]bool  // topics with no other change after their creation
-	end    int64                   // time of the last batch, ms
+	made   map[kafka.UUID]int64 // creation time, ms
+	names  map[string]int       // how many topics had the name
+	latest map[kafka.UUID]bool  // topics with no other change after their creation
+	end    int64                // time of the last batch, ms
 }
 
 const (
@@ -26,7 +27,7 @@ const (
 )
 
 // justMade reports whether the broker may have been killed before it made the folders of a topic.
-func (h *history) justMade(id metadata.UUID) bool {
+func (h *history) justMade(id kafka.UUID) bool {
 	return h.latest[id] && h.end-h.made[id] <= justMadeMs
 }
 
@@ -39,7 +40,7 @@ func (h *history) replacedTopic(t *metadata.Topic) bool {
 
 // readHistory reads the metadata log in a folder and skips the unreadable parts.
 func readHistory(fsys vfs.FS, dir string) *history {
-	h := &history{made: make(map[metadata.UUID]int64), names: make(map[string]int), latest: make(map[metadata.UUID]bool)}
+	h := &history{made: make(map[kafka.UUID]int64), names: make(map[string]int), latest: make(map[kafka.UUID]bool)}
 	f, err := readFolder(fsys, dir)
 	if err != nil {
 		return h

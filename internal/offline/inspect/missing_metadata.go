@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 )
@@ -15,7 +15,7 @@ const metadataBreaks = "topics, partitions and settings in the missing part are 
 
 // metadataLogs groups the log directories by node and checks that each node has a metadata log.
 func (v *verifier) metadataLogs(seen []*inventory) {
-	if !v.wanted(checkpoint.TopicPartition{Topic: layout.MetadataTopic}) {
+	if !v.wanted(kafka.TopicPartition{Topic: kafka.MetadataTopic}) {
 		return
 	}
 	for len(seen) > 0 {
@@ -48,7 +48,7 @@ func (v *inventory) sameNode(o *inventory) bool {
 // complete reports whether the partition numbers of each topic have no gaps. A gap suggests that there are other log
 // directories or nodes.
 func complete(dirs []*inventory) bool {
-	has := make(map[checkpoint.TopicPartition]bool)
+	has := make(map[kafka.TopicPartition]bool)
 	for _, dir := range dirs {
 		for tp, m := range dir.folders {
 			has[tp] = has[tp] || m.plain
@@ -58,7 +58,7 @@ func complete(dirs []*inventory) bool {
 		}
 	}
 	for tp, here := range has {
-		before := checkpoint.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - 1}
+		before := kafka.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - 1}
 		if here && tp.Partition > 0 && !has[before] {
 			return false
 		}
@@ -148,7 +148,7 @@ func (s *Settings) epochAhead(t Target, epochs []checkpoint.EpochEntry) (logDir,
 	if err != nil || !m.whole {
 		return "", ""
 	}
-	topic := m.image.TopicByID(metadata.UUID(id))
+	topic := m.image.TopicByID(id)
 	if topic == nil || topic.Partition(t.Partition) == nil {
 		return "", ""
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -15,8 +15,8 @@ import (
 
 // missingPartition is a partition that belongs in a log directory but has no folder there.
 type missingPartition struct {
-	checkpoint.TopicPartition
-	id metadata.UUID // of the topic; zero without a metadata log
+	kafka.TopicPartition
+	id kafka.UUID // of the topic; zero without a metadata log
 	evidence
 }
 
@@ -25,7 +25,7 @@ type inventory struct {
 	state    *dirState
 	settings *Settings
 	metadata *storedMetadata
-	folders  map[checkpoint.TopicPartition]folderStates
+	folders  map[kafka.TopicPartition]folderStates
 	inUse    bool
 }
 
@@ -35,7 +35,7 @@ type folderStates struct{ plain, future, stray, deleted bool }
 // takeInventory lists the folders before it reads the metadata, so that a partition that is deleted in between does not
 // count as missing.
 func takeInventory(fsys vfs.FS, dir string, s *Settings, inUse bool) (*inventory, error) {
-	v := &inventory{folders: make(map[checkpoint.TopicPartition]folderStates), settings: s, inUse: inUse}
+	v := &inventory{folders: make(map[kafka.TopicPartition]folderStates), settings: s, inUse: inUse}
 	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
 		name, ok := layout.ParseFolder(e.Name())
 		if folder, lost := isFolder(fsys, dir, e); ok && (folder || lost != nil) {
@@ -57,7 +57,7 @@ func takeInventory(fsys vfs.FS, dir string, s *Settings, inUse bool) (*inventory
 }
 
 func (v *inventory) note(name layout.Folder) {
-	tp := checkpoint.TopicPartition{Topic: name.Topic, Partition: name.Partition}
+	tp := kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}
 	m := v.folders[tp]
 	switch name.State {
 	case layout.Future:
@@ -92,14 +92,14 @@ func (v *inventory) missingByMetadata() (out []missingPartition) {
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			dir, here := p.Directory(node.NodeID)
-			tp := checkpoint.TopicPartition{Topic: topic.Name, Partition: id}
+			tp := kafka.TopicPartition{Topic: topic.Name, Partition: id}
 			folders, known := v.folders[tp], v.state.evidence(tp)
 			switch {
 			case !here, folders.plain, folders.future:
 				continue
 			case dir.Reserved() && !alone && known.file == "":
 				continue // it may be in another directory
-			case !dir.Reserved() && dir != metadata.UUID(node.DirectoryID):
+			case !dir.Reserved() && dir != node.DirectoryID:
 				continue
 			}
 			if known.file != "" && v.uncertain() && v.settings.history(v.state.path).replacedTopic(topic) {
@@ -126,7 +126,7 @@ func (v *inventory) missingByCheckpoints() (out []missingPartition) {
 	if v.inUse {
 		return nil
 	}
-	seen := make(map[checkpoint.TopicPartition]bool)
+	seen := make(map[kafka.TopicPartition]bool)
 	for _, f := range v.state.offsetFiles() {
 		for tp := range *f.lines {
 			folders := v.folders[tp]

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
@@ -208,7 +209,7 @@ func TestMetadataLogElsewhere(t *testing.T) {
 		for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile} {
 			lines, err := checkpoint.ReadOffsets(fsys, "/data/"+name)
 			must(t, err)
-			delete(lines, checkpoint.TopicPartition{Topic: "t-a"})
+			delete(lines, kafka.TopicPartition{Topic: "t-a"})
 			must(t, checkpoint.WriteOffsets(fsys, "/data/"+name, lines))
 		}
 		targets, err := inspect.Resolve(fsys, []string{"/data"})

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/tidemarktest"
@@ -224,7 +225,7 @@ func TestVerifyBesideWork(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "stays-0")); err != nil {
 			continue
 		}
-		for !inCheckpoint(t, dir, checkpoint.TopicPartition{Topic: "stays"}) { // verify ignores a brand-new partition
+		for !inCheckpoint(t, dir, kafka.TopicPartition{Topic: "stays"}) { // verify ignores a brand-new partition
 			expectWhole(t, "a directory in use", dir)
 		}
 		if err := os.Rename(filepath.Join(dir, "stays-0"), away); err == nil {
@@ -239,7 +240,7 @@ func TestVerifyBesideWork(t *testing.T) {
 }
 
 // inCheckpoint reports whether the high watermark checkpoint lists a partition.
-func inCheckpoint(t *testing.T, dir string, tp checkpoint.TopicPartition) bool {
+func inCheckpoint(t *testing.T, dir string, tp kafka.TopicPartition) bool {
 	t.Helper()
 	lines, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.HighWatermarkFile))
 	if err != nil {

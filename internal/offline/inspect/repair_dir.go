@@ -3,6 +3,7 @@ package inspect
 import (
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -50,7 +51,7 @@ func (p *partitionPlan) planCheckpoint(file string, ends checkpoint.Offsets) err
 	if err != nil {
 		return err
 	}
-	offsets := checkpoint.Salvage(name, data, func(tp checkpoint.TopicPartition) (int64, bool) {
+	offsets := checkpoint.Salvage(name, data, func(tp kafka.TopicPartition) (int64, bool) {
 		end, known := ends[tp]
 		return end, known
 	})

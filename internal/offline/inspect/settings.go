@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -72,7 +73,7 @@ func (s *Settings) With(stored map[string]string) (commitlog.Config, map[string]
 }
 
 // topicID looks up the topic's id in the metadata log.
-func (s *Settings) topicID(t Target) (id [16]byte, ok bool) {
+func (s *Settings) topicID(t Target) (id kafka.UUID, ok bool) {
 	if t.LogDir == "" {
 		return id, false
 	}

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -65,6 +65,6 @@ func SizeBytes(fsys vfs.FS, targets []Target) (total int64) {
 }
 
 // key identifies the target in the checkpoints of its log directory.
-func (t Target) key() checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: t.Topic, Partition: t.Partition}
+func (t Target) key() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: t.Topic, Partition: t.Partition}
 }

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -10,7 +11,7 @@ import (
 func TransactionalIDs(fsys vfs.FS, targets []Target) map[int64]string {
 	ids := map[int64]string{}
 	for _, t := range targets {
-		if t.Topic == TransactionsTopic {
+		if t.Topic == kafka.TransactionsTopic {
 			_ = EachTransactionState(fsys, t, func(id string, v txn.Value) { ids[v.ID] = id })
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -332,6 +332,6 @@ func (v *verifier) wholeDirs(targets []Target) (out []string) {
 	return out
 }
 
-func (v *verifier) wanted(tp checkpoint.TopicPartition) bool {
+func (v *verifier) wanted(tp kafka.TopicPartition) bool {
 	return v.o.Wanted == nil || v.o.Wanted(tp.Topic, tp.Partition)
 }

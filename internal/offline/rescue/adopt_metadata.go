@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -53,7 +54,7 @@ func (a *adoption) placeTopic(t *metadata.Topic) (records []metadata.Record, err
 	var missing []*folder
 	for number, state := range t.Partitions() {
 		f := n.dataDirectory().liveFolder(t.Name, number, t.ID)
-		if held := liveFolders(n.byID[partitionID{t.ID, number}], t.Name); len(held) > 0 {
+		if held := liveFolders(n.byID[kafka.TopicIDPartition{TopicID: t.ID, Partition: number}], t.Name); len(held) > 0 {
 			f = held[0]
 		} else {
 			missing = append(missing, f)
@@ -114,7 +115,7 @@ func (a *adoption) renumber(body metadata.Body, old int32) metadata.Body {
 		}
 		own := *r
 		own.BrokerID, own.Fenced, own.InControlledShutdown, own.CordonedLogDirs = a.owner.NodeID, true, false, nil
-		own.LogDirs = slices.DeleteFunc(slices.Clone(r.LogDirs), func(id metadata.UUID) bool {
+		own.LogDirs = slices.DeleteFunc(slices.Clone(r.LogDirs), func(id kafka.UUID) bool {
 			return !a.node.hasDirectory(id)
 		})
 		return &own

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
@@ -189,7 +189,7 @@ func (r *rewind) findTopic(t *metadata.Topic) error {
 			"same remote storage", t.Name)
 	}
 	for number, state := range t.Partitions() {
-		f, err := r.bestFolder(r.node, partitionID{t.ID, number})
+		f, err := r.bestFolder(r.node, kafka.TopicIDPartition{TopicID: t.ID, Partition: number})
 		if err != nil {
 			return err
 		}
@@ -225,7 +225,7 @@ func (r *rewind) planCopies() {
 			c.to.dir.setCheckpoints(c.to.key(), log, c.start)
 			return err
 		})
-		if c.to.Topic == coordinator.TransactionsTopic {
+		if c.to.Topic == kafka.TransactionsTopic {
 			r.add(s)
 		} else {
 			others = append(others, s)

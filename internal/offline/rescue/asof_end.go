@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
@@ -197,6 +197,6 @@ func (r *rewind) arrivalOf(c *logCopy, h record.Header) arrival {
 
 // isInternal reports whether a coordinator writes a topic. Its timestamps then come from the broker's clock.
 func isInternal(topic string) bool {
-	return topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic ||
-		topic == coordinator.ShareStateTopic
+	return topic == kafka.OffsetsTopic || topic == kafka.TransactionsTopic ||
+		topic == kafka.ShareStateTopic
 }

@@ -3,7 +3,7 @@ package rescue
 import (
 	"math"
 
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 )
@@ -38,7 +38,7 @@ func (r *rewind) findStart(c *logCopy, l *storedLog) (err error) {
 	first, name := l.FirstBaseOffset(), c.to.key()
 	switch {
 	case r.KeepDeleted:
-	case c.to.Topic == coordinator.ShareStateTopic: // its start follows the snapshots of today
+	case c.to.Topic == kafka.ShareStateTopic: // its start follows the snapshots of today
 	default:
 		c.start, err = l.startOffset(c.from)
 	}

@@ -1,10 +1,8 @@
 package rescue
 
 import (
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -12,19 +10,19 @@ import (
 
 // readPositions sets logCopy.reached from what the coordinators had stored at the time.
 func (r *rewind) readPositions() error {
-	byName, byID := map[checkpoint.TopicPartition]*logCopy{}, map[partitionID]*logCopy{}
+	byName, byID := map[kafka.TopicPartition]*logCopy{}, map[kafka.TopicIDPartition]*logCopy{}
 	for _, c := range r.copies {
 		if c.end.offset < c.atMost && !isInternal(c.to.Topic) {
-			byName[c.to.key()], byID[partitionID{c.to.id, c.to.Partition}] = c, c
+			byName[c.to.key()], byID[kafka.TopicIDPartition{TopicID: c.to.id, Partition: c.to.Partition}] = c, c
 		}
 	}
 	for _, c := range r.copies {
 		var err error
 		switch {
 		case c.from == nil || len(byName) == 0:
-		case c.to.Topic == coordinator.OffsetsTopic:
+		case c.to.Topic == kafka.OffsetsTopic:
 			err = r.readCommitted(c, byName)
-		case c.to.Topic == coordinator.ShareStateTopic:
+		case c.to.Topic == kafka.ShareStateTopic:
 			err = r.readShared(c, byID)
 		}
 		if err != nil {
@@ -42,7 +40,7 @@ func (c *logCopy) reach(offset int64) {
 }
 
 // readCommitted reads a partition of __consumer_offsets. The commit of a transaction counts however that ended.
-func (r *rewind) readCommitted(offsets *logCopy, logs map[checkpoint.TopicPartition]*logCopy) error {
+func (r *rewind) readCommitted(offsets *logCopy, logs map[kafka.TopicPartition]*logCopy) error {
 	// If nothing else shows which topic of that name a commit is about, it must not have been removed: the deletion of
 	// a topic removes its offsets.
 	undated := latestCommits{}
@@ -54,7 +52,7 @@ func (r *rewind) readCommitted(offsets *logCopy, logs map[checkpoint.TopicPartit
 		}
 		switch sinceMs, dated := r.namedMs[c.to.Topic]; {
 		case one.offset != nil && one.offset.LeaderEpoch > c.epoch:
-		case one.topicID() != metadata.ZeroUUID && c.to.id != metadata.ZeroUUID:
+		case one.topicID() != kafka.ZeroUUID && c.to.id != kafka.ZeroUUID:
 			if one.topicID() == c.to.id {
 				c.reach(one.offset.Offset)
 			}
@@ -73,10 +71,10 @@ func (r *rewind) readCommitted(offsets *logCopy, logs map[checkpoint.TopicPartit
 }
 
 // readShared reads a partition of __share_group_state.
-func (r *rewind) readShared(states *logCopy, logs map[partitionID]*logCopy) error {
+func (r *rewind) readShared(states *logCopy, logs map[kafka.TopicIDPartition]*logCopy) error {
 	return r.eachRecord(states.from, func(_ record.Header, stored *record.Record) {
 		state, err := sharestate.Decode(stored.Key, stored.Value)
-		c := logs[partitionID{state.Key.TopicID, state.Key.Partition}]
+		c := logs[kafka.TopicIDPartition{TopicID: state.Key.TopicID, Partition: state.Key.Partition}]
 		if err != nil || c == nil || stored.Offset >= states.end.offset || stored.Timestamp > r.TimeMs {
 			return
 		}
@@ -89,12 +87,12 @@ func (r *rewind) readShared(states *logCopy, logs map[partitionID]*logCopy) erro
 
 // checkCommits warns of groups whose offsets lie past the end of a copied log.
 func (r *rewind) checkCommits() error {
-	ends := map[checkpoint.TopicPartition]int64{}
+	ends := map[kafka.TopicPartition]int64{}
 	for _, c := range r.copies {
 		ends[c.to.key()] = c.end.offset
 	}
 	for _, c := range r.copies {
-		if c.to.Topic != coordinator.OffsetsTopic {
+		if c.to.Topic != kafka.OffsetsTopic {
 			continue
 		}
 		latest := latestCommits{}

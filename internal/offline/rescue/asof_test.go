@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -147,7 +147,7 @@ func TestAsOfReachesThePositionsOfGroups(t *testing.T) {
 	want := map[string]int64{"committed": 5, "rewound": 5, "pending": 5, "shared": 5, "unread": 2, "afterwards": 2,
 		"beyond": 2, "premature": 2, "reused": 2}
 	d.serve(t, startTidemark, func(c *client) {
-		_, err := c.admin.CreateTopic(t.Context(), 1, 1, nil, coordinator.ShareStateTopic)
+		_, err := c.admin.CreateTopic(t.Context(), 1, 1, nil, kafka.ShareStateTopic)
 		check(t, err)
 		c.create("reused", 1)
 		c.commit("billing", "reused", 0, c.produce("reused", 0, "a", "b", "c", "d", "e"))
@@ -164,7 +164,7 @@ func TestAsOfReachesThePositionsOfGroups(t *testing.T) {
 		c.begin("x").commit("billing", "pending", 5)
 		topics, err := c.admin.ListTopics(t.Context(), "shared")
 		check(t, err)
-		c.setShareStart(sharestate.Key{Group: "g", TopicID: [16]byte(topics["shared"].ID)}, 4)
+		c.setShareStart(sharestate.Key{Group: "g", TopicID: kafka.UUID(topics["shared"].ID)}, 4)
 		timeMs = mark()
 		c.commit("billing", "afterwards", 0, 5)
 		c.produce("committed", 0, "later")
@@ -180,13 +180,13 @@ func TestAsOfReachesThePositionsOfGroups(t *testing.T) {
 
 // dropTopicIDsOfCommits rewrites __consumer_offsets as brokers before Kafka 4.1 would have written it.
 func (d disk) dropTopicIDsOfCommits(t *testing.T) {
-	p, f := &plan{Options: d.options(t), ctx: t.Context()}, d.folder(t, coordinator.OffsetsTopic)
+	p, f := &plan{Options: d.options(t), ctx: t.Context()}, d.folder(t, kafka.OffsetsTopic)
 	var batches [][]byte
 	check(t, p.eachRecord(f, func(h record.Header, r *record.Record) {
 		o, value := record.DefaultBuilderOptions(), r.Value
 		o.BaseOffset, o.LeaderEpoch = r.Offset, h.LeaderEpoch
 		if offset, err := group.DecodeOffset(value); err == nil {
-			offset.TopicID = [16]byte{}
+			offset.TopicID = kafka.ZeroUUID
 			value = offset.AppendTo(nil)
 		}
 		b := record.NewBuilder(o)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -94,7 +95,7 @@ func TestUndeleteRecreatedTopic(t *testing.T) {
 	twice.serve(t, startTidemark, func(c *client) { c.delete("lost") })
 	twice.warns(t, undelete(UndeleteOptions{}), "ambiguous")
 	twice.apply(t, undelete(UndeleteOptions{Wanted: func(_, text string) bool {
-		id, _ := checkpoint.ParseID(text)
+		id, _ := kafka.ParseUUID(text)
 		return fmt.Sprintf("%x", id) == n.seen["lost id"]
 	}}))
 	same(t, "first topic", n.seen, twice.view(t))
@@ -231,7 +232,7 @@ func TestStandaloneDoesNotServeAnEarlierTopic(t *testing.T) {
 		c.produce("orders", 0, "a", "b", "c")
 		c.trim("orders")
 	})
-	check(t, checkpoint.WritePartitionMetadata(d.fs, "/a/orders-0/"+layout.PartitionMetadataFile, [16]byte{7}))
+	check(t, checkpoint.WritePartitionMetadata(d.fs, "/a/orders-0/"+layout.PartitionMetadataFile, kafka.UUID{7}))
 	d.addBroker(t)
 	d.apply(t, adopt(AdoptOptions{ClusterID: otherCluster, Standalone: true}))
 	got := d.view(t)

@@ -2,8 +2,7 @@ package rescue
 
 import (
 	"tidemark/internal/coordinators/group"
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -32,14 +31,14 @@ func decodeCommit(h record.Header, r *record.Record) (commit, bool) {
 	return c, true
 }
 
-func (c commit) partition() checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: c.key.Topic, Partition: c.key.Partition}
+func (c commit) partition() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: c.key.Topic, Partition: c.key.Partition}
 }
 
 // topicID is zero for a tombstone, and if the broker did not store the id.
-func (c commit) topicID() metadata.UUID {
+func (c commit) topicID() kafka.UUID {
 	if c.offset == nil {
-		return metadata.ZeroUUID
+		return kafka.ZeroUUID
 	}
 	return c.offset.TopicID
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/layout"
@@ -62,8 +62,8 @@ func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOpti
 	return run(ctx, o, func(p *plan) error {
 		c := &cutter{plan: p, CutOptions: which}
 		targets = slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
-			return t.Topic == layout.MetadataTopic || t.Topic == coordinator.TransactionsTopic ||
-				t.Topic == coordinator.ShareStateTopic
+			return t.Topic == kafka.MetadataTopic || t.Topic == kafka.TransactionsTopic ||
+				t.Topic == kafka.ShareStateTopic
 		})
 		if err := c.claim(targets); err != nil {
 			return err
@@ -88,8 +88,8 @@ func (c *cutter) claim(targets []inspect.Target) error {
 	case c.PlainKeys && c.Schemas != nil:
 		return errors.New("--plain-keys says that no key has a schema: leave out --decode and --schemas")
 	case len(targets) == 0:
-		return errors.New("a broker needs every record of the metadata log, of " + coordinator.TransactionsTopic +
-			" and of " + coordinator.ShareStateTopic + ", so cutting them is not supported")
+		return errors.New("a broker needs every record of the metadata log, of " + kafka.TransactionsTopic +
+			" and of " + kafka.ShareStateTopic + ", so cutting them is not supported")
 	}
 	for _, t := range targets {
 		if len(c.Offsets) > 0 && t.Name() != targets[0].Name() {

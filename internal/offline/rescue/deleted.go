@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/layout"
 )
@@ -14,7 +15,7 @@ import (
 // deletedTopic is a topic that the metadata no longer has.
 type deletedTopic struct {
 	name    string
-	id      metadata.UUID
+	id      kafka.UUID
 	configs map[string]string
 	states  []*metadata.Partition // by number
 	// The name was this topic's from createdMs, and another's from reusedMs. deletedMs is -1 if the metadata log does
@@ -39,7 +40,7 @@ func (p *plan) findDeleted(n *node) ([]*deletedTopic, error) {
 		return nil, err
 	}
 	for _, f := range n.folders {
-		if f.id == metadata.ZeroUUID {
+		if f.id == kafka.ZeroUUID {
 			if f.State == layout.Deleted {
 				p.warn("no-topic-id", "%s has no readable partition.metadata, so its topic is unknown", f.path)
 			}
@@ -55,7 +56,7 @@ func (p *plan) findDeleted(n *node) ([]*deletedTopic, error) {
 			t.states = append(t.states, new(metadata.Partition))
 		}
 	}
-	maps.DeleteFunc(topics, func(id metadata.UUID, _ *deletedTopic) bool { return n.stored.Image.TopicByID(id) != nil })
+	maps.DeleteFunc(topics, func(id kafka.UUID, _ *deletedTopic) bool { return n.stored.Image.TopicByID(id) != nil })
 	return slices.SortedFunc(maps.Values(topics), func(a, b *deletedTopic) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.deletedMs, b.deletedMs), a.id.Compare(b.id))
 	}), nil
@@ -64,9 +65,9 @@ func (p *plan) findDeleted(n *node) ([]*deletedTopic, error) {
 // maxPartitions is the number of partitions whose records are sure to fit into one batch of the metadata log.
 const maxPartitions = 50_000
 
-func (p *plan) readDeletions(n *node) (map[metadata.UUID]*deletedTopic, error) {
-	topics, unused := map[metadata.UUID]*deletedTopic{}, map[string]*deletedTopic{} // unused: by its name
-	created := map[metadata.UUID]int64{}
+func (p *plan) readDeletions(n *node) (map[kafka.UUID]*deletedTopic, error) {
+	topics, unused := map[kafka.UUID]*deletedTopic{}, map[string]*deletedTopic{} // unused: by its name
+	created := map[kafka.UUID]int64{}
 	_, err := quorum.ReadHistory(p.FS, n.home.path, func(before *metadata.Image, b metadata.Batch) bool {
 		for i, r := range b.Records {
 			switch r := r.Body.(type) {
@@ -89,7 +90,7 @@ func (p *plan) readDeletions(n *node) (map[metadata.UUID]*deletedTopic, error) {
 }
 
 // describeTopic returns a topic as it was after the earlier records of the batch that deleted it, or nil.
-func describeTopic(before *metadata.Image, earlier []metadata.Record, id metadata.UUID) *deletedTopic {
+func describeTopic(before *metadata.Image, earlier []metadata.Record, id kafka.UUID) *deletedTopic {
 	delta := metadata.NewDelta(before)
 	for _, r := range earlier {
 		if r.Body.Kind() != metadata.KindRemoveTopic {

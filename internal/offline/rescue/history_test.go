@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -218,7 +219,7 @@ func (d disk) addBroker(t *testing.T) {
 	p := &plan{Options: d.options(t), ctx: t.Context()}
 	n, err := p.readNode(d.dirs, p.checkUnused)
 	check(t, err)
-	image, id := n.stored.Image, metadata.UUID{0: 9}
+	image, id := n.stored.Image, kafka.UUID{0: 9}
 	shared := metadata.Partition{Replicas: []int32{2, 1}, ISR: []int32{2}, Leader: 2}
 	records := []metadata.Record{
 		{Body: &metadata.RegisterBrokerRecord{BrokerID: 2}},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
@@ -19,18 +20,13 @@ import (
 type node struct {
 	dirs    []*directory
 	folders []*folder // without the metadata log
-	byID    map[partitionID][]*folder
+	byID    map[kafka.TopicIDPartition][]*folder
 
 	home     *directory     // holds the metadata log; nil if none does
 	stored   *quorum.Stored // nil if home is
 	adopting bool           // a change of the node id was interrupted
 	// replacing shows that the replacement of a topic was interrupted; otherwise it is nil.
 	replacing *directory
-}
-
-type partitionID struct {
-	topic  metadata.UUID
-	number int32
 }
 
 type directory struct {
@@ -51,22 +47,22 @@ type folder struct {
 	layout.Folder
 	dir  *directory
 	path string
-	id   metadata.UUID // zero if unknown
+	id   kafka.UUID // zero if unknown
 }
 
 // liveFolder returns the folder from which a broker would serve a partition. It need not exist.
-func (d *directory) liveFolder(topic string, number int32, id metadata.UUID) *folder {
+func (d *directory) liveFolder(topic string, number int32, id kafka.UUID) *folder {
 	f := &folder{Folder: layout.Folder{Topic: topic, Partition: number}, dir: d, id: id}
 	f.path = d.file(f.key().String())
 	return f
 }
 
 func (d *directory) metadataFolder() *folder {
-	return d.liveFolder(layout.MetadataTopic, 0, metadata.ZeroUUID)
+	return d.liveFolder(kafka.MetadataTopic, 0, kafka.ZeroUUID)
 }
 
-func (f *folder) key() checkpoint.TopicPartition {
-	return checkpoint.TopicPartition{Topic: f.Topic, Partition: f.Partition}
+func (f *folder) key() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 }
 
 func (f *folder) file(name string) string { return filepath.Join(f.path, name) }
@@ -81,7 +77,7 @@ func (f *folder) checkpointed(file string) int64 {
 
 // readNode reads log directories. It calls claim for each one before it reads its files.
 func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, error) {
-	n := &node{byID: map[partitionID][]*folder{}}
+	n := &node{byID: map[kafka.TopicIDPartition][]*folder{}}
 	for _, path := range paths {
 		entries, err := p.FS.ReadDir(path)
 		if err != nil {
@@ -98,10 +94,10 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 		return nil, err
 	}
 	for _, f := range n.folders {
-		if f.id == metadata.ZeroUUID && f.State == layout.Live && n.stored != nil {
+		if f.id == kafka.ZeroUUID && f.State == layout.Live && n.stored != nil {
 			f.id = cmp.Or(n.stored.Image.Topic(f.Topic), new(metadata.Topic)).ID
 		}
-		key := partitionID{f.id, f.Partition}
+		key := kafka.TopicIDPartition{TopicID: f.id, Partition: f.Partition}
 		n.byID[key] = append(n.byID[key], f)
 	}
 	p.Settings.Near(paths)
@@ -115,7 +111,7 @@ func (n *node) addDirectory(fsys vfs.FS, path string, claim func(string) error) 
 		return err
 	}
 	for _, other := range n.dirs {
-		if id := d.meta.DirectoryID; other.path == path || id != [16]byte{} && id == other.meta.DirectoryID {
+		if id := d.meta.DirectoryID; other.path == path || id != kafka.ZeroUUID && id == other.meta.DirectoryID {
 			return fmt.Errorf("%s and %s are the same log directory or copies of it: give only one", other.path, path)
 		}
 	}
@@ -237,7 +233,7 @@ func (n *node) id() int32 {
 	return n.home.meta.NodeID
 }
 
-func (n *node) hasDirectory(id metadata.UUID) bool {
+func (n *node) hasDirectory(id kafka.UUID) bool {
 	return slices.ContainsFunc(n.dirs, func(d *directory) bool { return d.meta.DirectoryID == id })
 }
 
@@ -271,7 +267,7 @@ func liveFolders(all []*folder, topic string) []*folder {
 
 // bestFolder returns the folder with the records of a partition, or nil. Moves between log directories leave several.
 // If none of them is live, the one that reaches furthest was the last to be served.
-func (p *plan) bestFolder(n *node, id partitionID) (best *folder, err error) {
+func (p *plan) bestFolder(n *node, id kafka.TopicIDPartition) (best *folder, err error) {
 	all := n.byID[id]
 	if i := slices.IndexFunc(all, func(f *folder) bool { return f.State == layout.Live }); i >= 0 {
 		return all[i], nil

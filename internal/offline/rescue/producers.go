@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/layout"
@@ -55,7 +55,7 @@ func (r *rewind) findLaterProducers() error {
 }
 
 func (p *plan) eachTransactionState(folders []*folder, each func(timeMs int64, v txn.Value)) error {
-	for _, f := range liveFolders(folders, coordinator.TransactionsTopic) {
+	for _, f := range liveFolders(folders, kafka.TransactionsTopic) {
 		err := p.eachRecord(f, func(_ record.Header, r *record.Record) {
 			if v, err := txn.DecodeValue(r.Value); err == nil {
 				each(r.Timestamp, v)

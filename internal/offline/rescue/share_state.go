@@ -3,9 +3,8 @@ package rescue
 import (
 	"slices"
 
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -47,12 +46,12 @@ const resetShareGroup = "set it with kafka-share-groups --reset-offsets"
 
 // checkShareState reports the share partitions that the copy has lost, and those that begin past the end of their log.
 func (r *rewind) checkShareState() error {
-	copied := map[partitionID]*logCopy{}
+	copied := map[kafka.TopicIDPartition]*logCopy{}
 	for _, c := range r.copies {
-		copied[partitionID{c.to.id, c.to.Partition}] = c
+		copied[kafka.TopicIDPartition{TopicID: c.to.id, Partition: c.to.Partition}] = c
 	}
 	for _, c := range r.copies {
-		if c.to.Topic != coordinator.ShareStateTopic || c.from == nil {
+		if c.to.Topic != kafka.ShareStateTopic || c.from == nil {
 			continue
 		}
 		all, err := r.readShareHistories(c.from, func(stored *record.Record, _ *sharestate.Record) bool {
@@ -62,7 +61,7 @@ func (r *rewind) checkShareState() error {
 			return err
 		}
 		for _, h := range all {
-			switch data := copied[partitionID{h.key.TopicID, h.key.Partition}]; {
+			switch data := copied[kafka.TopicIDPartition{TopicID: h.key.TopicID, Partition: h.key.Partition}]; {
 			case data == nil || !h.exists:
 			case !h.known:
 				r.leave("pruned", "the state that share group %q had in %v is no longer in the files; %s", h.key.Group,
@@ -79,11 +78,11 @@ func (r *rewind) checkShareState() error {
 // warnOfShareGroups names the start offsets that share groups had when the topics were deleted. A group initializes a
 // restored topic like a new one, which would overwrite a restored state.
 func (u *undeletion) warnOfShareGroups() error {
-	byID := map[metadata.UUID]*deletedTopic{}
+	byID := map[kafka.UUID]*deletedTopic{}
 	for _, t := range u.topics {
 		byID[t.id] = t
 	}
-	for _, f := range liveFolders(u.node.folders, coordinator.ShareStateTopic) {
+	for _, f := range liveFolders(u.node.folders, kafka.ShareStateTopic) {
 		all, err := u.readShareHistories(f, func(stored *record.Record, r *sharestate.Record) bool {
 			t := byID[r.Key.TopicID]
 			return t != nil && (!r.Tombstone || stored.Timestamp < t.deletedMs)

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -60,20 +60,20 @@ func newShareNode(t *testing.T) (d disk, k sharestate.Key, timeMs int64) {
 	d = disk{vfs.NewMem(), []string{"/a"}, "1"}
 	d.serve(t, startPruning, func(c *client) {
 		_, err := c.admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"retention.ms": new("-1")},
-			coordinator.ShareStateTopic)
+			kafka.ShareStateTopic)
 		check(t, err)
 		c.create("jobs", 1)
 		c.produce("jobs", 0, "a", "b", "c")
 		topics, err := c.admin.ListTopics(t.Context(), "jobs")
 		check(t, err)
-		k = sharestate.Key{Group: "g", TopicID: [16]byte(topics["jobs"].ID)}
+		k = sharestate.Key{Group: "g", TopicID: kafka.UUID(topics["jobs"].ID)}
 		c.setShareStart(k, 2)
 		timeMs = mark()
 		c.setShareStart(k, 3)
 		c.eventually(func() error {
-			starts, err := c.admin.ListStartOffsets(t.Context(), coordinator.ShareStateTopic)
-			ends, endErr := c.admin.ListEndOffsets(t.Context(), coordinator.ShareStateTopic)
-			start, end := starts[coordinator.ShareStateTopic][0].Offset, ends[coordinator.ShareStateTopic][0].Offset
+			starts, err := c.admin.ListStartOffsets(t.Context(), kafka.ShareStateTopic)
+			ends, endErr := c.admin.ListEndOffsets(t.Context(), kafka.ShareStateTopic)
+			start, end := starts[kafka.ShareStateTopic][0].Offset, ends[kafka.ShareStateTopic][0].Offset
 			if start < 1 || start != end-1 {
 				err = fmt.Errorf("the log has the offsets %d to %d", start, end-1)
 			}
@@ -90,8 +90,8 @@ func TestShareStateInRescueTools(t *testing.T) {
 	}
 	d.copiedTo("/copy").serve(t, startTidemark, func(c *client) { same(t, "start offset", 2, c.shareStart(k)) })
 
-	folder := disk{d.fs, []string{"/a/" + coordinator.ShareStateTopic + "-0"}, "1"}
-	folder.refuses(t, cut(CutOptions{Offsets: [][2]int64{{1, 1}}}), coordinator.ShareStateTopic)
+	folder := disk{d.fs, []string{"/a/" + kafka.ShareStateTopic + "-0"}, "1"}
+	folder.refuses(t, cut(CutOptions{Offsets: [][2]int64{{1, 1}}}), kafka.ShareStateTopic)
 
 	d.serve(t, startTidemark, func(c *client) {
 		c.shareStart(k) // waits for the coordinator
@@ -111,13 +111,13 @@ func TestAsOfBeforeTheOldestShareSnapshot(t *testing.T) {
 	var timeMs int64
 	d.serve(t, startTidemark, func(c *client) {
 		_, err := c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: new("1")}},
-			coordinator.ShareStateTopic)
+			kafka.ShareStateTopic)
 		check(t, err)
 		timeMs = mark()
 		mark()
 		c.setShareStart(k, 1) // in a new segment
 	})
-	folder := "/a/" + coordinator.ShareStateTopic + "-0"
+	folder := "/a/" + kafka.ShareStateTopic + "-0"
 	segments, err := listSegments(d.fs, folder)
 	check(t, err)
 	for _, suffix := range []string{".log", ".index", ".timeindex"} {

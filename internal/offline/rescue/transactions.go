@@ -3,9 +3,8 @@ package rescue
 import (
 	"slices"
 
-	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
@@ -18,7 +17,7 @@ type decisions map[producerIn]*decision
 
 type producerIn struct {
 	producer  int64
-	partition checkpoint.TopicPartition
+	partition kafka.TopicPartition
 }
 
 type decision struct {
@@ -56,7 +55,7 @@ func (p *plan) readDecisions(folders []*folder, wanted func(topic string, startM
 			}
 		}
 	}
-	for _, f := range liveFolders(folders, coordinator.TransactionsTopic) {
+	for _, f := range liveFolders(folders, kafka.TransactionsTopic) {
 		if err := p.eachRecord(f, each); err != nil {
 			return nil, err
 		}
@@ -71,7 +70,7 @@ func (d *decision) pending() bool {
 
 // endTransactions writes the markers that the coordinator will not write. It knows the partition as tp, and reachable
 // means that the partition still has that name. If its decision is unknown, the transaction is aborted.
-func (p *plan) endTransactions(log *commitlog.Log, tp checkpoint.TopicPartition, reachable bool,
+func (p *plan) endTransactions(log *commitlog.Log, tp kafka.TopicPartition, reachable bool,
 	read func() (decisions, error)) error {
 	for _, e := range log.ActiveProducers() {
 		if e.CurrentTxnFirstOffset < 0 {

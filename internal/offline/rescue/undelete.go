@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 )
@@ -88,7 +89,7 @@ func (u *undeletion) planTopics() error {
 
 func (o UndeleteOptions) check() error {
 	for _, flag := range [][2]string{{"--as", o.As}, {"--keep-as", o.KeepAs}} {
-		if flag[1] == layout.MetadataTopic {
+		if flag[1] == kafka.MetadataTopic {
 			return fmt.Errorf("%s: %s is the name of the metadata log", flag[0], flag[1])
 		}
 		if err := controller.CheckTopicName(flag[1]); flag[1] != "" && err != nil {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -31,7 +31,7 @@ func (u *undeletion) findPartitions(t *deletedTopic) (missing []int32, err error
 }
 
 func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedPartition, err error) {
-	if part.from, err = u.bestFolder(u.node, partitionID{t.id, number}); part.from == nil {
+	if part.from, err = u.bestFolder(u.node, kafka.TopicIDPartition{TopicID: t.id, Partition: number}); part.from == nil {
 		part.to = u.node.dataDirectory().liveFolder(t.newName, number, t.id)
 		return part, err
 	}
@@ -75,7 +75,7 @@ func (u *undeletion) planFolders(topics []*deletedTopic) {
 			renames = append(renames, step{file: part.from.path, what: "rename it to " + part.to.key().String(),
 				do: func() error {
 					if t.exists { // the entries under its old name were needed until now
-						u.node.dropCheckpoints(checkpoint.TopicPartition{Topic: t.name, Partition: part.to.Partition})
+						u.node.dropCheckpoints(kafka.TopicPartition{Topic: t.name, Partition: part.to.Partition})
 					}
 					return u.rename(part.from, part.to.path)
 				}})

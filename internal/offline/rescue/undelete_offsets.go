@@ -6,8 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/coordinators/coordinator"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -15,8 +14,8 @@ import (
 
 // planOffsets writes the committed offsets again, which the coordinator removed together with the topics.
 func (u *undeletion) planOffsets() error {
-	configs := topicConfigs(u.node.stored.Image, coordinator.OffsetsTopic)
-	for _, f := range liveFolders(u.node.folders, coordinator.OffsetsTopic) {
+	configs := topicConfigs(u.node.stored.Image, kafka.OffsetsTopic)
+	for _, f := range liveFolders(u.node.folders, kafka.OffsetsTopic) {
 		lost, err := u.offsetChanges(f)
 		if err != nil {
 			return err
@@ -82,7 +81,7 @@ func (u *undeletion) offsetChanges(f *folder) (changes []commit, err error) {
 	for _, t := range slices.Concat(u.replaced, u.topics) {
 		own := latestCommits{}
 		for key, c := range h.current {
-			foreign := c.topicID() != t.id && (t.replaces != nil || c.topicID() != metadata.ZeroUUID)
+			foreign := c.topicID() != t.id && (t.replaces != nil || c.topicID() != kafka.ZeroUUID)
 			if key.Topic == t.newName && c.offset != nil && foreign {
 				own[key] = commit{key: key, position: c.position}
 			}
@@ -116,7 +115,7 @@ func (t *deletedTopic) owns(c commit) bool {
 	if c.offset == nil {
 		return c.timeMs < t.deletedMs
 	}
-	if id := c.topicID(); id != metadata.ZeroUUID {
+	if id := c.topicID(); id != kafka.ZeroUUID {
 		return id == t.id
 	}
 	return t.deletedMs >= 0 && t.createdMs <= c.timeMs && c.timeMs < t.reusedMs

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
@@ -79,7 +80,7 @@ func (u *undeletion) checkResumed() error {
 		if u.node.replacing == nil || t == nil || t.Name == f.Topic || f.State == layout.Deleted {
 			continue
 		}
-		if len(liveFolders(u.node.byID[partitionID{f.id, f.Partition}], t.Name)) == 0 &&
+		if len(liveFolders(u.node.byID[kafka.TopicIDPartition{TopicID: f.id, Partition: f.Partition}], t.Name)) == 0 &&
 			!slices.ContainsFunc(u.replaced, func(newer *deletedTopic) bool { return newer.id == t.ID }) {
 			return fmt.Errorf("%s: an interrupted run began to replace the topic %s: run it again with the same flags",
 				f.path, t.Name)
@@ -110,7 +111,7 @@ func (u *undeletion) planLettingIn() {
 // the restored topic, and then put them in its place.
 func (u *undeletion) planEndOfMoves(newer *deletedTopic) {
 	for _, part := range newer.partitions {
-		for _, f := range u.node.byID[partitionID{newer.id, part.to.Partition}] {
+		for _, f := range u.node.byID[kafka.TopicIDPartition{TopicID: newer.id, Partition: part.to.Partition}] {
 			if f.State == layout.Future && f != part.from {
 				name := strings.TrimSuffix(f.path, string(layout.Future)) + string(layout.Deleted)
 				u.add(step{file: f.path, what: "give up this unfinished move", do: func() error { return u.rename(f, name) }})

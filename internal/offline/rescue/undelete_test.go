@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -53,7 +54,7 @@ func TestUndeleteReplace(t *testing.T) {
 	for _, dir := range n.dirs {
 		points, err := checkpoint.ReadOffsets(n.fs, dir+"/"+checkpoint.RecoveryPointFile)
 		check(t, err)
-		if _, listed := points[checkpoint.TopicPartition{Topic: "lost", Partition: 2}]; listed {
+		if _, listed := points[kafka.TopicPartition{Topic: "lost", Partition: 2}]; listed {
 			t.Errorf("%s still lists a partition of the replaced topic", dir)
 		}
 	}
@@ -76,7 +77,7 @@ func TestUndeleteReplaceWithOpenWork(t *testing.T) {
 		x := c.begin("x")
 		x.commit("shipping", "lost", x.produce("lost", 0, "open"))
 	})
-	future := "/a/" + layout.Folder{Topic: "lost", State: layout.Future}.Name([16]byte{1})
+	future := "/a/" + layout.Folder{Topic: "lost", State: layout.Future}.Name(kafka.UUID{1})
 	check(t, n.fs.MkdirAll(future, 0o755))
 	check(t, checkpoint.WritePartitionMetadata(n.fs, future+"/"+layout.PartitionMetadataFile, n.folder(t, "lost").id))
 

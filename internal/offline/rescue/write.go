@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 
@@ -19,7 +19,7 @@ import (
 func (p *plan) changeLog(f *folder, configs map[string]string, point int64, change func(*commitlog.Log) error) error {
 	log, err := commitlog.Open(commitlog.Options{
 		FS: p.FS, Dir: f.path, Topic: f.Topic, Partition: f.Partition, TopicID: f.id, Config: p.logConfig(configs),
-		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == layout.MetadataTopic,
+		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == kafka.MetadataTopic,
 	})
 	if err != nil {
 		return err
@@ -119,13 +119,13 @@ func (p *plan) planSnapshot(home *directory) {
 // soleReplica returns the state of a partition that one broker holds and leads, as the successor of old.
 func soleReplica(old *metadata.Partition, broker int32, d *directory) *metadata.Partition {
 	return &metadata.Partition{
-		Replicas: []int32{broker}, ISR: []int32{broker}, Leader: broker, Directories: []metadata.UUID{d.meta.DirectoryID},
+		Replicas: []int32{broker}, ISR: []int32{broker}, Leader: broker, Directories: []kafka.UUID{d.meta.DirectoryID},
 		LeaderEpoch: old.LeaderEpoch + 1, PartitionEpoch: old.PartitionEpoch + 1,
 	}
 }
 
 // setCheckpoints replaces a partition's entries, in memory, with those of a log that was closed cleanly.
-func (d *directory) setCheckpoints(tp checkpoint.TopicPartition, log *commitlog.Log, start int64) {
+func (d *directory) setCheckpoints(tp kafka.TopicPartition, log *commitlog.Log, start int64) {
 	d.dropCheckpoints(tp)
 	end := log.EndOffset()
 	d.checkpoints[checkpoint.RecoveryPointFile][tp], d.checkpoints[checkpoint.HighWatermarkFile][tp] = end, end
@@ -134,20 +134,20 @@ func (d *directory) setCheckpoints(tp checkpoint.TopicPartition, log *commitlog.
 	}
 }
 
-func (d *directory) lists(tp checkpoint.TopicPartition) bool {
+func (d *directory) lists(tp kafka.TopicPartition) bool {
 	return slices.ContainsFunc(checkpointFiles, func(name string) bool {
 		_, listed := d.checkpoints[name][tp]
 		return listed
 	})
 }
 
-func (d *directory) dropCheckpoints(tp checkpoint.TopicPartition) {
+func (d *directory) dropCheckpoints(tp kafka.TopicPartition) {
 	for _, offsets := range d.checkpoints {
 		delete(offsets, tp)
 	}
 }
 
-func (n *node) dropCheckpoints(tp checkpoint.TopicPartition) {
+func (n *node) dropCheckpoints(tp kafka.TopicPartition) {
 	for _, d := range n.dirs {
 		d.dropCheckpoints(tp)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/replica"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
@@ -37,7 +37,7 @@ const (
 // wanted is one partition of a fetch.
 type wanted struct {
 	topic     string
-	topicID   metadata.UUID
+	topicID   kafka.UUID
 	in        protocol.FetchPartition
 	partition *replica.Partition
 	err       error             // why there is no partition

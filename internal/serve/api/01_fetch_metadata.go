@@ -7,17 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 )
 
 // Fetch (1) on a controller's listener: brokers copy the metadata log (KIP-595).
 
-var metadataTopicID = [16]byte{15: 1}
-
 func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 	response := answerTo[*kmsg.FetchResponse](request)
 	err := a.admitBroker(c, request.ClusterID)
-	if t := request.Topics; err == nil && (len(t) != 1 || t[0].TopicID != metadataTopicID ||
+	if t := request.Topics; err == nil && (len(t) != 1 || t[0].TopicID != kafka.MetadataTopicID ||
 		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0) {
 		err = kerr.InvalidRequest
 	}
@@ -45,7 +43,7 @@ func (a *API) fetchMetadata(c *call, request *kmsg.FetchRequest) kmsg.Response {
 		out.DivergingEpoch.EndOffset, out.DivergingEpoch.Epoch = end.EndOffset, end.Epoch
 	}
 	response.Topics = []kmsg.FetchResponseTopic{
-		{Topic: layout.MetadataTopic, TopicID: metadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{out}}}
+		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchResponseTopicPartition{out}}}
 	if e := a.controllerEndpoint(c); request.Version >= 17 {
 		response.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.NodeID, Host: e.Host, Port: int32(e.Port)}}
 	}

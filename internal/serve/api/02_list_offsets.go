@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -74,7 +74,7 @@ func askedOffsets(request *kmsg.ListOffsetsRequest) []topicOnce[askedOffset] {
 	var asked once[askedOffset]
 	for _, t := range request.Topics {
 		for _, p := range t.Partitions {
-			_, again := asked.places[checkpoint.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
+			_, again := asked.places[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
 			asked.put(t.Topic, p.Partition, askedOffset{p, again})
 		}
 	}

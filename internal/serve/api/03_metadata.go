@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -67,12 +68,14 @@ func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Respons
 // come first, then existing topics, then missing topics.
 func (a *API) addAskedTopics(c *call, request *kmsg.MetadataRequest, image *metadata.Image,
 	response *kmsg.MetadataResponse) {
-	byID := slices.ContainsFunc(request.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} })
+	byID := slices.ContainsFunc(request.Topics, func(t kmsg.MetadataRequestTopic) bool {
+		return t.TopicID != kafka.ZeroUUID
+	})
 	var missing []kmsg.MetadataResponseTopic
 	var found []*metadata.Topic
 	seen := map[topicKey]bool{}
 	for _, t := range request.Topics {
-		if byID && t.TopicID == [16]byte{} {
+		if byID && t.TopicID == kafka.ZeroUUID {
 			continue
 		}
 		key := topicKey{id: t.TopicID}
@@ -107,7 +110,7 @@ func (a *API) addAskedTopics(c *call, request *kmsg.MetadataRequest, image *meta
 // topicKey is how a request names a topic.
 type topicKey struct {
 	name string
-	id   metadata.UUID
+	id   kafka.UUID
 }
 
 // checkMetadataTopics checks that before v12 every topic has a name and no id. Later, a null name is an internal error
@@ -115,7 +118,7 @@ type topicKey struct {
 func checkMetadataTopics(request *kmsg.MetadataRequest) error {
 	byID, nameless := false, false
 	for _, t := range request.Topics {
-		byID = byID || t.TopicID != [16]byte{}
+		byID = byID || t.TopicID != kafka.ZeroUUID
 		nameless = nameless || t.Topic == nil
 	}
 	switch {
@@ -166,10 +169,10 @@ func (a *API) fillBrokers(c *call, image *metadata.Image, response *kmsg.Metadat
 // unknownName answers for a topic that does not exist or that the caller may not describe.
 func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) kmsg.MetadataResponseTopic {
 	if !a.allowedTopic(c, auth.Describe, name) {
-		return a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+		return a.missingTopic(c, &name, kafka.ZeroUUID, kerr.TopicAuthorizationFailed)
 	}
 	if a.createsMissing(request) && !a.mayCreate(c, name) {
-		out := a.missingTopic(c, &name, metadata.ZeroUUID, kerr.TopicAuthorizationFailed)
+		out := a.missingTopic(c, &name, kafka.ZeroUUID, kerr.TopicAuthorizationFailed)
 		out.IsInternal = isInternal(name)
 		return out
 	}
@@ -177,7 +180,7 @@ func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) k
 	if config.CheckTopicName(name) == nil {
 		reason = kerr.UnknownTopicOrPartition
 	}
-	out := a.missingTopic(c, &name, metadata.ZeroUUID, reason)
+	out := a.missingTopic(c, &name, kafka.ZeroUUID, reason)
 	out.IsInternal = isInternal(name)
 	if request.IncludeTopicAuthorizedOperations {
 		out.AuthorizedOperations = a.operations(c, auth.Topic(name))
@@ -185,7 +188,7 @@ func (a *API) unknownName(c *call, request *kmsg.MetadataRequest, name string) k
 	return out
 }
 
-func (a *API) missingTopic(c *call, name *string, id metadata.UUID, reason error) kmsg.MetadataResponseTopic {
+func (a *API) missingTopic(c *call, name *string, id kafka.UUID, reason error) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.ErrorCode = name, id, a.failed(c, reason)
 	out.AuthorizedOperations = notAsked

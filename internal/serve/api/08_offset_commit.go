@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -103,13 +104,13 @@ type commitAnswer struct {
 	entries  topicEntries[kmsg.OffsetCommitResponseTopic]
 }
 
-func (r *commitAnswer) set(topic string, id [16]byte, partition int32, code int16) {
+func (r *commitAnswer) set(topic string, id kafka.UUID, partition int32, code int16) {
 	t := r.topic(topic, id, false)
 	t.Partitions = append(t.Partitions, committedPartition(partition, code))
 }
 
 // topic returns the entry for a topic, which is valid until the next call. If apart is set, it always adds a new entry.
-func (r *commitAnswer) topic(topic string, id [16]byte, apart bool) *kmsg.OffsetCommitResponseTopic {
+func (r *commitAnswer) topic(topic string, id kafka.UUID, apart bool) *kmsg.OffsetCommitResponseTopic {
 	key := topicKey{name: topic}
 	if r.response.Version >= idsInOffsets {
 		key.id = id

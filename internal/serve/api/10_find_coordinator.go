@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -77,15 +78,15 @@ func (a *API) coordinatorOf(c *call, kind int8, key string) found {
 	case kind == shareCoordinator && c.version() >= sharesInFind && !a.allowed(c, auth.ClusterAction, auth.Cluster):
 		return nowhere(kerr.ClusterAuthorizationFailed)
 	case kind == groupCoordinator:
-		topic = offsetsTopic
+		topic = kafka.OffsetsTopic
 	case kind == transactionCoordinator:
-		topic = txnTopic
+		topic = kafka.TransactionsTopic
 	case kind == shareCoordinator && c.version() >= sharesInFind:
 		share, ok := sharestate.ParseKey(key)
 		if !ok {
 			return nowhere(kerr.InvalidRequest)
 		}
-		topic, key = shareTopic, share.String()
+		topic, key = kafka.ShareStateTopic, share.String()
 	default:
 		return nowhere(kerr.InvalidRequest)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -20,7 +20,7 @@ const disabledDeletions = 3
 func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Response {
 	response := answerTo[*kmsg.DeleteTopicsResponse](request)
 	remove := controller.DeleteTopics{Quota: c.mutationQuota(strictDeleteTopics)}
-	refuse := func(name *string, id [16]byte, err error) {
+	refuse := func(name *string, id kafka.UUID, err error) {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID, out.ErrorCode, out.ErrorMessage = name, id, a.failed(c, err), errorText(err)
 		response.Topics = append(response.Topics, out)
@@ -43,7 +43,7 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 		case t.Topic != nil:
 			remove.Names = append(remove.Names, *t.Topic)
 		default:
-			remove.IDs = append(remove.IDs, metadata.UUID(t.TopicID))
+			remove.IDs = append(remove.IDs, t.TopicID)
 		}
 	}
 	if len(remove.Names)+len(remove.IDs) == 0 {
@@ -68,7 +68,7 @@ func (a *API) deleteTopics(c *call, request *kmsg.DeleteTopicsRequest) kmsg.Resp
 // checkDeletion returns an error if a topic must not go to the controller, and the name that the answer may show. With
 // anyTopic, the caller may delete every topic.
 func (a *API) checkDeletion(c *call, t kmsg.DeleteTopicsRequestTopic, anyTopic bool) (shown *string, err error) {
-	switch byID := t.TopicID != [16]byte{}; {
+	switch byID := t.TopicID != kafka.ZeroUUID; {
 	case t.Topic != nil && byID:
 		return t.Topic, wireError(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 	case t.Topic == nil && !byID:
@@ -88,7 +88,7 @@ func (a *API) checkDeletion(c *call, t kmsg.DeleteTopicsRequestTopic, anyTopic b
 	return t.Topic, kerr.TopicAuthorizationFailed
 }
 
-func (a *API) checkDeletionByID(c *call, id metadata.UUID) (shown *string, err error) {
+func (a *API) checkDeletionByID(c *call, id kafka.UUID) (shown *string, err error) {
 	topic := a.Metadata.Image().TopicByID(id)
 	if topic == nil {
 		return nil, kerr.UnknownTopicID
@@ -117,7 +117,7 @@ func askedDeletions(request *kmsg.DeleteTopicsRequest) []kmsg.DeleteTopicsReques
 func (a *API) deletedTopic(c *call, t controller.DeletedTopic) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
 	out.TopicID = t.ID
-	if t.Name != "" || t.ID == metadata.ZeroUUID {
+	if t.Name != "" || t.ID == kafka.ZeroUUID {
 		out.Topic = &t.Name
 	}
 	if t.Err != nil {

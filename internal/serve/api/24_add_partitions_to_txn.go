@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // AddPartitionsToTxn (24).
@@ -46,12 +46,12 @@ func (one *addition) same(code int16) []topicOnce[int16] {
 }
 
 // partitions lists the partitions, each once.
-func (one *addition) partitions() []checkpoint.TopicPartition {
-	var all []checkpoint.TopicPartition
-	seen := map[checkpoint.TopicPartition]bool{}
+func (one *addition) partitions() []kafka.TopicPartition {
+	var all []kafka.TopicPartition
+	seen := map[kafka.TopicPartition]bool{}
 	for _, t := range one.topics {
 		for _, p := range t.partitions {
-			if tp := (checkpoint.TopicPartition{Topic: t.name, Partition: p.id}); !seen[tp] {
+			if tp := (kafka.TopicPartition{Topic: t.name, Partition: p.id}); !seen[tp] {
 				seen[tp] = true
 				all = append(all, tp)
 			}

@@ -6,8 +6,8 @@ import (
 
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // AddOffsetsToTxn (25).
@@ -29,15 +29,15 @@ func (a *API) addOffsetsToTxn(c *call, request *kmsg.AddOffsetsToTxnRequest, don
 		return
 	}
 	producer := txn.Producer{ID: request.ProducerID, Epoch: request.ProducerEpoch}
-	offsets := []checkpoint.TopicPartition{a.offsetsPartition(request.Group)}
+	offsets := []kafka.TopicPartition{a.offsetsPartition(request.Group)}
 	a.Transactions.Add(request.TransactionalID, producer, offsets, 0, answer)
 }
 
 // offsetsPartition returns the partition of __consumer_offsets that a group belongs to.
-func (a *API) offsetsPartition(group string) checkpoint.TopicPartition {
+func (a *API) offsetsPartition(group string) kafka.TopicPartition {
 	n := a.Node().Broker().OffsetsTopic.NumPartitions
-	if topic := a.Metadata.Image().Topic(offsetsTopic); topic != nil {
+	if topic := a.Metadata.Image().Topic(kafka.OffsetsTopic); topic != nil {
 		n = int32(topic.NumPartitions())
 	}
-	return checkpoint.TopicPartition{Topic: offsetsTopic, Partition: coordinator.PartitionFor(group, n)}
+	return kafka.TopicPartition{Topic: kafka.OffsetsTopic, Partition: coordinator.PartitionFor(group, n)}
 }

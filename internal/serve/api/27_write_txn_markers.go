@@ -9,9 +9,9 @@ import (
 
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // WriteTxnMarkers (27), from brokers and from the tool that aborts hanging transactions.
@@ -66,7 +66,7 @@ func possibleMarkers(all []kmsg.WriteTxnMarkersRequestMarker, image *metadata.Im
 		}
 		for _, tp := range markerPartitions(m) {
 			topic := image.Topic(tp.Topic)
-			if tp.Topic != coordinator.OffsetsTopic && topic != nil && topic.Partition(tp.Partition) != nil {
+			if tp.Topic != kafka.OffsetsTopic && topic != nil && topic.Partition(tp.Partition) != nil {
 				return all[:i], true
 			}
 		}
@@ -94,7 +94,7 @@ func (a *API) markerCode(c *call, err error) int16 {
 	return a.failed(c, err)
 }
 
-func markerPartitions(m kmsg.WriteTxnMarkersRequestMarker) []checkpoint.TopicPartition {
+func markerPartitions(m kmsg.WriteTxnMarkersRequestMarker) []kafka.TopicPartition {
 	return topicPartitions(m.Topics, func(t kmsg.WriteTxnMarkersRequestMarkerTopic) (string, []int32) {
 		return t.Topic, t.Partitions
 	})
@@ -111,7 +111,7 @@ func sameCode(code int16, n int) []int16 {
 // markerResults are the codes of one marker, by partition.
 type markerResults struct {
 	producerID int64
-	partitions []checkpoint.TopicPartition
+	partitions []kafka.TopicPartition
 	codes      []int16
 }
 

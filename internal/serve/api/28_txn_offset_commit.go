@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -115,7 +115,7 @@ func (a *API) admitOffsets(c *call, request *kmsg.TxnOffsetCommitRequest, produc
 		return
 	}
 	question := coordinator.Admission{ID: request.TransactionalID, Producer: producer, Adding: adding,
-		Partitions: []checkpoint.TopicPartition{tp}}
+		Partitions: []kafka.TopicPartition{tp}}
 	a.Transactions.Admit(question, func(each []error) { done(v, a.refusedOffsets(c, each[0])) })
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -38,7 +38,7 @@ func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequ
 		for _, p := range t.partitions {
 			one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 			one.Partition = p.id
-			one.ErrorCode = a.failed(c, a.moveTo(c, p.said, checkpoint.TopicPartition{Topic: t.name, Partition: p.id}))
+			one.ErrorCode = a.failed(c, a.moveTo(c, p.said, kafka.TopicPartition{Topic: t.name, Partition: p.id}))
 			out.Partitions = append(out.Partitions, one)
 		}
 		response.Topics = append(response.Topics, out)
@@ -47,7 +47,7 @@ func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequ
 }
 
 // moveTo moves a partition, or chooses its directory if this broker does not have it yet.
-func (a *API) moveTo(c *call, dir string, tp checkpoint.TopicPartition) error {
+func (a *API) moveTo(c *call, dir string, tp kafka.TopicPartition) error {
 	if !a.allowed(c, auth.Alter, auth.Cluster) {
 		return kerr.ClusterAuthorizationFailed
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
 )
@@ -28,10 +28,10 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 	}
 	logs := a.Dirs.Locate()
 	if request.Topics != nil {
-		set := map[checkpoint.TopicPartition]bool{}
+		set := map[kafka.TopicPartition]bool{}
 		for _, t := range request.Topics {
 			for _, id := range t.Partitions {
-				set[checkpoint.TopicPartition{Topic: t.Topic, Partition: id}] = true
+				set[kafka.TopicPartition{Topic: t.Topic, Partition: id}] = true
 			}
 		}
 		logs = slices.DeleteFunc(logs, func(l logdir.Located) bool { return !set[l.Partition] })
@@ -87,7 +87,7 @@ func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kms
 }
 
 // describeLog describes a partition's log, or the copy of it that is being made for another log directory.
-func (a *API) describeLog(tp checkpoint.TopicPartition, log *commitlog.Log, copied bool) (
+func (a *API) describeLog(tp kafka.TopicPartition, log *commitlog.Log, copied bool) (
 	kmsg.DescribeLogDirsResponseDirTopicPartition, error,
 ) {
 	one := kmsg.NewDescribeLogDirsResponseDirTopicPartition()

@@ -4,9 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/layout"
 )
 
 // DescribeQuorum (55): this node is the only voter.
@@ -18,7 +17,7 @@ type Quorum struct {
 	LeaderEpoch int32
 	EndOffset   int64
 	// DirectoryID is the id of the voter's log directory, or zero if voters are not identified by directory.
-	DirectoryID metadata.UUID
+	DirectoryID kafka.UUID
 }
 
 func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.Response {
@@ -29,7 +28,7 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 		response.ErrorMessage = errorText(kerr.ClusterAuthorizationFailed)
 		return response
 	}
-	if t := request.Topics; len(t) != 1 || t[0].Topic != layout.MetadataTopic ||
+	if t := request.Topics; len(t) != 1 || t[0].Topic != kafka.MetadataTopic ||
 		len(t[0].Partitions) != 1 || t[0].Partitions[0].Partition != 0 {
 		return a.refuseQuorum(c, request, response)
 	}
@@ -49,7 +48,7 @@ func (a *API) describeQuorum(c *call, request *kmsg.DescribeQuorumRequest) kmsg.
 		}
 	}
 	topic := kmsg.NewDescribeQuorumResponseTopic()
-	topic.Topic, topic.Partitions = layout.MetadataTopic, append(topic.Partitions, out)
+	topic.Topic, topic.Partitions = kafka.MetadataTopic, append(topic.Partitions, out)
 	response.Topics = append(response.Topics, topic)
 	node := kmsg.NewDescribeQuorumResponseNode()
 	node.NodeID = a.NodeID

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
 )
 
 // AlterPartition (56).
@@ -35,7 +36,7 @@ func (a *API) alterPartition(c *call, request *kmsg.AlterPartitionRequest) kmsg.
 	return response
 }
 
-func isrProposal(topic [16]byte, p kmsg.AlterPartitionRequestTopicPartition) controller.ISRProposal {
+func isrProposal(topic kafka.UUID, p kmsg.AlterPartitionRequestTopicPartition) controller.ISRProposal {
 	proposal := controller.ISRProposal{TopicID: topic, Partition: p.Partition, LeaderEpoch: p.LeaderEpoch,
 		PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.LeaderRecoveryState}
 	for _, id := range p.NewISR {

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 )
 
 // FetchSnapshot (59).
@@ -25,7 +25,7 @@ func (a *API) fetchSnapshot(c *call, request *kmsg.FetchSnapshotRequest) kmsg.Re
 	topic, p := request.Topics[0].Topic, request.Topics[0].Partitions[0]
 	out := kmsg.NewFetchSnapshotResponseTopicPartition()
 	out.Partition, err = p.Partition, kerr.UnknownTopicOrPartition
-	if topic == layout.MetadataTopic && p.Partition == 0 {
+	if topic == kafka.MetadataTopic && p.Partition == 0 {
 		id := quorum.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
 		out.Bytes, out.Size, err = a.Leader.ReadSnapshot(p.CurrentLeaderEpoch, id, p.Position, request.MaxBytes)
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = a.NodeID, a.Leader.LeaderEpoch()

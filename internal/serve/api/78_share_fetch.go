@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
@@ -47,20 +48,20 @@ func (x *sharing) enterFetch(r *kmsg.ShareFetchRequest) (err error) {
 	if err := x.admit(r.GroupID, r.MemberID); err != nil {
 		return err
 	}
-	var add, forget []sharefetch.ID
+	var add, forget []kafka.TopicIDPartition
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			id := sharefetch.ID{Topic: t.TopicID, Partition: p.Partition}
+			id := kafka.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}
 			acks := make([]share.Ack, len(p.AcknowledgementBatches))
 			for i, b := range p.AcknowledgementBatches {
 				acks[i] = share.Ack{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes}
 			}
-			add, x.acks = append(add, id), append(x.acks, partitionAcks{ID: id, acks: acks})
+			add, x.acks = append(add, id), append(x.acks, partitionAcks{TopicIDPartition: id, acks: acks})
 		}
 	}
 	for _, t := range r.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			forget = append(forget, sharefetch.ID{Topic: t.TopicID, Partition: p})
+			forget = append(forget, kafka.TopicIDPartition{TopicID: t.TopicID, Partition: p})
 		}
 	}
 	if !x.hasAcks() {
@@ -100,8 +101,8 @@ func (x *sharing) fetch(r *kmsg.ShareFetchRequest, done func([]sharefetch.Part))
 			Exact: r.ShareAcquireMode == recordLimitMode},
 		MinBytes: int(min(r.MinBytes, limit)), MaxBytes: int(limit),
 		MaxWait: time.Duration(r.MaxWaitMillis) * time.Millisecond, Resume: c.request.Resume}
-	f.Find = func(id sharefetch.ID) (*replica.Partition, error) {
-		return a.allowedByID(c, auth.Read, id.Topic, id.Partition)
+	f.Find = func(id kafka.TopicIDPartition) (*replica.Partition, error) {
+		return a.allowedByID(c, auth.Read, id.TopicID, id.Partition)
 	}
 	f.Done = func(parts []sharefetch.Part) {
 		c.waited += f.Waited

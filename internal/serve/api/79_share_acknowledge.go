@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/share"
-	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka"
 )
 
 // ShareAcknowledge (79).
@@ -29,7 +29,8 @@ func (a *API) shareAcknowledge(c *call, r *kmsg.ShareAcknowledgeRequest, done fu
 			for i, b := range p.AcknowledgementBatches {
 				acks[i] = share.Ack{First: b.FirstOffset, Last: b.LastOffset, Verdicts: b.AcknowledgeTypes}
 			}
-			x.acks = append(x.acks, partitionAcks{ID: sharefetch.ID{Topic: t.TopicID, Partition: p.Partition}, acks: acks})
+			id := kafka.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}
+			x.acks = append(x.acks, partitionAcks{TopicIDPartition: id, acks: acks})
 		}
 	}
 	x.acknowledge(func() {

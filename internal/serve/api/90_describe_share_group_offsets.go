@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // DescribeShareGroupOffsets (90).
@@ -48,7 +48,7 @@ func (a *API) describeShareGroupOffsets(c *call, request *kmsg.DescribeShareGrou
 // askedShareOffsets returns each partition once. Those that the caller may not see come apart, with their error.
 func (a *API) askedShareOffsets(c *call, topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic,
 ) (asked, hidden []coordinator.ShareOffset) {
-	image, seen := a.Metadata.Image(), map[checkpoint.TopicPartition]bool{}
+	image, seen := a.Metadata.Image(), map[kafka.TopicPartition]bool{}
 	for _, t := range topics {
 		o, to := coordinator.ShareOffset{StartOffset: sharestate.Unset, Lag: sharestate.Unset}, &asked
 		if !a.allowed(c, auth.Describe, auth.Topic(t.Topic)) {
@@ -72,7 +72,7 @@ func (a *API) visibleShareOffsets(c *call, topics []group.DescribedPartitions) (
 		}
 		for _, p := range t.Partitions {
 			all = append(all, coordinator.ShareOffset{TopicID: t.TopicID,
-				TopicPartition: checkpoint.TopicPartition{Topic: t.Topic, Partition: p}})
+				TopicPartition: kafka.TopicPartition{Topic: t.Topic, Partition: p}})
 		}
 	}
 	return all
@@ -99,7 +99,7 @@ func (a *API) shareOffsets(c *call, out describedOffsets, asked, hidden []coordi
 }
 
 // localHighWatermark returns the high watermark of a partition that no other broker leads.
-func (a *API) localHighWatermark(tp checkpoint.TopicPartition) (int64, error) {
+func (a *API) localHighWatermark(tp kafka.TopicPartition) (int64, error) {
 	p, err := a.partitionByName(tp.Topic, tp.Partition)
 	end := int64(0)
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -12,7 +13,7 @@ import (
 
 func (a *API) alterShareGroupOffsets(c *call, request *kmsg.AlterShareGroupOffsetsRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.AlterShareGroupOffsetsResponse](request)
-	places := map[group.SharePartition]int{} // in starts
+	places := map[kafka.TopicIDPartition]int{} // in starts
 	reply := func(each []error, err error) {
 		if err != nil {
 			response.Topics, response.ErrorCode, response.ErrorMessage = nil, a.failed(c, err), errorText(err)
@@ -20,7 +21,7 @@ func (a *API) alterShareGroupOffsets(c *call, request *kmsg.AlterShareGroupOffse
 		for _, t := range response.Topics {
 			for i := range t.Partitions {
 				if p := &t.Partitions[i]; p.ErrorCode == none {
-					failure := each[places[group.SharePartition{TopicID: t.TopicID, Partition: p.Partition}]]
+					failure := each[places[kafka.TopicIDPartition{TopicID: t.TopicID, Partition: p.Partition}]]
 					p.ErrorCode, p.ErrorMessage = a.failed(c, failure), errorText(failure)
 				}
 			}
@@ -40,10 +41,10 @@ func (a *API) alterShareGroupOffsets(c *call, request *kmsg.AlterShareGroupOffse
 			out.TopicID = topic.ID
 		}
 		for _, p := range t.Partitions {
-			start := group.ShareStart{SharePartition: group.SharePartition{TopicID: out.TopicID, Partition: p.Partition},
+			start := group.ShareStart{TopicIDPartition: kafka.TopicIDPartition{TopicID: out.TopicID, Partition: p.Partition},
 				Offset: p.StartOffset}
 			var err error
-			switch at, again := places[start.SharePartition]; {
+			switch at, again := places[start.TopicIDPartition]; {
 			case !allowed:
 				err = kerr.TopicAuthorizationFailed
 			case topic == nil || topic.Partition(p.Partition) == nil:
@@ -51,7 +52,7 @@ func (a *API) alterShareGroupOffsets(c *call, request *kmsg.AlterShareGroupOffse
 			case again:
 				starts[at] = start
 			default:
-				places[start.SharePartition], starts = len(starts), append(starts, start)
+				places[start.TopicIDPartition], starts = len(starts), append(starts, start)
 			}
 			out.Partitions = append(out.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: a.failed(c, err), ErrorMessage: errorText(err)})

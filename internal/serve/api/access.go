@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -52,7 +53,7 @@ func (a *API) allowedByName(c *call, op auth.Operation, topic string, index int3
 }
 
 // allowedByID is partitionByID for a caller who needs op on the topic. Any caller may learn that an id is unknown.
-func (a *API) allowedByID(c *call, op auth.Operation, id metadata.UUID, index int32) (*replica.Partition, error) {
+func (a *API) allowedByID(c *call, op auth.Operation, id kafka.UUID, index int32) (*replica.Partition, error) {
 	var name string
 	p, err := a.partitionByID(id, index)
 	if err == nil {

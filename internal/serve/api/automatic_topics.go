@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -53,7 +54,7 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 	var missing []string
 	partitions := 0
 	for _, t := range request.Topics {
-		if t.TopicID != [16]byte{} || t.Topic == nil {
+		if t.TopicID != kafka.ZeroUUID || t.Topic == nil {
 			return // asked for by ids, or refused
 		}
 		name := *t.Topic
@@ -182,13 +183,13 @@ func (a *API) automaticTopic(name string) controller.NewTopic {
 		}
 	}
 	switch name {
-	case offsetsTopic:
+	case kafka.OffsetsTopic:
 		set(b.OffsetsTopic, map[string]string{"cleanup.policy": "compact"})
-	case txnTopic:
+	case kafka.TransactionsTopic:
 		set(b.TransactionTopic, map[string]string{"cleanup.policy": "compact", "compression.type": "uncompressed",
 			"unclean.leader.election.enable": "false",
 			"min.insync.replicas":            strconv.Itoa(int(b.TransactionTopic.MinInsyncReplicas))})
-	case shareTopic:
+	case kafka.ShareStateTopic:
 		set(b.ShareStateTopic, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1",
 			"min.insync.replicas": strconv.Itoa(int(b.ShareStateTopic.MinInsyncReplicas))})
 	}

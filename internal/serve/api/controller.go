@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
@@ -79,11 +80,11 @@ func (a *API) controllerEndpoint(c *call) metadata.Endpoint {
 }
 
 // directoryIDs keeps nil apart from an empty list, which lifts a cordon.
-func directoryIDs(list [][16]byte) []metadata.UUID {
+func directoryIDs(list [][16]byte) []kafka.UUID {
 	if list == nil {
 		return nil
 	}
-	ids := make([]metadata.UUID, len(list))
+	ids := make([]kafka.UUID, len(list))
 	for i, id := range list {
 		ids[i] = id
 	}

@@ -17,10 +17,11 @@ import (
 )
 
 // below are the packages whose errors may come up to a handler, from the module's root.
-var below = []string{"vfs", "record", "internal/kafka/wire", "internal/storage/index", "internal/storage/checkpoint",
-	"internal/storage/producerstate", "internal/storage/segment", "internal/storage/commitlog", "internal/storage/cleaner", "internal/storage/logdir",
-	"internal/kafka/protocol", "internal/kafka/metadata", "internal/security/auth", "internal/config", "internal/coordinators/group", "internal/coordinators/txn",
-	"internal/cluster/controller", "internal/cluster/quorum", "internal/cluster/replica", "internal/coordinators/coordinator"}
+var below = []string{"vfs", "record", "internal/kafka/wire", "internal/kafka/protocol", "internal/kafka/metadata",
+	"internal/storage/index", "internal/storage/checkpoint", "internal/storage/producerstate", "internal/storage/segment",
+	"internal/storage/commitlog", "internal/storage/cleaner", "internal/storage/logdir", "internal/security/auth",
+	"internal/config", "internal/cluster/controller", "internal/cluster/quorum", "internal/cluster/replica",
+	"internal/coordinators/group", "internal/coordinators/txn", "internal/coordinators/coordinator"}
 
 // neverAnswered are the errors that no client can meet, and why. UNKNOWN_SERVER_ERROR would be the answer.
 var neverAnswered = map[string]string{

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 )
@@ -29,7 +29,7 @@ const sessionEvictable = 2 * time.Minute
 // partitionKey names a partition in a session: by topic id from v13 on, by name before.
 type partitionKey struct {
 	topic     string
-	topicID   metadata.UUID
+	topicID   kafka.UUID
 	partition int32
 }
 
@@ -333,7 +333,7 @@ func (x *sessionContext) respond(f *fetching, read []protocol.FetchPartitionResp
 // another. Each topic's partitions are a subslice of kept.
 func addToTopic(response *protocol.FetchResponse, w *wanted, kept []protocol.FetchPartitionResponse) {
 	n := len(response.Topics)
-	if n == 0 || response.Topics[n-1].Name != w.topic || response.Topics[n-1].ID != [16]byte(w.topicID) {
+	if n == 0 || response.Topics[n-1].Name != w.topic || response.Topics[n-1].ID != w.topicID {
 		response.Topics = append(response.Topics, protocol.FetchTopicResponse{Name: w.topic, ID: w.topicID})
 		n++
 	}

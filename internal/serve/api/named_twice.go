@@ -1,6 +1,6 @@
 package api
 
-import "tidemark/internal/storage/checkpoint"
+import "tidemark/internal/kafka"
 
 // Duplicates in a request. If Kafka's handler keeps partitions in a map, each topic and partition is answered once, and
 // the last entry for a partition wins. If the handler iterates over the request, the response repeats the duplicates.
@@ -20,16 +20,16 @@ type partitionOnce[V any] struct {
 // once gathers partitions by topic, in order of first appearance.
 type once[V any] struct {
 	topics []topicOnce[V]
-	places map[checkpoint.TopicPartition][2]int
+	places map[kafka.TopicPartition][2]int
 	byName map[string]int
 }
 
 // put sets the value of a partition, replacing any earlier one.
 func (o *once[V]) put(topic string, partition int32, said V) {
 	if o.places == nil {
-		o.places, o.byName = map[checkpoint.TopicPartition][2]int{}, map[string]int{}
+		o.places, o.byName = map[kafka.TopicPartition][2]int{}, map[string]int{}
 	}
-	tp := checkpoint.TopicPartition{Topic: topic, Partition: partition}
+	tp := kafka.TopicPartition{Topic: topic, Partition: partition}
 	if at, again := o.places[tp]; again {
 		o.topics[at[0]].partitions[at[1]].said = said
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 )
@@ -116,7 +117,7 @@ func TestConsumersReadBelowTheHighWatermark(t *testing.T) {
 func TestErrorsNameTheNewLeader(t *testing.T) {
 	w := newWorld(t)
 	w.replay(&metadata.RegisterBrokerRecord{BrokerID: other, EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT",
-		Host: "there", Port: 99}}, LogDirs: []metadata.UUID{{8}}})
+		Host: "there", Port: 99}}, LogDirs: []kafka.UUID{{8}}})
 	w.topic("a", 1, self, other)
 	w.replay(&metadata.PartitionChangeRecord{TopicID: topicID("a"), Leader: other})
 	for _, version := range []int16{15, 16} {

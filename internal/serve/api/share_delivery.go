@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 )
@@ -44,7 +45,7 @@ type sharing struct {
 
 // partitionAcks holds the acknowledgements for one partition, and their result.
 type partitionAcks struct {
-	sharefetch.ID
+	kafka.TopicIDPartition
 	acks []share.Ack
 	err  error
 	// applied is set if they have passed the checks of the request. Only errors after that have a message.
@@ -101,7 +102,7 @@ func (x *sharing) acknowledge(next func()) {
 	for i := range x.acks {
 		if p := &x.acks[i]; p.applied {
 			left.Add(1)
-			x.session.Acknowledge(p.ID, p.acks, x.c.request.Resume, func(err error) {
+			x.session.Acknowledge(p.TopicIDPartition, p.acks, x.c.request.Resume, func(err error) {
 				p.err = err
 				one()
 			})
@@ -124,7 +125,7 @@ func (x *sharing) check(p *partitionAcks) error {
 	if x.renews {
 		highest = share.Renew
 	}
-	_, err := x.a.allowedByID(x.c, auth.Read, p.Topic, p.Partition)
+	_, err := x.a.allowedByID(x.c, auth.Read, p.TopicID, p.Partition)
 	switch {
 	case errors.Is(err, replica.ErrUnknownTopicID):
 		return err
@@ -142,7 +143,7 @@ func (x *sharing) response(parts []sharefetch.Part) *protocol.ShareFetchResponse
 	all := make([]protocol.SharePartitionResponse, 0, len(parts)+len(x.acks))
 	for i := range parts {
 		p := &parts[i]
-		out := protocol.SharePartitionResponse{TopicID: p.Topic, Index: p.Partition, ErrorCode: x.a.failed(x.c, p.Err),
+		out := protocol.SharePartitionResponse{TopicID: p.TopicID, Index: p.Partition, ErrorCode: x.a.failed(x.c, p.Err),
 			Records: protocol.FilePart(p.Records.File, p.Records.Pos, int64(p.Records.SizeBytes))}
 		for _, acquired := range p.Acquired {
 			out.Acquired = append(out.Acquired, protocol.AcquiredRecords(acquired))
@@ -151,7 +152,7 @@ func (x *sharing) response(parts []sharefetch.Part) *protocol.ShareFetchResponse
 		all = append(all, out)
 	}
 	for _, p := range x.acks {
-		out := protocol.SharePartitionResponse{TopicID: p.Topic, Index: p.Partition, AckErrorCode: x.a.failed(x.c, p.err)}
+		out := protocol.SharePartitionResponse{TopicID: p.TopicID, Index: p.Partition, AckErrorCode: x.a.failed(x.c, p.err)}
 		if p.applied && p.err != nil {
 			out.AckMessage = errorText(p.err)
 		}

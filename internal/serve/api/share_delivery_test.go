@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 )
@@ -186,10 +187,10 @@ func TestGroupIsForgottenIfItsLoadFailsAfterTheClose(t *testing.T) {
 	m, store := d.ShareFetches, lateStore{d, make(chan func(sharestate.State, error), 1)}
 	m.Store = store
 	conn := watchedContext{context.Background(), make(chan struct{}), make(chan struct{})}
-	session, err := m.Open(conn, "g", "m", []sharefetch.ID{{Topic: topicID("a")}})
+	session, err := m.Open(conn, "g", "m", []kafka.TopicIDPartition{{TopicID: topicID("a")}})
 	d.must(err)
 	m.Fetch(t.Context(), &sharefetch.Fetch{Session: session, Demand: share.Demand{MaxRecords: 1}, MaxBytes: 1000,
-		Find: func(sharefetch.ID) (*replica.Partition, error) { return d.Replicas.Partition("a", 0) },
+		Find: func(kafka.TopicIDPartition) (*replica.Partition, error) { return d.Replicas.Partition("a", 0) },
 		Done: func([]sharefetch.Part) {}})
 	session.Close(nil, func() {})
 	(<-store.reads)(sharestate.State{}, sharestate.ErrEarlyRead)

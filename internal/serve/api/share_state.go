@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -25,7 +25,7 @@ var shareStateCodes = []errorCode{
 }
 
 // createShareTopic begins to create __share_group_state.
-func (a *API) createShareTopic() { a.createAutomatic([]string{shareTopic}, creator{}, nil) }
+func (a *API) createShareTopic() { a.createAutomatic([]string{kafka.ShareStateTopic}, creator{}, nil) }
 
 // stateRequest collects the parts of a request for the state of share partitions (keys 83 to 87).
 type stateRequest struct {
@@ -36,7 +36,7 @@ type stateRequest struct {
 	hollow bool
 }
 
-func (r *stateRequest) add(topic metadata.UUID, partition int32, state sharestate.State) {
+func (r *stateRequest) add(topic kafka.UUID, partition int32, state sharestate.State) {
 	r.parts = append(r.parts, sharestate.Request{Op: r.op, State: state,
 		Key: sharestate.Key{Group: r.group, TopicID: topic, Partition: partition}})
 }
@@ -51,7 +51,7 @@ type stateAnswer struct {
 
 // stateTopic holds the results for one topic.
 type stateTopic struct {
-	id      metadata.UUID
+	id      kafka.UUID
 	answers []stateAnswer
 }
 

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"testing"
 
+	"tidemark/internal/kafka"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -14,7 +16,7 @@ func TestAnswersAboutOffsetsFindEachOfManyTopics(t *testing.T) {
 	deletion := deletionAnswer{response: &kmsg.OffsetDeleteResponse{}}
 	for i := range topics + 1 {
 		name := strconv.Itoa(i % topics)
-		commit.set(name, [16]byte{byte(i / topics)}, 0, none) // before v10, the id does not count
+		commit.set(name, kafka.UUID{byte(i / topics)}, 0, none) // before v10, the id does not count
 		deletion.set(name, 0, none)
 	}
 	if all := commit.response.Topics; len(all) != topics || len(all[0].Partitions) != 2 {

@@ -4,23 +4,15 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/replica"
-	"tidemark/internal/coordinators/coordinator"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-)
-
-// The internal topics, which clients may read but not write (except for Kafka's own tools).
-const (
-	offsetsTopic = "__consumer_offsets"
-	txnTopic     = "__transaction_state"
-	shareTopic   = coordinator.ShareStateTopic
 )
 
 // adminClientID is the client id with which Kafka lets tools write to internal topics.
 const adminClientID = "__admin_client"
 
 func isInternal(topic string) bool {
-	return topic == offsetsTopic || topic == txnTopic || topic == shareTopic
+	return topic == kafka.OffsetsTopic || topic == kafka.TransactionsTopic || topic == kafka.ShareStateTopic
 }
 
 // partitionByName finds a partition of this broker.
@@ -38,7 +30,7 @@ func (a *API) partitionByName(name string, partition int32) (*replica.Partition,
 }
 
 // partitionByID is partitionByName by topic id. It can also fail with replica.ErrUnknownTopicID.
-func (a *API) partitionByID(id metadata.UUID, partition int32) (*replica.Partition, error) {
+func (a *API) partitionByID(id kafka.UUID, partition int32) (*replica.Partition, error) {
 	p, err := a.Replicas.PartitionByID(id, partition)
 	if err == nil {
 		return p, nil
@@ -54,10 +46,10 @@ func (a *API) partitionByID(id metadata.UUID, partition int32) (*replica.Partiti
 }
 
 // currentLeader returns a partition's leader according to the metadata.
-func (a *API) currentLeader(name string, id metadata.UUID, partition int32) *protocol.LeaderAndEpoch {
+func (a *API) currentLeader(name string, id kafka.UUID, partition int32) *protocol.LeaderAndEpoch {
 	image := a.Metadata.Image()
 	topic := image.Topic(name)
-	if id != metadata.ZeroUUID {
+	if id != kafka.ZeroUUID {
 		topic = image.TopicByID(id)
 	}
 	if topic == nil || topic.Partition(partition) == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/checkpoint"
 )
 
 // later is like message, but the function may answer later and from any goroutine.
@@ -35,19 +35,19 @@ func (a *API) fencedSince(c *call, version int16, err error) int16 {
 }
 
 // topicPartitions lists the partitions of topics.
-func topicPartitions[T any](topics []T, each func(T) (string, []int32)) []checkpoint.TopicPartition {
-	var all []checkpoint.TopicPartition
+func topicPartitions[T any](topics []T, each func(T) (string, []int32)) []kafka.TopicPartition {
+	var all []kafka.TopicPartition
 	for _, t := range topics {
 		name, partitions := each(t)
 		for _, p := range partitions {
-			all = append(all, checkpoint.TopicPartition{Topic: name, Partition: p})
+			all = append(all, kafka.TopicPartition{Topic: name, Partition: p})
 		}
 	}
 	return all
 }
 
 // groupByTopic groups partitions by topic, in order of first appearance.
-func groupByTopic(all []checkpoint.TopicPartition) (names []string, byName map[string][]int) {
+func groupByTopic(all []kafka.TopicPartition) (names []string, byName map[string][]int) {
 	byName = map[string][]int{}
 	for i, tp := range all {
 		if byName[tp.Topic] == nil {

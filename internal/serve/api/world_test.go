@@ -11,10 +11,10 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -65,11 +65,11 @@ func newWorld(t testing.TB) *world {
 	clock := func() time.Time { return time.UnixMilli(baseTime) }
 	fsys := vfs.NewMem()
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
-		Clock: clock, NewID: func() [16]byte { return [16]byte{9} }, Scheduler: idle{},
+		Clock: clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{},
 		Files: filecache.New(fsys, 1000), Pages: index.NewCache(1 << 20)})
 	w.must(err)
 	w.must(dirs.Format("cluster", self))
-	w.must(dirs.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) logdir.Assignment {
+	w.must(dirs.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 		return logdir.Assignment{Config: commitlog.DefaultConfig()}
 	}))
 	t.Cleanup(func() { _ = dirs.Close(0) })
@@ -115,7 +115,7 @@ func (w *world) replay(bodies ...metadata.Body) {
 	w.must(w.Replicas.Apply(delta))
 }
 
-func topicID(name string) metadata.UUID { return metadata.UUID{0: 1, 1: name[0]} }
+func topicID(name string) kafka.UUID { return kafka.UUID{0: 1, 1: name[0]} }
 
 // topic makes a topic that this broker leads; its replicas are in sync.
 func (w *world) topic(name string, partitions int32, replicas ...int32) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
@@ -49,10 +50,10 @@ func TestReadOffsets(t *testing.T) {
 		"":                    {},
 		"0\n":                 {},
 		"0\n0\n":              {},
-		"0\n1\na-b.c 2 7\n":   {{"a-b.c", 2}: 7},
-		"0\n1\na 2 7":         {{"a", 2}: 7},
-		"0\r\n1\r\na 2 7\r\n": {{"a", 2}: 7},
-		"0\n2\na\t1  9223372036854775807 \na 2 +7\n": {{"a", 1}: 1<<63 - 1, {"a", 2}: 7},
+		"0\n1\na-b.c 2 7\n":   {{Topic: "a-b.c", Partition: 2}: 7},
+		"0\n1\na 2 7":         {{Topic: "a", Partition: 2}: 7},
+		"0\r\n1\r\na 2 7\r\n": {{Topic: "a", Partition: 2}: 7},
+		"0\n2\na\t1  9223372036854775807 \na 2 +7\n": {{Topic: "a", Partition: 1}: 1<<63 - 1, {Topic: "a", Partition: 2}: 7},
 	} {
 		got, err := ReadOffsets(disk, write(t, content))
 		if err != nil || !maps.Equal(got, want) {
@@ -98,7 +99,7 @@ func TestMalformedOffsets(t *testing.T) {
 
 func TestWriteOffsets(t *testing.T) {
 	name := write(t, "old")
-	o := Offsets{{"b", 0}: 3, {"a", 10}: 2, {"a", 9}: 1}
+	o := Offsets{{Topic: "b", Partition: 0}: 3, {Topic: "a", Partition: 10}: 2, {Topic: "a", Partition: 9}: 1}
 	must(t, WriteOffsets(disk, name, o))
 	if got, want := read(t, name), "0\n3\na 9 1\na 10 2\nb 0 3\n"; got != want {
 		t.Errorf("%q", got)
@@ -107,13 +108,13 @@ func TestWriteOffsets(t *testing.T) {
 	if err != nil || !maps.Equal(got, o) {
 		t.Errorf("%v %v", got, err)
 	}
-	if (TopicPartition{"a-b", 7}).String() != "a-b-7" {
+	if (kafka.TopicPartition{Topic: "a-b", Partition: 7}).String() != "a-b-7" {
 		t.Error("name of a partition")
 	}
 }
 
 func TestPartitionMetadata(t *testing.T) {
-	id, err := ParseID("KRwNKRL8S1ak-pCSOjUjWA")
+	id, err := kafka.ParseUUID("KRwNKRL8S1ak-pCSOjUjWA")
 	must(t, err)
 	name := write(t, "")
 	must(t, WritePartitionMetadata(disk, name, id))
@@ -121,7 +122,7 @@ func TestPartitionMetadata(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	got, err := ReadPartitionMetadata(disk, name)
-	if err != nil || got != id || FormatID(got) != "KRwNKRL8S1ak-pCSOjUjWA" {
+	if err != nil || got != id || got.String() != "KRwNKRL8S1ak-pCSOjUjWA" {
 		t.Errorf("%v %v", got, err)
 	}
 	for content, line := range map[string]int{
@@ -149,7 +150,7 @@ func TestMetaProperties(t *testing.T) {
 		"cluster.id=4L6g3nShT-eMCtK--X86sw\n"
 	m, err := ReadMetaProperties(disk, write(t, kafka))
 	must(t, err)
-	if m.NodeID != 1 || m.ClusterID != "4L6g3nShT-eMCtK--X86sw" || FormatID(m.DirectoryID) != "IvE2zWH97UseYDq1mNCPAQ" {
+	if m.NodeID != 1 || m.ClusterID != "4L6g3nShT-eMCtK--X86sw" || m.DirectoryID.String() != "IvE2zWH97UseYDq1mNCPAQ" {
 		t.Errorf("%+v", m)
 	}
 	name := write(t, "")
@@ -263,7 +264,7 @@ func FuzzParsers(f *testing.F) {
 		}
 		if id, err := parsePartitionMetadata("f", s); err != nil && !errors.As(err, &m) {
 			t.Error(err)
-		} else if err == nil && id == [16]byte{} {
+		} else if err == nil && id == kafka.ZeroUUID {
 			t.Error("an id of zeros")
 		}
 		if p, err := parseMetaProperties([]byte(s)); err == nil && p.NodeID < 0 {

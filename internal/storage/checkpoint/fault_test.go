@@ -22,7 +22,8 @@ func freshDisk(t testing.TB) *vfs.Mem {
 // old one or the new one; after success the new one.
 func TestCheckpointSurvives(t *testing.T) {
 	const name = "/d/" + RecoveryPointFile
-	before, after := Offsets{{"a", 0}: 1}, Offsets{{"a", 0}: 2, {"b", 1}: 3}
+	before := Offsets{{Topic: "a", Partition: 0}: 1}
+	after := Offsets{{Topic: "a", Partition: 0}: 2, {Topic: "b", Partition: 1}: 3}
 	rng := rand.New(rand.NewPCG(1, 2))
 	var disk *vfs.Mem
 	fresh := func() vfs.FS {

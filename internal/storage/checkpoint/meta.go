@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"tidemark/internal/java/properties"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -17,7 +18,7 @@ const metaVersion = 1
 type MetaProperties struct {
 	ClusterID   string
 	NodeID      int32
-	DirectoryID [16]byte // of this log directory; zero: none given
+	DirectoryID kafka.UUID // of this log directory; zero: none given
 }
 
 // ZooKeeperError reports a sound meta.properties of a broker in ZooKeeper mode. The partitions beside it have the usual
@@ -105,7 +106,7 @@ func parseMetaProperties(data []byte) (m MetaProperties, err error) {
 		return m, fmt.Errorf("no cluster.id")
 	}
 	if id, ok := p["directory.id"]; ok {
-		m.DirectoryID, err = ParseID(id)
+		m.DirectoryID, err = kafka.ParseUUID(id)
 	}
 	return m, err
 }
@@ -116,8 +117,8 @@ const metaDateLayout = "Mon Jan 02 15:04:05 MST 2006"
 // WriteMetaProperties writes meta.properties, durably, with now in its comment.
 func WriteMetaProperties(fsys vfs.FS, name string, m MetaProperties, now time.Time) error {
 	data := fmt.Sprintf("#\n#%s\nnode.id=%d\n", now.UTC().Format(metaDateLayout), m.NodeID)
-	if m.DirectoryID != [16]byte{} {
-		data += fmt.Sprintf("directory.id=%s\n", FormatID(m.DirectoryID))
+	if m.DirectoryID != kafka.ZeroUUID {
+		data += fmt.Sprintf("directory.id=%s\n", m.DirectoryID.String())
 	}
 	data += fmt.Sprintf("version=%d\ncluster.id=%s\n", metaVersion, escapeProperty(m.ClusterID))
 	if err := vfs.WriteFileAtomic(fsys, name, []byte(data)); err != nil {

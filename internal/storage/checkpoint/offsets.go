@@ -1,27 +1,15 @@
 package checkpoint
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
-// TopicPartition names a partition.
-type TopicPartition struct {
-	Topic     string
-	Partition int32
-}
-
-// String is "topic-partition", as in the name of the partition's folder.
-func (tp TopicPartition) String() string {
-	return tp.Topic + "-" + strconv.Itoa(int(tp.Partition))
-}
-
 // Offsets are the entries of an offset checkpoint.
-type Offsets map[TopicPartition]int64
+type Offsets map[kafka.TopicPartition]int64
 
 // ReadOffsets reads a checkpoint with lines of "topic partition offset". A missing or empty file has no entries, and
 // the last line for a partition wins. The error is a *MalformedError or an I/O error.
@@ -43,20 +31,18 @@ func (o Offsets) parse(fields []string) error {
 	if err != nil {
 		return err
 	}
-	o[TopicPartition{Topic: fields[0], Partition: int32(partition)}] = offset
+	o[kafka.TopicPartition{Topic: fields[0], Partition: int32(partition)}] = offset
 	return nil
 }
 
 // WriteOffsets replaces an offset checkpoint, durably. Entries are sorted by topic
 // and partition; Kafka's order is that of a hash map, and means nothing.
 func WriteOffsets(fsys vfs.FS, name string, o Offsets) error {
-	keys := make([]TopicPartition, 0, len(o))
+	keys := make([]kafka.TopicPartition, 0, len(o))
 	for tp := range o {
 		keys = append(keys, tp)
 	}
-	slices.SortFunc(keys, func(a, b TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(keys, kafka.TopicPartition.Compare)
 	lines := make([]string, len(keys))
 	for i, tp := range keys {
 		lines[i] = fmt.Sprintf("%s %d %d", tp.Topic, tp.Partition, o[tp])

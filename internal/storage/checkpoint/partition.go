@@ -1,26 +1,13 @@
 package checkpoint
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
-
-// FormatID writes an id as Kafka does: 22 characters of base64 for URLs, unpadded.
-func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
-// ParseID reads what FormatID writes; padding at the end is allowed.
-func ParseID(s string) (id [16]byte, err error) {
-	b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(s, "="))
-	if err != nil || len(b) != len(id) {
-		return id, fmt.Errorf("%q is not an id of 16 bytes in base64", s)
-	}
-	copy(id[:], b)
-	return id, nil
-}
 
 // ReadPartitionMetadata reads the topic id from partition.metadata:
 //
@@ -29,7 +16,7 @@ func ParseID(s string) (id [16]byte, err error) {
 //
 // with no line end after the id. Errors: fs.ErrNotExist, *MalformedError (an id
 // of zeros included), or those of the disk.
-func ReadPartitionMetadata(fsys vfs.FS, name string) (id [16]byte, err error) {
+func ReadPartitionMetadata(fsys vfs.FS, name string) (id kafka.UUID, err error) {
 	data, err := vfs.ReadSmallFile(fsys, name)
 	if err != nil {
 		return id, fmt.Errorf("read partition metadata: %w", err)
@@ -37,7 +24,7 @@ func ReadPartitionMetadata(fsys vfs.FS, name string) (id [16]byte, err error) {
 	return parsePartitionMetadata(name, string(data))
 }
 
-func parsePartitionMetadata(name, data string) (id [16]byte, err error) {
+func parsePartitionMetadata(name, data string) (id kafka.UUID, err error) {
 	lines := splitLines(data)
 	malformed := func(i int, reason string) error {
 		text := ""
@@ -60,11 +47,11 @@ func parsePartitionMetadata(name, data string) (id [16]byte, err error) {
 	if !ok {
 		return id, malformed(1, "not a field and its value")
 	}
-	if id, err = ParseID(text); err == nil && id == [16]byte{} {
+	if id, err = kafka.ParseUUID(text); err == nil && id == kafka.ZeroUUID {
 		err = errors.New("the topic id is zero")
 	}
 	if err != nil {
-		return [16]byte{}, malformed(1, err.Error())
+		return kafka.ZeroUUID, malformed(1, err.Error())
 	}
 	return id, nil
 }
@@ -79,19 +66,19 @@ func metadataField(line string) (value string, ok bool) {
 }
 
 // WritePartitionMetadata writes partition.metadata, durably.
-func WritePartitionMetadata(fsys vfs.FS, name string, id [16]byte) error {
+func WritePartitionMetadata(fsys vfs.FS, name string, id kafka.UUID) error {
 	return putPartitionMetadata(fsys, name, id, vfs.WriteFileAtomic)
 }
 
 // AddPartitionMetadata atomically writes partition.metadata into a new folder. The caller must sync the folder.
-func AddPartitionMetadata(fsys vfs.FS, name string, id [16]byte) error {
+func AddPartitionMetadata(fsys vfs.FS, name string, id kafka.UUID) error {
 	return putPartitionMetadata(fsys, name, id, vfs.ReplaceFile)
 }
 
 func putPartitionMetadata(
-	fsys vfs.FS, name string, id [16]byte, put func(fsys vfs.FS, name string, data []byte) error,
+	fsys vfs.FS, name string, id kafka.UUID, put func(fsys vfs.FS, name string, data []byte) error,
 ) error {
-	data := fmt.Sprintf("version: %d\ntopic_id: %s", textVersion, FormatID(id))
+	data := fmt.Sprintf("version: %d\ntopic_id: %s", textVersion, id.String())
 	if err := put(fsys, name, []byte(data)); err != nil {
 		return fmt.Errorf("write partition metadata: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 )
 
@@ -16,7 +17,7 @@ import (
 // Only complete lines count, and the smallest offset for a partition wins. An offset past the log end is dropped,
 // because as a log start offset it would make Kafka restart the log there. Recovery points are always dropped, which
 // only means that recovery reads the whole log.
-func Salvage(name string, data []byte, end func(TopicPartition) (int64, bool)) Offsets {
+func Salvage(name string, data []byte, end func(kafka.TopicPartition) (int64, bool)) Offsets {
 	out := make(Offsets)
 	if filepath.Base(name) == RecoveryPointFile {
 		return out
@@ -31,14 +32,14 @@ func Salvage(name string, data []byte, end func(TopicPartition) (int64, bool)) O
 		if err1 != nil || err2 != nil || partition < 0 || offset < 0 {
 			continue
 		}
-		tp := TopicPartition{Topic: fields[0], Partition: int32(partition)}
+		tp := kafka.TopicPartition{Topic: fields[0], Partition: int32(partition)}
 		before, twice := out[tp]
 		if !twice {
 			before = math.MaxInt64
 		}
 		out[tp] = min(before, offset)
 	}
-	maps.DeleteFunc(out, func(tp TopicPartition, offset int64) bool {
+	maps.DeleteFunc(out, func(tp kafka.TopicPartition, offset int64) bool {
 		last, known := end(tp)
 		return known && offset > last
 	})
@@ -47,7 +48,9 @@ func Salvage(name string, data []byte, end func(TopicPartition) (int64, bool)) O
 
 // MendOffsets is [ReadOffsets] for the owner of the file. It renames a malformed file to kept and writes the result of
 // [Salvage] in its place. If the disk is full, the next change writes the file.
-func MendOffsets(fsys vfs.FS, name string, end func(TopicPartition) (int64, bool)) (o Offsets, kept string, err error) {
+func MendOffsets(
+	fsys vfs.FS, name string, end func(kafka.TopicPartition) (int64, bool),
+) (o Offsets, kept string, err error) {
 	o, err = ReadOffsets(fsys, name)
 	if !errors.As(err, new(*MalformedError)) {
 		return o, "", err

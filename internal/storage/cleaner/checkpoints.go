@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -25,7 +26,7 @@ func (c *checkpoints) file(dir string) string {
 }
 
 // of returns the first dirty offset of a partition, or false if the file has no entry for it.
-func (c *checkpoints) of(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
+func (c *checkpoints) of(dir string, tp kafka.TopicPartition) (int64, bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all, err := c.load(dir)
@@ -42,7 +43,7 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 		return all, nil
 	}
 	// The log ends are not needed here, because firstDirty ignores an offset outside the log.
-	unknown := func(checkpoint.TopicPartition) (int64, bool) { return 0, false }
+	unknown := func(kafka.TopicPartition) (int64, bool) { return 0, false }
 	all, kept, err := checkpoint.MendOffsets(c.fs, c.file(dir), unknown)
 	if err != nil {
 		return nil, fmt.Errorf("read first dirty offsets: %w", err)
@@ -61,7 +62,7 @@ func (c *checkpoints) load(dir string) (checkpoint.Offsets, error) {
 // change edits a copy of the offsets and writes the result. As in Kafka, it also drops the entries of deleted
 // partitions. After an error nothing has changed.
 func (c *checkpoints) change(
-	dir string, there func(checkpoint.TopicPartition) bool, edit func(checkpoint.Offsets),
+	dir string, there func(kafka.TopicPartition) bool, edit func(checkpoint.Offsets),
 ) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,7 +71,7 @@ func (c *checkpoints) change(
 		return err
 	}
 	next := maps.Clone(old)
-	maps.DeleteFunc(next, func(tp checkpoint.TopicPartition, _ int64) bool { return !there(tp) })
+	maps.DeleteFunc(next, func(tp kafka.TopicPartition, _ int64) bool { return !there(tp) })
 	edit(next)
 	if maps.Equal(old, next) {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -57,14 +58,14 @@ type Cleaner struct {
 
 	mu          sync.Mutex
 	cfg         Config
-	busy        map[checkpoint.TopicPartition]*job
-	paused      map[checkpoint.TopicPartition]int
-	uncleanable map[checkpoint.TopicPartition]Uncleanable
-	leftOut     map[checkpoint.TopicPartition]reasons // segments that rounds skip
-	stop        context.CancelFunc                    // stops the threads; nil if they are not running
-	ctx         context.Context                       // of the threads
-	rest        context.Context                       // idle threads sleep on it; a change of configs cancels it
-	wake        context.CancelFunc                    // ends rest
+	busy        map[kafka.TopicPartition]*job
+	paused      map[kafka.TopicPartition]int
+	uncleanable map[kafka.TopicPartition]Uncleanable
+	leftOut     map[kafka.TopicPartition]reasons // segments that rounds skip
+	stop        context.CancelFunc               // stops the threads; nil if they are not running
+	ctx         context.Context                  // of the threads
+	rest        context.Context                  // idle threads sleep on it; a change of configs cancels it
+	wake        context.CancelFunc               // ends rest
 	running     int
 	threads     sync.WaitGroup
 }
@@ -77,7 +78,7 @@ type job struct {
 
 // Uncleanable is a partition whose compaction is suspended until the next start.
 type Uncleanable struct {
-	Name   checkpoint.TopicPartition
+	Name   kafka.TopicPartition
 	Dir    string // the log directory
 	Reason error
 }
@@ -91,10 +92,10 @@ func New(o Options) *Cleaner {
 		o.Compacted = o.Logs
 	}
 	c := &Cleaner{o: o, cfg: o.Config,
-		busy:        make(map[checkpoint.TopicPartition]*job),
-		paused:      make(map[checkpoint.TopicPartition]int),
-		uncleanable: make(map[checkpoint.TopicPartition]Uncleanable),
-		leftOut:     make(map[checkpoint.TopicPartition]reasons),
+		busy:        make(map[kafka.TopicPartition]*job),
+		paused:      make(map[kafka.TopicPartition]int),
+		uncleanable: make(map[kafka.TopicPartition]Uncleanable),
+		leftOut:     make(map[kafka.TopicPartition]reasons),
 	}
 	c.points.fs, c.points.logger = o.FS, o.Logger
 	c.throttle = throttle{now: o.Clock, sleep: o.Sleep, rate: o.Config.BytesPerSecond}
@@ -145,7 +146,7 @@ func (c *Cleaner) Configure(cfg Config) {
 		return
 	}
 	c.cfg = cfg
-	maps.DeleteFunc(c.uncleanable, func(_ checkpoint.TopicPartition, u Uncleanable) bool {
+	maps.DeleteFunc(c.uncleanable, func(_ kafka.TopicPartition, u Uncleanable) bool {
 		return errors.Is(u.Reason, errNoRoom) // the buffer may be large enough now
 	})
 	if c.stop != nil {
@@ -187,7 +188,7 @@ func (c *Cleaner) needed() bool {
 
 // Pause cancels a running round on a partition and waits for it. No new round starts until the caller calls resume,
 // which it must do exactly once.
-func (c *Cleaner) Pause(tp checkpoint.TopicPartition) (resume func()) {
+func (c *Cleaner) Pause(tp kafka.TopicPartition) (resume func()) {
 	c.mu.Lock()
 	c.paused[tp]++
 	j := c.busy[tp]
@@ -206,7 +207,7 @@ func (c *Cleaner) Pause(tp checkpoint.TopicPartition) (resume func()) {
 }
 
 // begin reserves a partition until the returned function is called. It fails if the partition is busy or paused.
-func (c *Cleaner) begin(ctx context.Context, tp checkpoint.TopicPartition) (context.Context, func(), bool) {
+func (c *Cleaner) begin(ctx context.Context, tp kafka.TopicPartition) (context.Context, func(), bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.busy[tp] != nil || c.paused[tp] > 0 {
@@ -225,7 +226,7 @@ func (c *Cleaner) begin(ctx context.Context, tp checkpoint.TopicPartition) (cont
 }
 
 // Forget drops the state of partitions that were deleted from a log directory. Errors go to Options.Failed.
-func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
+func (c *Cleaner) Forget(dir string, tps ...kafka.TopicPartition) {
 	c.mu.Lock()
 	for _, tp := range tps {
 		delete(c.uncleanable, tp)
@@ -240,7 +241,7 @@ func (c *Cleaner) Forget(dir string, tps ...checkpoint.TopicPartition) {
 }
 
 // Moved carries the first dirty offset of a paused partition to its new log directory.
-func (c *Cleaner) Moved(tp checkpoint.TopicPartition, from, to string) {
+func (c *Cleaner) Moved(tp kafka.TopicPartition, from, to string) {
 	offset, known, _ := c.points.of(from, tp) // Forget reports the error; without an offset, the whole log is dirty
 	c.Forget(from, tp)
 	c.note(to, func(all checkpoint.Offsets) {
@@ -251,24 +252,24 @@ func (c *Cleaner) Moved(tp checkpoint.TopicPartition, from, to string) {
 }
 
 // FirstDirty returns a partition's line in the checkpoint of a log directory, or false if it has none.
-func (c *Cleaner) FirstDirty(dir string, tp checkpoint.TopicPartition) (int64, bool, error) {
+func (c *Cleaner) FirstDirty(dir string, tp kafka.TopicPartition) (int64, bool, error) {
 	return c.points.of(dir, tp)
 }
 
 // Edit durably changes the checkpoint of a log directory. edit must not call the cleaner.
 func (c *Cleaner) Edit(dir string, edit func(checkpoint.Offsets)) error {
-	return c.points.change(dir, func(checkpoint.TopicPartition) bool { return true }, edit)
+	return c.points.change(dir, func(kafka.TopicPartition) bool { return true }, edit)
 }
 
 // note changes the checkpoint of a directory.
 func (c *Cleaner) note(dir string, change func(checkpoint.Offsets)) {
-	there := make(map[checkpoint.TopicPartition]bool)
+	there := make(map[kafka.TopicPartition]bool)
 	for _, p := range c.o.Logs() {
 		if p.Dir == dir {
 			there[p.Name] = true
 		}
 	}
-	err := c.points.change(dir, func(tp checkpoint.TopicPartition) bool { return there[tp] }, change)
+	err := c.points.change(dir, func(tp kafka.TopicPartition) bool { return there[tp] }, change)
 	if err != nil && c.o.Failed != nil {
 		c.o.Failed(dir, err)
 	}

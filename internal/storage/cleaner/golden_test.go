@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -22,7 +23,7 @@ import (
 // goldenLog is a copy of a folder that Kafka compacted, with a cleaner for it.
 type goldenLog struct {
 	mem  *vfs.Mem
-	name checkpoint.TopicPartition
+	name kafka.TopicPartition
 	log  *commitlog.Log
 	c    *Cleaner
 	now  time.Time
@@ -40,7 +41,7 @@ func openGoldenTree(t *testing.T, c golden.Case, tree golden.Tree, retentionMs i
 	cfg := smallLog()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 3000, 200, 10<<20
 	cfg.DeleteRetentionMs = retentionMs
-	g := &goldenLog{mem: vfs.NewMem(), name: checkpoint.TopicPartition{Topic: c.Info.Topic}, now: now}
+	g := &goldenLog{mem: vfs.NewMem(), name: kafka.TopicPartition{Topic: c.Info.Topic}, now: now}
 	dir := filepath.Join(worldRoot, g.name.String())
 	c.CopyTo(t, g.mem, tree, dir)
 	clock := func() time.Time { return g.now }

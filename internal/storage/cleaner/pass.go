@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -76,7 +77,7 @@ func (c *Cleaner) compacted() []Partition {
 	})
 }
 
-func (c *Cleaner) isUncleanable(tp checkpoint.TopicPartition) bool {
+func (c *Cleaner) isUncleanable(tp kafka.TopicPartition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, broken := c.uncleanable[tp]

@@ -5,14 +5,14 @@ import (
 	"sort"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/segment"
 )
 
 // Partition is a log that may be compacted.
 type Partition struct {
-	Name checkpoint.TopicPartition
+	Name kafka.TopicPartition
 	Log  *commitlog.Log
 	Dir  string // its log directory
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
@@ -39,7 +40,7 @@ const (
 	worldDir  = "/data/t-0"
 )
 
-var worldName = checkpoint.TopicPartition{Topic: "t"}
+var worldName = kafka.TopicPartition{Topic: "t"}
 
 // smallLog is a compacted topic with small segments, which is compacted whenever anything is dirty.
 func smallLog() commitlog.Config {
@@ -77,7 +78,7 @@ func (w *world) logger() *slog.Logger {
 // open opens the log and makes a cleaner for it.
 func (w *world) open() error {
 	l, err := commitlog.Open(commitlog.Options{
-		FS: w.fs, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
+		FS: w.fs, Dir: worldDir, Topic: worldName.Topic, Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		Clean: w.clean, StartOffset: w.start, Files: filecache.New(w.fs, 8), Pages: index.NewCache(64 << 10),
 		Logger: w.logger(),
 		After:  func(_ time.Duration, task func()) { w.later = append(w.later, task) },

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/producerstate"
 )
@@ -115,7 +116,7 @@ func (l *Log) fail(what string, err error) error {
 }
 
 // TopicID returns the id in partition.metadata, or Options.TopicID if that file does not exist.
-func (l *Log) TopicID() ([16]byte, error) {
+func (l *Log) TopicID() (kafka.UUID, error) {
 	id, err := checkpoint.ReadPartitionMetadata(l.o.FS, l.path(checkpoint.PartitionMetadataFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return l.o.TopicID, nil

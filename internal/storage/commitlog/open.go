@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/segment"
 )
@@ -79,7 +80,7 @@ func (l *Log) load() error {
 // makeSmallFiles creates partition.metadata and an empty leader-epoch-checkpoint if they are missing, so that the topic
 // id is on disk before any data. A new folder is not synced here, because the first flush of data syncs it.
 func (l *Log) makeSmallFiles(found *listing) error {
-	if !slices.Contains(found.others, checkpoint.PartitionMetadataFile) && l.o.TopicID != [16]byte{} {
+	if !slices.Contains(found.others, checkpoint.PartitionMetadataFile) && l.o.TopicID != kafka.ZeroUUID {
 		write := checkpoint.WritePartitionMetadata
 		if len(found.logs) == 0 {
 			write = checkpoint.AddPartitionMetadata

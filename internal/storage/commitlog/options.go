@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -16,7 +17,7 @@ type Options struct {
 	Dir       string // the partition's folder
 	Topic     string
 	Partition int32
-	TopicID   [16]byte // written to partition.metadata before the first append; zero if unknown
+	TopicID   kafka.UUID // written to partition.metadata before the first append; zero if unknown
 	Config    Config
 
 	Clock  func() time.Time // required by appends and retention

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -96,7 +97,7 @@ func (w *world) open() error {
 	}
 	l, err := Open(Options{
 		SyncAll: syncAll, SyncAllMinFiles: w.many,
-		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: [16]byte{1},
+		FS: w.fs, Dir: worldDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
 		Clean: w.clean, HighWatermark: w.highWatermark,
 		Save:  func() { w.point = w.log.RecoveryPoint() },

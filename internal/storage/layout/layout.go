@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"tidemark/internal/kafka"
 )
 
-// MetadataTopic is the topic of the cluster's metadata log, which has only partition 0.
-const MetadataTopic = "__cluster_metadata"
-
 // MetadataFolder is the folder of the metadata log.
-const MetadataFolder = MetadataTopic + "-0"
+const MetadataFolder = kafka.MetadataTopic + "-0"
 
 // RemoteCacheFolder holds copies of indexes for tiered storage. It is not a partition.
 const RemoteCacheFolder = "remote-log-index-cache"
@@ -65,7 +64,7 @@ func ParseFolder(name string) (f Folder, ok bool) {
 
 // Name returns the name of the folder. unique makes the names of folders that are not live differ. As in Kafka, the
 // topic of a deleted or stray folder is cut if the name would be too long for the file system.
-func (f Folder) Name(unique [16]byte) string {
+func (f Folder) Name(unique kafka.UUID) string {
 	if f.State == Live {
 		return fmt.Sprintf("%s-%d", f.Topic, f.Partition)
 	}

@@ -3,6 +3,8 @@ package layout
 import (
 	"strings"
 	"testing"
+
+	"tidemark/internal/kafka"
 )
 
 const unique = "2af08171296f45338c56672857f2958d"
@@ -15,7 +17,7 @@ func TestParseFolder(t *testing.T) {
 		"gone-0." + unique + "-delete":  {"gone", 0, Deleted},
 		"a.b-c-3." + unique + "-future": {"a.b-c", 3, Future},
 		"ghost-2147483647.x-stray":      {"ghost", 2147483647, Stray},
-		"__cluster_metadata-0":          {MetadataTopic, 0, Live},
+		"__cluster_metadata-0":          {kafka.MetadataTopic, 0, Live},
 		"deleted-topic-delete-1":        {"deleted-topic-delete", 1, Live},
 	} {
 		got, ok := ParseFolder(name)
@@ -32,7 +34,7 @@ func TestParseFolder(t *testing.T) {
 }
 
 func TestFolderName(t *testing.T) {
-	id := [16]byte{0x2a, 0xf0, 0x81, 0x71, 0x29, 0x6f, 0x45, 0x33, 0x8c, 0x56, 0x67, 0x28, 0x57, 0xf2, 0x95, 0x8d}
+	id := kafka.UUID{0x2a, 0xf0, 0x81, 0x71, 0x29, 0x6f, 0x45, 0x33, 0x8c, 0x56, 0x67, 0x28, 0x57, 0xf2, 0x95, 0x8d}
 	long := strings.Repeat("n", 249)
 	for _, f := range []Folder{{"orders", 7, Live}, {"a-b.c", 0, Deleted}, {"x", 1, Future}, {"x", 1, Stray}} {
 		if got, ok := ParseFolder(f.Name(id)); !ok || got != f {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 )
@@ -39,7 +40,7 @@ func (s *Set) noteBroken(f found) {
 }
 
 // outOfReach returns an *OfflineError if the partition's folder is a broken link.
-func (s *Set) outOfReach(tp checkpoint.TopicPartition) error {
+func (s *Set) outOfReach(tp kafka.TopicPartition) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if l := s.links[tp]; l != nil {
@@ -100,7 +101,7 @@ func (s *Set) retryLinks(d *directory) {
 				s.fail(d, err)
 			}
 		} else if s.opts.Online != nil {
-			s.opts.Online(d.path, []checkpoint.TopicPartition{l.tp})
+			s.opts.Online(d.path, []kafka.TopicPartition{l.tp})
 		}
 	}
 }

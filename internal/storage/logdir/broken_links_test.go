@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -44,7 +45,7 @@ func TestLinkedPartitionReturns(t *testing.T) {
 			hand, online := &byHand{}, 0
 			o := testOptions(vfs.OS(), hand, dir)
 			o.Metrics = &commitlog.Metrics{}
-			o.Online = func(_ string, tps []checkpoint.TopicPartition) { online += len(tps) }
+			o.Online = func(_ string, tps []kafka.TopicPartition) { online += len(tps) }
 			s := openSet(t, o)
 			mount()
 			for _, task := range hand.every {
@@ -75,7 +76,7 @@ func TestBrokenLinkKeepsItsCheckpointEntries(t *testing.T) {
 	}
 	s := openSet(t, testOptions(vfs.OS(), &byHand{}, dir))
 	s.Checkpoint()
-	s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 0, true })
+	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 0, true })
 	for _, name := range files {
 		if got := mustRead(t, vfs.OS(), filepath.Join(dir, name)); string(got) != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
@@ -96,7 +97,7 @@ func TestUnusableTargetOfALink(t *testing.T) {
 	})), &byHand{}, dir)
 	o.Metrics = &commitlog.Metrics{}
 	s := openSet(t, o)
-	other, err := s.Create(partitionB, [16]byte{2}, commitlog.DefaultConfig())
+	other, err := s.Create(partitionB, kafka.UUID{2}, commitlog.DefaultConfig())
 	succeed(t, err)
 	staysOffline := func(why string) {
 		t.Helper()

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -82,8 +83,8 @@ func (s *Set) saveRecoveryPoints(d *directory) {
 
 // checkpointed iterates over the logs that belong in a directory's checkpoint files. As in Kafka, that includes -future
 // copies, unless the same directory also serves the partition. The loop's body runs under mu.
-func (s *Set) checkpointed(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
-	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+func (s *Set) checkpointed(d *directory) iter.Seq2[kafka.TopicPartition, *commitlog.Log] {
+	return func(yield func(kafka.TopicPartition, *commitlog.Log) bool) {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		for tp, e := range s.logs {
@@ -145,7 +146,7 @@ func (s *Set) Checkpoint() {
 // WriteHighWatermarks writes the high watermark checkpoint of every online directory, unless it is up to date. It calls
 // of for each partition, and omits the partition if ok is false. As the most frequent writer, it also retracts the
 // lines of deleted and truncated logs, for the sake of a Kafka that takes over after a crash.
-func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, ok bool)) {
+func (s *Set) WriteHighWatermarks(of func(kafka.TopicPartition) (hw int64, ok bool)) {
 	s.eachOnline(func(d *directory) error {
 		d.writing.Lock()
 		defer d.writing.Unlock()
@@ -163,13 +164,13 @@ func (s *Set) WriteHighWatermarks(of func(checkpoint.TopicPartition) (hw int64, 
 }
 
 // HighWatermark returns a partition's high watermark from the checkpoint that Load read, or 0 if it has no entry.
-func (s *Set) HighWatermark(tp checkpoint.TopicPartition) int64 {
+func (s *Set) HighWatermark(tp kafka.TopicPartition) int64 {
 	hw, _ := s.CheckpointedHighWatermark(tp)
 	return hw
 }
 
 // CheckpointedHighWatermark is like HighWatermark, but also reports whether the checkpoint has an entry.
-func (s *Set) CheckpointedHighWatermark(tp checkpoint.TopicPartition) (hw int64, known bool) {
+func (s *Set) CheckpointedHighWatermark(tp kafka.TopicPartition) (hw int64, known bool) {
 	s.mu.RLock()
 	held := s.logs[tp]
 	s.mu.RUnlock()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -24,8 +25,8 @@ func TestRecoveryIsNotRepeated(t *testing.T) {
 			fsys := vfs.NewMem()
 			s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
 			for i := range partitions {
-				tp := checkpoint.TopicPartition{Topic: "a", Partition: int32(i)}
-				log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+				tp := kafka.TopicPartition{Topic: "a", Partition: int32(i)}
+				log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 				must(t, err)
 				for range 3 {
 					appendOne(t, log, "v")
@@ -59,7 +60,7 @@ func TestRecoveryIsNotRepeated(t *testing.T) {
 func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
-	log, err := s.Create(checkpoint.TopicPartition{Topic: "a"}, [16]byte{1}, commitlog.DefaultConfig())
+	log, err := s.Create(kafka.TopicPartition{Topic: "a"}, kafka.UUID{1}, commitlog.DefaultConfig())
 	must(t, err)
 	for range 4 {
 		appendOne(t, log, "v")
@@ -71,7 +72,7 @@ func TestDamageFoundMovesTheRecoveryPoint(t *testing.T) {
 	writeFile(t, fsys, name, data)
 
 	s = openSet(t, testOptions(fsys, &byHand{}, "/data"))
-	log, err = s.Log(checkpoint.TopicPartition{Topic: "a"})
+	log, err = s.Log(kafka.TopicPartition{Topic: "a"})
 	must(t, err)
 	appendOne(t, log, "behind")
 	slice, err := log.Read(0, commitlog.ReadOptions{MaxBytes: 1 << 20, UpTo: log.EndOffset()})

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
@@ -83,7 +84,7 @@ func (s *Set) closeDirectory(d *directory, loaded bool, brokerEpoch int64) error
 func (s *Set) entriesIn(d *directory) (all []*entry) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {
+	for _, held := range []map[kafka.TopicPartition]*entry{s.logs, s.copies} {
 		for _, e := range held {
 			if e.dir == d {
 				all = append(all, e)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
@@ -30,11 +31,11 @@ func appendKey(t *testing.T, log *commitlog.Log, key, value string) {
 }
 
 // compactedTopic makes a compacted partition with a dirty segment.
-func compactedTopic(t *testing.T, s *Set, tp checkpoint.TopicPartition) *commitlog.Log {
+func compactedTopic(t *testing.T, s *Set, tp kafka.TopicPartition) *commitlog.Log {
 	t.Helper()
 	c := commitlog.DefaultConfig()
 	c.CleanupPolicy, c.MinCleanableDirtyRatio = commitlog.CleanupCompact, 0
-	log, err := s.Create(tp, [16]byte{1}, c)
+	log, err := s.Create(tp, kafka.UUID{1}, c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,11 +53,11 @@ func TestCompactionOfASet(t *testing.T) {
 	o := testOptions(fsys, hand, "/one", "/two")
 	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
 	s := openSet(t, o)
-	tps := []checkpoint.TopicPartition{{Topic: "a"}, {Topic: "b"}}
+	tps := []kafka.TopicPartition{{Topic: "a"}, {Topic: "b"}}
 	for _, tp := range tps {
 		compactedTopic(t, s, tp)
 	}
-	if _, err := s.Create(checkpoint.TopicPartition{Topic: "plain"}, [16]byte{1}, commitlog.DefaultConfig()); err != nil {
+	if _, err := s.Create(kafka.TopicPartition{Topic: "plain"}, kafka.UUID{1}, commitlog.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
 	rounds := 0
@@ -66,7 +67,7 @@ func TestCompactionOfASet(t *testing.T) {
 	if rounds != 2 {
 		t.Errorf("rounds: got %d, want 2", rounds)
 	}
-	line := func(tp checkpoint.TopicPartition) (at int64, ok bool) {
+	line := func(tp kafka.TopicPartition) (at int64, ok bool) {
 		d, _ := s.DirectoryOf(tp)
 		if d.Path == "" {
 			d.Path = "/one"
@@ -110,7 +111,7 @@ func TestRetentionWithoutCleaner(t *testing.T) {
 	o := testOptions(vfs.NewMem(), &byHand{}, "/data")
 	o.Settings.Cleaner = cleaner.Config{}
 	s := openSet(t, o)
-	log := compactedTopic(t, s, checkpoint.TopicPartition{Topic: "__consumer_offsets"})
+	log := compactedTopic(t, s, kafka.TopicPartition{Topic: "__consumer_offsets"})
 	if err := log.SetStartOffset(2); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +132,7 @@ func TestMalformedCleanerCheckpoint(t *testing.T) {
 	s := openSet(t, o)
 	name := "/one/cleaner-offset-checkpoint"
 	writeFile(t, fsys, name, []byte("junk"))
-	compactedTopic(t, s, checkpoint.TopicPartition{Topic: "a"})
+	compactedTopic(t, s, kafka.TopicPartition{Topic: "a"})
 	if !s.Cleaner().Pass(context.Background()) {
 		t.Error("not compacted")
 	}
@@ -153,7 +154,7 @@ func TestDeletedWhileCompacted(t *testing.T) {
 	o := testOptions(fsys, hand, "/data")
 	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9, BytesPerSecond: 1}
 	s := openSet(t, o)
-	tp := checkpoint.TopicPartition{Topic: "a"}
+	tp := kafka.TopicPartition{Topic: "a"}
 	compactedTopic(t, s, tp)
 	for len(hand.asleep) > 0 {
 		<-hand.asleep
@@ -213,7 +214,7 @@ func TestCompactedSegmentsAreNoHoles(t *testing.T) {
 	s := openSet(t, o)
 	config := smallSegments()
 	config.CleanupPolicy = commitlog.CleanupCompact
-	log, err := s.Create(partitionA, [16]byte{1}, config)
+	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must(t, err)
 	for _, key := range "abbbbbbbb" {
 		appendKey(t, log, string(key), "v")
@@ -241,7 +242,7 @@ func TestGapsOfAnEarlierCompactionAreNoLossesOfACrash(t *testing.T) {
 	s := openSet(t, o)
 	config := smallSegments()
 	config.CleanupPolicy = commitlog.CleanupCompact
-	log, err := s.Create(partitionA, [16]byte{1}, config)
+	log, err := s.Create(partitionA, kafka.UUID{1}, config)
 	must(t, err)
 	for _, key := range "abbbbbbbbbbbbbbbbbbbbbbb" {
 		appendKey(t, log, string(key), strings.Repeat("v", 100))

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -16,15 +17,15 @@ import (
 
 // New describes a partition to create.
 type New struct {
-	Partition checkpoint.TopicPartition
-	TopicID   [16]byte
+	Partition kafka.TopicPartition
+	TopicID   kafka.UUID
 	Config    commitlog.Config
 
 	// Known means that the partition existed before this start. If its log may be in an offline directory, it is created
 	// only with Options.AcceptLost.
 	Known bool
 	// Directory is the id of the partition's log directory in the cluster metadata, or zero if unknown.
-	Directory [16]byte
+	Directory kafka.UUID
 }
 
 // Created holds the log of a [New] partition, or the error.
@@ -38,7 +39,7 @@ type Created struct {
 //
 // Errors: ErrNoDirectory; *OfflineError if the partition is in a failed directory or an I/O error occurs. An I/O error
 // takes the directory offline, unless the disk is merely full.
-func (s *Set) Create(tp checkpoint.TopicPartition, topicID [16]byte, c commitlog.Config) (*commitlog.Log, error) {
+func (s *Set) Create(tp kafka.TopicPartition, topicID kafka.UUID, c commitlog.Config) (*commitlog.Log, error) {
 	made := s.CreateAll([]New{{Partition: tp, TopicID: topicID, Config: c}})[0]
 	return made.Log, made.Err
 }
@@ -117,7 +118,7 @@ func (s *Set) vacate(c *creation) error {
 		return nil
 	}
 	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(c.path, checkpoint.PartitionMetadataFile))
-	if err != nil || id == c.TopicID || c.TopicID == [16]byte{} {
+	if err != nil || id == c.TopicID || c.TopicID == kafka.ZeroUUID {
 		return nil //nolint:nilerr // without an id, the folder is the remains of an earlier attempt
 	}
 	c.existed = false
@@ -208,7 +209,7 @@ func (s *Set) chooser() func() *directory {
 // notCreated cleans up after a failed Create. If the disk is merely full, it removes the folder and the directory stays
 // online. If part of the folder may remain, the partition must not be created elsewhere, because the next start would
 // find it twice.
-func (s *Set) notCreated(d *directory, tp checkpoint.TopicPartition, path string, err error) error {
+func (s *Set) notCreated(d *directory, tp kafka.TopicPartition, path string, err error) error {
 	if errors.Is(err, fs.ErrExist) { // a broken link has the partition's name
 		s.opts.Logger.Error("cannot create partition: a file or broken link has its name; remove it or mount the disk",
 			"partition", tp.String(), "folder", path, "error", err)

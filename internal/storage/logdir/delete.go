@@ -3,7 +3,7 @@ package logdir
 import (
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/layout"
 )
 
@@ -12,12 +12,12 @@ import (
 // segments.
 //
 // Errors: ErrUnknownPartition; *OfflineError, also for an I/O error, which takes the directory offline.
-func (s *Set) Delete(tp checkpoint.TopicPartition) error {
-	return s.DeleteAll([]checkpoint.TopicPartition{tp})[0]
+func (s *Set) Delete(tp kafka.TopicPartition) error {
+	return s.DeleteAll([]kafka.TopicPartition{tp})[0]
 }
 
 // DeleteAll deletes partitions and syncs each directory once. It returns the errors in the order of the partitions.
-func (s *Set) DeleteAll(tps []checkpoint.TopicPartition) []error {
+func (s *Set) DeleteAll(tps []kafka.TopicPartition) []error {
 	if len(tps) == 0 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (s *Set) DeleteAll(tps []checkpoint.TopicPartition) []error {
 	defer s.moves.mu.Unlock()
 	errs := make([]error, len(tps))
 	in := make([]*directory, len(tps))
-	gone := map[*directory][]checkpoint.TopicPartition{}
+	gone := map[*directory][]kafka.TopicPartition{}
 	synced := map[*directory]error{}
 	for i, tp := range tps {
 		if in[i], errs[i] = s.withdraw(tp); in[i] != nil {
@@ -58,7 +58,7 @@ func (s *Set) syncRenamed(d *directory) error {
 
 // withdraw removes a partition from the set and renames its folder. It returns the directory, or nil if nothing was
 // removed. The caller must sync the directory and call the cleaner's Forget.
-func (s *Set) withdraw(tp checkpoint.TopicPartition) (*directory, error) {
+func (s *Set) withdraw(tp kafka.TopicPartition) (*directory, error) {
 	if _, err := s.Log(tp); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (s *Set) withdraw(tp checkpoint.TopicPartition) (*directory, error) {
 }
 
 // discard closes a withdrawn log, renames its folder to -delete and schedules the removal.
-func (s *Set) discard(tp checkpoint.TopicPartition, e *entry) error {
+func (s *Set) discard(tp kafka.TopicPartition, e *entry) error {
 	// Close before renaming. Otherwise a background flush would miss its files and take the directory offline.
 	if err := e.log.Abandon(); err != nil {
 		s.opts.Logger.Warn("cannot close the log of a deleted partition", "partition", tp.String(), "error", err)

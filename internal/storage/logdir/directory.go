@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -156,7 +157,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 }
 
 // endOf reads a partition's log end offset from its files, without opening the log.
-func (d *directory) endOf(tp checkpoint.TopicPartition) (int64, bool) {
+func (d *directory) endOf(tp kafka.TopicPartition) (int64, bool) {
 	_, end, err := commitlog.EachSegment(commitlog.Options{FS: d.fs, Dir: d.file(tp.String()), Topic: tp.Topic,
 		Partition: tp.Partition, Config: commitlog.DefaultConfig()}, func(commitlog.SegmentInfo) error { return nil })
 	return end, err == nil

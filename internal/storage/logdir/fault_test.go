@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -15,12 +15,12 @@ import (
 
 // life runs a node's work on two log directories and records the acknowledged operations.
 type life struct {
-	acked   map[checkpoint.TopicPartition][]string
-	deleted map[checkpoint.TopicPartition]bool
+	acked   map[kafka.TopicPartition][]string
+	deleted map[kafka.TopicPartition]bool
 }
 
-var partitionA, partitionB, partitionC = checkpoint.TopicPartition{Topic: "a"}, checkpoint.TopicPartition{Topic: "b"},
-	checkpoint.TopicPartition{Topic: "c"}
+var partitionA, partitionB, partitionC = kafka.TopicPartition{Topic: "a"}, kafka.TopicPartition{Topic: "b"},
+	kafka.TopicPartition{Topic: "c"}
 
 func (l *life) run(fsys vfs.FS) error {
 	hand := &byHand{}
@@ -28,10 +28,10 @@ func (l *life) run(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	for _, tp := range []checkpoint.TopicPartition{partitionA, partitionB, partitionC} {
+	for _, tp := range []kafka.TopicPartition{partitionA, partitionB, partitionC} {
 		err = errors.Join(err, l.fill(s, tp, 3))
 	}
-	s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 1, true })
+	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 1, true })
 	s.Checkpoint()
 	l.deleted[partitionC] = true // after a failure, the partition may or may not exist
 	err = errors.Join(err, s.Delete(partitionC))
@@ -53,8 +53,8 @@ func begin(fsys vfs.FS, hand *byHand) (*Set, error) {
 	}
 	err = s.Format("testcluster", 1)
 	if err == nil {
-		err = s.Load(context.Background(), func(tp checkpoint.TopicPartition, _ [16]byte) Assignment {
-			return Assignment{Assigned: true, TopicID: [16]byte{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig()}
+		err = s.Load(context.Background(), func(tp kafka.TopicPartition, _ kafka.UUID) Assignment {
+			return Assignment{Assigned: true, TopicID: kafka.UUID{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig()}
 		})
 	}
 	if err != nil {
@@ -64,8 +64,8 @@ func begin(fsys vfs.FS, hand *byHand) (*Set, error) {
 }
 
 // fill appends to a partition, creating it if needed.
-func (l *life) fill(s *Set, tp checkpoint.TopicPartition, n int) error {
-	made := s.CreateAll([]New{{Partition: tp, TopicID: [16]byte{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig(),
+func (l *life) fill(s *Set, tp kafka.TopicPartition, n int) error {
+	made := s.CreateAll([]New{{Partition: tp, TopicID: kafka.UUID{1, 15: tp.Topic[0]}, Config: commitlog.DefaultConfig(),
 		Known: len(l.acked[tp]) > 0}})[0]
 	log, err := made.Log, made.Err
 	for i := 0; i < n && err == nil; i++ {
@@ -114,7 +114,7 @@ func TestEachFailure(t *testing.T) {
 		runs := 0
 		for n := int64(1); ; n += step {
 			mem = vfs.NewMem()
-			l := &life{acked: map[checkpoint.TopicPartition][]string{}, deleted: map[checkpoint.TopicPartition]bool{}}
+			l := &life{acked: map[kafka.TopicPartition][]string{}, deleted: map[kafka.TopicPartition]bool{}}
 			injected := &faultfs.Nth{N: n, Sticky: sticky}
 			err := l.run(faultfs.Wrap(mem, injected))
 			runs = int(n)

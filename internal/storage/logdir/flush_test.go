@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -21,7 +21,7 @@ func TestFlushByTime(t *testing.T) {
 	for topic, ms := range map[string]int64{"second": 1000, "minute": 60_000, "never": math.MaxInt64} {
 		c := commitlog.DefaultConfig()
 		c.FlushMs = ms
-		log, err := s.Create(checkpoint.TopicPartition{Topic: topic}, [16]byte{1}, c)
+		log, err := s.Create(kafka.TopicPartition{Topic: topic}, kafka.UUID{1}, c)
 		if err != nil {
 			t.Fatal(err)
 		}

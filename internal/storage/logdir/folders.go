@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/layout"
 )
 
@@ -14,7 +14,7 @@ import (
 type found struct {
 	dir    *directory
 	folder string
-	tp     checkpoint.TopicPartition
+	tp     kafka.TopicPartition
 	state  layout.State
 	link   bool  // the folder is a symbolic link
 	broken error // why the link cannot be followed
@@ -41,12 +41,12 @@ func (e *NameError) Error() string {
 		"should only contain Kafka topic data.", e.Dir, e.Name, e.Name)
 }
 
-func parseFolder(name string) (checkpoint.TopicPartition, layout.State, bool) {
+func parseFolder(name string) (kafka.TopicPartition, layout.State, bool) {
 	f, ok := layout.ParseFolder(name)
-	return checkpoint.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.State, ok
+	return kafka.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.State, ok
 }
 
-func folderName(tp checkpoint.TopicPartition, unique [16]byte, state layout.State) string {
+func folderName(tp kafka.TopicPartition, unique kafka.UUID, state layout.State) string {
 	return layout.Folder{Topic: tp.Topic, Partition: tp.Partition, State: state}.Name(unique)
 }
 
@@ -98,7 +98,7 @@ func (s *Set) CheckFolders(assign Assign) error {
 	if err != nil {
 		return err
 	}
-	used := make(map[checkpoint.TopicPartition]found, len(folders))
+	used := make(map[kafka.TopicPartition]found, len(folders))
 	for _, f := range folders {
 		if f.state != layout.Live {
 			continue
@@ -152,7 +152,7 @@ func (s *Set) listDirectory(d *directory) ([]found, error) {
 // PartitionFolder locates a partition on disk.
 type PartitionFolder struct {
 	Path      string
-	Partition checkpoint.TopicPartition
+	Partition kafka.TopicPartition
 	Err       error // set if the folder is a broken link
 }
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
@@ -102,16 +102,16 @@ func (s *Set) watchSpace() {
 }
 
 // inMemory returns the online logs that were opened by openInMemory.
-func (s *Set) inMemory() map[checkpoint.TopicPartition]*entry {
+func (s *Set) inMemory() map[kafka.TopicPartition]*entry {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	var out map[checkpoint.TopicPartition]*entry
+	var out map[kafka.TopicPartition]*entry
 	for tp, e := range s.logs {
 		if e.memory == nil || e.dir.failure != nil || s.closed {
 			continue
 		}
 		if out == nil {
-			out = map[checkpoint.TopicPartition]*entry{}
+			out = map[kafka.TopicPartition]*entry{}
 		}
 		out[tp] = e
 	}
@@ -159,7 +159,7 @@ func (s *Set) persistInMemory() {
 	}
 }
 
-func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
+func (s *Set) reopenOnDisk(tp kafka.TopicPartition, e *entry) error {
 	if !e.replacing.TryLock() {
 		return nil // a move is switching to its copy
 	}
@@ -201,13 +201,13 @@ func (s *Set) reopenOnDisk(tp checkpoint.TopicPartition, e *entry) error {
 			"dir", e.dir.path)
 	}
 	if s.opts.Online != nil {
-		s.opts.Online(e.dir.path, []checkpoint.TopicPartition{tp})
+		s.opts.Online(e.dir.path, []kafka.TopicPartition{tp})
 	}
 	return nil
 }
 
 // unlessDeleted returns err, or nil if the partition was deleted in the meantime.
-func (s *Set) unlessDeleted(tp checkpoint.TopicPartition, e *entry, err error) error {
+func (s *Set) unlessDeleted(tp kafka.TopicPartition, e *entry, err error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.logs[tp] != e {
@@ -249,7 +249,7 @@ func (s *Set) dropDeleted(e *entry) error {
 }
 
 // LacksRoom reports whether the disk of a partition has no space for a few small files.
-func (s *Set) LacksRoom(tp checkpoint.TopicPartition) bool {
+func (s *Set) LacksRoom(tp kafka.TopicPartition) bool {
 	s.mu.RLock()
 	e := s.logs[tp]
 	s.mu.RUnlock()

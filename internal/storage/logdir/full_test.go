@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -24,8 +24,8 @@ func openSmall(t *testing.T, fsys vfs.FS) *Set {
 	t.Helper()
 	s, err := Open(testOptions(fsys, &byHand{}, "/one"))
 	if err == nil {
-		err = s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment {
-			return Assignment{Assigned: true, TopicID: [16]byte{9}, Config: smallSegments()}
+		err = s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+			return Assignment{Assigned: true, TopicID: kafka.UUID{9}, Config: smallSegments()}
 		})
 	}
 	if err != nil {
@@ -45,7 +45,7 @@ func smallSegments() commitlog.Config {
 func TestRecordsDeletedOnAFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	s := openSmall(t, mem)
-	log, err := s.Create(partitionA, [16]byte{9}, smallSegments())
+	log, err := s.Create(partitionA, kafka.UUID{9}, smallSegments())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func countSegments(t *testing.T, fsys vfs.FS) (n int) {
 // A disk without inodes still reports free bytes, but deleting files is just as urgent.
 func TestNoRemovalDelayWhileLogsAreInMemory(t *testing.T) {
 	mem := vfs.NewMem()
-	fillPartition(t, mem, checkpoint.TopicPartition{Topic: "a"}, 3, "/data")
+	fillPartition(t, mem, kafka.TopicPartition{Topic: "a"}, 3, "/data")
 	for _, name := range []string{".kafka_cleanshutdown", "a-0/" + layout.FileName(0, layout.TimeIndex)} {
 		if err := mem.Remove("/data/" + name); err != nil {
 			t.Fatal(err)
@@ -162,7 +162,7 @@ func TestLogInMemoryIsNotRecoveredAtEachCheck(t *testing.T) {
 			writeFile(t, mem, "/data/a-0/probe-9.deleted", nil) // as a crash leaves it
 			disk := &noInodes{FS: mem, refused: c.refused}
 			o, reopens := testOptions(disk, &byHand{}, "/data"), 0
-			o.Online = func(string, []checkpoint.TopicPartition) { reopens++ }
+			o.Online = func(string, []kafka.TopicPartition) { reopens++ }
 			s := openSet(t, o)
 			for range 20 {
 				s.persistInMemory()

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -49,7 +50,7 @@ func checkIdentities(dirs []*directory) error {
 	if !found {
 		return nil
 	}
-	ids := map[[16]byte]string{}
+	ids := map[kafka.UUID]string{}
 	for _, d := range dirs {
 		if !d.formatted {
 			continue
@@ -59,10 +60,10 @@ func checkIdentities(dirs []*directory) error {
 				"but another belongs to node %d of cluster %s: list only one node's directories in log.dirs",
 				d.path, d.meta.NodeID, d.meta.ClusterID, first.NodeID, first.ClusterID)
 		}
-		if other, twice := ids[d.meta.DirectoryID]; twice && d.meta.DirectoryID != [16]byte{} {
+		if other, twice := ids[d.meta.DirectoryID]; twice && d.meta.DirectoryID != kafka.ZeroUUID {
 			return identityError(dirs, first.ClusterID, d.path,
 				"log directories %s and %s have the same directory.id %s: one is a copy of the other",
-				other, d.path, checkpoint.FormatID(d.meta.DirectoryID))
+				other, d.path, d.meta.DirectoryID.String())
 		}
 		ids[d.meta.DirectoryID] = d.path
 	}
@@ -92,7 +93,7 @@ func (d *directory) isUsed() bool {
 
 // RestoreID restores the id of a directory that has lost its meta.properties. The caller takes the id from the cluster
 // metadata, and [Set.Format] writes it.
-func (s *Set) RestoreID(path string, id [16]byte) {
+func (s *Set) RestoreID(path string, id kafka.UUID) {
 	for _, d := range s.dirs {
 		if d.path == path && d.identityErr != nil {
 			d.meta, _ = s.Identity()
@@ -131,7 +132,7 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 		return nil
 	}
 	m := checkpoint.MetaProperties{ClusterID: clusterID, NodeID: nodeID, DirectoryID: d.meta.DirectoryID}
-	if m.DirectoryID == [16]byte{} {
+	if m.DirectoryID == kafka.ZeroUUID {
 		m.DirectoryID = s.opts.NewID()
 	}
 	name := d.file(checkpoint.MetaPropertiesFile)
@@ -148,7 +149,7 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 	}
 	if d.identityErr != nil {
 		s.opts.Logger.Warn("meta.properties was missing or malformed and has been restored from the other log directories "+
-			"and the metadata log", "dir", d.path, "directory_id", checkpoint.FormatID(m.DirectoryID), "kept", kept,
+			"and the metadata log", "dir", d.path, "directory_id", m.DirectoryID.String(), "kept", kept,
 			"cause", d.identityErr)
 	}
 	s.mu.Lock()
@@ -161,7 +162,7 @@ func (s *Set) formatOne(d *directory, clusterID string, nodeID int32) error {
 // the metadata records such ids: the older Kafkas refuse directories whose meta.properties differ in any key.
 func (s *Set) AddIDs() error {
 	for _, d := range s.all() {
-		if d.meta.DirectoryID != [16]byte{} || s.failed(d) {
+		if d.meta.DirectoryID != kafka.ZeroUUID || s.failed(d) {
 			continue
 		}
 		m := d.meta

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -26,15 +27,15 @@ func TestHighWatermarksAreWrittenOnlyAfterAChange(t *testing.T) {
 		t.Helper()
 		writes = 0
 		for range 3 {
-			s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return hw, true })
+			s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return hw, true })
 		}
 		if got, err := checkpoint.ReadOffsets(fsys, file); err != nil || writes != 1 || !maps.Equal(got, want) {
 			t.Errorf("%s: %d writes left %v, want one write of %v (%v)", when, writes, got, want, err)
 		}
 	}
 	expect("at the start", nil)
-	tp := checkpoint.TopicPartition{Topic: "a"}
-	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	tp := kafka.TopicPartition{Topic: "a"}
+	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 	must(t, err)
 	expect("new partition", checkpoint.Offsets{tp: 0})
 	hw = appendOne(t, log, "v") + 1
@@ -56,7 +57,7 @@ func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
 		return nil
 	}))
 	s := openSet(t, testOptions(fsys, scheduler, "/data"))
-	log, err := s.Create(checkpoint.TopicPartition{Topic: "a"}, [16]byte{1}, commitlog.DefaultConfig())
+	log, err := s.Create(kafka.TopicPartition{Topic: "a"}, kafka.UUID{1}, commitlog.DefaultConfig())
 	must(t, err)
 	expect := func(when string, runs int, want map[string]int) {
 		t.Helper()
@@ -82,7 +83,7 @@ func TestUnchangedCheckpointsAreNotWritten(t *testing.T) {
 
 func TestCleanerPassMakesNoListOfOtherLogs(t *testing.T) {
 	s := openSet(t, testOptions(stoppedDisk(t, 3), &byHand{}, "/data"))
-	log, err := s.Log(checkpoint.TopicPartition{Topic: "a", Partition: 1})
+	log, err := s.Log(kafka.TopicPartition{Topic: "a", Partition: 1})
 	must(t, err)
 	config := log.Config()
 	config.CleanupPolicy = commitlog.CleanupCompact

@@ -3,6 +3,7 @@ package logdir
 import (
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -15,13 +16,13 @@ func (s *Set) dropInherited(d *directory, folders []found) error {
 	if d.clean.Found {
 		return nil // a clean stop writes every line again
 	}
-	ended := map[checkpoint.TopicPartition]bool{}
+	ended := map[kafka.TopicPartition]bool{}
 	for _, f := range folders {
 		if f.dir == d && (f.state == layout.Deleted || f.state == layout.Stray) {
 			ended[f.tp] = true
 		}
 	}
-	var heirs []checkpoint.TopicPartition
+	var heirs []kafka.TopicPartition
 	for _, f := range folders {
 		if f.dir == d && f.state == layout.Live && f.broken == nil && inherits(f, ended[f.tp]) {
 			s.opts.Logger.Warn("ignoring checkpoint entries that describe an earlier log of this name",

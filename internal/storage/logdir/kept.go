@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -35,7 +35,7 @@ type keptFolder struct {
 
 // keepDeleted removes the folder of a deleted partition after tidemark.deleted.topics.keep.ms, or as soon as its disk
 // runs out of space. Until then, "tidemark log undelete" can restore it.
-func (s *Set) keepDeleted(d *directory, tp checkpoint.TopicPartition, folder string) {
+func (s *Set) keepDeleted(d *directory, tp kafka.TopicPartition, folder string) {
 	c := s.settings()
 	delay := c.DeleteDelay
 	if c.KeepDeleted != nil {
@@ -44,7 +44,7 @@ func (s *Set) keepDeleted(d *directory, tp checkpoint.TopicPartition, folder str
 	s.removeLater(d, tp, folder, s.removalDelay(d, delay))
 }
 
-func (s *Set) removeLater(d *directory, tp checkpoint.TopicPartition, folder string, delay time.Duration) {
+func (s *Set) removeLater(d *directory, tp kafka.TopicPartition, folder string, delay time.Duration) {
 	k, f := &s.kept, &keptFolder{dir: d, path: folder}
 	k.mu.Lock()
 	place := k.waiting.PushBack(f)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -48,8 +48,8 @@ func TestDeletedFoldersStayUntilTheirTimeOrAFullDisk(t *testing.T) {
 	s := openSet(t, o)
 	var folders []string
 	for i := range int32(3) {
-		tp := checkpoint.TopicPartition{Topic: "a", Partition: i}
-		log, err := s.Create(tp, [16]byte{9}, commitlog.DefaultConfig())
+		tp := kafka.TopicPartition{Topic: "a", Partition: i}
+		log, err := s.Create(tp, kafka.UUID{9}, commitlog.DefaultConfig())
 		if err == nil {
 			err = s.Delete(tp)
 		}

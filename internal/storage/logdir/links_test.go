@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -81,14 +81,14 @@ func TestPartitionWithABrokenLinkIsOffline(t *testing.T) {
 			remove(t, vfs.OS(), filepath.Join(dirs[0], cleanMarker))
 			s = openSet(t, testOptions(vfs.OS(), &byHand{}, dirs...))
 			for _, known := range []bool{false, true} {
-				made := s.CreateAll([]New{{Partition: partitionA, TopicID: [16]byte{1}, Config: commitlog.DefaultConfig(),
+				made := s.CreateAll([]New{{Partition: partitionA, TopicID: kafka.UUID{1}, Config: commitlog.DefaultConfig(),
 					Known: known, Directory: s.Directories()[0].ID}})[0]
 				var offline *OfflineError
 				if !errors.As(made.Err, &offline) || offline.Dir != dirs[0] {
 					t.Errorf("known %v: got %v, want *OfflineError of %s", known, made.Err, dirs[0])
 				}
 			}
-			if _, err := s.Create(partitionB, [16]byte{2}, commitlog.DefaultConfig()); err != nil {
+			if _, err := s.Create(partitionB, kafka.UUID{2}, commitlog.DefaultConfig()); err != nil {
 				t.Errorf("another partition: %v", err)
 			}
 			s.Checkpoint()
@@ -126,11 +126,11 @@ func TestNewPartitionWithTheNameOfABrokenLink(t *testing.T) {
 	if err := os.Symlink("/nowhere/a-0", filepath.Join(dir, "a-0")); err != nil {
 		t.Fatal(err)
 	}
-	_, err := s.Create(partitionA, [16]byte{1}, commitlog.DefaultConfig())
+	_, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig())
 	if !errors.As(err, new(*OfflineError)) {
 		t.Errorf("got %v, want *OfflineError", err)
 	}
-	if _, err := s.Create(partitionB, [16]byte{1}, commitlog.DefaultConfig()); err != nil {
+	if _, err := s.Create(partitionB, kafka.UUID{1}, commitlog.DefaultConfig()); err != nil {
 		t.Errorf("another partition: %v", err)
 	}
 	if err := s.Close(-1); err != nil {
@@ -228,7 +228,7 @@ func (countedWhole) Close() error { return nil }
 // Syncing the log directory's file system does not cover a partition on another disk.
 func TestPartitionOnAnotherDiskIsSyncedByItself(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	far := checkpoint.TopicPartition{Topic: "a", Partition: syncedTogether}
+	far := kafka.TopicPartition{Topic: "a", Partition: syncedTogether}
 	disks := &twoDisks{FS: vfs.OS(), other: filepath.Join(dir, far.String())}
 	if err := os.MkdirAll(disks.other, 0o755); err != nil { // like a mount point
 		t.Fatal(err)
@@ -236,7 +236,7 @@ func TestPartitionOnAnotherDiskIsSyncedByItself(t *testing.T) {
 	for _, start := range []string{"created", "loaded"} {
 		s := openSet(t, testOptions(disks, &byHand{}, dir))
 		for i := range int32(syncedTogether + 1) {
-			log, err := s.Create(checkpoint.TopicPartition{Topic: "a", Partition: i}, [16]byte{1}, commitlog.DefaultConfig())
+			log, err := s.Create(kafka.TopicPartition{Topic: "a", Partition: i}, kafka.UUID{1}, commitlog.DefaultConfig())
 			if err != nil {
 				t.Fatal(err)
 			}

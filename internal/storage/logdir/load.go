@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -23,16 +24,16 @@ type Assignment struct {
 	// Assigned means that the partition, with this topic id, belongs to this node. Otherwise its folder is renamed to
 	// -stray after loading, and its files are kept.
 	Assigned bool
-	TopicID  [16]byte
+	TopicID  kafka.UUID
 	// Directory is the id of the log directory that should hold the partition, or zero for any.
-	Directory [16]byte
+	Directory kafka.UUID
 	Config    commitlog.Config
 	Sole      bool // the partition has no replica on another node
 }
 
 // Assign looks up a partition in the cluster metadata. topicID comes from the folder's partition.metadata, and is zero
 // if that file is missing.
-type Assign func(tp checkpoint.TopicPartition, topicID [16]byte) Assignment
+type Assign func(tp kafka.TopicPartition, topicID kafka.UUID) Assignment
 
 // Load opens the logs of all partitions in parallel, recovers them if the last stop was unclean, and starts the
 // periodic work. It removes a directory's clean marker before it opens the first log there.
@@ -165,7 +166,7 @@ func (s *Set) assignment(f found, assign Assign) (Assignment, error) {
 		return Assignment{}, fmt.Errorf("read topic id of %s: %w", f.path(), err)
 	}
 	a := assign(f.tp, id)
-	if a.TopicID == ([16]byte{}) {
+	if a.TopicID == kafka.ZeroUUID {
 		a.TopicID = id
 	}
 	return a, nil

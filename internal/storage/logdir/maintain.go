@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -60,7 +60,7 @@ func (s *Set) eachOnline(task func(*directory) error) {
 }
 
 // each runs a task on every online log.
-func (s *Set) each(task func(checkpoint.TopicPartition, *commitlog.Log)) {
+func (s *Set) each(task func(kafka.TopicPartition, *commitlog.Log)) {
 	for _, d := range s.all() {
 		for tp, log := range s.online(d) {
 			task(tp, log)
@@ -73,7 +73,7 @@ func (s *Set) each(task func(checkpoint.TopicPartition, *commitlog.Log)) {
 func (s *Set) retain() {
 	s.warnings.begin()
 	defer s.warnings.end(s.opts.Logger)
-	s.each(func(tp checkpoint.TopicPartition, log *commitlog.Log) {
+	s.each(func(tp kafka.TopicPartition, log *commitlog.Log) {
 		s.warnings.check(s.opts.Logger, tp, log, s.opts.Clock())
 		if log.Config().CleanupPolicy.Compact() {
 			return
@@ -93,7 +93,7 @@ func (s *Set) retain() {
 // flushDue flushes the logs whose flush.ms has passed.
 func (s *Set) flushDue() {
 	now := s.opts.Clock()
-	s.each(func(tp checkpoint.TopicPartition, log *commitlog.Log) {
+	s.each(func(tp kafka.TopicPartition, log *commitlog.Log) {
 		due := time.Duration(min(log.Config().FlushMs, int64(never/time.Millisecond))) * time.Millisecond
 		if log.UnflushedMessages() == 0 || now.Sub(log.LastFlush()) < due {
 			return
@@ -106,5 +106,5 @@ func (s *Set) flushDue() {
 
 func (s *Set) expireProducers() {
 	now := s.opts.Clock()
-	s.each(func(_ checkpoint.TopicPartition, log *commitlog.Log) { log.ExpireProducers(now) })
+	s.each(func(_ kafka.TopicPartition, log *commitlog.Log) { log.ExpireProducers(now) })
 }

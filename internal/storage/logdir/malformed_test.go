@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -32,7 +33,7 @@ func TestMalformedSmallFiles(t *testing.T) {
 				if epoch, _ := log.LatestEpoch(); epoch != 7 {
 					t.Errorf("%s, %s, clean %v: leader epoch %d", file, content, clean, epoch)
 				}
-				if id, err := log.TopicID(); err != nil || id != [16]byte{9} {
+				if id, err := log.TopicID(); err != nil || id != (kafka.UUID{9}) {
 					t.Errorf("%s, %s, clean %v: topic id %v, %v", file, content, clean, id, err)
 				}
 				kept := filepath.Join(filepath.Dir(name), "cut-"+filepath.Base(name))
@@ -55,8 +56,8 @@ func openKnown(t *testing.T, fsys vfs.FS) *Set {
 	t.Helper()
 	s, err := Open(testOptions(fsys, &byHand{}, "/one"))
 	if err == nil {
-		err = s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment {
-			return Assignment{Assigned: true, TopicID: [16]byte{9}, Config: commitlog.DefaultConfig()}
+		err = s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+			return Assignment{Assigned: true, TopicID: kafka.UUID{9}, Config: commitlog.DefaultConfig()}
 		})
 	}
 	if err != nil {
@@ -69,7 +70,7 @@ func openKnown(t *testing.T, fsys vfs.FS) *Set {
 func usedDirectory(t *testing.T, fsys vfs.FS) {
 	t.Helper()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/one"))
-	log, err := s.Create(partitionA, [16]byte{9}, commitlog.DefaultConfig())
+	log, err := s.Create(partitionA, kafka.UUID{9}, commitlog.DefaultConfig())
 	if err == nil {
 		err = log.AssignEpoch(7)
 	}

@@ -3,7 +3,7 @@ package logdir
 import (
 	"errors"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Missing describes a partition whose folder has disappeared from a log directory.
@@ -17,7 +17,7 @@ type Missing struct {
 // FindMissing reports whether a partition without a log used to have one. It consults the checkpoint files and id, the
 // partition's directory in the cluster metadata. Call it after [Set.Load] and before [Set.Create] creates the partition
 // again.
-func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, bool) {
+func (s *Set) FindMissing(tp kafka.TopicPartition, id kafka.UUID) (Missing, bool) {
 	if _, err := s.Log(tp); !errors.Is(err, ErrUnknownPartition) || s.outOfReach(tp) != nil || s.checkOnline(id) != nil {
 		return Missing{}, false // the log exists or is offline
 	}
@@ -45,7 +45,7 @@ func (s *Set) FindMissing(tp checkpoint.TopicPartition, id [16]byte) (Missing, b
 }
 
 // expected derives a partition's size from the checkpoint files.
-func (d *directory) expected(tp checkpoint.TopicPartition) (end, records int64, named bool) {
+func (d *directory) expected(tp kafka.TopicPartition) (end, records int64, named bool) {
 	point, flushed := d.recoveryPoints[tp]
 	hw, replicated := d.highWatermarks[tp]
 	start, started := d.startOffsets[tp]

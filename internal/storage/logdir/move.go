@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -37,17 +37,17 @@ const maxPreferences = 100_000
 
 // Prefer chooses the log directory for a partition that does not exist yet. The choice lasts until the partition is
 // created or the process ends.
-func (s *Set) Prefer(tp checkpoint.TopicPartition, path string) {
+func (s *Set) Prefer(tp kafka.TopicPartition, path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.preferred == nil || len(s.preferred) >= maxPreferences {
-		s.preferred = map[checkpoint.TopicPartition]string{}
+		s.preferred = map[kafka.TopicPartition]string{}
 	}
 	s.preferred[tp] = path
 }
 
 // takePreferred returns the directory that Prefer has chosen, or nil if there is none or it is offline.
-func (s *Set) takePreferred(tp checkpoint.TopicPartition) *directory {
+func (s *Set) takePreferred(tp kafka.TopicPartition) *directory {
 	s.mu.Lock()
 	path := s.preferred[tp]
 	delete(s.preferred, tp)
@@ -71,7 +71,7 @@ func (s *Set) directoryAt(path string) *directory {
 //
 // Errors: ErrUnknownPartition; ErrNoLogDirectory; *OfflineError if the copy cannot be created, or if any directory is
 // offline. That directory might hold another copy, and Kafka does not start with two.
-func (s *Set) Move(tp checkpoint.TopicPartition, path string) error {
+func (s *Set) Move(tp kafka.TopicPartition, path string) error {
 	target := s.directoryAt(path)
 	if target == nil {
 		return ErrNoLogDirectory
@@ -127,7 +127,7 @@ func (s *Set) Moves() (running, stopped int) {
 }
 
 // moving returns the log of a partition and its copy, which may be nil. The errors are those of [Set.Log].
-func (s *Set) moving(tp checkpoint.TopicPartition) (original, copied *entry, err error) {
+func (s *Set) moving(tp kafka.TopicPartition) (original, copied *entry, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	switch original = s.logs[tp]; {
@@ -140,16 +140,16 @@ func (s *Set) moving(tp checkpoint.TopicPartition) (original, copied *entry, err
 }
 
 // mayBeRecordedIn reports whether the metadata on disk may place a partition in d although its log is elsewhere.
-func (s *Set) mayBeRecordedIn(tp checkpoint.TopicPartition, original *entry, d *directory) bool {
+func (s *Set) mayBeRecordedIn(tp kafka.TopicPartition, original *entry, d *directory) bool {
 	s.mu.RLock()
 	misplaced := s.misplaced[tp]
 	s.mu.RUnlock()
 	id := d.meta.DirectoryID
-	return original.dir != d && id != [16]byte{} && (misplaced == id || s.assign(tp, [16]byte{}).Directory == id)
+	return original.dir != d && id != kafka.ZeroUUID && (misplaced == id || s.assign(tp, kafka.ZeroUUID).Directory == id)
 }
 
 // correctMetadata makes sure that the metadata on disk does not name the directory to which a partition is to move.
-func (s *Set) correctMetadata(tp checkpoint.TopicPartition, target *directory) error {
+func (s *Set) correctMetadata(tp kafka.TopicPartition, target *directory) error {
 	if original, _, err := s.moving(tp); err != nil || !s.mayBeRecordedIn(tp, original, target) {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (s *Set) correctMetadata(tp checkpoint.TopicPartition, target *directory) e
 }
 
 // beginMove creates an empty copy and queues it. The caller holds moves.mu.
-func (s *Set) beginMove(tp checkpoint.TopicPartition, original *entry, target *directory) error {
+func (s *Set) beginMove(tp kafka.TopicPartition, original *entry, target *directory) error {
 	for _, d := range s.all() {
 		if err := s.failureOf(d); err != nil {
 			return &OfflineError{Dir: d.path, Cause: err}
@@ -200,7 +200,7 @@ func (s *Set) beginMove(tp checkpoint.TopicPartition, original *entry, target *d
 
 // createCopy builds the folder under a -delete name and renames it when its topic id is durable, because Kafka does
 // not start with a -future folder that has none.
-func (s *Set) createCopy(tp checkpoint.TopicPartition, d *directory, a Assignment) (*commitlog.Log, error) {
+func (s *Set) createCopy(tp kafka.TopicPartition, d *directory, a Assignment) (*commitlog.Log, error) {
 	f := found{dir: d, folder: folderName(tp, s.opts.NewID(), layout.Deleted), tp: tp, state: layout.Deleted}
 	if err := s.retractFor(d, tp, nil); err != nil {
 		return nil, err
@@ -242,7 +242,7 @@ func (s *Set) failUnlessFull(d *directory, err error) {
 }
 
 // dropCopy deletes the copy of a partition, if it has one. The caller holds moves.mu.
-func (s *Set) dropCopy(tp checkpoint.TopicPartition) error {
+func (s *Set) dropCopy(tp kafka.TopicPartition) error {
 	d, err := s.withdrawCopy(tp)
 	if err == nil && d != nil {
 		err = s.syncRenamed(d)
@@ -252,7 +252,7 @@ func (s *Set) dropCopy(tp checkpoint.TopicPartition) error {
 
 // setSpareCopiesStray renames the -future folders of a partition that no move uses, so that a later start cannot
 // promote one of them. The caller holds moves.mu.
-func (s *Set) setSpareCopiesStray(tp checkpoint.TopicPartition) error {
+func (s *Set) setSpareCopiesStray(tp kafka.TopicPartition) error {
 	s.mu.Lock()
 	spare := s.spareCopies[tp]
 	delete(s.spareCopies, tp)

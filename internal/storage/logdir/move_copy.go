@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // move is the state of one queued move. Only the steps use it, one after the other.
 type move struct {
-	tp          checkpoint.TopicPartition
+	tp          kafka.TopicPartition
 	copy        *entry
 	interrupted bool // the copy has not been compared with the original yet
 

@@ -3,7 +3,7 @@ package logdir
 import (
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -11,11 +11,11 @@ import (
 // Hold runs work while a partition takes no appends or reads and the cluster metadata does not change. Afterwards the
 // partition must use the log, or the error, that [Set.Log] returns. If the partition cannot be held at the moment, Hold
 // returns commitlog.ErrClosed.
-type Hold func(tp checkpoint.TopicPartition, work func(Record) error) error
+type Hold func(tp kafka.TopicPartition, work func(Record) error) error
 
 // Record durably writes a partition's log directory to the cluster metadata. After an error, the metadata on disk may
 // name the old or the new directory.
-type Record func(directory [16]byte) error
+type Record func(directory kafka.UUID) error
 
 // switchToCopy completes a copy and makes it the partition's log.
 func (s *Set) switchToCopy(m *move) error {
@@ -65,7 +65,7 @@ func (s *Set) completeCopy(m *move, original *entry) error {
 // whereas Kafka refuses to start with two plain folders. If the metadata could not be written, a lone copy would be
 // ignored, so the copy goes first, as it does in Kafka.
 func (s *Set) exchange(m *move, original *entry, record Record) error {
-	before := s.assign(m.tp, [16]byte{}).Directory
+	before := s.assign(m.tp, kafka.ZeroUUID).Directory
 	recorded := record(m.copy.dir.meta.DirectoryID) == nil
 	_ = original.log.Abandon() // it never fails
 	order := []*entry{original, m.copy}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
@@ -36,7 +37,7 @@ type mover struct {
 	faultMu sync.Mutex
 	fault   func(faultfs.Op, string) error
 
-	recorded  [16]byte // the partition's directory in the metadata
+	recorded  kafka.UUID // the partition's directory in the metadata
 	recordErr error
 	acked     int64
 }
@@ -50,7 +51,7 @@ func moveConfig() commitlog.Config {
 func newMover(t *testing.T, records int) *mover {
 	m := &mover{t: t, disk: vfs.NewMem(), now: testNow}
 	m.start()
-	_, err := m.Create(partitionA, [16]byte{1}, moveConfig())
+	_, err := m.Create(partitionA, kafka.UUID{1}, moveConfig())
 	must(t, err)
 	m.recorded = m.Directories()[0].ID
 	m.write(records)
@@ -64,9 +65,9 @@ func (m *mover) start() {
 	o.Clock = func() time.Time { return m.now }
 	o.Settings.MoveBytesPerSecond = 2500 // three batches per step
 	o.Settings.Cleaner = cleaner.Config{DedupeBufferBytes: 1 << 10, LoadFactor: 0.9}
-	o.Hold = func(_ checkpoint.TopicPartition, work func(Record) error) error {
+	o.Hold = func(_ kafka.TopicPartition, work func(Record) error) error {
 		m.write(1) // it arrives while the move waits for the partition
-		return work(func(id [16]byte) error {
+		return work(func(id kafka.UUID) error {
 			if m.recordErr == nil {
 				m.recorded = id
 			}
@@ -77,8 +78,8 @@ func (m *mover) start() {
 	m.Set, err = Open(o)
 	must(m.t, err)
 	must(m.t, m.Format("testcluster", 1))
-	must(m.t, m.Load(context.Background(), func(checkpoint.TopicPartition, [16]byte) Assignment {
-		return Assignment{Assigned: true, TopicID: [16]byte{1}, Config: moveConfig(), Directory: m.recorded}
+	must(m.t, m.Load(context.Background(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+		return Assignment{Assigned: true, TopicID: kafka.UUID{1}, Config: moveConfig(), Directory: m.recorded}
 	}))
 	if log, err := m.Log(partitionA); err == nil {
 		must(m.t, log.AssignEpoch(m.epoch))

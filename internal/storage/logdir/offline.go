@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // HoldBack keeps directories offline until they have a meta.properties. An unmounted disk leaves an empty mount point,
@@ -63,7 +63,7 @@ func (s *Set) mayBeElsewhere(n New) error {
 		return s.inFailed(n.Partition)
 	}
 	err := s.checkOnline(n.Directory)
-	if s.opts.Replicated && (errors.Is(err, errNotGiven) || n.Directory == [16]byte{}) {
+	if s.opts.Replicated && (errors.Is(err, errNotGiven) || n.Directory == kafka.ZeroUUID) {
 		return s.inFailed(n.Partition) // the log is fetched again, and the broker keeps it from leading until then
 	}
 	if err == nil || !s.opts.AcceptLost || s.opts.Replicated {
@@ -77,16 +77,16 @@ func (s *Set) mayBeElsewhere(n New) error {
 }
 
 // SetMissingIDs records the ids of log directories that are in the cluster metadata but not online.
-func (s *Set) SetMissingIDs(ids ...[16]byte) { s.missing = ids }
+func (s *Set) SetMissingIDs(ids ...kafka.UUID) { s.missing = ids }
 
 // checkOnline returns an *OfflineError if the directory with this id is not online. The zero id checks all directories.
-func (s *Set) checkOnline(id [16]byte) error {
+func (s *Set) checkOnline(id kafka.UUID) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var offline *directory
 	for _, d := range s.dirs {
 		switch {
-		case d.failure != nil && (id == [16]byte{} || !d.formatted || d.meta.DirectoryID == id):
+		case d.failure != nil && (id == kafka.ZeroUUID || !d.formatted || d.meta.DirectoryID == id):
 			offline = d
 		case d.failure == nil && d.formatted && d.meta.DirectoryID == id:
 			return nil
@@ -95,18 +95,18 @@ func (s *Set) checkOnline(id [16]byte) error {
 	if offline != nil {
 		return &OfflineError{Dir: offline.path, Cause: offline.failure}
 	}
-	if id == [16]byte{} && len(s.missing) > 0 {
+	if id == kafka.ZeroUUID && len(s.missing) > 0 {
 		id = s.missing[0]
 	}
-	if id == [16]byte{} {
+	if id == kafka.ZeroUUID {
 		return nil
 	}
-	return &OfflineError{Dir: checkpoint.FormatID(id), Cause: errNotGiven}
+	return &OfflineError{Dir: id.String(), Cause: errNotGiven}
 }
 
 // inFailed returns an *OfflineError if a failed directory holds the partition or the remains of a failed Create. A new
 // log elsewhere would be empty, and the next start would find the partition twice.
-func (s *Set) inFailed(tp checkpoint.TopicPartition) error {
+func (s *Set) inFailed(tp kafka.TopicPartition) error {
 	s.mu.RLock()
 	begun := s.begun[tp]
 	var failed []*directory

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/vfs"
 )
@@ -28,8 +29,8 @@ func Open(o Options) (*Set, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Set{opts: o, logs: map[checkpoint.TopicPartition]*entry{}, begun: map[checkpoint.TopicPartition]*directory{},
-		misplaced: map[checkpoint.TopicPartition][16]byte{}, unserved: newUnserved()}
+	s := &Set{opts: o, logs: map[kafka.TopicPartition]*entry{}, begun: map[kafka.TopicPartition]*directory{},
+		misplaced: map[kafka.TopicPartition]kafka.UUID{}, unserved: newUnserved()}
 	s.cleaner = s.newCleaner()
 	s.loading, s.stopLoading = context.WithCancel(context.Background())
 	open := s.openAll

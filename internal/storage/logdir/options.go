@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
@@ -21,7 +21,7 @@ type Options struct {
 	Settings  Settings
 	Clock     func() time.Time
 	Rand      func() uint64      // for segment.jitter.ms; nil: no jitter
-	NewID     func() [16]byte    // returns a random id for a directory or a renamed folder
+	NewID     func() kafka.UUID  // returns a random id for a directory or a renamed folder
 	Scheduler Scheduler          // runs the periodic work
 	Logger    *slog.Logger       // nil: silent
 	Files     *filecache.Cache   // limits the open files of all logs
@@ -44,17 +44,17 @@ type Options struct {
 	Hold Hold
 
 	// Offline, if not nil, is called with a directory's partitions when its disk fails.
-	Offline func(dir string, partitions []checkpoint.TopicPartition, err error)
+	Offline func(dir string, partitions []kafka.TopicPartition, err error)
 	// Online, if not nil, is called with partitions whose logs were opened after Load, because their directory came
 	// online, their link can be followed, or their disk has space again. If a link led to the log of a deleted topic,
 	// the partition has no log, and can now be created.
-	Online func(dir string, partitions []checkpoint.TopicPartition)
+	Online func(dir string, partitions []kafka.TopicPartition)
 }
 
 // Folder is the folder of a partition in a log directory.
 type Folder struct {
 	Name      string
-	Partition checkpoint.TopicPartition
+	Partition kafka.TopicPartition
 }
 
 // Scheduler runs work later; the broker has one for the whole process.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -19,7 +19,7 @@ const (
 
 // warningKey identifies the cause of a retention warning.
 type warningKey struct {
-	tp      checkpoint.TopicPartition
+	tp      kafka.TopicPartition
 	kind    commitlog.WarningKind
 	segment int64
 }
@@ -48,7 +48,7 @@ func (w *retentionWarnings) end(logger *slog.Logger) {
 }
 
 // check logs the warnings for one log. It must run before retention deletes the log's old segments.
-func (w *retentionWarnings) check(logger *slog.Logger, tp checkpoint.TopicPartition, log *commitlog.Log,
+func (w *retentionWarnings) check(logger *slog.Logger, tp kafka.TopicPartition, log *commitlog.Log,
 	now time.Time) {
 	found, err := log.RetentionWarnings(now)
 	if err != nil && !errors.Is(err, commitlog.ErrClosed) {
@@ -72,7 +72,7 @@ func (w *retentionWarnings) check(logger *slog.Logger, tp checkpoint.TopicPartit
 	}
 }
 
-func warningFields(tp checkpoint.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
+func warningFields(tp kafka.TopicPartition, log *commitlog.Log, w commitlog.RetentionWarning,
 	now time.Time) []any {
 	retentionMs := log.Config().RetentionMs
 	fields := []any{"topic", tp.Topic, "partition", tp.Partition,

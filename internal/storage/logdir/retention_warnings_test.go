@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -37,7 +37,7 @@ func TestRetentionExplainsItself(t *testing.T) {
 	cfg := commitlog.DefaultConfig()
 	cfg.RetentionMs = 60_000
 	for i := range topics {
-		log, err := s.Create(checkpoint.TopicPartition{Topic: fmt.Sprint("t", i), Partition: 3}, [16]byte{1}, cfg)
+		log, err := s.Create(kafka.TopicPartition{Topic: fmt.Sprint("t", i), Partition: 3}, kafka.UUID{1}, cfg)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package logdir
 import (
 	"maps"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
@@ -15,7 +16,7 @@ import (
 
 // checkpointFile is one of the four files with a line for each partition.
 type checkpointFile struct {
-	line func(checkpoint.TopicPartition) (int64, bool, error)
+	line func(kafka.TopicPartition) (int64, bool, error)
 	edit func(func(checkpoint.Offsets)) error
 	most func(*commitlog.Log) int64 // the highest line that is true of a log
 }
@@ -23,7 +24,7 @@ type checkpointFile struct {
 // checkpointFiles returns the files of a directory. The caller holds d.writing while it uses them.
 func (s *Set) checkpointFiles(d *directory) []checkpointFile {
 	own := func(f *offsetsFile, most func(*commitlog.Log) int64) checkpointFile {
-		return checkpointFile{edit: f.edit, most: most, line: func(tp checkpoint.TopicPartition) (int64, bool, error) {
+		return checkpointFile{edit: f.edit, most: most, line: func(tp kafka.TopicPartition) (int64, bool, error) {
 			offset, found := f.lines[tp]
 			return offset, found, nil
 		}}
@@ -33,7 +34,7 @@ func (s *Set) checkpointFiles(d *directory) []checkpointFile {
 		own(&d.saved.recoveryPoints, (*commitlog.Log).RecoveryPoint),
 		own(&d.saved.highWatermarks, (*commitlog.Log).EndOffset),
 		{
-			line: func(tp checkpoint.TopicPartition) (int64, bool, error) { return s.cleaner.FirstDirty(d.path, tp) },
+			line: func(tp kafka.TopicPartition) (int64, bool, error) { return s.cleaner.FirstDirty(d.path, tp) },
 			edit: func(edit func(checkpoint.Offsets)) error { return s.cleaner.Edit(d.path, edit) },
 			most: (*commitlog.Log).EndOffset,
 		},
@@ -42,7 +43,7 @@ func (s *Set) checkpointFiles(d *directory) []checkpointFile {
 
 // retractFor makes sure that a directory's checkpoints say nothing untrue of one log. If log is nil, the partition is
 // about to get a new folder there, and must have no line at all.
-func (s *Set) retractFor(d *directory, tp checkpoint.TopicPartition, log *commitlog.Log) error {
+func (s *Set) retractFor(d *directory, tp kafka.TopicPartition, log *commitlog.Log) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	for _, f := range s.checkpointFiles(d) {
@@ -59,7 +60,7 @@ func (s *Set) retractFor(d *directory, tp checkpoint.TopicPartition, log *commit
 
 // retractDeleted removes the lines of a deleted log before its folder goes. Without that folder, [Survey.Traces] would
 // take them for the lines of the next topic of that name.
-func (s *Set) retractDeleted(d *directory, tp checkpoint.TopicPartition) {
+func (s *Set) retractDeleted(d *directory, tp kafka.TopicPartition) {
 	s.mu.RLock()
 	due := s.opts.Replicated && s.loaded && !s.closed && d.failure == nil && s.logs[tp] == nil
 	s.mu.RUnlock()
@@ -94,8 +95,8 @@ func (s *Set) retract(d *directory) error {
 
 // notOpenOnDisk returns the partitions that have a folder in a directory, but no open log that shows its state. Call it
 // before listing the open logs; see keptForLinks.
-func (s *Set) notOpenOnDisk(d *directory) map[checkpoint.TopicPartition]bool {
-	kept := map[checkpoint.TopicPartition]bool{}
+func (s *Set) notOpenOnDisk(d *directory) map[kafka.TopicPartition]bool {
+	kept := map[kafka.TopicPartition]bool{}
 	for _, l := range s.linksIn(d) {
 		kept[l.tp] = true
 	}
@@ -115,7 +116,7 @@ func (s *Set) notOpenOnDisk(d *directory) map[checkpoint.TopicPartition]bool {
 }
 
 // dropLines removes the lines of some partitions, from the files and from what loading has read.
-func (s *Set) dropLines(d *directory, tps []checkpoint.TopicPartition) error {
+func (s *Set) dropLines(d *directory, tps []kafka.TopicPartition) error {
 	drop := func(lines checkpoint.Offsets) {
 		for _, tp := range tps {
 			delete(lines, tp)

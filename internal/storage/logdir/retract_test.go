@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -34,7 +35,7 @@ type estate struct {
 	disk       *vfs.Mem
 	hand       *byHand
 	replicated bool
-	topicID    [16]byte // in the metadata
+	topicID    kafka.UUID // in the metadata
 
 	faultMu sync.Mutex
 	fault   func(faultfs.Op, string) error
@@ -57,14 +58,14 @@ func estateConfig() commitlog.Config {
 
 // newEstate returns a running node in which every file describes the first log.
 func newEstate(t *testing.T, replicated bool) *estate {
-	e := &estate{t: t, disk: vfs.NewMem(), replicated: replicated, topicID: [16]byte{1}}
+	e := &estate{t: t, disk: vfs.NewMem(), replicated: replicated, topicID: kafka.UUID{1}}
 	e.start()
 	e.create("/d")
 	for i := range int32(oldEnd) {
 		e.append("old", oldEpoch, record.BuilderOptions{ProducerID: oldProducer, BaseSequence: i})
 	}
 	must(t, e.log().SetStartOffset(oldStart))
-	e.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return oldEnd, true })
+	e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return oldEnd, true })
 	must(t, e.Close(1))
 	must(t, checkpoint.WriteOffsets(e.disk, "/d/"+checkpoint.CleanerOffsetFile, checkpoint.Offsets{partitionA: oldDirty}))
 	e.start()
@@ -75,15 +76,15 @@ func (e *estate) start() {
 	e.hand = &byHand{}
 	o := testOptions(faultfs.Wrap(e.disk, e), e.hand, "/d", "/e")
 	o.Replicated = e.replicated
-	o.Hold = func(_ checkpoint.TopicPartition, work func(Record) error) error {
-		return work(func([16]byte) error { return nil })
+	o.Hold = func(_ kafka.TopicPartition, work func(Record) error) error {
+		return work(func(kafka.UUID) error { return nil })
 	}
 	var err error
 	e.Set, err = Open(o)
 	must(e.t, err)
 	must(e.t, e.Format("testcluster", 1))
-	must(e.t, e.Load(e.t.Context(), func(_ checkpoint.TopicPartition, id [16]byte) Assignment {
-		return Assignment{Assigned: id == e.topicID || id == [16]byte{}, TopicID: e.topicID, Config: estateConfig()}
+	must(e.t, e.Load(e.t.Context(), func(_ kafka.TopicPartition, id kafka.UUID) Assignment {
+		return Assignment{Assigned: id == e.topicID || id == kafka.ZeroUUID, TopicID: e.topicID, Config: estateConfig()}
 	}))
 }
 
@@ -165,7 +166,7 @@ var endings = []ending{
 	{name: "deleted on a full disk", end: func(e *estate) {
 		e.fault = fullDisk
 		must(e.t, e.Delete(partitionA))
-		if _, err := e.Create(partitionA, [16]byte{9}, estateConfig()); !commitlog.IsFull(err) {
+		if _, err := e.Create(partitionA, kafka.UUID{9}, estateConfig()); !commitlog.IsFull(err) {
 			e.t.Errorf("creation on a full disk: %v", err)
 		}
 		e.fault = nil
@@ -212,7 +213,7 @@ var endings = []ending{
 	{name: "truncated partly", start: oldStart, kept: 14, end: func(e *estate) { must(e.t, e.log().TruncateTo(14)) }},
 	{name: "truncated before a stop", start: oldStart, kept: 14, end: func(e *estate) {
 		must(e.t, e.log().TruncateTo(14))
-		e.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 14, true })
+		e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 14, true })
 		must(e.t, e.Close(2))
 		e.start()
 	}},
@@ -351,7 +352,7 @@ func TestManyDeletionsShareOneRewrite(t *testing.T) {
 		must(t, s.Delete(tp))
 	}
 	for _, tp := range all {
-		log, err := s.Create(tp, [16]byte{2}, estateConfig())
+		log, err := s.Create(tp, kafka.UUID{2}, estateConfig())
 		must(t, err)
 		appendOne(t, log, "v")
 	}
@@ -364,7 +365,7 @@ func TestManyDeletionsShareOneRewrite(t *testing.T) {
 func TestLinesOfADeletedLogGoWithTheNextHighWatermarks(t *testing.T) {
 	e := newEstate(t, false)
 	must(t, e.Delete(partitionA))
-	e.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 0, false })
+	e.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 0, false })
 	e.expectLinesUpTo(0, 0)
 }
 
@@ -421,7 +422,7 @@ func TestInheritedLinesAreIgnored(t *testing.T) {
 func TestOwnLinesSurviveACopy(t *testing.T) {
 	e := newEstate(t, false)
 	e.kill()
-	copyFolder(t, e.disk, "/d/a-0", "/d/"+folderName(partitionA, [16]byte{1}, layout.Stray))
+	copyFolder(t, e.disk, "/d/a-0", "/d/"+folderName(partitionA, kafka.UUID{1}, layout.Stray))
 	must(t, e.disk.Chtimes("/d/"+checkpoint.LogStartOffsetFile, testNow.AddDate(-50, 0, 0)))
 	e.start()
 	e.expectHeir(ending{start: oldStart, kept: oldEnd}, oldEnd)
@@ -452,7 +453,7 @@ func TestARemovedFolderLeavesNoTrace(t *testing.T) {
 	s, err := Open(testOptions(e.disk, &byHand{}, "/d", "/e"))
 	must(t, err)
 	v, err := s.Survey()
-	if must(t, err); v.Traces(partitionA, [16]byte{2}, [16]byte{}) {
+	if must(t, err); v.Traces(partitionA, kafka.UUID{2}, kafka.ZeroUUID) {
 		t.Error("the new topic seems to have had a log")
 	}
 }

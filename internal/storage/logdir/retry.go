@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 )
 
@@ -121,7 +122,7 @@ func (s *Set) loadReturned(old, d *directory) error {
 func (s *Set) abandon(d *directory) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, held := range []map[checkpoint.TopicPartition]*entry{s.logs, s.copies} {
+	for _, held := range []map[kafka.TopicPartition]*entry{s.logs, s.copies} {
 		for tp, e := range held {
 			if e.dir == d {
 				_ = e.log.Abandon() // it never fails
@@ -129,7 +130,7 @@ func (s *Set) abandon(d *directory) {
 			}
 		}
 	}
-	maps.DeleteFunc(s.links, func(_ checkpoint.TopicPartition, l *brokenLink) bool { return l.dir == d })
+	maps.DeleteFunc(s.links, func(_ kafka.TopicPartition, l *brokenLink) bool { return l.dir == d })
 }
 
 // bringOnline replaces the offline directory with its reopened version.

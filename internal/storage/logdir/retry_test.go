@@ -7,14 +7,14 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
 // The periodic work alone must bring a late disk online, whatever the settings are.
 func TestLateDiskComesOnline(t *testing.T) {
-	mem, tp := vfs.NewMem(), checkpoint.TopicPartition{Topic: "late"}
+	mem, tp := vfs.NewMem(), kafka.TopicPartition{Topic: "late"}
 	fillPartition(t, mem, tp, 3, "/one", "/two")
 	var mounted atomic.Bool
 	fsys := faultfs.Wrap(mem, faultfs.Func(func(op faultfs.Op, name string) error {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -17,8 +17,8 @@ func TestScrubIsRateLimited(t *testing.T) {
 	o := testOptions(fsys, hand, "/d")
 	o.Settings.ScrubBytesPerSecond = 4 << 20
 	s := openSet(t, o)
-	tp := checkpoint.TopicPartition{Topic: "t"}
-	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	tp := kafka.TopicPartition{Topic: "t"}
+	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestScrubIsRateLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := func(checkpoint.TopicPartition, [16]byte) Assignment {
+	all := func(kafka.TopicPartition, kafka.UUID) Assignment {
 		return Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
 	}
 	if err := s.Load(context.Background(), all); err != nil {
@@ -74,7 +74,7 @@ func TestScrubRereadsAfterTheSealedInterval(t *testing.T) {
 	o := testOptions(vfs.NewMem(), hand, "/d")
 	o.Clock, o.Metrics = func() time.Time { return now }, &commitlog.Metrics{}
 	s := openSet(t, o)
-	log, err := s.Create(partitionA, [16]byte{1}, commitlog.DefaultConfig())
+	log, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig())
 	succeed(t, err)
 	appendOne(t, log, "v")
 	succeed(t, log.Roll())

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -22,19 +22,19 @@ type Set struct {
 	mu       sync.RWMutex // guards opts.Settings too
 	dirs     []*directory // in the order of log.dirs; replaced as a whole when one comes back
 	cordoned []string
-	logs     map[checkpoint.TopicPartition]*entry
+	logs     map[kafka.TopicPartition]*entry
 	loaded   bool // Load has completed, so Close may write clean markers
 	assign   Assign
-	missing  [][16]byte // see SetMissingIDs
+	missing  []kafka.UUID // see SetMissingIDs
 
 	loading     context.Context // for the loading by RetryOffline
 	stopLoading context.CancelFunc
 	closed      bool
-	begun       map[checkpoint.TopicPartition]*directory // where a failed Create may have left a folder
-	preferred   map[checkpoint.TopicPartition]string     // see Prefer
+	begun       map[kafka.TopicPartition]*directory // where a failed Create may have left a folder
+	preferred   map[kafka.TopicPartition]string     // see Prefer
 	// misplaced holds the directory that the metadata on disk named when a log was found or put elsewhere. On a full
 	// disk the correction stays in memory, so assign does not show this.
-	misplaced map[checkpoint.TopicPartition][16]byte
+	misplaced map[kafka.TopicPartition]kafka.UUID
 
 	watchingSpace sync.Once
 
@@ -86,10 +86,10 @@ func (e *OfflineError) Unwrap() error { return e.Cause }
 // Directory describes one log directory.
 type Directory struct {
 	Path        string
-	ID          [16]byte // zero before Format, or if unreadable
-	Formatted   bool     // it has a meta.properties
-	Err         error    // why the directory is offline, or nil
-	IdentityErr error    // why a used directory has no identity; see Set.RestoreID
+	ID          kafka.UUID // zero before Format, or if unreadable
+	Formatted   bool       // it has a meta.properties
+	Err         error      // why the directory is offline, or nil
+	IdentityErr error      // why a used directory has no identity; see Set.RestoreID
 	Partitions  int
 	Cordoned    bool // listed in cordoned.log.dirs
 }
@@ -116,7 +116,7 @@ func (s *Set) Directories() []Directory {
 // Log returns the log of a partition.
 //
 // Errors: ErrUnknownPartition; *OfflineError if its directory has failed.
-func (s *Set) Log(tp checkpoint.TopicPartition) (*commitlog.Log, error) {
+func (s *Set) Log(tp kafka.TopicPartition) (*commitlog.Log, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	e, ok := s.logs[tp]
@@ -130,10 +130,10 @@ func (s *Set) Log(tp checkpoint.TopicPartition) (*commitlog.Log, error) {
 }
 
 // Partitions returns all partitions, including offline ones, in no particular order.
-func (s *Set) Partitions() []checkpoint.TopicPartition {
+func (s *Set) Partitions() []kafka.TopicPartition {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := make([]checkpoint.TopicPartition, 0, len(s.logs))
+	out := make([]kafka.TopicPartition, 0, len(s.logs))
 	for tp := range s.logs {
 		out = append(out, tp)
 	}
@@ -141,7 +141,7 @@ func (s *Set) Partitions() []checkpoint.TopicPartition {
 }
 
 // DirectoryOf returns the log directory that holds a partition.
-func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
+func (s *Set) DirectoryOf(tp kafka.TopicPartition) (Directory, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	e, ok := s.logs[tp]
@@ -152,9 +152,9 @@ func (s *Set) DirectoryOf(tp checkpoint.TopicPartition) (Directory, bool) {
 }
 
 // online iterates over the logs that a directory has at the time of the call, or over none if it is offline.
-func (s *Set) online(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitlog.Log] {
+func (s *Set) online(d *directory) iter.Seq2[kafka.TopicPartition, *commitlog.Log] {
 	type named struct {
-		tp  checkpoint.TopicPartition
+		tp  kafka.TopicPartition
 		log *commitlog.Log
 	}
 	s.mu.RLock()
@@ -165,7 +165,7 @@ func (s *Set) online(d *directory) iter.Seq2[checkpoint.TopicPartition, *commitl
 			logs = append(logs, named{tp, e.log})
 		}
 	}
-	return func(yield func(checkpoint.TopicPartition, *commitlog.Log) bool) {
+	return func(yield func(kafka.TopicPartition, *commitlog.Log) bool) {
 		for _, l := range logs {
 			if !yield(l.tp, l.log) {
 				return
@@ -197,7 +197,7 @@ func (s *Set) isClosed() bool {
 }
 
 // partitionsIn returns the partitions in a directory. The caller holds mu.
-func (s *Set) partitionsIn(d *directory) (in []checkpoint.TopicPartition) {
+func (s *Set) partitionsIn(d *directory) (in []kafka.TopicPartition) {
 	for tp, e := range s.logs {
 		if e.dir == d {
 			in = append(in, tp)
@@ -208,7 +208,7 @@ func (s *Set) partitionsIn(d *directory) (in []checkpoint.TopicPartition) {
 
 // Located is a log with its log directory.
 type Located struct {
-	Partition checkpoint.TopicPartition
+	Partition kafka.TopicPartition
 	Log       *commitlog.Log
 	Dir       string
 	Future    bool // the log is the copy of a move

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -47,7 +47,7 @@ var testSets atomic.Uint64
 func testOptions(fsys vfs.FS, s Scheduler, dirs ...string) Options {
 	random := rand.New(rand.NewPCG(1, testSets.Add(1)))
 	return Options{FS: fsys, Dirs: dirs, Settings: DefaultSettings(), Clock: func() time.Time { return testNow },
-		NewID: func() (id [16]byte) {
+		NewID: func() (id kafka.UUID) {
 			for i := range id {
 				id[i] = byte(random.Uint32())
 			}
@@ -66,7 +66,7 @@ func openSet(t *testing.T, o Options) *Set {
 	if err := s.Format("testcluster", 1); err != nil {
 		t.Fatalf("format: %v", err)
 	}
-	all := func(checkpoint.TopicPartition, [16]byte) Assignment {
+	all := func(kafka.TopicPartition, kafka.UUID) Assignment {
 		return Assignment{Assigned: true, Config: commitlog.DefaultConfig()}
 	}
 	if err := s.Load(context.Background(), all); err != nil {
@@ -127,8 +127,8 @@ func TestFolderNames(t *testing.T) {
 				c.state, c.ok)
 		}
 	}
-	long := checkpoint.TopicPartition{Topic: strings.Repeat("x", 249), Partition: 7}
-	if got := folderName(long, [16]byte{}, layout.Stray); len(got) != 255 {
+	long := kafka.TopicPartition{Topic: strings.Repeat("x", 249), Partition: 7}
+	if got := folderName(long, kafka.ZeroUUID, layout.Stray); len(got) != 255 {
 		t.Errorf("renamed folder of a long topic has %d bytes, want %d", len(got), 255)
 	}
 }
@@ -136,8 +136,8 @@ func TestFolderNames(t *testing.T) {
 func TestCleanStopAndStart(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
-	tp := checkpoint.TopicPartition{Topic: "a", Partition: 0}
-	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	tp := kafka.TopicPartition{Topic: "a", Partition: 0}
+	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatalf("create: %v", err)
 	}
@@ -146,7 +146,7 @@ func TestCleanStopAndStart(t *testing.T) {
 			t.Fatalf("offset: got %d, want %d", got, i)
 		}
 	}
-	s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 3, true })
+	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 3, true })
 	if err := s.Close(7); err != nil {
 		t.Fatalf("close: %v", err)
 	}
@@ -169,7 +169,7 @@ func TestCleanStopAndStart(t *testing.T) {
 	if err != nil || log.EndOffset() != 3 {
 		t.Fatalf("log after restart: end %v, error %v, want 3", log.EndOffset(), err)
 	}
-	if id, err := log.TopicID(); err != nil || id != [16]byte{1} {
+	if id, err := log.TopicID(); err != nil || id != (kafka.UUID{1}) {
 		t.Errorf("topic id after restart: got %v, %v", id, err)
 	}
 }
@@ -218,7 +218,7 @@ func TestPartitionsSpreadOverDirectories(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/one", "/two"))
 	for i := range 6 {
-		if _, err := s.Create(checkpoint.TopicPartition{Topic: "a", Partition: int32(i)}, [16]byte{1},
+		if _, err := s.Create(kafka.TopicPartition{Topic: "a", Partition: int32(i)}, kafka.UUID{1},
 			commitlog.DefaultConfig()); err != nil {
 			t.Fatal(err)
 		}
@@ -234,8 +234,8 @@ func TestDeletedPartitionWaitsAndGoes(t *testing.T) {
 	fsys := vfs.NewMem()
 	hand := &byHand{}
 	s := openSet(t, testOptions(fsys, hand, "/data"))
-	tp := checkpoint.TopicPartition{Topic: "gone", Partition: 0}
-	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	tp := kafka.TopicPartition{Topic: "gone", Partition: 0}
+	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,7 +273,7 @@ func TestDeletedPartitionWaitsAndGoes(t *testing.T) {
 func TestUnassignedPartitionIsStrandedNotRemoved(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/data"))
-	log, err := s.Create(checkpoint.TopicPartition{Topic: "ghost", Partition: 0}, [16]byte{9}, commitlog.DefaultConfig())
+	log, err := s.Create(kafka.TopicPartition{Topic: "ghost", Partition: 0}, kafka.UUID{9}, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +285,7 @@ func TestUnassignedPartitionIsStrandedNotRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	none := func(checkpoint.TopicPartition, [16]byte) Assignment {
+	none := func(kafka.TopicPartition, kafka.UUID) Assignment {
 		return Assignment{Config: commitlog.DefaultConfig()}
 	}
 	if err := s.Load(context.Background(), none); err != nil {

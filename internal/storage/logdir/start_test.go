@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -22,7 +23,7 @@ func stoppedDisk(t *testing.T, partitions int) *vfs.Mem {
 	mem := vfs.NewMem()
 	s := openSet(t, testOptions(mem, &byHand{}, "/data"))
 	for i := range partitions {
-		log, err := s.Create(checkpoint.TopicPartition{Topic: "a", Partition: int32(i)}, [16]byte{1},
+		log, err := s.Create(kafka.TopicPartition{Topic: "a", Partition: int32(i)}, kafka.UUID{1},
 			commitlog.DefaultConfig())
 		must(t, err)
 		appendIn(t, log, "v", 0)
@@ -86,7 +87,7 @@ func TestCleanStartGrowsTheIndexes(t *testing.T) {
 		}
 	}
 	expect("after the start", 10485760, 10485756)
-	log, err := s.Log(checkpoint.TopicPartition{Topic: "a"})
+	log, err := s.Log(kafka.TopicPartition{Topic: "a"})
 	must(t, err)
 	if appendIn(t, log, "v", 0); log.ActiveBaseOffset() != 0 {
 		t.Error("the indexes counted as full, and the segment rolled")
@@ -173,7 +174,7 @@ func TestChangesBetweenTheSharedSyncs(t *testing.T) {
 			return nil
 		})))
 		for i := range logs {
-			logs[i], _ = s.Log(checkpoint.TopicPartition{Topic: "a", Partition: int32(i)})
+			logs[i], _ = s.Log(kafka.TopicPartition{Topic: "a", Partition: int32(i)})
 		}
 		s.FlushEpochsSoon()
 		expectAppended("at the end")

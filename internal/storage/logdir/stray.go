@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 )
@@ -12,7 +13,7 @@ import (
 // loss was accepted. If the cluster metadata names one of the directories, the other folder is renamed to -stray. Kafka
 // refuses to start in this case.
 func (s *Set) withoutDuplicates(folders []found) ([]found, error) {
-	at := make(map[checkpoint.TopicPartition]int, len(folders)) // index in single
+	at := make(map[kafka.TopicPartition]int, len(folders)) // index in single
 	single := make([]found, 0, len(folders))
 	for _, f := range folders {
 		i, twice := at[f.tp]
@@ -60,7 +61,7 @@ func (s *Set) choose(a, b found, assign Assign) (used, other found, err error) {
 func (s *Set) assignmentOf(f found, assign Assign) Assignment {
 	id, err := checkpoint.ReadPartitionMetadata(s.opts.FS, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
 	if err != nil { // loading the folder deals with the error
-		id = [16]byte{}
+		id = kafka.ZeroUUID
 	}
 	return assign(f.tp, id)
 }

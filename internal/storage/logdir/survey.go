@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -17,7 +18,7 @@ import (
 // whether it still has what the controller expects.
 type Survey struct {
 	set     *Set
-	folders map[checkpoint.TopicPartition][]found
+	folders map[kafka.TopicPartition][]found
 	dirs    map[*directory]surveyed
 }
 
@@ -32,7 +33,7 @@ type surveyed struct {
 //
 // Errors: *NameError.
 func (s *Set) Survey() (*Survey, error) {
-	v := &Survey{set: s, folders: map[checkpoint.TopicPartition][]found{}, dirs: map[*directory]surveyed{}}
+	v := &Survey{set: s, folders: map[kafka.TopicPartition][]found{}, dirs: map[*directory]surveyed{}}
 	for _, d := range s.all() {
 		if s.failed(d) {
 			continue
@@ -87,9 +88,9 @@ func (v *Survey) PreviousEpoch() int64 {
 
 // Expected describes a log that the cluster relies on.
 type Expected struct {
-	Partition checkpoint.TopicPartition
-	TopicID   [16]byte
-	Directory [16]byte // zero if the metadata names none
+	Partition kafka.TopicPartition
+	TopicID   kafka.UUID
+	Directory kafka.UUID // zero if the metadata names none
 	// BrokerEpoch is the last epoch in which the directory was in use, or -1 to accept a directory of any age.
 	BrokerEpoch int64
 	Sole        bool // the partition has no replica on another node
@@ -100,7 +101,8 @@ type Expected struct {
 func (v *Survey) Check(e Expected) error {
 	f, ok := v.folderOf(e)
 	if !ok {
-		if err := v.set.checkOnline(e.Directory); err != nil && !errors.Is(err, errNotGiven) && e.Directory != [16]byte{} {
+		err := v.set.checkOnline(e.Directory)
+		if err != nil && !errors.Is(err, errNotGiven) && e.Directory != kafka.ZeroUUID {
 			return nil
 		}
 		return errors.New("its folder is missing")
@@ -188,7 +190,7 @@ func (v *Survey) Restamp(brokerEpoch int64) {
 }
 
 // RenewID durably gives the online directory with this id a new one, if there is such a directory. Call it before Load.
-func (s *Set) RenewID(id [16]byte) error {
+func (s *Set) RenewID(id kafka.UUID) error {
 	for _, d := range s.all() {
 		if d.meta.DirectoryID != id || s.failed(d) {
 			continue
@@ -202,7 +204,7 @@ func (s *Set) RenewID(id [16]byte) error {
 		d.meta.DirectoryID = m.DirectoryID
 		s.mu.Unlock()
 		s.opts.Logger.Warn("log directory has a new id, because logs are missing in it", "dir", d.path,
-			"old", checkpoint.FormatID(id), "new", checkpoint.FormatID(m.DirectoryID))
+			"old", id.String(), "new", m.DirectoryID.String())
 	}
 	return nil
 }

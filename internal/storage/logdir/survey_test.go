@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
@@ -16,7 +17,7 @@ func surveyAfter(t *testing.T, change func(vfs.FS) error) (*Survey, Expected) {
 	t.Helper()
 	fsys := vfs.NewMem()
 	s := openSet(t, testOptions(fsys, &byHand{}, "/a", "/b"))
-	e := Expected{checkpoint.TopicPartition{Topic: "t"}, [16]byte{1}, s.Directories()[0].ID, 7, false}
+	e := Expected{kafka.TopicPartition{Topic: "t"}, kafka.UUID{1}, s.Directories()[0].ID, 7, false}
 	log, err := s.Create(e.Partition, e.TopicID, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
@@ -24,7 +25,7 @@ func surveyAfter(t *testing.T, change func(vfs.FS) error) (*Survey, Expected) {
 	for range 3 {
 		appendOne(t, log, "v")
 	}
-	s.WriteHighWatermarks(func(checkpoint.TopicPartition) (int64, bool) { return 3, true })
+	s.WriteHighWatermarks(func(kafka.TopicPartition) (int64, bool) { return 3, true })
 	if err := errors.Join(s.Close(7), change(fsys)); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func TestSurveyFindsLostRecords(t *testing.T) {
 		{func(f vfs.FS) error { return f.Remove(segment) }, "no segment", 7},
 		{func(f vfs.FS) error { return vfs.WriteFileAtomic(f, segment, nil) }, "ends at offset 0, but had reached 3", 7},
 		{func(f vfs.FS) error {
-			return checkpoint.WritePartitionMetadata(f, "/a/t-0/"+checkpoint.PartitionMetadataFile, [16]byte{2})
+			return checkpoint.WritePartitionMetadata(f, "/a/t-0/"+checkpoint.PartitionMetadataFile, kafka.UUID{2})
 		}, "another topic", 7},
 	} {
 		v, e := surveyAfter(t, c.change)

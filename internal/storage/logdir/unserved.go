@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -13,22 +13,22 @@ import (
 // unserved tracks the folders that the directories hold but do not serve. Set.mu guards it.
 type unserved struct {
 	// copies holds the logs of -future folders, which are on their way to another directory; see move.go.
-	copies map[checkpoint.TopicPartition]*entry
+	copies map[kafka.TopicPartition]*entry
 	// spareCopies holds the -future folders that cannot be loaded, or whose partition has another copy.
-	spareCopies map[checkpoint.TopicPartition][]found
+	spareCopies map[kafka.TopicPartition][]found
 	// links holds the partitions whose folder is a broken link.
-	links map[checkpoint.TopicPartition]*brokenLink
+	links map[kafka.TopicPartition]*brokenLink
 	// abandoned holds the logs that Close or a failed move has dropped, for their log start offsets.
-	abandoned map[checkpoint.TopicPartition]*entry
+	abandoned map[kafka.TopicPartition]*entry
 	// unclean maps a directory to a folder that could not be checked. Such a directory gets no clean marker, so that the
 	// next start recovers it.
 	unclean map[*directory]string
 }
 
 func newUnserved() unserved {
-	return unserved{copies: map[checkpoint.TopicPartition]*entry{}, links: map[checkpoint.TopicPartition]*brokenLink{},
-		abandoned: map[checkpoint.TopicPartition]*entry{}, unclean: map[*directory]string{},
-		spareCopies: map[checkpoint.TopicPartition][]found{}}
+	return unserved{copies: map[kafka.TopicPartition]*entry{}, links: map[kafka.TopicPartition]*brokenLink{},
+		abandoned: map[kafka.TopicPartition]*entry{}, unclean: map[*directory]string{},
+		spareCopies: map[kafka.TopicPartition][]found{}}
 }
 
 // leaveUnclean prevents Close from writing the directory's clean marker.
@@ -42,7 +42,7 @@ func (s *Set) leaveUnclean(d *directory, folder string) {
 // directory can count as clean. It schedules the removal of deleted folders.
 func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []found) {
 	partitions = make([]found, 0, len(folders))
-	served := make(map[checkpoint.TopicPartition]bool, len(folders))
+	served := make(map[kafka.TopicPartition]bool, len(folders))
 	for _, f := range folders {
 		if f.state == layout.Live {
 			served[f.tp] = true
@@ -71,7 +71,7 @@ func (s *Set) sortFolders(folders []found, assign Assign) (partitions, others []
 // directory. It is called when no other log exists, because a move was interrupted before the copy was renamed.
 func (s *Set) promote(f *found, assign Assign) bool {
 	a, err := s.assignment(*f, assign)
-	if err != nil || !a.Assigned || a.Directory != f.dir.meta.DirectoryID || a.Directory == [16]byte{} {
+	if err != nil || !a.Assigned || a.Directory != f.dir.meta.DirectoryID || a.Directory == kafka.ZeroUUID {
 		return false
 	}
 	plain := filepath.Join(f.dir.path, f.tp.String())
@@ -172,10 +172,10 @@ func isIntact(log *commitlog.Log, to int64) bool {
 }
 
 // Copies returns the -future logs in a log directory.
-func (s *Set) Copies(path string) map[checkpoint.TopicPartition]*commitlog.Log {
+func (s *Set) Copies(path string) map[kafka.TopicPartition]*commitlog.Log {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	out := map[checkpoint.TopicPartition]*commitlog.Log{}
+	out := map[kafka.TopicPartition]*commitlog.Log{}
 	for tp, e := range s.copies {
 		if e.dir.path == path && e.dir.failure == nil {
 			out[tp] = e.log
@@ -191,7 +191,7 @@ func (s *Set) noteSpareCopy(f found) {
 }
 
 // withdrawCopy is like withdraw for a -future copy. It returns a nil directory if there is no copy.
-func (s *Set) withdrawCopy(tp checkpoint.TopicPartition) (*directory, error) {
+func (s *Set) withdrawCopy(tp kafka.TopicPartition) (*directory, error) {
 	s.mu.Lock()
 	e := s.copies[tp]
 	if e != nil && e.dir.failure != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -21,10 +21,10 @@ const (
 )
 
 // fillPartition creates a partition with n records and closes the set.
-func fillPartition(t *testing.T, fsys vfs.FS, tp checkpoint.TopicPartition, n int, dirs ...string) {
+func fillPartition(t *testing.T, fsys vfs.FS, tp kafka.TopicPartition, n int, dirs ...string) {
 	t.Helper()
 	s := openSet(t, testOptions(fsys, &byHand{}, dirs...))
-	log, err := s.Create(tp, [16]byte{1}, commitlog.DefaultConfig())
+	log, err := s.Create(tp, kafka.UUID{1}, commitlog.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestCopyBecomesThePartition(t *testing.T) {
 		if moved {
 			a.Directory = s.Directories()[1].ID
 		}
-		if err := s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment { return a }); err != nil {
+		if err := s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment { return a }); err != nil {
 			t.Fatal(err)
 		}
 		log, err := s.Log(partitionA)
@@ -257,7 +257,7 @@ func TestDuplicateIsCheckedAsAStray(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := Assignment{Assigned: true, Config: commitlog.DefaultConfig(), Directory: s.Directories()[1].ID}
-	if err := s.Load(t.Context(), func(checkpoint.TopicPartition, [16]byte) Assignment { return a }); err != nil {
+	if err := s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment { return a }); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(-1); err != nil {
@@ -290,17 +290,17 @@ func TestMissingPartitionsAreFound(t *testing.T) {
 	fillPartition(t, fsys, partitionA, 5, "/one")
 	remove(t, fsys, "/one/a-0")
 	s := openSet(t, testOptions(fsys, &byHand{}, "/one"))
-	if got, ok := s.FindMissing(partitionA, [16]byte{}); !ok || got != (Missing{Dir: "/one", End: 5, Records: 5}) {
+	if got, ok := s.FindMissing(partitionA, kafka.ZeroUUID); !ok || got != (Missing{Dir: "/one", End: 5, Records: 5}) {
 		t.Errorf("got %+v, %v", got, ok)
 	}
 	own := s.Directories()[0].ID
 	if got, ok := s.FindMissing(partitionB, own); !ok || got != (Missing{Dir: "/one", End: -1, Records: -1}) {
 		t.Errorf("known by the cluster alone: got %+v, %v", got, ok)
 	}
-	if got, ok := s.FindMissing(partitionB, [16]byte{}); ok {
+	if got, ok := s.FindMissing(partitionB, kafka.ZeroUUID); ok {
 		t.Errorf("never there: got %+v", got)
 	}
-	if _, err := s.Create(partitionA, [16]byte{1}, commitlog.DefaultConfig()); err != nil {
+	if _, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig()); err != nil {
 		t.Fatal(err)
 	}
 	if got, ok := s.FindMissing(partitionA, own); ok {
@@ -320,7 +320,7 @@ func TestDeletedFoldersWaitForTheSetDelay(t *testing.T) {
 	s := openSet(t, o)
 	topic := commitlog.DefaultConfig()
 	topic.FileDeleteDelayMs = 1 // Kafka uses only the broker's default
-	if _, err := s.Create(partitionB, [16]byte{1}, topic); err != nil {
+	if _, err := s.Create(partitionB, kafka.UUID{1}, topic); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Delete(partitionB); err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/kafka"
 )
 
 // QuorumTool is Kafka's MetadataQuorumCommand. Only its command describe is built.
@@ -99,7 +99,7 @@ func askQuorum(ctx context.Context, admin *cli.Admin) (p quorumPartition, leader
 	err error,
 ) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
-	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: layout.MetadataTopic,
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: kafka.MetadataTopic,
 		Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}}}}
 	response, err := cli.Ask[*kmsg.DescribeQuorumResponse](ctx, admin, "describeMetadataQuorum", request)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/java/textfile"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 )
 
 // PerfTool is Kafka's ProducerPerformance: how fast a topic takes records.
@@ -201,7 +201,7 @@ func (p *producerPerf) chooseTransaction(v argparse.Values) {
 	case v.Has("--transactional-id"):
 		id = v["--transactional-id"]
 	case !configured:
-		id = prefix + metadata.UUID(randomBytes()).String()
+		id = prefix + kafka.UUID(randomBytes()).String()
 	}
 	p.settings["transactional.id"] = id
 	if !v.Has("--transaction-duration-ms") {

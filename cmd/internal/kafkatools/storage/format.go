@@ -11,6 +11,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/secretfile"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
@@ -94,7 +95,7 @@ func (n node) unformatted(cluster string, ignoreFormatted bool) (empty []string,
 }
 
 // identify returns Kafka's name for the kind of a directory, and the id that the directory gets.
-func (f formatter) identify(dir string) (kind string, id [16]byte, err error) {
+func (f formatter) identify(dir string) (kind string, id kafka.UUID, err error) {
 	self := slices.IndexFunc(f.voters, func(v record.VoterInfo) bool { return v.ID == f.NodeID })
 	switch {
 	case dir != f.MetadataLogDir:
@@ -118,7 +119,7 @@ func (f formatter) formatDirectory(env *cli.Env, dir string) (err error) {
 	}
 	fmt.Fprintf(env.Stdout, "Formatting %s directory %s with metadata.version %s.\n", kind, dir, f.bootstrap.release)
 	set, err := logdir.Open(logdir.Options{FS: vfs.OS(), Dirs: []string{dir}, Clock: env.Now,
-		NewID: func() [16]byte { return id }})
+		NewID: func() kafka.UUID { return id }})
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func info(env *cli.Env, dirs []string) error {
 	if first != nil {
 		id := ""
 		if first.DirectoryID != [16]byte{} {
-			id = "directory.id=" + checkpoint.FormatID(first.DirectoryID) + ", "
+			id = "directory.id=" + first.DirectoryID.String() + ", "
 		}
 		fmt.Fprintf(env.Stdout, "Found metadata: {cluster.id=%s, %snode.id=%d, version=1}\n\n",
 			first.ClusterID, id, first.NodeID)

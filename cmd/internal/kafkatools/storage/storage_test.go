@@ -11,8 +11,8 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )
@@ -65,7 +65,7 @@ func TestRandomUUID(t *testing.T) {
 		Tool.Run(t.Context(), &cli.Env{Stdout: &out}, []string{"random-uuid"})
 	}
 	ids := strings.Fields(out.String())
-	if _, err := checkpoint.ParseID(ids[0]); err != nil || ids[0] == ids[1] {
+	if _, err := kafka.ParseUUID(ids[0]); err != nil || ids[0] == ids[1] {
 		t.Errorf("ids %q: %v", ids, err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/controller"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -91,7 +91,7 @@ func parseVoter(text, listener string) (v record.VoterInfo, err error) {
 		return v, cli.BadArgument("Invalid port %d in dynamic voter string.", port)
 	}
 	v.Endpoints = []record.Endpoint{{Name: listener, Host: javaHost(host), Port: uint16(port)}}
-	if v.DirectoryID, err = checkpoint.ParseID(directory); err != nil {
+	if v.DirectoryID, err = kafka.ParseUUID(directory); err != nil {
 		return v, badVoterPart("directory ID", cli.BadArgument("%s", err))
 	}
 	return v, nil

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -24,7 +25,7 @@ type Fetch struct {
 	MinBytes, MaxBytes int
 	MaxWait            time.Duration
 	// Find returns a partition that the member may read.
-	Find   func(ID) (*replica.Partition, error)
+	Find   func(kafka.TopicIDPartition) (*replica.Partition, error)
 	Resume Resume
 	// Done is called once with the partitions of the answer, unless the connection ends first. It must not block, and
 	// must release their records.
@@ -41,7 +42,7 @@ type Fetch struct {
 
 // Part is the answer for one partition.
 type Part struct {
-	ID
+	kafka.TopicIDPartition
 	Log      *replica.Partition // nil if it was not found
 	Err      error
 	Acquired []share.Range
@@ -98,12 +99,12 @@ func (f *Fetch) findParts() (readable bool) {
 	f.parts = make([]Part, len(s.order))
 	for i := range f.parts {
 		e := s.order[(i+int(f.Epoch))%len(s.order)]
-		f.parts[i] = Part{ID: e.ID, entry: e, existed: e.existed}
+		f.parts[i] = Part{TopicIDPartition: e.TopicIDPartition, entry: e, existed: e.existed}
 	}
 	f.m.mu.Unlock()
 	for i := range f.parts {
 		part := &f.parts[i]
-		part.Log, part.Err = f.Find(part.ID)
+		part.Log, part.Err = f.Find(part.TopicIDPartition)
 		if !errors.Is(part.Err, replica.ErrUnknownTopicID) {
 			part.existed = true
 		} else if part.existed {
@@ -222,7 +223,7 @@ func (f *Fetch) finish() {
 		if f.Epoch == OpenEpoch {
 			continue
 		}
-		if e.owed = part.Err != nil; hasRecords && s.entries[e.ID] == e {
+		if e.owed = part.Err != nil; hasRecords && s.entries[e.TopicIDPartition] == e {
 			i := slices.Index(s.order, e)
 			s.order = append(slices.Delete(s.order, i, i+1), e)
 		}

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 )
 
 // Store keeps the state of share partitions; see coordinator.ShareStore.
@@ -36,12 +36,6 @@ type Options struct {
 type Resume func(work func())
 
 func spawn(work func()) { go work() }
-
-// ID names a partition.
-type ID struct {
-	Topic     metadata.UUID
-	Partition int32
-}
 
 // Manager holds the share sessions and share partitions of a broker. It is safe for concurrent use.
 type Manager struct {
@@ -69,7 +63,7 @@ type Counts struct {
 type group struct {
 	name       string
 	sessions   map[string]*Session
-	partitions map[ID]*partition
+	partitions map[kafka.TopicIDPartition]*partition
 	// unwatch stops watching the connection of the session that was closed last; see Manager.leave.
 	unwatch func() bool
 }
@@ -109,7 +103,7 @@ func (m *Manager) Resign(log *replica.Partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range m.groups {
-		if p := g.partitions[ID{log.TopicID, log.ID}]; p != nil {
+		if p := g.partitions[kafka.TopicIDPartition{TopicID: log.TopicID, Partition: log.ID}]; p != nil {
 			m.dropLocked(p, cause)
 		}
 	}
@@ -134,7 +128,7 @@ func (m *Manager) Close() {
 
 // open returns the share partition of a session's group, and begins to load it if needed.
 func (m *Manager) open(s *Session, log *replica.Partition) (*partition, error) {
-	id := ID{log.TopicID, log.ID}
+	id := kafka.TopicIDPartition{TopicID: log.TopicID, Partition: log.ID}
 	m.mu.Lock()
 	p := s.group.partitions[id]
 	if p != nil {
@@ -151,7 +145,7 @@ func (m *Manager) open(s *Session, log *replica.Partition) (*partition, error) {
 		return nil, err
 	}
 	p = &partition{m: m, group: s.group, log: log, leaderEpoch: log.State().LeaderEpoch,
-		key: sharestate.Key{Group: s.group.name, TopicID: id.Topic, Partition: id.Partition}}
+		key: sharestate.Key{Group: s.group.name, TopicID: id.TopicID, Partition: id.Partition}}
 	p.watcher.Moved = p.wake
 	s.group.partitions[id] = p
 	m.mu.Unlock()
@@ -160,7 +154,7 @@ func (m *Manager) open(s *Session, log *replica.Partition) (*partition, error) {
 }
 
 // loaded returns a share partition of a session's group, or nil.
-func (m *Manager) loaded(s *Session, id ID) *partition {
+func (m *Manager) loaded(s *Session, id kafka.TopicIDPartition) *partition {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return s.group.partitions[id]
@@ -177,7 +171,7 @@ func (m *Manager) drop(p *partition, cause error) {
 }
 
 func (m *Manager) dropLocked(p *partition, cause error) {
-	if id := (ID{p.key.TopicID, p.key.Partition}); p.group.partitions[id] == p {
+	if id := (kafka.TopicIDPartition{TopicID: p.key.TopicID, Partition: p.key.Partition}); p.group.partitions[id] == p {
 		delete(p.group.partitions, id)
 	}
 	p.mu.Lock()

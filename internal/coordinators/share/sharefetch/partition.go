@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -77,7 +78,7 @@ func offsetAt(log *replica.Partition, timestamp int64) (int64, error) {
 //
 // Errors: replica.ErrUnknownPartition if no member has fetched the partition from this leader, *share.Refusal, and
 // those of storeError.
-func (s *Session) Acknowledge(id ID, acks []share.Ack, resume Resume, done func(error)) {
+func (s *Session) Acknowledge(id kafka.TopicIDPartition, acks []share.Ack, resume Resume, done func(error)) {
 	p := s.m.loaded(s, id)
 	if p == nil {
 		done(replica.ErrUnknownPartition)

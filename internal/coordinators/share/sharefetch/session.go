@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
 )
 
 // The epochs with which a member opens and closes its session.
@@ -33,13 +34,13 @@ type Session struct {
 	// Manager.mu guards the rest.
 	epoch   int32
 	order   []*entry // a partition that has just had records comes last
-	entries map[ID]*entry
+	entries map[kafka.TopicIDPartition]*entry
 	fetch   *Fetch // the latest one, while it waits
 }
 
 // entry is a partition of a session.
 type entry struct {
-	ID
+	kafka.TopicIDPartition
 	owed    bool // the next answer lists it even without records, because it is new or has had an error
 	existed bool // the metadata has had its topic
 }
@@ -48,17 +49,17 @@ type entry struct {
 // must end with the connection.
 //
 // Errors: ErrSessionLimit.
-func (m *Manager) Open(ctx context.Context, groupID, member string, ids []ID) (*Session, error) {
+func (m *Manager) Open(ctx context.Context, groupID, member string, ids []kafka.TopicIDPartition) (*Session, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	g := m.groups[groupID]
 	if g == nil {
-		g = &group{name: groupID, sessions: map[string]*Session{}, partitions: map[ID]*partition{}}
+		g = &group{name: groupID, sessions: map[string]*Session{}, partitions: map[kafka.TopicIDPartition]*partition{}}
 	}
 	if old := g.sessions[member]; old != nil {
 		m.leave(old)
 	}
-	s := &Session{m: m, group: g, member: member, epoch: 1, entries: map[ID]*entry{}}
+	s := &Session{m: m, group: g, member: member, epoch: 1, entries: map[kafka.TopicIDPartition]*entry{}}
 	if m.sessions >= m.MaxSessions || m.bytes+s.bytes()+int64(len(ids))*entryBytes > m.MaxBytes {
 		return nil, ErrSessionLimit
 	}
@@ -74,7 +75,9 @@ func (m *Manager) Open(ctx context.Context, groupID, member string, ids []ID) (*
 // nothing, and the caller closes the session after its acknowledgements.
 //
 // Errors: ErrNoSession, ErrSessionEpoch, ErrSessionLimit.
-func (m *Manager) Continue(groupID, member string, epoch int32, add, forget []ID) (*Session, error) {
+func (m *Manager) Continue(
+	groupID, member string, epoch int32, add, forget []kafka.TopicIDPartition,
+) (*Session, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var s *Session
@@ -106,7 +109,7 @@ func (m *Manager) Continue(groupID, member string, epoch int32, add, forget []ID
 		delete(s.entries, id)
 	}
 	if len(forget) > 0 {
-		s.order = slices.DeleteFunc(s.order, func(e *entry) bool { return s.entries[e.ID] == nil })
+		s.order = slices.DeleteFunc(s.order, func(e *entry) bool { return s.entries[e.TopicIDPartition] == nil })
 	}
 	m.bytes += s.bytes()
 	s.epoch = s.epoch%math.MaxInt32 + 1
@@ -117,10 +120,10 @@ func (s *Session) bytes() int64 {
 	return sessionBytes + int64(len(s.group.name)) + int64(len(s.order))*entryBytes
 }
 
-func (s *Session) add(ids []ID, owed bool) {
+func (s *Session) add(ids []kafka.TopicIDPartition, owed bool) {
 	for _, id := range ids {
 		if s.entries[id] == nil {
-			e := &entry{ID: id, owed: owed}
+			e := &entry{TopicIDPartition: id, owed: owed}
 			s.entries[id], s.order = e, append(s.order, e)
 		}
 	}
@@ -134,7 +137,7 @@ func (s *Session) Close(resume Resume, done func()) {
 	m.mu.Lock()
 	if !s.closed.Load() {
 		for _, e := range s.order {
-			if p := s.group.partitions[e.ID]; p != nil {
+			if p := s.group.partitions[e.TopicIDPartition]; p != nil {
 				held = append(held, p)
 			}
 		}

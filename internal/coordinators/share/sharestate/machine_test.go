@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -21,7 +22,7 @@ type world struct {
 	out   strings.Builder
 }
 
-func topicID(name string) (id metadata.UUID) {
+func topicID(name string) (id kafka.UUID) {
 	copy(id[:], name)
 	return id
 }

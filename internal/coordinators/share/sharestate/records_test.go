@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 )
 
-var sampleKey = Key{"g:h", metadata.UUID{1, 2}, 3}
+var sampleKey = Key{"g:h", kafka.UUID{1, 2}, 3}
 
 var sampleRecords = []Record{
 	{Key: sampleKey, SnapshotEpoch: 4, State: State{5, 6, 7, 8, []Batch{{7, 9, Archived, 2}}}, CreatedMs: 1, WrittenMs: 2},

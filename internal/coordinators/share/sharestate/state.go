@@ -5,14 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/kafka"
 )
 
 // Key names a share partition.
 type Key struct {
 	Group     string
-	TopicID   metadata.UUID
+	TopicID   kafka.UUID
 	Partition int32
 }
 
@@ -28,7 +27,7 @@ func ParseKey(text string) (k Key, ok bool) {
 	if n < 1 {
 		return Key{}, false
 	}
-	id, idErr := checkpoint.ParseID(parts[n])
+	id, idErr := kafka.ParseUUID(parts[n])
 	partition, err := strconv.ParseInt(parts[n+1], 10, 32)
 	k = Key{Group: strings.Join(parts[:n], ":"), TopicID: id, Partition: int32(partition)}
 	return k, idErr == nil && err == nil && strings.ContainsFunc(k.Group, func(r rune) bool { return r > ' ' })

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka"
 )
 
 // Needed returns the first offset of the log that a replay needs.
@@ -58,7 +58,7 @@ func (m *Machine) Orphans() []Key {
 }
 
 // OfTopics returns the share partitions of some topics.
-func (m *Machine) OfTopics(ids map[metadata.UUID]bool) []Key {
+func (m *Machine) OfTopics(ids map[kafka.UUID]bool) []Key {
 	return m.keys(func(e *entry) bool { return ids[e.Key.TopicID] })
 }
 

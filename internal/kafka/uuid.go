@@ -1,8 +1,10 @@
-package metadata
+package kafka
 
 import (
 	"bytes"
 	"encoding/base64"
+	"fmt"
+	"strings"
 )
 
 // UUID is Kafka's 16-byte identifier of topics, incarnations and directories.
@@ -20,6 +22,15 @@ var (
 
 // String returns the URL-safe base64 form without padding, 22 characters.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
+
+// ParseUUID reads what String writes; padding at the end is allowed.
+func ParseUUID(s string) (id UUID, err error) {
+	b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(s, "="))
+	if err != nil || len(b) != len(id) {
+		return id, fmt.Errorf("%q is not an id of 16 bytes in base64", s)
+	}
+	return UUID(b), nil
+}
 
 // Compare orders ids by their bytes.
 func (u UUID) Compare(v UUID) int { return bytes.Compare(u[:], v[:]) }
