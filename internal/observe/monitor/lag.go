@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/unread"
 )
 
 // lag is how far a group is from the high watermarks of some partitions.
@@ -40,12 +41,12 @@ type position struct {
 // that stands still costs no read, and work that exceeds the time of one scrape continues in the next.
 type lagScrape struct {
 	*Node
-	found      map[position]unreadRecord
+	found      map[position]unread.Record
 	unmeasured int
 }
 
 func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page, all []group.Census) {
-	s := lagScrape{Node: n, found: map[position]unreadRecord{}}
+	s := lagScrape{Node: n, found: map[position]unread.Record{}}
 	var total lag
 	for _, g := range all {
 		if g.Kind == group.ShareType { // it commits no offsets, so it would pass for a group that has caught up
@@ -95,29 +96,27 @@ func (s *lagScrape) measure(ctx context.Context, at group.Position) (lag, error)
 	}
 	l := lag{records: float64(hw - at.Offset)}
 	first, err := s.firstUnread(ctx, log, position{p.TopicID, p.ID, max(at.Offset, log.StartOffset())}, hw)
-	if first.found && first.timestamp >= 0 {
-		l.seconds = float64(max(0, s.Clock().UnixMilli()-first.timestamp)) / 1000
+	if first.Found && first.Timestamp >= 0 {
+		l.seconds = float64(max(0, s.Clock().UnixMilli()-first.Timestamp)) / 1000
 	}
 	return l, err
 }
 
-func (s *lagScrape) firstUnread(ctx context.Context, log *commitlog.Log, at position, hw int64) (unreadRecord, error) {
+func (s *lagScrape) firstUnread(ctx context.Context, log *commitlog.Log, at position, hw int64) (unread.Record, error) {
 	r, known := s.found[at]
 	if !known {
 		r, known = s.unread[at]
 	}
 	if !known {
-		r.offset = at.offset
+		r.Offset = at.offset
 	}
 	stable := log.LastStableOffset(hw)
 	var err error
-	for !r.found && r.offset < hw && err == nil {
-		if err = ctx.Err(); err == nil {
-			r, err = readUnread(&log.Reader, r.offset, hw, s.Memory)
-		}
+	if !r.Found {
+		r, err = unread.Next(ctx, &log.Reader, r.Offset, hw, s.Memory)
 	}
 	kept := r
-	kept.found = r.found && r.offset < stable // an open transaction may still be aborted
+	kept.Found = r.Found && r.Offset < stable // an open transaction may still be aborted
 	s.found[at] = kept
 	return r, err
 }

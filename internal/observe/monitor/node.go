@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/unread"
 	"tidemark/record"
 )
 
@@ -22,7 +23,7 @@ type Node struct {
 	ID            int32
 	Member        bool // its groups also read from other brokers
 
-	unread map[position]unreadRecord // found by the previous scrape
+	unread map[position]unread.Record // found by the previous scrape
 }
 
 // Collect adds the node's samples to a page. When ctx ends, it stops waiting for the coordinator and reading logs.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/internal/observe/monitor"
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/storage/unread"
 )
 
 // readers holds how far the groups have read, and the transactions that make them wait.
@@ -87,8 +87,8 @@ func (v *view) measure(ctx context.Context, g *progress, p *part, offset int64) 
 // nextTimestamp returns the timestamp of the next record from offset on, or unset. It skips markers and aborted
 // records, because a group that stands before those has read everything.
 func (v *view) nextTimestamp(ctx context.Context, p *part, offset int64) (ms int64, known bool) {
-	at, ms, err := monitor.NextUnread(ctx, p.Log, max(offset, p.Log.StartOffset()), p.HighWatermark, v.memory)
-	return max(ms, unset), err == nil && (ms >= 0 || at >= p.HighWatermark)
+	r, err := unread.Next(ctx, p.Log, max(offset, p.Log.StartOffset()), p.HighWatermark, v.memory)
+	return max(r.Timestamp, unset), err == nil && (r.Timestamp >= 0 || r.Offset >= p.HighWatermark)
 }
 
 // lag says how much older a group's next record is than the newest one. Unlike the age of that record, this stays

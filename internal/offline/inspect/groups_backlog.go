@@ -3,9 +3,9 @@ package inspect
 import (
 	"context"
 
-	"tidemark/internal/observe/monitor"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/unread"
 	"tidemark/record"
 )
 
@@ -31,15 +31,15 @@ func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m re
 		if _, known := b.Next[from]; known {
 			continue
 		}
-		offset, timestamp, err := monitor.NextUnread(ctx, log, max(from, b.Start), b.End, m)
-		next := NextRecord{Offset: offset, Timestamp: timestamp}
-		if err == nil && offset < b.End {
-			next.BatchBytes, next.Damaged, err = checkBatchAt(log, offset)
+		r, err := unread.Next(ctx, log, max(from, b.Start), b.End, m)
+		next := NextRecord{Offset: r.Offset, Timestamp: r.Timestamp}
+		if err == nil && r.Offset < b.End {
+			next.BatchBytes, next.Damaged, err = checkBatchAt(log, r.Offset)
 		}
 		if err != nil && !isDamage(err) {
 			return b, err
 		}
-		if next.Damaged = next.Damaged || err != nil; offset < b.End {
+		if next.Damaged = next.Damaged || err != nil; r.Offset < b.End {
 			b.Next[from] = next
 		}
 	}

@@ -1,4 +1,5 @@
-package monitor
+// Package unread finds the first record that a consumer group has not read. Its timestamp gives the lag in seconds.
+package unread
 
 import (
 	"context"
@@ -9,56 +10,55 @@ import (
 	"tidemark/record"
 )
 
-// unreadRecord is the state of the search for the first record that a group has not read.
-type unreadRecord struct {
-	offset    int64 // of the record if found is set; otherwise the search continues here
-	found     bool
-	timestamp int64
+// Record is the state of a search for the first record that a group has not read.
+type Record struct {
+	Offset    int64 // of the record if Found is set; otherwise the search continues here
+	Found     bool
+	Timestamp int64 // -1 unless Found is set
 }
 
 // headerPrecisionMs is the span of timestamps up to which a batch's header stands for all its records.
 const headerPrecisionMs = 1000
 
-// NextUnread returns the first record in [from, end) that a consumer gets. If there is none, offset is at least end.
-// After an error, offset is where the search stopped.
-func NextUnread(ctx context.Context, log *commitlog.Reader, from, end int64, m record.Memory) (offset, timestamp int64,
-	err error) {
-	r := unreadRecord{offset: from}
-	for !r.found && r.offset < end && err == nil {
+// Next returns the first record in [from, end) that a consumer gets. If there is none, the offset is at least end.
+// After an error, the offset is where the search stopped.
+func Next(ctx context.Context, log *commitlog.Reader, from, end int64, m record.Memory) (r Record, err error) {
+	r.Offset = from
+	for !r.Found && r.Offset < end && err == nil {
 		if err = ctx.Err(); err == nil {
-			r, err = readUnread(log, r.offset, end, m)
+			r, err = inBatch(log, r.Offset, end, m)
 		}
 	}
-	if !r.found {
-		return r.offset, -1, err
+	if !r.Found {
+		r.Timestamp = -1
 	}
-	return r.offset, r.timestamp, nil
+	return r, err
 }
 
-// readUnread looks at the batch that holds offset. It skips markers and aborted records: a consumer that has read
+// inBatch looks at the batch that holds offset. It skips markers and aborted records: a consumer that has read
 // everything often commits the offset of a marker, and its lag in seconds would grow for ever.
-func readUnread(log *commitlog.Reader, offset, hw int64, m record.Memory) (unreadRecord, error) {
+func inBatch(log *commitlog.Reader, offset, hw int64, m record.Memory) (Record, error) {
 	s, err := log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: hw,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {
-		return unreadRecord{offset: offset}, err
+		return Record{Offset: offset}, err
 	}
 	defer s.Release()
 	if s.SizeBytes == 0 {
-		return unreadRecord{offset: hw}, nil
+		return Record{Offset: hw}, nil
 	}
 	h, err := readHeader(&s)
 	switch {
 	case err != nil:
-		return unreadRecord{offset: offset}, err
+		return Record{Offset: offset}, err
 	case h.IsControl() || h.Count == 0 || isAborted(h, s.AbortedTxns):
-		return unreadRecord{offset: h.NextOffset()}, nil
+		return Record{Offset: h.NextOffset()}, nil
 	case h.TimestampType() == record.LogAppendTime:
-		return unreadRecord{max(offset, h.BaseOffset), true, h.MaxTimestamp}, nil
+		return Record{max(offset, h.BaseOffset), true, h.MaxTimestamp}, nil
 	case h.Count > 0 && !h.HasDeleteHorizon() && h.MaxTimestamp-h.BaseTimestamp <= headerPrecisionMs:
-		return unreadRecord{max(offset, h.BaseOffset), true, h.BaseTimestamp}, nil
+		return Record{max(offset, h.BaseOffset), true, h.BaseTimestamp}, nil
 	}
-	return decodeUnread(&s, offset, m)
+	return decode(&s, offset, m)
 }
 
 func readHeader(s *commitlog.Slice) (record.Header, error) {
@@ -75,21 +75,21 @@ func isAborted(h record.Header, aborted []index.AbortedTxn) bool {
 	})
 }
 
-func decodeUnread(s *commitlog.Slice, offset int64, m record.Memory) (unreadRecord, error) {
+func decode(s *commitlog.Slice, offset int64, m record.Memory) (Record, error) {
 	batch, err := s.Bytes()
 	if err != nil {
-		return unreadRecord{offset: offset}, err
+		return Record{Offset: offset}, err
 	}
 	it, err := record.NewIterator(batch, record.IterOptions{SkipKV: true, Memory: m})
 	if err != nil {
-		return unreadRecord{offset: offset}, err
+		return Record{Offset: offset}, err
 	}
 	defer it.Close()
 	next := it.Header().NextOffset()
 	for it.Next() {
 		if r := it.Record(); r.Offset >= offset {
-			return unreadRecord{r.Offset, true, r.Timestamp}, nil
+			return Record{r.Offset, true, r.Timestamp}, nil
 		}
 	}
-	return unreadRecord{offset: next}, it.Err()
+	return Record{Offset: next}, it.Err()
 }
