@@ -31,7 +31,7 @@ linters:
         wire-errors:
           list-mode: lax
           # A fetcher is a client of the protocol.
-          files: ["**/vfs/**", "**/record/**", "**/internal/storage/index/**", "**/internal/storage/segment/**", "**/internal/storage/commitlog/**", "**/internal/storage/cleaner/**", "**/internal/storage/logdir/**", "**/internal/cluster/replica/**", "!**/internal/cluster/replica/fetcher*.go", "!$test"]
+          files: ["**/vfs/**", "**/record/**", "**/internal/storage/**", "**/internal/cluster/replica/**", "!**/internal/cluster/replica/fetcher*.go", "!$test"]
           deny:
             - {pkg: github.com/twmb/franz-go/pkg/kerr, desc: the storage knows no error codes of the wire}
             - {pkg: github.com/twmb/franz-go/pkg/kmsg, desc: the storage knows no messages of the wire}

@@ -10,4 +10,6 @@
 // files hold its start, its session with the controller and the checks of its directories.
 //
 // Concurrency: a [Broker] is started once and stopped once. Its other methods are safe for concurrent use.
+//
+// May import: every other folder.
 package broker

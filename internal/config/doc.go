@@ -8,4 +8,6 @@
 //
 // Sources: Kafka 4.3.1 ConfigDef, LogConfig, KafkaConfig, DynamicBrokerConfig, GroupConfig, ClientMetricsConfigs,
 // ConfigHelper; KIP-226 (dynamic broker configs), KIP-339 (incremental changes), KIP-569 (types and documentation).
+//
+// May import: java, storage, security.
 package config

@@ -7,5 +7,5 @@
 //   - protocol: frames, headers, versions, and the messages that the server and the handlers exchange
 //   - metadata: the records of the metadata log, and the image that they add up to
 //
-// May import: base, java.
+// May import: base.
 package kafka

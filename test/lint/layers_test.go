@@ -6,6 +6,8 @@ import (
 	"io"
 	"os/exec"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -75,7 +77,7 @@ func TestLayers(t *testing.T) {
 	row := rows(t)
 	for _, p := range list(t, "./...") {
 		name, _ := below(p.ImportPath)
-		if strings.HasPrefix(name, "test/") || name == "test/lint" {
+		if strings.HasPrefix(name, "test/") {
 			continue
 		}
 		own, known := row[name]
@@ -99,15 +101,36 @@ func TestLayers(t *testing.T) {
 
 // A program that embeds the storage must not have to link a Kafka client, not even indirectly.
 func TestStorageKnowsNoWire(t *testing.T) {
-	row := rows(t)
-	for _, p := range list(t, "./...") {
-		name, _ := below(p.ImportPath)
-		if own, known := row[name]; !known || own >= row["internal/kafka/protocol"] {
-			continue
-		}
+	for _, p := range list(t, "./record", "./vfs/...", "./internal/storage/...", "./internal/java/...",
+		"./internal/base/...", "./internal/human/...") {
 		for _, d := range p.Deps {
 			if strings.HasPrefix(d, "github.com/twmb/") {
-				t.Errorf("%s depends on %s", name, d)
+				t.Errorf("%s depends on %s", p.ImportPath, d)
+			}
+		}
+	}
+}
+
+// folderOf returns the folder below internal/ in which a package lies.
+func folderOf(importPath string) (folder string, ok bool) {
+	rest, ok := strings.CutPrefix(importPath, module+"/internal/")
+	folder, _, _ = strings.Cut(rest, "/")
+	return folder, ok
+}
+
+var mayImport = regexp.MustCompile(`May import: ([^.]+)\.`)
+
+func TestFoldersImportWhatTheirCommentsAllow(t *testing.T) {
+	for _, p := range list(t, "./internal/...") {
+		own, _ := folderOf(p.ImportPath)
+		rule := mayImport.FindStringSubmatch(read(t, "internal/"+own+"/doc.go"))
+		if rule == nil {
+			t.Fatalf(`internal/%s/doc.go needs a sentence "May import: …"`, own)
+		}
+		allowed := append(strings.Split(rule[1], ", "), own)
+		for _, imported := range p.Imports {
+			if other, ok := folderOf(imported); ok && rule[1] != "every other folder" && !slices.Contains(allowed, other) {
+				t.Errorf("%s imports %s, but internal/%s/doc.go allows only: %s", p.ImportPath, imported, own, rule[1])
 			}
 		}
 	}

@@ -96,7 +96,7 @@ var forbidden = map[string][]string{
 
 // free reports whether a file may make forbidden calls: its package injects the real clock and disk, or wraps them.
 func free(name string) bool {
-	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "test/lint/", "tools/", "packaging/",
+	for _, dir := range []string{"cmd/", "internal/broker/", "tidemarktest/", "tools/", "packaging/",
 		"vfs/", "internal/java/textfile/", "internal/offline/owner/"} {
 		if strings.HasPrefix(name, dir) {
 			return true

@@ -3,8 +3,8 @@ package released
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -111,18 +111,17 @@ func TestMetrics(t *testing.T) {
 	addMetrics(metrics, servedMetric, body)
 
 	// Some metrics appear only after a failure, such as a refused connection. Their names come from the source.
-	files, err := filepath.Glob(filepath.Join(*source, "internal", "*", "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		if !strings.HasSuffix(file, "_test.go") {
+	withLabels := regexp.MustCompile(`(?m)^(tidemark_\w+)(\{.*?\}) (?:gauge|counter)`)
+	err := filepath.WalkDir(filepath.Join(*source, "internal"), func(file string, _ fs.DirEntry, err error) error {
+		if filepath.Base(file) == "catalog.txt" {
+			addMetrics(metrics, withLabels, strings.NewReplacer(",", "=,", "}", "=}").Replace(readFile(t, file)))
+		} else if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") {
 			addMetrics(metrics, metricFormat, readFile(t, file))
 		}
-	}
-	if catalog, err := os.ReadFile(filepath.Join(*source, "internal", "monitor", "catalog.txt")); err == nil {
-		withLabels := regexp.MustCompile(`(?m)^(tidemark_\w+)(\{.*?\}) (?:gauge|counter)`)
-		addMetrics(metrics, withLabels, strings.NewReplacer(",", "=,", "}", "=}").Replace(string(catalog)))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	checkKept(t, "metrics.txt", metrics)
 }

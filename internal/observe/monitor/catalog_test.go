@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -48,9 +49,11 @@ func TestManualListsTheCatalog(t *testing.T) {
 }
 
 func TestCatalogHasEveryMetricOfTheSource(t *testing.T) {
-	files, err := filepath.Glob("../*/*.go")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no source files: %v", err)
+	top, _ := filepath.Glob("../../*/*.go")
+	nested, _ := filepath.Glob("../../*/*/*.go")
+	files := append(top, nested...)
+	if !slices.Contains(files, "../../broker/metrics.go") {
+		t.Fatal("the search misses the broker's metrics")
 	}
 	literal := regexp.MustCompile("[\"`](tidemark_\\w*[a-z])[\"`{]")
 	for _, file := range files {

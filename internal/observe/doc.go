@@ -1,0 +1,10 @@
+// Package observe has what an operator sees of a node or a directory.
+//
+//   - monitor: the metrics
+//   - why: the facts and rules of "tidemark why"
+//   - timeline: a log along time
+//   - web: the web page
+//   - htmlreport: the report of a directory, as one HTML file
+//
+// May import: human, kafka, storage, security, cluster, coordinators, serve, offline.
+package observe

@@ -1,0 +1,11 @@
+// Package offline has the tools that work on a log directory without a broker. They return facts, and
+// cmd/internal/logcmd prints them.
+//
+//   - inspect: reads, searches, checks and repairs
+//   - rescue: restores topics and past states, and removes records
+//   - schemas: Avro, Protobuf and JSON Schema records as JSON
+//   - parquet: records as a Parquet file
+//   - owner: gives new files the owner of the broker's files
+//
+// May import: java, kafka, storage, config, cluster, coordinators.
+package offline

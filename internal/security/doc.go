@@ -1,0 +1,12 @@
+// Package security decides who may do what, and how much.
+//
+//   - keystore: key stores and TLS
+//   - sasl: the frames of a login, and the mechanisms with passwords
+//   - oauth: OAUTHBEARER
+//   - kerberos: GSSAPI
+//   - auth: ACLs and the audit log
+//   - quota: rates and throttle times
+//   - secretfile: files that hold secrets
+//
+// May import: base, java, kafka.
+package security

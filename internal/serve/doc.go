@@ -1,0 +1,8 @@
+// Package serve answers Kafka's clients.
+//
+//   - server: sockets, frames, limits and the order of responses
+//   - api: the handlers, one file for each request, and the error codes
+//   - incident: the latest requests that were refused or throttled
+//
+// May import: java, kafka, storage, security, config, cluster, coordinators.
+package serve

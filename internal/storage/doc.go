@@ -1,0 +1,16 @@
+// Package storage keeps logs on disk, byte for byte as Kafka does. It knows no config keys, requests or other nodes.
+//
+//   - layout: the names of folders and files
+//   - filecache: the limit on open files
+//   - batchlog: reads a .log file that may be damaged
+//   - index: .index, .timeindex and .txnindex
+//   - checkpoint: the small text files
+//   - producerstate: idempotent and transactional producers; .snapshot
+//   - segment: one .log with its indexes, and the look-up by time inside it
+//   - commitlog: one partition's log: appends, reads, look-ups, recovery, retention
+//   - cleaner: compaction
+//   - unread: the first record that a group has not read
+//   - logdir: all partitions under log.dirs
+//
+// May import: java, kafka.
+package storage
