@@ -89,20 +89,20 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## Kafka and Tidemark side by side, into doc/bench.md (85 min; BENCHFLAGS=-targets: 15, -latency: 4, -security: 3, -h: all flags)
+bench-kafka: ## Kafka and Tidemark side by side, into doc/reference/benchmarks.md (85 min; BENCHFLAGS=-targets: 15, -latency: 4, -security: 3, -h: all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth|Security|Latency' -test.benchtime 1x \
 	  -out $(CURDIR) $(BENCHFLAGS)
 
-bench-cluster: ## three Kafka brokers and three of Tidemark side by side, into doc/cluster.md (4 min)
+bench-cluster: ## three Kafka brokers and three of Tidemark side by side, into doc/guides/operate-cluster.md (4 min)
 	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster \
-	  -speed-page $(CURDIR)/doc/cluster.md $(BENCHFLAGS)
+	  -speed-page $(CURDIR)/doc/guides/operate-cluster.md $(BENCHFLAGS)
 
-bench-share: ## a share group on Kafka and on Tidemark, into doc/share-groups.md (3 min)
+bench-share: ## a share group on Kafka and on Tidemark, into doc/reference/groups.md (3 min)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench ShareGroup -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
 
-bench-hour: ## latencies for an hour at 100 000 records/s, into doc/performance.md (BENCHFLAGS="-length 2m")
+bench-hour: ## latencies for an hour at 100 000 records/s, into doc/internals/performance.md (BENCHFLAGS="-length 2m")
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench Hour -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
 

@@ -54,7 +54,7 @@ func guideData(t *testing.T) string {
 
 // TestGuide runs each command of the guide and compares its output. There, … stands for any text.
 func TestGuide(t *testing.T) {
-	guide, err := os.ReadFile("../../doc/log-guide.md")
+	guide, err := os.ReadFile("../../doc/guides/troubleshoot.md")
 	if err != nil {
 		t.Fatal(err)
 	}

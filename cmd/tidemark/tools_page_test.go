@@ -88,7 +88,7 @@ func toolsTable(t *testing.T) (table string, atBoth int) {
 }
 
 func TestToolsPage(t *testing.T) {
-	const name = "../../doc/kafka-tools.md"
+	const name = "../../doc/reference/kafka-tools.md"
 	page := readText(t, name)
 	got := regexp.MustCompile(`(?m)^\| script .*\n(\|.*\n)*`).FindString(page)
 	want, atBoth := toolsTable(t)

@@ -74,9 +74,10 @@ func TestFormatDouble(t *testing.T) {
 	}
 }
 
-// Every key of Kafka's that has no effect is named in doc/compat.md, a * there standing for every ending.
+// Every key of Kafka's that has no effect is named in doc/reference/compatibility.md, a * there standing for every
+// ending.
 func TestKeysWithoutEffectAreDocumented(t *testing.T) {
-	_, section, _ := strings.Cut(string(readFile(t, "../../doc/compat.md")), "\n## Configuration\n")
+	_, section, _ := strings.Cut(string(readFile(t, "../../doc/reference/compatibility.md")), "\n## Configuration\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var documented []string
 	for i, part := range strings.Split(section, "`") {
@@ -102,19 +103,19 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 			strings.Contains(obeying.String(), `("`+ending+`")`) ||
 			inParts != name && bytes.Contains(readFile(t, "share_delivery.go"), []byte(`"`+inParts+`"`))
 		if !obeyed && !isOneOf(documented, name) {
-			t.Errorf("%s has no effect, and doc/compat.md does not say so", name)
+			t.Errorf("%s has no effect, and doc/reference/compatibility.md does not say so", name)
 		}
 	}
 	for _, pattern := range unbuiltKeys {
 		if !slices.Contains(documented, pattern) {
-			t.Errorf("%s is not supported, and doc/compat.md does not say so", pattern)
+			t.Errorf("%s is not supported, and doc/reference/compatibility.md does not say so", pattern)
 		}
 	}
 	_, row, _ := strings.Cut(section, "\n| not supported;")
 	row, _, _ = strings.Cut(row, "\n")
 	for i, part := range strings.Split(row, "`") {
 		if i%2 == 1 && !slices.Contains(unbuiltKeys, part) {
-			t.Errorf("doc/compat.md calls %s not supported, but the start does not warn of it", part)
+			t.Errorf("doc/reference/compatibility.md calls %s not supported, but the start does not warn of it", part)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // unbuiltKeys lists the keys that work in Kafka but are not supported here. A * matches any ending. Keys that ask for a
-// guard are in guardKeys. Keys that a single node does not need are listed only in doc/compat.md.
+// guard are in guardKeys. Keys that a single node does not need are listed only in doc/reference/compatibility.md.
 var unbuiltKeys = []string{
 	"early.start.listeners", "group.share.assignors", "group.share.persister.class.name",
 	"kafka.metrics.*", "metric.reporters", "metrics.*", "remote.*", selectorKey,

@@ -100,7 +100,7 @@ func (w *world) create(partitions int32, topics ...string) {
 }
 
 // document says what was seen.
-const document = "../../doc/clients.md"
+const document = "../../doc/reference/compatibility.md"
 
 // seen checks, when the test has passed so far, that the document names the application in the version that ran.
 func seen(t *testing.T, application string) {

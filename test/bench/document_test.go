@@ -14,7 +14,7 @@ import (
 
 // Files that a run writes, relative to the top of the repository.
 const (
-	pageFile    = "doc/bench.md"
+	pageFile    = "doc/reference/benchmarks.md"
 	figuresFile = "test/bench/bench.json"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-const latencyPage = "doc/performance.md"
+const latencyPage = "doc/internals/performance.md"
 
 const latencyHead = "| records/s | broker | p50, ms | p99, ms | p99.9, ms | CPU per record, µs | received/s |\n" +
 	"|---:|---|---:|---:|---:|---:|---:|\n"

@@ -44,7 +44,7 @@ const (
 // storedTopic is read from its start again and again.
 const storedTopic = "consume"
 
-// groups are all cases, in the order of doc/bench.md.
+// groups are all cases, in the order of doc/reference/benchmarks.md.
 func groups() []group {
 	all := []group{produceGroup(record.None), produceGroup(record.LZ4), produceGroup(record.Zstd)}
 	stored := data{storedTopic, 1, kept, 1000, 1000, 1024, false}

@@ -23,7 +23,7 @@ import (
 var backlogFlag = flag.Int("backlog", 5_000_000, "`records` in the topic of the share groups")
 
 const (
-	sharePage = "doc/share-groups.md"
+	sharePage = "doc/reference/groups.md"
 	// A fetch asks for as many records as Java's consumer does.
 	shareBatchRecords, shareValueBytes, shareFetchRecords = 100, 100, 500
 )

@@ -2,7 +2,8 @@
 
 // Package clients runs stock clients of Kafka against Tidemark, each through the same steps: topics, codecs, idempotent
 // producers, groups whose members come and go with every assignor, committed offsets, look-ups by time, transactions,
-// and a broker that is killed while they work. What was seen is the table of clients in doc/clients.md; after a change,
+// and a broker that is killed while they work. What was seen is the table of clients in doc/reference/compatibility.md;
+// after a change,
 //
 //	go test -tags oracle ./test/clients -run TestMatrix -update
 //

@@ -13,7 +13,7 @@ import (
 	"tidemark/test/pair"
 )
 
-var update = flag.Bool("update", false, "write the table into doc/clients.md")
+var update = flag.Bool("update", false, "write the table into doc/reference/compatibility.md")
 
 // column is a column of the table.
 type column int
@@ -35,7 +35,7 @@ const (
 var titles = [columns]string{"topics made, listed, deleted", "codecs", "idempotent", "transactions", "look-ups by time",
 	"assignors, classic", "assignors, consumer protocol", "static members", "patterns of topics", "offsets resumed"}
 
-const document = "../../doc/clients.md"
+const document = "../../doc/reference/compatibility.md"
 
 // table formats the results, one row per client.
 func table(runs []*run) string {

@@ -112,7 +112,7 @@ func TestGrowth(t *testing.T) {
 
 // manualBlock returns the first block of commands in the manual that contains a text.
 func manualBlock(t *testing.T, text string) string {
-	page, err := os.ReadFile("../../doc/run-cluster.md")
+	page, err := os.ReadFile("../../doc/guides/cluster.md")
 	must(t, err)
 	for _, block := range regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(string(page), -1) {
 		if strings.Contains(block, text) {

@@ -1,7 +1,8 @@
 //go:build long
 
 // Package damage serves every golden folder that was damaged, and judges the answers of Kafka 4.3.1, which the case
-// holds, and of Tidemark against what the intact batches of the folder say. The table of both is in doc/damage.md:
+// holds, and of Tidemark against what the intact batches of the folder say. The table of both is in
+// doc/internals/testing.md:
 //
 //	go test -tags long ./test/damage -update
 //
@@ -19,13 +20,13 @@ import (
 	"tidemark/test/golden"
 )
 
-var update = flag.Bool("update", false, "write the table into doc/damage.md")
+var update = flag.Bool("update", false, "write the table into doc/internals/testing.md")
 
 // knownOpen are the cases that do not say yes in every cell of Tidemark, and why.
 var knownOpen = map[string]string{}
 
 const (
-	document = "../../doc/damage.md"
+	document = "../../doc/internals/testing.md"
 	begin    = "<!-- damage:begin -->\n"
 	end      = "<!-- damage:end -->\n"
 )

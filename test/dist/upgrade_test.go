@@ -4,7 +4,7 @@ package dist
 
 import "testing"
 
-// oldestCommit is the oldest version that doc/upgrade.md promises to share a log directory with.
+// oldestCommit is the oldest version that doc/guides/upgrade.md promises to share a log directory with.
 const oldestCommit = "de0028ec7561"
 
 func TestUpgradeAndDowngrade(t *testing.T) {

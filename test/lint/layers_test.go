@@ -15,18 +15,18 @@ import (
 // module is the module's path, which "make rename" can change.
 var module = strings.TrimSuffix(reflect.TypeFor[listed]().PkgPath(), "/test/lint")
 
-// rows reads doc/layers.txt: package path below the module ("." is the module itself) → its row, from 0.
+// rows reads doc/internals/layers.txt: package path below the module ("." is the module itself) → its row, from 0.
 func rows(t *testing.T) map[string]int {
 	t.Helper()
 	out := make(map[string]int)
 	row := 0
-	for _, line := range strings.Split(read(t, "doc/layers.txt"), "\n") {
+	for _, line := range strings.Split(read(t, "doc/internals/layers.txt"), "\n") {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		for _, p := range strings.Fields(line) {
 			if _, twice := out[p]; twice {
-				t.Errorf("doc/layers.txt: %s has two rows", p)
+				t.Errorf("doc/internals/layers.txt: %s has two rows", p)
 			}
 			out[p] = row
 		}
@@ -82,7 +82,7 @@ func TestLayers(t *testing.T) {
 		}
 		own, known := row[name]
 		if !known {
-			t.Errorf("%s has no row in doc/layers.txt", name)
+			t.Errorf("%s has no row in doc/internals/layers.txt", name)
 			continue
 		}
 		for _, imported := range p.Imports {

@@ -1,5 +1,5 @@
-// Package lint tests the source tree itself: the order of layers (doc/layers.txt), the sizes of functions, files and
-// lines, access to clock, disk and randomness, exported names, wording, and references to files and headings.
+// Package lint tests the source tree itself: the order of layers (doc/internals/layers.txt), the sizes of functions,
+// files and lines, access to clock, disk and randomness, exported names, wording, and references to files and headings.
 package lint
 
 import (

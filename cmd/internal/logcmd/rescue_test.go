@@ -87,9 +87,10 @@ func TestUndeleteReplaceCommand(t *testing.T) {
 	expectLog(t, "cat --topic orders "+dir, 0, "eve")
 }
 
-// checkRescueFields compares the fields of JSON lines with the table "Output with --json" in doc/rescue.md.
+// checkRescueFields compares the fields of JSON lines with the table "Output with --json" in
+// doc/guides/backup-and-rescue.md.
 func checkRescueFields(t *testing.T, out string) {
-	doc, err := os.ReadFile("../../../doc/rescue.md")
+	doc, err := os.ReadFile("../../../doc/guides/backup-and-rescue.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,10 +16,10 @@ var (
 	fieldName = regexp.MustCompile(`[A-Za-z][A-Za-z0-9]*`)
 )
 
-// documentedFields returns the names in the table "Output with --json" in doc/log-tools.md, by command.
+// documentedFields returns the names in the table "Output with --json" in doc/reference/log-tools.md, by command.
 func documentedFields(t *testing.T) map[string]map[string]bool {
 	t.Helper()
-	text, err := os.ReadFile("../../../doc/log-tools.md")
+	text, err := os.ReadFile("../../../doc/reference/log-tools.md")
 	if err != nil {
 		t.Fatal(err)
 	}

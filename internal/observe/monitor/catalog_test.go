@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the catalog to doc/metrics.md")
+var rewrite = flag.Bool("rewrite", false, "write the catalog to doc/reference/metrics.md")
 
 func readText(t *testing.T, name string) string {
 	t.Helper()
@@ -37,14 +37,14 @@ func catalogTables() string {
 }
 
 func TestManualListsTheCatalog(t *testing.T) {
-	const name, heading = "../../../doc/metrics.md", "## All metrics\n"
+	const name, heading = "../../../doc/reference/metrics.md", "## All metrics\n"
 	before, tables, _ := strings.Cut(readText(t, name), heading)
 	if *rewrite {
 		if err := os.WriteFile(name, []byte(before+heading+catalogTables()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if tables != catalogTables() {
-		t.Error("doc/metrics.md is out of date: run go test ./internal/observe/monitor -rewrite")
+		t.Error("doc/reference/metrics.md is out of date: run go test ./internal/observe/monitor -rewrite")
 	}
 }
 

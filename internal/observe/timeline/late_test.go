@@ -14,7 +14,7 @@ import (
 // written is a part of a log, at the time at which the page says that it counts.
 type written struct{ ms, offsets, bytes int64 }
 
-// scan reads the .log files and applies the rules in doc/time-page.md. An offset without a record counts with the
+// scan reads the .log files and applies the rules in doc/guides/monitor.md. An offset without a record counts with the
 // record before it.
 func scan(t *testing.T, l *Log) (all []written) {
 	t.Helper()

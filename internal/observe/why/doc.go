@@ -3,5 +3,5 @@
 // It works in two steps. [Running] or [Directory] gathers facts (gather*.go). Rules without clock or I/O then turn the
 // facts into findings (rules_*.go). causes.go lists the rules, and says which cause explains which other one.
 //
-// A rule stays silent if the facts that it needs are unknown. doc/why.md lists the conditions.
+// A rule stays silent if the facts that it needs are unknown. doc/reference/why.md lists the conditions.
 package why

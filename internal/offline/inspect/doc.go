@@ -6,7 +6,7 @@
 //
 //   - [Find], [Cat], [Export] and [List] read through package commitlog, so they answer as the broker would.
 //   - [Compute] and [Transactions] read the good batches through package batchlog.
-//   - [Verify] checks the files itself, segment by segment; doc/adr/0003-two-index-checks.md explains why. The files
+//   - [Verify] checks the files itself, segment by segment; doc/internals/decisions.md explains why. The files
 //     check_*.go examine the data that exists, and missing_*.go look for evidence of data that is gone.
 //   - [Repair] turns the findings of Verify into steps (repair_*.go). It keeps the bytes that it removes from a log in
 //     cut-* files, which Kafka ignores.

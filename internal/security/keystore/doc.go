@@ -2,7 +2,7 @@
 // trust stores as PKCS12, JKS or PEM, judges the chains of peers as Java does, and derives user names from client
 // certificates as Kafka does.
 //
-// doc/adr/0004-key-stores.md explains why it parses the stores itself.
+// doc/internals/decisions.md explains why it parses the stores itself.
 //
 // The caller passes in the clock and the function that reads files. No error quotes a password or the content of a
 // store.

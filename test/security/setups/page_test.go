@@ -18,11 +18,11 @@ import (
 // block matches a fenced block, and the block with its output if one follows.
 var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*?)```\n)?")
 
-// TestPage runs every command of doc/secure.md. Only the addresses change, to a free port on loopback.
+// TestPage runs every command of doc/guides/secure.md. Only the addresses change, to a free port on loopback.
 func TestPage(t *testing.T) {
 	port := fmt.Sprint(":", proc.FreePorts(t, 1)[0])
 	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, "broker.example.org", "localhost").
-		Replace(read(t, "../../../doc/secure.md"))
+		Replace(read(t, "../../../doc/guides/secure.md"))
 	if rest := block.ReplaceAllString(page, ""); strings.Contains(rest, "```") || strings.Contains(rest, "\n    ") {
 		t.Fatalf("the page has a block that this test would not run:\n%s", rest)
 	}
