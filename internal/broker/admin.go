@@ -68,7 +68,7 @@ func (b *Broker) startAdmin(ctx context.Context) error {
 		ReadTimeout: adminTimeout, WriteTimeout: adminIdle, MaxHeaderBytes: adminHeaderBytes,
 		IdleTimeout: adminIdle, ErrorLog: slog.NewLogLogger(b.log.Handler(), slog.LevelWarn)}}
 	b.admin.site = b.addPage(mux, listener.Addr())
-	limited := &adminListener{Listener: listener, spare: b.fds.spare, log: b.log}
+	limited := &adminListener{Listener: listener, spare: b.fds.Spare, log: b.log}
 	go func() {
 		if err := b.admin.server.Serve(limited); !errors.Is(err, http.ErrServerClosed) {
 			b.log.Error("admin port failed", "error", err)

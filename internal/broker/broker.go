@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -68,15 +72,15 @@ type Options struct {
 // Broker is a running broker.
 type Broker struct {
 	opts      Options
-	loggers   *loggers
+	loggers   *loggers.Set
 	log       *slog.Logger // the root logger
 	started   time.Time
 	node      atomic.Pointer[config.Node]
 	static    *config.Node
-	scheduler *scheduler
+	scheduler *scheduler.Scheduler
 	files     *filecache.Cache
 	pages     *index.Cache
-	fds       *descriptors
+	fds       *budget.Descriptors
 	logs      commitlog.Metrics
 	dirs      *logdir.Set
 	lost      []*lostDirectory // as found at the start
@@ -122,7 +126,7 @@ type Broker struct {
 	tokenKeys sync.Map // the sasl.Credential of each tokenLogin
 	replays   kerberos.Replays
 
-	decompression *decompression
+	decompression *budget.Decompression
 	explaining    sync.Mutex // serializes explain
 
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
@@ -148,10 +152,10 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS()
 	}
-	levels := newLoggers(o.Logger, o.LogLevel)
-	b := &Broker{opts: o, loggers: levels, log: levels.logger(rootLogger), started: time.Now(), epoch: -1}
-	b.fds = &descriptors{limit: vfs.Descriptors(), log: b.log}
-	b.opts.FS = vfs.Patient(o.FS, b.fds.again)
+	levels := loggers.New(o.Logger, o.LogLevel)
+	b := &Broker{opts: o, loggers: levels, log: levels.Logger(loggers.Root), started: time.Now(), epoch: -1}
+	b.fds = budget.NewDescriptors(vfs.Descriptors(), b.log)
+	b.opts.FS = vfs.Patient(o.FS, b.fds.Again)
 	err := runSteps(ctx, b.resolveProviders)
 	if err == nil {
 		err = runSteps(ctx, b.steps()...)
@@ -164,15 +168,15 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		b.probeDirectories()
 	}
 	if b.controllerOnly() {
-		b.fds.serving.Store(true)
+		b.fds.SetServing(true)
 		b.ready.Store(true)
 		b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID())
 		return b, nil
 	}
 	b.metrics.watchNode(b.monitorNode())
 	b.ready.Store(true)
-	b.fds.serving.Store(true)
-	b.watchDescriptors()
+	b.fds.SetServing(true)
+	b.fds.Watch(b.scheduler, func() int { return len(b.replicas.Partitions()) })
 	b.freeStartGarbage()
 	b.reconfigure() // configs may have changed since the listeners were opened
 	if len(b.dirs.Directories()) > 1 && !b.readOnly() {
@@ -222,7 +226,7 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.fitMemory(props)
+	budget.FitMemory(props, b.opts.FS, b.log)
 	node, err := config.NewNode(props)
 	if err != nil {
 		return err
@@ -238,11 +242,11 @@ func (b *Broker) configure(context.Context) error {
 		return err
 	}
 	c := node.Broker()
-	b.scheduler = newScheduler(schedulerThreads)
-	b.audit = auth.NewAudit(b.loggers.logger(auditLogger).With("logger", auditLogger), b.scheduler.After)
-	b.files = b.fds.open(b.opts.FS, int(c.OpenFiles))
-	b.pages = index.NewCache(c.MemoryBytes / pageShare)
-	b.decompression = newDecompression(c)
+	b.scheduler = scheduler.New(schedulerThreads)
+	b.audit = auth.NewAudit(b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit), b.scheduler.After)
+	b.files = b.fds.OpenFiles(b.opts.FS, int(c.OpenFiles))
+	b.pages = index.NewCache(budget.PageBytes(c))
+	b.decompression = budget.NewDecompression(c)
 	b.metrics = newMetrics(b)
 	b.makeQuotas()
 	return nil
@@ -276,4 +280,15 @@ func (b *Broker) Stop(ctx context.Context) (err error) {
 		b.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))
 	})
 	return err
+}
+
+// largeStart is the number of partitions from which the garbage of a start is worth an extra collection.
+const largeStart = 2000
+
+// freeStartGarbage returns the garbage of a large start to the system. It is about as large as the live heap, and the
+// runtime would keep that much in reserve even while the broker is idle.
+func (b *Broker) freeStartGarbage() {
+	if len(b.dirs.Partitions()) >= largeStart {
+		b.scheduler.Soon(debug.FreeOSMemory)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/broker/budget"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
@@ -28,7 +29,7 @@ func (b *Broker) follow(d *metadata.Delta, image *metadata.Image) {
 	b.notifyGroups(d, image)
 	b.notifyShareState(d)
 	b.quotas.Apply(image)
-	if d.QuotasChangedFor(ipQuotas) && b.ready.Load() {
+	if budget.ChangesLimits(d) && b.ready.Load() {
 		b.scheduler.Soon(b.limitConnections)
 	}
 	if b.member != nil {

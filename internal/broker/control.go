@@ -110,7 +110,7 @@ func (b *Broker) scheduleControllerTasks() {
 	every := max(b.config().Member.SessionTimeout/sessionChecks, time.Millisecond)
 	failing := false
 	b.scheduler.Every(every, every, func() {
-		err := b.control.leader.ExpireSessions(b.scheduler.ctx)
+		err := b.control.leader.ExpireSessions(b.scheduler.Context())
 		if err != nil && !failing && !quorum.IsFailure(err) {
 			b.log.Error("a silent broker keeps its leaderships", "error", err)
 		}
@@ -127,9 +127,9 @@ func (b *Broker) scheduleElections(every time.Duration, review controller.Review
 	b.scheduler.Every(every, every, func() {
 		var err error
 		for more := true; more; {
-			more, err = quorum.Ask[bool](b.scheduler.ctx, b.control.leader, review, auth.Anonymous)
+			more, err = quorum.Ask[bool](b.scheduler.Context(), b.control.leader, review, auth.Anonymous)
 		}
-		if err != nil && !quorum.IsFailure(err) && b.scheduler.ctx.Err() == nil {
+		if err != nil && !quorum.IsFailure(err) && b.scheduler.Context().Err() == nil {
 			b.log.Warn("periodic leader elections have failed", "error", err)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -105,7 +106,7 @@ func (b *Broker) serveController(context.Context) (err error) {
 	handler := api.New(api.Options{NodeID: b.config().NodeID, ClusterID: b.clusterID(), Profile: protocol.Controller,
 		Metadata: c.leader, Leader: c.leader, Quorum: b.quorumState, Features: b.controllerFeatures, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: lookupHost, Clock: time.Now,
-		Rand: rand.Uint64, Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.handlers})
+		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.handlers})
 	if c.server, err = b.newServer(handler, handler.Versions(), metadata.NewImage()); err != nil {
 		return err
 	}

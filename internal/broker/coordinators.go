@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
@@ -23,7 +24,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 			ExpirationMs: c.Transactions.IDExpiration.Milliseconds(), Version: b.transactionVersion,
 			NewProducerID: b.producerIDs.New},
 		Image: b.quorum.Image, Markers: b.markers, Clock: time.Now, Timer: replica.RealTimer,
-		Logger:      b.loggers.logger(coordinatorLogger),
+		Logger:      b.loggers.Logger(loggers.Coordinator),
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AdmitRetryAfter: c.Transactions.AddRetryBackoff, AdmitRetryMax: c.Transactions.AddRetryBackoffMax,
 		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: b.metrics.watchLoads("transaction"),

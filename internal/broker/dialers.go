@@ -63,8 +63,8 @@ func (b *Broker) clientLogin(l config.Listener, mechanismKey string) (login sasl
 	name := settings.Text(mechanismKey)
 	modules, err := b.supportedModules(node, l.Name, name)
 	if err == nil {
-		login, err = b.opts.ClientLogin(b.scheduler.ctx, b.log.With("listener", l.Name, "mechanism", name), name, modules,
-			settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
+		login, err = b.opts.ClientLogin(b.scheduler.Context(), b.log.With("listener", l.Name, "mechanism", name),
+			name, modules, settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)

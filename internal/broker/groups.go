@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
@@ -22,7 +23,7 @@ func (b *Broker) makeGroups(c *config.Broker) {
 			NewShortID: func() string { return kafka.UUID(newID()).String() }, Counters: &b.metrics.groups},
 		Loaded: b.metrics.watchLoads("group"), Shares: b.shareStore,
 		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
-		Logger:      b.loggers.logger(coordinatorLogger),
+		Logger:      b.loggers.Logger(loggers.Coordinator),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
 		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/secretfile"
@@ -57,8 +58,8 @@ func (b *Broker) tryMechanism(next *config.Node, listener, name string) error {
 	if err != nil || name != "OAUTHBEARER" && name != "GSSAPI" {
 		return err
 	}
-	trial := &Broker{opts: b.opts, log: slog.New(slog.DiscardHandler), scheduler: newScheduler(1)}
-	defer trial.scheduler.stop()
+	trial := &Broker{opts: b.opts, log: slog.New(slog.DiscardHandler), scheduler: scheduler.New(1)}
+	defer trial.scheduler.Stop()
 	_, err = trial.mechanism(name, next.OfListener(listener).OfMechanism(name), modules)
 	return err
 }

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"strconv"
 	"time"
 
-	"math/rand/v2"
-
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -75,9 +76,9 @@ func (b *Broker) serve(context.Context) error {
 	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.door,
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
-		Logger: b.loggers.logger(apiLogger), Loggers: b.loggers, Metrics: b.metrics.handlers,
+		Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.handlers,
 		Features: b.features, ConsumerGroups: b.consumerGroups, Forwarder: b.door.forwarder(),
-		Memory: b.decompression, FetchSessionBytes: c.MemoryBytes / sessionShare,
+		Memory: b.decompression, FetchSessionBytes: budget.SessionBytes(c),
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
 		Shares: b.shares, ShareStore: b.shareStore, ShareFetches: b.shareFetches,
 		Leader: b.leader(), Quotas: b.quotas, Groups: b.groups})
@@ -104,11 +105,11 @@ func (b *Broker) newServer(handler protocol.Handler, versions *protocol.Table, q
 ) (*server.Server, error) {
 	c := b.config()
 	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
-		Logger:  b.loggers.logger(serverLogger),
-		Metrics: countedConnections{b.metrics, b.fds}, Spare: b.fds.spare,
-		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: c.MemoryBytes / tlsShare,
-		MaxQueuedBytes: queuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
-		Limits:          connectionLimits(b.node.Load(), quotas, b.fds.mostConnections()),
+		Logger:  b.loggers.Logger(loggers.Server),
+		Metrics: b.fds.Counting(b.metrics), Spare: b.fds.Spare,
+		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
+		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		Limits:          b.fds.ConnectionLimits(b.node.Load(), quotas),
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
 }

@@ -46,7 +46,7 @@ func newMetrics(b *Broker) *brokerMetrics {
 	m.watchRequests()
 	m.watchStorage(b)
 	m.watch(map[string]func() int64{
-		`tidemark_temporary_memory_bytes_total{use="decompression"}`: b.decompression.taken.Load,
+		`tidemark_temporary_memory_bytes_total{use="decompression"}`: b.decompression.Taken,
 
 		`tidemark_group_rebalances_total{protocol="classic"}`:  m.groups.ClassicRebalances.Load,
 		`tidemark_group_rebalances_total{protocol="consumer"}`: m.groups.ConsumerRebalances.Load,

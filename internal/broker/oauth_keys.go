@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/config"
 	"tidemark/internal/security/oauth"
 	"tidemark/internal/security/secretfile"
@@ -62,7 +63,7 @@ func (b *Broker) followKeys(endpoint oauth.Endpoint, settings config.ListenerSet
 
 // remoteKeys keeps a copy of a provider's keys. Logins never wait for the provider, and work while it is down.
 type remoteKeys struct {
-	scheduler *scheduler
+	scheduler *scheduler.Scheduler
 	log       *slog.Logger
 	fetch     func(context.Context) (oauth.Keys, error)
 
@@ -76,7 +77,7 @@ type remoteKeys struct {
 }
 
 func (r *remoteKeys) start() error {
-	keys, err := r.fetch(r.scheduler.ctx)
+	keys, err := r.fetch(r.scheduler.Context())
 	if err == nil {
 		r.keys.Store(&keys)
 		r.refreshAfter(r.interval, r.minBackoff)
@@ -109,10 +110,10 @@ func (r *remoteKeys) refreshAfter(delay, backoff time.Duration) {
 func (r *remoteKeys) refresh() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	keys, err := r.fetch(r.scheduler.ctx)
+	keys, err := r.fetch(r.scheduler.Context())
 	if err == nil {
 		r.keys.Store(&keys)
-	} else if !r.failing && r.scheduler.ctx.Err() == nil {
+	} else if !r.failing && r.scheduler.Context().Err() == nil {
 		r.log.Warn("the keys of the identity provider cannot be fetched; its earlier keys stay in use", "error", err)
 	}
 	r.failing = err != nil

@@ -10,15 +10,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/security/oauth"
 )
 
 func TestRemoteKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int32
-		r := &remoteKeys{scheduler: newScheduler(2), log: slog.New(slog.DiscardHandler), interval: time.Hour,
+		r := &remoteKeys{scheduler: scheduler.New(2), log: slog.New(slog.DiscardHandler), interval: time.Hour,
 			minBackoff: time.Second, maxBackoff: 2 * time.Second}
-		defer r.scheduler.stop()
+		defer r.scheduler.Stop()
 		r.fetch = func(ctx context.Context) (oauth.Keys, error) {
 			switch n := requests.Add(1); n {
 			case 4, 5, 6:

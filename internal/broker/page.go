@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/config"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/security/auth"
@@ -69,7 +70,7 @@ func (b *Broker) whyToken(address net.Addr) string {
 }
 
 func (b *Broker) auditView(r *http.Request, attrs ...any) {
-	b.loggers.logger(auditLogger).With("logger", auditLogger, "listener", "admin",
+	b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit, "listener", "admin",
 		"client", pageLogin(r).Client.Addr().Unmap().String()).Info("records viewed", attrs...)
 }
 

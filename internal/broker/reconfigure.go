@@ -78,3 +78,11 @@ func (b *Broker) announceCordoned() {
 		b.log.Warn("cannot record the cordoned log directories in the metadata", "error", err)
 	}
 }
+
+// limitConnections applies the connection limits from configs and quotas. Resolving host names takes time, so it reads
+// the configs under the lock; otherwise a slow call could overwrite newer limits.
+func (b *Broker) limitConnections() {
+	b.limiting.Lock()
+	defer b.limiting.Unlock()
+	b.server.SetLimits(b.fds.ConnectionLimits(b.node.Load(), b.quorum.Image()))
+}

@@ -3,6 +3,8 @@ package broker
 import (
 	"time"
 
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/share"
@@ -13,8 +15,8 @@ import (
 // makeShareFetches creates the manager of share sessions and share partitions.
 func (b *Broker) makeShareFetches() {
 	b.shareFetches = sharefetch.NewManager(sharefetch.Options{Store: b.shareStore, Config: b.shareDelivery,
-		MaxSessions: b.node.Load().MaxShareSessions(), MaxBytes: b.config().MemoryBytes / sessionShare,
-		Clock: time.Now, Timer: replica.RealTimer, Logger: b.loggers.logger(apiLogger)})
+		MaxSessions: b.node.Load().MaxShareSessions(), MaxBytes: budget.SessionBytes(b.config()),
+		Clock: time.Now, Timer: replica.RealTimer, Logger: b.loggers.Logger(loggers.API)})
 	m := b.shareFetches
 	b.metrics.watch(map[string]func() int64{
 		"tidemark_share_sessions":                               func() int64 { return int64(m.Census().Sessions) },

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/kafka"
@@ -16,7 +17,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 	c := b.config().ShareCoordinator
 	o := coordinator.SharesOptions{Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		UpdatesPerSnapshot: int(c.UpdatesPerSnapshot), WriteTimeout: c.WriteTimeout,
-		LoadBytes: int(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec), Logger: b.loggers.logger(coordinatorLogger)}
+		LoadBytes: int(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec), Logger: b.loggers.Logger(loggers.Coordinator)}
 	o.Loaded = b.metrics.watchLoads("share")
 	switch {
 	case b.standby(): // its groups are not those of the cluster

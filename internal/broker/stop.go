@@ -29,7 +29,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if b.control != nil {
 		b.control.stopServing(ctx)
 	}
-	b.fds.serving.Store(false)
+	b.fds.SetServing(false)
 	var errs []error
 	note := func(what string, err error) {
 		if err != nil {
@@ -66,7 +66,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 		b.dirs.StopLoading()
 	}
 	if b.scheduler != nil {
-		b.scheduler.stop()
+		b.scheduler.Stop()
 	}
 	if clean && b.replicas != nil && !b.readOnly() {
 		b.replicas.CheckpointHighWatermarks()

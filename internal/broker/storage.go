@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -37,7 +38,7 @@ func (b *Broker) openDirectories(context.Context) error {
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{Replicated: b.member != nil,
 		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
-		Scheduler: b.scheduler, Logger: b.loggers.logger(logdirLogger), Files: b.files, Pages: b.pages, Metrics: &b.logs,
+		Scheduler: b.scheduler, Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logs,
 		Memory: b.decompression, Offline: b.directoryFailed,
 		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs, Hold: b.holdPartition,
 	}
@@ -145,7 +146,7 @@ func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
 		TopicConfig: b.topicConfig, Timer: replica.RealTimer, Leadership: b.leadership,
-		Logger: b.loggers.logger(replicaLogger), Cluster: b.replication()})
+		Logger: b.loggers.Logger(loggers.Replica), Cluster: b.replication()})
 	b.hasReplicas.Store(true)
 	b.markers.Replicas = b.replicas
 	return nil

@@ -1,4 +1,4 @@
-package broker
+package scheduler
 
 import (
 	"sync/atomic"
@@ -9,7 +9,7 @@ import (
 
 func TestSchedulerRepeatsUntilStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScheduler(2)
+		s := New(2)
 		var runs, once atomic.Int32
 		s.Every(30*time.Second, 5*time.Minute, func() { runs.Add(1) })
 		s.After(time.Hour, func() { once.Add(1) })
@@ -23,18 +23,18 @@ func TestSchedulerRepeatsUntilStopped(t *testing.T) {
 		if n := runs.Load(); n != 3 {
 			t.Errorf("runs after 11 minutes: got %d, want 3", n)
 		}
-		s.stop()
+		s.Stop()
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		if runs.Load() != 3 || once.Load() != 0 {
-			t.Errorf("after stop: got %d runs and %d single runs, want 3 and 0", runs.Load(), once.Load())
+			t.Errorf("after Stop: got %d runs and %d single runs, want 3 and 0", runs.Load(), once.Load())
 		}
 	})
 }
 
 func TestSchedulerBoundsTasksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScheduler(2)
+		s := New(2)
 		var now, most atomic.Int32
 		for range 10 {
 			s.Background(func() {
@@ -50,7 +50,7 @@ func TestSchedulerBoundsTasksAtOnce(t *testing.T) {
 			})
 		}
 		time.Sleep(10 * time.Second)
-		s.stop()
+		s.Stop()
 		if most.Load() != 2 {
 			t.Errorf("tasks at once: got %d, want 2", most.Load())
 		}
@@ -60,7 +60,7 @@ func TestSchedulerBoundsTasksAtOnce(t *testing.T) {
 // Disk tasks do not delay other tasks, and a stop drops those that have not begun.
 func TestSchedulerKeepsLanesApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScheduler(2)
+		s := New(2)
 		disk := make(chan struct{})
 		var flushes, others atomic.Int32
 		for range 100 {
@@ -78,7 +78,7 @@ func TestSchedulerKeepsLanesApart(t *testing.T) {
 		}
 		stopped := make(chan struct{})
 		go func() {
-			s.stop()
+			s.Stop()
 			close(stopped)
 		}()
 		synctest.Wait()

@@ -1,4 +1,4 @@
-package broker
+package budget
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 func TestDecompressionWaitsForItsShareOfTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDecompression(&config.Broker{MemoryBytes: 4000}) // decompression gets a quarter
+		d := NewDecompression(&config.Broker{MemoryBytes: 4000}) // decompression gets a quarter
 		for _, n := range []int64{700, 5000} {                   // 5000 exceeds the whole budget
 			d.Acquire(n)
 			done := make(chan struct{})

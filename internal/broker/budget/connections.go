@@ -1,4 +1,4 @@
-package broker
+package budget
 
 import (
 	"context"
@@ -18,23 +18,15 @@ const (
 	creationRateQuota = "connection_creation_rate"
 )
 
-// limitConnections applies the connection limits from configs and quotas. Resolving host names takes time, so it reads
-// the configs under the lock; otherwise a slow call could overwrite newer limits.
-func (b *Broker) limitConnections() {
-	b.limiting.Lock()
-	defer b.limiting.Unlock()
-	b.server.SetLimits(connectionLimits(b.node.Load(), b.quorum.Image(), b.fds.mostConnections()))
-}
-
-// connectionLimits returns the limits for the server and resolves the host names in them. descriptors is the number of
-// connections that the limit of open files allows.
-func connectionLimits(n *config.Node, image *metadata.Image, descriptors int) server.Limits {
+// ConnectionLimits returns the limits for a server, from the configs, the quotas of an image and the descriptors. It
+// resolves the host names in them.
+func (d *Descriptors) ConnectionLimits(n *config.Node, image *metadata.Image) server.Limits {
 	c := n.Broker()
 	l := server.Limits{
 		MaxConnections: bound(int(c.MaxConnections)), PerListener: bounds(n.PerListener("max.connections")),
 		CreationRate:  bound(int(c.MaxConnectionCreationRate)),
 		CreationRates: bounds(n.PerListener("max.connection.creation.rate")),
-		Descriptors:   descriptors,
+		Descriptors:   d.mostConnections(),
 		PerIP:         bound(int(c.MaxConnectionsPerIP)), PerIPOverrides: map[netip.Addr]int{},
 		IPCreationRates: map[netip.Addr]int{},
 	}
@@ -51,6 +43,9 @@ func connectionLimits(n *config.Node, image *metadata.Image, descriptors int) se
 	}
 	return l
 }
+
+// ChangesLimits reports whether a change of the metadata touches the quotas that limit connections.
+func ChangesLimits(d *metadata.Delta) bool { return d.QuotasChangedFor(ipQuotas) }
 
 // limitAddress adds q to l if it is the quota of an IP address or the default for all addresses.
 func limitAddress(l *server.Limits, q *metadata.ClientQuota) {

@@ -1,10 +1,11 @@
-package broker
+package budget
 
 import (
 	"log/slog"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/serve/server"
 	"tidemark/internal/storage/filecache"
 	"tidemark/vfs"
@@ -29,8 +30,8 @@ const (
 	besidePartitions = 150
 )
 
-// descriptors divides the file descriptors of the process between log files and connections.
-type descriptors struct {
+// Descriptors divides the file descriptors of the process between log files and connections.
+type Descriptors struct {
 	limit  int
 	wanted int // log files to keep open if connections leave enough descriptors
 	log    *slog.Logger
@@ -41,8 +42,16 @@ type descriptors struct {
 	warnedAt    atomic.Int64 // Unix time of the last warning that descriptors ran out
 }
 
-// open creates the cache of log files. openFiles is tidemark.open.files, or 0 if that is not set.
-func (d *descriptors) open(fsys vfs.FS, openFiles int) *filecache.Cache {
+// NewDescriptors divides limit descriptors.
+func NewDescriptors(limit int, log *slog.Logger) *Descriptors {
+	return &Descriptors{limit: limit, log: log}
+}
+
+// SetServing says whether connections come and go, and so whether [Descriptors.Again] waits without end.
+func (d *Descriptors) SetServing(serving bool) { d.serving.Store(serving) }
+
+// OpenFiles creates the cache of log files. openFiles is tidemark.open.files, or 0 if that is not set.
+func (d *Descriptors) OpenFiles(fsys vfs.FS, openFiles int) *filecache.Cache {
 	if d.wanted = openFiles; openFiles == 0 {
 		d.wanted = min(d.limit/2, mostFiles)
 	}
@@ -52,23 +61,23 @@ func (d *descriptors) open(fsys vfs.FS, openFiles int) *filecache.Cache {
 }
 
 // shared returns the number of descriptors for log files and connections together.
-func (d *descriptors) shared() int {
+func (d *Descriptors) shared() int {
 	return max(d.limit-ownDescriptors-min(d.limit/pipeDescriptors, mostPipes), d.limit/2)
 }
 
-func (d *descriptors) mostConnections() int {
+func (d *Descriptors) mostConnections() int {
 	return d.shared() - min(d.shared()/leastFiles, mostLeastFiles)
 }
 
 // filesBeside returns how many log files may be open while the given number of connections is.
-func (d *descriptors) filesBeside(connections int) int {
+func (d *Descriptors) filesBeside(connections int) int {
 	return min(d.wanted, d.shared()-min(connections, d.mostConnections()))
 }
 
-// again reports whether the file system should retry a call that ran out of descriptors. It closes idle log files, or
+// Again reports whether the file system should retry a call that ran out of descriptors. It closes idle log files, or
 // else pauses. During start and stop it gives up after a while, because no connection will free a descriptor then.
-func (d *descriptors) again(tries int) bool {
-	if d.spare() {
+func (d *Descriptors) Again(tries int) bool {
+	if d.Spare() {
 		return true
 	}
 	now := time.Now().Unix()
@@ -80,14 +89,14 @@ func (d *descriptors) again(tries int) bool {
 	return tries < 100 || d.serving.Load()
 }
 
-// spare closes some idle log files and reports whether there were any.
-func (d *descriptors) spare() bool {
+// Spare closes some idle log files and reports whether there were any.
+func (d *Descriptors) Spare() bool {
 	files := d.files.Load()
 	return files != nil && files.Spare(16) > 0
 }
 
 // check logs a warning if the limit is too small for the number of partitions.
-func (d *descriptors) check(partitions int) (warned bool) {
+func (d *Descriptors) check(partitions int) (warned bool) {
 	need := partitions + besidePartitions
 	if d.limit >= need {
 		return false
@@ -98,17 +107,21 @@ func (d *descriptors) check(partitions int) (warned bool) {
 	return true
 }
 
-// watchDescriptors repeats the check until it has warned once, because partitions may be added later.
-func (b *Broker) watchDescriptors() {
-	if !b.fds.check(len(b.replicas.Partitions())) {
-		b.scheduler.After(time.Minute, b.watchDescriptors)
+// Watch warns once if the limit is too small for the partitions. It repeats the check, because partitions may be added
+// later.
+func (d *Descriptors) Watch(s *scheduler.Scheduler, partitions func() int) {
+	if !d.check(partitions()) {
+		s.After(time.Minute, func() { d.Watch(s, partitions) })
 	}
 }
+
+// Counting returns metrics for a server that also count its connections against the descriptors.
+func (d *Descriptors) Counting(m server.Metrics) server.Metrics { return countedConnections{m, d} }
 
 // countedConnections shrinks the cache of log files as connections open, and grows it as they close.
 type countedConnections struct {
 	server.Metrics
-	descriptors *descriptors
+	descriptors *Descriptors
 }
 
 func (c countedConnections) ConnectionOpened(listener string) {
@@ -121,7 +134,7 @@ func (c countedConnections) ConnectionClosed(listener string, why server.CloseRe
 	c.Metrics.ConnectionClosed(listener, why)
 }
 
-func (d *descriptors) count(n int64) {
+func (d *Descriptors) count(n int64) {
 	d.connections.Add(n)
 	d.files.Load().SetLimit(d.filesBeside(int(d.connections.Load())))
 }

@@ -1,4 +1,4 @@
-package broker
+package budget
 
 import (
 	"bytes"
@@ -14,8 +14,8 @@ import (
 func TestDescriptorsAreShared(t *testing.T) {
 	for _, limit := range []int{64, 128, 256, 550, 1024, 4096, 20_000, 1 << 20, 1<<31 - 1} {
 		for _, openFiles := range []int{0, 16, 4096} {
-			d := &descriptors{limit: limit}
-			files := d.open(vfs.NewMem(), openFiles)
+			d := &Descriptors{limit: limit}
+			files := d.OpenFiles(vfs.NewMem(), openFiles)
 			connections := d.mostConnections()
 			alone, least := d.filesBeside(0), d.filesBeside(connections)
 			if connections < limit*3/8 || least < min(limit/8, 16) || least > alone || connections+least > limit {
@@ -40,13 +40,13 @@ func TestDescriptorsAreShared(t *testing.T) {
 func TestWaitForDescriptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		d := &descriptors{limit: 256, log: slog.New(slog.NewTextHandler(&log, nil))}
+		d := &Descriptors{limit: 256, log: slog.New(slog.NewTextHandler(&log, nil))}
 		tries := 1
-		for ; d.again(tries); tries++ {
+		for ; d.Again(tries); tries++ {
 		}
 		d.serving.Store(true)
 		for range 1000 {
-			if !d.again(tries) {
+			if !d.Again(tries) {
 				t.Fatal("gave up")
 			}
 		}
@@ -59,7 +59,7 @@ func TestWaitForDescriptor(t *testing.T) {
 // The warning asks for as many descriptors as Kafka needs.
 func TestTooFewDescriptorsForPartitions(t *testing.T) {
 	var log bytes.Buffer
-	d := &descriptors{limit: 549, log: slog.New(slog.NewTextHandler(&log, nil))}
+	d := &Descriptors{limit: 549, log: slog.New(slog.NewTextHandler(&log, nil))}
 	if d.check(399) || log.Len() > 0 {
 		t.Error("warned without need")
 	}

@@ -1,7 +1,8 @@
-package broker
+package budget
 
 import (
 	"context"
+	"log/slog"
 	"runtime/debug"
 	"strconv"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"tidemark/internal/config"
+	"tidemark/vfs"
 )
 
 // Everything that grows with load shares the budget tidemark.memory.bytes. Half is for requests and their unsent
@@ -27,62 +29,64 @@ const tlsShare = 32
 // cgroupShare divides a cgroup's limit. The rest is for memory outside the budget and for uncollected garbage.
 const cgroupShare = 4
 
-// fitMemory lowers the budget in props to fit the memory limit of the process's cgroup, unless the key is set.
-func (b *Broker) fitMemory(props map[string]string) {
+// FitMemory lowers the budget in props to fit the memory limit of the process's cgroup, unless the key is set.
+func FitMemory(props map[string]string, fsys vfs.FS, log *slog.Logger) {
 	if _, set := props[config.MemoryKey]; set {
 		return
 	}
-	limit := cgroupMemoryLimit(b.opts.FS)
+	limit := cgroupMemoryLimit(fsys)
 	budget := max(limit/cgroupShare, config.MinMemoryBytes)
 	if budget >= config.DefaultMemoryBytes {
 		return
 	}
 	props[config.MemoryKey] = strconv.FormatInt(budget, 10)
-	b.log.Info("memory budget lowered to fit the limit of the cgroup", "config", config.MemoryKey, "bytes", budget,
+	log.Info("memory budget lowered to fit the limit of the cgroup", "config", config.MemoryKey, "bytes", budget,
 		"cgroup_limit", limit)
 }
 
-// largeStart is the number of partitions from which the garbage of a start is worth an extra collection.
-const largeStart = 2000
+// PageBytes returns the size of the cache of index pages and time steps.
+func PageBytes(c *config.Broker) int64 { return c.MemoryBytes / pageShare }
 
-// freeStartGarbage returns the garbage of a large start to the system. It is about as large as the live heap, and the
-// runtime would keep that much in reserve even while the broker is idle.
-func (b *Broker) freeStartGarbage() {
-	if len(b.dirs.Partitions()) >= largeStart {
-		b.scheduler.Soon(debug.FreeOSMemory)
-	}
-}
+// SessionBytes returns the limit on the memory of fetch sessions.
+func SessionBytes(c *config.Broker) int64 { return c.MemoryBytes / sessionShare }
 
-// queuedBytes returns the limit on the bytes of requests and answers in memory.
-func queuedBytes(c *config.Broker) int64 {
+// TLSBytes returns the limit on the buffers that encrypt responses.
+func TLSBytes(c *config.Broker) int64 { return c.MemoryBytes / tlsShare }
+
+// QueuedBytes returns the limit on the bytes of requests and answers in memory.
+func QueuedBytes(c *config.Broker) int64 {
 	if c.QueuedMaxRequestBytes > 0 {
 		return c.QueuedMaxRequestBytes
 	}
 	return c.MemoryBytes / requestShare
 }
 
-// decompression is the memory budget for decompression. It implements record.Memory. A single batch may need more than
+// Decompression is the memory budget for decompression. It implements record.Memory. A single batch may need more than
 // the whole budget, for a large record or a zstd window. Such batches run one at a time outside the budget, so that
 // they do not block the others.
-type decompression struct {
+type Decompression struct {
 	size  int64
 	free  *semaphore.Weighted
 	large chan struct{} // held by the one batch that needs more than size
 	most  int64
-	taken atomic.Int64 // bytes acquired since the start
+	taken atomic.Int64
 }
 
-func newDecompression(c *config.Broker) *decompression {
+// NewDecompression returns the share of the configured budget that is for decompression.
+func NewDecompression(c *config.Broker) *Decompression {
 	size := c.MemoryBytes / decompressShare
-	return &decompression{size: size, free: semaphore.NewWeighted(size), large: make(chan struct{}, 1),
+	return &Decompression{size: size, free: semaphore.NewWeighted(size), large: make(chan struct{}, 1),
 		most: c.MemoryBytes}
 }
 
 // Most returns the size of the largest record that may be assembled in memory.
-func (d *decompression) Most() int64 { return d.most }
+func (d *Decompression) Most() int64 { return d.most }
+
+// Taken returns the number of bytes that have been acquired since the start.
+func (d *Decompression) Taken() int64 { return d.taken.Load() }
 
 // Acquire waits until n bytes are free and takes them.
-func (d *decompression) Acquire(n int64) {
+func (d *Decompression) Acquire(n int64) {
 	d.taken.Add(n)
 	if n > d.size {
 		d.large <- struct{}{}
@@ -94,7 +98,7 @@ func (d *decompression) Acquire(n int64) {
 
 // Release frees n bytes. After an oversized batch it returns the memory to the system at once; otherwise the garbage
 // collector could keep it while the next such batch allocates as much again.
-func (d *decompression) Release(n int64) {
+func (d *Decompression) Release(n int64) {
 	if n > d.size {
 		debug.FreeOSMemory()
 		<-d.large

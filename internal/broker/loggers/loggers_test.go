@@ -1,4 +1,4 @@
-package broker
+package loggers
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 func TestLoggers(t *testing.T) {
 	var out bytes.Buffer
 	base := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: levelTrace}))
-	l := newLoggers(base, slog.LevelInfo)
-	root, api := l.logger(rootLogger), l.logger(apiLogger).With("k", "v").WithGroup("g")
+	l := New(base, slog.LevelInfo)
+	root, api := l.Logger(Root), l.Logger(API).With("k", "v").WithGroup("g")
 	logged := func() string {
 		out.Reset()
 		for name, logger := range map[string]*slog.Logger{"root": root, "api": api} {
@@ -33,16 +33,16 @@ func TestLoggers(t *testing.T) {
 		want            string
 	}{
 		{func() {}, "INFO", "INFO", "root-info root-error api-info api-error"},
-		{func() { l.SetLevel(rootLogger, "WARN") }, "WARN", "WARN", "root-error api-error"},
-		{func() { l.SetLevel(apiLogger, "DEBUG") }, "WARN", "DEBUG", "root-error api-debug api-info api-error"},
-		{func() { l.SetLevel(rootLogger, "FATAL") }, "FATAL", "DEBUG", "api-debug api-info api-error"},
-		{func() { l.UnsetLevel(apiLogger) }, "FATAL", "FATAL", ""},
-		{func() { l.SetLevel(rootLogger, "TRACE") }, "TRACE", "TRACE",
+		{func() { l.SetLevel(Root, "WARN") }, "WARN", "WARN", "root-error api-error"},
+		{func() { l.SetLevel(API, "DEBUG") }, "WARN", "DEBUG", "root-error api-debug api-info api-error"},
+		{func() { l.SetLevel(Root, "FATAL") }, "FATAL", "DEBUG", "api-debug api-info api-error"},
+		{func() { l.UnsetLevel(API) }, "FATAL", "FATAL", ""},
+		{func() { l.SetLevel(Root, "TRACE") }, "TRACE", "TRACE",
 			"root-debug root-info root-error api-debug api-info api-error"},
 	} {
 		step.change()
 		levels := l.Levels()
-		if levels[rootLogger] != step.rootNow || levels[apiLogger] != step.apiNow {
+		if levels[Root] != step.rootNow || levels[API] != step.apiNow {
 			t.Errorf("levels %v, want %s and %s", levels, step.rootNow, step.apiNow)
 		}
 		if got := logged(); got != step.want {
@@ -61,7 +61,7 @@ func TestStartLevel(t *testing.T) {
 		{warn, nil, "WARN"}, {warn, slog.LevelError, "ERROR"}, {slog.New(slog.DiscardHandler), nil, "INFO"},
 		{warn, slog.Level(-20), "TRACE"}, {warn, slog.LevelInfo + 1, "INFO"}, {warn, slog.Level(40), "FATAL"},
 	} {
-		if got := newLoggers(test.base, test.start).Levels()[serverLogger]; got != test.want {
+		if got := New(test.base, test.start).Levels()[Server]; got != test.want {
 			t.Errorf("from %v: %s, want %s", test.start, got, test.want)
 		}
 	}

@@ -1,4 +1,6 @@
-package broker
+// Package loggers holds the loggers of a node. An operator can read and change their levels at run time (Kafka's
+// BROKER_LOGGER resource, KIP-412). Levels are not stored, so a restart resets them.
+package loggers
 
 import (
 	"context"
@@ -6,18 +8,17 @@ import (
 	"sync/atomic"
 )
 
-// An operator can read and change the levels of these loggers at run time (Kafka's BROKER_LOGGER resource, KIP-412).
-// The root logger is the broker's own. Each other logger belongs to a component and inherits the root's level until it
-// gets its own. Levels are not stored, so a restart resets them.
+// The names of the loggers. The root logger is the broker's own. Each other logger belongs to a component and inherits
+// the root's level until it gets its own.
 const (
-	rootLogger        = "root"
-	apiLogger         = "tidemark.api"
-	auditLogger       = "tidemark.audit"
-	coordinatorLogger = "tidemark.coordinator"
-	logdirLogger      = "tidemark.logdir"
-	quorumLogger      = "tidemark.quorum"
-	replicaLogger     = "tidemark.replica"
-	serverLogger      = "tidemark.server"
+	Root        = "root"
+	API         = "tidemark.api"
+	Audit       = "tidemark.audit"
+	Coordinator = "tidemark.coordinator"
+	LogDir      = "tidemark.logdir"
+	Quorum      = "tidemark.quorum"
+	Replica     = "tidemark.replica"
+	Server      = "tidemark.server"
 )
 
 // Levels that slog has no name for.
@@ -44,8 +45,8 @@ func levelName(l slog.Level) string {
 	return name
 }
 
-// loggers are the broker's loggers. They are safe for concurrent use.
-type loggers struct {
+// Set is the loggers of one node. It is safe for concurrent use.
+type Set struct {
 	base slog.Handler
 	all  map[string]*logLevel
 }
@@ -65,14 +66,14 @@ func (l *logLevel) Level() slog.Level {
 	return l.own.Level()
 }
 
-// newLoggers creates loggers that write to base, whose own level still applies. start is the root's level; if it is
+// New creates loggers that write to base, whose own level still applies. start is the root's level; if it is
 // nil, the root gets the lowest level that base accepts.
-func newLoggers(base *slog.Logger, start slog.Leveler) *loggers {
+func New(base *slog.Logger, start slog.Leveler) *Set {
 	root := &logLevel{}
 	root.own.Set(startLevel(base, start))
-	l := &loggers{base: base.Handler(), all: map[string]*logLevel{rootLogger: root}}
-	for _, name := range []string{apiLogger, auditLogger, coordinatorLogger, logdirLogger, quorumLogger,
-		replicaLogger, serverLogger} {
+	l := &Set{base: base.Handler(), all: map[string]*logLevel{Root: root}}
+	for _, name := range []string{API, Audit, Coordinator, LogDir, Quorum,
+		Replica, Server} {
 		l.all[name] = &logLevel{root: root}
 	}
 	return l
@@ -90,12 +91,13 @@ func startLevel(base *slog.Logger, start slog.Leveler) slog.Level {
 	return slog.LevelInfo
 }
 
-func (l *loggers) logger(name string) *slog.Logger {
+// Logger returns the logger with one of the names above.
+func (l *Set) Logger(name string) *slog.Logger {
 	return slog.New(leveledHandler{l.base, l.all[name]})
 }
 
 // Levels implements [api.Loggers].
-func (l *loggers) Levels() map[string]string {
+func (l *Set) Levels() map[string]string {
 	levels := make(map[string]string, len(l.all))
 	for name, level := range l.all {
 		levels[name] = levelName(level.Level())
@@ -104,7 +106,7 @@ func (l *loggers) Levels() map[string]string {
 }
 
 // SetLevel implements [api.Loggers].
-func (l *loggers) SetLevel(name, level string) {
+func (l *Set) SetLevel(name, level string) {
 	for _, n := range levelNames {
 		if n.name == level {
 			l.all[name].own.Set(n.level)
@@ -114,7 +116,7 @@ func (l *loggers) SetLevel(name, level string) {
 }
 
 // UnsetLevel implements [api.Loggers].
-func (l *loggers) UnsetLevel(name string) { l.all[name].set.Store(false) }
+func (l *Set) UnsetLevel(name string) { l.all[name].set.Store(false) }
 
 // leveledHandler drops records below a level.
 type leveledHandler struct {
