@@ -7,5 +7,5 @@
 //   - parquet: records as a Parquet file
 //   - owner: gives new files the owner of the broker's files
 //
-// May import: java, kafka, storage, config, cluster, coordinators.
+// May import: human, java, kafka, storage, config, cluster, coordinators.
 package offline

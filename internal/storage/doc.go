@@ -12,5 +12,5 @@
 //   - unread: the first record that a group has not read
 //   - logdir: all partitions under log.dirs
 //
-// May import: java, kafka.
+// May import: human, java, kafka.
 package storage

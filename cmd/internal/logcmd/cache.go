@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -62,7 +63,7 @@ func (o *options) cache(args []string, files bool) error {
 	for _, kind := range []string{"index", "timeindex", "txnindex", "log"} {
 		if k := total[kind]; k != nil && k.Files > 0 {
 			fmt.Fprintf(o.env.Stdout, "%-9s  %6d files  %10s  %s\n",
-				kind, k.Files, inspect.FormatBytes(k.Bytes), residencyText(*k))
+				kind, k.Files, human.FormatBytes(k.Bytes), residencyText(*k))
 		}
 	}
 	return errors.Join(err, o.printAdvice(cold, settings))
@@ -135,11 +136,11 @@ func printFileResidency(w io.Writer, t inspect.Target, f inspect.FileResidency) 
 	name := filepath.Join(filepath.Base(t.Dir), filepath.Base(f.File))
 	switch {
 	case f.Resident < 0:
-		_, err = fmt.Fprintf(w, "%s  %s  unknown: %s\n", name, inspect.FormatBytes(f.Bytes), f.Why)
+		_, err = fmt.Fprintf(w, "%s  %s  unknown: %s\n", name, human.FormatBytes(f.Bytes), f.Why)
 	case f.Pages == 0:
 		_, err = fmt.Fprintf(w, "%s  empty\n", name)
 	default:
-		_, err = fmt.Fprintf(w, "%s  %s  %d of %d pages  %s\n", name, inspect.FormatBytes(f.Bytes), f.Resident, f.Pages,
+		_, err = fmt.Fprintf(w, "%s  %s  %d of %d pages  %s\n", name, human.FormatBytes(f.Bytes), f.Resident, f.Pages,
 			strip(f.Strip))
 	}
 	return err
@@ -167,8 +168,9 @@ func (o *options) printAdvice(cold []inspect.Target, settings *inspect.Settings)
 		}
 		fmt.Fprintf(o.env.Stdout, "%s: less than %d%% of its index pages are resident\n", t.Name(), inspect.ResidencyGoal)
 		for _, a := range inspect.CacheAdvice(s) {
-			fmt.Fprintf(o.env.Stdout, "  %s: indexes of %s instead of %s; %s\n", a.Setting, inspect.FormatBytes(a.IndexBytes),
-				inspect.FormatBytes(a.Now), a.Cost)
+			fmt.Fprintf(o.env.Stdout, "  %s: indexes of %s instead of %s; %s\n", a.Setting,
+				human.FormatBytes(a.IndexBytes),
+				human.FormatBytes(a.Now), a.Cost)
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
@@ -120,7 +121,7 @@ func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.Decoded
 	r := d.Record
 	if asHex {
 		_, err := fmt.Fprintf(w, "%soffset %d  %s  key %s\n%svalue %s\n%s", prefix, r.Offset,
-			inspect.FormatTime(r.Timestamp, zone),
+			human.FormatTime(r.Timestamp, zone),
 			sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value))
 		return err
 	}
@@ -128,7 +129,7 @@ func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.Decoded
 	if r.Control != "" {
 		control = "\tcontrol " + r.Control
 	}
-	_, err := fmt.Fprintf(w, "%s%d\t%s\t%s\t%s%s\n", prefix, r.Offset, inspect.FormatTime(r.Timestamp, zone),
+	_, err := fmt.Fprintf(w, "%s%d\t%s\t%s\t%s%s\n", prefix, r.Offset, human.FormatTime(r.Timestamp, zone),
 		column(d.Key, d.DecodedKey), column(d.Value, d.DecodedValue), control)
 	return err
 }

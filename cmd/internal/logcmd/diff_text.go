@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -48,7 +49,7 @@ func offsetsText(from, to int64) string {
 func fieldText(r *inspect.Record, field string, zone *time.Location) string {
 	switch field {
 	case "timestamp":
-		return inspect.FormatTime(r.Timestamp, zone)
+		return human.FormatTime(r.Timestamp, zone)
 	case "timestampType":
 		return r.TimestampType
 	case "key":

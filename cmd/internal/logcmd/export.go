@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/security/secretfile"
 	"tidemark/internal/storage/layout"
@@ -92,7 +93,7 @@ func (o *options) exportFolder(from scan, out string) error {
 		return o.emit(s)
 	}
 	fmt.Fprintf(o.env.Stdout, "%s: offsets %d to %d, %d batches, %s", s.Dir, s.From, s.To-1, s.Batches,
-		inspect.FormatBytes(s.Bytes))
+		human.FormatBytes(s.Bytes))
 	if s.Left > 0 {
 		fmt.Fprintf(o.env.Stdout, "; %d damaged parts left out", s.Left)
 	}
@@ -108,7 +109,7 @@ func (o *options) exportParquet(from scan, out string) error {
 	if o.json {
 		return o.emit(s)
 	}
-	fmt.Fprintf(o.env.Stdout, "%s: %s, %s", s.File, phrase.Count(s.Records, "record"), inspect.FormatBytes(s.Bytes))
+	fmt.Fprintf(o.env.Stdout, "%s: %s, %s", s.File, phrase.Count(s.Records, "record"), human.FormatBytes(s.Bytes))
 	if s.Undecoded > 0 {
 		fmt.Fprintf(o.env.Stdout, "; %s not decoded", phrase.Count(s.Undecoded, "key or value", "keys or values"))
 	}

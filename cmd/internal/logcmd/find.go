@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -121,7 +122,7 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 	})
 	if first != nil && q.Time != nil && len(in.targets) > 1 {
 		fmt.Fprintf(o.env.Stderr, "first in time: %s-%d offset %d at %s\n", first.Topic, first.Partition,
-			first.Record.Offset, inspect.FormatTime(first.Record.Timestamp, in.zone))
+			first.Record.Offset, human.FormatTime(first.Record.Timestamp, in.zone))
 	}
 	return err
 }
@@ -130,7 +131,7 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 // but one such record is the result for every time up to its own, and so hides the records after it.
 func (o *options) warnOfFuture(f *inspect.FindResult) {
 	now := o.env.Now().UnixMilli()
-	if f.Query.Time == nil || *f.Query.Time > now || f.Record == nil || !inspect.InFuture(f.Record.Timestamp, now) {
+	if f.Query.Time == nil || *f.Query.Time > now || f.Record == nil || !human.InFuture(f.Record.Timestamp, now) {
 		return
 	}
 	fmt.Fprintf(o.env.Stderr, "warning: %s-%d: offset %d has a timestamp in the future, which hides later records from "+
@@ -144,7 +145,8 @@ func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 	switch {
 	case f.Record != nil:
 		r := f.Record
-		fmt.Fprintf(w, "offset %d  %s (%d)  key %s  value %s", r.Offset, inspect.FormatTime(r.Timestamp, zone), r.Timestamp,
+		fmt.Fprintf(w, "offset %d  %s (%d)  key %s  value %s", r.Offset, human.FormatTime(r.Timestamp, zone),
+			r.Timestamp,
 			preview(r.Key), preview(r.Value))
 		if r.Control != "" {
 			fmt.Fprintf(w, "  control %s", r.Control)
@@ -160,7 +162,7 @@ func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 		fmt.Fprintf(w, "none  (the log is empty at offset %d)\n", f.End)
 	case f.Largest >= 0:
 		fmt.Fprintf(w, "none  (the log holds offsets %d to %d; its newest time is %s)\n", f.Start, f.End-1,
-			inspect.FormatTime(f.Largest, zone))
+			human.FormatTime(f.Largest, zone))
 	default:
 		fmt.Fprintf(w, "none  (the log holds offsets %d to %d)\n", f.Start, f.End-1)
 	}
@@ -197,7 +199,7 @@ func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location) {
 	e, w := f.Explain, o.env.Stdout
 	if f.Query.Time != nil {
 		fmt.Fprintf(w, "  1. segments: %d; the largest timestamp of %d compared with %s\n", len(e.Segments),
-			e.SegmentsConsidered, inspect.FormatTime(*f.Query.Time, zone))
+			e.SegmentsConsidered, human.FormatTime(*f.Query.Time, zone))
 	} else {
 		fmt.Fprintf(w, "  1. segments: %d; the last one that begins at or below the offset\n", len(e.Segments))
 	}
@@ -212,7 +214,7 @@ func (o *options) printExplanation(f *inspect.FindResult, zone *time.Location) {
 			fmt.Fprintf(w, "  2. %020d.timeindex: the time is before its first entry: nothing is ruled out\n", e.SegmentBase)
 		} else {
 			fmt.Fprintf(w, "  2. %020d.timeindex: entry (%s, offset %d): later records come after that offset\n", e.SegmentBase,
-				inspect.FormatTime(t.Timestamp, zone), t.Offset)
+				human.FormatTime(t.Timestamp, zone), t.Offset)
 		}
 		step++
 	}
@@ -249,7 +251,7 @@ func (o *options) printConsidered(f *inspect.FindResult, zone *time.Location) {
 			verdict = "searched before, without a hit"
 		}
 		fmt.Fprintf(w, "     %s %020d  offsets %d to %d  %s  largest %s  %s\n", arrow, s.BaseOffset, s.BaseOffset,
-			s.NextOffset-1, inspect.FormatBytes(s.SizeBytes), inspect.FormatTime(s.LargestTimestamp, zone), verdict)
+			s.NextOffset-1, human.FormatBytes(s.SizeBytes), human.FormatTime(s.LargestTimestamp, zone), verdict)
 	}
 	if to < len(e.Segments) {
 		fmt.Fprintf(w, "       … %d after\n", len(e.Segments)-to)

@@ -12,6 +12,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
+	"tidemark/internal/human"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/offline/inspect"
 )
@@ -78,11 +79,11 @@ func knownZone(name string) bool {
 
 // instant parses a time argument. It echoes the result on standard error, so that the user can spot a wrong zone.
 func (o *options) instant(text string, zone *time.Location) (int64, error) {
-	t, err := inspect.ParseTime(text, zone, o.env.Now())
+	t, err := human.ParseTime(text, zone, o.env.Now())
 	if err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(o.env.Stderr, "time: %s (%d ms)\n", inspect.FormatTime(t.Ms, zone), t.Ms)
+	fmt.Fprintf(o.env.Stderr, "time: %s (%d ms)\n", human.FormatTime(t.Ms, zone), t.Ms)
 	if t.Warning != "" {
 		fmt.Fprintln(o.env.Stderr, "warning:", t.Warning)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 )
@@ -121,10 +122,10 @@ func (o *options) printPositions(all []*inspect.GroupPosition, in input) error {
 			lag = itoa(p.Lag)
 		}
 		if p.Status == "lagging" {
-			unread = inspect.FormatTime(p.UnreadTimestamp, in.zone)
+			unread = human.FormatTime(p.UnreadTimestamp, in.zone)
 		}
 		fmt.Fprintf(w, "%s\t%d\t%s-%d\t%d\t%s\t%s\t%s\n", tableWord(p.Group), p.Members, tableWord(p.Topic), p.Partition,
-			p.Offset, lag, inspect.FormatTime(p.CommitTimestamp, in.zone), unread)
+			p.Offset, lag, human.FormatTime(p.CommitTimestamp, in.zone), unread)
 	}
 	return w.Flush()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/inspect"
 )
@@ -130,14 +131,14 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 	if r.json {
 		return r.emit(h)
 	}
-	name, what := h.Dirs[0], "offsets per "+inspect.FormatSpan(h.StepMs)+", from the indexes"
+	name, what := h.Dirs[0], "offsets per "+human.FormatSpan(h.StepMs)+", from the indexes"
 	if len(targets) > 1 {
 		name = fmt.Sprintf("%s, %d partitions", h.Topic, len(targets))
 	}
 	if len(h.Bars) == 0 {
 		what = "no records to show"
 	} else if h.Exact {
-		what = "records per " + inspect.FormatSpan(h.StepMs)
+		what = "records per " + human.FormatSpan(h.StepMs)
 	}
 	fmt.Fprintf(r.env.Stdout, "%s: %s\n", name, what)
 	for _, b := range h.Bars {
@@ -156,11 +157,11 @@ func (r *histogramRun) print(targets []inspect.Target) error {
 func (r *histogramRun) line(b timeline.Bar, highest int64) string {
 	from := time.UnixMilli(b.From).In(r.in.zone).Format(time.RFC3339)
 	if r.out.StepMs%timeline.Second != 0 {
-		from = inspect.FormatTime(b.From, r.in.zone)
+		from = human.FormatTime(b.From, r.in.zone)
 	}
 	n := b.Offsets
 	text := fmt.Sprintf("%s  %*s  %10s  %-*s", from, len(phrase.Number(highest)), phrase.Number(n.About),
-		inspect.FormatBytes(b.Bytes.About), barWidth,
+		human.FormatBytes(b.Bytes.About), barWidth,
 		strings.Repeat("#", int(math.Ceil(barWidth*float64(max(n.About, 0))/float64(highest)))))
 	if n.Least != n.Most {
 		text += fmt.Sprintf("  %s to %s", phrase.Number(n.Least), phrase.Number(n.Most))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
@@ -129,8 +130,8 @@ func (l *lister) end() error {
 		return nil
 	}
 	if l.n > 1 {
-		if err := l.row(fmt.Sprintf("%d partitions", l.n), "", "", "", inspect.FormatBytes(l.bytes),
-			inspect.FormatBytes(l.indexes)); err != nil {
+		if err := l.row(fmt.Sprintf("%d partitions", l.n), "", "", "", human.FormatBytes(l.bytes),
+			human.FormatBytes(l.indexes)); err != nil {
 			return err
 		}
 	}
@@ -143,16 +144,16 @@ func (l *lister) print(p *inspect.PartitionInfo) error {
 	}
 	l.n, l.bytes, l.indexes = l.n+1, l.bytes+p.SizeBytes, l.indexes+p.IndexBytes
 	err := l.row(append([]string{partitionText(p), strconv.Itoa(p.SegmentCount), itoa(p.StartOffset), itoa(p.EndOffset),
-		inspect.FormatBytes(p.SizeBytes), inspect.FormatBytes(p.IndexBytes), inspect.FormatTime(p.FirstTimestamp, l.zone),
-		inspect.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
+		human.FormatBytes(p.SizeBytes), human.FormatBytes(p.IndexBytes), human.FormatTime(p.FirstTimestamp, l.zone),
+		human.FormatTime(p.LargestTimestamp, l.zone)}, mixText(p.Mix)...)...)
 	if !l.segments {
 		return err
 	}
 	for i := 0; i < len(p.Segments) && err == nil; i++ {
 		s := &p.Segments[i]
 		err = l.row(append([]string{"", layout.FileName(s.BaseOffset, ""), itoa(s.BaseOffset), itoa(s.NextOffset),
-			inspect.FormatBytes(s.SizeBytes), inspect.FormatBytes(s.IndexBytes), inspect.FormatTime(s.FirstTimestamp, l.zone),
-			inspect.FormatTime(s.LargestTimestamp, l.zone)}, mixText(s.Mix)...)...)
+			human.FormatBytes(s.SizeBytes), human.FormatBytes(s.IndexBytes), human.FormatTime(s.FirstTimestamp, l.zone),
+			human.FormatTime(s.LargestTimestamp, l.zone)}, mixText(s.Mix)...)...)
 	}
 	return err
 }
@@ -206,5 +207,5 @@ func mixText(m inspect.Mix) []string {
 	}
 	parts = append(parts, slices.Sorted(maps.Keys(m.Magics.ByName()))...)
 	return []string{approx + strings.Join(parts, " "),
-		fmt.Sprintf("%s%s (max %s)", approx, inspect.FormatBytes(m.Bytes/m.Batches), inspect.FormatBytes(m.LargestBatch))}
+		fmt.Sprintf("%s%s (max %s)", approx, human.FormatBytes(m.Bytes/m.Batches), human.FormatBytes(m.LargestBatch))}
 }

@@ -3,9 +3,9 @@ package logcmd
 import (
 	"strconv"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/human"
 )
 
-const phrase = inspect.TerminalStyle
+const phrase = human.TerminalStyle
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/owner"
@@ -87,16 +88,16 @@ func (o *options) printRescue(v any, zone *time.Location) {
 	case rescue.Topic:
 		deleted := "at an unknown time"
 		if v.DeletedMs >= 0 {
-			deleted = inspect.FormatTime(v.DeletedMs, zone)
+			deleted = human.FormatTime(v.DeletedMs, zone)
 		}
 		fmt.Fprintf(w, "topic %s, id %s, deleted %s: %s, %s\n", v.Topic, v.TopicID, deleted,
-			phrase.Count(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
+			phrase.Count(int64(v.Partitions), "partition"), human.FormatBytes(v.SizeBytes))
 		for _, key := range slices.Sorted(maps.Keys(v.Configs)) {
 			fmt.Fprintf(w, "  %s=%q\n", key, v.Configs[key])
 		}
 	case rescue.Replaced:
 		fmt.Fprintf(w, "the existing topic %s, id %s, is kept as %s: %s, %s\n", v.Topic, v.TopicID, v.KeptAs,
-			phrase.Count(int64(v.Partitions), "partition"), inspect.FormatBytes(v.SizeBytes))
+			phrase.Count(int64(v.Partitions), "partition"), human.FormatBytes(v.SizeBytes))
 	case rescue.Removed:
 		key, value := "no key", "no value"
 		if v.DecodedKey != nil && v.DecodedKey.Error == "" {
@@ -108,7 +109,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 			value = "value of " + phrase.Count(int64(v.ValueBytes), "byte")
 		}
 		fmt.Fprintf(w, "%s-%d offset %d: %s, %s, %s\n", v.Topic, v.Partition, v.Offset,
-			inspect.FormatTime(v.Timestamp, zone), key, value)
+			human.FormatTime(v.Timestamp, zone), key, value)
 	}
 }
 

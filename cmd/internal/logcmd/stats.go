@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -72,8 +73,8 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		offsets, times = offsets+g.OffsetEntries, times+g.TimeEntries
 	}
 	fmt.Fprintf(w, "%s-%d: %d segments, %d batches, %d records, %s\n", s.Topic, s.Partition, len(s.Segments), s.Batches,
-		s.Records, inspect.FormatBytes(s.LogBytes))
-	fmt.Fprintf(w, "  indexes     %d offset and %d time entries, %s", offsets, times, inspect.FormatBytes(s.IndexBytes))
+		s.Records, human.FormatBytes(s.LogBytes))
+	fmt.Fprintf(w, "  indexes     %d offset and %d time entries, %s", offsets, times, human.FormatBytes(s.IndexBytes))
 	if s.LogBytes > 0 {
 		fmt.Fprintf(w, " (%.3f%% of the log)", 100*float64(s.IndexBytes)/float64(s.LogBytes))
 	}
@@ -84,7 +85,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 			assumed = " (assumed; the topic's value is unknown)"
 		}
 		fmt.Fprintf(w, "  density     an entry every %s on average, %s at most; index.interval.bytes=%d%s\n",
-			inspect.FormatBytes(d.Mean), inspect.FormatBytes(d.Max), s.IndexIntervalBytes, assumed)
+			human.FormatBytes(d.Mean), human.FormatBytes(d.Max), s.IndexIntervalBytes, assumed)
 	}
 	printScan(w, "by offset", s.ScanByOffset)
 	printScan(w, "by time", s.ScanByTime)
@@ -92,14 +93,14 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		fmt.Fprintf(w, "              %s\n", scanVerdict(s))
 	}
 	t := s.Timestamps
-	fmt.Fprintf(w, "  timestamps  first %s, smallest %s, largest %s\n", inspect.FormatTime(t.First, zone),
-		inspect.FormatTime(t.Smallest, zone), inspect.FormatTime(t.Largest, zone))
+	fmt.Fprintf(w, "  timestamps  first %s, smallest %s, largest %s\n", human.FormatTime(t.First, zone),
+		human.FormatTime(t.Smallest, zone), human.FormatTime(t.Largest, zone))
 	if s.Records > 0 {
 		fmt.Fprintf(w, "              %s the largest timestamp, %s out of order (%.1f%%)",
 			phrase.Count(t.MovesMaximum, "record raises", "records raise"), phrase.Count(t.OutOfOrder, "is", "are"),
 			100*float64(t.OutOfOrder)/float64(s.Records))
 		if t.OutOfOrder > 0 {
-			fmt.Fprintf(w, ", the worst by %s at offset %d", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
+			fmt.Fprintf(w, ", the worst by %s at offset %d", human.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
 		}
 		fmt.Fprintln(w)
 	}
@@ -119,7 +120,7 @@ func scanVerdict(s *inspect.Statistics) string {
 	case scan <= short:
 		return "fine: the scans are short"
 	case scan <= 4*batch:
-		return "long scans: batches have " + inspect.FormatBytes(batch) + " on average; lower the producers' batch.size"
+		return "long scans: batches have " + human.FormatBytes(batch) + " on average; lower the producers' batch.size"
 	case s.ScanByOffset.P99 > short:
 		return "long scans: the offset index is sparse; run tidemark log verify, or lower index.interval.bytes"
 	}
@@ -129,15 +130,15 @@ func scanVerdict(s *inspect.Statistics) string {
 func printScan(w io.Writer, what string, d inspect.Distribution) {
 	if d.Count > 0 {
 		fmt.Fprintf(w, "  look-ups    %s scan %s on average, half of them up to %s, 90%% %s, 99%% %s, at most %s\n", what,
-			inspect.FormatBytes(d.Mean), inspect.FormatBytes(d.P50), inspect.FormatBytes(d.P90),
-			inspect.FormatBytes(d.P99), inspect.FormatBytes(d.Max))
+			human.FormatBytes(d.Mean), human.FormatBytes(d.P50), human.FormatBytes(d.P90),
+			human.FormatBytes(d.P99), human.FormatBytes(d.Max))
 	}
 }
 
 func printOutlier(w io.Writer, what string, o inspect.Outlier, zone *time.Location) {
 	if o.Count > 0 {
 		fmt.Fprintf(w, "              %s %s (the first: offset %d, %d = %s)\n", phrase.Count(o.Count, "record"), what,
-			o.Offset, o.Timestamp, inspect.FormatTime(o.Timestamp, zone))
+			o.Offset, o.Timestamp, human.FormatTime(o.Timestamp, zone))
 	}
 }
 
@@ -158,7 +159,8 @@ func printRetention(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 		fmt.Fprintf(w, "              the next pass deletes %d segments (%s)\n", r.Expired, r.ExpiredReason)
 	}
 	if r.NextBase >= 0 {
-		fmt.Fprintf(w, "              segment %d expires next, on %s\n", r.NextBase, inspect.FormatTime(r.NextDueMs, zone))
+		fmt.Fprintf(w, "              segment %d expires next, on %s\n", r.NextBase, human.FormatTime(r.NextDueMs,
+			zone))
 	}
 	if r.HeldBy >= 0 {
 		fmt.Fprintf(w, "              segment %d keeps later segments with older data from being deleted\n", r.HeldBy)
@@ -171,11 +173,12 @@ func printSegmentStats(out io.Writer, s *inspect.Statistics, zone *time.Location
 	for _, g := range s.Segments {
 		due := "never"
 		if g.DueMs >= 0 {
-			due = inspect.FormatTime(g.DueMs, zone)
+			due = human.FormatTime(g.DueMs, zone)
 		}
-		fmt.Fprintf(w, "  %020d\t%s\t%d\t%d\t%s\t%s\t%s\n", g.BaseOffset, inspect.FormatBytes(g.SizeBytes), g.OffsetEntries,
+		fmt.Fprintf(w, "  %020d\t%s\t%d\t%d\t%s\t%s\t%s\n", g.BaseOffset, human.FormatBytes(g.SizeBytes),
+			g.OffsetEntries,
 			g.TimeEntries,
-			inspect.FormatBytes(g.ScanP99), inspect.FormatTime(g.LargestTimestamp, zone), due)
+			human.FormatBytes(g.ScanP99), human.FormatTime(g.LargestTimestamp, zone), due)
 	}
 	return w.Flush()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 )
@@ -89,7 +90,7 @@ func (o *options) printTop(records []*inspect.LargeRecord, zone *time.Location) 
 	fmt.Fprintln(w, "BYTES\tKEY\tVALUE\tHEADERS\tPARTITION\tOFFSET\tTIME\tSTART OF KEY")
 	for _, r := range records {
 		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%s-%d\t%d\t%s\t%s\n", r.Bytes, r.KeyBytes, r.ValueBytes, r.HeaderBytes,
-			printable.Line(r.Topic), r.Partition, r.Offset, inspect.FormatTime(r.Timestamp, zone), plain(r.KeyStart))
+			printable.Line(r.Topic), r.Partition, r.Offset, human.FormatTime(r.Timestamp, zone), plain(r.KeyStart))
 	}
 	return w.Flush()
 }

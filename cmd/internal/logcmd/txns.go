@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -86,6 +87,6 @@ func (o *options) printTransaction(x inspect.Transaction, zone *time.Location) e
 	_, err := fmt.Fprintf(o.env.Stdout,
 		"%s-%d  %-9s  producer %d epoch %d  offsets from %d, %s  %s to %s  %d records, %s\n",
 		x.Topic, x.Partition, x.State, x.ProducerID, x.ProducerEpoch, x.FirstOffset, end,
-		inspect.FormatTime(x.FirstTime, zone), inspect.FormatTime(x.EndTime, zone), x.Records, inspect.FormatBytes(x.Bytes))
+		human.FormatTime(x.FirstTime, zone), human.FormatTime(x.EndTime, zone), x.Records, human.FormatBytes(x.Bytes))
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/inspect"
 )
@@ -135,7 +136,7 @@ func (o *options) printCoverage(r *why.Report) {
 	w := o.env.Stderr
 	fmt.Fprintf(w, "Found %s in %s and %s; read %s of %s.", phrase.Count(int64(len(r.Findings)), "cause"),
 		phrase.Count(int64(r.Partitions), "partition"), phrase.Count(int64(r.Groups), "group"),
-		inspect.FormatBytes(r.BytesRead), inspect.FormatBytes(r.Bytes))
+		human.FormatBytes(r.BytesRead), human.FormatBytes(r.Bytes))
 	if r.HiddenNotes > 0 {
 		fmt.Fprintf(w, " --all adds %s.", phrase.Count(int64(r.HiddenNotes), "note"))
 	}

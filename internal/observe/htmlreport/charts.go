@@ -7,11 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
 )
 
-const phrase = inspect.PageStyle
+const phrase = human.PageStyle
 
 func itoa(n int64) string                { return strconv.FormatInt(n, 10) }
 func fixed(f float64, digits int) string { return strconv.FormatFloat(f, 'f', digits, 64) }
@@ -19,7 +20,7 @@ func scale(v, from, to, size int64) float64 {
 	return float64(size) * float64(v-from) / float64(max(to-from, 1))
 }
 func svgText(s string, args ...any) string    { return web.Escape(fmt.Sprintf(s, args...)) }
-func (p *partitionReport) at(ms int64) string { return inspect.FormatTime(ms, p.report.zone) }
+func (p *partitionReport) at(ms int64) string { return human.FormatTime(ms, p.report.zone) }
 
 // drawing is an SVG picture.
 type drawing struct{ strings.Builder }
@@ -88,7 +89,7 @@ func (p *partitionReport) offsetTime() web.Markup {
 	}
 	for _, s := range samples {
 		x, class := scale(s.Offset, from, to, drawingWidth), "dot"
-		if inspect.InFuture(s.Timestamp, p.report.nowMs) {
+		if human.InFuture(s.Timestamp, p.report.nowMs) {
 			class = "dot future"
 		} else if s.Late {
 			class = "dot late"
@@ -101,7 +102,7 @@ func (p *partitionReport) offsetTime() web.Markup {
 		}
 		fmt.Fprintf(d, `<circle cx="%.1f" cy="%.1f" r="2" class="%s"/>`, x, y, class)
 	}
-	d.text(0, plotTop-12, "label", "start", "↑ time: "+inspect.FormatSpan(high-low)+" from "+p.at(low))
+	d.text(0, plotTop-12, "label", "start", "↑ time: "+human.FormatSpan(high-low)+" from "+p.at(low))
 	d.text(0, plotBottom+labelRow, "label", "start", itoa(from))
 	d.text(drawingWidth/2, plotBottom+labelRow, "label", "middle", "offset →")
 	d.text(drawingWidth, plotBottom+labelRow, "label", "end", itoa(to))
@@ -130,7 +131,7 @@ func (p *partitionReport) bands() (out []band) {
 			what = fmt.Sprintf("%d segments, %d to %d", len(some), first.BaseOffset, last.BaseOffset)
 		}
 		out = append(out, band{first.BaseOffset, last.NextOffset, fmt.Sprintf("%s: offsets %d to %d, %s, largest time %s",
-			what, first.BaseOffset, last.NextOffset-1, inspect.FormatBytes(bytes), p.at(largest))})
+			what, first.BaseOffset, last.NextOffset-1, human.FormatBytes(bytes), p.at(largest))})
 	}
 	return out
 }
@@ -165,7 +166,7 @@ func (p *partitionReport) scans(what string, h inspect.Distribution) web.Markup 
 func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribution, left, width float64) {
 	const top, bottom = 24.0, 140.0
 	d.text(left, 14, "label strong", "start",
-		fmt.Sprintf("%s: half up to %s, 99%% up to %s", what, inspect.FormatBytes(h.P50), inspect.FormatBytes(h.P99)))
+		fmt.Sprintf("%s: half up to %s, 99%% up to %s", what, human.FormatBytes(h.P50), human.FormatBytes(h.P99)))
 	if h.Count == 0 {
 		d.text(left+width/2, 80, "label", "middle", "none")
 		return
@@ -182,12 +183,12 @@ func (p *partitionReport) histogram(d *drawing, what string, h inspect.Distribut
 			class = "bar long"
 		}
 		d.rect(left+float64(i)*step, bottom-max(tall, 1), step*0.85, max(tall, 1), class,
-			fmt.Sprintf("%s look-ups scan up to %s", phrase.Number(b.Count), inspect.FormatBytes(b.UpTo)))
+			fmt.Sprintf("%s look-ups scan up to %s", phrase.Number(b.Count), human.FormatBytes(b.UpTo)))
 	}
 	d.line(left, bottom, left+width, bottom, "axis")
-	d.text(left, bottom+14, "label", "start", inspect.FormatBytes(h.Buckets[0].UpTo))
+	d.text(left, bottom+14, "label", "start", human.FormatBytes(h.Buckets[0].UpTo))
 	d.text(left+width/2, bottom+14, "label", "middle", "↑ look-ups, bytes scanned →")
-	d.text(left+width, bottom+14, "label", "end", inspect.FormatBytes(h.Max))
+	d.text(left+width, bottom+14, "label", "end", human.FormatBytes(h.Max))
 }
 
 // heat draws the page cache residency, with a row for each kind of file and a cell for each file or part of a file.

@@ -5,6 +5,7 @@ import (
 	_ "embed" // the style
 	"io"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
@@ -42,8 +43,8 @@ func (r *report) tiles(p *web.HTML) {
 	p.Tile(len(r.Partitions), "partitions")
 	p.Tile(r.Summary.Segments, "segments")
 	p.Tile(phrase.Number(r.Summary.Records), "records")
-	p.Tile(inspect.FormatBytes(r.LogBytes), "of log")
-	p.Tile(inspect.FormatBytes(r.IndexBytes), "of index entries")
+	p.Tile(human.FormatBytes(r.LogBytes), "of log")
+	p.Tile(human.FormatBytes(r.IndexBytes), "of index entries")
 	if r.Summary.Found() == 0 {
 		p.Put("<div><b class=\"good\">none</b>findings</div>\n")
 	} else {
@@ -105,10 +106,10 @@ func (r *report) partitions(p *web.HTML) {
 		}
 		s := one.Stats
 		p.Put("</td>")
-		p.Numbers(len(s.Segments), phrase.Number(s.Records), inspect.FormatBytes(s.LogBytes))
+		p.Numbers(len(s.Segments), phrase.Number(s.Records), human.FormatBytes(s.LogBytes))
 		p.Put("<td>%v</td>", r.time(s.Timestamps.Largest))
-		p.Numbers(phrase.Number(s.Timestamps.OutOfOrder), inspect.FormatBytes(s.ScanByOffset.P99),
-			inspect.FormatBytes(s.ScanByTime.P99), one.Findings)
+		p.Numbers(phrase.Number(s.Timestamps.OutOfOrder), human.FormatBytes(s.ScanByOffset.P99),
+			human.FormatBytes(s.ScanByTime.P99), one.Findings)
 		p.Put("</tr>\n")
 	}
 	p.Put("</table></div>\n")
@@ -149,7 +150,7 @@ func writeTimestamps(p *web.HTML, t *inspect.Timestamps) {
 	p.Put("<p class=\"soft\">%v records raise the largest timestamp, %v are out of order", phrase.Number(t.MovesMaximum),
 		phrase.Number(t.OutOfOrder))
 	if t.OutOfOrder > 0 {
-		p.Put(", the worst by %v at offset %v", inspect.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
+		p.Put(", the worst by %v at offset %v", human.FormatSpan(t.WorstLagMs), t.WorstLagOffset)
 	}
 	p.Put(".")
 	if t.None > 0 {
@@ -204,7 +205,7 @@ func (one *partitionReport) segments(p *web.HTML) {
 			break
 		}
 		p.Put("<tr><td>%v</td>", s.BaseOffset)
-		p.Numbers(inspect.FormatBytes(s.SizeBytes), s.OffsetEntries, s.TimeEntries, inspect.FormatBytes(s.ScanP99))
+		p.Numbers(human.FormatBytes(s.SizeBytes), s.OffsetEntries, s.TimeEntries, human.FormatBytes(s.ScanP99))
 		p.Put("<td>%v</td></tr>\n", one.report.time(s.LargestTimestamp))
 	}
 	p.Put("</table></div></details>\n")

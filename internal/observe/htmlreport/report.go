@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
@@ -45,7 +46,7 @@ type report struct {
 	damaged    map[string]map[int64]bool // base offsets, by folder
 }
 
-func (r *report) time(ms int64) string { return inspect.FormatTime(ms, r.zone) }
+func (r *report) time(ms int64) string { return human.FormatTime(ms, r.zone) }
 
 type partitionReport struct {
 	Target    inspect.Target
@@ -67,7 +68,7 @@ const maxListed = 500
 // from the disk or from w.
 func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options, w io.Writer) error {
 	r := &report{
-		Title: o.Title, Made: inspect.FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli(),
+		Title: o.Title, Made: human.FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli(),
 		damaged: map[string]map[int64]bool{},
 	}
 	for _, t := range targets {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"weak"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
@@ -46,10 +47,10 @@ func (s *Segment) indexBytes() int64 {
 
 // Extent returns From and To. If a wrong clock has put those in the future, it returns the gap between the neighbours.
 func (s *Segment) Extent(nowMs int64) (from, to int64) {
-	if !inspect.InFuture(s.To, nowMs) {
+	if !human.InFuture(s.To, nowMs) {
 		return s.From, s.To
 	}
-	if from = s.From; inspect.InFuture(from, nowMs) {
+	if from = s.From; human.InFuture(from, nowMs) {
 		from = s.floor
 	}
 	return from, max(from, s.ceiling)
@@ -168,9 +169,9 @@ func (l *Log) Span(nowMs int64) (from, to int64, err error) {
 			continue
 		}
 		from = min(from, s.From)
-		if !inspect.InFuture(s.To, nowMs) {
+		if !human.InFuture(s.To, nowMs) {
 			to = max(to, s.To)
-		} else if !inspect.InFuture(s.From, nowMs) {
+		} else if !human.InFuture(s.From, nowMs) {
 			future = s
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/human"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -112,7 +112,7 @@ func (l *Log) ReadSpan(ctx context.Context, nowMs int64, o Reading) (from, to in
 	largest := to
 	err = l.readAll(ctx, o, func(r Record) {
 		if ms := min(r.Timestamp, lastMs); ms >= 0 {
-			if from, largest = min(from, ms), max(largest, ms); !inspect.InFuture(ms, nowMs) {
+			if from, largest = min(from, ms), max(largest, ms); !human.InFuture(ms, nowMs) {
 				to = max(to, ms)
 			}
 		}

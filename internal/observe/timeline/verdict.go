@@ -5,6 +5,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -54,7 +55,7 @@ func Measure(logs []*Log, nowMs int64) Lookups {
 				continue
 			case s.Timeless:
 				m.Timeless++
-			case inspect.InFuture(s.To, nowMs):
+			case human.InFuture(s.To, nowMs):
 				m.future++
 			}
 			indexed, offsets = indexed+s.SizeBytes, offsets+int64(s.OffsetEntries)+1
@@ -80,7 +81,7 @@ func (s *Segment) byTime() int64 {
 // Advice says what to change and by how much. It is empty if look-ups are fine.
 func (m Lookups) Advice() (all []string) {
 	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
-	size := inspect.FormatBytes
+	size := human.FormatBytes
 	if m.missing > 0 {
 		say("An index file is missing in %d of the segments, so the first look-up there reads the whole segment. "+
 			"A broker then rebuilds the file; on a stopped node, run tidemark log repair.", m.missing)
@@ -117,7 +118,7 @@ func (m Lookups) Advice() (all []string) {
 func (m Lookups) coldAdvice() string {
 	text := fmt.Sprintf("Only %.0f %% of the indexes are in the page cache, so look-ups in old segments wait for the "+
 		"disk. If those are frequent, leave %s more memory to the page cache", 100*m.Cached,
-		inspect.FormatBytes(int64((1-m.Cached)*float64(m.IndexBytes))))
+		human.FormatBytes(int64((1-m.Cached)*float64(m.IndexBytes))))
 	factor := int64(math.Ceil(1 / max(m.Cached, 0.125)))
 	if wider := factor * max(m.meanByOffset/goodInterval, 1) * goodInterval; m.interval < wider && wider < longScan {
 		text += fmt.Sprintf(", or raise index.interval.bytes to %d, which makes new indexes about %d times smaller",

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
 )
 
-const phrase = inspect.PageStyle
+const phrase = human.PageStyle
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
-func size(n int64) string { return inspect.FormatBytes(n) }
+func size(n int64) string { return human.FormatBytes(n) }
 
 // short formats a number for an axis.
 func short(n int64) string {

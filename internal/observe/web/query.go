@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
 )
 
 // unset stands for a number or time that the address leaves out.
@@ -77,7 +77,7 @@ func (q *query) time(key string, into *int64) error {
 	if *into = unset; text == "" {
 		return nil
 	}
-	t, err := inspect.ParseTime(text, q.now.Location(), q.now)
+	t, err := human.ParseTime(text, q.now.Location(), q.now)
 	if err != nil {
 		return fmt.Errorf(`%q is not a time: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, text)
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -94,7 +94,7 @@ func (v *view) selectRows(ctx context.Context, p *part) (rows []row, err error) 
 
 // strays reports whether a timestamp lies in the future although the time that was asked for does not.
 func (v *view) strays(timestamp, asked int64) bool {
-	return inspect.InFuture(timestamp, v.now.UnixMilli()) && !inspect.InFuture(asked, v.now.UnixMilli())
+	return human.InFuture(timestamp, v.now.UnixMilli()) && !human.InFuture(asked, v.now.UnixMilli())
 }
 
 // offsetAt looks up a time. A record in the future would answer every later look-up, so offsetAt searches past it.

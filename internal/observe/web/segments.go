@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sort"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
 )
 
 const (
@@ -30,7 +30,7 @@ func (v *view) marks() (found bool) {
 	for _, p := range v.parts {
 		for i := range p.log.Placed {
 			switch s := &p.log.Placed[i]; {
-			case !s.Timeless && inspect.InFuture(s.To, v.now.UnixMilli()):
+			case !s.Timeless && human.InFuture(s.To, v.now.UnixMilli()):
 				texts[barAt(s.To)] = fmt.Sprintf("Segment %d of partition %d has a timestamp in the future: %s",
 					s.BaseOffset, p.ID, v.format(s.To, toMinute))
 			case s.GoesBack && from <= s.From && s.From < to && texts[barAt(s.From)] == "":

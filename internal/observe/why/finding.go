@@ -3,8 +3,8 @@ package why
 import (
 	"fmt"
 
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
-	"tidemark/internal/offline/inspect"
 )
 
 // Area is the question that a finding answers.
@@ -88,6 +88,6 @@ func warnIf(serious bool) string {
 	return Note
 }
 
-func size(bytes int64) string { return inspect.FormatBytes(bytes) }
+func size(bytes int64) string { return human.FormatBytes(bytes) }
 
-const phrase = inspect.SentenceStyle
+const phrase = human.SentenceStyle

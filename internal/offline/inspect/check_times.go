@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"tidemark/internal/human"
 	"tidemark/internal/storage/layout"
 )
 
@@ -14,7 +15,7 @@ func (v *verifier) futureTimes(p *partitionCheck) []Finding {
 	}
 	for i := range p.reports {
 		r := &p.reports[i]
-		if !InFuture(r.largest.Timestamp, v.o.NowMs) {
+		if !human.InFuture(r.largest.Timestamp, v.o.NowMs) {
 			continue
 		}
 		found := findings{target: p.target}
@@ -22,7 +23,7 @@ func (v *verifier) futureTimes(p *partitionCheck) []Finding {
 			Severity: Warning, Kind: FutureTime, File: filepath.Join(p.target.Dir, layout.FileName(r.base, layout.Log)),
 			Pos: -1, Offset: r.largest.Offset, base: r.base,
 			What: fmt.Sprintf("the batch that ends here has a timestamp %s in the future",
-				FormatSpan(r.largest.Timestamp-v.o.NowMs)),
+				human.FormatSpan(r.largest.Timestamp-v.o.NowMs)),
 			Breaks: "look-ups by time stop at this record, and retention by time keeps this segment and all later ones",
 			Repair: "none: fix the producer's clock; message.timestamp.after.max.ms refuses such records",
 		})

@@ -180,7 +180,7 @@ func (p *profiler) findTimes() error {
 		return err
 	}
 	p.FirstMs = first.Timestamp
-	future, ok, err := p.log.OffsetForTime(p.o.NowMs+time.Hour.Milliseconds()+1, p.End, nil) // as InFuture
+	future, ok, err := p.log.OffsetForTime(p.o.NowMs+time.Hour.Milliseconds()+1, p.End, nil) // as human.InFuture
 	if ok {
 		p.Future = &future
 	}

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -258,10 +258,10 @@ func (s *statistician) timestamp(r *record.Record) {
 			t.WorstLagMs, t.WorstLagOffset = lag, r.Offset
 		}
 	}
-	switch unit, _ := commitlog.GuessUnit(ts); {
+	switch unit, _ := human.GuessUnit(ts); {
 	case unit < time.Millisecond:
 		t.Microseconds.add(r)
-	case InFuture(ts, s.nowMs):
+	case human.InFuture(ts, s.nowMs):
 		t.Future.add(r)
 	case unit == time.Second && ts > 1e9: // as seconds, a smaller number would be before 2001
 		t.Seconds.add(r)

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -99,7 +99,7 @@ func (r *rewind) readMetadata() (err error) {
 			"--current-topics")
 	case r.then.Image.TimestampMs() > r.TimeMs:
 		r.warn("no-history", "the metadata log begins later, so the copy has the topics and configs of %s",
-			inspect.FormatTime(r.then.Image.TimestampMs(), r.Zone))
+			human.FormatTime(r.then.Image.TimestampMs(), r.Zone))
 	default:
 		r.exact = r.TimeMs <= r.Clock().UnixMilli()
 	}
@@ -245,7 +245,7 @@ func (r *rewind) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 		return step{file: c.to.path, what: "create it empty", do: func() error { return r.createEmpty(c.to) }}
 	}
 	return step{file: c.to.path, disk: r.disk, writeBytes: c.size, readBytes: c.size,
-		what: fmt.Sprintf("copy %s, up to log end %d of %d", inspect.FormatBytes(c.size), c.end.offset, c.sourceEnd),
+		what: fmt.Sprintf("copy %s, up to log end %d of %d", human.FormatBytes(c.size), c.end.offset, c.sourceEnd),
 		do: func() error {
 			if err := r.readLog(c.from, c.copyFiles); err != nil {
 				return err

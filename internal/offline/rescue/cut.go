@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
@@ -149,7 +150,7 @@ func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
 		if d.kind == undecoded && c.census.harmless() {
 			continue
 		}
-		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), inspect.SentenceStyle.Count(d.count, "key"),
+		c.leave(d.kind, "%s: %s, the first at offset %d: %s", t.Name(), human.SentenceStyle.Count(d.count, "key"),
 			d.first, d.reason)
 	}
 	if total > 0 && len(c.Offsets) > 0 && config.CleanupPolicy.Compact() {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -134,7 +135,7 @@ func (p *plan) checkSpace() error {
 		}
 		if known && free < bytes+spareBytes {
 			if err := p.refuseToApply("no-space", fmt.Errorf("%s: the work needs %s, but only %s are free", dir,
-				inspect.FormatBytes(bytes+spareBytes), inspect.FormatBytes(free))); err != nil {
+				human.FormatBytes(bytes+spareBytes), human.FormatBytes(free))); err != nil {
 				return err
 			}
 		}

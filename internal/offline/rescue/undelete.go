@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 )
 
@@ -170,7 +170,7 @@ func (u *undeletion) title(t *deletedTopic) string {
 	if t.deletedMs < 0 || t.exists {
 		return fmt.Sprintf("topic %s (id %v)", t.name, t.id)
 	}
-	return fmt.Sprintf("topic %s (id %v, deleted %s)", t.name, t.id, inspect.FormatTime(t.deletedMs, u.Zone))
+	return fmt.Sprintf("topic %s (id %v, deleted %s)", t.name, t.id, human.FormatTime(t.deletedMs, u.Zone))
 }
 
 // obstacle says why a topic cannot have its new name and what to do, or returns "".

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -98,7 +98,7 @@ func (p *plan) metadataBatch(o record.BuilderOptions, records []metadata.Record)
 		}
 	}
 	if b.SizeBytes() > maxMetadataBatch {
-		return nil, fmt.Errorf("the change exceeds the %s of a metadata batch", inspect.FormatBytes(maxMetadataBatch))
+		return nil, fmt.Errorf("the change exceeds the %s of a metadata batch", human.FormatBytes(maxMetadataBatch))
 	}
 	return b.Bytes(), nil
 }

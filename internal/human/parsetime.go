@@ -1,4 +1,4 @@
-package inspect
+package human
 
 import (
 	"fmt"
@@ -6,12 +6,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
-
-	"tidemark/internal/storage/commitlog"
 )
-
-// InFuture reports whether a timestamp is more than an hour after nowMs, which is too much for ordinary clock skew.
-func InFuture(ms, nowMs int64) bool { return ms > nowMs+time.Hour.Milliseconds() }
 
 // Instant is a parsed time argument.
 type Instant struct {
@@ -117,7 +112,7 @@ func unitWarning(n int64, zone *time.Location) string {
 			return fmt.Sprintf("%d ms is %s; if a date is meant, give %s", n, FormatTime(n, zone), t.Format(spelled))
 		}
 	}
-	guess, unit := commitlog.GuessUnit(n)
+	guess, unit := GuessUnit(n)
 	switch {
 	case n == -1:
 		return `-1 is read as a timestamp, not as Kafka's "latest": for the end of the log, give latest`

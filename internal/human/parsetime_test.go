@@ -1,10 +1,10 @@
-package inspect_test
+package human_test
 
 import (
 	"testing"
 	"time"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/human"
 )
 
 // TestParseTime reads every form of a time.
@@ -48,23 +48,24 @@ func TestParseTime(t *testing.T) {
 		{"1.5 hours ago", "2026-11-30T10:30:00.000Z", false},
 	}
 	for _, tt := range tests {
-		got, err := inspect.ParseTime(tt.text, berlin, now)
+		got, err := human.ParseTime(tt.text, berlin, now)
 		if err != nil {
 			t.Errorf("%q: %v", tt.text, err)
 			continue
 		}
-		if text := inspect.FormatTime(got.Ms, time.UTC); tt.want != "" && text != tt.want || (got.Warning != "") != tt.warn {
+		if text := human.FormatTime(got.Ms, time.UTC); tt.want != "" && text != tt.want ||
+			(got.Warning != "") != tt.warn {
 			t.Errorf("%q: %s, warning %q", tt.text, text, got.Warning)
 		}
 	}
-	if got := inspect.FormatTime(-1, berlin); got != "none" {
+	if got := human.FormatTime(-1, berlin); got != "none" {
 		t.Errorf("no timestamp is shown as %q", got)
 	}
 	for _, bad := range []string{
 		"", "soon", "+2h", "ago", "5 parsecs ago", "2026-13-01", "24:01", "1e30 weeks ago", "today 25:00", "todays",
 		"24.12.2026", "12/24/2026", "12:00 CST", "Mon 14:00", "now+1h", "UTC", "@1700000000000", "14.30", "2026-11",
 	} {
-		if got, err := inspect.ParseTime(bad, berlin, now); err == nil {
+		if got, err := human.ParseTime(bad, berlin, now); err == nil {
 			t.Errorf("%q: %+v", bad, got)
 		}
 	}
@@ -83,8 +84,8 @@ func TestSpellingsOfOneTime(t *testing.T) {
 		"Dec 24 2026 14:00", "December 24, 2026 2 pm", "Thu Dec 24 14:00:00 CET 2026", "Thu Dec 24 01:00:00 PM UTC 2026",
 		"Thu, 24 Dec 2026 13:00:00 GMT", "@1798117200", "20261224T130000Z", "[2026-12-24 14:00:00,000]",
 	} {
-		if got, err := inspect.ParseTime(text, berlin, want.Add(time.Hour)); err != nil || got.Ms != want.UnixMilli() {
-			t.Errorf("%q: got %s, %v", text, inspect.FormatTime(got.Ms, berlin), err)
+		if got, err := human.ParseTime(text, berlin, want.Add(time.Hour)); err != nil || got.Ms != want.UnixMilli() {
+			t.Errorf("%q: got %s, %v", text, human.FormatTime(got.Ms, berlin), err)
 		}
 	}
 }
