@@ -508,7 +508,7 @@ func TestReadOnlyTellsWhatKafkaTold(t *testing.T) {
 	want, partitions := c.Rows(t, "topics.tsv"), 0
 	for _, row := range want {
 		topic, ok := topics[row["topic"]]
-		if !ok || topic.ID.String() != row["id"] {
+		if !ok || kafka.UUID(topic.ID).String() != row["id"] {
 			t.Errorf("topic %s: %v, id %s, want %s", row["topic"], ok, topic.ID, row["id"])
 			continue
 		}

@@ -96,7 +96,7 @@ func TestUndeleteRecreatedTopic(t *testing.T) {
 	twice.warns(t, undelete(UndeleteOptions{}), "ambiguous")
 	twice.apply(t, undelete(UndeleteOptions{Wanted: func(_, text string) bool {
 		id, _ := kafka.ParseUUID(text)
-		return fmt.Sprintf("%x", id) == n.seen["lost id"]
+		return fmt.Sprintf("%x", id[:]) == n.seen["lost id"]
 	}}))
 	same(t, "first topic", n.seen, twice.view(t))
 }
