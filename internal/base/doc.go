@@ -1,5 +1,6 @@
 // Package base has what the standard library lacks. Nothing here knows Kafka.
 //
+//   - await: a sleep and a signal that a context can end
 //   - ordered: a sorted map that never changes, and the difference between two of them
 //
 // May import: no other folder.

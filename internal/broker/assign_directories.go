@@ -49,7 +49,7 @@ func (b *Broker) assignDirectories(ctx context.Context) error {
 // one.
 func (b *Broker) assignDirectoriesSoon() {
 	if b.member != nil {
-		b.member.assign.raise()
+		b.member.assign.Raise()
 		return
 	}
 	b.scheduler.Soon(func() {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -41,8 +42,8 @@ type member struct {
 
 	state    atomic.Int32  // a memberState
 	contact  atomic.Int64  // time of the last answered heartbeat, in ns since the start
-	beat     signal        // asks for a heartbeat now
-	assign   signal        // asks for a check of the directory assignments
+	beat     await.Signal  // asks for a heartbeat now
+	assign   await.Signal  // asks for a check of the directory assignments
 	released chan struct{} // closed when the heartbeats have ended
 
 	// Set before the registration.
@@ -67,33 +68,13 @@ const (
 
 func (m *member) enter(s memberState) {
 	m.state.Store(int32(s))
-	m.beat.raise()
+	m.beat.Raise()
 }
 
 func (m *member) current() memberState { return memberState(m.state.Load()) }
 
-// signal wakes a loop. Several raises before the loop looks count as one.
-type signal chan struct{}
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// pause waits for a time, or for wake if that is not nil. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake signal) bool {
-	select {
-	case <-time.After(d):
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 func newMember() *member {
-	m := &member{beat: make(signal, 1), assign: make(signal, 1), released: make(chan struct{})}
+	m := &member{beat: await.NewSignal(), assign: await.NewSignal(), released: make(chan struct{})}
 	m.life, m.fail = context.WithCancelCause(context.Background())
 	m.working, m.endLoops = context.WithCancel(context.Background())
 	return m
@@ -264,7 +245,7 @@ func (b *Broker) followAsMember(d *metadata.Delta, image *metadata.Image) {
 	}
 	if len(d.Topics()) > 0 {
 		b.member.lost.follow(image, b.config().NodeID)
-		b.member.assign.raise()
+		b.member.assign.Raise()
 	}
 }
 

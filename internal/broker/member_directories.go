@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
@@ -43,7 +44,7 @@ func (r ownReplica) awaitsElectionOf(b *metadata.Broker) bool {
 // keepAssigning records the directories of new replicas, and of lost logs that are in sync again.
 func (b *Broker) keepAssigning() {
 	m := b.member
-	for pause(m.working, quickHeartbeat, nil) { // one pass covers a burst of changes
+	for await.Sleep(m.working, quickHeartbeat) { // one pass covers a burst of changes
 		select {
 		case <-m.assign:
 			_ = b.sendAssignments(m.working, b.misplaced) // it fails only at the stop
@@ -62,7 +63,7 @@ func (b *Broker) sendAssignments(ctx context.Context, due func() []controller.Di
 		if err == nil {
 			return nil
 		}
-		if !pause(ctx, wait, nil) {
+		if !await.Sleep(ctx, wait) {
 			return ctx.Err()
 		}
 		if wait > time.Second { // a refusal is normal for a topic that was just deleted
@@ -83,7 +84,7 @@ func (b *Broker) assignOnce(ctx context.Context, due func() []controller.Directo
 func (b *Broker) resign(ctx context.Context, partitions []*replica.Partition) error {
 	b.assigning.Lock()
 	defer b.assigning.Unlock()
-	defer b.member.assign.raise()
+	defer b.member.assign.Raise()
 	var away, back []controller.DirectoryAssignment
 	for _, p := range partitions {
 		a := controller.DirectoryAssignment{Directory: kafka.DirLost, TopicID: p.TopicID, Partition: p.ID}
@@ -116,7 +117,7 @@ func (b *Broker) submitAssignments(ctx context.Context, all []controller.Directo
 // only the end of the broker's session moves them, so the broker stops.
 func (b *Broker) reportFailed(path string, cause error) {
 	m := b.member
-	m.beat.raise()
+	m.beat.Raise()
 	timeout := b.config().Member.LogDirFailureTimeout
 	b.scheduler.After(timeout, func() {
 		if m.current() != running {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/storage/layout"
 )
@@ -100,7 +101,7 @@ func (b *Broker) findClusterID(ctx context.Context) (string, error) {
 		if last == nil || limited.Err() == nil {
 			last = err
 		}
-		if !pause(limited, controllerRetry, nil) {
+		if !await.Sleep(limited, controllerRetry) {
 			return "", b.noController(ctx, last)
 		}
 	}

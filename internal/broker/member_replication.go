@@ -26,7 +26,7 @@ func (b *Broker) replication() *replica.Cluster {
 	}
 	return &replica.Cluster{BrokerEpoch: func() int64 { return b.epoch }, Connect: b.connectToLeader,
 		Settings: b.replicaSettings, Clock: time.Now, Standby: b.standby(), Resign: b.resign,
-		Created: b.member.assign.raise,
+		Created: b.member.assign.Raise,
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, b.quorum, c, auth.Anonymous)
 		}}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -34,7 +35,7 @@ func (b *Broker) registerMember(ctx context.Context) error {
 	defer cancel()
 	command := controller.RegisterBroker{Registration: b.registration(ownIncarnation())}
 	command.Features, command.PreviousEpoch = memberFeatures, m.previousEpoch
-	for taken := false; ; pause(limited, controllerRetry, nil) {
+	for taken := false; ; await.Sleep(limited, controllerRetry) {
 		registered, err := quorum.Ask[controller.BrokerRegistered](limited, b.quorum, command, auth.Anonymous)
 		switch {
 		case err == nil:
@@ -98,7 +99,7 @@ func (b *Broker) sendHeartbeats() {
 		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence {
 			wait = quickHeartbeat
 		}
-		pause(m.working, wait, m.beat)
+		m.beat.Wait(m.working, wait)
 	}
 }
 

@@ -67,7 +67,7 @@ func (b *Broker) cordonedIDs() []kafka.UUID {
 // announceCordoned records in the metadata which log directories take no new partitions (KIP-1066).
 func (b *Broker) announceCordoned() {
 	if b.member != nil {
-		b.member.beat.raise()
+		b.member.beat.Raise()
 		return
 	}
 	self := b.quorum.Image().Broker(b.config().NodeID)

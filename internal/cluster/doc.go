@@ -5,5 +5,5 @@
 //   - quorum: the metadata log, as its voter or as an observer
 //   - replica: a partition with its role, high watermark and followers
 //
-// May import: java, kafka, storage, security, config.
+// May import: base, java, kafka, storage, security, config.
 package cluster

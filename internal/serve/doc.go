@@ -4,5 +4,5 @@
 //   - api: the handlers, one file for each request, and the error codes
 //   - incident: the latest requests that were refused or throttled
 //
-// May import: java, kafka, storage, security, config, cluster, coordinators.
+// May import: base, java, kafka, storage, security, config, cluster, coordinators.
 package serve

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/await"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -310,10 +312,8 @@ func askWith[R kmsg.Response](ctx context.Context, a *Admin, call string,
 		if Unsupported(err) {
 			return none, Fail(classErrors+"UnsupportedVersionException", "The node does not support %s", call)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, Backoff(tries)) {
 			return none, Fail(classTimeout, "Timed out waiting for a node assignment. Call: %s", call)
-		case <-time.After(Backoff(tries)):
 		}
 	}
 }

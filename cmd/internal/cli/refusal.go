@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/internal/base/await"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -109,10 +111,7 @@ func CheckLogin(ctx context.Context, env *Env, kind Kind, settings Properties) *
 		if f := LoginRefused(ctx, env, kind, settings, err); f != nil {
 			return f
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(Backoff(tries)):
-		}
+		await.Sleep(ctx, Backoff(tries))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -72,10 +73,10 @@ func (l *Leader) halt(cause error) {
 // waiting fetches.
 func (l *Leader) Drain(ctx context.Context) {
 	if l.anyActive(func(*metadata.Broker) bool { return true }) {
-		pause(ctx, stopTogether)
+		await.Sleep(ctx, stopTogether)
 	}
 	for ctx.Err() == nil && l.anyActive(l.needsController) {
-		pause(ctx, 10*time.Millisecond)
+		await.Sleep(ctx, 10*time.Millisecond)
 	}
 	l.endWaits()
 }

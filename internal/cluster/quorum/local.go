@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -24,12 +25,12 @@ type Local struct {
 
 	queueMu sync.Mutex
 	queue   []*metadata.Delta
-	queued  chan struct{}
+	queued  await.Signal
 }
 
 // Follow returns the view of this node's own broker. Call it before any command is submitted.
 func (l *Leader) Follow() *Local {
-	local := &Local{Leader: l, publishing: newLock(), queued: make(chan struct{}, 1)}
+	local := &Local{Leader: l, publishing: newLock(), queued: await.NewSignal()}
 	local.life, local.finish = context.WithCancel(context.Background())
 	l.Subscribe(local.enqueue)
 	local.publishQueued()
@@ -50,10 +51,7 @@ func (l *Local) enqueue(d *metadata.Delta, _ *metadata.Image) {
 	l.queueMu.Lock()
 	defer l.queueMu.Unlock()
 	l.queue = append(l.queue, d)
-	select {
-	case l.queued <- struct{}{}:
-	default:
-	}
+	l.queued.Raise()
 }
 
 func (l *Local) publishQueued() {

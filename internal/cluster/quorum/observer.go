@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -52,8 +53,8 @@ type Observer struct {
 	kraftLevel watched[int16]
 	trouble    watched[error] // why the last fetch failed
 
-	publishing lock          // taken before turn
-	progress   chan struct{} // wakes the publisher
+	publishing lock         // taken before turn
+	progress   await.Signal // wakes the publisher
 
 	// Guarded by turn.
 	replayed  int64    // the loader has the records below this offset
@@ -89,7 +90,7 @@ func observe(options Options, remote Remote, previewing bool) (*Observer, error)
 		return nil, errors.New("no controller is known: set controller.quorum.bootstrap.servers")
 	}
 	ob := &Observer{journal: newJournal(options), remote: remote, publishing: newLock(),
-		progress: make(chan struct{}, 1), reloaded: true, previewing: previewing}
+		progress: await.NewSignal(), reloaded: true, previewing: previewing}
 	ob.image.Store(metadata.NewImage())
 	ob.applied.set(-1)
 	f, err := ob.open()

@@ -38,10 +38,7 @@ func (ob *Observer) commit(highWatermark int64) {
 	ob.committed = max(ob.committed, min(highWatermark, ob.log.EndOffset()))
 	ob.current = ob.current || ob.committed >= highWatermark
 	ob.log.UpdateHighWatermark(ob.committed)
-	select {
-	case ob.progress <- struct{}{}:
-	default:
-	}
+	ob.progress.Raise()
 }
 
 func (ob *Observer) publishAll() (err error) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"tidemark/internal/base/await"
 )
 
 const (
@@ -50,7 +52,7 @@ func (f *fetcher) run() error {
 		case redirected && hint.newEpoch:
 			f.connect(hint.address)
 		case redirected && hint.address != s.failed && hint.address != f.address:
-			pause(f.life, f.remote.RetryBackoff)
+			await.Sleep(f.life, f.remote.RetryBackoff)
 			f.connect(hint.address)
 		case redirected || errors.As(err, new(retriable)): // voters go on naming a dead leader for some seconds
 			f.tryAnother(&s, err)
@@ -71,7 +73,7 @@ func (f *fetcher) tryAnother(s *search, cause error) {
 	}
 	candidates := f.candidates()
 	rounds := min(s.failures/len(candidates), 10)
-	pause(f.life, min(f.remote.RetryBackoff<<rounds, maxBackoff/time.Duration(len(candidates))))
+	await.Sleep(f.life, min(f.remote.RetryBackoff<<rounds, maxBackoff/time.Duration(len(candidates))))
 	s.failures, s.failed = s.failures+1, f.address
 	if s.turns++; candidates[s.turns%len(candidates)] == s.failed {
 		s.turns++

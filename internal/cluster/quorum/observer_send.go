@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/protocol"
 )
@@ -68,7 +69,7 @@ func send[R kmsg.Response](ctx context.Context, ob *Observer, l lane, req kmsg.R
 	defer release()
 	var none R
 	var last error
-	for ; ctx.Err() == nil; pause(ctx, sendBackoff) {
+	for ; ctx.Err() == nil; await.Sleep(ctx, sendBackoff) {
 		active, err := ob.active.await(ctx, (*activeController).usable)
 		if err != nil {
 			return none, explain(err, ob.trouble.get())

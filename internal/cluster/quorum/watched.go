@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"sync"
-	"time"
 )
 
 // watched is a value whose changes goroutines can wait for.
@@ -45,13 +44,5 @@ func (w *watched[T]) await(ctx context.Context, good func(T) bool) (T, error) {
 		case <-ctx.Done():
 			return value, context.Cause(ctx)
 		}
-	}
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -61,7 +62,7 @@ type replication struct {
 
 	backlog   backlog
 	proposals proposalQueue
-	filled    signal // a partition has found its disk full
+	filled    await.Signal // a partition has found its disk full
 
 	sending, receiving throttle
 
@@ -72,7 +73,7 @@ type replication struct {
 
 func newReplication(m *Manager) *replication {
 	r := &replication{Cluster: *m.opts.Cluster, manager: m, logger: m.opts.Logger,
-		proposals: proposalQueue{added: newSignal()}, filled: newSignal(),
+		proposals: proposalQueue{added: await.NewSignal()}, filled: await.NewSignal(),
 		fetchers: map[fetcherID]*fetcher{}, placed: map[*Partition]*fetcher{}}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
 	r.ctx, r.stop = context.WithCancel(context.Background())
@@ -140,22 +141,10 @@ func (r *replication) followBrokers(d *metadata.Delta, earlier *metadata.Image) 
 	}
 }
 
-// signal wakes one loop. It remembers one call that came while the loop was busy.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
 // sleep waits for d or for wake, which may be nil. It returns false if ctx has ended.
-func (r *replication) sleep(ctx context.Context, d time.Duration, wake signal) bool {
-	over := newSignal()
-	defer r.manager.opts.Timer(d, over.raise)()
+func (r *replication) sleep(ctx context.Context, d time.Duration, wake await.Signal) bool {
+	over := await.NewSignal()
+	defer r.manager.opts.Timer(d, over.Raise)()
 	select {
 	case <-over:
 	case <-wake:

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/java/javahash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +29,7 @@ type fetcher struct {
 	cluster *replication
 	ctx     context.Context
 	stop    context.CancelFunc
-	wake    signal
+	wake    await.Signal
 
 	mu      sync.Mutex // taken last
 	members map[*Partition]*followed
@@ -103,7 +104,7 @@ func (r *replication) withdraw(p *Partition) {
 
 func (r *replication) fetcher(id fetcherID) *fetcher {
 	if r.fetchers[id] == nil {
-		r.fetchers[id] = &fetcher{fetcherID: id, cluster: r, wake: newSignal(), members: map[*Partition]*followed{}}
+		r.fetchers[id] = &fetcher{fetcherID: id, cluster: r, wake: await.NewSignal(), members: map[*Partition]*followed{}}
 	}
 	return r.fetchers[id]
 }
@@ -120,7 +121,7 @@ func (r *replication) reviseFetchers() {
 			f.stop()
 			delete(r.fetchers, id)
 		} else if len(f.added) > 0 {
-			f.wake.raise()
+			f.wake.Raise()
 		}
 		f.mu.Unlock()
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/controller"
 )
 
@@ -13,7 +14,7 @@ const maxProposals = 5000
 
 // proposalQueue holds the proposals for the next AlterPartition request.
 type proposalQueue struct {
-	added signal
+	added await.Signal
 
 	mu      sync.Mutex // taken last
 	waiting []queuedProposal
@@ -28,7 +29,7 @@ func (q *proposalQueue) add(some ...queuedProposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = append(q.waiting, some...)
-	q.added.raise()
+	q.added.Raise()
 }
 
 // take removes the proposals for one request, and drops those that an image has settled.

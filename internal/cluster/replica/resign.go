@@ -14,7 +14,7 @@ const roomCheck = time.Second
 
 func (p *Partition) noteFullDisk(err error) {
 	if p.cluster != nil && vfs.IsFull(err) && !p.full.Swap(true) {
-		p.cluster.filled.raise()
+		p.cluster.filled.Raise()
 	}
 }
 
@@ -23,7 +23,7 @@ func (r *replication) watchFullDisks() {
 		select {
 		case <-r.filled:
 			if r.relieveFullDisks() && r.sleep(r.ctx, roomCheck, nil) {
-				r.filled.raise()
+				r.filled.Raise()
 			}
 		case <-r.ctx.Done():
 		}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/sasl"
 )
@@ -47,8 +48,8 @@ type conn struct {
 	refused    bool          // a failed login was reported
 	loginTimer *time.Timer   // nil unless a handshake or a login is under way
 
-	wakeWriter chan struct{} // the oldest exchange was answered, or the connection is ending
-	wakeReader chan struct{} // there is room for another request, or the connection is ending
+	wakeWriter await.Signal // the oldest exchange was answered, or the connection is ending
+	wakeReader await.Signal // there is room for another request, or the connection is ending
 
 	resumed chan func() // work for the writer; unbuffered, so that only an idle writer gets any
 
@@ -73,7 +74,7 @@ type conn struct {
 func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 	c := &conn{
 		srv: s, listener: l, net: nc,
-		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1), resumed: make(chan func()),
+		wakeWriter: await.NewSignal(), wakeReader: await.NewSignal(), resumed: make(chan func()),
 	}
 	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
 	c.info.Local, c.info.SecurityProtocol = addrPort(nc.LocalAddr()), l.securityProtocol()
@@ -173,7 +174,7 @@ func (c *conn) run() {
 		c.mu.Lock()
 		c.drained = true
 		c.mu.Unlock()
-		signal(c.wakeWriter)
+		c.wakeWriter.Raise()
 		<-writer
 	}
 	c.endTLS()
@@ -341,7 +342,7 @@ func (c *conn) fail(reason CloseReason, err error) {
 	c.mu.Unlock()
 	c.cancel()
 	_ = c.net.Close() // nothing is left to save
-	signal(c.wakeWriter)
+	c.wakeWriter.Raise()
 	for _, x := range answered {
 		x.finish()
 	}
@@ -354,7 +355,7 @@ func (c *conn) fail(reason CloseReason, err error) {
 func (c *conn) drain() {
 	c.draining.Store(true)
 	_ = c.net.SetReadDeadline(time.Unix(1, 0)) // fails only if the socket is dead, which ends the reader too
-	signal(c.wakeReader)
+	c.wakeReader.Raise()
 }
 
 // report counts the end of the connection and logs it, once.

@@ -93,7 +93,7 @@ func (x *exchange) reply(resp protocol.Response) {
 		x.FreeBody()
 	}
 	if first {
-		signal(c.wakeWriter)
+		c.wakeWriter.Raise()
 	}
 }
 
@@ -189,16 +189,8 @@ func (c *conn) written(done []*exchange) {
 	c.writing = false
 	more := c.head != nil && c.head.settled
 	c.mu.Unlock()
-	signal(c.wakeReader)
+	c.wakeReader.Raise()
 	if more {
-		signal(c.wakeWriter)
-	}
-}
-
-// signal wakes the one goroutine that waits on ch, now or when it next waits.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
+		c.wakeWriter.Raise()
 	}
 }

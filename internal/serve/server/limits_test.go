@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"tidemark/internal/security/quota"
@@ -189,18 +188,4 @@ func TestSurplusIsClosed(t *testing.T) {
 	s.dial(t).expect(9, "not held up")
 	conns[0].expect(10, "not closed for others")
 	conns[4].expect(10, "not closed for others")
-}
-
-// sleep ends with the time or the context.
-func TestSleep(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		sleep(context.Background(), time.Minute)
-		ctx, cancel := context.WithCancel(context.Background())
-		cancel()
-		sleep(ctx, time.Hour)
-		if took := time.Since(began); took != time.Minute {
-			t.Errorf("slept for %v", took)
-		}
-	})
 }

@@ -44,17 +44,6 @@ func (c *conn) waitUnmuted() error {
 			}
 			wait = min(wait, left)
 		}
-		c.sleep(wait)
-	}
-}
-
-// sleep waits for d, or until a response was written or the connection is ending.
-func (c *conn) sleep(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.wakeReader:
-	case <-c.ctx.Done():
+		c.wakeReader.Wait(c.ctx, wait)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
 )
@@ -90,22 +91,13 @@ const (
 
 var defaultWindows = quota.Windows{Num: 11, Size: time.Second}
 
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
 // fill checks the required options and sets the defaults.
 func (o *Options) fill() error {
 	if o.Handler == nil || o.Versions == nil || o.Now == nil {
 		return errors.New("server options: handler, versions and clock must be set")
 	}
 	if o.Sleep == nil {
-		o.Sleep = sleep
+		o.Sleep = func(ctx context.Context, d time.Duration) { await.Sleep(ctx, d) }
 	}
 	if o.Windows.Num < 1 || o.Windows.Size < time.Millisecond {
 		o.Windows = defaultWindows

@@ -15,6 +15,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/clientconf"
 	"tidemark/cmd/internal/kafkatools/perf"
+	"tidemark/internal/base/await"
 )
 
 func randomBytes() (b [16]byte) {
@@ -241,9 +242,6 @@ func (t *throttle) wait(ctx context.Context, sent, at int64) {
 		return
 	}
 	began := time.Now()
-	select {
-	case <-time.After(t.owed):
-	case <-ctx.Done():
-	}
+	await.Sleep(ctx, t.owed)
 	t.owed = max(0, t.owed-time.Since(began))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
 	"tidemark/record"
 )
 
@@ -119,11 +120,7 @@ func (s *sender) explainMissingTopic(ctx context.Context) *cli.Failure {
 
 // pause waits before the next try, and reports whether there is still time for it.
 func (s *sender) pause(ctx context.Context, tries int) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(s.conf.Backoff(tries)):
-	}
-	return ctx.Err() == nil
+	return await.Sleep(ctx, s.conf.Backoff(tries))
 }
 
 // invalidTopic words the refusal of a name as Kafka's producer does: in full for the

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
 )
 
 // Error codes that the questions of this file handle in their own way.
@@ -37,10 +38,8 @@ func (c *transactionsCall) again(ctx context.Context, call string, ask func() (f
 		if time.Now().After(deadline) {
 			return cli.Fail(errorClasses+"TimeoutException", "Timed out waiting for a node assignment. Call: %s", call)
 		}
-		select {
-		case <-ctx.Done():
+		if !await.Sleep(ctx, cli.Backoff(tries)) {
 			return ctx.Err()
-		case <-time.After(cli.Backoff(tries)):
 		}
 	}
 }

@@ -1,0 +1,34 @@
+// Package await has the waits that a context can end.
+package await
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. It returns false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }
+
+// Signal wakes one goroutine, now or when it next waits. Raises that it has not seen yet count as one.
+type Signal chan struct{}
+
+// NewSignal returns a signal that is not raised.
+func NewSignal() Signal { return make(Signal, 1) }
+
+// Raise never blocks.
+func (s Signal) Raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// Wait waits for the signal, but at most for d. It returns false if ctx has ended.
+func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-s:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
