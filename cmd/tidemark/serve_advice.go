@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -46,7 +47,7 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 		return "set inter.broker.listener.name to one of them; its default is PLAINTEXT"
 	case errors.As(err, &setting) && setting.Key == config.InterBrokerMechanismKey:
 		return "set sasl.mechanism.inter.broker.protocol to an enabled mechanism; its default is GSSAPI"
-	case !errors.Is(err, broker.ErrListener): // the error of the admin port names its own key
+	case !errors.Is(err, listeners.ErrOpen): // the error of the admin port names its own key
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "another program is listening on this address: stop it, or choose another --listen"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):

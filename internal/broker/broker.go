@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/cluster/quorum"
@@ -23,7 +24,6 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/security/kerberos"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/serve/api"
 	"tidemark/internal/serve/server"
@@ -52,7 +52,7 @@ type Options struct {
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file.
 	SystemProperties map[string]string
 	// ClientLogin is needed to log in to other nodes with SASL.
-	ClientLogin ClientLogin
+	ClientLogin listeners.ClientLogin
 	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.
 	LostGuards []config.Guard
 	// AcceptStrays lets a controller, or the first start after another program, rename folders that the metadata does
@@ -117,14 +117,9 @@ type Broker struct {
 	server     *server.Server
 	metrics    *brokerMetrics
 	admin      *admin
-	tls        tlsListeners
-	listeners  []*listener
-	opened     *config.Node // the config that listeners were opened with
-	limiting   sync.Mutex   // serializes limitConnections
+	listeners  *listeners.Set
+	limiting   sync.Mutex // serializes limitConnections
 	serving    sync.WaitGroup
-
-	tokenKeys sync.Map // the sasl.Credential of each tokenLogin
-	replays   kerberos.Replays
 
 	decompression *budget.Decompression
 	explaining    sync.Mutex // serializes explain
@@ -231,7 +226,9 @@ func (b *Broker) configure(context.Context) error {
 	if err != nil {
 		return err
 	}
-	node = node.WithHost(config.Host{System: provider.Local(), Check: b.checkDynamicChange})
+	node = node.WithHost(config.Host{System: provider.Local(), Check: func(next *config.Node, keys []string) error {
+		return b.listeners.CheckChange(next, keys)
+	}})
 	b.static = node
 	b.node.Store(node)
 	b.warnOfConfigs()
@@ -249,6 +246,7 @@ func (b *Broker) configure(context.Context) error {
 	b.decompression = budget.NewDecompression(c)
 	b.metrics = newMetrics(b)
 	b.makeQuotas()
+	b.makeListeners()
 	return nil
 }
 

@@ -110,9 +110,7 @@ func (b *Broker) registration(incarnation kafka.UUID) controller.Registration {
 	if c.Rack != "" {
 		r.Rack = &c.Rack
 	}
-	for _, l := range b.listeners {
-		r.Endpoints = append(r.Endpoints, l.advertised)
-	}
+	r.Endpoints = b.listeners.Clients().Endpoints()
 	return r
 }
 

@@ -16,10 +16,9 @@ import (
 // control is the state of a controller that other brokers can join. If the node has the broker role too, that broker is
 // a member like the others, except that it reaches the controller without a socket.
 type control struct {
-	leader    *quorum.Leader
-	listeners []*listener
-	server    *server.Server
-	serving   sync.WaitGroup
+	leader  *quorum.Leader
+	server  *server.Server
+	serving sync.WaitGroup
 
 	// life ends, with the reason as its cause, when the controller cannot go on. A member shares it.
 	life context.Context
@@ -47,7 +46,7 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 // checkController finds out whether this node can be the controller, and binds its ports.
 func (b *Broker) checkController(ctx context.Context) error {
 	return runSteps(ctx, b.checkSoleVoter, b.checkControllerSettings, b.checkControllerDirectories,
-		b.listenAsController, b.checkOwnBrokerFits)
+		b.listeners.OpenController, b.checkOwnBrokerFits)
 }
 
 // lead makes this node the controller.

@@ -3,14 +3,12 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"time"
 
 	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -20,49 +18,54 @@ import (
 	"tidemark/internal/serve/server"
 )
 
-// listener is a listener for clients. secureListeners creates it, and listen opens its socket.
-type listener struct {
-	server.Listener
-	config     config.Listener
-	advertised metadata.Endpoint
+func (b *Broker) makeListeners() {
+	b.listeners = listeners.New(listeners.Options{Static: b.static, Config: b.node.Load,
+		SystemProperties: b.opts.SystemProperties, ClientLogin: b.opts.ClientLogin, Users: b.credentialImage,
+		Secret: b.loginSecret, Scheduler: b.scheduler, Log: b.log, Audit: b.audit,
+		Metrics: b.metrics, WarnIfExposed: b.warnIfExposed})
 }
 
-// listen opens the sockets of the broker's listeners. Nothing is accepted yet.
-func (b *Broker) listen(ctx context.Context) (err error) {
-	for _, l := range b.listeners {
-		var lc net.ListenConfig
-		if l.Net, err = lc.Listen(ctx, "tcp", net.JoinHostPort(l.config.Host, strconv.Itoa(l.config.Port))); err != nil {
-			return fmt.Errorf("%w %s: %w", ErrListener, l.Name, err)
-		}
-		l.advertised = b.advertised(l.config, l.Net.Addr().(*net.TCPAddr).Port)
+// credentialImage returns the metadata that holds the users.
+func (b *Broker) credentialImage() *metadata.Image {
+	if b.readOnly() {
+		return b.found.stored
 	}
-	b.warnOfExposure()
+	return b.newest().Image()
+}
+
+// loginSecret returns the id of a log directory, which is random. A read-only broker makes its ids up from paths.
+func (b *Broker) loginSecret() []byte {
+	if ids := b.onlineIDs(); !b.readOnly() && len(ids) > 0 {
+		return ids[0][:]
+	}
+	return nil
+}
+
+func (b *Broker) secureListeners(context.Context) error {
+	node := b.node.Load()
+	b.warnOfKeys("config has no effect: a JAAS text needs the prefix listener.name.LISTENER.MECHANISM. of a SASL "+
+		"listener and one of its enabled mechanisms, in lower case", node.IgnoredJAAS(), noSuggestion)
+	b.warnOfKeys("config has no effect: its prefix must name a listener, and optionally one of its enabled mechanisms, "+
+		"in lower case", node.MisdirectedKeys(), noSuggestion)
+	if b.control == nil && !b.readOnly() && len(node.Controller().Listeners) > 0 {
+		b.log.Info("this is a single node, which other brokers cannot join", "to_allow", config.OpenControllerKey+"=true")
+	}
+	return b.listeners.Secure()
+}
+
+func (b *Broker) checkPorts(ctx context.Context) error { return b.listeners.CheckPorts(ctx) }
+
+func (b *Broker) listen(ctx context.Context) error {
+	if err := b.listeners.OpenClients(ctx); err != nil {
+		return err
+	}
+	b.listeners.WarnOfExposure()
 	return nil
 }
 
 func isLoopback(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	return ok && tcp.IP.IsLoopback()
-}
-
-// advertised returns the address that clients should use: the advertised listener of the same name, or else the
-// listener's own address. As in Kafka, port 0 becomes the port that the system chose, and an empty host becomes this
-// machine's name.
-func (b *Broker) advertised(l config.Listener, port int) metadata.Endpoint {
-	e := metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(port), SecurityProtocol: l.ProtocolID()}
-	for _, a := range b.config().AdvertisedListeners {
-		if a.Name != l.Name {
-			continue
-		}
-		e.Host = a.Host
-		if a.Port != 0 {
-			e.Port = uint16(a.Port)
-		}
-	}
-	if e.Host == "" {
-		e.Host = hostName()
-	}
-	return e
 }
 
 // serve begins to accept connections.
@@ -90,7 +93,7 @@ func (b *Broker) serve(context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, l := range b.listeners {
+	for _, l := range b.listeners.Clients() {
 		b.serving.Go(func() {
 			if err := b.server.Serve(l.Listener); !errors.Is(err, server.ErrClosed) {
 				b.log.Error("listener failed", "listener", l.Name, "error", err)
@@ -125,17 +128,4 @@ func (b *Broker) quorumState() api.Quorum {
 }
 
 // Addresses returns the addresses of the listeners, in the order of the config. Those of the controller come last.
-func (b *Broker) Addresses() []string {
-	out := make([]string, len(b.allListeners()))
-	for i, l := range b.allListeners() {
-		out[i] = l.Net.Addr().String()
-	}
-	return out
-}
-
-func hostName() string {
-	if name, err := os.Hostname(); err == nil {
-		return name
-	}
-	return "localhost"
-}
+func (b *Broker) Addresses() []string { return b.listeners.All().Addresses() }

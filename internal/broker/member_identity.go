@@ -64,7 +64,7 @@ func (b *Broker) findControllers(ctx context.Context) (err error) {
 	if len(b.config().ControllerListenerNames) == 0 {
 		return errors.New("controller.listener.names is empty: name the listener of the controllers, such as CONTROLLER")
 	}
-	if b.member.controllers, err = b.controllerDialer(); err != nil {
+	if b.member.controllers, err = b.listeners.ControllerDialer(); err != nil {
 		return err
 	}
 	if b.clusterID() == "" {
@@ -75,7 +75,7 @@ func (b *Broker) findControllers(ctx context.Context) (err error) {
 
 func (b *Broker) controllerAddresses() []string {
 	if b.control != nil {
-		return []string{hostPort(b.control.listeners[0].advertised)}
+		return []string{hostPort(b.listeners.Controller()[0].Advertised)}
 	}
 	r := b.remote()
 	if len(r.Bootstrap) > 0 {

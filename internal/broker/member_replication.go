@@ -15,7 +15,7 @@ import (
 )
 
 func (b *Broker) makeBrokerDialer(context.Context) (err error) {
-	b.member.brokers, err = b.brokerDialer()
+	b.member.brokers, err = b.listeners.BrokerDialer()
 	return err
 }
 

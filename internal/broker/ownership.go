@@ -283,7 +283,8 @@ func (b *Broker) quorumOptions(home logdir.Directory) (quorum.Options, error) {
 	return quorum.Options{
 		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
 		Controller: controller.New(decides), Shared: b.control != nil,
-		Clock: time.Now, Random: rand.Reader, Logger: b.loggers.Logger(loggers.Quorum), Endpoints: b.controllerEndpoints(),
+		Clock: time.Now, Random: rand.Reader, Logger: b.loggers.Logger(loggers.Quorum),
+		Endpoints:    b.listeners.ControllerEndpoints(),
 		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
 		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
 		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,

@@ -17,7 +17,7 @@ import (
 // preflight is the part of the first half that all roles share.
 func (b *Broker) preflight(ctx context.Context) error {
 	b.storeConfigs(b.expected)
-	return runSteps(ctx, b.checkFolders, b.warnOfUsers, b.secureListeners, b.secureController)
+	return runSteps(ctx, b.checkFolders, b.warnOfUsers, b.secureListeners)
 }
 
 func (b *Broker) checkFolders(context.Context) error {

@@ -142,7 +142,8 @@ var settingRefusals = []refusal{
 		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
 		a.set("sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
 			"inter.broker.listener.name=SASL_PLAINTEXT",
-			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainLoginModule+" required;")
+			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+
+				"org.apache.kafka.common.security.plain.PlainLoginModule required;")
 	}, "SASL between nodes"},
 	{"static voters", "sco", false, setting("controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2"),
 		"lists 2 controllers"},

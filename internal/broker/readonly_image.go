@@ -59,10 +59,7 @@ func (b *Broker) freeze(context.Context) error {
 func (b *Broker) readOnlyRecords() []metadata.Record {
 	c := b.config()
 	registration := &metadata.RegisterBrokerRecord{BrokerID: c.NodeID, IncarnationID: newID(),
-		Features: controller.SupportedFeatures()}
-	for _, l := range b.listeners {
-		registration.EndPoints = append(registration.EndPoints, l.advertised)
-	}
+		Features: controller.SupportedFeatures(), EndPoints: b.listeners.Clients().Endpoints()}
 	records := []metadata.Record{{Body: registration}}
 	for _, topic := range b.readOnlyTopics() {
 		id := b.found.topicID(topic.name)

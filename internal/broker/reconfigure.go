@@ -4,7 +4,6 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -26,10 +25,7 @@ func (b *Broker) reconfigure() {
 	if !b.ready.Load() {
 		return // the remaining parts read the current configs when they start
 	}
-	if !b.opened.SameListeners(b.node.Load()) {
-		b.log.Warn("listeners or SASL settings were changed dynamically: the change takes effect at the next start")
-	}
-	b.renewStores(time.Now())
+	b.listeners.Reconfigure()
 	b.scheduler.Soon(func() {
 		b.limitConnections()
 		b.announceCordoned()

@@ -5,14 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
-	"tidemark/internal/config"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/storage/layout"
 )
 
@@ -42,7 +38,7 @@ func (b *Broker) checkNotJoining(ctx context.Context) error {
 		return nil
 	}
 	_, err := b.opts.FS.Stat(filepath.Join(b.config().MetadataLogDir, layout.MetadataFolder))
-	if !errors.Is(err, fs.ErrNotExist) || b.mayLeadHere(ctx, others[0]) {
+	if !errors.Is(err, fs.ErrNotExist) || listeners.MayBeController(ctx, b.static.Controller(), others[0]) {
 		return nil
 	}
 	return b.otherController(others[0])
@@ -62,42 +58,6 @@ func (b *Broker) otherAddresses() []string {
 	}
 	own := b.static.Controller()
 	return slices.DeleteFunc(b.remote().Bootstrap, func(address string) bool {
-		return slices.ContainsFunc(slices.Concat(own.Listeners, own.Advertised), isReachedAt(address))
-	})
-}
-
-func isReachedAt(address string) func(config.Listener) bool {
-	host, port, _ := net.SplitHostPort(address) // a malformed address matches no listener
-	local := config.Listener{Host: host}.Local()
-	return func(l config.Listener) bool {
-		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) || local && l.Local() ||
-			isWildcard(l.Host) && (local || strings.EqualFold(host, hostName())))
-	}
-}
-
-func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-
-const resolveTimeout = 2 * time.Second
-
-// mayLeadHere reports whether an address has the port of a controller's listener on all interfaces, and another name of
-// this machine: one that it advertises to clients, or one that resolves to it, as the name of a container does.
-func (b *Broker) mayLeadHere(ctx context.Context, address string) bool {
-	host, port, _ := net.SplitHostPort(address)
-	own := b.static.Controller()
-	if !slices.ContainsFunc(own.Listeners, func(l config.Listener) bool {
-		return isWildcard(l.Host) && port == strconv.Itoa(l.Port)
-	}) {
-		return false
-	}
-	if slices.ContainsFunc(own.Advertised, func(l config.Listener) bool { return strings.EqualFold(host, l.Host) }) {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is that of a node yet to start
-	interfaces, _ := net.InterfaceAddrs()
-	return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
-		network, ok := a.(*net.IPNet)
-		return ok && slices.ContainsFunc(resolved, network.IP.Equal)
+		return listeners.IsController(own, address)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"tidemark/internal/cluster/controller"
@@ -38,13 +37,8 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	}
 	b.endServing(ctx)
 	b.audit.Flush()
-	for _, l := range b.listeners {
-		if l.Net == nil { // the start failed before it was opened
-			continue
-		}
-		if err := l.Net.Close(); !errors.Is(err, net.ErrClosed) {
-			note("close listener "+l.Name, err)
-		}
+	if b.listeners != nil {
+		errs = append(errs, b.listeners.All().Close())
 	}
 	if b.member != nil && b.quorum != nil { // no image may arrive while the partitions close
 		note("close metadata log", b.quorum.Close())

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,9 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"tidemark/internal/security/secretfile"
 	"tidemark/test/certs"
 )
 
@@ -41,50 +38,18 @@ func replaceFile(t *testing.T, path string, data []byte) {
 	}
 }
 
-func TestRenewedKeyStoreIsTakenOver(t *testing.T) {
+func TestListenersHaveMetrics(t *testing.T) {
 	t.Parallel()
-	ca, now := certs.NewCA(t), time.Now()
-	expired := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = now.Add(-time.Hour) })
-	props := ca.Settings(t, certs.JKS, expired)
-	props["listeners"], props["inter.broker.listener.name"], props[adminKey] = "SSL://127.0.0.1:0", "SSL", "127.0.0.1:0"
-	b, logged := startCountingLines(t, props)
-	const metric = `tidemark_certificate_expiry_seconds{listener="SSL"} `
-	if _, page := get(t, b, "/metrics"); !strings.Contains(page, metric+"-") {
-		t.Error("the metric does not show the expiry")
-	}
-	b.renewStores(now.Add(time.Hour))
-	logged("certificate has expired", 1)
-	b.renewStores(now.Add(30 * time.Hour))
-	logged("certificate has expired", 2)
-
-	renewed := ca.Issue(t, "broker")
-	for failures, data := range [][]byte{renewed.KeyStore(t, certs.JKS), nil, ca.Issue(t, "x").KeyStore(t, certs.JKS)} {
-		replaceFile(t, props["ssl.keystore.location"], data)
-		b.renewStores(now)
-		b.renewStores(now)
-		conn := must(tls.Dial("tcp", b.Addresses()[0], ca.ClientConfig(nil)))
-		if !conn.ConnectionState().PeerCertificates[0].Equal(renewed.Certificate) {
-			t.Errorf("after %d bad files, the listener does not show the renewed certificate", failures)
+	ca := certs.NewCA(t)
+	props := ca.Settings(t, certs.JKS, ca.Issue(t, "broker"))
+	props["listeners"], props["inter.broker.listener.name"] = "SSL://127.0.0.1:0", "SSL"
+	b := startBroker(t, t.TempDir(), props)
+	_, page := get(t, b, "/metrics")
+	for _, want := range []string{"tidemark_open_listeners 0\n",
+		`tidemark_certificate_expiry_seconds{listener="SSL"} 3`} { // a year has 31 million seconds
+		if !strings.Contains(page, want) {
+			t.Errorf("/metrics lacks %q", want)
 		}
-		_ = conn.Close()
-		logged("keeps the previous ones", failures)
-	}
-	logged("reloaded the TLS stores", 1)
-	if _, page := get(t, b, "/metrics"); !strings.Contains(page, metric+"3") { // a year has 31 million seconds
-		t.Error("the metric does not show the renewal")
-	}
-	b.renewStores(renewed.NotAfter.AddDate(0, 0, -31))
-	logged("expires soon", 0)
-	b.renewStores(renewed.NotAfter.AddDate(0, 0, -29))
-	logged("expires soon", 1)
-	logged(secretfile.Warning, 0)
-}
-
-func TestClientAuthWithoutTLSIsNamed(t *testing.T) {
-	t.Parallel()
-	log, _ := startsWith(t, Options{}, map[string]string{"log.dirs": t.TempDir(), clientAuthKey: "required"})
-	if !strings.Contains(log, "the listener does not use TLS") {
-		t.Errorf("no warning in:\n%s", log)
 	}
 }
 

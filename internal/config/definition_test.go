@@ -89,7 +89,8 @@ func TestKeysWithoutEffectAreDocumented(t *testing.T) {
 	var obeying strings.Builder
 	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
 		"transactions.go", "../security/keystore/settings.go", "provider/provider.go",
-		"jaas.go", "../broker/logins.go", "../broker/oauth.go", "../broker/oauth_keys.go", "../broker/kerberos.go",
+		"jaas.go", "../broker/listeners/logins.go", "../broker/listeners/oauth.go",
+		"../broker/listeners/oauth_keys.go", "../broker/listeners/kerberos.go",
 		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go",
 		"authorizer.go"} {
 		obeying.Write(readFile(t, name))

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -24,7 +24,7 @@ const (
 
 // signingKeys loads the keys of the identity provider, and returns the function for [oauth.Signed]. As in Kafka, the
 // broker does not start without them.
-func (b *Broker) signingKeys(settings config.ListenerSettings, options map[string]string,
+func (m mechanisms) signingKeys(settings config.ListenerSettings, options map[string]string,
 ) (keys func(string) oauth.Keys, err error) {
 	if settings.Text(jwksKey) == "" {
 		return nil, &config.Error{Kind: config.ErrInvalidConfig, Message: fmt.Sprintf("The OAuth validator for the broker "+
@@ -33,30 +33,30 @@ func (b *Broker) signingKeys(settings config.ListenerSettings, options map[strin
 	}
 	endpoint, err := oauth.ParseEndpoint(settings.Text(jwksKey))
 	if err == nil {
-		err = endpoint.UseTLS(options, b.opts.SystemProperties, secretfile.Read, time.Now)
+		err = endpoint.UseTLS(options, m.system, secretfile.Read, time.Now)
 	}
 	if err == nil {
-		keys, err = b.followKeys(endpoint, settings)
+		keys, err = m.followKeys(endpoint, settings)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", settings.Key(jwksKey), err)
 	}
 	if len(keys("")) == 0 {
-		b.log.Warn("no client can log in with OAUTHBEARER: the key set has no usable key", "source", endpoint.String())
+		m.log.Warn("no client can log in with OAUTHBEARER: the key set has no usable key", "source", endpoint.String())
 	}
 	return keys, nil
 }
 
-func (b *Broker) followKeys(endpoint oauth.Endpoint, settings config.ListenerSettings,
+func (m mechanisms) followKeys(endpoint oauth.Endpoint, settings config.ListenerSettings,
 ) (func(string) oauth.Keys, error) {
 	if endpoint.File != "" {
-		file, err := openKeyFile(b.log, endpoint.File, oauth.ParseKeys)
+		file, err := openKeyFile(m.log, endpoint.File, oauth.ParseKeys)
 		return func(string) oauth.Keys { return file.current() }, err
 	}
 	pause := func(key string) time.Duration {
 		return max(minKeyPause, settings.Millis("sasl.oauthbearer.jwks.endpoint."+key))
 	}
-	remote := &remoteKeys{scheduler: b.scheduler, log: b.log, fetch: endpoint.FetchKeys,
+	remote := &remoteKeys{scheduler: m.scheduler, log: m.log, fetch: endpoint.FetchKeys,
 		interval: pause("refresh.ms"), minBackoff: pause("retry.backoff.ms"), maxBackoff: pause("retry.backoff.max.ms")}
 	return remote.current, remote.start()
 }

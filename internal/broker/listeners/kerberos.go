@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"fmt"
@@ -16,13 +16,13 @@ import (
 const kerberosRulesKey = "sasl.kerberos.principal.to.local.rules"
 
 // gssapi sets up Kerberos logins. A keytab is enough to check tickets, so a listener never contacts the KDC.
-func (b *Broker) gssapi(settings config.ListenerSettings, modules []jaas.Module) (sasl.Mechanism, error) {
+func (m mechanisms) gssapi(settings config.ListenerSettings, modules []jaas.Module) (sasl.Mechanism, error) {
 	options, ok := moduleOptions(modules, kerberos.LoginModule)
 	if !ok {
 		return nil, fmt.Errorf("the JAAS configuration has no %s: add it, or set %s to the mechanisms that you use",
 			kerberos.LoginModule, settings.Key(config.MechanismsKey))
 	}
-	krb5, err := kerberos.LoadConfig(kerberos.Environment{Properties: b.opts.SystemProperties, Getenv: os.Getenv,
+	krb5, err := kerberos.LoadConfig(kerberos.Environment{Properties: m.system, Getenv: os.Getenv,
 		ReadText: textfile.Read, ReadDir: os.ReadDir})
 	if err != nil {
 		return nil, err
@@ -32,31 +32,21 @@ func (b *Broker) gssapi(settings config.ListenerSettings, modules []jaas.Module)
 		return nil, fmt.Errorf("%s: %w", settings.Key(kerberosRulesKey), err)
 	}
 	if krb5.DefaultRealm() == "" && slices.Contains(settings.List(kerberosRulesKey), "DEFAULT") {
-		b.log.Warn("the rule DEFAULT matches no Kerberos principal: set default_realm in /etc/krb5.conf, or name "+
+		m.log.Warn("the rule DEFAULT matches no Kerberos principal: set default_realm in /etc/krb5.conf, or name "+
 			"another file in KRB5_CONFIG", "key", settings.Key(kerberosRulesKey))
 	}
 	path, principal, err := krb5.KeytabOf(options)
 	if err != nil {
 		return nil, err
 	}
-	keytab, err := openKeyFile(b.log, path, func(data []byte) (kerberos.Keytab, error) {
+	keytab, err := openKeyFile(m.log, path, func(data []byte) (kerberos.Keytab, error) {
 		return kerberos.ParseKeytab(data, principal)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("keyTab: %w", err)
 	}
 	if secretfile.Exposed(path) {
-		b.log.Warn(secretfile.Warning, "file", path)
+		m.log.Warn(secretfile.Warning, "file", path)
 	}
-	return &kerberos.Acceptor{Config: krb5, Keytab: keytab.current, Rules: rules, Replays: &b.replays}, nil
-}
-
-// moduleOptions returns the options of the first module of a class.
-func moduleOptions(modules []jaas.Module, class string) (map[string]string, bool) {
-	for _, m := range modules {
-		if m.Class == class {
-			return m.Options, true
-		}
-	}
-	return nil, false
+	return &kerberos.Acceptor{Config: krb5, Keytab: keytab.current, Rules: rules, Replays: m.replays}, nil
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/observe/monitor"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/secretfile"
@@ -47,65 +46,46 @@ type tlsListener struct {
 }
 
 // handshake loads the stores of a listener, and keeps them up to date from then on.
-func (b *Broker) handshake(listener config.Listener) (server.Handshake, error) {
-	l := &tlsListener{Listener: listener, log: b.log.With("listener", listener.Name), audit: b.audit}
-	loaded, err := b.loadStores(l)
+func (s *Set) handshake(listener config.Listener) (server.Handshake, error) {
+	l := &tlsListener{Listener: listener, log: s.opts.Log.With("listener", listener.Name), audit: s.opts.Audit}
+	loaded, err := s.loadStores(l)
 	if err != nil {
 		return nil, err
 	}
-	b.tls.mu.Lock()
-	defer b.tls.mu.Unlock()
-	b.useStores(l, loaded)
+	s.tls.mu.Lock()
+	defer s.tls.mu.Unlock()
+	s.useStores(l, loaded)
 	l.warnOfExpiry(time.Now())
-	if b.tls.all = append(b.tls.all, l); len(b.tls.all) == 1 {
-		b.scheduler.Every(renewalInterval, renewalInterval, func() { b.renewStores(time.Now()) })
+	if s.tls.all = append(s.tls.all, l); len(s.tls.all) == 1 {
+		s.opts.Scheduler.Every(renewalInterval, renewalInterval, func() { s.renewStores(time.Now()) })
 	}
-	b.metrics.set.NewGauge("tidemark_certificate_expiry_seconds{listener="+monitor.Quote(l.Name)+"}", func() float64 {
-		return float64(l.current.Load().FirstToExpire().NotAfter.Unix() - time.Now().Unix())
-	})
+	s.opts.Metrics.WatchCertificate(l.Name, func() time.Time { return l.current.Load().FirstToExpire().NotAfter })
 	return l.handshake, nil
 }
 
-func (b *Broker) loadStores(l *tlsListener) (*keystore.Server, error) {
+func (s *Set) loadStores(l *tlsListener) (*keystore.Server, error) {
 	const revocation = "com.sun.net.ssl.checkRevocation"
-	if strings.EqualFold(b.opts.SystemProperties[revocation], "true") {
+	if strings.EqualFold(s.opts.SystemProperties[revocation], "true") {
 		return nil, fmt.Errorf("-D%s is not supported: to run without revocation checks, remove it from KAFKA_OPTS",
 			revocation)
 	}
-	settings := b.tlsSettings(b.node.Load(), l.Listener)
+	settings := s.tlsSettings(s.opts.Config(), l.Listener)
 	loaded, err := keystore.NewServer(settings, secretfile.Read, time.Now)
-	if err != nil && !settings.Equal(b.tlsSettings(b.static, l.Listener)) {
+	if err != nil && !settings.Equal(s.tlsSettings(s.opts.Static, l.Listener)) {
 		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
 			"that they name, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)
 	}
 	return loaded, err
 }
 
-// warnOfUnusedClientAuth names the listeners that ask for no certificate although ssl.client.auth seems to say so.
-func (b *Broker) warnOfUnusedClientAuth() {
-	listeners := b.config().ClientListeners()
-	anyTLS := slices.ContainsFunc(listeners, config.Listener.UsesTLS)
-	for _, l := range listeners {
-		switch own := b.node.Load().OfListener(l.Name); {
-		case own.Text(clientAuthKey) == "none":
-		case !l.UsesTLS() && (own.Own(clientAuthKey) || !anyTLS):
-			b.log.Warn("clients need no certificate, because the listener does not use TLS", "listener", l.Name,
-				"key", own.Key(clientAuthKey))
-		case l.UsesTLS() && l.UsesSASL() && !own.Own(clientAuthKey):
-			b.log.Warn("clients need no certificate: as in Kafka, SASL_SSL takes ssl.client.auth only with the "+
-				"listener's prefix", "listener", l.Name, "key", own.OwnKey(clientAuthKey))
-		}
-	}
-}
-
-func (b *Broker) tlsSettings(node *config.Node, l config.Listener) keystore.Settings {
+func (s *Set) tlsSettings(node *config.Node, l config.Listener) keystore.Settings {
 	own := node.OfListener(l.Name)
 	return keystore.Settings(func(key string) (string, bool) {
 		if l.UsesSASL() && (key == clientAuthKey && !own.Own(key) || key == "ssl.principal.mapping.rules") {
 			return "", false
 		}
 		return own.Raw(key)
-	}).WithSystemProperties(b.opts.SystemProperties)
+	}).WithSystemProperties(s.opts.SystemProperties)
 }
 
 func (l *tlsListener) handshake(ctx context.Context, plain net.Conn) (net.Conn, protocol.Principal, error) {
@@ -129,22 +109,22 @@ func (l *tlsListener) handshake(ctx context.Context, plain net.Conn) (net.Conn, 
 	return conn, principal, nil
 }
 
-func (b *Broker) useStores(l *tlsListener, loaded *keystore.Server) {
+func (s *Set) useStores(l *tlsListener, loaded *keystore.Server) {
 	l.current.Store(loaded)
 	l.warned = time.Time{}
 	for _, warning := range loaded.Warnings() {
 		l.log.Warn(warning)
 	}
-	b.warnIfExposed(b.node.Load().OfListener(l.Name).Text("ssl.keystore.location"))
+	s.opts.WarnIfExposed(s.opts.Config().OfListener(l.Name).Text("ssl.keystore.location"))
 }
 
 // renewStores takes over changed settings and files. Open connections keep their certificates and principals.
-func (b *Broker) renewStores(now time.Time) {
-	b.tls.mu.Lock()
-	defer b.tls.mu.Unlock()
-	for _, l := range b.tls.all {
+func (s *Set) renewStores(now time.Time) {
+	s.tls.mu.Lock()
+	defer s.tls.mu.Unlock()
+	for _, l := range s.tls.all {
 		current, logged := l.current.Load(), l.failure
-		next, err := current.Renew(b.tlsSettings(b.node.Load(), l.Listener))
+		next, err := current.Renew(s.tlsSettings(s.opts.Config(), l.Listener))
 		l.failure = ""
 		switch {
 		case err != nil:
@@ -152,7 +132,7 @@ func (b *Broker) renewStores(now time.Time) {
 				l.log.Error("cannot use the changed TLS stores, so the listener keeps the previous ones", "error", err)
 			}
 		case next != current:
-			b.useStores(l, next)
+			s.useStores(l, next)
 			l.log.Info("reloaded the TLS stores", "expires", next.FirstToExpire().NotAfter)
 		}
 		l.warnOfExpiry(now)
@@ -175,14 +155,14 @@ func (l *tlsListener) warnOfExpiry(now time.Time) {
 
 // checkStores loads the stores that a dynamic change would put in force. It skips the listeners that the change does
 // not concern, so that a bad file does not block other configs.
-func (b *Broker) checkStores(next *config.Node, keys []string) error {
-	b.tls.mu.Lock()
-	all := b.tls.all
-	b.tls.mu.Unlock()
+func (s *Set) checkStores(next *config.Node, keys []string) error {
+	s.tls.mu.Lock()
+	all := s.tls.all
+	s.tls.mu.Unlock()
 	for _, l := range all {
-		settings, prefix := b.tlsSettings(next, l.Listener), next.OfListener(l.Name).OwnKey("ssl.")
+		settings, prefix := s.tlsSettings(next, l.Listener), next.OfListener(l.Name).OwnKey("ssl.")
 		named := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) })
-		if !named && settings.Equal(b.tlsSettings(b.node.Load(), l.Listener)) {
+		if !named && settings.Equal(s.tlsSettings(s.opts.Config(), l.Listener)) {
 			continue
 		}
 		_, err := l.current.Load().Renew(settings)

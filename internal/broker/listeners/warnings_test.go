@@ -1,15 +1,11 @@
-package broker
+package listeners
 
 import (
-	"bytes"
-	"log/slog"
 	"maps"
 	"net"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/VictoriaMetrics/metrics"
 
 	"tidemark/test/certs"
 )
@@ -41,28 +37,20 @@ func TestKindsOfListeners(t *testing.T) {
 		"sasl.enabled.mechanisms": "PLAIN", "listener.name.scram.sasl.enabled.mechanisms": "SCRAM-SHA-512",
 		"tidemark.jaas.file": certs.File(t, []byte("KafkaServer { "+plainLoginModule+" required user_a=b; };")),
 	})
-	b := startBroker(t, t.TempDir(), props)
-
-	var log, scraped bytes.Buffer
-	public := &Broker{opened: b.opened, log: slog.New(slog.NewTextHandler(&log, nil)),
-		metrics: &brokerMetrics{set: metrics.NewSet()}}
-	for _, l := range b.listeners {
-		exposed := *l
-		exposed.Net = publicSocket{}
-		public.listeners = append(public.listeners, &exposed)
+	n := open(t, props)
+	advertised := map[string]int16{}
+	for _, l := range n.Clients() {
+		l.Net, advertised[l.Name] = publicSocket{l.Net}, l.Advertised.SecurityProtocol
 	}
-	public.warnOfExposure()
-	registered := map[string]int16{}
-	for _, e := range b.quorum.Image().Broker(1).Endpoints {
-		registered[e.Name] = e.SecurityProtocol
-	}
+	n.log.Reset()
+	n.WarnOfExposure()
 	for _, k := range kinds {
-		line := regexp.MustCompile(".*listener=" + k.name + " ").FindString(log.String())
-		if registered[k.name] != k.registered || !strings.Contains(line, k.warning) || (line == "") != (k.warning == "") {
-			t.Errorf("%s is registered with protocol %d and has the warning %q", k.name, registered[k.name], line)
+		line := regexp.MustCompile(".*listener=" + k.name + " ").FindString(n.log.String())
+		if advertised[k.name] != k.registered || !strings.Contains(line, k.warning) || (line == "") != (k.warning == "") {
+			t.Errorf("%s is advertised with protocol %d and has the warning %q", k.name, advertised[k.name], line)
 		}
 	}
-	if public.metrics.set.WritePrometheus(&scraped); !strings.Contains(scraped.String(), "tidemark_open_listeners 2\n") {
-		t.Errorf("got %s", &scraped)
+	if n.open != 2 {
+		t.Errorf("the metric counts %d open listeners, want 2", n.open)
 	}
 }

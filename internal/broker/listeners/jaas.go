@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ var loginModules = []string{
 
 // jaasModules returns the login modules for one mechanism of a listener. They come from the mechanism's own
 // sasl.jaas.config, or else from the JAAS file.
-func (b *Broker) jaasModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
+func (s *Set) jaasModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
 	listenerSettings := node.OfListener(listener)
 	settings := listenerSettings.OfMechanism(mechanism)
 	key := settings.OwnKey(config.JAASKey)
@@ -35,8 +35,8 @@ func (b *Broker) jaasModules(node *config.Node, listener, mechanism string) ([]j
 		}
 		return []jaas.Module{module}, nil
 	}
-	path := b.jaasFile()
-	file, err := b.readJAAS(path)
+	path := s.jaasFile()
+	file, err := s.readJAAS(path)
 	if err != nil {
 		return nil, fmt.Errorf("JAAS file %s: %w", path, err)
 	}
@@ -56,12 +56,12 @@ func (b *Broker) jaasModules(node *config.Node, listener, mechanism string) ([]j
 }
 
 // jaasFile returns the path of the JAAS file, or "".
-func (b *Broker) jaasFile() string {
-	return cmp.Or(b.config().JAASFile, b.opts.SystemProperties[jaas.FileProperty])
+func (s *Set) jaasFile() string {
+	return cmp.Or(s.config().JAASFile, s.opts.SystemProperties[jaas.FileProperty])
 }
 
 // readJAAS returns an empty file for an empty path.
-func (b *Broker) readJAAS(path string) (jaas.File, error) {
+func (s *Set) readJAAS(path string) (jaas.File, error) {
 	if path == "" {
 		return jaas.File{}, nil
 	}
@@ -69,12 +69,12 @@ func (b *Broker) readJAAS(path string) (jaas.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jaas.ParseFile([]byte(text), b.opts.SystemProperties)
+	return jaas.ParseFile([]byte(text), s.opts.SystemProperties)
 }
 
 // supportedModules is jaasModules for a listener that will check logins.
-func (b *Broker) supportedModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
-	modules, err := b.jaasModules(node, listener, mechanism)
+func (s *Set) supportedModules(node *config.Node, listener, mechanism string) ([]jaas.Module, error) {
+	modules, err := s.jaasModules(node, listener, mechanism)
 	for _, m := range modules {
 		if !slices.Contains(loginModules, m.Class) {
 			return nil, fmt.Errorf("login module %q is not supported: use one of %s", m.Class,
@@ -95,4 +95,14 @@ func plainPasswords(modules []jaas.Module) map[string]string {
 		}
 	}
 	return passwords
+}
+
+// moduleOptions returns the options of the first module of a class.
+func moduleOptions(modules []jaas.Module, class string) (map[string]string, bool) {
+	for _, m := range modules {
+		if m.Class == class {
+			return m.Options, true
+		}
+	}
+	return nil, false
 }

@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"context"
@@ -24,29 +24,29 @@ import (
 type ClientLogin func(life context.Context, log *slog.Logger, name string, modules []jaas.Module,
 	settings, system map[string]string) (sasl.Mechanism, error)
 
-// controllerDialer returns the settings for connections to the controllers.
-func (b *Broker) controllerDialer() (*peer.Dialer, error) {
-	return b.dialer(b.config().ControllerListenerNames[0], "sasl.mechanism.controller.protocol")
+// ControllerDialer returns the settings for connections to the controllers.
+func (s *Set) ControllerDialer() (*peer.Dialer, error) {
+	return s.dialer(s.config().ControllerListenerNames[0], "sasl.mechanism.controller.protocol")
 }
 
-// brokerDialer returns the settings for connections to the other brokers.
-func (b *Broker) brokerDialer() (*peer.Dialer, error) {
-	return b.dialer(b.config().InterBrokerListenerName, "sasl.mechanism.inter.broker.protocol")
+// BrokerDialer returns the settings for connections to the other brokers.
+func (s *Set) BrokerDialer() (*peer.Dialer, error) {
+	return s.dialer(s.config().InterBrokerListenerName, "sasl.mechanism.inter.broker.protocol")
 }
 
 // dialer uses the stores and the JAAS text that this node has for a listener, as Kafka does.
-func (b *Broker) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) {
-	l := b.node.Load().RemoteListener(listener)
+func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) {
+	l := s.opts.Config().RemoteListener(listener)
 	if l.Protocol == "" {
 		return nil, fmt.Errorf("listener %s has no security protocol: add it to listener.security.protocol.map", l.Name)
 	}
-	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", b.config().NodeID), Clock: time.Now}
+	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now}
 	if l.UsesTLS() {
-		stores := &clientStores{b: b, listener: l.Name}
+		stores := &clientStores{opts: &s.opts, listener: l.Name}
 		d.TLS, err = stores.forHost, stores.load()
 	}
 	if err == nil && l.UsesSASL() {
-		d.SASL, err = b.clientLogin(l, mechanismKey)
+		d.SASL, err = s.clientLogin(l, mechanismKey)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("prepare connections to listener %s of other nodes: %w", l.Name, err)
@@ -54,17 +54,18 @@ func (b *Broker) dialer(listener, mechanismKey string) (d *peer.Dialer, err erro
 	return d, nil
 }
 
-func (b *Broker) clientLogin(l config.Listener, mechanismKey string) (login sasl.Mechanism, err error) {
-	if b.opts.ClientLogin == nil {
+func (s *Set) clientLogin(l config.Listener, mechanismKey string) (login sasl.Mechanism, err error) {
+	if s.opts.ClientLogin == nil {
 		return nil, errors.New("SASL between nodes is not supported in an embedded broker: use `tidemark serve`")
 	}
-	node := b.node.Load()
+	node := s.opts.Config()
 	settings := node.OfListener(l.Name)
 	name := settings.Text(mechanismKey)
-	modules, err := b.supportedModules(node, l.Name, name)
+	modules, err := s.supportedModules(node, l.Name, name)
 	if err == nil {
-		login, err = b.opts.ClientLogin(b.scheduler.Context(), b.log.With("listener", l.Name, "mechanism", name),
-			name, modules, settings.OfMechanism(name).SASL(), b.opts.SystemProperties)
+		log := s.opts.Log.With("listener", l.Name, "mechanism", name)
+		login, err = s.opts.ClientLogin(s.opts.Scheduler.Context(), log,
+			name, modules, settings.OfMechanism(name).SASL(), s.opts.SystemProperties)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)
@@ -74,7 +75,7 @@ func (b *Broker) clientLogin(l config.Listener, mechanismKey string) (login sasl
 
 // clientStores holds the certificates with which this node connects to one listener of other nodes.
 type clientStores struct {
-	b        *Broker
+	opts     *Options
 	listener string
 
 	mu      sync.Mutex
@@ -84,15 +85,15 @@ type clientStores struct {
 }
 
 func (s *clientStores) load() error {
-	s.node, s.loaded = s.b.node.Load(), time.Now()
-	settings := keystore.Settings(s.node.OfListener(s.listener).Raw).WithSystemProperties(s.b.opts.SystemProperties)
+	s.node, s.loaded = s.opts.Config(), time.Now()
+	settings := keystore.Settings(s.node.OfListener(s.listener).Raw).WithSystemProperties(s.opts.SystemProperties)
 	next, err := keystore.NewClient(settings, secretfile.Read, time.Now)
 	if err != nil {
 		return err
 	}
 	if s.current == nil || !slices.Equal(s.current.Warnings(), next.Warnings()) {
 		for _, warning := range next.Warnings() {
-			s.b.log.Warn(warning, "connections_to", s.listener)
+			s.opts.Log.Warn(warning, "connections_to", s.listener)
 		}
 	}
 	s.current = next
@@ -103,9 +104,9 @@ func (s *clientStores) load() error {
 func (s *clientStores) forHost(host string) *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.node != s.b.node.Load() || time.Since(s.loaded) >= renewalInterval {
+	if s.node != s.opts.Config() || time.Since(s.loaded) >= renewalInterval {
 		if err := s.load(); err != nil {
-			s.b.log.Error("cannot use the changed TLS stores, so connections to other nodes keep the previous ones",
+			s.opts.Log.Error("cannot use the changed TLS stores, so connections to other nodes keep the previous ones",
 				"listener", s.listener, "error", err)
 		}
 	}

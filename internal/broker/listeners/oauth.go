@@ -1,4 +1,4 @@
-package broker
+package listeners
 
 import (
 	"fmt"
@@ -18,12 +18,12 @@ const (
 )
 
 // oauthBearer sets up logins with tokens of an identity provider.
-func (b *Broker) oauthBearer(settings config.ListenerSettings, modules []jaas.Module) (sasl.Mechanism, error) {
+func (m mechanisms) oauthBearer(settings config.ListenerSettings, modules []jaas.Module) (sasl.Mechanism, error) {
 	options, _ := moduleOptions(modules, oauth.LoginModule)
 	if !strings.HasSuffix(settings.Text(serverHandlerKey), validatorHandler) {
-		return b.unsecuredBearer(settings, options)
+		return m.unsecuredBearer(settings, options)
 	}
-	keys, err := b.signingKeys(settings, options)
+	keys, err := m.signingKeys(settings, options)
 	if err != nil {
 		return nil, err
 	}
@@ -36,20 +36,20 @@ func (b *Broker) oauthBearer(settings config.ListenerSettings, modules []jaas.Mo
 		Skew:         time.Duration(settings.Long("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
 	}
 	if signed.Issuer == "" || len(signed.Audiences) == 0 {
-		b.log.Warn("OAUTHBEARER may accept tokens that were meant for other services: set " +
+		m.log.Warn("OAUTHBEARER may accept tokens that were meant for other services: set " +
 			"sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience")
 	}
 	return oauth.Validator(signed.Validate), nil
 }
 
 // unsecuredBearer provides Kafka's default, but only on request.
-func (b *Broker) unsecuredBearer(settings config.ListenerSettings, options map[string]string) (sasl.Mechanism, error) {
+func (m mechanisms) unsecuredBearer(settings config.ListenerSettings, options map[string]string) (sasl.Mechanism, error) {
 	if !settings.Bool(unsecuredKey) {
 		return nil, fmt.Errorf("without a validator, any client could log in under any name with an unsigned token: set "+
 			"%s=org.apache.kafka.common.security.oauthbearer%s and %s, or for tests %s=true",
 			settings.OwnKey(serverHandlerKey), validatorHandler, jwksKey, unsecuredKey)
 	}
-	b.log.Warn("OAUTHBEARER accepts unsigned tokens: any client can log in under any name",
+	m.log.Warn("OAUTHBEARER accepts unsigned tokens: any client can log in under any name",
 		"key", settings.Key(unsecuredKey))
 	return oauth.Unsecured(options)
 }

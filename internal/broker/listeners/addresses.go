@@ -1,0 +1,112 @@
+package listeners
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// advertised returns the address that clients should use: the advertised listener of the same name, or else the
+// listener's own address. As in Kafka, port 0 becomes the port that the system chose, and an empty host becomes this
+// machine's name.
+func (s *Set) advertised(l config.Listener, port int) metadata.Endpoint {
+	e := metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(port), SecurityProtocol: l.ProtocolID()}
+	for _, a := range s.config().AdvertisedListeners {
+		if a.Name != l.Name {
+			continue
+		}
+		e.Host = a.Host
+		if a.Port != 0 {
+			e.Port = uint16(a.Port)
+		}
+	}
+	if e.Host == "" {
+		e.Host = hostName()
+	}
+	return e
+}
+
+// advertisedController returns the address at which brokers reach a listener: that in advertised.listeners, else that
+// in controller.quorum.voters, else the listener's own.
+func (s *Set) advertisedController(l config.Listener, port int) metadata.Endpoint {
+	c := s.config()
+	if len(c.QuorumVoters) > 0 && l.Name == c.ControllerListenerNames[0] {
+		l.Host, l.Port = c.QuorumVoters[0].Host, c.QuorumVoters[0].Port
+	}
+	for _, a := range s.opts.Static.Controller().Advertised {
+		if a.Name == l.Name && !isWildcard(a.Host) {
+			l = a
+		}
+	}
+	if isWildcard(l.Host) {
+		l.Host = ""
+	}
+	return s.advertised(l, cmp.Or(l.Port, port))
+}
+
+// ControllerEndpoints returns the controller's addresses for the metadata. Listeners that are not open, such as those
+// of a single node, have the addresses of the config.
+func (s *Set) ControllerEndpoints() (out []metadata.Endpoint) {
+	if len(s.controller) > 0 {
+		return s.controller.Endpoints()
+	}
+	for _, l := range s.opts.Config().Controller().Listeners {
+		out = append(out, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(l.Port)})
+	}
+	return out
+}
+
+// IsController reports whether the configs alone show that an address leads to a listener of the controller.
+func IsController(own config.Controller, address string) bool {
+	return slices.ContainsFunc(slices.Concat(own.Listeners, own.Advertised), isReachedAt(address))
+}
+
+func isReachedAt(address string) func(config.Listener) bool {
+	host, port, _ := net.SplitHostPort(address) // a malformed address matches no listener
+	local := config.Listener{Host: host}.Local()
+	return func(l config.Listener) bool {
+		return port == strconv.Itoa(l.Port) && (strings.EqualFold(host, l.Host) || local && l.Local() ||
+			isWildcard(l.Host) && (local || strings.EqualFold(host, hostName())))
+	}
+}
+
+const resolveTimeout = 2 * time.Second
+
+// MayBeController reports whether an address has the port of a controller's listener on all interfaces, and another
+// name of this machine: one that it advertises to clients, or one that resolves to it, as the name of a container does.
+func MayBeController(ctx context.Context, own config.Controller, address string) bool {
+	host, port, _ := net.SplitHostPort(address)
+	if !slices.ContainsFunc(own.Listeners, func(l config.Listener) bool {
+		return isWildcard(l.Host) && port == strconv.Itoa(l.Port)
+	}) {
+		return false
+	}
+	if slices.ContainsFunc(own.Advertised, func(l config.Listener) bool { return strings.EqualFold(host, l.Host) }) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	resolved, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // an unknown name is that of a node yet to start
+	interfaces, _ := net.InterfaceAddrs()
+	return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && slices.ContainsFunc(resolved, network.IP.Equal)
+	})
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+func hostName() string {
+	if name, err := os.Hostname(); err == nil {
+		return name
+	}
+	return "localhost"
+}

@@ -1,0 +1,67 @@
+package listeners
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/secretfile"
+)
+
+// CheckChange refuses a change of configs that a listener could not work with. New listeners and SASL settings
+// apply only at the next start, and a broker that fails to start cannot be asked to undo them.
+func (s *Set) CheckChange(next *config.Node, keys []string) error {
+	if err := s.checkStores(next, keys); err != nil {
+		return err
+	}
+	for _, l := range next.Broker().Listeners {
+		if err := s.checkFutureListener(next, l); err != nil {
+			return fmt.Errorf("the next start would fail: listener %s: %w", l.Name, err)
+		}
+	}
+	return nil
+}
+
+func (s *Set) checkFutureListener(next *config.Node, l config.Listener) error {
+	current := s.opts.Config()
+	same := next.SameListeners(current)
+	if len(s.controller) == 0 && slices.Contains(next.Broker().ControllerListenerNames, l.Name) {
+		if same {
+			return nil
+		}
+		return s.checkControllerLogins(next, l)
+	}
+	if settings := s.tlsSettings(next, l); l.UsesTLS() && (!same || !settings.Equal(s.tlsSettings(current, l))) {
+		if _, err := keystore.NewServer(settings, secretfile.Read, time.Now); err != nil {
+			return err
+		}
+	}
+	if same || !l.UsesSASL() {
+		return nil
+	}
+	enabled, err := enabledMechanisms(next.OfListener(l.Name))
+	for _, name := range enabled {
+		if err := s.tryMechanism(next, l.Name, name); err != nil {
+			return fmt.Errorf("mechanism %s: %w", name, err)
+		}
+	}
+	return err
+}
+
+func (s *Set) tryMechanism(next *config.Node, listener, name string) error {
+	modules, err := s.supportedModules(next, listener, name)
+	if err != nil {
+		return err
+	}
+	return s.mechanisms.try(name, next.OfListener(listener).OfMechanism(name), modules)
+}
+
+// Reconfigure takes over the TLS stores of the current configs, and warns of changes that need a restart.
+func (s *Set) Reconfigure() {
+	if !s.secured.SameListeners(s.opts.Config()) {
+		s.opts.Log.Warn("listeners or SASL settings were changed dynamically: the change takes effect at the next start")
+	}
+	s.renewStores(time.Now())
+}

@@ -1,0 +1,61 @@
+package listeners
+
+import (
+	"errors"
+	"fmt"
+	"net"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/serve/server"
+)
+
+// Listener is one entry of the config "listeners".
+type Listener struct {
+	server.Listener // Net is nil until the socket is open
+	// Advertised is the address that others should use. It is known once the socket is open.
+	Advertised metadata.Endpoint
+
+	config config.Listener
+}
+
+func newListener(c config.Listener) *Listener {
+	return &Listener{Listener: server.Listener{Name: c.Name}, config: c}
+}
+
+func (l *Listener) port() int { return l.Net.Addr().(*net.TCPAddr).Port }
+
+// Group is a list of listeners, in the order of the config.
+type Group []*Listener
+
+// Endpoints returns the advertised addresses.
+func (g Group) Endpoints() (out []metadata.Endpoint) {
+	for _, l := range g {
+		out = append(out, l.Advertised)
+	}
+	return out
+}
+
+// Addresses returns the addresses of the sockets, which must be open.
+func (g Group) Addresses() []string {
+	out := make([]string, len(g))
+	for i, l := range g {
+		out[i] = l.Net.Addr().String()
+	}
+	return out
+}
+
+// Close closes the sockets that are open. A server closes those that it serves, so some remain only after a failed
+// start.
+func (g Group) Close() error {
+	var errs []error
+	for _, l := range g {
+		if l.Net == nil {
+			continue
+		}
+		if err := l.Net.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, fmt.Errorf("close listener %s: %w", l.Name, err))
+		}
+	}
+	return errors.Join(errs...)
+}

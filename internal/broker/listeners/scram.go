@@ -1,0 +1,85 @@
+package listeners
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"strings"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/sasl"
+)
+
+// users finds the SCRAM credentials of users and delegation tokens in the metadata.
+type users struct {
+	image     func() *metadata.Image
+	secret    func() []byte
+	tokens    config.Tokens
+	tokenKeys sync.Map // the sasl.Credential of each tokenLogin
+}
+
+// tokenLogin is a key of users.tokenKeys.
+type tokenLogin struct {
+	id        string
+	mechanism int8
+}
+
+func (u *users) scram(mechanism int8) sasl.Mechanism {
+	return &sasl.Scram{Mechanism: mechanism, Credentials: u.credential, Nonce: rand.Text,
+		DecoyKey: sync.OnceValue(u.decoyKey)} // new log directories get their ids after the listeners are prepared
+}
+
+// decoyKey returns a secret that is the same on all listeners and after a restart, as the salts of real users are.
+func (u *users) decoyKey() []byte {
+	if secret := u.secret(); secret != nil {
+		return secret
+	}
+	for c := range u.image().ScramCredentials() {
+		return c.ServerKey
+	}
+	return []byte(rand.Text())
+}
+
+// credential implements [sasl.Credentials].
+func (u *users) credential(mechanism int8, name string, token bool) (sasl.Credential, bool) {
+	if token {
+		return u.tokenCredential(mechanism, name)
+	}
+	c := u.image().ScramCredential(name, mechanism)
+	if c == nil {
+		return sasl.Credential{}, false
+	}
+	return sasl.Credential{User: name, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
+		Iterations: c.Iterations}, true
+}
+
+// tokenCredential returns the SCRAM credential of a delegation token. Deriving the keys takes milliseconds, so it
+// happens at the token's first login and not at the start.
+func (u *users) tokenCredential(mechanism int8, id string) (sasl.Credential, bool) {
+	token := u.image().DelegationToken(id)
+	if !u.tokens.Enabled() || token == nil {
+		return sasl.Credential{}, false
+	}
+	derived, ok := u.tokenKeys.Load(tokenLogin{id, mechanism})
+	if !ok {
+		password := base64.StdEncoding.EncodeToString(controller.TokenHMAC(u.tokens.Secret, id))
+		derived = sasl.NewCredential(mechanism, password, sasl.Salt("salt of "+password))
+		u.tokenKeys.Store(tokenLogin{token.TokenID, mechanism}, derived)
+	}
+	credential := derived.(sasl.Credential)
+	_, credential.User, _ = strings.Cut(token.Owner, ":")
+	credential.Expires = time.UnixMilli(token.ExpirationTimestamp)
+	return credential, true
+}
+
+// forgetTokenKeys drops the keys of the tokens that the metadata no longer has.
+func (u *users) forgetTokenKeys() {
+	for key := range u.tokenKeys.Range {
+		if u.image().DelegationToken(key.(tokenLogin).id) == nil {
+			u.tokenKeys.Delete(key)
+		}
+	}
+}

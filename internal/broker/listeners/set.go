@@ -1,0 +1,120 @@
+package listeners
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"tidemark/internal/broker/scheduler"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/kerberos"
+)
+
+// Options are the inputs of a [Set]. All but SystemProperties are required.
+type Options struct {
+	// Static holds the configs of the file, and Config returns those in force, with the dynamic ones.
+	Static *config.Node
+	Config func() *config.Node
+	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file, krb5.conf and stores.
+	SystemProperties map[string]string
+	// ClientLogin is needed to log in to other nodes with SASL.
+	ClientLogin ClientLogin
+
+	// Users returns the metadata that holds the SCRAM users and delegation tokens. It is first called at a login.
+	Users func() *metadata.Image
+	// Secret returns bytes that outlast a restart and that no client sees before its login, or nil if the node has none.
+	// SCRAM makes up the salts of unknown users from them. It is first called at a login.
+	Secret func() []byte
+
+	// Scheduler renews certificates and keys. Its stop ends the requests to identity providers and KDCs.
+	Scheduler *scheduler.Scheduler
+
+	Log     *slog.Logger
+	Audit   *auth.Audit
+	Metrics Metrics
+	// WarnIfExposed is called with the paths of key stores and of the JAAS file, maybe repeatedly and maybe with "".
+	WarnIfExposed func(path string)
+}
+
+// Metrics publishes the state of the listeners.
+type Metrics interface {
+	// CountLogins returns the functions that count the SASL logins of a listener.
+	CountLogins(listener string) (accepted, refused func())
+	// WatchCertificate is called once for each listener with TLS.
+	WatchCertificate(listener string, expires func() time.Time)
+	// SetOpenListeners gives the number of listeners that other machines can use without a login.
+	SetOpenListeners(n int)
+}
+
+// Set holds the listeners of a node.
+type Set struct {
+	opts       Options
+	clients    Group        // made by Secure
+	controller Group        // made by OpenController
+	secured    *config.Node // the configs that Secure has read
+	tls        tlsListeners
+	mechanisms mechanisms
+}
+
+// New returns a set without listeners. It reads no file and starts nothing.
+func New(o Options) *Set {
+	return &Set{opts: o, mechanisms: mechanisms{scheduler: o.Scheduler, log: o.Log,
+		system: o.SystemProperties, replays: new(kerberos.Replays),
+		users: &users{image: o.Users, secret: o.Secret, tokens: o.Static.Tokens()}}}
+}
+
+// Clients returns the listeners for clients and for other brokers.
+func (s *Set) Clients() Group { return s.clients }
+
+// Controller returns the listeners that [Set.OpenController] has opened.
+func (s *Set) Controller() Group { return s.controller }
+
+// All returns the listeners for clients, and then the open ones of the controller.
+func (s *Set) All() Group { return slices.Concat(s.clients, s.controller) }
+
+func (s *Set) config() *config.Broker { return s.opts.Config().Broker() }
+
+// Secure reads the certificates and the login settings of all listeners. It runs before any socket accepts connections
+// and before the partitions load, so that a mistake ends the start early.
+func (s *Set) Secure() error {
+	s.secured = s.opts.Config()
+	s.opts.WarnIfExposed(s.jaasFile())
+	s.warnOfUnusedClientAuth()
+	for _, l := range s.secured.Broker().Listeners {
+		if err := s.add(l); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	for _, l := range s.controller {
+		if err := s.secure(l); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	if users := s.mechanisms.users; users.tokens.Enabled() {
+		s.opts.Scheduler.Every(users.tokens.CheckInterval, users.tokens.CheckInterval, users.forgetTokenKeys)
+	}
+	return nil
+}
+
+// add makes a listener for clients. One of the controller is only checked.
+func (s *Set) add(c config.Listener) error {
+	if slices.Contains(s.secured.Broker().ControllerListenerNames, c.Name) {
+		return s.checkControllerLogins(s.secured, c)
+	}
+	l := newListener(c)
+	s.clients = append(s.clients, l)
+	return s.secure(l)
+}
+
+func (s *Set) secure(l *Listener) (err error) {
+	if l.config.UsesTLS() {
+		l.TLS, err = s.handshake(l.config)
+	}
+	if err == nil && l.config.UsesSASL() {
+		l.SASL, err = s.logins(l.config)
+	}
+	return err
+}

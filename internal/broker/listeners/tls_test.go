@@ -1,0 +1,81 @@
+package listeners
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"tidemark/internal/security/secretfile"
+	"tidemark/test/certs"
+)
+
+func replaceFile(t *testing.T, path string, data []byte) {
+	t.Helper()
+	if err := os.Rename(certs.File(t, data), path); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRenewedKeyStoreIsTakenOver(t *testing.T) {
+	t.Parallel()
+	ca, now := certs.NewCA(t), time.Now()
+	expired := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = now.Add(-time.Hour) })
+	props := ca.Settings(t, certs.JKS, expired)
+	props["listeners"], props["inter.broker.listener.name"] = "SSL://127.0.0.1:0", "SSL"
+	n := open(t, props)
+	if !n.expires["SSL"]().Equal(expired.NotAfter) {
+		t.Error("the metric does not show the expiry")
+	}
+	n.renewStores(now.Add(time.Hour))
+	n.logged("certificate has expired", 1)
+	n.renewStores(now.Add(30 * time.Hour))
+	n.logged("certificate has expired", 2)
+
+	renewed := ca.Issue(t, "broker")
+	for failures, data := range [][]byte{renewed.KeyStore(t, certs.JKS), nil, ca.Issue(t, "x").KeyStore(t, certs.JKS)} {
+		replaceFile(t, props["ssl.keystore.location"], data)
+		n.renewStores(now)
+		n.renewStores(now)
+		if !certificateOf(t, n.Clients()[0], ca.ClientConfig(nil)).Equal(renewed.Certificate) {
+			t.Errorf("after %d bad files, the listener does not show the renewed certificate", failures)
+		}
+		n.logged("keeps the previous ones", failures)
+	}
+	n.logged("reloaded the TLS stores", 1)
+	if !n.expires["SSL"]().Equal(renewed.NotAfter) {
+		t.Error("the metric does not show the renewal")
+	}
+	n.renewStores(renewed.NotAfter.AddDate(0, 0, -31))
+	n.logged("expires soon", 0)
+	n.renewStores(renewed.NotAfter.AddDate(0, 0, -29))
+	n.logged("expires soon", 1)
+	n.logged(secretfile.Warning, 0)
+}
+
+func TestClientAuthWithoutTLSIsNamed(t *testing.T) {
+	t.Parallel()
+	n := open(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", clientAuthKey: "required"})
+	n.logged("the listener does not use TLS", 1)
+}
+
+// certificateOf returns the certificate that a listener shows to a new connection.
+func certificateOf(t *testing.T, l *Listener, client *tls.Config) *x509.Certificate {
+	t.Helper()
+	var accepting sync.WaitGroup
+	defer accepting.Wait()
+	accepting.Go(func() {
+		if plain, err := l.Net.Accept(); err == nil {
+			_, _, _ = l.TLS(t.Context(), plain) // the client reports a failure
+			_ = plain.Close()
+		}
+	})
+	conn, err := tls.Dial("tcp", l.Net.Addr().String(), client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0]
+}
