@@ -1,6 +1,6 @@
 # The verbs of this project; .ci/run calls the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-cluster bench-hour bench-kafka bench-share build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
+.PHONY: bench bench-cluster bench-hour bench-kafka bench-page build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
 
 GO        ?= go
 FUZZTIME  ?= 30s
@@ -8,6 +8,7 @@ ARGS      ?=
 TESTFLAGS ?=
 BENCH     ?= .
 BENCHFLAGS ?=
+SIDE_BY_SIDE := SideBySide|Growth|Security|Latency|ShareGroup
 
 # Tests and the binary share compiled packages only if they agree on these.
 export CGO_ENABLED := 0
@@ -89,22 +90,19 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## Kafka and Tidemark side by side, into doc/reference/benchmarks.md (85 min; BENCHFLAGS=-targets: 15, -latency: 4, -security: 3, -h: all flags)
+bench-kafka: ## print the figures of Kafka and Tidemark side by side (30 min; BENCHFLAGS="-cases look-up" selects, -h lists all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
-	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench 'SideBySide|Growth|Security|Latency' -test.benchtime 1x \
-	  -out $(CURDIR) $(BENCHFLAGS)
+	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
-bench-cluster: ## three Kafka brokers and three of Tidemark side by side, into doc/guides/operate-cluster.md (4 min)
-	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster \
-	  -speed-page $(CURDIR)/doc/guides/operate-cluster.md $(BENCHFLAGS)
+bench-cluster: ## print those of three brokers of each kind (4 min)
+	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster $(SPEEDFLAGS)
 
-bench-share: ## a share group on Kafka and on Tidemark, into doc/reference/groups.md (3 min)
-	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
-	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench ShareGroup -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
+bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (35 min)
+	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
+	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks.md'
 
-bench-hour: ## latencies for an hour at 100 000 records/s, into doc/internals/performance.md (BENCHFLAGS="-length 2m")
-	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
-	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench Hour -test.benchtime 1x -out $(CURDIR) $(BENCHFLAGS)
+bench-hour: ## print Tidemark's latencies over an hour at 100 000 records/s (BENCHFLAGS="-length 2m")
+	$(MAKE) bench-kafka SIDE_BY_SIDE=Hour
 
 include packaging/packaging.mk
 

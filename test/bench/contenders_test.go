@@ -38,7 +38,7 @@ func contenders(b *testing.B, settings map[string]string) []contender {
 func tidemarkAt(name, tidemark string, settings map[string]string) contender {
 	return contender{name, func(b *testing.B, dir string, port int) *proc.Process {
 		args := []string{"serve", "--data", dir, "--listen", loopback(port), "--log-level", "warn",
-			"--set", "tidemark.admin.listener="}
+			"--set", "tidemark.admin.listener=" + loopback(0)}
 		for key, value := range settings {
 			args = append(args, "--set", key+"="+value)
 		}

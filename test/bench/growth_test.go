@@ -27,33 +27,30 @@ func curves() []curve {
 	const cpu = "cpuMicrosPerOperation"
 	before := map[int]int{1: 0, 100: 1, 1000: 100, 5000: 1000}
 	return []curve{
-		{"look-up by time against segments", cpu, "look-up", []int{1, 10, 100, 1000}, func(n int) load {
+		{"look-up by time among so many segments", cpu, "look-up", []int{1, 10, 100, 1000}, func(n int) load {
 			return lookUps("", segmented(n, 1, false), 4)
 		}},
-		{"look-up by time against entries of the time index of one segment", cpu, "look-up",
+		{"look-up by time among so many index entries", cpu, "look-up",
 			[]int{100, 1000, 10_000, 100_000}, func(n int) load {
 				return lookUps("", data{fmt.Sprint("entries-", n), 1, with(kept, "segment.bytes", "2000000000"), n, 1, 4080,
 					false}, 4)
 			}},
-		{"append of one record of 1 KiB against partitions", cpu, "record", []int{1, 10, 100, 1000}, func(n int) load {
+		{"append of one record to one of so many partitions", cpu, "record", []int{1, 10, 100, 1000}, func(n int) load {
 			d := scratch(fmt.Sprint("append-", n), int32(n))
 			return produce("", d, min(4, n), 1, 1024, record.None)
 		}},
-		{"memory against partitions, each written once or more", "residentMiB", "", []int{1, 100, 1000, 5000},
+		{"partitions that were written to", "anonymousMiB", "", []int{1, 100, 1000, 5000},
 			func(n int) load { // in one more topic, beside those of the sizes before
 				return rarely("", data{topic: fmt.Sprint("memory-", n), partitions: int32(n - before[n]), configs: kept})
 			}},
 	}
 }
 
-const inactiveCurve = "clean start against inactive segments"
+const inactiveCurve = "clean start with so many segments"
 
 // BenchmarkGrowth shows what grows with what, for Kafka and Tidemark: look-ups with segments and with entries, appends
 // and memory with partitions, a start with sealed segments. Two rounds at most are counted for a point.
 func BenchmarkGrowth(b *testing.B) {
-	if *targetsFlag {
-		return
-	}
 	s := newSession(b)
 	defer s.end()
 	all := growthGroups(s.wants)
@@ -74,6 +71,7 @@ func BenchmarkGrowth(b *testing.B) {
 			b.Errorf("%s: %v", inactiveCurve, err)
 		}
 	}
+	s.publish("growth", s.doc.growthTables())
 }
 
 // growthGroups are the curves that are wanted, each a group.

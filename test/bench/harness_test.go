@@ -10,9 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -88,30 +86,14 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
-// A document says how far targets are met, and marks quantiles of few samples.
-func TestDocument(t *testing.T) {
-	d := &document{}
-	add := func(name string, rounds ...round) {
-		t.Helper()
-		if err := d.addCase(result{Name: name, Unit: "look-up", Rounds: rounds}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	add(lookUp4, round{Kafka: figures{"p99Millis": 8, "samples": 5000}, Tidemark: figures{"p99Millis": 2, "samples": 900}},
-		round{Kafka: figures{"p99Millis": 12, "samples": 5000}, Tidemark: figures{"p99Millis": 2, "samples": 5000}})
-	add(producePinned, round{figures{"megabytesPerSecond": 300}, figures{"megabytesPerSecond": 450},
-		figures{"megabytesPerSecond": 540}})
-	if d.Cases[0].Name != producePinned {
-		t.Error("cases are not in the order of the plan")
-	}
-	page := d.markdown()
-	for _, want := range []string{
-		"| look-up by time, batches of 1 MiB, 4 connections: p99 | 10.0 ms | 2.00† ms | **0.2** (0.167–0.25) |",
-		"| throughput of produce, broker on one core | 300 MB/s | 450 MB/s | **1.50** (1.50–1.50) |",
-	} {
-		if !strings.Contains(page, want) {
-			t.Errorf("no line %q in\n%s", want, page)
-		}
+func TestHeadlineTable(t *testing.T) {
+	d := &document{Cases: []result{{Name: lookUp4, Rounds: []round{
+		{Kafka: figures{"p99Millis": 8}, Tidemark: figures{"p99Millis": 2}},
+		{Kafka: figures{"p99Millis": 12}, Tidemark: figures{"p99Millis": 2}},
+	}}}}
+	const want = "| p99 of a look-up by time | 10.0 ms | 2.00 ms | **0.2** (0.167–0.25) |"
+	if table := d.headlineTable(); !strings.Contains(table, want) || strings.Contains(table, "produce") {
+		t.Errorf("want the line %q, and none of a case that was not measured, in\n%s", want, table)
 	}
 }
 
@@ -126,45 +108,25 @@ func TestPage(t *testing.T) {
 	if err := json.Unmarshal(text, d); err != nil {
 		t.Fatal(err)
 	}
-	d.judge()
 	page, err := os.ReadFile(filepath.Join(top, pageFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(d.markdown(), string(page)); diff != "" {
-		t.Errorf("%s does not show the figures of %s; make bench-kafka writes both: %s", pageFile, figuresFile, diff)
+	if !strings.Contains(string(page), d.headlineTable()) || !strings.Contains(string(page), d.growthTables()) {
+		t.Errorf("%s does not show the figures of %s; make bench-page writes both", pageFile, figuresFile)
 	}
 }
 
-// The whole plan fits the time that the documentation names.
-func TestPlan(t *testing.T) {
-	seen := map[string]bool{}
-	for _, name := range caseNames() {
-		if seen[name] {
-			t.Errorf("two cases %q", name)
-		}
-		seen[name] = true
-	}
-	for _, c := range targets {
-		if !seen[c.Case] {
-			t.Errorf("target %q is of no case", c.What)
+func TestEveryHeadlineHasOneCase(t *testing.T) {
+	cases := map[string]int{startClean: 1}
+	for _, g := range groups() {
+		for _, trial := range g.trials {
+			cases[trial.name]++
 		}
 	}
-	all, some := planned(false), planned(true)
-	t.Logf("all %v, targets %v", all, some)
-	if all > 76*time.Minute || some > 15*time.Minute {
-		t.Errorf("all cases take %v, those of targets %v", all, some)
+	for _, h := range headlines {
+		if cases[h.trial] != 1 {
+			t.Errorf("%q has %d cases", h.what, cases[h.trial])
+		}
 	}
-}
-
-func planned(onlyTargets bool) time.Duration {
-	s := &session{}
-	wants := func(name string) bool { return !onlyTargets || isTarget(name) }
-	s.plan(selected(groups(), wants))
-	s.planned += s.startTime(2)
-	if !onlyTargets {
-		s.plan(growthGroups(func(string) bool { return true }))
-		s.planned += sealedTime
-	}
-	return s.planned
 }

@@ -56,8 +56,7 @@ func BenchmarkHour(b *testing.B) {
 	})
 	readings := s.readEachWindow(ctx, t, r, admin)
 	s.check(load.Wait())
-	s.publish("hour", strings.Replace(command(), "bench-kafka", "bench-hour", 1),
-		windowTable(readings, latencies)+s.backgroundWork(r, admin))
+	fmt.Print("\n", windowTable(readings, latencies), s.backgroundWork(r, admin))
 }
 
 // readEachWindow takes a reading at the beginning of the timetable and after each window.

@@ -16,8 +16,7 @@ import (
 )
 
 var (
-	latencyFlag  = flag.Bool("latency", false, "measure only the table of latencies, and keep all other figures")
-	turnFlag     = flag.Duration("turn", 4*time.Second, "how long a broker is measured in each round of the latencies")
+	turnFlag     = flag.Duration("turn", 3*time.Second, "how long a broker is measured in each round of the latencies")
 	baselineFlag = flag.String("baseline", "", "absolute `path` of an earlier tidemark, to be compared in the latencies")
 )
 
@@ -30,10 +29,10 @@ const (
 
 // BenchmarkLatency measures the time from producer to consumer, and the broker's CPU time, at several rates.
 //
-//	make bench-kafka BENCHFLAGS=-latency
+//	make bench-kafka BENCHFLAGS="-cases latency"
 func BenchmarkLatency(b *testing.B) {
 	s := newSession(b)
-	if !*latencyFlag && !s.wants("latency") {
+	if !s.wants("latency") {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(clientGCPercent))
@@ -42,11 +41,12 @@ func BenchmarkLatency(b *testing.B) {
 		all = append(all, tidemarkAt(filepath.Base(*baselineFlag), *baselineFlag, quickRetention))
 	}
 	rigs := s.startAll(all)
-	rates := []int{2000, 20_000, 50_000, topRate}
+	rates := []int{2000, 20_000, topRate}
 	perRate := *rewarmFlag + *turnFlag*time.Duration(len(rigs)*(*roundsFlag))
-	s.steps, s.planned = len(rates), perRate*time.Duration(len(rates))
+	s.steps, s.planned = len(rates), *warmFlag+perRate*time.Duration(len(rates))
+	s.warmUp(rigs[1], endToEnd("warm-up", scratch("latency", 1), topRate, latencyValueBytes))
 	table := ""
-	for _, rate := range slices.Backward(rates) { // the high rates warm Kafka up for the low ones
+	for _, rate := range slices.Backward(rates) {
 		s.step++
 		l := endToEnd(fmt.Sprint(rate, " records/s"), scratch("latency", 1), rate, latencyValueBytes)
 		rows := ""
@@ -59,9 +59,16 @@ func BenchmarkLatency(b *testing.B) {
 	if *baselineFlag != "" {
 		table += s.largeBatches(rigs[len(rigs)-2:])
 	}
-	s.publish("latency", command(), latencyHead+table+fmt.Sprintf(
-		"\nMedians of %s of %v, with the lowest and highest. Kafka first runs each rate for %v.\n",
-		count(*roundsFlag, "round"), *turnFlag, *rewarmFlag))
+	s.publish("latency", latencyHead+table)
+}
+
+// warmUp gives Kafka a load until its code is compiled. A turn ends early if its load runs out of records.
+func (s *session) warmUp(kafka *rig, l load) {
+	s.check(kafka.prepare(s.ctx, l.data))
+	for began := time.Now(); time.Since(began) < *warmFlag; {
+		s.turn(kafka, l, *rewarmFlag)
+	}
+	s.done += *warmFlag
 }
 
 // startAll starts contenders, which run until the benchmark ends.

@@ -129,10 +129,14 @@ func command() string {
 			flags = append(flags, "-"+f.Name+" "+quoted(f.Value.String()))
 		}
 	})
-	if len(flags) == 0 {
-		return "make bench-kafka"
+	verb := "make bench-kafka"
+	if *outFlag != "" {
+		verb = "make bench-page"
 	}
-	return fmt.Sprintf(`make bench-kafka BENCHFLAGS="%s"`, strings.Join(flags, " "))
+	if len(flags) == 0 {
+		return verb
+	}
+	return fmt.Sprintf(`%s BENCHFLAGS="%s"`, verb, strings.Join(flags, " "))
 }
 
 // quoted is a word for the shell.

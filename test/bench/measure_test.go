@@ -126,7 +126,7 @@ type outcome struct {
 	ops, bytes int64
 	wall, cpu  time.Duration
 	otherCPU   time.Duration
-	residentKB int64 // the largest of some samples
+	memory     figures
 }
 
 // measure runs a load for a time and counts what it does.
@@ -134,7 +134,7 @@ func measure(ctx context.Context, r *rig, l load, length time.Duration) (figures
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	m := &meter{pid: r.process.PID(), other: r.other.process.PID(), length: length, end: cancel,
-		over: make(chan struct{})}
+		over: make(chan struct{}), out: outcome{memory: figures{}}}
 	err := l.run(ctx, r, m)
 	cancel()
 	begun := true
@@ -179,9 +179,7 @@ func (m *meter) count(ctx context.Context) {
 			done = true
 		case <-sample.C:
 		}
-		resident, err := statusKiB(m.pid, "VmRSS")
-		if m.out.residentKB = max(m.out.residentKB, resident); err != nil {
-			m.err = err
+		if m.err = m.out.memory.noteMemory(m.pid); m.err != nil {
 			return
 		}
 	}
@@ -206,10 +204,22 @@ func (m *meter) took(latencies []time.Duration) {
 // figures are the numbers of one measurement. Their names, which bench.json has too, end with their unit.
 type figures map[string]float64
 
+// noteMemory raises the figures of memory to what a process holds now.
+func (f figures) noteMemory(pid int) error {
+	for name, key := range map[string]string{"residentMiB": "VmRSS", "anonymousMiB": "RssAnon"} {
+		kiB, err := statusKiB(pid, key)
+		if err != nil {
+			return err
+		}
+		f[name] = max(f[name], float64(kiB)/1024)
+	}
+	return nil
+}
+
 func (m *meter) figures() figures {
 	o := m.out
-	f := figures{"residentMiB": float64(o.residentKB) / 1024, "coresUsed": o.cpu.Seconds() / o.wall.Seconds(),
-		"otherCoresUsed": o.otherCPU.Seconds() / o.wall.Seconds()}
+	f := o.memory
+	f["coresUsed"], f["otherCoresUsed"] = o.cpu.Seconds()/o.wall.Seconds(), o.otherCPU.Seconds()/o.wall.Seconds()
 	if o.ops > 0 {
 		f["operationsPerSecond"] = float64(o.ops) / o.wall.Seconds()
 		f["cpuMicrosPerOperation"] = float64(o.cpu.Nanoseconds()) / 1000 / float64(o.ops)

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,7 +29,7 @@ type trial struct {
 	size   int // with curve, which point of it this is
 }
 
-// Names of the cases that the targets are about.
+// Names of the cases of the headline figures.
 const (
 	produceBig    = "produce 1 KiB in batches of 1 MiB, none, 1 partition"
 	produceSmall  = "produce 100 B in batches of 1 MiB, none, 1 partition"
@@ -36,7 +37,6 @@ const (
 	consumeWarm   = "consume from the page cache"
 	consumePinned = "consume from the page cache, 4 connections, broker on one core"
 	lookUp4       = "look-up by time, batches of 1 MiB, 100 segments, 4 connections"
-	endToEnd2000  = "end to end, 2 000 records/s"
 	startClean    = "start after a clean stop"
 	startKilled   = "start after SIGKILL, 64 MiB not flushed"
 )
@@ -44,7 +44,7 @@ const (
 // storedTopic is read from its start again and again.
 const storedTopic = "consume"
 
-// groups are all cases, in the order of doc/reference/benchmarks.md.
+// groups are all cases.
 func groups() []group {
 	all := []group{produceGroup(record.None), produceGroup(record.LZ4), produceGroup(record.Zstd)}
 	stored := data{storedTopic, 1, kept, 1000, 1000, 1024, false}
@@ -61,7 +61,7 @@ func groups() []group {
 			{load: consume("consume from a cold cache", stored, 1, true), full: true},
 		}},
 		group{name: "end to end", trials: []trial{
-			{load: endToEnd(endToEnd2000, e2e("slow"), 2000, 100), full: true},
+			{load: endToEnd("end to end, 2 000 records/s", e2e("slow"), 2000, 100), full: true},
 			{load: endToEnd("end to end, 20 000 records/s", e2e("fast"), 20_000, 100)},
 		}},
 		lookUpGroup(),
@@ -141,39 +141,25 @@ func count(n int, what string) string {
 	return fmt.Sprint(n, " ", what)
 }
 
-// target is a headline figure and the ratio that the project aims at.
-type target struct {
-	What    string  `json:"what"`
-	Case    string  `json:"case"`
-	Figure  string  `json:"figure"`
-	Limit   float64 `json:"limit"` // of Tidemark ÷ Kafka
-	AtLeast bool    `json:"atLeast"`
-	unit    string
+// headline is a row of the page's first table.
+type headline struct{ what, trial, figure, unit string }
+
+var headlines = []headline{
+	{"CPU to produce records of 1 KiB", produceBig, "cpuSecondsPerGB", "s/GB"},
+	{"CPU to produce a record of 100 B", produceSmall, "cpuMicrosPerOperation", "µs"},
+	{"CPU to consume from the page cache", consumeWarm, "cpuSecondsPerGB", "s/GB"},
+	{"throughput of produce, broker on one core", producePinned, "megabytesPerSecond", "MB/s"},
+	{"throughput of consume, broker on one core", consumePinned, "megabytesPerSecond", "MB/s"},
+	{"CPU for a look-up by time", lookUp4, "cpuMicrosPerOperation", "µs"},
+	{"p99 of a look-up by time", lookUp4, "p99Millis", "ms"},
+	{"start until the first acknowledged record", startClean, "startMillis", "ms"},
+	{"CPU of that start", startClean, "startCPUMillis", "ms"},
+	{"resident memory, idle", startClean, "residentMiB", "MiB"},
+	{"anonymous memory, idle", startClean, "anonymousMiB", "MiB"},
+	{"resident memory while producing", produceBig, "residentMiB", "MiB"},
+	{"anonymous memory while producing", produceBig, "anonymousMiB", "MiB"},
 }
 
-var targets = []target{
-	{"produce 1 KiB, acks=all, batches of 1 MiB: broker CPU", produceBig, "cpuSecondsPerGB", 1. / 3, false, "s/GB"},
-	{"produce 100 B, batches of 1 MiB: broker CPU a record", produceSmall, "cpuMicrosPerOperation", 1. / 3, false,
-		"µs"},
-	{"consume from the page cache: broker CPU", consumeWarm, "cpuSecondsPerGB", 2. / 3, false, "s/GB"},
-	{"throughput of produce, broker on one core", producePinned, "megabytesPerSecond", 2, true, "MB/s"},
-	{"throughput of consume, broker on one core", consumePinned, "megabytesPerSecond", 2, true, "MB/s"},
-	{"look-up by time, batches of 1 MiB of 1 KiB records: broker CPU", lookUp4, "cpuMicrosPerOperation", 1. / 4, false,
-		"µs"},
-	{"look-up by time, batches of 1 MiB, 4 connections: p99", lookUp4, "p99Millis", 1. / 4, false, "ms"},
-	{"end-to-end p99 at 2 000 records/s", endToEnd2000, "p99Millis", 1. / 2, false, "ms"},
-	{"start until the first acknowledged produce", startClean, "startMillis", 1. / 40, false, "ms"},
-	{"CPU of that start", startClean, "startCPUMillis", 1. / 100, false, "ms"},
-	{"resident memory, idle", startClean, "idleMiB", 1. / 15, false, "MiB"},
-	{"resident memory under produce load", produceBig, "residentMiB", 1. / 8, false, "MiB"},
-}
-
-// isTarget reports whether a target needs the case.
-func isTarget(name string) bool {
-	for _, t := range targets {
-		if t.Case == name {
-			return true
-		}
-	}
-	return false
+func isHeadline(trial string) bool {
+	return slices.ContainsFunc(headlines, func(h headline) bool { return h.trial == trial })
 }

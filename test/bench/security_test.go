@@ -4,7 +4,6 @@ package bench
 
 import (
 	"crypto/tls"
-	"flag"
 	"fmt"
 	"testing"
 	"time"
@@ -18,8 +17,6 @@ import (
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
-
-var securityFlag = flag.Bool("security", false, "measure only the costs of ACLs and TLS, and keep all other figures")
 
 // ACLs cost less than the machine's speed drifts in a second, and less than two processes of one binary can differ.
 // The turns are therefore short, and both brokers are replaced several times.
@@ -36,19 +33,14 @@ const (
 
 // BenchmarkSecurity measures the CPU time that ACLs and TLS cost.
 //
-//	make bench-kafka BENCHFLAGS=-security
+//	make bench-kafka BENCHFLAGS="-cases security"
 func BenchmarkSecurity(b *testing.B) {
 	s := newSession(b)
-	if !*securityFlag && !s.wants("security") {
+	if !s.wants("security") {
 		return
 	}
-	m, err := thisMachine()
-	s.check(err)
 	s.steps, s.planned = 2, 2*time.Minute+*warmFlag
-	s.doc.Security = &securityCosts{Date: time.Now().UTC().Format(time.RFC3339), Command: command(), Machine: m,
-		KafkaWarmSeconds: warmFlag.Seconds(), Costs: append(s.aclCosts(), s.tlsCost())}
-	s.check(s.doc.write())
-	fmt.Print("\n", s.doc.Security.markdown())
+	s.publish("security", costTable(append(s.aclCosts(), s.tlsCost())))
 }
 
 func (s *session) check(err error) {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,28 +22,27 @@ import (
 var backlogFlag = flag.Int("backlog", 5_000_000, "`records` in the topic of the share groups")
 
 const (
-	sharePage = "doc/reference/groups.md"
 	// A fetch asks for as many records as Java's consumer does.
 	shareBatchRecords, shareValueBytes, shareFetchRecords = 100, 100, 500
 )
 
 // BenchmarkShareGroup measures how fast one share group works off a partition, and the broker's CPU time for that.
 //
-//	make bench-share
+//	make bench-kafka BENCHFLAGS="-cases share"
 func BenchmarkShareGroup(b *testing.B) {
 	s := newSession(b)
+	if !s.wants("share") {
+		return
+	}
 	rigs := s.startAll(s.both)
 	backlog := data{topic: "queue", partitions: 1, configs: kept, batches: *backlogFlag / shareBatchRecords,
 		records: shareBatchRecords, valueBytes: shareValueBytes}
-	s.check(rigs[0].prepare(s.ctx, backlog))
-	for began := time.Now(); time.Since(began) < 3**rewarmFlag; { // a turn ends early if the backlog does
-		s.turn(rigs[0], workOff(backlog, 10), *rewarmFlag)
-	}
+	s.warmUp(rigs[0], workOff(backlog, 10))
 	table := "| consumers | broker | records/s | CPU per record, µs | CPU, Kafka = 1 |\n|---:|---|---:|---:|---:|\n"
 	const cpu = "cpuMicrosPerOperation"
 	sizes := []int{1, 10, 100}
 	perSize := *rewarmFlag + *turnFlag*time.Duration(len(rigs)*(*roundsFlag))
-	s.steps, s.planned = len(sizes), perSize*time.Duration(len(sizes))
+	s.steps, s.planned = len(sizes), *warmFlag+perSize*time.Duration(len(sizes))
 	for _, consumers := range sizes {
 		s.step++
 		all := s.interleave(rigs, workOff(backlog, consumers), *turnFlag)
@@ -57,9 +55,7 @@ func BenchmarkShareGroup(b *testing.B) {
 				medianAndRange(rounds, "operationsPerSecond"), medianAndRange(rounds, cpu), medianAndRange(rounds, "ratio"))
 		}
 	}
-	s.publishIn(sharePage, "speed", strings.Replace(command(), "bench-kafka", "bench-share", 1), table+fmt.Sprintf(
-		"\nMedians of %s, with the lowest and highest. A round ends after %v or %d records.\n",
-		count(*roundsFlag, "round"), *turnFlag, backlog.end()))
+	s.publish("share", table)
 }
 
 // shareGroups numbers the groups, because each turn needs a new one.

@@ -21,17 +21,16 @@ import (
 )
 
 var (
-	casesFlag   = flag.String("cases", "", "regular `expression` of the cases and curves that run; none: all")
-	targetsFlag = flag.Bool("targets", false, "only the cases of the table of targets run")
-	warmFlag    = flag.Duration("warm", time.Minute, "how long Kafka has a load before counting")
-	rewarmFlag  = flag.Duration("rewarm", 10*time.Second, "how long, when it had another load of the same kind before")
-	ownFlag     = flag.Duration("own", 3*time.Second, "how long Tidemark has it")
-	timeFlag    = flag.Duration("time", 5*time.Second, "how long is counted")
-	roundsFlag  = flag.Int("rounds", 3, "how often both are measured, in turn")
-	pinFlag     = flag.Int("pin", -1, "`core` of the brokers in every case; -1: any, but core 0 for cases of one core")
-	dirFlag     = flag.String("dir", "", "`directory` for the brokers' data; none: the one for temporary files")
-	outFlag     = flag.String("out", "", "top `directory` of the repository for page and figures; none: only print")
-	addFlag     = flag.Bool("add", false, "keep the results of other cases in bench.json")
+	casesFlag  = flag.String("cases", "", "regular `expression` of the cases and curves that run; none: all")
+	allFlag    = flag.Bool("all", false, "also run the cases that the page leaves out")
+	warmFlag   = flag.Duration("warm", time.Minute, "how long Kafka has a load before counting")
+	rewarmFlag = flag.Duration("rewarm", 5*time.Second, "how long, when it had another load of the same kind before")
+	ownFlag    = flag.Duration("own", 3*time.Second, "how long Tidemark has it")
+	timeFlag   = flag.Duration("time", 3*time.Second, "how long is counted")
+	roundsFlag = flag.Int("rounds", 3, "how often both are measured, in turn")
+	pinFlag    = flag.Int("pin", -1, "`core` of the brokers in every case; -1: any, but core 0 for cases of one core")
+	dirFlag    = flag.String("dir", "", "`directory` for the brokers' data; none: the one for temporary files")
+	outFlag    = flag.String("out", "", "top `directory` of the repository for page and figures; none: only print")
 )
 
 // session is one run.
@@ -51,13 +50,14 @@ type session struct {
 // memory, and starts.
 //
 //	make bench-kafka
-//	make bench-kafka BENCHFLAGS=-targets
+//	make bench-kafka BENCHFLAGS=-all
 //	make bench-kafka BENCHFLAGS="-cases look-up -warm 20s"
 func BenchmarkSideBySide(b *testing.B) {
 	s := newSession(b)
 	defer s.end()
-	all := selected(groups(), s.wants)
-	starts := slices.DeleteFunc([]string{startClean, startKilled}, func(name string) bool { return !s.wants(name) })
+	wants := func(name string) bool { return s.wants(name) && (*allFlag || isHeadline(name)) }
+	all := selected(groups(), wants)
+	starts := slices.DeleteFunc([]string{startClean, startKilled}, func(name string) bool { return !wants(name) })
 	s.plan(all)
 	s.planned += s.startTime(len(starts))
 	s.steps += min(1, len(starts))
@@ -69,6 +69,8 @@ func BenchmarkSideBySide(b *testing.B) {
 	if len(starts) > 0 && s.ctx.Err() == nil {
 		s.starts(starts)
 	}
+	s.publish("headline", s.doc.headlineTable())
+	s.publish("machine", s.doc.runTable())
 }
 
 // interrupt ends at the first signal; a second signal kills the process.
@@ -91,13 +93,10 @@ func newSession(b *testing.B) *session {
 	return s
 }
 
-// end says what was found.
+// end fails a session that was interrupted.
 func (s *session) end() {
 	if s.ctx.Err() != nil {
 		s.b.Error("interrupted; what was measured before is written")
-	}
-	if !*securityFlag && !*latencyFlag {
-		s.doc.print()
 	}
 }
 
@@ -107,7 +106,7 @@ func (s *session) wants(name string) bool {
 	if err != nil {
 		s.b.Fatal(err)
 	}
-	return !*securityFlag && !*latencyFlag && expression.MatchString(name) && (!*targetsFlag || isTarget(name))
+	return expression.MatchString(name)
 }
 
 // selected are the groups with the trials that are wanted; the first of each has the full time to warm up.
@@ -331,7 +330,7 @@ func (s *session) note(t trial, r result) {
 // trial measures one case: each broker gets its data and its time to warm up, and then they are measured in turn, the
 // other one idle meanwhile.
 func (s *session) trial(p *pair, t trial) (out result, err error) {
-	out = result{Name: t.name, Unit: t.unit, Target: isTarget(t.name), Date: time.Now().UTC().Format(time.RFC3339),
+	out = result{Name: t.name, Unit: t.unit, Date: time.Now().UTC().Format(time.RFC3339),
 		KafkaWarmSeconds: t.warm().Seconds(), TidemarkWarmSeconds: ownFlag.Seconds(), Seconds: timeFlag.Seconds()}
 	for _, r := range p.rigs {
 		s.say("%s: prepare %s", t.name, r.name)

@@ -34,9 +34,9 @@ func (s *session) startTime(cases int) time.Duration {
 func (s *session) starts(names []string) {
 	s.step++
 	planned := s.startTime(len(names))
-	clean := result{Name: startClean, Group: "start", Target: true, Date: time.Now().UTC().Format(time.RFC3339)}
+	clean := result{Name: startClean, Group: "start", Date: time.Now().UTC().Format(time.RFC3339)}
 	killed := clean
-	killed.Name, killed.Target = startKilled, false
+	killed.Name = startKilled
 	err := s.startRounds(&clean, &killed)
 	s.done += planned
 	if s.ctx.Err() == nil && err != nil {
@@ -88,11 +88,9 @@ func (s *session) startTwice(c contender, dir string) (clean, killed figures, er
 		return nil, nil, err
 	}
 	pause(s.ctx, idleAfter)
-	resident, err := statusKiB(p.PID(), "VmRSS")
-	if err != nil {
+	if err := clean.noteMemory(p.PID()); err != nil {
 		return nil, nil, err
 	}
-	clean["idleMiB"] = float64(resident) / 1024
 	clean["toolMillis"] = float64(callOffsets(s.b, c, addr).Microseconds()) / 1000
 	d := data{topic: startTopic, batches: unflushed, records: 1000, valueBytes: 1024}
 	if err := d.fill(s.ctx, addr); err != nil {

@@ -5,7 +5,6 @@ package cluster
 import (
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -21,17 +20,16 @@ type figure struct {
 }
 
 var (
-	memoryFigure = figure{"resident memory, MiB", 0, func(r round) float64 { return r.residentMiB }}
 	pacedFigures = []figure{
 		{"p50, ms", 2, func(r round) float64 { return r.p50.Seconds() * 1000 }},
 		{"p99, ms", 1, func(r round) float64 { return r.p99.Seconds() * 1000 }},
 		{"CPU, % of a core", 0, func(r round) float64 { return 100 * r.cpu.Seconds() / r.elapsed.Seconds() }},
-		memoryFigure,
 	}
 	floodFigures = []figure{
 		{"throughput, MiB/s", 0, func(r round) float64 { return r.sentMiB / r.elapsed.Seconds() }},
 		{"CPU, s per GiB", 1, func(r round) float64 { return r.cpu.Seconds() * 1024 / r.sentMiB }},
-		memoryFigure,
+		{"resident memory, MiB", 0, func(r round) float64 { return r.residentMiB }},
+		{"anonymous memory, MiB", 0, func(r round) float64 { return r.anonymousMiB }},
 	}
 )
 
@@ -45,7 +43,7 @@ func (f figure) summarize(rounds []round) (median float64, cell string) {
 	return median, fmt.Sprintf("%.*f (%.*f–%.*f)", f.decimals, median, f.decimals, all[0], f.decimals, all[len(all)-1])
 }
 
-func speedReport(b *testing.B, kafka, ours *contender) string {
+func speedReport(kafka, ours *contender) string {
 	text := fmt.Appendf(nil, "| load | figure | Kafka %s | Tidemark | ratio |\n|---|---|--:|--:|--:|\n", oracle.Version)
 	for _, p := range paces {
 		name, figures := fmt.Sprintf("%d records/s of %d B", p.rate, p.recordBytes), pacedFigures
@@ -59,13 +57,11 @@ func speedReport(b *testing.B, kafka, ours *contender) string {
 			name = ""
 		}
 	}
-	return fmt.Sprintf("%s\nMedian and range of %d rounds of up to %v; Kafka warmed up for %v. All nodes and the client "+
-		"shared %d cores (%s).\n", text, *speedRounds, *speedRound, *speedWarmUp, runtime.NumCPU(),
-		procField(b, "cpuinfo", "model name"))
+	return string(text)
 }
 
 func replaceReport(b *testing.B, path, report string) {
-	const begin, end = "<!-- begin: make bench-cluster -->\n", "<!-- end: make bench-cluster -->\n"
+	const begin, end = "<!-- begin cluster -->\n", "<!-- end cluster -->\n"
 	page, err := os.ReadFile(path)
 	must(b, err)
 	before, rest, _ := strings.Cut(string(page), begin)

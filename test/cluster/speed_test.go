@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -39,8 +38,11 @@ const floodBytes = 512 << 20
 // round holds the figures of one cluster under one load. CPU and memory are those of all nodes.
 type round struct {
 	elapsed, cpu, p50, p99 time.Duration
-	sentMiB, residentMiB   float64
+	sentMiB                float64
+	memory
 }
+
+type memory struct{ residentMiB, anonymousMiB float64 }
 
 // contender is a cluster under measurement.
 type contender struct {
@@ -65,7 +67,7 @@ func BenchmarkSpeed(b *testing.B) {
 			slices.Reverse(order)
 		}
 	}
-	report := speedReport(b, kafka, ours)
+	report := speedReport(kafka, ours)
 	fmt.Print(report)
 	if *speedPage != "" {
 		replaceReport(b, *speedPage, report)
@@ -107,10 +109,10 @@ func (c *contender) measure(b *testing.B, p pace) round {
 	began := time.Now()
 	latencies := c.produce(b, topic, p, *speedRound)
 	elapsed, n := time.Since(began), len(latencies)
-	after, resident := c.usage(b)
+	after, held := c.usage(b)
 	slices.Sort(latencies)
 	return round{elapsed: elapsed, cpu: after - before, p50: latencies[n/2], p99: latencies[n*99/100],
-		sentMiB: float64(n*p.recordBytes) / (1 << 20), residentMiB: resident}
+		sentMiB: float64(n*p.recordBytes) / (1 << 20), memory: held}
 }
 
 // discard returns when the files of a topic are gone, so that their removal does not disturb the next round.
@@ -158,16 +160,23 @@ func (c *contender) produce(b *testing.B, topic string, p pace, length time.Dura
 	return latencies
 }
 
-func (c *contender) usage(b *testing.B) (cpu time.Duration, residentMiB float64) {
+func (c *contender) usage(b *testing.B) (cpu time.Duration, held memory) {
 	for _, n := range c.Nodes() {
 		var used unix.Timespec
-		var kiB float64
-		_, err := fmt.Sscan(procField(b, fmt.Sprint(n.PID(), "/status"), "VmRSS"), &kiB)
 		processClock := int32(^n.PID()<<3 | 2) // as clock_getcpuclockid computes it
-		must(b, errors.Join(err, unix.ClockGettime(processClock, &used)))
-		cpu, residentMiB = cpu+time.Duration(used.Nano()), residentMiB+kiB/1024
+		must(b, unix.ClockGettime(processClock, &used))
+		cpu += time.Duration(used.Nano())
+		held.residentMiB += statusMiB(b, n.PID(), "VmRSS")
+		held.anonymousMiB += statusMiB(b, n.PID(), "RssAnon")
 	}
-	return cpu, residentMiB
+	return cpu, held
+}
+
+func statusMiB(b *testing.B, pid int, name string) float64 {
+	var kiB float64
+	_, err := fmt.Sscan(procField(b, fmt.Sprint(pid, "/status"), name), &kiB)
+	must(b, err)
+	return kiB / 1024
 }
 
 // procField returns the text after a name and a colon in a file of /proc.

@@ -9,10 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
-
-const latencyPage = "doc/internals/performance.md"
 
 const latencyHead = "| records/s | broker | p50, ms | p99, ms | p99.9, ms | CPU per record, µs | received/s |\n" +
 	"|---:|---|---:|---:|---:|---:|---:|\n"
@@ -39,27 +36,19 @@ func medianAndRange(rounds []figures, name string) string {
 	return fmt.Sprintf("%s (%s–%s)", number((all[(n-1)/2]+all[n/2])/2), number(all[0]), number(all[n-1]))
 }
 
-// publish prints a result and, with -out, writes it into its block of the page.
-func (s *session) publish(block, command, text string) {
-	s.publishIn(latencyPage, block, command, text)
-}
-
-func (s *session) publishIn(file, block, command, text string) {
-	m, err := thisMachine()
-	s.check(err)
-	text += fmt.Sprintf("Measured %s on %s, %s, data on %s, at %s, by\n\n    %s\n", time.Now().UTC().Format(time.DateOnly),
-		m.CPU, count(m.Cores, "core"), m.FileSystem, m.Tidemark, command)
-	if *baselineFlag != "" {
-		text = strings.ReplaceAll(text, *baselineFlag, "/path/to/"+filepath.Base(*baselineFlag))
+// publish prints a table and, with -out, writes it into its block of the page. It does nothing for an empty table.
+func (s *session) publish(block, table string) {
+	if table == "" {
+		return
 	}
-	fmt.Print("\n", text)
+	fmt.Print("\n", table)
 	if *outFlag == "" {
 		return
 	}
-	name := filepath.Join(*outFlag, file)
+	name := filepath.Join(*outFlag, pageFile)
 	old, err := os.ReadFile(name)
 	s.check(err)
-	page, err := replaceBlock(string(old), block, text)
+	page, err := replaceBlock(string(old), block, table)
 	s.check(err)
 	s.check(os.WriteFile(name, []byte(page), 0o644))
 }
@@ -74,22 +63,23 @@ func replaceBlock(page, block, text string) (string, error) {
 	return before + begin + "\n" + text + "\n" + end + after, nil
 }
 
-func TestLatencyPage(t *testing.T) {
+func TestPageHasABlockForEachTable(t *testing.T) {
 	row := latencyRow(2000, "a", []figures{{"p99Millis": 9}, {"p99Millis": 1}, {"p99Millis": 2}})
 	if want := "| 2000 | a | — | 2.00 (1.00–9.00) | — | — | — |\n"; row != want {
 		t.Errorf("got %q, want %q", row, want)
 	}
-	old, err := os.ReadFile(filepath.Join("../..", latencyPage))
+	old, err := os.ReadFile(filepath.Join("../..", pageFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 	page := string(old)
-	for _, block := range []string{"latency", "hour", "latency"} {
+	blocks := []string{"headline", "latency", "cluster", "growth", "security", "share", "machine"}
+	for _, block := range append(blocks, blocks...) {
 		if page, err = replaceBlock(page, block, row); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := strings.Count(page, row); n != 2 {
-		t.Errorf("the two blocks hold %d rows", n)
+	if n := strings.Count(page, row); n != len(blocks) {
+		t.Errorf("%d blocks hold %d rows", len(blocks), n)
 	}
 }
