@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -22,9 +20,9 @@ func (b *Broker) makeAuthorizer(context.Context) error {
 		return err
 	}
 	b.authorizer = auth.NewAuthorizer(auth.Options{Settings: settings, ReadOnly: b.readOnly() || b.standby(),
-		Audit: b.audit, Refused: b.metrics.refusalCounter()})
+		Audit: b.audit, Refused: b.metrics.CountRefusal})
 	if settings != nil {
-		b.metrics.set.NewGauge("tidemark_acls", func() float64 { return float64(b.authorizer.NumACLs()) })
+		b.metrics.WatchACLs(b.authorizer)
 		return nil
 	}
 	for _, key := range b.static.AuthorizerKeys() {
@@ -32,12 +30,6 @@ func (b *Broker) makeAuthorizer(context.Context) error {
 			"add", "authorizer.class.name="+config.StandardAuthorizer)
 	}
 	return nil
-}
-
-func (m *brokerMetrics) refusalCounter() func(apiKey int16) {
-	return func(key int16) {
-		m.set.GetOrCreateCounter(fmt.Sprintf("tidemark_refusals_total{api=%q}", kmsg.NameForKey(key))).Inc()
-	}
 }
 
 // followACLs loads the stored ACLs and every later change, which is then in force before its request is answered.

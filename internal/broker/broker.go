@@ -23,6 +23,8 @@ import (
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/observe/admin"
+	"tidemark/internal/observe/monitor"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/serve/api"
@@ -115,25 +117,20 @@ type Broker struct {
 	api        *api.API
 	quotas     *quota.Manager
 	server     *server.Server
-	metrics    *brokerMetrics
-	admin      *admin
+	metrics    *monitor.Metrics
+	admin      *admin.Port
 	listeners  *listeners.Set
 	limiting   sync.Mutex // serializes limitConnections
 	serving    sync.WaitGroup
 
 	decompression *budget.Decompression
-	explaining    sync.Mutex // serializes explain
 
 	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
 	metadataDir *logdir.Set
 
-	// hasReplicas publishes replicas to the admin port, which may open first.
-	hasReplicas atomic.Bool
-
-	ready     atomic.Bool
-	startTook atomic.Int64 // ns
-	epoch     int64        // broker epoch of this start; -1 until registered
-	stopping  sync.Once
+	ready    atomic.Bool
+	epoch    int64 // broker epoch of this start; -1 until registered
+	stopping sync.Once
 }
 
 // Start starts a broker and returns once it serves clients. Stop it with [Broker.Stop].
@@ -158,7 +155,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if err != nil {
 		return nil, errors.Join(err, b.abort())
 	}
-	b.startTook.Store(int64(time.Since(b.started)))
+	b.metrics.SetStartTime(time.Since(b.started))
 	if !b.readOnly() {
 		b.probeDirectories()
 	}
@@ -168,7 +165,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID())
 		return b, nil
 	}
-	b.metrics.watchNode(b.monitorNode())
+	b.showPartitions()
 	b.ready.Store(true)
 	b.fds.SetServing(true)
 	b.fds.Watch(b.scheduler, func() int { return len(b.replicas.Partitions()) })
@@ -244,7 +241,7 @@ func (b *Broker) configure(context.Context) error {
 	b.files = b.fds.OpenFiles(b.opts.FS, int(c.OpenFiles))
 	b.pages = index.NewCache(budget.PageBytes(c))
 	b.decompression = budget.NewDecompression(c)
-	b.metrics = newMetrics(b)
+	b.makeMetrics()
 	b.makeQuotas()
 	b.makeListeners()
 	return nil

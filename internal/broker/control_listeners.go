@@ -34,7 +34,7 @@ func (b *Broker) serveController(context.Context) (err error) {
 	handler := api.New(api.Options{NodeID: b.config().NodeID, ClusterID: b.clusterID(), Profile: protocol.Controller,
 		Metadata: c.leader, Leader: c.leader, Quorum: b.quorumState, Features: b.controllerFeatures, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: lookupHost, Clock: time.Now,
-		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.handlers})
+		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers()})
 	if c.server, err = b.newServer(handler, handler.Versions(), metadata.NewImage()); err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (b *Broker) serveController(context.Context) (err error) {
 	if b.controllerOnly() { // a broker does this when all its listeners are open
 		b.listeners.WarnOfExposure()
 	}
-	b.watchController()
+	b.metrics.WatchController(b.control.leader.Image)
 	b.scheduleControllerTasks()
 	return nil
 }

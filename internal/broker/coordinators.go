@@ -27,7 +27,7 @@ func (b *Broker) makeCoordinators(context.Context) error {
 		Logger:      b.loggers.Logger(loggers.Coordinator),
 		ExpireEvery: c.Transactions.ExpireInterval, RetryAfter: markerRetryAfter, WriteTimeout: c.RequestTimeout,
 		AdmitRetryAfter: c.Transactions.AddRetryBackoff, AdmitRetryMax: c.Transactions.AddRetryBackoffMax,
-		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: b.metrics.watchLoads("transaction"),
+		LoadBytes: int(c.Transactions.LoadBufferSizeBytes), Loaded: b.metrics.LoadTimer("transaction"),
 	}
 	if b.member != nil {
 		routes := &coordinator.Routes{NodeID: c.NodeID, Image: b.quorum.Image, Connect: b.connectForTransactions,

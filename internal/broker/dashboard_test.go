@@ -24,8 +24,7 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	if _, err := kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"); err == nil {
 		t.Fatal("the topic was created twice")
 	}
-	b.metrics.patience.Store(int64(time.Minute))
-	_, page := get(t, b, "/metrics")
+	page := scrapeText(b, time.Minute)
 	ca := certs.NewCA(t)
 	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))
 	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"

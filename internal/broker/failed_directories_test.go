@@ -102,7 +102,7 @@ func TestIdleNodeReportsADirectoryThatRefusesWrites(t *testing.T) {
 			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
 			synctest.Wait()
 			answer := httptest.NewRecorder()
-			b.answerReady(answer, httptest.NewRequest(http.MethodGet, "/ready", nil))
+			b.admin.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/ready", nil))
 			if answer.Code != c.status || strings.Contains(answer.Body.String(), "directory "+c.broken) != c.offline {
 				t.Errorf("%+v: /ready answers %d %s", c, answer.Code, answer.Body)
 			}

@@ -20,8 +20,8 @@ func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
 			ShareConfig: b.shareConfig, StreamsConfig: b.streamsConfig,
-			NewShortID: func() string { return kafka.UUID(newID()).String() }, Counters: &b.metrics.groups},
-		Loaded: b.metrics.watchLoads("group"), Shares: b.shareStore,
+			NewShortID: func() string { return kafka.UUID(newID()).String() }, Counters: b.metrics.GroupCounters()},
+		Loaded: b.metrics.LoadTimer("group"), Shares: b.shareStore,
 		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.Logger(loggers.Coordinator),
 		ExpireEvery: b.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,

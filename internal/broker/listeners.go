@@ -63,11 +63,6 @@ func (b *Broker) listen(ctx context.Context) error {
 	return nil
 }
 
-func isLoopback(a net.Addr) bool {
-	tcp, ok := a.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
-}
-
 // serve begins to accept connections.
 func (b *Broker) serve(context.Context) error {
 	c := b.config()
@@ -79,7 +74,7 @@ func (b *Broker) serve(context.Context) error {
 	b.api = api.New(api.Options{NodeID: c.NodeID, ClusterID: b.clusterID(), Profile: profile, Metadata: b.door,
 		Replicas: b.replicas, Dirs: b.dirs, Quorum: b.quorumState, LookupHost: lookupHost, Node: b.node.Load,
 		Authorizer: b.authorizer, Audit: b.audit, Clock: time.Now, Rand: rand.Uint64,
-		Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.handlers,
+		Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers(),
 		Features: b.features, ConsumerGroups: b.consumerGroups, Forwarder: b.door.forwarder(),
 		Memory: b.decompression, FetchSessionBytes: budget.SessionBytes(c),
 		NewProducerID: b.producerIDs.New, Transactions: b.transactions, Markers: b.markers,
@@ -109,7 +104,7 @@ func (b *Broker) newServer(handler protocol.Handler, versions *protocol.Table, q
 	c := b.config()
 	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
 		Logger:  b.loggers.Logger(loggers.Server),
-		Metrics: b.fds.Counting(b.metrics), Spare: b.fds.Spare,
+		Metrics: b.fds.Counting(b.metrics.Server()), Spare: b.fds.Spare,
 		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
 		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
 		Limits:          b.fds.ConnectionLimits(b.node.Load(), quotas),

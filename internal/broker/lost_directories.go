@@ -106,16 +106,13 @@ func (b *Broker) handleLost() {
 	}
 }
 
-// directoryStates counts the online log directories and returns a line of text for each of the others.
-func (b *Broker) directoryStates() (online int, offline []string) {
+// directoryRemarks returns a line of text for a failed metadata.log.dir and for each log directory that is missing.
+func (b *Broker) directoryRemarks() (offline []string) {
 	there := map[kafka.UUID]bool{}
 	for _, d := range b.dirs.Directories() {
-		if d.Err != nil {
-			offline = append(offline, fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err))
-			continue
+		if d.Err == nil {
+			there[d.ID] = true
 		}
-		online++
-		there[d.ID] = true
 	}
 	if err := b.metadataFailure(); err != nil && b.metadataDir != nil {
 		offline = append(offline, err.Error())
@@ -126,7 +123,7 @@ func (b *Broker) directoryStates() (online int, offline []string) {
 				len(l.partitions)))
 		}
 	}
-	return online, offline
+	return offline
 }
 
 // directoryOnline is called by logdir when a log directory or a single partition has come back.

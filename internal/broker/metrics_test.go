@@ -25,10 +25,15 @@ func scrape(t *testing.T, b *Broker) samples {
 	return scrapeWithin(t, b, time.Minute)
 }
 
+func scrapeText(b *Broker, patience time.Duration) string {
+	var text strings.Builder
+	b.metrics.Scrape(&text, patience)
+	return text.String()
+}
+
 func scrapeWithin(t *testing.T, b *Broker, patience time.Duration) samples {
 	t.Helper()
-	b.metrics.patience.Store(int64(patience))
-	_, body := get(t, b, "/metrics")
+	body := scrapeText(b, patience)
 	if unknown := regexp.MustCompile(`HELP (tidemark_\w+) Reported by`).FindStringSubmatch(body); unknown != nil {
 		t.Errorf("%s is not in the catalog", unknown[1])
 	}

@@ -5,6 +5,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -26,7 +27,7 @@ func keepMoving(ctx context.Context, b *Broker, dirs []string) {
 			target = dirs[1]
 		}
 		_ = b.dirs.Move(tp, target) // the topic may be deleted
-		b.metrics.collectNode()
+		b.metrics.Scrape(io.Discard, time.Minute)
 	}
 }
 
@@ -50,8 +51,8 @@ func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
 		must(admin.DeleteTopic(ctx, "a"))
 	}
 	waitFor(t, "the folders are removed", func() bool { return must(filepath.Glob(base+"/*/a-0*")) == nil })
-	if _, offline := b.directoryStates(); offline != nil {
-		t.Error(offline)
+	if _, ready := get(t, b, "/ready"); ready != "ready\n" {
+		t.Error(ready)
 	}
 }
 

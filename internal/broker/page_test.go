@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,11 +50,6 @@ func TestPageWithoutToken(t *testing.T) {
 		wantPage(t, b, "/", header, status)
 		wantPage(t, b, "/why", header, status)
 	}
-	w := httptest.NewRecorder()
-	b.guardPage(&net.TCPAddr{IP: net.IPv4zero}, http.NotFound)(w, httptest.NewRequest("GET", "http://localhost/", nil))
-	if w.Code != 403 || !strings.Contains(w.Body.String(), adminTokenKey) {
-		t.Errorf("on all addresses: %d %s", w.Code, w.Body)
-	}
 	b = startBroker(t, t.TempDir(), map[string]string{"authorizer.class.name": config.StandardAuthorizer})
 	for path, status := range map[string]int{"/": 403, "/tail?topic=a": 403, "/metrics": 200} {
 		wantPage(t, b, path, "", status)
@@ -99,5 +92,13 @@ func TestPageAsksForTokenAndAudits(t *testing.T) {
 		if strings.Count(log.String(), text) != n || !strings.Contains(log.String(), "wrong admin token") {
 			t.Errorf("want the refusal, and %d times %q:\n%s", n, text, &log)
 		}
+	}
+}
+
+func TestStatusesOfWhy(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, t.TempDir(), nil)
+	for query, status := range map[string]int{"": 200, "for=soon": 400, "group=typo": 404} {
+		wantPage(t, b, "/why?"+query, "", status)
 	}
 }

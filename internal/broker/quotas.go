@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"fmt"
-	"io"
 	"time"
 
-	"tidemark/internal/observe/monitor"
 	"tidemark/internal/security/quota"
 )
 
@@ -15,16 +12,5 @@ func (b *Broker) makeQuotas() {
 	b.quotas = quota.NewManager(quota.Options{Clock: time.Now,
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		MutationWindows: quota.Windows{Num: int(c.ControllerQuotaWindows), Size: c.ControllerQuotaWindow}})
-	for kind := range quota.Kinds {
-		label := fmt.Sprintf("{quota=%q}", kind)
-		b.metrics.set.NewGauge("tidemark_throttled_requests_total"+label,
-			func() float64 { return float64(b.quotas.Total(kind).Requests) })
-		b.metrics.set.NewGauge("tidemark_throttle_seconds_total"+label,
-			func() float64 { return b.quotas.Total(kind).Seconds })
-	}
-	b.metrics.set.RegisterMetricsWriter(func(w io.Writer) {
-		for _, u := range b.quotas.MostThrottled() {
-			fmt.Fprintf(w, "tidemark_user_throttle_seconds_total{user=%s} %g\n", monitor.Quote(u.User), u.Seconds)
-		}
-	})
+	b.metrics.WatchQuotas(b.quotas)
 }

@@ -18,7 +18,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 	o := coordinator.SharesOptions{Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		UpdatesPerSnapshot: int(c.UpdatesPerSnapshot), WriteTimeout: c.WriteTimeout,
 		LoadBytes: int(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec), Logger: b.loggers.Logger(loggers.Coordinator)}
-	o.Loaded = b.metrics.watchLoads("share")
+	o.Loaded = b.metrics.LoadTimer("share")
 	switch {
 	case b.standby(): // its groups are not those of the cluster
 		o.InMemory, routes = true, nil
@@ -30,11 +30,7 @@ func (b *Broker) makeShareState(routes *coordinator.Routes) {
 	}
 	b.shares = coordinator.NewShares(o)
 	b.shareStore = coordinator.NewShareStore(b.shares, routes)
-	b.metrics.watch(map[string]func() int64{
-		"tidemark_share_state_partitions":    b.shares.Held.Load,
-		"tidemark_share_state_writes_total":  b.shares.Writes.Load,
-		"tidemark_share_state_retries_total": b.shareStore.Retries.Load,
-	})
+	b.metrics.WatchShareState(b.shares, b.shareStore)
 }
 
 // notifyShareState lets the share coordinator remove the state of deleted topics.

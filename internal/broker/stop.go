@@ -20,7 +20,7 @@ const answerGrace = 2 * time.Second
 func (b *Broker) stop(ctx context.Context, clean bool) error {
 	b.ready.Store(false)
 	if b.admin != nil {
-		b.admin.site.Close()
+		b.admin.ClosePage()
 	}
 	if b.member != nil {
 		b.leaveCluster(ctx)
@@ -47,7 +47,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 		note("leave the cluster", b.leave(ctx))
 	}
 	if b.metrics != nil {
-		b.metrics.watchNode(nil)
+		b.metrics.ForgetNode()
 	}
 	if b.replicas != nil { // before the coordinators, which a new partition may elect
 		b.replicas.Close()
@@ -75,7 +75,7 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 		note("close metadata.log.dir", b.metadataDir.Close(b.epoch))
 	}
 	if b.admin != nil {
-		note("close admin port", b.admin.close())
+		note("close admin port", b.admin.Close())
 	}
 	return errors.Join(errs...)
 }

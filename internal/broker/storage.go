@@ -147,7 +147,7 @@ func (b *Broker) makeReplicas(context.Context) error {
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
 		TopicConfig: b.topicConfig, Timer: replica.RealTimer, Leadership: b.leadership,
 		Logger: b.loggers.Logger(loggers.Replica), Cluster: b.replication()})
-	b.hasReplicas.Store(true)
+	b.metrics.WatchReplicas(b.replicas)
 	b.markers.Replicas = b.replicas
 	return nil
 }

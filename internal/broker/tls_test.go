@@ -2,7 +2,6 @@ package broker
 
 import (
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -83,19 +82,6 @@ func TestAdminToken(t *testing.T) {
 	}
 }
 
-func TestOpenAdminPortIsNamed(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		token    string
-		warnings int
-	}{{"", 1}, {certs.File(t, []byte("a")), 0}} {
-		b, logged := startCountingLines(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0",
-			adminKey: "127.0.0.1:0", adminTokenKey: c.token})
-		b.warnOfOpenAdmin(&net.TCPAddr{Port: 9464})
-		logged("other machines can read /metrics", c.warnings)
-	}
-}
-
 func TestReadyNamesTopicsOnlyWithTheToken(t *testing.T) {
 	t.Parallel()
 	dir, _ := unmountedPartition(t)
@@ -103,7 +89,7 @@ func TestReadyNamesTopicsOnlyWithTheToken(t *testing.T) {
 	for _, token := range []string{"", "wrong", "right"} {
 		request, response := httptest.NewRequest(http.MethodGet, "/ready", nil), httptest.NewRecorder()
 		request.Header.Set("Authorization", "Bearer "+token)
-		b.answerReady(response, request)
+		b.admin.ServeHTTP(response, request)
 		if response.Code != http.StatusOK || strings.Contains(response.Body.String(), "a-0") != (token == "right") {
 			t.Errorf("%q: %d %s", token, response.Code, response.Body)
 		}

@@ -5,6 +5,7 @@
 //   - timeline: a log along time
 //   - web: the web page
 //   - htmlreport: the report of a directory, as one HTML file
+//   - admin: the HTTP port that serves the metrics, the page, "why" and the probes
 //
 // May import: human, kafka, storage, security, cluster, coordinators, serve, offline.
 package observe

@@ -52,7 +52,7 @@ func TestCatalogHasEveryMetricOfTheSource(t *testing.T) {
 	top, _ := filepath.Glob("../../*/*.go")
 	nested, _ := filepath.Glob("../../*/*/*.go")
 	files := append(top, nested...)
-	if !slices.Contains(files, "../../broker/metrics.go") {
+	if !slices.Contains(files, "../../observe/monitor/metrics.go") {
 		t.Fatal("the search misses the broker's metrics")
 	}
 	literal := regexp.MustCompile("[\"`](tidemark_\\w*[a-z])[\"`{]")

@@ -83,7 +83,7 @@ func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map
 // measure returns the lag in one partition. If only the read fails, it returns the lag in records with the error.
 func (s *lagScrape) measure(ctx context.Context, at group.Position) (lag, error) {
 	p, err := s.Replicas.Partition(at.Topic, at.Partition)
-	if s.Member && (err != nil || !slices.Contains(p.State().ISR, s.ID)) {
+	if s.PartitionsElsewhere && (err != nil || !slices.Contains(p.State().ISR, s.ID)) {
 		return lag{partial: true}, nil
 	}
 	if err != nil {

@@ -21,14 +21,15 @@ type Node struct {
 	Clock         func() time.Time
 	MaxTxnTimeout time.Duration // transaction.max.timeout.ms
 	ID            int32
-	Member        bool // its groups also read from other brokers
+	// PartitionsElsewhere says that the groups also read partitions of which this node has no copy in sync.
+	PartitionsElsewhere bool
 
 	unread map[position]unread.Record // found by the previous scrape
 }
 
-// Collect adds the node's samples to a page. When ctx ends, it stops waiting for the coordinator and reading logs.
+// collect adds the node's samples to a page. When ctx ends, it stops waiting for the coordinator and reading logs.
 // Calls must not overlap.
-func (n *Node) Collect(ctx context.Context, p *Page) {
+func (n *Node) collect(ctx context.Context, p *Page) {
 	n.collectDirectories(p)
 	groups, topics := p.Detail("group"), p.Detail("topic")
 	groupTopics, partitions := p.Detail("group_topic"), p.Detail("partition")

@@ -35,7 +35,7 @@ func (p *Page) Add(name string, value float64, labels ...string) {
 	}
 	pairs := make([]string, len(labels))
 	for i, label := range catalog()[name].labels {
-		pairs[i] = label + "=" + Quote(labels[i])
+		pairs[i] = label + "=" + quote(labels[i])
 	}
 	series := name
 	if len(pairs) > 0 {
@@ -114,9 +114,9 @@ const maxLabelBytes = 256
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// Quote returns a label's value as the text format needs it. If the value is too long or not UTF-8, a hash keeps it
+// quote returns a label's value as the text format needs it. If the value is too long or not UTF-8, a hash keeps it
 // distinct from others: Prometheus refuses a page with invalid text, and drops duplicate series.
-func Quote(value string) string {
+func quote(value string) string {
 	if len(value) > maxLabelBytes || !utf8.ValidString(value) {
 		hash := sha256.Sum256([]byte(value))
 		value = fmt.Sprintf("%s~%x", strings.ToValidUTF8(value[:min(len(value), maxLabelBytes)], "?"), hash[:8])

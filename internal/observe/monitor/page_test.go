@@ -33,7 +33,7 @@ tidemark_group_members{group="a\"b\\c\nd	é"} 9007199254740991
 func TestOddLabelsStayDistinctShortAndValid(t *testing.T) {
 	long, seen := "x"+strings.Repeat("é", 16000), map[string]bool{}
 	for _, value := range []string{"?", "\xff", "\xfe", long + "a", long + "b"} {
-		q := Quote(value)
+		q := quote(value)
 		if seen[q] || !utf8.ValidString(q) || len(q) > 300 {
 			t.Errorf("%.20q became %q", value, q)
 		}

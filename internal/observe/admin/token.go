@@ -1,11 +1,10 @@
-package broker
+package admin
 
 import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 
@@ -13,25 +12,25 @@ import (
 	"tidemark/internal/security/secretfile"
 )
 
-const adminTokenKey = "tidemark.admin.token.file"
+const tokenKey = "tidemark.admin.token.file"
 
-// checkAdminToken refuses to start with an unusable token file.
-func (b *Broker) checkAdminToken() error {
-	path := b.config().AdminTokenFile
+// checkTokenFile refuses to start with an unusable token file.
+func (p *Port) checkTokenFile() error {
+	path := p.o.TokenFile
 	if path == "" {
 		return nil
 	}
 	if _, err := readToken(path); err != nil {
-		return fmt.Errorf("%s=%s: %w", adminTokenKey, path, err)
+		return fmt.Errorf("%s=%s: %w", tokenKey, path, err)
 	}
-	b.warnIfExposed(path)
+	p.o.WarnIfExposed(path)
 	return nil
 }
 
-func (b *Broker) warnOfOpenAdmin(address net.Addr) {
-	if !isLoopback(address) && b.config().AdminTokenFile == "" {
-		b.log.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
-			"config", adminTokenKey, "address", address.String())
+func (p *Port) warnIfOpenToAll() {
+	if !isLoopback(p.address) && p.o.TokenFile == "" {
+		p.o.Logger.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
+			"config", tokenKey, "address", p.address.String())
 	}
 }
 
@@ -53,18 +52,18 @@ func readToken(path string) (string, error) {
 
 // withToken makes a page ask for the bearer token, if one is configured. Each request reads the file, so that the token
 // can be replaced while the broker runs.
-func (b *Broker) withToken(page http.HandlerFunc) http.HandlerFunc {
-	path := b.config().AdminTokenFile
+func (p *Port) withToken(page http.HandlerFunc) http.HandlerFunc {
+	path := p.o.TokenFile
 	if path == "" {
 		return page
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch token, err := readToken(path); {
 		case err != nil:
-			http.Error(w, "the broker cannot read a token from "+adminTokenKey, http.StatusServiceUnavailable)
-		case !b.hasToken(r, token):
+			http.Error(w, "the broker cannot read a token from "+tokenKey, http.StatusServiceUnavailable)
+		case !p.hasToken(r, token):
 			w.Header().Set("WWW-Authenticate", `Bearer realm="tidemark"`)
-			http.Error(w, "send the token from "+adminTokenKey+" as Authorization: Bearer TOKEN", http.StatusUnauthorized)
+			http.Error(w, "send the token from "+tokenKey+" as Authorization: Bearer TOKEN", http.StatusUnauthorized)
 		default:
 			page(w, r)
 		}
@@ -72,30 +71,30 @@ func (b *Broker) withToken(page http.HandlerFunc) http.HandlerFunc {
 }
 
 // mayReadNames reports whether a page that answers every client may name topics and directories to this one.
-func (b *Broker) mayReadNames(r *http.Request) bool {
-	path := b.config().AdminTokenFile
+func (p *Port) mayReadNames(r *http.Request) bool {
+	path := p.o.TokenFile
 	if path == "" {
 		return true
 	}
 	token, err := readToken(path)
-	return err == nil && b.hasToken(r, token)
+	return err == nil && p.hasToken(r, token)
 }
 
 // hasToken reports whether a request carries the bearer token. Other credentials go to the audit log.
-func (b *Broker) hasToken(r *http.Request, token string) bool {
+func (p *Port) hasToken(r *http.Request, token string) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if strings.EqualFold(scheme, "Bearer") && sameToken(given, token) {
 		return true
 	}
 	// A browser that has logged in to the page sends the right token along, as its password.
 	if _, password, _ := r.BasicAuth(); scheme != "" && !sameToken(password, token) {
-		b.auditWrongToken(r)
+		p.auditWrongToken(r)
 	}
 	return false
 }
 
-func (b *Broker) auditWrongToken(r *http.Request) {
-	b.audit.LoginRefused(pageLogin(r), "wrong admin token")
+func (p *Port) auditWrongToken(r *http.Request) {
+	p.o.Audit.LoginRefused(visitor(r), "wrong admin token")
 }
 
 // sameToken compares hashes, so that the time reveals neither the token nor its length.

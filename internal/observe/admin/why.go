@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -12,29 +12,33 @@ import (
 )
 
 // explainTimeout ends a diagnosis in time for its partial answer to be sent.
-const explainTimeout = adminIdle / 2
+const explainTimeout = idleTimeout / 2
 
 // explain examines the broker. Calls take turns, so that they never add up to more than one reader of the disks.
-func (b *Broker) explain(ctx context.Context, q why.Question) (*why.Report, error) {
+func (p *Port) explain(ctx context.Context, q why.Question) (*why.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	b.explaining.Lock()
-	defer b.explaining.Unlock()
-	if !b.ready.Load() {
+	p.explaining.Lock()
+	defer p.explaining.Unlock()
+	if !p.o.Health.Ready() {
 		return nil, errors.New("the broker is starting or stopping; /ready shows its progress")
 	}
-	if b.replicas == nil || b.groups == nil {
+	n := p.node.Load()
+	if n == nil {
 		return nil, errors.New("this node is only a controller; ask a broker")
 	}
-	return why.Running(ctx, why.Node{ID: b.config().NodeID, FS: b.opts.FS, Now: time.Now(), Image: b.quorum.Image(),
-		Dirs: b.dirs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Incidents: b.api.Incidents(),
-		Memory: b.decompression, CleanerOff: cleanerConfig(b.config()).Threads == 0, ReadOnly: b.readOnly()}, q)
+	return why.Running(ctx, why.Node{ID: n.ID, FS: n.FS, Now: time.Now(), Image: n.Image(), Dirs: n.Dirs,
+		Replicas: n.Replicas, Groups: n.Groups, Transactions: n.Transactions, Incidents: n.Incidents(),
+		Memory: p.o.Memory, CleanerOff: n.CleanerOff(), ReadOnly: n.ReadOnly}, q)
 }
 
 // answerWhy sends a why.Report as JSON. It names users and their addresses, so other machines need the token.
-func (b *Broker) answerWhy(w http.ResponseWriter, r *http.Request) {
-	if peer, _ := netip.ParseAddrPort(r.RemoteAddr); !peer.Addr().IsLoopback() && b.config().AdminTokenFile == "" {
-		http.Error(w, "ask from the broker's own machine, or set "+adminTokenKey, http.StatusForbidden)
+func (p *Port) answerWhy(w http.ResponseWriter, r *http.Request) {
+	if !p.admit(w, r, "") {
+		return
+	}
+	if peer, _ := netip.ParseAddrPort(r.RemoteAddr); !peer.Addr().IsLoopback() && p.o.TokenFile == "" {
+		http.Error(w, "ask from the broker's own machine, or set "+tokenKey, http.StatusForbidden)
 		return
 	}
 	q, err := why.ParseQuestion(r.URL.Query())
@@ -42,7 +46,7 @@ func (b *Broker) answerWhy(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	switch report, err := b.explain(r.Context(), q); {
+	switch report, err := p.explain(r.Context(), q); {
 	case errors.Is(err, why.ErrNotFound):
 		http.Error(w, err.Error(), http.StatusNotFound)
 	case err != nil:

@@ -1,4 +1,4 @@
-package broker
+package monitor
 
 import (
 	"fmt"
@@ -30,7 +30,7 @@ type apiDetails struct {
 	local, remote, queued, sending, throttle *metrics.FloatCounter
 }
 
-func (m *brokerMetrics) watchRequests() {
+func (m *Metrics) watchRequests() {
 	m.requestBytes = m.set.NewCounter("tidemark_request_bytes_total")
 	m.responseBytes = m.set.NewCounter("tidemark_response_bytes_total")
 	m.panics = m.set.NewCounter("tidemark_handler_panics_total")
@@ -48,7 +48,7 @@ func (m *brokerMetrics) watchRequests() {
 	}
 }
 
-func (m *brokerMetrics) newAPIDetails(name string) *apiDetails {
+func (m *Metrics) newAPIDetails(name string) *apiDetails {
 	phase := func(phase string) *metrics.FloatCounter {
 		return m.set.NewFloatCounter(fmt.Sprintf("tidemark_request_phase_seconds_total{api=%q,phase=%q}", name, phase))
 	}
@@ -60,9 +60,9 @@ func (m *brokerMetrics) newAPIDetails(name string) *apiDetails {
 	}
 }
 
-func (m *brokerMetrics) RequestQueued(wait time.Duration) { m.queueSeconds.Add(wait.Seconds()) }
+func (m *Metrics) RequestQueued(wait time.Duration) { m.queueSeconds.Add(wait.Seconds()) }
 
-func (m *brokerMetrics) RequestReceived(key, _ int16, frameBytes int) {
+func (m *Metrics) RequestReceived(key, _ int16, frameBytes int) {
 	m.requestBytes.Add(frameBytes)
 	if a := m.apis[key&(maxKey-1)]; a != nil {
 		a.requests.Inc()
@@ -70,7 +70,7 @@ func (m *brokerMetrics) RequestReceived(key, _ int16, frameBytes int) {
 	}
 }
 
-func (m *brokerMetrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
+func (m *Metrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
 	m.responseBytes.Add(int(frameBytes))
 	a := m.apis[key&(maxKey-1)]
 	if a == nil {
@@ -92,10 +92,10 @@ func addTime(seconds *metrics.FloatCounter, d time.Duration) {
 	}
 }
 
-func (m *brokerMetrics) HandlerPanic(int16) { m.panics.Inc() }
+func (m *Metrics) HandlerPanic(int16) { m.panics.Inc() }
 
 // watchHandlers returns the callbacks through which the handlers count.
-func (m *brokerMetrics) watchHandlers() api.Metrics {
+func (m *Metrics) watchHandlers() api.Metrics {
 	lookupSegments := m.histogram("tidemark_lookup_segments", 1, 2, 12)
 	lookupBytes := m.histogram("tidemark_lookup_scanned_bytes", 64, 4, 12)
 	lookupSeconds := m.histogram("tidemark_lookup_seconds", 1e-5, 4, 10)

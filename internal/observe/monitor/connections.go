@@ -1,4 +1,4 @@
-package broker
+package monitor
 
 import (
 	"fmt"
@@ -7,21 +7,21 @@ import (
 	"tidemark/internal/serve/server"
 )
 
-func (m *brokerMetrics) ConnectionOpened(listener string) {
+func (m *Metrics) ConnectionOpened(listener string) {
 	m.set.GetOrCreateGauge(fmt.Sprintf("tidemark_connections{listener=%q}", listener), nil).Inc()
 }
 
-func (m *brokerMetrics) ConnectionClosed(listener string, why server.CloseReason) {
+func (m *Metrics) ConnectionClosed(listener string, why server.CloseReason) {
 	m.set.GetOrCreateGauge(fmt.Sprintf("tidemark_connections{listener=%q}", listener), nil).Dec()
 	m.count("tidemark_connections_closed_total{listener=%q,reason=%q}", listener, why.String())
 }
 
-func (m *brokerMetrics) ConnectionRefused(listener string) {
+func (m *Metrics) ConnectionRefused(listener string) {
 	m.count("tidemark_connections_refused_total{listener=%q}", listener)
 }
 
 // ConnectionDelayed counts the time for which connections were held up.
-func (m *brokerMetrics) ConnectionDelayed(listener string, wait time.Duration) {
+func (m *Metrics) ConnectionDelayed(listener string, wait time.Duration) {
 	name := fmt.Sprintf("tidemark_connection_delay_seconds_total{listener=%q}", listener)
 	m.set.GetOrCreateFloatCounter(name).Add(wait.Seconds())
 }

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"context"
@@ -13,13 +13,12 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/observe/why"
-	"tidemark/internal/offline/inspect"
 )
 
-// pageSource gives the page "Time" the partitions and coordinators of a broker that is ready.
+// pageSource gives the page the partitions and coordinators of a broker that is ready.
 type pageSource struct {
-	b         *Broker
-	storedIDs func() map[int64]string
+	node    func() *Node
+	explain func(context.Context, why.Question) (*why.Report, error)
 
 	mu       sync.Mutex // guards report and its time
 	report   *why.Report
@@ -40,7 +39,7 @@ func (s *pageSource) Attention(ctx context.Context) (*why.Report, error) {
 	}
 	limited, cancel := context.WithTimeout(ctx, attentionTime)
 	defer cancel()
-	report, err := s.b.explain(limited, why.Question{})
+	report, err := s.explain(limited, why.Question{})
 	if err == nil && ctx.Err() == nil {
 		s.report, s.reported = report, time.Now()
 	}
@@ -49,7 +48,7 @@ func (s *pageSource) Attention(ctx context.Context) (*why.Report, error) {
 
 func (s *pageSource) Topics() []web.Topic {
 	topics := map[string]web.Topic{}
-	for _, p := range s.b.replicas.Partitions() {
+	for _, p := range s.node().Replicas.Partitions() {
 		t := topics[p.Topic]
 		t.Name, t.Partitions = p.Topic, t.Partitions+1
 		if log, err := p.Log(); err == nil && log != nil {
@@ -62,7 +61,7 @@ func (s *pageSource) Topics() []web.Topic {
 }
 
 func (s *pageSource) Partitions(topic string) (out []web.Partition) {
-	for _, p := range s.b.replicas.Partitions() {
+	for _, p := range s.node().Replicas.Partitions() {
 		if p.Topic != topic {
 			continue
 		}
@@ -75,7 +74,7 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 		default:
 			one.Log = &log.Reader
 		}
-		if s.b.readOnly() {
+		if s.node().ReadOnly {
 			one.RetentionNote = "That applies to a broker that runs on this directory. This one is read-only and " +
 				"deletes nothing."
 		}
@@ -87,7 +86,7 @@ func (s *pageSource) Partitions(topic string) (out []web.Partition) {
 
 func (s *pageSource) Positions(ctx context.Context, topic string) (out []web.Position, err error) {
 	answer := make(chan coordinator.Census, 1)
-	s.b.groups.Census(func(c coordinator.Census) { answer <- c })
+	s.node().Groups.Census(func(c coordinator.Census) { answer <- c })
 	var census coordinator.Census
 	select {
 	case census = <-answer:
@@ -103,14 +102,14 @@ func (s *pageSource) Positions(ctx context.Context, topic string) (out []web.Pos
 	}
 	if census.Loading > 0 {
 		err = fmt.Errorf("%d partitions of the group coordinator are still loading", census.Loading)
-	} else if s.b.member != nil {
+	} else if s.node().GroupsElsewhere {
 		err = errors.New("a broker in a cluster knows only the groups that it coordinates")
 	}
 	return out, err
 }
 
 func (s *pageSource) Transaction(ctx context.Context, at web.Partition) (oldest *web.Transaction) {
-	p, err := s.b.replicas.Partition(at.Topic, at.ID)
+	p, err := s.node().Replicas.Partition(at.Topic, at.ID)
 	if err != nil {
 		return nil
 	}
@@ -130,11 +129,11 @@ func (s *pageSource) Transaction(ctx context.Context, at web.Partition) (oldest 
 }
 
 func (s *pageSource) transactionalID(ctx context.Context, producerID int64) string {
-	if s.b.readOnly() {
-		return s.storedIDs()[producerID]
+	if stored := s.node().StoredTransactionalIDs; stored != nil {
+		return stored()[producerID]
 	}
 	answer := make(chan []txn.Listed, 1)
-	s.b.transactions.List(txn.Filter{ProducerIDs: []int64{producerID}, MinDurationMs: -1},
+	s.node().Transactions.List(txn.Filter{ProducerIDs: []int64{producerID}, MinDurationMs: -1},
 		func(found []txn.Listed, _ error) { answer <- found })
 	select {
 	case found := <-answer:
@@ -144,13 +143,4 @@ func (s *pageSource) transactionalID(ctx context.Context, producerID int64) stri
 	case <-ctx.Done():
 	}
 	return ""
-}
-
-// storedTransactionalIDs reads the ids from the disk, because a read-only broker coordinates no transactions.
-func (b *Broker) storedTransactionalIDs() map[int64]string {
-	var targets []inspect.Target
-	for tp, folder := range b.found.places {
-		targets = append(targets, inspect.Target{Dir: folder, Topic: tp.Topic, Partition: tp.Partition})
-	}
-	return inspect.TransactionalIDs(b.opts.FS, targets)
 }

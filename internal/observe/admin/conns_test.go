@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestProbesGetPastOtherConnections(t *testing.T) {
+	t.Parallel()
+	p := open(t)
+	for name, sent := range map[string]string{
+		"silent":         "",
+		"idle":           "GET /live HTTP/1.1\r\nHost: a\r\n\r\n",
+		"half a header":  "GET /live HTTP/1.1\r\nHo",
+		"no body":        "GET /metrics HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n",
+		"unread answers": strings.Repeat("GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n", 10),
+	} {
+		t.Run(name, func(t *testing.T) {
+			for range maxConns + 4 {
+				c := must(net.Dial("tcp", p.Address()))
+				defer c.Close()
+				must(io.WriteString(c, sent))
+			}
+			for _, path := range []string{"/live", "/ready", "/metrics"} {
+				wantOK(t, p, path)
+			}
+		})
+	}
+}
+
+func TestWhichConnectionGivesWay(t *testing.T) {
+	now := time.Now()
+	ago := func(d time.Duration) time.Time { return now.Add(-d) }
+	page := conn{opened: ago(time.Minute), handling: true}
+	probe := conn{opened: now, reading: now}
+	silent := conn{opened: ago(glance), reading: ago(glance)}
+	unread := conn{opened: ago(time.Minute), handling: true, writing: ago(time.Second)}
+	polling := conn{opened: ago(time.Minute), reading: now}
+	for name, c := range map[string]struct {
+		pages  int
+		others []conn
+		want   int
+	}{
+		"a new connection gets a moment":   {maxWorkers, []conn{probe}, -1},
+		"tails and a few pages stay":       {maxWorkers, []conn{probe, silent}, maxWorkers + 1},
+		"a busy client is idle in between": {1, []conn{probe, polling}, 2},
+		"slow pages do not hold all":       {maxConns - 1, []conn{silent}, maxWorkers},
+		"who does not read goes first":     {maxConns - 2, []conn{silent, unread}, maxConns - 1},
+	} {
+		var open []*conn
+		for _, one := range append(slices.Repeat([]conn{page}, c.pages), c.others...) {
+			open = append(open, &one)
+		}
+		if got := slices.Index(open, displaceable(open, now)); got != c.want {
+			t.Errorf("%s: connection %d gives way, want %d", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package admin
+
+import (
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/logdir"
+	"tidemark/vfs"
+)
+
+// Node holds what the page and /why read. Only StoredTransactionalIDs may be nil.
+type Node struct {
+	ID           int32
+	FS           vfs.FS
+	Dirs         *logdir.Set
+	Replicas     *replica.Manager
+	Groups       *coordinator.Groups
+	Transactions *coordinator.Transactions
+	Image        func() *metadata.Image
+	Incidents    func() []incident.Incident
+	CleanerOff   func() bool
+
+	// ReadOnly says that the logs never change: nothing is appended, deleted or compacted.
+	ReadOnly bool
+	// GroupsElsewhere says that other nodes coordinate groups too, so Groups does not know all of them.
+	GroupsElsewhere bool
+	// StoredTransactionalIDs reads the ids by producer id from the disk, for logs whose transactions nobody coordinates.
+	// It is called for each look-up, in place of Transactions.
+	StoredTransactionalIDs func() map[int64]string
+}

@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"net/http"
+	"net/netip"
+
+	"tidemark/internal/observe/web"
+	"tidemark/internal/security/auth"
+)
+
+// admit checks Host, Origin and the token, and answers a request that fails. needed is as in [web.Guard].
+func (p *Port) admit(w http.ResponseWriter, r *http.Request, needed string) bool {
+	guard := web.Guard{Needed: needed, Refused: p.auditWrongToken}
+	if path := p.o.TokenFile; path != "" {
+		guard.Check = func(given string) (bool, error) {
+			token, err := readToken(path)
+			return err == nil && sameToken(given, token), err
+		}
+	}
+	return guard.Admit(w, r)
+}
+
+// guardPage admits the clients that may see records, once the broker is ready.
+func (p *Port) guardPage(page http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case !p.admit(w, r, p.whyToken()):
+		case !p.o.Health.Ready():
+			http.Error(w, "the broker is starting or stopping; /ready shows the progress", http.StatusServiceUnavailable)
+		case p.node.Load() == nil:
+			http.Error(w, "this node is only a controller; use the admin port of a broker", http.StatusNotFound)
+		default:
+			page(w, r)
+		}
+	}
+}
+
+// whyToken returns why a page without a token could show records to a client that may not fetch them, or "".
+func (p *Port) whyToken() string {
+	if !isLoopback(p.address) {
+		return "other machines can reach the admin port"
+	}
+	return p.o.Protection()
+}
+
+func (p *Port) auditView(r *http.Request, attrs ...any) {
+	client := visitor(r).Client.Addr().Unmap().String()
+	p.o.AuditLogger.With("listener", "admin", "client", client).Info("records viewed", attrs...)
+}
+
+// visitor describes a client for the audit log. It leaves out the user name of the request: nothing checks that
+// name, and people paste the token there by mistake.
+func visitor(r *http.Request) auth.Login {
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return auth.Login{Listener: "admin", Client: client, Mechanism: "HTTP"}
+}

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/observe/web"
+	"tidemark/internal/security/auth"
+	"tidemark/record"
+)
+
+// ListenerKey is the config that holds the address of the port.
+const ListenerKey = "tidemark.admin.listener"
+
+const (
+	// readTimeout limits how long a client may take to send its request.
+	readTimeout = 10 * time.Second
+	// idleTimeout limits how long an idle connection stays open, and how long a client may take to read a page.
+	idleTimeout    = time.Minute
+	maxHeaderBytes = 64 << 10
+	// scrapeTime limits how long a scrape waits for the coordinator and reads logs. Prometheus gives up after 10 s.
+	scrapeTime = 3 * time.Second
+)
+
+// Options configure a [Port]. Only Address and TokenFile may be empty.
+type Options struct {
+	Address string // "": the port stays closed
+	// Optional says that nobody asked for Address, so the node should run without the port if the address is taken.
+	Optional bool
+	// TokenFile holds the token that clients must send.
+	TokenFile string
+	// WarnIfExposed is given TokenFile once it has proved usable.
+	WarnIfExposed func(path string)
+	// Protection returns what keeps some Kafka clients from reading records, or "". The page then needs a token.
+	Protection func() string
+
+	Subject string // names the node on the page
+	Health  Health
+	Metrics *monitor.Metrics
+	Memory  record.Memory // for decompression
+	// Spare frees a file descriptor when there is none for a connection, and reports whether it could.
+	Spare func() bool
+
+	Logger      *slog.Logger
+	Audit       *auth.Audit  // gets the wrong tokens
+	AuditLogger *slog.Logger // gets the records that visitors see
+}
+
+// Port is the admin port of one node.
+type Port struct {
+	o       Options
+	address net.Addr // nil while the port is closed
+	server  *http.Server
+	mux     *http.ServeMux
+	site    *web.Site
+
+	node       atomic.Pointer[Node] // nil until Show
+	explaining sync.Mutex           // serializes explain
+}
+
+// Open begins to serve on o.Address. If the port stays closed, the result still takes all calls.
+func Open(ctx context.Context, o Options) (*Port, error) {
+	p := newPort(o)
+	if o.Address == "" {
+		return p, nil
+	}
+	if err := p.checkTokenFile(); err != nil {
+		return nil, err
+	}
+	var lc net.ListenConfig
+	listener, err := lc.Listen(ctx, "tcp", o.Address)
+	if err != nil && o.Optional {
+		o.Logger.Warn("the default admin port is taken, so the broker runs without one; set another address",
+			"config", ListenerKey, "error", err)
+		return p, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open admin port (set %s to another address, or leave it empty to turn the port off): %w",
+			ListenerKey, err)
+	}
+	p.address = listener.Addr()
+	o.Logger.Info("admin port is open", "address", p.address.String(), "paths", "/ /metrics /ready /live")
+	p.warnIfOpenToAll()
+	go func() {
+		err := p.server.Serve(&limitedListener{Listener: listener, spare: o.Spare, log: o.Logger})
+		if !errors.Is(err, http.ErrServerClosed) {
+			o.Logger.Error("admin port failed", "error", err)
+		}
+	}()
+	return p, nil
+}
+
+func newPort(o Options) *Port {
+	p := &Port{o: o}
+	p.site = web.NewSite(web.Options{Source: &pageSource{node: p.node.Load, explain: p.explain}, Subject: o.Subject,
+		Clock: time.Now, Memory: o.Memory, Audit: p.auditView})
+	p.mux = p.routes()
+	p.server = &http.Server{Handler: noteHandling(p), ConnContext: withConn,
+		ReadTimeout: readTimeout, WriteTimeout: idleTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn)}
+	return p
+}
+
+func (p *Port) routes() *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /live", answerLive)
+	mux.HandleFunc("GET /ready", p.answerReady)
+	mux.HandleFunc("GET /metrics", p.withToken(p.answerMetrics))
+	mux.HandleFunc("GET /why", p.answerWhy)
+	mux.HandleFunc("GET /{$}", p.guardPage(p.site.ServePage))
+	mux.HandleFunc("GET /tail", p.guardPage(p.site.ServeTail))
+	return mux
+}
+
+// ServeHTTP answers a request as the port does.
+func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
+
+func answerLive(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") }
+
+func (p *Port) answerMetrics(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", monitor.ContentType)
+	p.o.Metrics.Scrape(w, scrapeTime)
+}
+
+// Address returns the address that the port listens on, or "" if it is closed.
+func (p *Port) Address() string {
+	if p.address == nil {
+		return ""
+	}
+	return p.address.String()
+}
+
+// Show lets the page and /why read the parts of n while the node is ready. A node without partitions never calls it.
+func (p *Port) Show(n Node) { p.node.Store(&n) }
+
+// ClosePage ends the visits of the page, and returns when none of them reads a log any more. Probes and scrapes are
+// answered until [Port.Close], so that a slow stop can be watched.
+func (p *Port) ClosePage() { p.site.Close() }
+
+// Close closes the port and its connections.
+func (p *Port) Close() error { return p.server.Close() }
+
+func isLoopback(a net.Addr) bool {
+	tcp, ok := a.(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback()
+}
