@@ -63,7 +63,8 @@ type Definition struct {
 	Update     UpdateMode // broker keys only
 	Doc        string
 
-	check check // nil allows every value of the type
+	check  check  // nil allows every value of the type
+	effect effect // broker keys only
 }
 
 // Sensitive reports whether the value is a secret that no answer and no log line may show.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -70,53 +69,6 @@ func TestFormatDouble(t *testing.T) {
 		f, ok := parseDouble(text)
 		if got := formatDouble(f); !ok || got != want {
 			t.Errorf("%s: got %s, %v, want %s", text, got, ok, want)
-		}
-	}
-}
-
-// Every key of Kafka's that has no effect is named in doc/reference/compatibility.md, a * there standing for every
-// ending.
-func TestKeysWithoutEffectAreDocumented(t *testing.T) {
-	_, section, _ := strings.Cut(string(readFile(t, "../../doc/reference/compatibility.md")), "\n## Configuration\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	var documented []string
-	for i, part := range strings.Split(section, "`") {
-		if i%2 == 1 {
-			documented = append(documented, part)
-		}
-	}
-	// What hands configs to the rest of the program; the other files define and check them.
-	var obeying strings.Builder
-	for _, name := range []string{"broker.go", "groups.go", "listeners.go", "node.go", "topic.go",
-		"transactions.go", "../security/keystore/settings.go", "provider/provider.go",
-		"jaas.go", "../broker/listeners/logins.go", "../broker/listeners/oauth.go",
-		"../broker/listeners/oauth_keys.go", "../broker/listeners/kerberos.go",
-		"../broker/limits.go", "tokens.go", "share_coordinator.go", "share_delivery.go", "streams_groups.go",
-		"authorizer.go"} {
-		obeying.Write(readFile(t, name))
-	}
-	for _, name := range Brokers().Names() {
-		isBound := isOneOf([]string{"group.consumer.min.*", "group.consumer.max.*", "group.share.min.*",
-			"group.share.max.*", "group.streams.min.*", "group.streams.max.*"}, name)
-		inParts := strings.TrimPrefix(name, "group.share.")                   // share_delivery.go adds this prefix itself
-		ending := strings.TrimPrefix(name, "sasl.oauthbearer.jwks.endpoint.") // oauth_keys.go adds this prefix itself
-		obeyed := isBound || IsTopicDefault(name) || strings.Contains(obeying.String(), `"`+name+`"`) ||
-			strings.Contains(obeying.String(), `("`+ending+`")`) ||
-			inParts != name && bytes.Contains(readFile(t, "share_delivery.go"), []byte(`"`+inParts+`"`))
-		if !obeyed && !isOneOf(documented, name) {
-			t.Errorf("%s has no effect, and doc/reference/compatibility.md does not say so", name)
-		}
-	}
-	for _, pattern := range unbuiltKeys {
-		if !slices.Contains(documented, pattern) {
-			t.Errorf("%s is not supported, and doc/reference/compatibility.md does not say so", pattern)
-		}
-	}
-	_, row, _ := strings.Cut(section, "\n| not supported;")
-	row, _, _ = strings.Cut(row, "\n")
-	for i, part := range strings.Split(row, "`") {
-		if i%2 == 1 && !slices.Contains(unbuiltKeys, part) {
-			t.Errorf("doc/reference/compatibility.md calls %s not supported, but the start does not warn of it", part)
 		}
 	}
 }

@@ -93,7 +93,8 @@ var logKeys = []Definition{
 	nullKey("alter.config.policy.class.name", Class, nil, Low,
 		"Java class that may refuse changes of configurations."),
 	key("log.dir.failure.timeout.ms", Long, "30000", atLeast(1), Low,
-		"The broker stops if it cannot report a failed log directory to the controller within this many ms."),
+		"The broker stops if it cannot report a failed log directory to the controller within this many ms.").
+		is(inCluster),
 	key("log.initial.task.delay.ms", Long, "30000", atLeast(0), Low,
 		"For tests: wait in ms before the periodic log tasks start.").internal(),
 }
