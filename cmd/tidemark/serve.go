@@ -28,7 +28,7 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-const serveHelp = `Serve runs a broker until it receives SIGTERM, SIGINT or SIGHUP, and then shuts it down
+const serveHelpFormat = `Serve runs a broker until it receives SIGTERM, SIGINT or SIGHUP, and then shuts it down
 cleanly. Another signal, two or more seconds later, ends the process at once, and the
 next start recovers the logs.
 
@@ -55,26 +55,22 @@ look up offsets by time. Every change, including an offset commit, is refused as
 authorized. If a log needs repair before it can be read, the repair happens in memory.
 
 Tidemark's own keys:
-  tidemark.admin.listener   HOST:PORT for /metrics, /ready and /live (empty: none)
-  tidemark.admin.token.file file with the bearer token for /metrics and the page "Time"
-  tidemark.api.versions     wide (also accept old clients) or kafka (as Kafka 4.3.1)
-  tidemark.controller.open  true: let other brokers join a node that has both roles
-  tidemark.deleted.topics.keep.ms
-                            how long "tidemark log undelete" can restore a deleted topic
-  tidemark.jaas.file        JAAS file for SASL listeners (default: the one named in KAFKA_OPTS)
-  tidemark.lookup.slow.ms   log every look-up by time that takes this long (0: all, -1: none);
-                            kafka-configs can change it while the broker runs
-  tidemark.membership       in a cluster: standby (only copies), chosen (only partitions
-                            that you assign to it) or full (the default)
-  tidemark.memory.bytes     memory for requests and caches
-  tidemark.oauth.unsecured  accept unsigned OAUTHBEARER tokens, under any name (for tests)
-  tidemark.open.files       limit on open log and index files (default: half of ulimit -n)
-  tidemark.scrub.interval.ms, tidemark.scrub.sealed.interval.ms, tidemark.scrub.bytes.per.second
-                            how often and how fast segments are checked in the background
-  tidemark.without.guards   start even though the listed keys ask for protection that is
-                            not supported, such as a Java class of your own
-
+%s
 Exit status: 0 after a clean shutdown, 1 on an error.`
+
+// serveHelp describes Tidemark's own keys in the words of their definitions.
+func serveHelp() string {
+	const indent, width = "      ", 82
+	var keys strings.Builder
+	for _, name := range config.Own().Names() {
+		d := config.Own().Lookup(name)
+		if d.Default != "" {
+			name += " (default " + d.Default + ")"
+		}
+		fmt.Fprintf(&keys, "  %s\n%s%s\n", name, indent, strings.Join(cli.Wrap(d.Doc, width), "\n"+indent))
+	}
+	return fmt.Sprintf(serveHelpFormat, keys.String())
+}
 
 const serveExample = `  tidemark serve
   tidemark serve --data /var/lib/kafka --listen 0.0.0.0:9092
@@ -98,7 +94,7 @@ type serveOptions struct {
 func serveCommand(env *cli.Env) *cobra.Command {
 	var o serveOptions
 	cmd := &cobra.Command{
-		Use: "serve [--read-only DIR...]", Short: "Start the broker", Long: serveHelp, Example: serveExample,
+		Use: "serve [--read-only DIR...]", Short: "Start the broker", Long: serveHelp(), Example: serveExample,
 		SuggestFor: []string{"start", "run", "broker"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && !o.readOnly {

@@ -27,6 +27,9 @@ func lazily(keys []Definition) func() *Definitions {
 // Brokers returns the definitions of Kafka's broker configs that server.properties may hold.
 func Brokers() *Definitions { return brokerDefinitions() }
 
+// Own returns the definitions of Tidemark's own broker configs, whose names begin with "tidemark.".
+func Own() *Definitions { return ownDefinitions() }
+
 // Groups returns the definitions of group configs.
 func Groups() *Definitions { return groupDefinitions() }
 

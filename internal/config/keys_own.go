@@ -13,11 +13,12 @@ const (
 const slowLookupKey = "tidemark.lookup.slow.ms"
 
 // ownKeys are Tidemark's own broker keys. Kafka ignores them, so that one server.properties serves both.
+// The help of serve and doc/reference/configuration.md show their texts.
 var ownKeys = []Definition{
 	key("tidemark.admin.listener", String, "127.0.0.1:9464", nil, Medium,
-		"HOST:PORT of the admin port with /metrics, /live and /ready; empty for none."),
+		"HOST:PORT of the admin port, which serves the web page, /metrics, /why, /live and /ready; empty for none."),
 	key("tidemark.admin.token.file", String, "", nil, Medium,
-		"File with the bearer token that /metrics asks for; empty to ask for none."),
+		"File with the token that the web page, /metrics and /why ask for; empty to ask for none."),
 	key("tidemark.api.versions", String, "wide", oneOf("wide", "kafka"), Low,
 		"Request versions to offer: kafka for exactly those of Kafka 4.3.1, wide to add the versions of old clients."),
 	key(OpenControllerKey, Boolean, "false", nil, High,
@@ -30,7 +31,8 @@ var ownKeys = []Definition{
 	key(slowLookupKey, Long, "1000", atLeast(-1), Low,
 		"A look-up by time that takes at least this many ms is logged with its trace; 0 logs all, -1 none."),
 	key(MembershipKey, String, FullMember, oneOf(Standby, Chosen, FullMember), High,
-		"With process.roles=broker: standby only copies, chosen takes only explicitly assigned partitions, full takes any."),
+		"The work that a node with process.roles=broker takes on: standby only copies, chosen takes only the "+
+			"partitions that you assign to it, and full takes any."),
 	key(MemoryKey, Long, strconv.Itoa(DefaultMemoryBytes), atLeast(MinMemoryBytes), Medium,
 		"Memory in bytes for requests, caches and decompression together; if not set, at most a quarter of the "+
 			"cgroup's memory limit."),
@@ -45,6 +47,6 @@ var ownKeys = []Definition{
 	key("tidemark.scrub.sealed.interval.ms", Long, "2592000000", atLeast(0), Low,
 		"Time in ms after which a verified segment is checked again, to detect bit rot; 0 turns this off."),
 	key(withoutGuardsKey, List, "", anyList, Medium,
-		"Keys that ask for an unsupported protection. The broker starts without that protection only if the key is "+
-			"listed here."),
+		"Keys with unsupported security settings, such as a Java class of your own. The broker starts without such a "+
+			"protection only if its key is listed here."),
 }
