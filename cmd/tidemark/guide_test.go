@@ -52,7 +52,7 @@ func guideData(t *testing.T) string {
 	return dir
 }
 
-// TestGuide runs each command of the guide and compares its output. There, … stands for any text.
+// TestGuide runs each command of the guide and compares its output.
 func TestGuide(t *testing.T) {
 	guide, err := os.ReadFile("../../doc/guides/troubleshoot.md")
 	if err != nil {
@@ -65,22 +65,28 @@ func TestGuide(t *testing.T) {
 	}
 	paths := strings.NewReplacer("/var/lib/kafka", live, "/backup/kafka", backup, "report.html", t.TempDir()+"/r.html")
 	examples := regexp.MustCompile("(?m)^\\$ (.*)\n((?:[^$`].*\n)*)").FindAllStringSubmatch(string(guide), -1)
-	if len(examples) < 10 {
+	if len(examples) < 12 {
 		t.Fatalf("found only %d commands", len(examples))
 	}
-	squeeze := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	for _, example := range examples {
-		args, err := splitWords(strings.ReplaceAll(paths.Replace(example[1]), `"`, "'") + " --zone UTC")
+		line := strings.Replace(paths.Replace(example[1]), "tidemark log ", "tidemark log --zone UTC ", 1)
+		args, err := splitWords(strings.ReplaceAll(line, `"`, "'"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		var out lockedBuffer
 		status := run(t.Context(), &cli.Env{Stdout: &out, Stderr: &out, Now: func() time.Time { return guideNow }}, args)
-		want := regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(squeeze(paths.Replace(example[2]))), ".*")
-		if status > 1 || !regexp.MustCompile("^"+want+"$").MatchString(squeeze(out.String())) {
+		if status > 1 || !shortensTo(out.String(), paths.Replace(example[2])) {
 			t.Errorf("%s: status %d, got:\n%s", example[1], status, out.String())
 		}
 	}
+}
+
+// shortensTo compares output with its form in the manual, where … stands for any text and columns may be narrower.
+func shortensTo(output, printed string) bool {
+	squeeze := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	want := regexp.MustCompile(` ?… ?`).ReplaceAllString(regexp.QuoteMeta(squeeze(printed)), ".*")
+	return regexp.MustCompile("^" + want + "$").MatchString(squeeze(output))
 }
 
 func TestLogArgumentsAsPeopleTypeThem(t *testing.T) {

@@ -3,45 +3,47 @@
 package main
 
 import (
+	"fmt"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"tidemark/tidemarktest"
+	"tidemark/test/proc"
 )
 
-// TestReadmeExample runs the commands of the README's example and compares their output, letter for letter.
-func TestReadmeExample(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
+// consoleStep matches a command after its prompt, with the lines that continue it, and then its output.
+var consoleStep = regexp.MustCompile("(?m)^\\$ ((?:.*[\\\\|]\n)*.*)\n((?:[^$`].*\n)*)")
+
+func TestReadmeExample(t *testing.T) { followPage(t, "README.md", 2) }
+
+func TestGettingStarted(t *testing.T) { followPage(t, "doc/getting-started.md", 11) }
+
+// followPage runs the commands of a page in a shell, in the root of the checkout, and compares their output. The broker
+// of "make run" gets free ports and a temporary directory.
+func followPage(t *testing.T, name string, commands int) {
+	page, err := os.ReadFile("../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, _ := strings.Cut(string(readme), "## Example: a look-up by time")
-	example, _, _ = strings.Cut(example, "\n## ")
-	dir := t.TempDir()
-	b := tidemarktest.Start(t, tidemarktest.Options{Dir: dir})
-	example = strings.NewReplacer("\\\n", "", "\n    ", "\n", defaultListen, b.Addr(), "tidemark-data", dir,
-		"log find", "log find --zone UTC").Replace(example)
-	steps := regexp.MustCompile(`(?m)^\$ ((?:tidemark|go) .*)\n((?:[^$\n].*\n)*)`).FindAllStringSubmatch(example, -1)
-	if len(steps) < 4 {
+	dir, bin, admin := t.TempDir(), t.TempDir(), fmt.Sprint("127.0.0.1:", proc.FreePorts(t, 1)[0])
+	if err := os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")); err != nil {
+		t.Fatal(err)
+	}
+	_, address := proc.Serve(t, dir, 0, "--set", "tidemark.admin.listener="+admin)
+	local := strings.NewReplacer(defaultListen, address, "tidemark-data", dir, "bin/tidemark", "tidemark",
+		"tidemark why", "tidemark why --admin "+admin)
+	steps := consoleStep.FindAllStringSubmatch(string(page), -1)
+	if len(steps) < commands {
 		t.Fatalf("found only %d commands", len(steps))
 	}
+	prelude := fmt.Sprintf("set -o pipefail; exec 2>&1; cd ../..; PATH=%q:$PATH\n", bin)
 	for _, step := range steps {
-		if got, ok := runExampleStep(t, strings.Fields(step[1])); !ok || got != step[2] {
-			t.Fatalf("%s\ngot:\n%swant:\n%s", step[1], got, step[2])
+		got := proc.Run(t, "", "bash", "-c", prelude+local.Replace(step[1]))
+		same := got.Stdout == step[2] || strings.Contains(step[2], "…") && shortensTo(got.Stdout, step[2])
+		if got.Exit != 0 || !same {
+			t.Fatalf("%s\nstatus %d, got:\n%swant:\n%s", step[1], got.Exit, got.Stdout, step[2])
 		}
 	}
-}
-
-func runExampleStep(t *testing.T, words []string) (output string, ok bool) {
-	if words[0] == "tidemark" {
-		output, status := callJoined(t, words[1:]...)
-		return output, status == 0
-	}
-	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
-	cmd.Dir, cmd.Stderr = "../..", t.Output()
-	out, err := cmd.Output()
-	return string(out), err == nil
 }

@@ -1,4 +1,4 @@
-// Command time-index-demo sends the records of the README's example: 300 of them, one in each batch, with a timestamp
+// Command time-index-demo sends the records of doc/getting-started.md: 300 of them, one in each batch, with a timestamp
 // a second after the one before.
 //
 //	go run ./examples/time-index-demo [BOOTSTRAP-SERVER [BASE-TIMESTAMP-MS]]

@@ -43,7 +43,7 @@ func publish(t *testing.T, repository place, tag string) place {
 	return user
 }
 
-// TestReplaceRecipe follows the instructions for Go users in README.md and doc/guides/install.md.
+// TestReplaceRecipe follows the instructions for Go users in doc/guides/go.md.
 func TestReplaceRecipe(t *testing.T) {
 	t.Parallel()
 	module := run(t, "go", "list", "-m")

@@ -47,7 +47,7 @@ func run(args []string) error {
 		}
 	}
 	fmt.Printf("Renamed %s to %s in go.mod and %d files.\n", from, to, len(changed))
-	fmt.Println("Update the instructions for Go users in README.md and doc/guides/install.md, then commit and tag.")
+	fmt.Println("Update the instructions for Go users in doc/guides/go.md, then commit and tag.")
 	return nil
 }
 

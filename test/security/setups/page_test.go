@@ -18,46 +18,70 @@ import (
 // block matches a fenced block, and the block with its output if one follows.
 var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*?)```\n)?")
 
-// TestPage runs every command of doc/guides/secure.md. Only the addresses change, to a free port on loopback.
+// TestPage runs every command of doc/guides/secure.md. The addresses change to free ports on loopback, and a plain
+// process with temporary directories stands in for the service.
 func TestPage(t *testing.T) {
-	port := fmt.Sprint(":", proc.FreePorts(t, 1)[0])
-	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, "broker.example.org", "localhost").
-		Replace(read(t, "../../../doc/guides/secure.md"))
-	if rest := block.ReplaceAllString(page, ""); strings.Contains(rest, "```") || strings.Contains(rest, "\n    ") {
-		t.Fatalf("the page has a block that this test would not run:\n%s", rest)
-	}
-	dir, bin := t.TempDir(), t.TempDir()
+	dir, bin, etc := t.TempDir(), t.TempDir(), t.TempDir()
+	free := proc.FreePorts(t, 4)
+	port, adminPort := fmt.Sprint(":", free[0]), fmt.Sprint(":", free[1])
+	page := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, ":9464", adminPort,
+		":9093", fmt.Sprint(":", free[2]), ":9465", fmt.Sprint(":", free[3]), "broker.example.org", "localhost",
+		"/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data", "sudo install -m 0640 -g tidemark", "install -m 0640",
+		"sudo systemctl restart tidemark", "tidemark serve --config "+etc+"/server.properties",
+	).Replace(read(t, "../../../doc/guides/secure.md"))
+	page, cluster, _ := strings.Cut(page, "\n## Secure a cluster\n")
 	check(t, os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")))
-	r := &reader{t: t, prelude: fmt.Sprintf("set -euo pipefail; umask 022; cd %q; PATH=%q:$PATH\n", dir, bin)}
-	for _, m := range block.FindAllStringSubmatch(page, -1) {
-		switch kind, text, output := m[1], m[2], m[3]; {
-		case kind == "log":
-			mustLog(t, r.broker, text)
-		case strings.HasPrefix(text, "tidemark serve"):
-			r.stop()
-			r.broker = proc.Start(t, "tidemark", "bash", "-c", r.prelude+"exec "+text+" --set tidemark.admin.listener=")
-			mustLog(t, r.broker, ready)
-			if started, _, _ := strings.Cut(r.broker.Log(), ready); strings.Contains(started, "level=WARN") {
-				t.Errorf("%s warns:\n%s", text, started)
-			}
-		default:
-			r.run(text, output)
-		}
-	}
+	r := &reader{t: t, admin: "127.0.0.1" + adminPort,
+		prelude: fmt.Sprintf("set -euo pipefail; umask 022; cd %q; PATH=%q:$PATH\n", dir, bin)}
+	r.follow(page)
 	alice := strings.Replace(read(t, dir+"/alice.properties"), "ca.pem", dir+"/ca.pem", 1)
 	java := oracle.Get(t, oracle.Version).Tool(t, "kafka-get-offsets", "--bootstrap-server", "localhost"+port,
 		"--command-config", certs.File(t, []byte(alice)), "--topic", "orders")
 	if java.Stdout != "orders:0:1\n" {
 		t.Errorf("Kafka's tool with the page's client file: %+v", java)
 	}
-	r.stop()
+	r.follow(cluster)
+	r.stop(r.broker)
+	r.stop(r.controller)
 }
 
-// reader holds the state of the page's two terminals.
+// reader holds the state of the page's terminals.
 type reader struct {
-	t       *testing.T
-	prelude string // restores the state of the shell
-	broker  *proc.Process
+	t                  *testing.T
+	prelude            string // restores the state of the shell
+	admin              string // the address of the broker's admin port
+	broker, controller *proc.Process
+}
+
+// follow runs the blocks of a part of the page.
+func (r *reader) follow(part string) {
+	rest := block.ReplaceAllString(part, "")
+	if rest == part || strings.Contains(rest, "```") || strings.Contains(rest, "\n    ") {
+		r.t.Fatalf("this part of the page has no block, or one that the test would not run:\n%s", rest)
+	}
+	for _, m := range block.FindAllStringSubmatch(part, -1) {
+		switch kind, text, output := m[1], m[2], m[3]; {
+		case kind == "log":
+			mustLog(r.t, r.broker, text)
+		case text == "tidemark serve --config controller.properties":
+			r.controller = r.serve(text)
+		case strings.HasPrefix(text, "tidemark serve"):
+			r.stop(r.broker)
+			r.broker = r.serve(text + " --set tidemark.admin.listener=" + r.admin)
+		default:
+			r.run(text, output)
+		}
+	}
+}
+
+// serve starts a node, which must get ready without a warning.
+func (r *reader) serve(command string) *proc.Process {
+	node := proc.Start(r.t, "tidemark", "bash", "-c", r.prelude+"exec "+command)
+	mustLog(r.t, node, ready)
+	if started, _, _ := strings.Cut(node.Log(), ready); strings.Contains(started, "level=WARN") {
+		r.t.Errorf("%s warns:\n%s", command, started)
+	}
+	return node
 }
 
 func (r *reader) run(commands, output string) {
@@ -69,9 +93,9 @@ func (r *reader) run(commands, output string) {
 	r.prelude += regexp.MustCompile(`(?m)^umask .*\n`).FindString(commands)
 }
 
-func (r *reader) stop() {
+func (r *reader) stop(node *proc.Process) {
 	r.t.Helper()
-	if r.broker != nil && r.broker.Stop(r.t) != 0 {
-		r.t.Fatalf("the broker did not stop cleanly:\n%s", r.broker.Log())
+	if node != nil && node.Stop(r.t) != 0 {
+		r.t.Fatalf("the node did not stop cleanly:\n%s", node.Log())
 	}
 }
