@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
@@ -117,7 +118,7 @@ func (b *Broker) registration(incarnation kafka.UUID) controller.Registration {
 // register registers this process as a new incarnation of its broker and then unfences it, which raises the leader
 // epochs of its partitions.
 func (b *Broker) register(ctx context.Context) error {
-	r := b.registration(ownIncarnation())
+	r := b.registration(ids.OwnIncarnation())
 	registered, err := quorum.Ask[controller.BrokerRegistered](ctx, b.quorum, controller.RegisterBroker{Registration: r},
 		auth.Anonymous)
 	if err != nil {

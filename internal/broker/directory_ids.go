@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -67,12 +68,12 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (kafka.UUID, er
 
 // bestID returns the id with the most folders, or a new id if there is no single best one.
 func bestID(folders map[kafka.UUID]int) kafka.UUID {
-	best, most := kafka.UUID(newID()), -1
+	best, most := ids.New(), -1
 	for id, n := range folders {
 		if n > most {
 			best, most = id, n
 		} else if n == most {
-			best = newID()
+			best = ids.New()
 		}
 	}
 	return best

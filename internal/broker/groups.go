@@ -5,12 +5,12 @@ import (
 	"strconv"
 	"time"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -20,7 +20,7 @@ func (b *Broker) makeGroups(c *config.Broker) {
 	b.groups = coordinator.NewGroups(coordinator.GroupsOptions{
 		Machine: group.Options{Config: b.groupConfig, ConsumerConfig: b.consumerConfig, NewID: randomUUID,
 			ShareConfig: b.shareConfig, StreamsConfig: b.streamsConfig,
-			NewShortID: func() string { return kafka.UUID(newID()).String() }, Counters: b.metrics.GroupCounters()},
+			NewShortID: func() string { return ids.New().String() }, Counters: b.metrics.GroupCounters()},
 		Loaded: b.metrics.LoadTimer("group"), Shares: b.shareStore,
 		Image: b.shown().Image, Clock: time.Now, Timer: replica.RealTimer,
 		Logger:      b.loggers.Logger(loggers.Coordinator),
@@ -159,7 +159,7 @@ func (b *Broker) consumerGroups() bool { return b.config().Groups.Offers(group.C
 
 // randomUUID returns a random UUID (version 4) in the usual text form.
 func randomUUID() string {
-	id := newID()
+	id := ids.New()
 	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }

@@ -3,14 +3,12 @@ package broker
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"maps"
 	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/cluster/controller"
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/config"
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
@@ -46,21 +44,12 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	return props, nil
 }
 
-// newID returns a random id.
-func newID() kafka.UUID {
-	id, err := controller.NewUUID(rand.Reader)
-	if err != nil {
-		panic(err) // the system's random source does not fail
-	}
-	return id
-}
-
 // identify formats new log directories for this node. It is the first step of a start that writes to them.
 func (b *Broker) identify(context.Context) error {
 	needsIDs := metadata.SupportsDirectories(b.expected.MetadataVersion())
 	b.writing, b.expected = true, nil
 	b.handleLost()
-	cluster := cmp.Or(b.clusterID(), newID().String())
+	cluster := cmp.Or(b.clusterID(), ids.New().String())
 	if b.opts.ClusterID != "" && b.opts.ClusterID != cluster {
 		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
 			"configured", b.opts.ClusterID, "stored", cluster)

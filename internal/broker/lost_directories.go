@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -90,7 +91,7 @@ func (b *Broker) handleLost() {
 	ids := make([]kafka.UUID, len(b.lost))
 	for i, l := range b.lost {
 		ids[i] = l.id
-		named := l.partitions[:min(len(l.partitions), maxNoted)]
+		named := l.partitions[:min(len(l.partitions), human.MaxListed)]
 		if b.opts.AcceptLostLogs {
 			b.log.Warn("giving up a lost log directory", "dir", l.name(), "partitions", len(l.partitions))
 			continue

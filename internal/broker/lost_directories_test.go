@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -273,7 +274,7 @@ func TestLostLogsAreAccepted(t *testing.T) {
 			if err == nil {
 				err = os.Mkdir(next, 0o755)
 			}
-			m.DirectoryID = newID()
+			m.DirectoryID = ids.New()
 			if err == nil {
 				err = checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(next, checkpoint.MetaPropertiesFile), m, time.Now())
 			}

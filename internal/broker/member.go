@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/logdir"
 )
@@ -282,7 +283,7 @@ func (b *Broker) memberRemarks() (lines []string) {
 		lines = append(lines, fmt.Sprintf("no controller has answered for %v", silence.Round(time.Second)))
 	}
 	if names := b.stillLost(); len(names) > 0 {
-		lines = append(lines, "lost logs that are not in sync again: "+list(names))
+		lines = append(lines, "lost logs that are not in sync again: "+human.List(names))
 	}
 	return lines
 }

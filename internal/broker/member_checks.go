@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -58,7 +60,7 @@ func (b *Broker) checkCluster(context.Context) error {
 		return err
 	}
 	err := errors.Join(b.checkFeatures(image), b.checkMembership(image), b.checkInterBrokerListener(image),
-		b.checkNotTiered(image, tieredTopics(image)))
+		b.checkNotTiered(image, settings.TieredTopics(image)))
 	if err != nil {
 		return fmt.Errorf("cannot join the cluster: %w", err)
 	}
@@ -164,7 +166,7 @@ func (b *Broker) checkMembership(image *metadata.Image) error {
 	if membership == config.Chosen && len(internal) > 0 {
 		return fmt.Errorf("with %[1]s=%[2]s the broker coordinates no groups or transactions, but it has replicas of "+
 			"%[3]s; move them away with kafka-reassign-partitions, or set %[1]s=%[4]s", config.MembershipKey, membership,
-			list(internal), config.FullMember)
+			human.List(internal), config.FullMember)
 	}
 	return nil
 }
@@ -199,7 +201,7 @@ func (b *Broker) checkInterBrokerListener(image *metadata.Image) error {
 func (b *Broker) checkNotTiered(image *metadata.Image, topics []string) error {
 	var names []string
 	for _, topic := range topics {
-		if isTiered(image, topic) {
+		if settings.IsTiered(image, topic) {
 			names = append(names, b.hosted(image, topic)...)
 		}
 	}
@@ -207,6 +209,7 @@ func (b *Broker) checkNotTiered(image *metadata.Image, topics []string) error {
 		return nil
 	}
 	return fmt.Errorf("tiered storage (%s=true) is not supported, but this broker has replicas of %s; move them away "+
-		"with kafka-reassign-partitions, and set %s=%s to get no new ones", tieredKey, list(names), config.MembershipKey,
+		"with kafka-reassign-partitions, and set %s=%s to get no new ones", settings.TieredKey, human.List(names),
+		config.MembershipKey,
 		config.Chosen)
 }

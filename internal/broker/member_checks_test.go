@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 )
@@ -25,7 +26,7 @@ func TestMemberRefusesAClusterByName(t *testing.T) {
 	tiered := func(node int32) records {
 		on := "true"
 		return append(ownOffsetsTopic(node), &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic,
-			ResourceName: "__consumer_offsets", Name: tieredKey, Value: &on})
+			ResourceName: "__consumer_offsets", Name: settings.TieredKey, Value: &on})
 	}
 	for _, c := range []struct {
 		membership string

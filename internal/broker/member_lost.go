@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/controller"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -66,16 +67,16 @@ func (b *Broker) findLostLogs(context.Context) (err error) {
 			accepted = append(accepted, r.name.String())
 			continue
 		}
-		if m.lost.add(r.id); m.lost.count() <= maxNoted {
+		if m.lost.add(r.id); m.lost.count() <= human.MaxListed {
 			b.log.Error("a log has lost records, so this broker does not lead it until it is in sync again",
 				"partition", r.name.String(), "cause", why, "next", adviceOnLost(r))
 		}
 	}
-	if more := m.lost.count() - maxNoted; more > 0 {
+	if more := m.lost.count() - human.MaxListed; more > 0 {
 		b.log.Error("more logs have lost records", "partitions", more)
 	}
 	if accepted != nil {
-		b.log.Warn("accepting the loss of records: these logs may lead as they are", "partitions", list(accepted))
+		b.log.Warn("accepting the loss of records: these logs may lead as they are", "partitions", human.List(accepted))
 	}
 	return nil
 }

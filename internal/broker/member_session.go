@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -33,7 +34,7 @@ func (b *Broker) registerMember(ctx context.Context) error {
 	m.enter(registering)
 	limited, cancel := context.WithTimeout(ctx, b.config().Member.RegistrationTimeout)
 	defer cancel()
-	command := controller.RegisterBroker{Registration: b.registration(ownIncarnation())}
+	command := controller.RegisterBroker{Registration: b.registration(ids.OwnIncarnation())}
 	command.Features, command.PreviousEpoch = memberFeatures, m.previousEpoch
 	for taken := false; ; await.Sleep(limited, controllerRetry) {
 		registered, err := quorum.Ask[controller.BrokerRegistered](limited, b.quorum, command, auth.Anonymous)

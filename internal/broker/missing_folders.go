@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -20,7 +21,7 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 			if !found || lost.End == 0 {
 				continue
 			}
-			if missing++; missing > maxNoted {
+			if missing++; missing > human.MaxListed {
 				continue
 			}
 			fields := []any{"partition", tp.String(), "dir", lost.Dir}
@@ -33,7 +34,7 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 				"copy of the folder, stop the broker and put it back", fields...)
 		}
 	}
-	if missing > maxNoted {
-		b.log.Warn("the folders of more partitions are missing", "partitions", missing-maxNoted)
+	if missing > human.MaxListed {
+		b.log.Warn("the folders of more partitions are missing", "partitions", missing-human.MaxListed)
 	}
 }

@@ -10,10 +10,12 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -118,7 +120,7 @@ func (b *Broker) checkHome(home logdir.Directory) error {
 // controller, whose metadata may come from an old backup.
 func (b *Broker) checkNoStrays(home logdir.Directory, image *metadata.Image) error {
 	last := image.Broker(b.config().NodeID)
-	ranLast := last != nil && isOwnIncarnation(last.IncarnationID)
+	ranLast := last != nil && ids.IsOwnIncarnation(last.IncarnationID)
 	if b.opts.AcceptStrays || ranLast && b.control == nil {
 		return nil
 	}
@@ -156,7 +158,7 @@ func (b *Broker) checkNoStrays(home logdir.Directory, image *metadata.Image) err
 	return b.refuse("%d folders belong to partitions that the metadata does not know (the topic was deleted and "+
 		"recreated, they come from another cluster, or the metadata is older than they are). Like Kafka, the broker "+
 		"would rename them to *-stray and stop serving them. Start once with --accept-strays to allow that, or move "+
-		"them away: %s%s", len(strays), list(paths), advice)
+		"them away: %s%s", len(strays), human.List(paths), advice)
 }
 
 // stray is a folder that the metadata does not place on this node.
@@ -182,23 +184,6 @@ func (b *Broker) neverAssigned(home logdir.Directory, strays []stray) []stray {
 	})
 	return strays
 }
-
-func andMore(n int) string {
-	if n == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" and %d more", n)
-}
-
-// ownIncarnation returns a new incarnation id by which a later start recognises that Tidemark ran last. The id is a
-// UUID of version 8, whereas Kafka's random ids have version 4.
-func ownIncarnation() kafka.UUID {
-	id := kafka.UUID(newID())
-	id[6] = id[6]&0x0f | 0x80
-	return id
-}
-
-func isOwnIncarnation(id kafka.UUID) bool { return id[6]>>4 == 8 }
 
 // checkNodeID compares the configured node id with the one in meta.properties.
 func (b *Broker) checkNodeID() error {
@@ -260,7 +245,7 @@ func (b *Broker) checkSingleNode(image *metadata.Image) error {
 		}
 	}
 	for other := range image.Brokers() { // a single node would never fence it, and would give it partitions
-		if other.ID != node && !other.Fenced && isOwnIncarnation(other.IncarnationID) {
+		if other.ID != node && !other.Fenced && ids.IsOwnIncarnation(other.IncarnationID) {
 			return b.refuse("broker %d has joined this node and has not left%s\nto return to a single node, stop the "+
 				"other brokers while the controller runs", other.ID, controllerAdvice)
 		}

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
@@ -80,7 +82,7 @@ func (a *attempt) format() {
 	check(a.T, os.MkdirAll(a.d, 0o755))
 	a.set("log.dirs=" + a.d)
 	check(a.T, checkpoint.WriteMetaProperties(vfs.OS(), filepath.Join(a.d, "meta.properties"),
-		checkpoint.MetaProperties{ClusterID: "one", NodeID: 1, DirectoryID: newID()}, time.Now()))
+		checkpoint.MetaProperties{ClusterID: "one", NodeID: 1, DirectoryID: ids.New()}, time.Now()))
 	check(a.T, quorum.WriteBootstrap(vfs.OS(), a.d, time.Now()))
 }
 
@@ -201,7 +203,8 @@ var directoryRefusals = []refusal{
 		a.appendRecord(&metadata.FeatureLevelRecord{Name: "share.version", FeatureLevel: 2})
 	}, "share.version=2"},
 	{"tiered storage", "sc", true, func(a *attempt) {
-		a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a", Name: tieredKey,
+		a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "a",
+			Name:  settings.TieredKey,
 			Value: new("true")})
 	}, "tiered storage"},
 	{"stored key store", "sc", true, func(a *attempt) {
@@ -232,7 +235,7 @@ var directoryRefusals = []refusal{
 		a.copy(map[bool]string{true: a.e, false: a.d}[filepath.Dir(from) == a.d]+"/a-0", from)
 		check(a.T, os.RemoveAll(from))
 		m := must(checkpoint.ReadMetaProperties(vfs.OS(), a.d+"/meta.properties"))
-		m.DirectoryID = newID()
+		m.DirectoryID = ids.New()
 		check(a.T, checkpoint.WriteMetaProperties(vfs.OS(), third+"/meta.properties", m, time.Now()))
 		a.Properties["log.dirs"] += "," + third
 	}, "Duplicate log directories"},

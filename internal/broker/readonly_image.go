@@ -2,14 +2,15 @@ package broker
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -26,23 +27,13 @@ func (f *foundPartitions) topicID(topic string) kafka.UUID {
 	if stored := f.stored.Topic(topic); stored != nil {
 		return stored.ID
 	}
-	return derivedID("topic " + topic)
-}
-
-// derivedID hashes text to an id. It clears the first bit, because the text form of Kafka's ids never begins with a
-// dash.
-func derivedID(text string) kafka.UUID {
-	sum := sha256.Sum256([]byte("tidemark " + text))
-	id := kafka.UUID(sum[:16])
-	id[0] &= 0x7f
-	id[6], id[8] = id[6]&0x0f|0x80, id[8]&0x3f|0x80 // a UUID of version 8
-	return id
+	return ids.Derived("topic " + topic)
 }
 
 // freeze builds the image of the loaded partitions. It never changes afterwards.
 func (b *Broker) freeze(context.Context) error {
 	if b.found.cluster == "" {
-		b.found.cluster = derivedID("cluster " + strings.Join(b.found.dirs, "\n")).String()
+		b.found.cluster = ids.Derived("cluster " + strings.Join(b.found.dirs, "\n")).String()
 	}
 	d := metadata.NewDelta(metadata.NewImage())
 	records := append(controller.BootstrapFeatures(), b.readOnlyRecords()...)
@@ -58,7 +49,7 @@ func (b *Broker) freeze(context.Context) error {
 
 func (b *Broker) readOnlyRecords() []metadata.Record {
 	c := b.config()
-	registration := &metadata.RegisterBrokerRecord{BrokerID: c.NodeID, IncarnationID: newID(),
+	registration := &metadata.RegisterBrokerRecord{BrokerID: c.NodeID, IncarnationID: ids.New(),
 		Features: controller.SupportedFeatures(), EndPoints: b.listeners.Clients().Endpoints()}
 	records := []metadata.Record{{Body: registration}}
 	for _, topic := range b.readOnlyTopics() {
@@ -175,19 +166,17 @@ func (b *Broker) leadReadOnly(context.Context) error {
 		if !known || stored >= p.HighWatermark() {
 			continue
 		}
-		if above++; above <= maxNoted {
+		if above++; above <= human.MaxListed {
 			b.log.Info("records above the last known high watermark are served: they may not have been on all replicas",
 				"partition", p.Name().String(), "high_watermark_checkpoint", stored, "served_to", p.HighWatermark())
 		}
 	}
-	if above > maxNoted {
-		b.log.Info("records above the last known high watermark are served in more partitions", "partitions", above-maxNoted)
+	if above > human.MaxListed {
+		b.log.Info("records above the last known high watermark are served in more partitions", "partitions",
+			above-human.MaxListed)
 	}
 	return nil
 }
-
-// maxNoted limits how many partitions or names are listed individually in logs and errors.
-const maxNoted = 20
 
 // cluster provides the metadata and accepts changes to it.
 type cluster interface {

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -41,10 +43,10 @@ func (b *Broker) readStoredMetadata(f *foundPartitions) {
 	}
 	b.log.Info("using the topic configs from the metadata log", "dir", f.storedIn, "offset", f.stored.Offset(),
 		"topics", f.stored.NumTopics())
-	tiered := slices.DeleteFunc(tieredTopics(f.stored), func(name string) bool { return !f.has(name) })
+	tiered := slices.DeleteFunc(settings.TieredTopics(f.stored), func(name string) bool { return !f.has(name) })
 	if len(tiered) > 0 {
 		b.log.Warn("topics have tiered storage: records that are only in remote storage are not served, so each "+
-			"partition begins with the first record in its folder", "topics", list(tiered))
+			"partition begins with the first record in its folder", "topics", human.List(tiered))
 	}
 	for _, topic := range slices.Sorted(maps.Keys(f.ids)) {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/golden"
@@ -375,8 +376,8 @@ func TestDerivedIDs(t *testing.T) {
 	t.Parallel()
 	seen := map[kafka.UUID]bool{}
 	for i := range 1000 {
-		id := derivedID(fmt.Sprint("topic t", i))
-		if seen[id] || id.Reserved() || id.String()[0] == '-' || id != derivedID(fmt.Sprint("topic t", i)) {
+		id := ids.Derived(fmt.Sprint("topic t", i))
+		if seen[id] || id.Reserved() || id.String()[0] == '-' || id != ids.Derived(fmt.Sprint("topic t", i)) {
 			t.Fatalf("topic t%d has the id %v", i, id)
 		}
 		seen[id] = true

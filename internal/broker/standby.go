@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
@@ -65,7 +66,7 @@ func (b *Broker) openStandby(context.Context) (err error) {
 		b.notifyGroups(metadata.Between(v.image.Swap(next.Image()), next.Image()), next.Image())
 	})
 	v.offsets, err = logdir.Open(logdir.Options{FS: vfs.NewMem(), Dirs: []string{"/groups"}, Settings: dirSettings(b),
-		Clock: time.Now, Rand: rand.Uint64, NewID: newID, Scheduler: b.scheduler})
+		Clock: time.Now, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler})
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func standbyRecords(image *metadata.Image, node int32) (records []metadata.Body)
 }
 
 func ownOffsetsTopic(node int32) []metadata.Body {
-	id, self := derivedID("topic "+kafka.OffsetsTopic), []int32{node}
+	id, self := ids.Derived("topic "+kafka.OffsetsTopic), []int32{node}
 	return []metadata.Body{&metadata.TopicRecord{Name: kafka.OffsetsTopic, TopicID: id},
 		&metadata.PartitionRecord{TopicID: id, Replicas: self, ISR: self, Leader: node}}
 }

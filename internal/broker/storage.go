@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
@@ -37,7 +38,7 @@ func (b *Broker) openDirectories(context.Context) error {
 
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
 	return logdir.Options{Replicated: b.member != nil,
-		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: newID,
+		FS: b.opts.FS, Dirs: dirs, Settings: dirSettings(b), Clock: time.Now, Rand: mathrand.Uint64, NewID: ids.New,
 		Scheduler: b.scheduler, Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logs,
 		Memory: b.decompression, Offline: b.directoryFailed,
 		Online: b.directoryOnline, AcceptLost: b.opts.AcceptLostLogs, Hold: b.holdPartition,

@@ -4,36 +4,19 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"tidemark/internal/config"
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 )
 
-const tieredKey = "remote.storage.enable"
-
-// tieredTopics returns the topics with tiered storage, in order. It reads the raw value, because a topic has records in
-// remote storage even if its other configs are invalid here.
-func tieredTopics(image *metadata.Image) []string {
-	var names []string
-	for topic := range image.Topics() {
-		if isTiered(image, topic.Name) {
-			names = append(names, topic.Name)
-		}
-	}
-	return names
-}
-
-func isTiered(image *metadata.Image, topic string) bool {
-	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[tieredKey]), "true")
-}
-
 // refuseTiered refuses log directories with tiered topics. Kafka finds their remote records through the leader epochs
 // in the partition's folder. Retention would remove the old epochs, and Kafka would then delete the remote records.
 func (b *Broker) refuseTiered(image *metadata.Image) error {
-	names := tieredTopics(image)
+	names := settings.TieredTopics(image)
 	if len(names) == 0 {
 		return nil
 	}
@@ -45,19 +28,19 @@ func (b *Broker) refuseTiered(image *metadata.Image) error {
 	if len(cut) > 0 {
 		warning = fmt.Sprintf("\nbefore Kafka starts on this directory again: an earlier version of Tidemark has cut "+
 			"the leader epochs of %s, so Kafka will delete the older records in remote storage. Restore the files "+
-			"from a backup, or from the newest segment in remote storage, which has a copy", list(cut))
+			"from a backup, or from the newest segment in remote storage, which has a copy", human.List(cut))
 	}
 	return b.refuse("these topics have tiered storage (%s=true), which is not supported: %s. Some of their records "+
 		"are in remote storage, and Tidemark's retention would make Kafka delete them. Keep using Kafka, or use "+
 		"Kafka to copy the records to topics without tiered storage and then delete the tiered topics%s",
-		tieredKey, list(names), warning)
+		settings.TieredKey, human.List(names), warning)
 }
 
 // cutTiered returns the leader epoch files of tiered partitions that have lost their older epochs: Tidemark ran last,
 // and the first epoch begins no earlier than the first local segment.
 func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, error) {
 	last := image.Broker(b.config().NodeID)
-	if last == nil || !isOwnIncarnation(last.IncarnationID) {
+	if last == nil || !ids.IsOwnIncarnation(last.IncarnationID) {
 		return nil, nil
 	}
 	folders, err := b.dirs.Folders()
@@ -88,10 +71,4 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 		}
 	}
 	return cut, nil
-}
-
-// list joins the first maxNoted names and counts the rest.
-func list(names []string) string {
-	named := names[:min(len(names), maxNoted)]
-	return strings.Join(named, ", ") + andMore(len(names)-len(named))
 }

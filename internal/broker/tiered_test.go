@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark"
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -26,13 +27,13 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 	t.Parallel()
 	for _, c := range []refusedCase{
 		{"one topic", []string{"d"}, func(t *testing.T, dirs []string) ([]string, map[string]string) {
-			setTopicConfig(t, dirs[0], "a", tieredKey, "true")
+			setTopicConfig(t, dirs[0], "a", settings.TieredKey, "true")
 			return dirs, nil
 		}, "these topics have tiered storage (remote.storage.enable=true), which is not supported: a. "},
 		{"beside a config that is not usable", []string{"d"}, func(t *testing.T, dirs []string) ([]string,
 			map[string]string) {
 			setTopicConfig(t, dirs[0], "a", "retention.ms", "a week")
-			setTopicConfig(t, dirs[0], "a", tieredKey, " TRUE")
+			setTopicConfig(t, dirs[0], "a", settings.TieredKey, " TRUE")
 			return dirs, map[string]string{"remote.log.storage.system.enable": "true"}
 		}, "tiered storage"},
 	} {
@@ -44,8 +45,8 @@ func TestTieredTopicsAreRefusedUntouched(t *testing.T) {
 func TestFormerTieredTopicIsServed(t *testing.T) {
 	t.Parallel()
 	dirs := usedDirs(t, "d")
-	setTopicConfig(t, dirs[0], "a", tieredKey, "true")
-	setTopicConfig(t, dirs[0], "a", tieredKey, "false")
+	setTopicConfig(t, dirs[0], "a", settings.TieredKey, "true")
+	setTopicConfig(t, dirs[0], "a", settings.TieredKey, "false")
 	startBroker(t, dirs[0], nil)
 }
 
@@ -53,7 +54,7 @@ func TestFormerTieredTopicIsServed(t *testing.T) {
 func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 	t.Parallel()
 	dir := usedDirs(t, "d")[0]
-	setTopicConfig(t, dir, "a", tieredKey, "true")
+	setTopicConfig(t, dir, "a", settings.TieredKey, "true")
 	for folder, epochs := range map[string]string{"a-0": "0\n1\n0 62\n", "a-1": "0\n1\n0 0\n"} {
 		for _, kind := range []string{"log", "index", "timeindex"} {
 			path := filepath.Join(dir, folder, "00000000000000000000."+kind)
@@ -75,7 +76,7 @@ func TestCutEpochsOfTieredTopicsAreNamed(t *testing.T) {
 func TestStoreRefusesTieredDirectory(t *testing.T) {
 	t.Parallel()
 	dir := usedDirs(t, "d")[0]
-	setTopicConfig(t, dir, "a", tieredKey, "true")
+	setTopicConfig(t, dir, "a", settings.TieredKey, "true")
 	before := treeHash(t, dir)
 	if _, err := tidemark.Open(dir, tidemark.Options{}); !errors.Is(err, tidemark.ErrOfNode) {
 		t.Errorf("got %v, want ErrOfNode", err)
@@ -88,7 +89,7 @@ func TestStoreRefusesTieredDirectory(t *testing.T) {
 func TestReadOnlyNamesTieredTopics(t *testing.T) {
 	t.Parallel()
 	dir := usedDirs(t, "d")[0]
-	setTopicConfig(t, dir, "a", tieredKey, "true")
+	setTopicConfig(t, dir, "a", settings.TieredKey, "true")
 	_, log := startLogged(t, Options{ReadOnly: []string{dir}})
 	if !strings.Contains(log, "topics have tiered storage") {
 		t.Errorf("the log does not name tiered topics:\n%s", log)

@@ -1,0 +1,28 @@
+package settings
+
+import (
+	"strings"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// TieredKey is the topic config that turns on tiered storage.
+const TieredKey = "remote.storage.enable"
+
+// TieredTopics returns the topics with tiered storage, in order. It reads the raw value, because a topic has records in
+// remote storage even if its other configs are invalid here.
+func TieredTopics(image *metadata.Image) []string {
+	var names []string
+	for topic := range image.Topics() {
+		if IsTiered(image, topic.Name) {
+			names = append(names, topic.Name)
+		}
+	}
+	return names
+}
+
+// IsTiered reports whether a topic is one of [TieredTopics].
+func IsTiered(image *metadata.Image, topic string) bool {
+	return strings.EqualFold(config.Trim(image.Config(metadata.TopicConfigs(topic)).Map()[TieredKey]), "true")
+}
