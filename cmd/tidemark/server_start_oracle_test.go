@@ -44,7 +44,7 @@ func TestServerStartAgainstKafka(t *testing.T) {
 		}
 		return regexp.MustCompile(`INFO .*Kafka Server started.*`).FindString(p.Log())
 	}
-	// The two statuses differ on purpose; see doc/reference/kafka-tools.md.
+	// The two statuses differ on purpose; see doc/reference/compatibility.md.
 	theirs := serve(143, "java", kafka.ServerArgs(file, 256)...)
 	if ours := serve(0, proc.Tidemark(t), "kafka-server-start", file); ours != theirs {
 		t.Errorf("got %q, want %q", ours, theirs)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"tidemark/test/manual"
 )
 
 func readText(t *testing.T, name string) string {
@@ -58,48 +57,38 @@ func runsFourWays(line string) bool {
 		!strings.Contains(line, "--broker 1 --all")
 }
 
-// partialTools has the state of the tools that lack something.
-var partialTools = map[string]string{
-	"kafka-metadata-quorum": "built in, without `add-controller` and `remove-controller`",
-}
-
-func toolsTable(t *testing.T) (table string, atBoth int) {
-	var rows []string
-	lines, total := comparedLines(t), 0
+// The page says that the tools work against both brokers, so enough of their command lines must run at both.
+func TestToolsAreComparedAtBothBrokers(t *testing.T) {
+	lines, atBoth := comparedLines(t), 0
 	for _, tool := range tools {
-		state, both := "built in", 0
-		if partial, ok := partialTools[tool.Name]; ok {
-			state = partial
+		if len(lines[tool.Name]) == 0 {
+			t.Errorf("no command line of %s is compared with Kafka's", tool.Name)
 		}
 		for _, runsAtBoth := range lines[tool.Name] {
 			if runsAtBoth {
-				both++
+				atBoth++
 			}
 		}
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %d | %d |\n", tool.Name, state, len(lines[tool.Name]), both))
-		total, atBoth = total+len(lines[tool.Name]), atBoth+both
 	}
-	slices.Sort(rows)
-	for _, name := range slices.Sorted(maps.Keys(missingTools)) {
-		rows = append(rows, fmt.Sprintf("| `%s` | not supported. %s | | |\n", name, missingTools[name]))
-	}
-	return "| script | state | lines compared | at both brokers |\n|---|---|--:|--:|\n" + strings.Join(rows, "") +
-		fmt.Sprintf("| **%d scripts** | **%d built in** | **%d** | **%d** |\n", len(rows), len(tools), total, atBoth), atBoth
-}
-
-func TestToolsPage(t *testing.T) {
-	const name = "../../doc/reference/kafka-tools.md"
-	page := readText(t, name)
-	got := regexp.MustCompile(`(?m)^\| script .*\n(\|.*\n)*`).FindString(page)
-	want, atBoth := toolsTable(t)
 	if atBoth < 150 {
 		t.Errorf("only %d command lines are compared at both brokers", atBoth)
 	}
-	if flag.Lookup("rewrite").Value.String() == "true" {
-		mustWrite(t, name, []byte(strings.Replace(page, got, want, 1)))
-	} else if d := cmp.Diff(want, got); d != "" {
-		t.Errorf("run go test ./cmd/tidemark -run ToolsPage -rewrite (-want +page):\n%s", d)
+}
+
+func TestToolsPage(t *testing.T) {
+	const page = "../../doc/reference/kafka-tools.md"
+	var names []string
+	for _, tool := range tools {
+		names = append(names, "`"+tool.Name+"`")
 	}
+	slices.Sort(names)
+	manual.Section(t, page, "tools", strings.Join(names, ", ")+"\n", rewritesPages())
+
+	table := "| script | advice |\n|---|---|\n"
+	for _, name := range slices.Sorted(maps.Keys(missingTools)) {
+		table += fmt.Sprintf("| `%s` | %s |\n", name, missingTools[name])
+	}
+	manual.Section(t, page, "missing", table, rewritesPages())
 }
 
 func TestMissingToolsGiveAdvice(t *testing.T) {

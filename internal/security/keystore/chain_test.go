@@ -21,7 +21,7 @@ import (
 // from a server with TLS 1.2. TestJavaJudgesChains writes and checks it.
 const verdictFile = "testdata/verdicts.txt"
 
-// chainDifferences has the verdicts that differ from Java's on purpose. doc/reference/security.md lists them.
+// chainDifferences has the verdicts that differ from Java's on purpose. doc/reference/compatibility.md lists them.
 var chainDifferences = map[string]string{
 	`"O=20:Else/CN=ann" under "!dir:O=Else"`:       "--",
 	"second issuer excludes all that is permitted": "--",
