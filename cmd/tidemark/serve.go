@@ -60,16 +60,28 @@ Exit status: 0 after a clean shutdown, 1 on an error.`
 
 // serveHelp describes Tidemark's own keys in the words of their definitions.
 func serveHelp() string {
-	const indent, width = "      ", 82
 	var keys strings.Builder
 	for _, name := range config.Own().Names() {
 		d := config.Own().Lookup(name)
 		if d.Default != "" {
 			name += " (default " + d.Default + ")"
 		}
-		fmt.Fprintf(&keys, "  %s\n%s%s\n", name, indent, strings.Join(cli.Wrap(d.Doc, width), "\n"+indent))
+		fmt.Fprintf(&keys, "  %s\n%s", name, indented(d.Doc))
 	}
 	return fmt.Sprintf(serveHelpFormat, keys.String())
+}
+
+// indented breaks text into indented lines. It breaks only at spaces, so that the names of keys stay whole.
+func indented(text string) string {
+	const indent, width = "     ", 88
+	lines, line := "", indent
+	for word := range strings.FieldsSeq(text) {
+		if line != indent && len(line)+len(word) >= width {
+			lines, line = lines+line+"\n", indent
+		}
+		line += " " + word
+	}
+	return lines + line + "\n"
 }
 
 const serveExample = `  tidemark serve

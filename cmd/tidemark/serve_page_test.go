@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
 	"tidemark/test/manual"
 )
 
@@ -25,4 +26,13 @@ func TestConfigurationPageHasTheFlags(t *testing.T) {
 		table += fmt.Sprintf("| `--%s` | %s |\n", strings.TrimSpace(f.Name+" "+argument), usage)
 	})
 	manual.Section(t, "../../doc/reference/configuration.md", "flags", table, rewritesPages())
+}
+
+func TestServeHelpHasTheTextOfEachOwnKey(t *testing.T) {
+	help := strings.Join(strings.Fields(serveHelp()), " ")
+	for _, name := range config.Own().Names() {
+		if !strings.Contains(help, name) || !strings.Contains(help, config.Own().Lookup(name).Doc) {
+			t.Errorf("the help lacks %s or its text", name)
+		}
+	}
 }

@@ -76,7 +76,7 @@ func columnWidths(rows [][2]string) (left, right int) {
 }
 
 func fitRow(row [2]string, left, right int) [][2]string {
-	a, b := Wrap(row[0], left), Wrap(row[1], right)
+	a, b := wrap(row[0], left), wrap(row[1], right)
 	lines := make([][2]string, max(len(a), len(b)))
 	for i := range lines {
 		if i < len(a) {
@@ -89,8 +89,8 @@ func fitRow(row [2]string, left, right int) [][2]string {
 	return lines
 }
 
-// Wrap breaks text into lines of at most width columns; words that are longer stay whole.
-func Wrap(text string, width int) []string {
+// wrap breaks text into lines of at most width columns; words that are longer stay whole.
+func wrap(text string, width int) []string {
 	var lines []string
 	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		current := ""
