@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/internal/broker"
 	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -31,7 +31,7 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 	var file *fs.PathError
 	var setting *config.Error
 	switch {
-	case errors.As(err, new(*broker.RefusedError)): // it already includes advice
+	case errors.As(err, new(*ownership.RefusedError)): // it already includes advice
 	case errors.As(err, &locked) && namedTwice(dirs):
 		return "log.dirs names this directory twice, perhaps through a link: name it once"
 	case errors.As(err, &locked) && readOnly:
@@ -91,5 +91,5 @@ func readOnlyAdvice(readOnly bool, dirs []string) string {
 	}) {
 		return ""
 	}
-	return "\nto read it without writing: " + broker.ReadOnlyCommand(dirs)
+	return "\nto read it without writing: " + ownership.ReadOnlyCommand(dirs)
 }

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
@@ -84,13 +85,12 @@ type Broker struct {
 	pages     *index.Cache
 	fds       *budget.Descriptors
 	logs      commitlog.Metrics
-	dirs      *logdir.Set
-	lost      []*lostDirectory // as found at the start
-	member    *member          // nil unless the node is a broker of a cluster
-	control   *control         // nil unless other brokers can join this node
-	preview   *quorum.Replay   // from previewMetadata until openMetadata
-	expected  *metadata.Image  // the result of the preview, until identify
-	writing   bool             // identify has begun
+	owned     *ownership.Dirs
+	dirs      *logdir.Set     // owned.Logs()
+	member    *member         // nil unless the node is a broker of a cluster
+	control   *control        // nil unless other brokers can join this node
+	preview   *quorum.Replay  // from previewMetadata until openMetadata
+	expected  *metadata.Image // the result of the preview, until identify
 	quorum    cluster
 	door      *door            // passes the commands of clients to quorum
 	found     *foundPartitions // with Options.ReadOnly
@@ -125,9 +125,6 @@ type Broker struct {
 
 	decompression *budget.Decompression
 
-	// metadataDir holds metadata.log.dir if that is not one of log.dirs. It is never loaded.
-	metadataDir *logdir.Set
-
 	ready    atomic.Bool
 	epoch    int64 // broker epoch of this start; -1 until registered
 	stopping sync.Once
@@ -136,7 +133,7 @@ type Broker struct {
 // Start starts a broker and returns once it serves clients. Stop it with [Broker.Stop].
 //
 // If another process holds a log directory, the error wraps vfs.ErrLocked. Other errors are a *config.Error, a
-// *RefusedError, or come from the disk or the network.
+// *ownership.RefusedError, or come from the disk or the network.
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -253,8 +250,8 @@ const schedulerThreads = 10
 // abort releases everything that a failed start has acquired.
 func (b *Broker) abort() error {
 	var err error
-	if !b.writing {
-		err = b.withdraw()
+	if b.owned != nil {
+		err = b.owned.Withdraw()
 	}
 	return errors.Join(err, b.stop(context.Background(), false))
 }

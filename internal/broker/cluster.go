@@ -107,7 +107,7 @@ func (b *Broker) registration(incarnation kafka.UUID) controller.Registration {
 	c := b.config()
 	_, previous := b.dirs.CleanShutdown()
 	r := controller.Registration{BrokerID: c.NodeID, ClusterID: b.clusterID(), IncarnationID: incarnation,
-		Features: controller.FollowedFeatures(b.quorum.Image()), PreviousEpoch: previous, LogDirs: b.onlineIDs()}
+		Features: controller.FollowedFeatures(b.quorum.Image()), PreviousEpoch: previous, LogDirs: b.owned.OnlineIDs()}
 	if c.Rack != "" {
 		r.Rack = &c.Rack
 	}

@@ -26,28 +26,21 @@ func (b *Broker) checkControllerSettings(context.Context) error {
 }
 
 // checkControllerDirectories is checkOwnership for a controller whose partitions may have replicas on other brokers.
-func (b *Broker) checkControllerDirectories(ctx context.Context) error {
-	home, err := b.metadataDirectory()
-	if err != nil {
+func (b *Broker) checkControllerDirectories(context.Context) error {
+	if err := b.owned.CheckForController(); err != nil {
 		return err
 	}
-	if home.Err != nil {
-		return b.refuse("%s, which holds the metadata of the whole cluster, cannot be used: %w", home.Path, home.Err)
-	}
-	if err := b.checkMemberDirectories(ctx); err != nil {
-		return err
-	}
-	if err := b.checkHome(home); err != nil {
+	if err := b.previewMetadata(); err != nil {
 		return err
 	}
 	image := b.expected
-	if err := errors.Join(b.checkSoleController(image), checkControllerLevel(image)); err != nil {
+	if err := errors.Join(b.owned.CheckSoleController(image), checkControllerLevel(image)); err != nil {
 		return err
 	}
 	if b.controllerOnly() {
 		return b.checkStoredGuards(image) // a member does this in checkCluster
 	}
-	return b.checkNoStrays(home, image)
+	return b.owned.CheckStraysOfController(image)
 }
 
 func checkControllerLevel(image *metadata.Image) error {

@@ -1,18 +1,20 @@
 package broker
 
 import (
-	"fmt"
+	"context"
 
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
+	"tidemark/internal/security/auth"
 )
 
 // probeDirectories makes an idle node notice a failed disk as soon as Kafka does, which writes its high watermarks at
 // this interval even if they are unchanged.
 func (b *Broker) probeDirectories() {
 	interval := b.config().ReplicaHighWatermarkCheckpointInterval
-	b.scheduler.Every(interval, interval, b.dirs.Probe)
-	if b.metadataDir != nil {
-		b.scheduler.Every(interval, interval, b.metadataDir.Probe)
+	for _, set := range b.owned.Sets() {
+		b.scheduler.Every(interval, interval, set.Probe)
 	}
 }
 
@@ -29,7 +31,7 @@ func (b *Broker) directoryFailed(dir string, partitions []kafka.TopicPartition, 
 
 // tellCluster reports a failed directory to the controller. A node that has lost its metadata log stops instead.
 func (b *Broker) tellCluster(dir string, cause error) {
-	switch err := b.metadataFailure(); {
+	switch err := b.owned.HomeFailure(); {
 	case err != nil && b.member != nil:
 		b.member.fail(err)
 	case err != nil:
@@ -39,12 +41,26 @@ func (b *Broker) tellCluster(dir string, cause error) {
 	}
 }
 
-// metadataFailure returns an error if the directory of the metadata log is offline.
-func (b *Broker) metadataFailure() error {
-	home, _ := b.metadataDirectory() // a read-only server may have none
-	if home.Err == nil {
-		return nil
+// directoryOnline is called by logdir when a log directory or a single partition has come back.
+func (b *Broker) directoryOnline(_ string, partitions []kafka.TopicPartition) {
+	b.scheduler.Soon(func() {
+		b.replicas.Online(partitions)
+		if b.ready.Load() {
+			b.announceOnline()
+		}
+	})
+}
+
+// announceOnline records in the metadata which log directories have come back since the broker registered, and
+// continues the unfinished moves between them.
+func (b *Broker) announceOnline() {
+	if b.member == nil { // the directories of a member come back only with a restart
+		command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.owned.OnlineIDs()}
+		_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
+		if err != nil && !quorum.IsFailure(err) {
+			b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
+		}
 	}
-	return fmt.Errorf("log directory %s, which holds the metadata log, has failed: %w; repair it and restart the node",
-		home.Path, home.Err)
+	b.assignDirectoriesSoon()
+	b.dirs.ResumeMoves()
 }

@@ -1,17 +1,12 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"maps"
-	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/config"
-	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/logdir"
 )
 
 // firstNodeID is the node id for new log directories if none is configured.
@@ -34,39 +29,17 @@ func (b *Broker) fillProperties() (map[string]string, error) {
 	if b.member == nil || b.control != nil { // in an existing cluster, that id may be taken
 		props["node.id"] = strconv.Itoa(firstNodeID)
 	}
-	for _, dir := range config.LogDirs(props) {
-		// An unreadable file is reported later, when the log directories are opened.
-		m, err := checkpoint.ReadAnyMetaProperties(b.opts.FS, filepath.Join(dir, checkpoint.MetaPropertiesFile))
-		if err == nil && m.NodeID >= 0 {
-			props["node.id"] = strconv.Itoa(int(m.NodeID))
-		}
+	if id, found := ownership.StoredNodeID(b.opts.FS, config.LogDirs(props)); found {
+		props["node.id"] = strconv.Itoa(int(id))
 	}
 	return props, nil
 }
 
-// identify formats new log directories for this node. It is the first step of a start that writes to them.
+// identify is the first step of a start that writes to the log directories.
 func (b *Broker) identify(context.Context) error {
-	needsIDs := metadata.SupportsDirectories(b.expected.MetadataVersion())
-	b.writing, b.expected = true, nil
-	b.handleLost()
-	cluster := cmp.Or(b.clusterID(), ids.New().String())
-	if b.opts.ClusterID != "" && b.opts.ClusterID != cluster {
-		b.log.Warn("ignoring the configured cluster id, because the log directories already have another one",
-			"configured", b.opts.ClusterID, "stored", cluster)
-	}
-	for _, dirs := range []*logdir.Set{b.metadataDir, b.dirs} {
-		if dirs == nil {
-			continue
-		}
-		err := dirs.Format(cluster, b.config().NodeID)
-		if err == nil && needsIDs {
-			err = dirs.AddIDs()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	image := b.expected
+	b.expected = nil
+	return b.owned.Claim(image)
 }
 
 // clusterID returns the id in the log directories, or else the one that they are to get.
@@ -74,6 +47,5 @@ func (b *Broker) clusterID() string {
 	if b.readOnly() {
 		return b.found.cluster
 	}
-	m, _ := b.dirs.Identity()
-	return cmp.Or(m.ClusterID, b.opts.ClusterID)
+	return b.owned.ClusterID()
 }

@@ -35,7 +35,7 @@ func (b *Broker) credentialImage() *metadata.Image {
 
 // loginSecret returns the id of a log directory, which is random. A read-only broker makes its ids up from paths.
 func (b *Broker) loginSecret() []byte {
-	if ids := b.onlineIDs(); !b.readOnly() && len(ids) > 0 {
+	if ids := b.owned.OnlineIDs(); !b.readOnly() && len(ids) > 0 {
 		return ids[0][:]
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
@@ -200,8 +201,8 @@ func (c lossCase) check(t *testing.T) {
 	if b, err = startOn(t, vfs.OS(), false, d.first, d.second); err != nil {
 		t.Fatal(err)
 	}
-	if lost := len(b.lost); lost != 0 {
-		t.Errorf("%d directories are lost after all", lost)
+	if _, body := ask(t, b, "/ready"); body != "ready\n" {
+		t.Errorf("directories are lost after all: %s", body)
 	}
 }
 
@@ -379,7 +380,7 @@ func TestReadOnlyMetadataDirectoryIsInTheAdvice(t *testing.T) {
 		return op.Mutates() && op != faultfs.Open || op == faultfs.Lock
 	}}
 	_, err := startOn(t, faultfs.Wrap(vfs.OS(), disk), false, d.first, d.second)
-	if want := ReadOnlyCommand([]string{d.first, d.second}); err == nil || !strings.HasSuffix(err.Error(), want) {
+	if want := ownership.ReadOnlyCommand([]string{d.first, d.second}); err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Fatalf("got %v, want the advice %q", err, want)
 	}
 	runNamedCommand(t, err)

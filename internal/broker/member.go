@@ -149,11 +149,7 @@ func (b *Broker) remote() quorum.Remote {
 func (b *Broker) observerOptions() (quorum.Options, quorum.Remote, error) {
 	remote := b.remote()
 	remote.ClusterID, remote.Dialer, remote.Stopped = b.clusterID(), b.member.controllers, b.member.fail
-	home, err := b.metadataDirectory()
-	if err != nil {
-		return quorum.Options{}, remote, err
-	}
-	options, err := b.quorumOptions(home)
+	options, err := b.quorumOptions()
 	return options, remote, err
 }
 

@@ -5,59 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/await"
-	"tidemark/internal/human/shell"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/broker/ownership"
 )
-
-// checkMemberDirectories accepts log directories that are all new or all formatted for this node. An empty directory
-// among formatted ones may be the mount point of a disk that is not mounted.
-func (b *Broker) checkMemberDirectories(context.Context) error {
-	if err := b.checkNodeID(); err != nil {
-		return err
-	}
-	home, err := b.metadataDirectory()
-	if err != nil {
-		return err
-	}
-	if home.Err != nil {
-		return b.refuse("log directory %s, which holds the metadata log, cannot be used: %v; repair it, or remove it "+
-			"from log.dirs", home.Path, home.Err)
-	}
-	folders, err := b.dirs.Folders()
-	if err != nil {
-		return err
-	}
-	_, err = b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder))
-	m, formatted := b.dirs.Identity()
-	if !formatted && len(folders) == 0 && err != nil {
-		return nil
-	}
-	if !formatted {
-		m.ClusterID = "ID"
-	}
-	for _, d := range b.dirs.Directories() {
-		if d.Err == nil && (!d.Formatted || d.IdentityErr != nil) {
-			return b.refuseUnformatted(d.Path, m.ClusterID)
-		}
-	}
-	return nil
-}
-
-func (b *Broker) refuseUnformatted(path, clusterID string) error {
-	return b.refuse("%s has no usable meta.properties. If its disk is not mounted, mount it. Otherwise run: %s", path,
-		formatCommand(clusterID))
-}
-
-func formatCommand(clusterID string) string {
-	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
-}
 
 // findControllers prepares the connections to the controllers. It asks them for the cluster id if none is known.
 func (b *Broker) findControllers(ctx context.Context) (err error) {
@@ -67,9 +22,11 @@ func (b *Broker) findControllers(ctx context.Context) (err error) {
 	if b.member.controllers, err = b.listeners.ControllerDialer(); err != nil {
 		return err
 	}
-	if b.clusterID() == "" {
-		b.opts.ClusterID, err = b.findClusterID(ctx)
+	if b.clusterID() != "" {
+		return nil
 	}
+	id, err := b.findClusterID(ctx)
+	b.owned.SetClusterID(id)
 	return err
 }
 
@@ -126,7 +83,7 @@ func (b *Broker) askClusterID(ctx context.Context, address string) (string, erro
 			"controllers", errNoClusterID, address)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return "", fmt.Errorf("%w: controller %s names its cluster only to users with the right to alter it; run: %s",
-			errNoClusterID, address, formatCommand("ID"))
+			errNoClusterID, address, ownership.FormatCommand("ID"))
 	case err != nil:
 		return "", fmt.Errorf("controller %s: %w", address, err)
 	}

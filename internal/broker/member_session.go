@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
@@ -56,7 +57,7 @@ func (b *Broker) registerMember(ctx context.Context) error {
 			taken = true
 		case errors.Is(err, controller.ErrInvalidRegistration):
 			return fmt.Errorf("the controller refuses the registration: %w; if a log directory is a copy from another "+
-				"broker, remove its meta.properties and run: %s", err, formatCommand(b.clusterID()))
+				"broker, remove its meta.properties and run: %s", err, ownership.FormatCommand(b.clusterID()))
 		case errors.Is(err, controller.ErrUnsupportedVersion), errors.Is(err, controller.ErrInconsistentClusterID):
 			return errors.Join(fmt.Errorf("the controller refuses the registration: %w", err),
 				b.checkFeatures(b.quorum.Image()))

@@ -30,8 +30,8 @@ func TestMalformedFilesOfANode(t *testing.T) {
 					}
 					ledger.Dial(t, b.Addresses()[0]).WaitLed(t, "a", 4)
 					d.check(t, b, false, 1+start)
-					if len(b.lost) > 0 {
-						t.Errorf("start %d: directories are missing", start)
+					if _, body := ask(t, b, "/ready"); body != "ready\n" {
+						t.Errorf("start %d: directories are missing: %s", start, body)
 					}
 					stopBroker(t, b)
 				}

@@ -35,8 +35,8 @@ func (b *Broker) startAdmin(ctx context.Context) (err error) {
 		TokenFile: c.AdminTokenFile, WarnIfExposed: b.warnIfExposed, Protection: b.protection,
 		Subject: subject, Metrics: b.metrics, Memory: b.decompression, Spare: b.fds.Spare,
 		Health: admin.Health{Ready: b.ready.Load, Trouble: b.memberTrouble, Dirs: b.dirs,
-			MetadataFailure: b.metadataFailure,
-			Remarks:         func() []string { return append(b.directoryRemarks(), b.memberRemarks()...) }},
+			MetadataFailure: b.owned.HomeFailure,
+			Remarks:         func() []string { return append(b.owned.Remarks(), b.memberRemarks()...) }},
 		Logger: b.log, Audit: b.audit, AuditLogger: b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit)})
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
@@ -235,8 +236,8 @@ func TestWhatIsNotOursAloneIsRefusedUntouched(t *testing.T) {
 // runNamedCommand checks that the command in a refusal really serves the partitions.
 func runNamedCommand(t *testing.T, err error) {
 	t.Helper()
-	var refused *RefusedError
-	if !errors.As(err, &refused) || !strings.HasSuffix(err.Error(), ": "+ReadOnlyCommand(refused.Dirs)) {
+	var refused *ownership.RefusedError
+	if !errors.As(err, &refused) || !strings.HasSuffix(err.Error(), ": "+ownership.ReadOnlyCommand(refused.Dirs)) {
 		t.Fatalf("no command is named: %v", err)
 	}
 	b := startReadOnly(t, refused.Dirs...)
@@ -271,7 +272,7 @@ func TestStraysAfterAdoption(t *testing.T) {
 		}
 		return err
 	}
-	if err := start(false); !errors.As(err, new(*RefusedError)) || !strings.Contains(err.Error(), "--accept-strays") ||
+	if err := start(false); !errors.As(err, new(*ownership.RefusedError)) || !strings.Contains(err.Error(), "--accept-strays") ||
 		strays() != 0 {
 		t.Errorf("started with %v, %d strays", err, strays())
 	}
@@ -292,31 +293,6 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-func TestReplicasElsewhereAreRefused(t *testing.T) {
-	t.Parallel()
-	b := startBroker(t, t.TempDir(), nil)
-	for _, c := range []struct {
-		name     string
-		replicas []int32
-		refused  bool
-	}{{"ours", []int32{1}, false}, {"shared", []int32{1, 2}, true}, {"another's", []int32{2}, true}} {
-		d := metadata.NewDelta(metadata.NewImage())
-		for _, body := range []metadata.Body{
-			&metadata.TopicRecord{Name: "a", TopicID: kafka.UUID{1}},
-			&metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: c.replicas, ISR: c.replicas,
-				Leader: c.replicas[0]},
-		} {
-			if err := d.Replay(metadata.Record{Body: body}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		var refused *RefusedError
-		if err := b.checkSingleNode(d.Image()); errors.As(err, &refused) != c.refused {
-			t.Errorf("%s: got %v, refused should be %v", c.name, err, c.refused)
-		}
-	}
 }
 
 func TestPartitionsTellTheirLogDirectory(t *testing.T) {

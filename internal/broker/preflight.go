@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
@@ -29,18 +28,37 @@ func (b *Broker) checkFolders(context.Context) error {
 	})
 }
 
+// checkOwnership makes sure that the log directories belong to this node alone: the metadata log, if there is one,
+// names it as the only voter, and no partition has a replica elsewhere.
+func (b *Broker) checkOwnership(context.Context) error {
+	if err := b.owned.CheckForSingleNode(); err != nil {
+		return err
+	}
+	if err := b.previewMetadata(); err != nil {
+		return err
+	}
+	if err := b.owned.CheckAlone(b.expected); err != nil {
+		return err
+	}
+	if err := b.checkStoredGuards(b.expected); err != nil {
+		return err
+	}
+	if err := b.owned.CheckStraysOfSingleNode(b.expected); err != nil {
+		return err
+	}
+	return b.owned.FindLost(b.expected)
+}
+
+func (b *Broker) checkMemberDirectories(context.Context) error { return b.owned.CheckForMember() }
+
 // previewMetadata replays the metadata log in memory. Without a log, it yields the first metadata of a new cluster.
-func (b *Broker) previewMetadata(home logdir.Directory) error {
-	o, err := b.quorumOptions(home)
+func (b *Broker) previewMetadata() error {
+	o, err := b.quorumOptions()
 	if err != nil {
 		return err
 	}
-	b.expected, b.preview, err = quorum.Preview(o)
-	if errors.Is(err, quorum.ErrNotSoleVoter) {
-		return b.refuse("%w\n%s%s", err, severalControllers, joinAdvice)
-	}
-	if err != nil {
-		return b.refuse("%w", err)
+	if b.expected, b.preview, err = quorum.Preview(o); err != nil {
+		return b.owned.RefuseReplay(err)
 	}
 	return nil
 }
@@ -56,21 +74,7 @@ func (b *Broker) previewCluster(ctx context.Context) error {
 		return err
 	})
 	if errors.Is(err, quorum.ErrVoter) {
-		return b.refuse("a broker without the controller role cannot use them: %w", err)
+		return b.owned.Refuse("a broker without the controller role cannot use them: %w", err)
 	}
 	return err
-}
-
-// withdraw removes the lock files and the empty directories of a start that has ended in its first half.
-func (b *Broker) withdraw() error {
-	var errs []error
-	for _, dirs := range []*logdir.Set{b.metadataDir, b.dirs} {
-		if dirs != nil {
-			errs = append(errs, dirs.Withdraw())
-		}
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("unlock log directories: %w", err)
-	}
-	return nil
 }

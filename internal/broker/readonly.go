@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -205,13 +206,13 @@ func (b *Broker) readOnlyProperties(props map[string]string) {
 
 // openReadOnly opens the log directories, limited to the folders that were found.
 func (b *Broker) openReadOnly(context.Context) error {
-	o := b.dirOptions(b.found.dirs)
-	o.ReadOnly = b.found.folders
-	dirs, err := logdir.Open(o)
+	o := b.ownershipOptions(b.found.dirs)
+	o.Storage.ReadOnly = b.found.folders
+	dirs, err := ownership.OpenReadOnly(o)
 	if err != nil {
 		return err
 	}
-	b.dirs = dirs
+	b.owned, b.dirs = dirs, dirs.Logs()
 	return nil
 }
 

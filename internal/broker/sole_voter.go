@@ -9,20 +9,19 @@ import (
 	"slices"
 
 	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/ownership"
 	"tidemark/internal/storage/layout"
 )
 
 // A node with the controller role always elects itself. If its settings are meant for one of several controllers, each
 // of them would lead a cluster of its own under the same cluster id, so such settings are refused.
 
-const severalControllers = "a quorum of several controllers is not supported: give one node the controller role, " +
-	"with only itself in the quorum, and the others process.roles=broker; or keep Kafka's controllers"
-
 // checkSoleVoter refuses settings that list several controllers.
 func (b *Broker) checkSoleVoter(context.Context) error {
 	c := b.config()
 	if n := len(c.QuorumVoters); n > 1 {
-		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s", n, severalControllers)
+		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s", n,
+			ownership.SeveralControllers)
 	}
 	if others := b.otherAddresses(); len(others) > 0 && len(c.QuorumBootstrapServers) > 1 {
 		return b.otherController(others[0])
@@ -46,7 +45,7 @@ func (b *Broker) checkNotJoining(ctx context.Context) error {
 
 func (b *Broker) otherController(address string) error {
 	return fmt.Errorf("controller.quorum.bootstrap.servers names %s, which is not a listener of this node, and %s\n"+
-		"if the address leads here, add %s://%[1]s to advertised.listeners", address, severalControllers,
+		"if the address leads here, add %s://%[1]s to advertised.listeners", address, ownership.SeveralControllers,
 		b.config().ControllerListenerNames[0])
 }
 

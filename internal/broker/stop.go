@@ -68,11 +68,8 @@ func (b *Broker) stop(ctx context.Context, clean bool) error {
 	if b.quorum != nil {
 		note("close metadata log", b.quorum.Close())
 	}
-	if b.dirs != nil {
-		note("close log directories", b.dirs.Close(b.epoch))
-	}
-	if b.metadataDir != nil {
-		note("close metadata.log.dir", b.metadataDir.Close(b.epoch))
+	if b.owned != nil {
+		errs = append(errs, b.owned.Close(b.epoch))
 	}
 	if b.admin != nil {
 		note("close admin port", b.admin.Close())

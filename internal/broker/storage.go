@@ -2,38 +2,35 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
+	"crypto/rand"
 	mathrand "math/rand/v2"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
 )
 
 // openDirectories locks the log directories and reads their identity.
-func (b *Broker) openDirectories(context.Context) error {
-	dirs, err := logdir.Open(b.dirOptions(b.config().LogDirs))
-	var foreign *logdir.IdentityError
-	if errors.As(err, &foreign) {
-		return &RefusedError{Reason: foreign.Error(), Dirs: foreign.Together, Cause: err}
+func (b *Broker) openDirectories(context.Context) (err error) {
+	if b.owned, err = ownership.Open(b.ownershipOptions(b.config().LogDirs)); err == nil {
+		b.dirs = b.owned.Logs()
 	}
-	if err != nil {
-		return err
-	}
-	b.dirs = dirs
-	return b.openMetadataDirectory()
+	return err
+}
+
+func (b *Broker) ownershipOptions(dirs []string) ownership.Options {
+	c := b.config()
+	return ownership.Options{Storage: b.dirOptions(dirs), MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
+		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log}
 }
 
 func (b *Broker) dirOptions(dirs []string) logdir.Options {
@@ -68,14 +65,10 @@ func dirSettings(b *Broker) logdir.Settings {
 
 // openMetadata replays the metadata log, or creates one if the log directories are new.
 func (b *Broker) openMetadata(context.Context) error {
-	home, err := b.metadataDirectory()
-	if err != nil {
+	if err := b.owned.WriteBootstrap(); err != nil {
 		return err
 	}
-	if err := b.writeBootstrap(home); err != nil {
-		return err
-	}
-	options, err := b.quorumOptions(home)
+	options, err := b.quorumOptions()
 	if err != nil {
 		return err
 	}
@@ -108,41 +101,6 @@ func neverIfZero(c *config.Broker) time.Duration {
 	return c.MetadataLogMaxSnapshotInterval
 }
 
-// metadataDirectory returns the log directory that holds, or will hold, the metadata log.
-func (b *Broker) metadataDirectory() (logdir.Directory, error) {
-	if b.metadataDir != nil {
-		return b.metadataDir.Directories()[0], nil
-	}
-	want, err := filepath.Abs(b.config().MetadataLogDir)
-	if err != nil {
-		return logdir.Directory{}, err
-	}
-	for _, d := range b.dirs.Directories() {
-		if d.Path == want {
-			return d, nil
-		}
-	}
-	return logdir.Directory{}, errSeparateMetadata
-}
-
-// writeBootstrap writes the first records of a new cluster, as "kafka-storage format" does. If a metadata log exists,
-// it does nothing.
-func (b *Broker) writeBootstrap(home logdir.Directory) error {
-	_, err := b.opts.FS.Stat(filepath.Join(home.Path, layout.MetadataFolder))
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for _, d := range append(b.dirs.Directories(), home) {
-		if d.Err != nil {
-			continue
-		}
-		if err := quorum.WriteBootstrap(b.opts.FS, d.Path, time.Now()); err != nil {
-			return fmt.Errorf("format log directory %s: %w", d.Path, err)
-		}
-	}
-	return nil
-}
-
 func (b *Broker) makeReplicas(context.Context) error {
 	b.applyConfigs(b.quorum.Image())
 	b.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: b.dirs,
@@ -158,7 +116,7 @@ func (b *Broker) loadPartitions(ctx context.Context) error {
 	if err := b.loadLogs(ctx, b.quorum.Image); err != nil {
 		return err
 	}
-	b.warnOfMissing(b.quorum.Image())
+	b.owned.WarnOfMissing(b.quorum.Image())
 	b.quorum.Subscribe(b.follow)
 	b.scheduleHighWatermarks()
 	return nil
@@ -182,23 +140,12 @@ func (b *Broker) assignment(image *metadata.Image, tp kafka.TopicPartition, id k
 		return logdir.Assignment{Config: commitlog.DefaultConfig()}
 	}
 	a := logdir.Assignment{TopicID: topic.ID, Config: b.topicConfig(image, tp.Topic).Log,
-		Assigned: b.isAssigned(image, tp, id)}
+		Assigned: ownership.IsAssigned(image, b.config().NodeID, tp, id)}
 	if p := topic.Partition(tp.Partition); p != nil {
 		directory, _ := p.Directory(b.config().NodeID)
 		a.Directory, a.Sole = directory, len(p.Replicas) == 1
 	}
 	return a
-}
-
-// isAssigned reports whether the metadata places a replica of the partition on this node. id is the topic id from the
-// folder, or zero if the folder has none.
-func (b *Broker) isAssigned(image *metadata.Image, tp kafka.TopicPartition, id kafka.UUID) bool {
-	topic := image.Topic(tp.Topic)
-	if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
-		return false
-	}
-	p := topic.Partition(tp.Partition)
-	return p != nil && slices.Contains(p.Replicas, b.config().NodeID)
 }
 
 // topicConfig resolves a topic's configs. Overrides were checked when they were set, but another Kafka version may have
@@ -212,4 +159,28 @@ func (b *Broker) topicConfig(image *metadata.Image, topic string) replica.TopicC
 		log, _ = node.Topic(node.ValidOverrides(overrides))
 	}
 	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
+}
+
+func (b *Broker) quorumOptions() (quorum.Options, error) {
+	c, home := b.config(), b.owned.Home()
+	decides, err := controller.NodeOptions(b.clusterID(), b.static, b.node.Load)
+	if err != nil {
+		return quorum.Options{}, err
+	}
+	var others []string
+	for _, d := range b.dirs.Directories() {
+		if d.Err == nil && d.Path != home.Path {
+			others = append(others, d.Path)
+		}
+	}
+	return quorum.Options{
+		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
+		Controller: controller.New(decides), Shared: b.control != nil,
+		Clock: time.Now, Random: rand.Reader, Logger: b.loggers.Logger(loggers.Quorum),
+		Endpoints:    b.listeners.ControllerEndpoints(),
+		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
+		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
+		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,
+		Files: b.files, Pages: b.pages, Background: b.scheduler.Background, After: b.scheduler.After,
+	}, nil
 }

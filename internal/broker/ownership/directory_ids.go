@@ -1,4 +1,4 @@
-package broker
+package ownership
 
 import (
 	"maps"
@@ -13,32 +13,28 @@ import (
 
 // nameDirectories restores the id of each log directory whose meta.properties is damaged or missing while other log
 // directories still have theirs. The metadata log lists all ids, and the partitions in each directory.
-func (b *Broker) nameDirectories() error {
-	for _, d := range b.dirs.Directories() {
+func (ds *Dirs) nameDirectories() error {
+	for _, d := range ds.logs.Directories() {
 		if d.IdentityErr == nil {
 			continue
 		}
-		home, err := filepath.Abs(b.config().MetadataLogDir)
-		if err != nil {
-			return err
-		}
 		// An unreadable metadata log is reported later, when it is opened.
-		image, _ := quorum.ReadImage(b.opts.FS, home)
-		id, err := b.idOf(d, image)
+		image, _ := quorum.ReadImage(ds.fs, ds.homePath)
+		id, err := ds.idOf(d, image)
 		if err != nil {
 			return err
 		}
-		b.dirs.RestoreID(d.Path, id)
+		ds.logs.RestoreID(d.Path, id)
 	}
 	return nil
 }
 
 // idOf infers the id of a log directory from the partitions in it, or takes the only id that no other directory has. If
 // the metadata offers no id, it returns a new one.
-func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (kafka.UUID, error) {
-	node := b.config().NodeID
+func (ds *Dirs) idOf(d logdir.Directory, image *metadata.Image) (kafka.UUID, error) {
+	node := ds.node
 	taken := map[kafka.UUID]bool{}
-	for _, other := range b.dirs.Directories() {
+	for _, other := range ds.logs.Directories() {
 		taken[other.ID] = true
 	}
 	found := map[kafka.UUID]int{} // by id, how many folders of d the metadata places there
@@ -47,7 +43,7 @@ func (b *Broker) idOf(d logdir.Directory, image *metadata.Image) (kafka.UUID, er
 			found[id] = 0
 		}
 	}
-	folders, err := b.dirs.Folders()
+	folders, err := ds.logs.Folders()
 	if err != nil {
 		return kafka.ZeroUUID, err
 	}

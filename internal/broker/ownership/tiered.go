@@ -1,11 +1,10 @@
-package broker
+package ownership
 
 import (
 	"fmt"
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
@@ -15,12 +14,12 @@ import (
 
 // refuseTiered refuses log directories with tiered topics. Kafka finds their remote records through the leader epochs
 // in the partition's folder. Retention would remove the old epochs, and Kafka would then delete the remote records.
-func (b *Broker) refuseTiered(image *metadata.Image) error {
+func (ds *Dirs) refuseTiered(image *metadata.Image) error {
 	names := settings.TieredTopics(image)
 	if len(names) == 0 {
 		return nil
 	}
-	cut, err := b.cutTiered(image, names)
+	cut, err := ds.cutTiered(image, names)
 	if err != nil {
 		return err
 	}
@@ -30,7 +29,7 @@ func (b *Broker) refuseTiered(image *metadata.Image) error {
 			"the leader epochs of %s, so Kafka will delete the older records in remote storage. Restore the files "+
 			"from a backup, or from the newest segment in remote storage, which has a copy", human.List(cut))
 	}
-	return b.refuse("these topics have tiered storage (%s=true), which is not supported: %s. Some of their records "+
+	return ds.Refuse("these topics have tiered storage (%s=true), which is not supported: %s. Some of their records "+
 		"are in remote storage, and Tidemark's retention would make Kafka delete them. Keep using Kafka, or use "+
 		"Kafka to copy the records to topics without tiered storage and then delete the tiered topics%s",
 		settings.TieredKey, human.List(names), warning)
@@ -38,12 +37,11 @@ func (b *Broker) refuseTiered(image *metadata.Image) error {
 
 // cutTiered returns the leader epoch files of tiered partitions that have lost their older epochs: Tidemark ran last,
 // and the first epoch begins no earlier than the first local segment.
-func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, error) {
-	last := image.Broker(b.config().NodeID)
-	if last == nil || !ids.IsOwnIncarnation(last.IncarnationID) {
+func (ds *Dirs) cutTiered(image *metadata.Image, topics []string) ([]string, error) {
+	if !ds.ranLast(image) {
 		return nil, nil
 	}
-	folders, err := b.dirs.Folders()
+	folders, err := ds.logs.Folders()
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +51,11 @@ func (b *Broker) cutTiered(image *metadata.Image, topics []string) ([]string, er
 			continue
 		}
 		name := filepath.Join(f.Path, checkpoint.LeaderEpochFile)
-		epochs, err := checkpoint.OpenLeaderEpochs(b.opts.FS, name)
+		epochs, err := checkpoint.OpenLeaderEpochs(ds.fs, name)
 		if err != nil {
 			continue // Kafka will report the broken file
 		}
-		log, err := commitlog.OpenReader(commitlog.Options{FS: b.opts.FS, Dir: f.Path, Topic: f.Partition.Topic,
+		log, err := commitlog.OpenReader(commitlog.Options{FS: ds.fs, Dir: f.Path, Topic: f.Partition.Topic,
 			Partition: f.Partition.Partition, Config: commitlog.DefaultConfig()})
 		if err != nil {
 			return nil, err

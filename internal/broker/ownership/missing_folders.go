@@ -1,4 +1,4 @@
-package broker
+package ownership
 
 import (
 	"tidemark/internal/human"
@@ -6,10 +6,10 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
-// warnOfMissing logs the partitions that existed before but that this start has to recreate, because their folders were
+// WarnOfMissing logs the partitions that existed before but that this start has to recreate, because their folders were
 // removed or a disk was replaced.
-func (b *Broker) warnOfMissing(image *metadata.Image) {
-	node, missing := b.config().NodeID, 0
+func (ds *Dirs) WarnOfMissing(image *metadata.Image) {
+	node, missing := ds.node, 0
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			directory, here := p.Directory(node)
@@ -17,7 +17,7 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 				directory = kafka.ZeroUUID
 			}
 			tp := kafka.TopicPartition{Topic: topic.Name, Partition: id}
-			lost, found := b.dirs.FindMissing(tp, directory)
+			lost, found := ds.logs.FindMissing(tp, directory)
 			if !found || lost.End == 0 {
 				continue
 			}
@@ -30,11 +30,11 @@ func (b *Broker) warnOfMissing(image *metadata.Image) {
 			} else {
 				fields = append(fields, "expected_records", "unknown")
 			}
-			b.log.Warn("the folder of a partition is missing, so the partition is recreated as empty; if you have a "+
+			ds.log.Warn("the folder of a partition is missing, so the partition is recreated as empty; if you have a "+
 				"copy of the folder, stop the broker and put it back", fields...)
 		}
 	}
 	if missing > human.MaxListed {
-		b.log.Warn("the folders of more partitions are missing", "partitions", missing-human.MaxListed)
+		ds.log.Warn("the folders of more partitions are missing", "partitions", missing-human.MaxListed)
 	}
 }

@@ -1,0 +1,42 @@
+package ownership
+
+import (
+	"slices"
+
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/kafka/metadata"
+)
+
+// CheckSoleController refuses an image with another controller.
+func (ds *Dirs) CheckSoleController(image *metadata.Image) error {
+	for c := range image.Controllers() {
+		if c.ID != ds.node {
+			return ds.Refuse("the metadata lists another controller, node %d\n%s%s", c.ID, SeveralControllers, joinAdvice)
+		}
+	}
+	return nil
+}
+
+// CheckAlone refuses an image in which the records are not this node's alone: it has another controller, a replica on
+// another node, another active Tidemark, or topics in remote storage.
+func (ds *Dirs) CheckAlone(image *metadata.Image) error {
+	if err := ds.CheckSoleController(image); err != nil {
+		return err
+	}
+	node := ds.node
+	for topic := range image.Topics() {
+		for id, p := range topic.Partitions() {
+			if !slices.Equal(p.Replicas, []int32{node}) {
+				return ds.Refuse("partition %s-%d has replicas %v, this is node %d%s", topic.Name, id, p.Replicas, node,
+					joinAdvice+controllerAdvice)
+			}
+		}
+	}
+	for other := range image.Brokers() { // a single node would never fence it, and would give it partitions
+		if other.ID != node && !other.Fenced && ids.IsOwnIncarnation(other.IncarnationID) {
+			return ds.Refuse("broker %d has joined this node and has not left%s\nto return to a single node, stop the "+
+				"other brokers while the controller runs", other.ID, controllerAdvice)
+		}
+	}
+	return ds.refuseTiered(image)
+}

@@ -1,0 +1,116 @@
+package ownership
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
+)
+
+// CheckForSingleNode accepts log directories that are unused, or that belong to this node and have its metadata log.
+// Unlike a member, a single node restores the id of a directory whose meta.properties is lost.
+func (ds *Dirs) CheckForSingleNode() error {
+	if err := ds.checkNodeID(); err != nil {
+		return err
+	}
+	if err := ds.nameDirectories(); err != nil {
+		return err
+	}
+	home := ds.Home()
+	if home.Err != nil {
+		return ds.refuseWithoutMetadata(home, fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v",
+			home.Path, home.Err))
+	}
+	return ds.checkHome(home)
+}
+
+// CheckForController is CheckForMember for a node that also needs the metadata log of its cluster.
+func (ds *Dirs) CheckForController() error {
+	home := ds.Home()
+	if home.Err != nil {
+		return ds.Refuse("%s, which holds the metadata of the whole cluster, cannot be used: %w", home.Path, home.Err)
+	}
+	if err := ds.CheckForMember(); err != nil {
+		return err
+	}
+	return ds.checkHome(home)
+}
+
+// CheckForMember accepts log directories that are all new or all formatted for this node. An empty directory
+// among formatted ones may be the mount point of a disk that is not mounted.
+func (ds *Dirs) CheckForMember() error {
+	if err := ds.checkNodeID(); err != nil {
+		return err
+	}
+	home := ds.Home()
+	if home.Err != nil {
+		return ds.Refuse("log directory %s, which holds the metadata log, cannot be used: %v; repair it, or remove it "+
+			"from log.dirs", home.Path, home.Err)
+	}
+	folders, err := ds.logs.Folders()
+	if err != nil {
+		return err
+	}
+	_, err = ds.fs.Stat(filepath.Join(home.Path, layout.MetadataFolder))
+	m, formatted := ds.logs.Identity()
+	if !formatted && len(folders) == 0 && err != nil {
+		return nil
+	}
+	if !formatted {
+		m.ClusterID = "ID"
+	}
+	for _, d := range ds.logs.Directories() {
+		if d.Err == nil && (!d.Formatted || d.IdentityErr != nil) {
+			return ds.refuseUnformatted(d.Path, m.ClusterID)
+		}
+	}
+	return nil
+}
+
+// checkHome checks the directory of the metadata log on a node that is its voter.
+func (ds *Dirs) checkHome(home logdir.Directory) error {
+	_, formatted := ds.logs.Identity()
+	switch _, err := ds.fs.Stat(filepath.Join(home.Path, layout.MetadataFolder)); {
+	case errors.Is(err, fs.ErrNotExist):
+		return ds.checkUnused(home)
+	case err != nil:
+		return err
+	case !formatted:
+		return ds.Refuse("%s has a metadata log but no meta.properties that identifies its node", home.Path)
+	}
+	return nil
+}
+
+// checkNodeID compares the configured node id with the one in meta.properties.
+func (ds *Dirs) checkNodeID() error {
+	if m, found := ds.logs.Identity(); found && m.NodeID != ds.node {
+		return ds.Refuse("configured node.id %d does not match node.id %d in meta.properties: if you moved your data, "+
+			"make sure your configured node.id matches, or change the stored one with tidemark log adopt", ds.node, m.NodeID)
+	}
+	return nil
+}
+
+// checkUnused refuses log directories that a node has used but that lack its metadata log, because the start would
+// create a new, empty cluster next to the old data.
+func (ds *Dirs) checkUnused(home logdir.Directory) error {
+	folders, err := ds.logs.Folders()
+	if err != nil {
+		return err
+	}
+	if len(folders) > 0 {
+		return ds.refuseWithoutMetadata(home, fmt.Sprintf("%s is a partition, but %s has no %s: starting would create "+
+			"a new, empty cluster next to it", folders[0].Path, home.Path, layout.MetadataFolder))
+	}
+	for _, d := range ds.logs.Directories() {
+		_, err := ds.fs.Stat(filepath.Join(d.Path, checkpoint.RecoveryPointFile))
+		if !home.Formatted && d.Formatted && err == nil {
+			return ds.refuseWithoutMetadata(home, fmt.Sprintf("%s is new, but a node has used %s: starting would "+
+				"create a new, empty cluster", home.Path, d.Path))
+		}
+	}
+	return nil
+}

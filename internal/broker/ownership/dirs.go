@@ -1,0 +1,122 @@
+package ownership
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"tidemark/internal/storage/logdir"
+	"tidemark/vfs"
+)
+
+// Options say which directories a node is given, and who it is.
+type Options struct {
+	// Storage opens the directories. Its Dirs are log.dirs, and its AcceptLost gives up those that are not online.
+	Storage logdir.Options
+	// MetadataDir is metadata.log.dir. It need not be one of log.dirs.
+	MetadataDir string
+	NodeID      int32
+	// ClusterID is for new log directories; if it is empty, they get a random one.
+	ClusterID string
+	// AcceptStrays lets the start rename folders that the metadata does not know to *-stray.
+	AcceptStrays bool
+	Log          *slog.Logger
+}
+
+// Dirs are the locked directories of a node.
+type Dirs struct {
+	fs           vfs.FS
+	log          *slog.Logger
+	node         int32
+	cluster      string // for new directories
+	acceptStrays bool
+	acceptLost   bool
+
+	logs     *logdir.Set
+	separate *logdir.Set      // metadata.log.dir if that is not one of log.dirs; it is never loaded
+	homePath string           // metadata.log.dir, absolute
+	lost     []*lostDirectory // as found at the start
+	claimed  bool             // Claim has begun
+}
+
+// Open locks log.dirs and metadata.log.dir, and reads their identity. After an error it holds nothing and has left
+// nothing behind.
+//
+// The error wraps vfs.ErrLocked if another process holds a directory, and is a *RefusedError if the directories are not
+// those of one node.
+func Open(opts Options) (*Dirs, error) {
+	ds, err := open(opts)
+	if foreign, ok := errors.AsType[*logdir.IdentityError](err); ok {
+		return nil, &RefusedError{Reason: foreign.Error(), Dirs: foreign.Together, Cause: err}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if ds.Home().Path == "" {
+		if err := ds.openSeparate(opts.MetadataDir, opts.Storage); err != nil {
+			return nil, errors.Join(err, ds.Withdraw(), ds.Close(noEpoch))
+		}
+	}
+	return ds, nil
+}
+
+// noEpoch is the broker epoch of a node that has not registered.
+const noEpoch = -1
+
+// OpenReadOnly opens the folders in opts.Storage.ReadOnly, whoever owns them. They are neither checked nor claimed.
+func OpenReadOnly(opts Options) (*Dirs, error) { return open(opts) }
+
+func open(opts Options) (*Dirs, error) {
+	home, err := filepath.Abs(opts.MetadataDir)
+	if err != nil {
+		return nil, err
+	}
+	logs, err := logdir.Open(opts.Storage)
+	if err != nil {
+		return nil, err
+	}
+	return &Dirs{fs: opts.Storage.FS, log: opts.Log, node: opts.NodeID, cluster: opts.ClusterID,
+		acceptStrays: opts.AcceptStrays, acceptLost: opts.Storage.AcceptLost, logs: logs, homePath: home}, nil
+}
+
+// Logs returns log.dirs, which hold the partitions.
+func (ds *Dirs) Logs() *logdir.Set { return ds.logs }
+
+// Sets returns metadata.log.dir if it is not one of log.dirs, and then log.dirs.
+func (ds *Dirs) Sets() []*logdir.Set {
+	if ds.separate == nil {
+		return []*logdir.Set{ds.logs}
+	}
+	return []*logdir.Set{ds.separate, ds.logs}
+}
+
+// Withdraw removes the lock files and the empty directories of a failed start. Once [Dirs.Claim] has begun, it does
+// nothing.
+func (ds *Dirs) Withdraw() error {
+	if ds.claimed {
+		return nil
+	}
+	var errs []error
+	for _, set := range ds.Sets() {
+		errs = append(errs, set.Withdraw())
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("unlock log directories: %w", err)
+	}
+	return nil
+}
+
+// Close closes the logs, writes the clean markers and releases the locks, as logdir.Set.Close describes.
+func (ds *Dirs) Close(brokerEpoch int64) error {
+	var errs []error
+	if err := ds.logs.Close(brokerEpoch); err != nil {
+		errs = append(errs, fmt.Errorf("close log directories: %w", err))
+	}
+	if ds.separate != nil {
+		if err := ds.separate.Close(brokerEpoch); err != nil {
+			errs = append(errs, fmt.Errorf("close metadata.log.dir: %w", err))
+		}
+	}
+	return errors.Join(errs...)
+}

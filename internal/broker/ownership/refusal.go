@@ -1,0 +1,95 @@
+package ownership
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
+)
+
+// RefusedError means that the broker must not write to the log directories, because they belong to a larger cluster or
+// hold data that Tidemark does not understand. Nothing was written to them.
+type RefusedError struct {
+	Reason string
+	Dirs   []string // the log directories that can be read together
+	Cause  error    // nil if there is no underlying error
+}
+
+// Unwrap returns the cause.
+func (e *RefusedError) Unwrap() error { return e.Cause }
+
+// Error returns the reason, and a command that serves the data read-only instead.
+func (e *RefusedError) Error() string {
+	return "cannot start on these log directories, nothing was changed: " + e.Reason +
+		"\nto read the data without changing anything: " + ReadOnlyCommand(e.Dirs)
+}
+
+// ReadOnlyCommand returns the command line that serves dirs without changing them.
+func ReadOnlyCommand(dirs []string) string {
+	command := "tidemark serve --read-only"
+	for _, dir := range dirs {
+		command += " " + shell.Quote(dir)
+	}
+	return command
+}
+
+// Refuse returns a *RefusedError with the reason. A %w in format becomes its cause.
+func (ds *Dirs) Refuse(format string, args ...any) error {
+	cause := fmt.Errorf(format, args...)
+	e := &RefusedError{Reason: cause.Error(), Cause: errors.Unwrap(cause)}
+	for _, d := range ds.logs.Directories() {
+		// An offline directory may still be readable, as on a read-only mount.
+		if info, err := layout.Stat(ds.fs, d.Path); err != nil || !info.IsDir() {
+			continue
+		}
+		if found, err := layout.FindFolders(ds.fs, d.Path); err == nil && (d.Formatted || len(found) > 0) {
+			e.Dirs = append(e.Dirs, d.Path)
+		}
+	}
+	return e
+}
+
+// RefuseReplay returns the refusal for a metadata log that quorum.Preview has rejected with err.
+func (ds *Dirs) RefuseReplay(err error) error {
+	if errors.Is(err, quorum.ErrNotSoleVoter) {
+		return ds.Refuse("%w\n%s%s", err, SeveralControllers, joinAdvice)
+	}
+	return ds.Refuse("%w", err)
+}
+
+// refuseWithoutMetadata returns the refusal for a missing metadata log, with advice on where to find it.
+func (ds *Dirs) refuseWithoutMetadata(home logdir.Directory, why string) error {
+	for _, d := range ds.logs.Directories() {
+		_, err := ds.fs.Stat(filepath.Join(d.Path, layout.MetadataFolder))
+		if d.Path != home.Path && err == nil {
+			return ds.Refuse("%s; %s has a metadata log: if it is this node's, start with --set metadata.log.dir=%s", why,
+				d.Path, shell.Quote(d.Path))
+		}
+	}
+	return ds.Refuse("%s; mount its disk, or put the log directory that holds the metadata log into log.dirs or "+
+		"metadata.log.dir", why)
+}
+
+func (ds *Dirs) refuseUnformatted(path, clusterID string) error {
+	return ds.Refuse("%s has no usable meta.properties. If its disk is not mounted, mount it. Otherwise run: %s", path,
+		FormatCommand(clusterID))
+}
+
+// FormatCommand returns the command line that formats the empty log directories of a node.
+func FormatCommand(clusterID string) string {
+	return "tidemark kafka-storage format --ignore-formatted --cluster-id " + shell.Quote(clusterID) + " --config FILE"
+}
+
+// SeveralControllers is the advice for a node that is, or is meant to be, one of several controllers.
+const SeveralControllers = "a quorum of several controllers is not supported: give one node the controller role, " +
+	"with only itself in the quorum, and the others process.roles=broker; or keep Kafka's controllers"
+
+const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"
+
+const controllerAdvice = "\nif it is the cluster's only controller, pass --controller or set " +
+	config.OpenControllerKey + "=true"

@@ -1,0 +1,117 @@
+package ownership
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+// CheckStraysOfSingleNode refuses folders that the metadata does not know, because the start would rename them to
+// *-stray. It applies only to the first start after another program used the log directories.
+func (ds *Dirs) CheckStraysOfSingleNode(image *metadata.Image) error {
+	if ds.ranLast(image) {
+		return nil
+	}
+	return ds.checkStrays(image, "")
+}
+
+// CheckStraysOfController is the same for the broker of a cluster's controller. It applies to every start, because the
+// metadata may come from an old backup.
+func (ds *Dirs) CheckStraysOfController(image *metadata.Image) error {
+	return ds.checkStrays(image,
+		"\nif "+layout.MetadataFolder+" comes from a backup, replace it with the newest copy of another broker")
+}
+
+// ranLast reports whether Tidemark made the latest registration of this node.
+func (ds *Dirs) ranLast(image *metadata.Image) bool {
+	last := image.Broker(ds.node)
+	return last != nil && ids.IsOwnIncarnation(last.IncarnationID)
+}
+
+func (ds *Dirs) checkStrays(image *metadata.Image, advice string) error {
+	if ds.acceptStrays {
+		return nil
+	}
+	strays, err := ds.findStrays(image)
+	if err != nil {
+		return err
+	}
+	if len(strays) > 0 && ds.ranLast(image) {
+		strays = ds.neverAssigned(strays)
+	}
+	if len(strays) == 0 {
+		return nil
+	}
+	var paths []string
+	for _, s := range strays {
+		paths = append(paths, s.path)
+	}
+	return ds.Refuse("%d folders belong to partitions that the metadata does not know (the topic was deleted and "+
+		"recreated, they come from another cluster, or the metadata is older than they are). Like Kafka, the broker "+
+		"would rename them to *-stray and stop serving them. Start once with --accept-strays to allow that, or move "+
+		"them away: %s%s", len(strays), human.List(paths), advice)
+}
+
+func (ds *Dirs) findStrays(image *metadata.Image) (strays []stray, err error) {
+	folders, err := ds.logs.Folders()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range folders {
+		if f.Err != nil {
+			continue // the start does not touch such a folder
+		}
+		id, err := checkpoint.ReadPartitionMetadata(ds.fs, filepath.Join(f.Path, checkpoint.PartitionMetadataFile))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*checkpoint.MalformedError)) {
+			return nil, err
+		}
+		if !IsAssigned(image, ds.node, f.Partition, id) {
+			strays = append(strays, stray{f.Path, f.Partition, id})
+		}
+	}
+	return strays, nil
+}
+
+// stray is a folder that the metadata does not place on this node.
+type stray struct {
+	path      string
+	partition kafka.TopicPartition
+	topicID   kafka.UUID
+}
+
+// neverAssigned leaves out the folders that the metadata log has placed here in the past. A crash has interrupted their
+// deletion, so they must not keep the node from starting.
+func (ds *Dirs) neverAssigned(strays []stray) []stray {
+	// After an error, the folders that the unread part would explain remain.
+	_, _ = quorum.ReadHistory(ds.fs, ds.Home().Path, func(before *metadata.Image, _ metadata.Batch) bool {
+		unexplained := strays[:0]
+		for _, s := range strays {
+			if !IsAssigned(before, ds.node, s.partition, s.topicID) {
+				unexplained = append(unexplained, s)
+			}
+		}
+		strays = unexplained
+		return len(strays) > 0
+	})
+	return strays
+}
+
+// IsAssigned reports whether the metadata places a replica of the partition on a node. id is the topic id from the
+// folder, or zero if the folder has none.
+func IsAssigned(image *metadata.Image, node int32, tp kafka.TopicPartition, id kafka.UUID) bool {
+	topic := image.Topic(tp.Topic)
+	if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
+		return false
+	}
+	p := topic.Partition(tp.Partition)
+	return p != nil && slices.Contains(p.Replicas, node)
+}
