@@ -14,6 +14,12 @@ SIDE_BY_SIDE := SideBySide|Growth|Security|Latency|ShareGroup
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 
+# TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/trial.
+ifdef TIDEMARK_SEED
+export RAPID_SEED := $(TIDEMARK_SEED)
+endif
+FRESH_SEED = $(shell echo $$(( $$(od -An -N3 -tu4 /dev/urandom) + 1 )))
+
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
 # Packages with tests that need a real Kafka.
@@ -43,28 +49,24 @@ test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the 
 	$(GO) test -tags oracle -count=1 -p 2 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
-test-rescue: ## check log as-of at 200 moments, log undelete on 100 deletions, and every interruption; needs Kafka
-	RESCUE_MOMENTS=200 RESCUE_DELETIONS=100 RESCUE_FAULTS=10000 \
-	  $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/offline/rescue
+test-rescue: ## check log as-of at 240 moments, log undelete on 90 deletions, and every interruption; needs Kafka
+	TIDEMARK_SCALE=15 $(GO) test -tags oracle -count=1 -timeout 3h -v $(TESTFLAGS) ./internal/offline/rescue
 
 .PHONY: test-queues
 test-queues: ## compare share and streams groups with Kafka in long random histories; needs Kafka
-	TIDEMARK_MEMBERS_SEEDS=40 TIDEMARK_MEMBERS_STEPS=200 \
-	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run 'TestShareGroups$$' ./test/differential
-	$(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/coordinators/share -seeds 20000
-	TIDEMARK_STATE_SEEDS=30 TIDEMARK_STATE_STEPS=500 \
-	  $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareState ./test/differential
-	TIDEMARK_DELIVERY_SEEDS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareDelivery ./test/differential
-	TIDEMARK_SHARE_KILLS=100 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
-	TIDEMARK_STREAMS_SEEDS=40 TIDEMARK_STREAMS_HANDOVERS=2 \
-	  $(GO) test -tags oracle -count=1 -p 1 -timeout 1h $(TESTFLAGS) -run TestStreamsGroup ./test/differential ./test/apps
+	TIDEMARK_SCALE=200 $(GO) test -count=1 $(TESTFLAGS) -run TestModel ./internal/coordinators/share
+	TIDEMARK_SCALE=10 $(GO) test -tags oracle -count=1 -timeout 3h $(TESTFLAGS) \
+	  -run 'TestShareGroups$$|TestShareState|TestShareDelivery' ./test/differential
+	TIDEMARK_SCALE=17 $(GO) test -tags oracle -count=1 -timeout 1h $(TESTFLAGS) -run TestShareGroupUnderKills ./test/clients
+	TIDEMARK_SCALE=20 $(GO) test -tags oracle -count=1 -p 1 -timeout 1h $(TESTFLAGS) \
+	  -run TestStreamsGroup ./test/differential ./test/apps
 
 test-cluster: ## run Tidemark in clusters of Kafka, with crashes and network cuts: needs Linux, a JDK 17 and Maven
 	$(GO) test -tags cluster -count=1 -parallel 5 -timeout 40m $(TESTFLAGS) ./test/cluster
 
-test-cluster-long: ## run 200 faults and 20 relays per cluster, and print seeds and figures; SEED=n repeats a run
-	$(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster \
-	  -full -faults 200 -rounds 20 -seed $(or $(SEED),0)
+test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh seed, and print the figures
+	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \
+	  $(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
 
 lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint
 	$(GO) mod tidy -diff

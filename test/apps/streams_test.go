@@ -17,6 +17,7 @@ import (
 
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
 
 // words are what the lines are made of: word i has the share of its number.
@@ -109,9 +110,6 @@ func TestStreams(t *testing.T) {
 	seen(t, "Kafka Streams")
 }
 
-// handoversEnv sets how often Kafka takes over the directory during TestStreamsGroup, and gives it back.
-const handoversEnv = "TIDEMARK_STREAMS_HANDOVERS"
-
 // TestStreamsGroup counts words in a streams group. The broker creates the repartition topic and the changelog, and
 // spreads tasks and standbys over two instances. Then the broker is killed, and then the first instance.
 func TestStreamsGroup(t *testing.T) {
@@ -123,7 +121,7 @@ func TestStreamsGroup(t *testing.T) {
 	second := w.start(t.TempDir(), "group.protocol=streams", "application.server=second.invalid:80")
 	w.send(100)
 	w.awaitSharing(second)
-	for range proc.Number(t, handoversEnv, 0) {
+	for range trial.Scale(t) / 10 { // only long runs have time for a handover
 		w.lendToKafka(func() {
 			w.send(100)
 			w.waitForCounts(second, 2*w.sent)

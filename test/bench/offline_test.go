@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -18,12 +19,12 @@ import (
 	"tidemark/test/proc"
 )
 
-// The offline tools are measured over logs of TIDEMARK_BENCH_MIB (64 without it):
+// The offline tools are measured over logs of the size that -mib gives:
 //
-//	TIDEMARK_BENCH_MIB=1024 go test -tags oracle -run '^$' -bench 'DumpLog|Verify|Find' -benchtime 1x ./test/bench
-const sizeEnv = "TIDEMARK_BENCH_MIB"
+//	go test -tags oracle -run '^$' -bench 'DumpLog|Verify|Find' -benchtime 1x ./test/bench -mib 1024
+var mibFlag = flag.Int("mib", 64, "`MiB` in the logs that the offline tools read")
 
-func benchBytes(b *testing.B) int64 { return int64(proc.Number(b, sizeEnv, 64)) << 20 }
+func benchBytes() int64 { return int64(*mibFlag) << 20 }
 
 // offlineLog writes a log of records of a size, in batches of about 16 KiB of them, and returns its folder and what the
 // records weigh without compression. The records are a millisecond apart, from firstTime on.
@@ -105,7 +106,7 @@ func runTool(b *testing.B, cmd *exec.Cmd) usage {
 // Tidemark's in turn.
 func BenchmarkDumpLog(b *testing.B) {
 	k, binary := oracle.Get(b, oracle.Version), proc.Tidemark(b)
-	dir, _ := offlineLog(b, benchBytes(b), 100, map[string]string{"segment.bytes": "2147483647"})
+	dir, _ := offlineLog(b, benchBytes(), 100, map[string]string{"segment.bytes": "2147483647"})
 	args := []string{"--print-data-log", "--files", filepath.Join(dir, "00000000000000000000.log")}
 	var ours, kafkas usage
 	for b.Loop() {
@@ -133,7 +134,7 @@ func BenchmarkVerify(b *testing.B) {
 	for _, codec := range []string{"uncompressed", "lz4", "zstd"} {
 		for _, segmentBytes := range []string{"1048576", "1073741824"} {
 			b.Run(fmt.Sprintf("%s/segment.bytes=%s", codec, segmentBytes), func(b *testing.B) {
-				dir, written := offlineLog(b, benchBytes(b), 1024, map[string]string{
+				dir, written := offlineLog(b, benchBytes(), 1024, map[string]string{
 					"segment.bytes": segmentBytes, "compression.type": codec,
 				})
 				runTool(b, exec.Command(binary, "log", "verify", dir)) // into the page cache
@@ -153,7 +154,7 @@ func BenchmarkVerify(b *testing.B) {
 // cache: "sealed" as Tidemark leaves it, "unsealed" as Kafka does.
 func BenchmarkFind(b *testing.B) {
 	binary := proc.Tidemark(b)
-	size := min(benchBytes(b), 1000<<20)
+	size := min(benchBytes(), 1000<<20)
 	dir, written := offlineLog(b, size, 16<<10, map[string]string{"segment.bytes": "1048576"})
 	ask := firstTime.Add(time.Duration(written/(16<<10)) * time.Millisecond * 2 / 3)
 	for _, state := range []string{"sealed", "unsealed"} {

@@ -22,6 +22,7 @@ import (
 
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
 
 // A worker is a process with one member of a share group. Its arguments are the broker and the name of both group and
@@ -31,9 +32,6 @@ import (
 
 // shareWorkerArgument makes the test binary a worker with franz-go.
 const shareWorkerArgument = "share-worker"
-
-// shareKillsEnv makes [TestShareGroupUnderKills] longer: how many processes it kills.
-const shareKillsEnv = "TIDEMARK_SHARE_KILLS"
 
 func franzWorker(addr, name string) error {
 	var refused atomic.Bool
@@ -208,7 +206,7 @@ func TestShareGroupUnderKills(t *testing.T) {
 		}
 		produced <- err
 	}()
-	rng, kills := rand.New(rand.NewPCG(proc.Number(t, "SEED", 1), 79)), proc.Number(t, shareKillsEnv, 6)
+	rng, kills := rand.New(rand.NewPCG(trial.Seed(t), 79)), 6*trial.Scale(t)
 	for kill := range kills {
 		i := rng.IntN(len(alive))
 		before := len(alive[i].Log())

@@ -35,7 +35,7 @@ func TestGoController(t *testing.T) {
 // controllerKillsScenario kills the only controller three times per round, while clients write and topics are created.
 // A broker dies with every third one, so that its successor has leaders to elect.
 func controllerKillsScenario(t *testing.T, c *Cluster) {
-	w, controller, kills := c.StartLoad(t, "kills"), c.Controllers[0], 3**roundCount
+	w, controller, kills := c.StartLoad(t, "kills"), c.Controllers[0], 3*roundCount(t)
 	w.UseCoordinators(t)
 	created := w.keepCreatingTopics(c.Broker(2))
 	rng := newDice(t)

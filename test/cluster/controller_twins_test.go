@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/trial"
 )
 
 // twin is one of two controllers that get the same requests. The test plays their brokers.
@@ -61,8 +62,8 @@ func TestSameDecisions(t *testing.T) {
 	}
 	sameAnswers(t, twins)
 	const steps = 500
-	seed := cmp.Or(*seedFlag, rand.Uint64())
-	for step := range steps * (*roundCount + 1) {
+	seed := trial.Seed(t)
+	for step := range steps * (roundCount(t) + 1) {
 		if step > 0 && step%steps == 0 {
 			twins[0].Kind, twins[1].Kind = twins[1].Kind, twins[0].Kind
 			for _, w := range twins {
@@ -90,7 +91,7 @@ func TestSameDecisions(t *testing.T) {
 				diff)
 		}
 	}
-	t.Logf("seed %d: %d requests, %d records", seed, steps*(*roundCount+1), twins[0].image.Offset())
+	t.Logf("seed %d: %d requests, %d records", seed, steps*(roundCount(t)+1), twins[0].image.Offset())
 }
 
 // ownValues matches the random ids, offsets and ports in answers, the configs, which come in the order of a hash, and

@@ -112,7 +112,7 @@ func isolatedScenario(t *testing.T, c *Cluster) {
 // controllersScenario kills the active controller, and then takes the majority away.
 func controllersScenario(t *testing.T, c *Cluster) {
 	w := c.StartLoad(t, "controllers")
-	for round := range *roundCount {
+	for round := range roundCount(t) {
 		c.ActiveController(t).Kill(t)
 		c.CreateTopic(t, fmt.Sprint("after-kill-", round), nil, []int32{1, 2, 3})
 		w.Progress(t)
@@ -138,7 +138,7 @@ func controllersScenario(t *testing.T, c *Cluster) {
 	}
 	c.restore(t)
 	c.CreateTopic(t, "majority", nil, []int32{1, 2, 3})
-	t.Logf("%d active controllers were killed", *roundCount)
+	t.Logf("%d active controllers were killed", roundCount(t))
 	w.Judge(t)
 }
 

@@ -3,11 +3,12 @@
 package cluster
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
+
+	"tidemark/test/trial"
 )
 
 // strike is one fault of the ledger scenario.
@@ -26,24 +27,24 @@ func ledgerScenario(part int) func(*testing.T, *Cluster) {
 	return func(t *testing.T, c *Cluster) {
 		rng, kinds := newDice(t), slices.Concat(brokerFaults, dataFaults)
 		var sequence []fault
-		for len(sequence) < (part+1)**faultCount {
+		for len(sequence) < (part+1)*faultCount(t) {
 			for _, kind := range rng.Perm(len(kinds)) {
 				sequence = append(sequence, kinds[kind])
 			}
 		}
-		c.runFaults(t, "ledger", rng, sequence[part**faultCount:][:*faultCount])
+		c.runFaults(t, "ledger", rng, sequence[part*faultCount(t):][:faultCount(t)])
 	}
 }
 
 // repeatedFault runs one kind of fault alone, so that a failure names it.
 func repeatedFault(topic string, f fault) func(*testing.T, *Cluster) {
 	return func(t *testing.T, c *Cluster) {
-		c.runFaults(t, topic, newDice(t), slices.Repeat([]fault{f}, *roundCount))
+		c.runFaults(t, topic, newDice(t), slices.Repeat([]fault{f}, roundCount(t)))
 	}
 }
 
 func newDice(t *testing.T) *rand.Rand {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
+	seed := trial.Seed(t)
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

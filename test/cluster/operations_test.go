@@ -44,7 +44,7 @@ func relayScenario(t *testing.T, c *Cluster) {
 	defer segment.Close()
 	original, err := segment.Stat()
 	must(t, err)
-	for _, kind := range slices.Repeat([]Kind{Go, Java}, *roundCount) {
+	for _, kind := range slices.Repeat([]Kind{Go, Java}, roundCount(t)) {
 		n.handOver(t, kind)
 		for _, topic := range append(coordinatorTopics, w.topic) {
 			c.WaitInSync(t, topic)
@@ -55,7 +55,7 @@ func relayScenario(t *testing.T, c *Cluster) {
 			t.Fatalf("%v has copied the log again (%v)", n, err)
 		}
 	}
-	t.Logf("%d rounds from Kafka to Tidemark and back", *roundCount)
+	t.Logf("%d rounds from Kafka to Tidemark and back", roundCount(t))
 	w.Judge(t)
 }
 

@@ -8,14 +8,18 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"tidemark/test/trial"
 )
 
-var (
-	faultCount = flag.Int("faults", 4, "rounds of the ledger scenario, in each cluster")
-	roundCount = flag.Int("rounds", 1, "rounds of the relay and controllers scenarios, and of each fault that runs alone")
-	seedFlag   = flag.Uint64("seed", 1, "seed of the faults; 0 picks one")
-	fullFlag   = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
-)
+var fullFlag = flag.Bool("full", false, "add the scenarios that take too long for CI, or need a machine of their own")
+
+// faultCount returns the rounds of the ledger scenario, in each cluster.
+func faultCount(t *testing.T) int { return 4 * trial.Scale(t) }
+
+// roundCount returns the rounds of the relay and controllers scenarios, and of each fault that runs alone. It grows
+// more slowly than the scale, because a round restarts several nodes.
+func roundCount(t *testing.T) int { return max(1, 2*trial.Scale(t)/5) }
 
 // lasting returns how long a fault lasts: just long enough to take effect, or with -full as long as a real one.
 func lasting(quick, full time.Duration) time.Duration {

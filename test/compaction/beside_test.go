@@ -15,18 +15,16 @@ import (
 	"tidemark/record"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 )
-
-// keysEnv is the environment variable with the number of keys of BenchmarkBeside.
-const keysEnv = "TIDEMARK_CLEANER_KEYS"
 
 // BenchmarkBeside lets both brokers, one after the other, compact the same topic, in which each key has two records of
 // 100 bytes, and reports how fast they were by the clock and what it cost:
 //
 //	go test -tags oracle -run '^$' -bench Beside -benchtime 1x ./test/compaction
 func BenchmarkBeside(b *testing.B) {
-	keys := int(proc.Number(b, keysEnv, 1_000_000))
+	keys := 1_000_000 * trial.Scale(b)
 	buffer := max(128<<20, keys*28) // so that one round takes all keys
 	settings := map[string]string{"log.cleaner.backoff.ms": "100", "auto.create.topics.enable": "false",
 		"log.cleaner.dedupe.buffer.size": fmt.Sprint(buffer)}

@@ -17,14 +17,7 @@ import (
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
-)
-
-// The environment variables that make the comparison of survivors longer: the first seed, how many seeds there are, and
-// how many steps each takes.
-const (
-	seedEnv  = "TIDEMARK_COMPACTION_SEED"
-	seedsEnv = "TIDEMARK_COMPACTION_SEEDS"
-	stepsEnv = "TIDEMARK_COMPACTION_STEPS"
+	"tidemark/test/trial"
 )
 
 // side is one of the two brokers.
@@ -45,10 +38,9 @@ func sameSurvivors(t *testing.T, kafka *oracle.Node) {
 	p, addr := proc.Serve(t, dir, 0, args...)
 	oracle.WaitReady(t, p, addr)
 	sides := []side{{"Kafka", kafka.Dir, dial(t, kafka.Addr)}, {"Tidemark", dir, dial(t, addr)}}
-	first, n := int(proc.Number(t, seedEnv, 1)), int(proc.Number(t, seedsEnv, 4))
-	steps := int(proc.Number(t, stepsEnv, 250))
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { survivorsOf(t, sides, uint64(seed), steps) })
+	const steps = 250
+	for seed := range trial.Seeds(t, 4) {
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { survivorsOf(t, sides, seed, steps) })
 	}
 	if exit := p.Stop(t); exit != 0 {
 		t.Errorf("Tidemark ended with status %d; its log:\n%s", exit, proc.Tail(p.Log(), 20))

@@ -3,8 +3,7 @@
 // Package crash kills the real process under load, again and again, and proves after each restart that every
 // acknowledged record is there, in its place, once, and that every look-up answers.
 //
-// TIDEMARK_CRASH_ROUNDS sets how often (10 when it is not set); the run is as long as that takes, hours if wanted.
-// TIDEMARK_CRASH_SEED sets what is random, except when the kill hits; a failure prints it.
+// The seed decides all that is random, except when the kill hits.
 package crash
 
 import (
@@ -21,6 +20,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/ledger"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
 
 func TestMain(m *testing.M) {
@@ -65,14 +65,14 @@ type world struct {
 	totals  struct{ kills, early, batches, records, unknown int }
 }
 
-// generation is after how many rounds the topics are deleted and others made, unless TIDEMARK_CRASH_GENERATION says
-// otherwise: what was written stays small enough to be read whole in every round.
+// generation is after how many rounds the topics are deleted and others made: what was written stays small
+// enough to be read whole in every round.
 const generation = 15
 
 // TestKill is the loop.
 func TestKill(t *testing.T) {
-	rounds := proc.Number(t, "TIDEMARK_CRASH_ROUNDS", 10)
-	seed := proc.Number(t, "TIDEMARK_CRASH_SEED", uint64(time.Now().UnixNano()))
+	rounds := uint64(10 * trial.Scale(t))
+	seed := trial.FreshSeed(t)
 	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), dir: filepath.Join(t.TempDir(), "data"),
 		book: ledger.New(), topics: make(map[string]int32)}
 	t.Logf("%d rounds, seed %d", rounds, seed)
@@ -84,7 +84,7 @@ func TestKill(t *testing.T) {
 	}()
 	w.start()
 	for ; round < rounds; round++ {
-		if round%proc.Number(t, "TIDEMARK_CRASH_GENERATION", generation) == 0 {
+		if round%generation == 0 {
 			w.renew()
 		}
 		w.load()

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tidemark/test/ledger"
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 )
 
@@ -20,7 +20,7 @@ func TestDeleteUnderLoad(t *testing.T) {
 	book := ledger.New()
 	keeper := book.Partition("keeper", 0)
 	lead(t, n, book)
-	for i := range proc.Number(t, "TIDEMARK_DELETE_ROUNDS", 40) {
+	for i := range 40 * trial.Scale(t) {
 		topic := fmt.Sprintf("doomed-%d", i)
 		n.CreateTopic(t, topic, 3, "internal.segment.bytes", "1500", "index.interval.bytes", "0")
 		var writers sync.WaitGroup

@@ -16,12 +16,13 @@ import (
 
 	"tidemark/test/ledger"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
 
 // TestKillWhileMoving is TestKill with partitions that keep moving between three log directories. The writers accept no
 // error, and the checks read while the interrupted moves continue.
 func TestKillWhileMoving(t *testing.T) {
-	rounds, seed := proc.Number(t, "TIDEMARK_CRASH_ROUNDS", 6), proc.Number(t, "TIDEMARK_CRASH_SEED", 1)
+	rounds, seed := uint64(6*trial.Scale(t)), trial.Seed(t)
 	base := t.TempDir()
 	dirs := []string{base + "/a", base + "/b", base + "/c"}
 	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), dir: strings.Join(dirs, ",")}

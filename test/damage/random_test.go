@@ -15,28 +15,23 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 )
 
 // TestRandomDamage spoils an undamaged folder in one or two of the ways in which the golden folders were spoiled, in
 // places of its own choice, and judges Tidemark as the table does.
-//
-// TIDEMARK_DAMAGE_ROUNDS sets how often (30 when it is not set, 10 in a short run), TIDEMARK_DAMAGE_SEED where the
-// seeds begin: another number there is another set of places.
 func TestRandomDamage(t *testing.T) {
-	usual := uint64(30)
+	rounds := 30
 	if testing.Short() {
-		usual = 10
+		rounds = 10
 	}
-	rounds := proc.Number(t, "TIDEMARK_DAMAGE_ROUNDS", usual)
-	seed := proc.Number(t, "TIDEMARK_DAMAGE_SEED", 1)
 	source := golden.Load(t, "10-crash-intact")
 	data := template(t, source)
 	whole := wholeLog(t, source)
-	for i := range rounds {
-		s := &spoiler{t: t, rng: rand.New(rand.NewPCG(seed+i, 7)), whole: whole}
-		name := fmt.Sprintf("seed %d", seed+i)
+	for seed := range trial.Seeds(t, rounds) {
+		s := &spoiler{t: t, rng: rand.New(rand.NewPCG(seed, 7)), whole: whole}
+		name := fmt.Sprintf("seed %d", seed)
 		t.Run(name, func(t *testing.T) {
 			s.t = t
 			clean := golden.Load(t, [2]string{"10-crash-intact", "10-clean-intact"}[s.rng.IntN(2)])

@@ -10,11 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
-
-// abortedSeedsEnv makes [TestAbortedTransactions] longer: how many logs it writes.
-const abortedSeedsEnv = "TIDEMARK_ABORTED_SEEDS"
 
 // TestAbortedTransactions writes logs of transactions that overlap, most of them aborted and some left open, and
 // compares for every offset and several sizes which aborted transactions a fetch of committed records lists. Kafka
@@ -24,7 +21,7 @@ const abortedSeedsEnv = "TIDEMARK_ABORTED_SEEDS"
 func TestAbortedTransactions(t *testing.T) {
 	w := newWorld(t, "transaction.partition.verification.enable", "false")
 	var logs []*abortedLog
-	for seed := range proc.Number(t, abortedSeedsEnv, 6) {
+	for seed := range trial.Seeds(t, 6) {
 		logs = append(logs, newAbortedLog(t, w, seed))
 	}
 	for _, when := range []string{"at first", "after a restart"} {

@@ -16,11 +16,8 @@ import (
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/record"
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
-
-// deliverySeedsEnv makes [TestShareDelivery] longer: how many random histories it runs.
-const deliverySeedsEnv = "TIDEMARK_DELIVERY_SEEDS"
 
 // TestShareDelivery compares ShareFetch and ShareAcknowledge, and the records that they leave in __share_group_state.
 // Then it kills both servers, and the groups go on with each server in the other's directory.
@@ -36,7 +33,7 @@ func TestShareDelivery(t *testing.T) {
 	w.run(t, "compaction", w.testCompactedQueue)
 	w.run(t, "fenced state", w.testFencedQueue)
 	var histories []*deliveryHistory
-	for seed := range proc.Number(t, deliverySeedsEnv, 9) {
+	for seed := range trial.Seeds(t, 9) {
 		histories = append(histories, runDeliveryHistory(t, w, seed))
 	}
 	for _, s := range w.sides {

@@ -11,15 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
-)
-
-// The environment variables that make [TestShareState] longer: the first seed, how many seeds there are, and how many
-// requests each sends in each phase.
-const (
-	stateSeedEnv  = "TIDEMARK_STATE_SEED"
-	stateSeedsEnv = "TIDEMARK_STATE_SEEDS"
-	stateStepsEnv = "TIDEMARK_STATE_STEPS"
+	"tidemark/test/trial"
 )
 
 const (
@@ -33,8 +25,7 @@ const (
 // record of __share_group_state. Halfway, the sides swap their directories. At the end Tidemark prunes one of them, and
 // Kafka must find the same state in what is left.
 func TestShareState(t *testing.T) {
-	first, n := proc.Number(t, stateSeedEnv, 1), proc.Number(t, stateSeedsEnv, 3)
-	steps := int(proc.Number(t, stateStepsEnv, 200))
+	steps := min(200*trial.Scale(t), 500) // of each history, in each phase
 	w := newWorld(t, "share.coordinator.state.topic.num.partitions", fmt.Sprint(stateTopicPartitions),
 		"share.coordinator.snapshot.update.records.per.snapshot", "7", "share.coordinator.append.linger.ms", "0",
 		"share.coordinator.state.topic.prune.interval.ms", "3600000",
@@ -42,7 +33,7 @@ func TestShareState(t *testing.T) {
 	w.run(t, "without the topic", w.testNoStateTopic)
 	w.run(t, "FindCoordinator", w.testFindShareCoordinator)
 	var histories []*stateHistory
-	for seed := first; seed < first+n; seed++ {
+	for seed := range trial.Seeds(t, 3) {
 		h := &stateHistory{world: w, rng: rand.New(rand.NewPCG(seed, 83)), codes: map[int16]int{},
 			topics: []string{fmt.Sprint("kept-", seed), fmt.Sprint("deleted-", seed)}}
 		for _, topic := range h.topics {

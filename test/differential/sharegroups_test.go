@@ -9,14 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
-)
-
-// These variables give the first seed of the histories of share groups, their number, and their steps in each phase.
-const (
-	membersSeedEnv  = "TIDEMARK_MEMBERS_SEED"
-	membersSeedsEnv = "TIDEMARK_MEMBERS_SEEDS"
-	membersStepsEnv = "TIDEMARK_MEMBERS_STEPS"
+	"tidemark/test/trial"
 )
 
 // TestShareGroups compares the answers about share groups and their records in __consumer_offsets. The brokers
@@ -31,9 +24,9 @@ func TestShareGroups(t *testing.T) {
 	w.run(t, "ACLs", w.testShareACLs)
 	w.run(t, "lists", w.testLists)
 	var histories []*shareHistory
-	first, steps := proc.Number(t, membersSeedEnv, 1), int(proc.Number(t, membersStepsEnv, 40))
-	for i := range proc.Number(t, membersSeedsEnv, 4) {
-		histories = append(histories, w.newHistory(t, first+i))
+	steps := min(40*trial.Scale(t), 200) // of each history, in each phase
+	for seed := range trial.Seeds(t, 4) {
+		histories = append(histories, w.newHistory(t, seed))
 	}
 	for i, phase := range []string{"at first", "in the other's directory", "back in its own"} {
 		if i > 0 {

@@ -10,13 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
-)
-
-// These variables set the size of the random part of TestStreamsGroups.
-const (
-	streamsSeedEnv  = "TIDEMARK_STREAMS_SEED"
-	streamsSeedsEnv = "TIDEMARK_STREAMS_SEEDS"
+	"tidemark/test/trial"
 )
 
 // TestStreamsGroups compares streams groups (KIP-1071), request by request and record by record. Halfway through the
@@ -43,9 +37,8 @@ func TestStreamsGroups(t *testing.T) {
 	w.run(t, "delays", w.testStreamsDelays)
 	w.run(t, "timeouts", w.testStreamsTimeouts)
 	w.run(t, "failed creation", w.testFailedCreation)
-	first, n := proc.Number(t, streamsSeedEnv, 1), proc.Number(t, streamsSeedsEnv, 2)
 	var histories []*streamsHistory
-	for seed := first; seed < first+n; seed++ {
+	for seed := range trial.Seeds(t, 2) {
 		h := newStreamsHistory(w, seed)
 		histories = append(histories, h)
 		w.run(t, fmt.Sprint("topologies of seed ", seed), h.testTopologies)

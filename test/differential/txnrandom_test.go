@@ -13,15 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
-)
-
-// The environment variables that make [TestRandomTransactions] longer: the first seed, how many seeds there are, and
-// how many steps each takes between two restarts.
-const (
-	txnSeedEnv  = "TIDEMARK_TXN_SEED"
-	txnSeedsEnv = "TIDEMARK_TXN_SEEDS"
-	txnStepsEnv = "TIDEMARK_TXN_STEPS"
+	"tidemark/test/trial"
 )
 
 // TestRandomTransactions drives both sides by what a seed draws: producers of both protocols that begin, write, commit
@@ -32,14 +24,13 @@ const (
 //
 // Steps are made one at a time and what they set going is waited for, so that the layout of the logs is the same.
 func TestRandomTransactions(t *testing.T) {
-	first, n := int(proc.Number(t, txnSeedEnv, 1)), int(proc.Number(t, txnSeedsEnv, 3))
-	steps := int(proc.Number(t, txnStepsEnv, 100))
+	const steps = 100 // between two restarts
 	w := &txnWorld{world: newWorld(t, "offsets.topic.num.partitions", "3", "transaction.state.log.num.partitions", "3",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms", "100")}
 	w.wakeCoordinators(t)
 	var runs []*randomRun
-	for seed := first; seed < first+n; seed++ {
-		runs = append(runs, newRandomRun(t, w, seed))
+	for seed := range trial.Seeds(t, 3) {
+		runs = append(runs, newRandomRun(t, w, int(seed)))
 	}
 	each := func(name string, step func(r *randomRun, t *testing.T)) {
 		for _, r := range runs {

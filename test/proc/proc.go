@@ -202,18 +202,3 @@ func Tail(text string, n int) string {
 	}
 	return strings.Join(lines, "\n")
 }
-
-// Number is the number in an environment variable that makes a test longer or says its seed, otherwise when it is not
-// set.
-func Number(t testing.TB, name string, otherwise uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}

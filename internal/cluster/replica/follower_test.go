@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -241,7 +242,7 @@ func TestFollowerOnAFullDisk(t *testing.T) {
 }
 
 func TestPowerLossLeavesNoHole(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range trial.Seeds(t, 20) {
 		w := newWorld(t, seed)
 		w.leader().write(slices.Repeat([]int{5}, 30)...)
 		w.expectEqual()

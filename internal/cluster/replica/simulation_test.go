@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -12,9 +11,8 @@ import (
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/trial"
 )
-
-var seeds = flag.Uint64("seeds", 100, "number of simulated histories; -short runs a fifth")
 
 // simulation drives a world at random. Messages are lost, doubled and late, images lag, and brokers crash.
 type simulation struct {
@@ -45,11 +43,11 @@ type unacknowledged struct {
 }
 
 func TestSimulation(t *testing.T) {
-	count := *seeds
+	count := 100
 	if testing.Short() {
 		count /= 5
 	}
-	for seed := range count {
+	for seed := range trial.Seeds(t, count) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := &simulation{world: newWorld(t, seed), unclean: seed%5 == 4, timeouts: map[any]*func(){},
 				committed: map[int64]string{}, leaders: map[int32]*node{}}

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/test/trial"
 )
 
 // prunedLog is a memLog whose start can move.
@@ -188,7 +189,7 @@ func TestShareStoreCreatesTheTopicAndGivesUp(t *testing.T) {
 // would move the start offset back, or lose a batch.
 func TestShareWritesKeepTheirOrder(t *testing.T) {
 	const writes = 60
-	for seed := range uint64(20) {
+	for seed := range trial.Seeds(t, 20) {
 		w := newShareWorld(t)
 		w.rng = rand.New(rand.NewPCG(seed, 85))
 		w.Initialize(w.key(0), 0, 0, w.note)

@@ -16,7 +16,7 @@ import (
 // coordinator that changes and a log that takes its time, while members come, go and change what they want. No
 // partition is ever held by two; and once the net is good, all of them are held by those who want them.
 func TestConsumerSimulation(t *testing.T) {
-	for seed := range seeds(20) {
+	for seed := range seeds(t, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulateConsumers(t, seed) })
 	}
 }

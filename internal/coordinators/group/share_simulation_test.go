@@ -13,7 +13,7 @@ import (
 // deletions, and restarts from a compacted log. No partition is assigned without state, and once
 // the faults end, every member reads and every partition is read.
 func TestShareSimulation(t *testing.T) {
-	for seed := range seeds(100) {
+	for seed := range seeds(t, 100) {
 		s := &shareSimulation{t: t, seed: seed, w: newWorld(), rng: rand.New(rand.NewPCG(seed, 0)),
 			epochs: map[string]int32{}, stored: map[kafka.TopicIDPartition]bool{}}
 		s.w.quiet, s.w.consumers.AssignmentIntervalMs = true, int32(seed%2)*1000

@@ -4,15 +4,18 @@ import (
 	"container/heap"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"testing"
+
+	"tidemark/test/trial"
 )
 
 // The simulation runs consumers against a machine while the network loses, duplicates and reorders messages, the log is
 // slow, the coordinator moves, members restart, and a topic is deleted. Members commit offsets throughout, and no
 // fenced member may succeed. Once the network recovers, the group must settle.
 func TestSimulation(t *testing.T) {
-	for seed := range seeds(60) {
+	for seed := range seeds(t, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, simulatedMembers, badMs) })
 	}
 }
@@ -356,10 +359,10 @@ func (c *client) again(err error) {
 	c.s.after(100, c.join)
 }
 
-// seeds returns how many seeds a simulation runs: n, or a tenth of n with -short.
-func seeds(n uint64) uint64 {
+// seeds returns the seeds of a simulation: n, or a tenth of n with -short.
+func seeds(t *testing.T, n int) iter.Seq[uint64] {
 	if testing.Short() {
-		return n / 10
+		n /= 10
 	}
-	return n
+	return trial.Seeds(t, n)
 }

@@ -28,11 +28,7 @@ type streamThread struct {
 // TestStreamsSimulation checks after each step that no task is active twice or runs twice in a process. Restarts from
 // a compacted log must change nothing, and in the end the threads must run all tasks.
 func TestStreamsSimulation(t *testing.T) {
-	seeds := uint64(40)
-	if testing.Short() {
-		seeds = 4
-	}
-	for seed := range seeds {
+	for seed := range seeds(t, 40) {
 		a := &application{world: newWorld(), t: t, dice: rand.New(rand.NewPCG(seed, 1071)), topology: &streams.Topology{
 			Subtopologies: []streams.Subtopology{{ID: "0", Sources: []string{"in"}, Sinks: []string{"keyed"}},
 				{ID: "1", Repartitions: []streams.InternalTopic{{Name: "keyed"}},

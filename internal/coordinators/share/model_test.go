@@ -1,15 +1,13 @@
 package share
 
 import (
-	"flag"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/test/trial"
 )
-
-var seeds = flag.Uint64("seeds", 100, "how many random histories TestModel runs")
 
 // cell is the model's state of one offset.
 type cell struct {
@@ -35,7 +33,7 @@ type model struct {
 
 // TestModel runs random histories with failing writes, time-outs, compaction, deletion and new leaders.
 func TestModel(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range trial.Seeds(t, 100) {
 		m := &model{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 		m.c.DeliveryLimit, m.c.MaxInFlight = int16(2+seed%6), int64(10+seed%50)
 		for range 200 {

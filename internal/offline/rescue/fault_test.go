@@ -3,13 +3,14 @@ package rescue
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -53,11 +54,13 @@ func (d disk) afterSync() disk {
 func (d disk) clone() disk { return d.afterPowerLoss(0, 1) }
 
 // interrupt ends a tool at each of its changes in turn, by a kill and by a power loss. It passes the disk to between,
-// runs the tool again, and passes the disk to after. RESCUE_FAULTS limits how many changes it tries.
+// runs the tool again, and passes the disk to after. Only a run with a larger scale tries every change.
 func interrupt(t *testing.T, start disk, run tool, between, after func(disk)) {
-	samples, changes := int64(proc.Number(t, "RESCUE_FAULTS", 25)), new(atomic.Int64)
+	samples, changes := int64(25), new(atomic.Int64)
 	if testing.Short() {
 		samples = 3
+	} else if trial.Scale(t) > 1 {
+		samples = math.MaxInt64
 	}
 	start.on(faultfs.Wrap(start.clone().fs, faultfs.Func(func(op faultfs.Op, _ string) error {
 		if op.Mutates() {

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 )
 
@@ -118,7 +119,7 @@ func TestKafkaStoresNewRecordsOnACopy(t *testing.T) {
 // Kafka reads only two moments of the short history that runs by default.
 func TestKafkaJudges(t *testing.T) {
 	const short = 16
-	moments, deletions := int(proc.Number(t, "RESCUE_MOMENTS", short)), int(proc.Number(t, "RESCUE_DELETIONS", 6))
+	moments, deletions := short*trial.Scale(t), 6*trial.Scale(t)
 	for _, name := range []string{"Kafka", "Tidemark"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -127,7 +128,7 @@ func TestKafkaJudges(t *testing.T) {
 				writer = kafka.write
 			}
 			d := disk{vfs.OS(), []string{root + "/a", root + "/b"}, "1"}
-			h := recordHistory(t, d, writer, proc.Number(t, "SEED", 2), moments, deletions)
+			h := recordHistory(t, d, writer, trial.Seed(t)+1, moments, deletions)
 			h.checkMoments(t, root+"/copy", func(i int, d disk, want view) {
 				if moments != short || i%8 == 7 {
 					kafka.ask(t, fmt.Sprint("moment ", i), d, want)

@@ -3,6 +3,7 @@ package cleaner
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,23 +14,22 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/proc"
+	"tidemark/test/trial"
 	"tidemark/vfs"
 )
 
-// The environment variables of BenchmarkRound: how many keys there are, and the length of their values in bytes.
-const (
-	keysEnv  = "TIDEMARK_CLEANER_KEYS"
-	valueEnv = "TIDEMARK_CLEANER_VALUE"
-	codecEnv = "TIDEMARK_CLEANER_CODEC"
+var (
+	valueBytes = flag.Int("value", 100, "`bytes` in each value of BenchmarkRound")
+	codecName  = flag.String("codec", "none", "compression `codec` of BenchmarkRound")
 )
 
 // BenchmarkRound reports the speed and memory of compacting a log on disk. Each key has two records of 100 bytes, in
 // batches of 100.
 func BenchmarkRound(b *testing.B) {
-	keys, size := int(proc.Number(b, keysEnv, 1_000_000)), int(proc.Number(b, valueEnv, 100))
-	codec, ok := record.ParseCodec(os.Getenv(codecEnv))
+	keys, size := 1_000_000*trial.Scale(b), *valueBytes
+	codec, ok := record.ParseCodec(*codecName)
 	if !ok {
-		codec = record.None
+		b.Fatalf("unknown codec %q", *codecName)
 	}
 	for range b.N {
 		b.StopTimer()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/proc"
+	"tidemark/test/trial"
 )
 
 // send compares the responses to a request, and returns Kafka's.
@@ -89,7 +89,7 @@ var (
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func (b both) randomACLs(t *testing.T) {
-	for seed := range proc.Number(t, "TIDEMARK_ACL_SETS", 300) {
+	for seed := range trial.Seeds(t, 300) {
 		if b.randomSet(t, seed); t.Failed() {
 			t.Fatal("seed", seed)
 		}
