@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/internal/config"
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
@@ -76,15 +76,9 @@ func awaitACLs(t *testing.T, s *pair.Server) {
 	run := func(args string) string {
 		return ourTool(t, strings.Fields("kafka-acls --group last --bootstrap-server "+s.Addr+" "+args)...).Stdout
 	}
-	deadline := time.Now().Add(proc.Patience)
 	for _, action := range []string{"--add", "--remove"} {
 		run(action + " --force --allow-principal User:a")
-		for (run("--list") == "") == (action == "--add") {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s does not apply %s", s.Name, action)
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+		eventually.True(t, s.Name+" applies "+action, func() bool { return (run("--list") != "") == (action == "--add") })
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/eventually"
 	"tidemark/tidemarktest"
 )
 
@@ -130,9 +130,8 @@ func TestSlowLookupLogNeedsNoRestart(t *testing.T) {
 	expect(0, "kafka-topics --create --topic a")
 	expect(1, set+"soon")
 	expect(0, set+"0")
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(log.String(), "slow look-up"); {
-		if expect(0, "kafka-get-offsets --topic a --time 1"); time.Now().After(deadline) {
-			t.Fatal("no look-up was logged")
-		}
-	}
+	eventually.True(t, "a look-up is logged", func() bool {
+		expect(0, "kafka-get-offsets --topic a --time 1")
+		return strings.Contains(log.String(), "slow look-up")
+	})
 }

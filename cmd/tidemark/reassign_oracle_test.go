@@ -3,13 +3,14 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -33,13 +34,13 @@ func playNodeScripts(t *testing.T, addr, dir string, tool func(args []string) pr
 		if setup {
 			run = func(args []string) proc.Result { return ourTool(t, args...) }
 		}
-		r := run(strings.Fields(command))
-		for deadline := time.Now().Add(proc.Patience); !regexp.MustCompile(awaited).MatchString(r.Stdout); {
-			if time.Sleep(50 * time.Millisecond); time.Now().After(deadline) {
-				t.Fatalf("%s: %+v", line[0], r)
+		var r proc.Result
+		eventually.NoError(t, func() error {
+			if r = run(strings.Fields(command)); !regexp.MustCompile(awaited).MatchString(r.Stdout) {
+				return fmt.Errorf("%s: %+v", line[0], r)
 			}
-			r = run(strings.Fields(command))
-		}
+			return nil
+		})
 		if !setup {
 			r.Stdout = featureNoise.ReplaceAllString(strings.ReplaceAll(r.Stdout, dir, "DIR"), "")
 			lines, results = append(lines, line[0]+" "+line[1]), append(results, steady(r))

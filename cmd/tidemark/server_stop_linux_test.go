@@ -10,8 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )
@@ -52,14 +52,14 @@ func startNode(t *testing.T, binary string, id int, settings string) installedBr
 	t.Cleanup(func() {
 		if pid := b.pid(); pid > 0 {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
-			awaitTrue(t, func() bool { return b.pid() == 0 })
+			eventually.True(t, "the end of the broker", func() bool { return b.pid() == 0 })
 		}
 	})
 	r := proc.Run(t, "", binary, "kafka-server-start", "-daemon", home+"/config", "--override", fmt.Sprint("node.id=", id))
 	if r != (proc.Result{}) {
 		t.Fatalf("start: %+v", r)
 	}
-	awaitTrue(t, func() bool {
+	eventually.True(t, "the start of the broker", func() bool {
 		out, _ := os.ReadFile(home + "/logs/kafkaServer.out")
 		return strings.Contains(string(out), "tidemark is ready")
 	})
@@ -71,15 +71,6 @@ func (b installedBroker) pid() int {
 		return holder.PID
 	}
 	return 0
-}
-
-func awaitTrue(t *testing.T, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(proc.Patience); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out")
-		}
-	}
 }
 
 func TestServerStopSignalsOnlyTheNamedBrokerOfItsBinary(t *testing.T) {
@@ -94,7 +85,7 @@ func TestServerStopSignalsOnlyTheNamedBrokerOfItsBinary(t *testing.T) {
 		}
 	}
 	stoppedCleanly := func(b installedBroker) bool {
-		awaitTrue(t, func() bool { return b.pid() == 0 })
+		eventually.True(t, "the end of the broker", func() bool { return b.pid() == 0 })
 		_, err := os.Stat(b.dir + "/.kafka_cleanshutdown")
 		return err == nil
 	}
@@ -138,7 +129,9 @@ func TestServerStopAnswersAsKafkasScript(t *testing.T) {
 				t.Fatalf("process %d has ended", pid)
 			}
 		}
-		awaitTrue(t, func() bool { return !slices.ContainsFunc(pids, func(pid int) bool { return !frozen(pid) }) })
+		eventually.True(t, "frozen brokers", func() bool {
+			return !slices.ContainsFunc(pids, func(pid int) bool { return !frozen(pid) })
+		})
 		t.Setenv("SIGNAL", columns[2])
 		r, signalled := proc.Run(t, "", binary, strings.Fields(columns[0])...), ""
 		for i, pid := range pids {
@@ -163,7 +156,7 @@ func TestDaemonReportsOnlyInItsFile(t *testing.T) {
 		if r.Exit != 0 || r.Stdout != "" || !strings.HasPrefix(r.Stderr, "tidemark: these arguments start no broker") {
 			t.Errorf("%s: %+v", c[0], r)
 		}
-		awaitTrue(t, func() bool { return strings.Contains(readText(t, file), c[1]) })
+		eventually.True(t, c[1], func() bool { return strings.Contains(readText(t, file), c[1]) })
 		if previous != "" && (strings.Contains(readText(t, file), previous) ||
 			!strings.Contains(readText(t, file+".1"), previous)) {
 			t.Errorf("%s: the previous output was not moved away", c[0])

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
@@ -119,11 +120,12 @@ func (b *toolbox) await(text string, args ...string) {
 }
 
 func awaitText(t *testing.T, text string, output func() string) {
-	for deadline := time.Now().Add(proc.Patience); !strings.Contains(output(), text); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("no %q in:\n%s", text, output())
+	eventually.NoError(t, func() error {
+		if !strings.Contains(output(), text) {
+			return fmt.Errorf("no %q in:\n%s", text, output())
 		}
-	}
+		return nil
+	})
 }
 
 // join starts a member. A classic one sends too few heartbeats to notice that a tool has removed it.

@@ -13,6 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/test/eventually"
+	"tidemark/test/scraper"
 )
 
 // startBroker starts a broker on a free loopback port and stops it at the end of the test.
@@ -158,14 +161,10 @@ func TestScrubProves(t *testing.T) {
 		t.Fatal(err)
 	}
 	b = startBroker(t, dir, map[string]string{"log.initial.task.delay.ms": "0", "tidemark.scrub.interval.ms": "1"})
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if _, body := get(t, b, "/metrics"); strings.Contains(body, "tidemark_seals_total 9\n") &&
-			strings.Contains(body, "tidemark_segments_unproven 1\n") {
-			return // all but the active segment
-		}
-	}
-	_, body := get(t, b, "/metrics")
-	t.Errorf("the segments were not proven:\n%s", body)
+	eventually.True(t, "all segments but the active one are proven", func() bool {
+		all := scraper.Get(t, b.AdminAddress()).Samples
+		return all["tidemark_seals_total"] == 9 && all["tidemark_segments_unproven"] == 1
+	})
 }
 
 func TestASecondBrokerOnTheDirectoryIsRefused(t *testing.T) {

@@ -2,18 +2,16 @@ package broker
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"path/filepath"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
+	"tidemark/test/scraper"
 	"tidemark/vfs"
 )
 
@@ -42,38 +40,22 @@ func TestCompactionByConfigs(t *testing.T) {
 		t.Fatal(err, alter)
 	}
 	name := kafka.TopicPartition{Topic: "live"}
-	wait(t, "the topic is compacted", func() bool {
+	eventually.True(t, "the topic is compacted", func() bool {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.CleanerOffsetFile))
 		return err == nil && all[name] > 30
 	})
-	wait(t, "the round is counted", func() bool { return b.dirs.Cleaner().Metrics().Rounds.Load() > 0 })
-	answer, err := http.Get("http://" + b.AdminAddress() + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"tidemark_cleaner_uncleanable_partitions 0\n", "tidemark_cleaner_rounds_total ",
-		"tidemark_cleaner_max_dirty_ratio ", "tidemark_segments_compacted_total "} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("%q is not among the metrics", want)
+	eventually.True(t, "the round is counted", func() bool { return b.dirs.Cleaner().Metrics().Rounds.Load() > 0 })
+	all := scraper.Get(t, b.AdminAddress()).Samples
+	for _, name := range []string{"tidemark_cleaner_uncleanable_partitions", "tidemark_cleaner_max_dirty_ratio",
+		"tidemark_segments_compacted_total"} {
+		if _, ok := all[name]; !ok {
+			t.Errorf("%s is not among the metrics", name)
 		}
 	}
-	if strings.Contains(string(text), "tidemark_cleaner_rounds_total 0\n") {
+	if n := all["tidemark_cleaner_uncleanable_partitions"]; n != 0 {
+		t.Errorf("%v partitions are uncleanable", n)
+	}
+	if all["tidemark_cleaner_rounds_total"] == 0 {
 		t.Error("no round was counted")
 	}
-}
-
-// wait polls until a condition holds.
-func wait(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if is() {
-			return
-		}
-	}
-	t.Fatalf("not after a minute: %s", what)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/test/certs"
+	"tidemark/test/scraper"
 )
 
 // Every metric and label that the dashboard or an alert rule uses is served by a broker at work.
@@ -28,7 +29,7 @@ func TestDashboardAndAlertsUseServedMetrics(t *testing.T) {
 	ca := certs.NewCA(t)
 	settings := ca.Settings(t, certs.PEM, ca.Issue(t, "broker"))
 	settings["listeners"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0"
-	_, withTLS := get(t, startBroker(t, t.TempDir(), settings), "/metrics")
+	withTLS := scraper.Get(t, startBroker(t, t.TempDir(), settings).AdminAddress()).Text
 	page += withTLS
 
 	dashboard := must(os.ReadFile("../../packaging/monitoring/dashboard.json"))

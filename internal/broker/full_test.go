@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -104,14 +104,8 @@ func checkFullDisk(t *testing.T, d smallDisk) {
 	}
 	deleteRecords(t, c, 2)
 	c.DeleteTopic(t, "gone")
-	code := kerr.KafkaStorageError.Code
-	for deadline := time.Now().Add(time.Minute); code != 0 && time.Now().Before(deadline); {
-		time.Sleep(20 * time.Millisecond) // the broker looks for room every two seconds
-		code = produceOne(t, c, 0)
-	}
-	if code != 0 {
-		t.Errorf("produce when there is room: %v", kerr.ErrorForCode(code))
-	}
+	// The broker looks for room every two seconds.
+	eventually.NoError(t, func() error { return kerr.ErrorForCode(produceOne(t, c, 0)) })
 	stopBroker(t, b)
 
 	b, c = startFull(t, d)

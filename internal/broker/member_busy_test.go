@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -60,7 +61,7 @@ func TestBrokerLeavesBesideABusyOne(t *testing.T) {
 	createOn(t, first, kafka.OffsetsTopic, 3, 2)
 	var offsets kadm.Offsets
 	offsets.AddOffset("old", 0, 0, -1)
-	waitFor(t, "a commit", func() bool { return admin.CommitAllOffsets(t.Context(), "g", offsets) == nil })
+	eventually.True(t, "a commit", func() bool { return admin.CommitAllOffsets(t.Context(), "g", offsets) == nil })
 
 	resume := disk.stall(t)
 	createOn(t, first, "new-twice", 2)
@@ -78,7 +79,7 @@ func TestBrokerLeavesBesideABusyOne(t *testing.T) {
 	}
 	disk.awaitBlocked(t, offsetsLog)
 	end := first.newest().Image().Offset()
-	waitFor(t, "a report of the last record", func() bool { return busy.nextHeartbeat().CurrentOffset >= end })
+	eventually.True(t, "a report of the last record", func() bool { return busy.nextHeartbeat().CurrentOffset >= end })
 	resume()
 
 	busy.replicas.AwaitLogs(t.Context())
@@ -113,7 +114,7 @@ func TestNewPartitionEntersInItsNewestState(t *testing.T) {
 		t.Fatal(err)
 	}
 	resume()
-	waitFor(t, "the other leader", func() bool { return leads(first, "a") })
+	eventually.True(t, "the other leader", func() bool { return leads(first, "a") })
 	produceValues(t, client(t, busy), "a", 0, 1)
 	log := must(must(busy.replicas.Partition("a", 0)).Log())
 	if leads(busy, "a") || log.EndOffset() != 1 || log.Config().RetentionBytes != 7 {

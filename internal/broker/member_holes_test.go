@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 )
 
@@ -20,11 +21,7 @@ func TestLastInSyncWithAHoleLeadsOnlyAsSoleReplica(t *testing.T) {
 	first, disk := startNode(t, vfs.NewMem(), props), vfs.NewMem()
 	second, third := joinNode(t, first, "2", disk), joinNode(t, first, "3", vfs.NewMem())
 	awaitLead := func(topic string) {
-		for deadline := time.Now().Add(time.Minute); !leads(second, topic); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("broker 2 does not lead %s", topic)
-			}
-		}
+		eventually.True(t, "broker 2 leads "+topic, func() bool { return leads(second, topic) })
 	}
 	for topic, brokers := range map[string][]int32{"sole": {2}, "shared": {2, 3}} {
 		createOn(t, first, topic, brokers...)

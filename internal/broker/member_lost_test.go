@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 )
 
@@ -56,7 +57,7 @@ func (c *crashing) submit(command controller.Command) any {
 func (c *crashing) create(topics ...string) {
 	for _, topic := range topics {
 		createOn(c.T, c.first, topic, 2)
-		waitFor(c.T, "the log of "+topic, func() bool { return leads(c.second, topic) })
+		eventually.True(c.T, "the log of "+topic, func() bool { return leads(c.second, topic) })
 	}
 }
 
@@ -207,7 +208,7 @@ func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	other.BrokerID, other.LogDirs, other.Features = 3, []kafka.UUID{{3, 1}}, memberFeatures
 	epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
 	createOn(t, c.first, "a", 2, 3)
-	waitFor(t, "the log", func() bool { return leads(c.second, "a") })
+	eventually.True(t, "the log", func() bool { return leads(c.second, "a") })
 	c.crash()
 	c.remove("/data/a-0")
 	c.restart()
@@ -228,7 +229,7 @@ func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	if err != nil || result.Partitions[0].Err != nil {
 		t.Fatal(err, result.Partitions[0].Err)
 	}
-	waitFor(t, "the election", func() bool { return leads(c.second, "a") })
+	eventually.True(t, "the election", func() bool { return leads(c.second, "a") })
 }
 
 func TestALostLogIsWholeOnlyAfterItHasEnteredTheInSyncSet(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"math"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"tidemark/test/eventually"
+	"tidemark/test/scraper"
 )
 
 // samples maps series, without the prefix "tidemark_", to their values.
@@ -38,10 +40,9 @@ func scrapeWithin(t *testing.T, b *Broker, patience time.Duration) samples {
 		t.Errorf("%s is not in the catalog", unknown[1])
 	}
 	all := samples{}
-	for line := range strings.Lines(body) {
-		if line, ok := strings.CutPrefix(strings.TrimSpace(line), "tidemark_"); ok {
-			at := strings.LastIndexByte(line, ' ')
-			all[line[:at]] = must(strconv.ParseFloat(line[at+1:], 64))
+	for series, value := range must(scraper.Parse(body)).Samples {
+		if series, ok := strings.CutPrefix(series, "tidemark_"); ok {
+			all[series] = value
 		}
 	}
 	return all
@@ -180,7 +181,7 @@ func TestTransactionMetrics(t *testing.T) {
 	checkLag(t, b, "g", 2, 3)
 
 	must(0, c.EndTransaction(t.Context(), kgo.TryAbort))
-	waitFor(t, "the marker", func() bool { return scrape(t, b)["max_last_stable_offset_lag"] == 0 })
+	eventually.True(t, "the marker", func() bool { return scrape(t, b)["max_last_stable_offset_lag"] == 0 })
 	checkLag(t, b, "g", 3, 0)
 	checkSamples(t, b, samples{"partitions_with_late_transactions": 0})
 	must(0, c.BeginTransaction())

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -65,7 +66,7 @@ func TestScrapeWhileADiskHangsAndDuringTheStop(t *testing.T) {
 	defer disk.Done()
 	b.onWrite.Store(new(func() error { hangs.Store(true); disk.Wait(); return nil }))
 	client(t, b.Broker).Produce(t.Context(), &kgo.Record{Topic: "a"}, nil)
-	waitFor(t, "the write", hangs.Load)
+	eventually.True(t, "the write", hangs.Load)
 	for range 2 {
 		all := scrapeWithin(t, b.Broker, time.Millisecond)
 		if all["scrape_blocked"] != 1 || all["ready"] != 1 || all["partitions"] != 2 {
@@ -74,7 +75,7 @@ func TestScrapeWhileADiskHangsAndDuringTheStop(t *testing.T) {
 	}
 
 	stopped.Go(func() { stopBroker(t, b.Broker) })
-	waitFor(t, "the stop", func() bool { return scrapeWithin(t, b.Broker, time.Millisecond)["ready"] == 0 })
+	eventually.True(t, "the stop", func() bool { return scrapeWithin(t, b.Broker, time.Millisecond)["ready"] == 0 })
 	checkAbsent(t, scrapeWithin(t, b.Broker, time.Millisecond), "lag_records", "groups{")
 }
 
@@ -85,7 +86,7 @@ func TestOfflinePartitionDoesNotLookCaughtUp(t *testing.T) {
 	must(0, os.RemoveAll(old.second))
 	must(0, os.WriteFile(old.second, nil, 0o600))
 	b := startBroker(t, old.first+","+old.second, map[string]string{"offsets.topic.num.partitions": "1"})
-	waitFor(t, "the group", func() bool { return scrape(t, b)["group_offsets"] == 1 })
+	eventually.True(t, "the group", func() bool { return scrape(t, b)["group_offsets"] == 1 })
 	checkSamples(t, b, samples{"partitions_offline": 1, "lag_unmeasured_offsets": 1,
 		`log_directory_offline{dir="` + old.second + `"}`: 1})
 	checkAbsent(t, scrape(t, b), "group_lag", "group_topic_lag", "lag_records", "max_lag")
@@ -98,7 +99,7 @@ func TestScrapeOfAReadOnlyBroker(t *testing.T) {
 	b := must(Start(t.Context(), Options{ReadOnly: []string{old.first, old.second},
 		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0"}}))
 	defer stopBroker(t, b)
-	waitFor(t, "the lag", func() bool { return scrape(t, b)["lag_records"] == 2 })
+	eventually.True(t, "the lag", func() bool { return scrape(t, b)["lag_records"] == 2 })
 	checkSamples(t, b, samples{"partitions": 2, "scrape_blocked": 0})
 	checkAbsent(t, scrape(t, b), "log_directory_free", "log_directory_capacity")
 }
@@ -111,7 +112,7 @@ func TestMetricsShowAMoveThatDamageHasStopped(t *testing.T) {
 	must(0, file.Close())
 	must(0, b.dirs.Move(tp, b.first))
 	const running, stopped = `partition_moves{state="running"}`, `partition_moves{state="stopped"}`
-	waitFor(t, "the move stops", func() bool { return scrape(t, b.Broker)[stopped] == 1 })
+	eventually.True(t, "the move stops", func() bool { return scrape(t, b.Broker)[stopped] == 1 })
 	must(0, b.dirs.Move(tp, b.second))
 	checkSamples(t, b.Broker, samples{running: 0, stopped: 0})
 }

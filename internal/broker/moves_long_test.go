@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/kafka"
+	"tidemark/test/eventually"
 )
 
 // keepMoving sends partition a-0 back and forth, and scrapes the metrics in between.
@@ -50,7 +51,7 @@ func TestMovesRaceWithRetentionAndDeletion(t *testing.T) {
 		writeAndReadBack(ctx, t, b)
 		must(admin.DeleteTopic(ctx, "a"))
 	}
-	waitFor(t, "the folders are removed", func() bool { return must(filepath.Glob(base+"/*/a-0*")) == nil })
+	eventually.True(t, "the folders are removed", func() bool { return must(filepath.Glob(base+"/*/a-0*")) == nil })
 	if _, ready := get(t, b, "/ready"); ready != "ready\n" {
 		t.Error(ready)
 	}

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/golden"
 )
 
@@ -311,9 +312,7 @@ func TestPartitionsTellTheirLogDirectory(t *testing.T) {
 		}
 		return n
 	}
-	for deadline := time.Now().Add(time.Minute); told() < 4 && time.Now().Before(deadline); {
-		time.Sleep(5 * time.Millisecond)
-	}
+	eventually.True(t, "four partitions name their log directory", func() bool { return told() >= 4 })
 	if n := told(); n != 4 {
 		t.Errorf("%d of 4 partitions have told their log directory", n)
 	}

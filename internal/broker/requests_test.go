@@ -10,24 +10,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/eventually"
+	"tidemark/test/scraper"
 )
 
 // sum is the sum of a histogram of an API, in seconds.
 func sum(t *testing.T, b *Broker, histogram, api string) float64 {
 	t.Helper()
-	_, body := get(t, b, "/metrics")
-	prefix := fmt.Sprintf("%s_sum{api=%q} ", histogram, api)
-	for line := range strings.Lines(body) {
-		if text, ok := strings.CutPrefix(line, prefix); ok {
-			var seconds float64
-			if _, err := fmt.Sscan(text, &seconds); err != nil {
-				t.Fatal(err)
-			}
-			return seconds
-		}
+	series := fmt.Sprintf("%s_sum{api=%q}", histogram, api)
+	seconds, ok := scraper.Get(t, b.AdminAddress()).Samples[series]
+	if !ok {
+		t.Fatalf("no %s", series)
 	}
-	t.Fatalf("no %s", prefix)
-	return 0
+	return seconds
 }
 
 // The time for which a fetch waits for data counts in one histogram, not in the other.
@@ -44,7 +40,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 	if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the fetch is counted", func() bool { return sum(t, b, "tidemark_request_seconds", "Fetch") > 0 })
+	eventually.True(t, "the fetch is counted", func() bool { return sum(t, b, "tidemark_request_seconds", "Fetch") > 0 })
 	whole, work := sum(t, b, "tidemark_request_seconds", "Fetch"), sum(t, b, "tidemark_request_work_seconds", "Fetch")
 	if whole < 1 || whole-work < 1 || work < 0 {
 		t.Errorf("a fetch that waited for 1 s: %v s in all, %v s of work", whole, work)

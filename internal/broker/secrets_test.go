@@ -3,13 +3,13 @@ package broker
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/scraper"
 )
 
 // Logs, responses and metrics never show a secret from the static or dynamic configs.
@@ -62,17 +62,9 @@ func TestSecretsAreNeverShown(t *testing.T) {
 		}
 		answers.WriteString("\n")
 	}
-	metrics, err := http.Get("http://" + b.AdminAddress() + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := io.ReadAll(metrics.Body)
-	metrics.Body.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := scraper.Get(t, b.AdminAddress())
 	stopBroker(t, b)
-	for _, shown := range []string{log.String(), answers.String(), string(page)} {
+	for _, shown := range []string{log.String(), answers.String(), page.Text} {
 		for line := range strings.Lines(shown) {
 			if strings.Contains(line, secret) {
 				t.Errorf("a secret is shown: %s", line)

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
+	"tidemark/test/eventually"
 )
 
 // queue is a broker whose share group "g" begins at offset 0 of the topic "a".
@@ -44,7 +45,7 @@ func startQueue(t *testing.T, more map[string]string) *queue {
 
 func (q *queue) waitFor(want sharefetch.Census) {
 	q.t.Helper()
-	wait(q.t, fmt.Sprintf("%+v", want), func() bool { return q.shareFetches.Census() == want })
+	eventually.True(q.t, fmt.Sprintf("%+v", want), func() bool { return q.shareFetches.Census() == want })
 }
 
 // shareMember is a connection with a share session.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -106,17 +107,14 @@ func TestCleanStartSyncsNoPartition(t *testing.T) {
 	resume := disk.stall(t)
 	b = disk.start(t)
 	resume()
-	deadline := time.Now().Add(2 * time.Minute)
 	for i := range int32(partitions) {
 		want := fmt.Sprintf("0\n1\n%d 0\n", b.quorum.Image().Topic("a").Partition(i).LeaderEpoch)
-		for ; ; time.Sleep(time.Millisecond) {
+		eventually.NoError(t, func() error {
 			got, err := vfs.ReadFile(disk.mem, fmt.Sprintf("/data/a-%d/%s", i, checkpoint.LeaderEpochFile))
-			if string(got) == want {
-				break
+			if string(got) != want {
+				return fmt.Errorf("leader epochs of a-%d: got %q, want %q (%v)", i, got, want, err)
 			}
-			if time.Now().After(deadline) {
-				t.Fatalf("leader epochs of a-%d: got %q, want %q (%v)", i, got, want, err)
-			}
-		}
+			return nil
+		})
 	}
 }

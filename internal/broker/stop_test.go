@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/eventually"
 )
 
 // dial opens a raw connection to the broker.
@@ -41,16 +43,6 @@ func createTopic(t *testing.T, b *Broker, name string) {
 	}
 }
 
-// waitFor waits until something has happened in the broker.
-func waitFor(t *testing.T, what string, happened func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !happened(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within a minute", what)
-		}
-	}
-}
-
 // A fetch that waits for a minute is answered when the broker stops, and does not hold it up.
 func TestStopAnswersAWaitingFetch(t *testing.T) {
 	t.Parallel()
@@ -61,7 +53,7 @@ func TestStopAnswersAWaitingFetch(t *testing.T) {
 	if _, err := c.Write(waitingFetch()); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the fetch arrives", func() bool { return b.server.Wakeups() > looks })
+	eventually.True(t, "the fetch arrives", func() bool { return b.server.Wakeups() > looks })
 	began := time.Now()
 	stopBroker(t, b)
 	if took := time.Since(began); took > 30*time.Second {
@@ -105,7 +97,7 @@ func TestStopAnswersAMemberThatJoins(t *testing.T) {
 	c := client(t, b)
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
-	waitFor(t, "the coordinator is there", func() bool {
+	eventually.True(t, "the coordinator is there", func() bool {
 		r, err := find.RequestWith(t.Context(), c)
 		if err != nil || r.ErrorCode != 0 {
 			return false
@@ -119,7 +111,7 @@ func TestStopAnswersAMemberThatJoins(t *testing.T) {
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 	conn := dial(t, b)
 	send(t, conn, join)
-	waitFor(t, "the member joins", func() bool {
+	eventually.True(t, "the member joins", func() bool {
 		r, err := kadm.NewClient(c).DescribeGroups(t.Context(), "g")
 		return err == nil && r["g"].State == "PreparingRebalance"
 	})
@@ -142,7 +134,7 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 		m.Topics = append(m.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(fmt.Sprint("t", i))})
 	}
 	send(t, dial(t, b), m)
-	waitFor(t, "topics are there", func() bool { return b.quorum.Image().NumTopics() > 0 })
+	eventually.True(t, "topics are there", func() bool { return b.quorum.Image().NumTopics() > 0 })
 	createTopic(t, b, "between")
 	if n := b.quorum.Image().NumTopics(); n > asked {
 		t.Errorf("another topic came after all %d", n)

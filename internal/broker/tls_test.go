@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tidemark/test/certs"
+	"tidemark/test/scraper"
 )
 
 // startCountingLines starts a broker, and returns a function that checks how often its log holds a text.
@@ -43,7 +44,7 @@ func TestListenersHaveMetrics(t *testing.T) {
 	props := ca.Settings(t, certs.JKS, ca.Issue(t, "broker"))
 	props["listeners"], props["inter.broker.listener.name"] = "SSL://127.0.0.1:0", "SSL"
 	b := startBroker(t, t.TempDir(), props)
-	_, page := get(t, b, "/metrics")
+	page := scraper.Get(t, b.AdminAddress()).Text
 	for _, want := range []string{"tidemark_open_listeners 0\n",
 		`tidemark_certificate_expiry_seconds{listener="SSL"} 3`} { // a year has 31 million seconds
 		if !strings.Contains(page, want) {

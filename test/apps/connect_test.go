@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -65,23 +65,22 @@ func (f *file) grow(n int) {
 // writer may have left half a line.
 func (f *file) waitFor(app *proc.Process, path string, repeats bool) {
 	f.t.Helper()
-	var got []string
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	eventually.NoError(f.t, func() error {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			continue // it is not there yet
+			return fmt.Errorf("%w; the log:\n%s", err, proc.Tail(app.Log(), 60))
 		}
-		got = strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
+		got := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 		if repeats && f.holdsAll(got) || slices.Equal(got, f.lines) {
-			return
+			return nil
 		}
 		select {
 		case <-app.Ended():
 			f.t.Fatalf("%s has ended; its log:\n%s", app.Name, proc.Tail(app.Log(), 60))
 		default:
 		}
-	}
-	f.t.Fatalf("%s holds %d lines, want %d; the log:\n%s", path, len(got), len(f.lines), proc.Tail(app.Log(), 60))
+		return fmt.Errorf("%s holds %d lines, want %d; the log:\n%s", path, len(got), len(f.lines), proc.Tail(app.Log(), 60))
+	})
 }
 
 func (f *file) holdsAll(got []string) bool {
@@ -208,8 +207,7 @@ func connect(t *testing.T, app *proc.Process, port int, name string, config map[
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := "no answer"
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		select {
 		case <-app.Ended():
 			t.Fatalf("%s has ended; its log:\n%s", app.Name, proc.Tail(app.Log(), 60))
@@ -223,14 +221,14 @@ func connect(t *testing.T, app *proc.Process, port int, name string, config map[
 		req.Header.Set("Content-Type", "application/json")
 		answer, err := http.DefaultClient.Do(req)
 		if err != nil {
-			last = err.Error()
-			continue
+			return fmt.Errorf("connector %s is not set up: %w; the log:\n%s", name, err, proc.Tail(app.Log(), 60))
 		}
 		text, _ := io.ReadAll(answer.Body) // for the message only
 		answer.Body.Close()
-		if last = answer.Status + " " + string(text); answer.StatusCode < 300 {
-			return
+		if answer.StatusCode < 300 {
+			return nil
 		}
-	}
-	t.Fatalf("connector %s is not set up: %s; the log:\n%s", name, last, proc.Tail(app.Log(), 60))
+		return fmt.Errorf("connector %s is not set up: %s %s; the log:\n%s", name, answer.Status, text,
+			proc.Tail(app.Log(), 60))
+	})
 }

@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/test/trial"
@@ -146,11 +146,12 @@ func (w *wordCount) awaitSharing(app *proc.Process) {
 		}
 		return n
 	}
-	request, last := kmsg.StreamsGroupDescribeRequest{Groups: []string{"word-count"}}, ""
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	request := kmsg.StreamsGroupDescribeRequest{Groups: []string{"word-count"}}
+	eventually.NoError(w.t, func() error {
 		answer, err := request.RequestWith(w.t.Context(), w.producer)
-		if last = fmt.Sprintf("%+v, %v", answer, err); err != nil || answer.Groups[0].State != "Stable" {
-			continue
+		unmet := fmt.Errorf("the group is %+v, %v; the application's log:\n%s", answer, err, proc.Tail(app.Log(), 60))
+		if err != nil || answer.Groups[0].State != "Stable" {
+			return unmet
 		}
 		sharing, standbys := 0, 0
 		for _, m := range answer.Groups[0].Members {
@@ -159,10 +160,10 @@ func (w *wordCount) awaitSharing(app *proc.Process) {
 			}
 		}
 		if sharing == 2 && standbys == 2 {
-			return
+			return nil
 		}
-	}
-	w.t.Fatalf("the group is %s; the application's log:\n%s", last, proc.Tail(app.Log(), 60))
+		return unmet
+	})
 }
 
 // waitForCounts waits until so many counts are there.

@@ -8,13 +8,13 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"tidemark/test/certs"
+	"tidemark/test/eventually"
 	"tidemark/test/kdc"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
@@ -119,7 +119,7 @@ func (b *guardedBroker) awaitLogin(t *testing.T, auth scram.Auth) *kadm.Client {
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("SASL_PLAINTEXT")), kgo.SASL(auth.AsSha256Mechanism()))
 	must(t, err)
 	t.Cleanup(c.Close)
-	await(t, func() error { return c.Ping(t.Context()) })
+	eventually.NoError(t, func() error { return c.Ping(t.Context()) })
 	return kadm.NewClient(c)
 }
 
@@ -135,20 +135,8 @@ func (b *guardedBroker) createTopics(t *testing.T) {
 	created, err := b.judge.admin.CreateTopics(t.Context(), 1, 1, nil, topics...)
 	must(t, err)
 	must(t, created.Error())
-	await(t, func() error {
+	eventually.NoError(t, func() error {
 		ends, err := b.judge.admin.ListEndOffsets(t.Context(), topics...)
 		return errors.Join(err, ends.Error(), b.judge.admin.FindGroupCoordinators(t.Context(), "any").Error())
 	})
-}
-
-// await calls try until it succeeds.
-func await(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := try(); err != nil; err = try() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
@@ -39,11 +40,10 @@ func newJudge(t *testing.T, addr string) *judge {
 // waitTopic waits until a new topic has its leaders: Kafka answers the request that makes it some time before.
 func (j *judge) waitTopic(t *testing.T, topic string, partitions int) {
 	t.Helper()
-	var found kadm.TopicDetails
-	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if found, err = j.admin.ListTopics(t.Context(), topic); err != nil || found[topic].Err != nil {
-			continue
+	eventually.NoError(t, func() error {
+		found, err := j.admin.ListTopics(t.Context(), topic)
+		if err != nil || found[topic].Err != nil {
+			return fmt.Errorf("topic %s has no leaders: %v, %+v", topic, err, found)
 		}
 		n := 0
 		for _, p := range found[topic].Partitions {
@@ -52,10 +52,10 @@ func (j *judge) waitTopic(t *testing.T, topic string, partitions int) {
 			}
 		}
 		if n == partitions {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("topic %s has no leaders: %v, %+v", topic, err, found)
+		return fmt.Errorf("topic %s lacks leaders: %+v", topic, found)
+	})
 }
 
 // batches are the batches of partition 0 of a topic, as they lie in the log.
@@ -144,13 +144,13 @@ func (j *judge) committed(t *testing.T, group, topic string, partition int32) in
 // members waits until a group has so many members, in the protocol given.
 func (j *judge) members(t *testing.T, group, protocol string, want int) {
 	t.Helper()
-	n, err := -1, error(nil)
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if n, err = j.count(t, group, protocol); err == nil && n == want {
-			return
+	eventually.NoError(t, func() error {
+		n, err := j.count(t, group, protocol)
+		if err == nil && n == want {
+			return nil
 		}
-	}
-	t.Fatalf("group %s has %d members (%v), want %d", group, n, err, want)
+		return fmt.Errorf("group %s has %d members (%v), want %d", group, n, err, want)
+	})
 }
 
 func (j *judge) count(t *testing.T, group, protocol string) (int, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/eventually"
 )
 
 func renewalTopic(client string) string { return user + "-" + client + "-renewal" }
@@ -27,7 +28,7 @@ func (r *run) reauthenticate(t *testing.T, b *guardedBroker) {
 	r.call(t, request{Do: "producer", ID: "producer", Idempotent: true})
 	r.call(t, request{Do: "consumer", ID: "consumer", Group: topic, Topics: []string{topic}})
 	n := 0
-	await(t, func() error {
+	eventually.NoError(t, func() error {
 		sent := values(name, n, n+500)
 		r.call(t, request{Do: "produce", ID: "producer", Topic: topic, Values: sent})
 		if got := valuesOf(r.pollUntil(t, "consumer", atLeast(len(sent)))); !slices.Equal(got, sent) {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/test/trial"
@@ -126,12 +127,12 @@ func (q *queue) reports(word string) map[string][]string {
 
 func (q *queue) waitFor(what string, is func() bool) {
 	q.t.Helper()
-	for deadline := time.Now().Add(patience); !is(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			q.t.Fatalf("not after %v: %s; the last worker says\n%s", patience, what,
-				proc.Tail(q.workers[len(q.workers)-1].Log(), 20))
+	eventually.NoError(q.t, func() error {
+		if !is() {
+			return fmt.Errorf("%s: the last worker says\n%s", what, proc.Tail(q.workers[len(q.workers)-1].Log(), 20))
 		}
-	}
+		return nil
+	})
 }
 
 // finished reports whether the stored state has no record left that is available or locked.

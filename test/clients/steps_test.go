@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/record"
+	"tidemark/test/eventually"
 )
 
 // run is one client on its way through the matrix.
@@ -87,14 +88,13 @@ func (r *run) topics(t *testing.T) {
 
 func (r *run) waitListed(t *testing.T, topic string, want bool) {
 	t.Helper()
-	var listed []string
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		listed = r.call(t, request{Do: "list"}).Topics
+	eventually.NoError(t, func() error {
+		listed := r.call(t, request{Do: "list"}).Topics
 		if slices.Contains(listed, topic) == want {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("%s is in %q: want %v", topic, listed, want)
+		return fmt.Errorf("%s is in %q: want %v", topic, listed, want)
+	})
 }
 
 // codec produces with a codec, which the log must show, and reads it back.

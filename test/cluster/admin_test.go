@@ -78,7 +78,7 @@ func (c *Cluster) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 // CreateTopic creates one partition for each list of replicas, and waits for their leaders.
 func (c *Cluster) CreateTopic(t testing.TB, name string, configs map[string]string, replicas ...[]int32) {
 	t.Helper()
-	eventually(t, "the creation of "+name, func(ctx context.Context) error {
+	retry(t, "the creation of "+name, func(ctx context.Context) error {
 		return c.requestTopic(ctx, name, configs, replicas...)
 	})
 	c.WaitFor(t, name, "leaders", func(p Partition) bool { return p.Leader >= 0 })
@@ -105,7 +105,7 @@ func (c *Cluster) requestTopic(ctx context.Context, name string, configs map[str
 // WaitFor waits until a condition holds for all partitions of a topic, on all live brokers. It returns the partitions.
 func (c *Cluster) WaitFor(t testing.TB, topic, what string, holds func(Partition) bool) (all []Partition) {
 	t.Helper()
-	eventually(t, what+" in "+topic, func(ctx context.Context) (err error) {
+	retry(t, what+" in "+topic, func(ctx context.Context) (err error) {
 		all, err = c.check(ctx, topic, holds)
 		return err
 	})
@@ -144,7 +144,7 @@ func inSync(p Partition) bool { return p.Leader >= 0 && len(p.ISR) == len(p.Repl
 // ElectPreferred makes the first replica of each partition its leader. The election covers all topics.
 func (c *Cluster) ElectPreferred(t testing.TB, topic string) {
 	t.Helper()
-	eventually(t, "the preferred leaders of "+topic, func(ctx context.Context) error {
+	retry(t, "the preferred leaders of "+topic, func(ctx context.Context) error {
 		_, err := c.Request(ctx, kmsg.NewPtrElectLeadersRequest())
 		if err == nil {
 			_, err = c.check(ctx, topic, func(p Partition) bool { return p.Leader == p.Replicas[0] })
@@ -158,7 +158,7 @@ func (c *Cluster) ActiveController(t testing.TB) (leader *Node) {
 	t.Helper()
 	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
-	eventually(t, "an active controller", func(ctx context.Context) error {
+	retry(t, "an active controller", func(ctx context.Context) error {
 		for _, leader = range c.Controllers {
 			if !leader.Running() || leader.frozen {
 				continue

@@ -47,7 +47,7 @@ func runOwnTool(t *testing.T, name string, args ...string) string {
 func runUntilSuccess(t *testing.T, stdin, program string, args ...string) string {
 	t.Helper()
 	var r proc.Result
-	eventually(t, fmt.Sprint(args), func(context.Context) error {
+	retry(t, fmt.Sprint(args), func(context.Context) error {
 		if r = proc.Run(t, stdin, program, args...); r.Exit != 0 {
 			return fmt.Errorf("%+v", r)
 		}
@@ -141,7 +141,7 @@ func TestFiveCommands(t *testing.T) {
 	for _, command := range commands[:4] {
 		args := strings.Fields(strings.ReplaceAll(command, "&", "--set tidemark.admin.listener="))[1:]
 		node := proc.Start(t, "node", proc.Tidemark(t), args...)
-		eventually(t, command, func(context.Context) error {
+		retry(t, command, func(context.Context) error {
 			if !strings.Contains(node.Log(), "tidemark is ready") {
 				return fmt.Errorf("it has printed:\n%s", node.Log())
 			}

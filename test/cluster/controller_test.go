@@ -87,7 +87,7 @@ func (w *Load) keepCreatingTopics(via *Node) map[string]kafka.UUID {
 }
 
 func (n *Node) storedImage(t testing.TB) (image *metadata.Image) {
-	eventually(t, "the metadata of "+n.String(), func(context.Context) (err error) {
+	retry(t, "the metadata of "+n.String(), func(context.Context) (err error) {
 		image, err = quorum.ReadImage(vfs.OS(), n.Dir)
 		return err
 	})
@@ -95,7 +95,7 @@ func (n *Node) storedImage(t testing.TB) (image *metadata.Image) {
 }
 
 func (c *Cluster) compareMetadataLogs(t testing.TB) {
-	eventually(t, "equal metadata logs", func(context.Context) error {
+	retry(t, "equal metadata logs", func(context.Context) error {
 		var copies []storedLog
 		for _, n := range c.Nodes() {
 			log, err := n.storedLog(kafka.MetadataTopic, 0)
@@ -114,7 +114,7 @@ func restoreScenario(t *testing.T, c *Cluster) {
 	w, controller, backup := c.StartLoad(t, "restore"), c.Controllers[0], t.TempDir()
 	copyMetadata := func(to, from string) {
 		to, from = filepath.Join(to, layout.MetadataFolder), filepath.Join(from, layout.MetadataFolder)
-		eventually(t, "a copy during which no file is renamed", func(context.Context) error {
+		retry(t, "a copy during which no file is renamed", func(context.Context) error {
 			return errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
 		})
 	}
@@ -127,7 +127,7 @@ func restoreScenario(t *testing.T, c *Cluster) {
 	copyMetadata(backup, controller.Dir)
 	c.CreateTopic(t, "after-backup", nil, []int32{1, 2, 3})
 	var source *Node
-	eventually(t, "a stop after which a broker has all metadata", func(context.Context) error {
+	retry(t, "a stop after which a broker has all metadata", func(context.Context) error {
 		c.restore(t)
 		controller.stopCleanly(t)
 		end := controller.storedImage(t).Offset()
@@ -139,7 +139,7 @@ func restoreScenario(t *testing.T, c *Cluster) {
 		return nil
 	})
 	restoreFrom(backup)
-	eventually(t, "the controller to refuse the backup", func(context.Context) error {
+	retry(t, "the controller to refuse the backup", func(context.Context) error {
 		if controller.Running() || !strings.Contains(controller.Log(), "metadata is older than a broker's") {
 			return errors.New(proc.Tail(controller.Log(), 5))
 		}

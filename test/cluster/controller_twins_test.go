@@ -109,7 +109,7 @@ func (w *twin) fetchRequest() *kmsg.FetchRequest {
 
 // follow fetches the new records. After a start, it waits until the controller has registered, and so takes requests.
 func (w *twin) follow(t *testing.T) {
-	eventually(t, "the metadata of "+w.String(), func(ctx context.Context) error {
+	retry(t, "the metadata of "+w.String(), func(ctx context.Context) error {
 		resp, err := w.fetchRequest().RequestWith(ctx, w.Conn)
 		if err != nil || len(resp.Topics) == 0 {
 			return fmt.Errorf("%+v: %w", resp, err)

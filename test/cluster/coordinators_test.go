@@ -5,14 +5,13 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
+	"tidemark/test/scraper"
 )
 
 // coordinatorsScenario kills each broker in turn, so that every group and every transaction changes its coordinator.
@@ -80,14 +79,10 @@ func lagScenario(t *testing.T, c *Cluster) {
 		c.CreateTopic(t, w.topic, nil, []int32{n.ID})
 		w.commitAnywhere(t, "lag", 0)
 	}
-	eventually(t, "the coordinator's metrics", func(context.Context) error {
+	retry(t, "the coordinator's metrics", func(context.Context) error {
 		for _, n := range c.Brokers {
-			resp, err := http.Get("http://" + n.AdminAddr + "/metrics")
-			must(t, err)
-			body, err := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			must(t, err)
-			page, own := string(body), fmt.Sprintf(`lag_records{group="lag",topic="lag-%d"} 0`, n.ID)
+			page := scraper.Get(t, n.AdminAddr).Text
+			own := fmt.Sprintf(`lag_records{group="lag",topic="lag-%d"} 0`, n.ID)
 			if strings.Contains(page, own) && strings.Count(page, `lag_records{group="lag"`) == 1 {
 				return nil
 			}

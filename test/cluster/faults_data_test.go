@@ -70,7 +70,7 @@ func (s *strike) loseFiles() {
 			c.WaitInSync(t, topic)
 		}
 	}
-	eventually(t, "three segments", func(context.Context) error {
+	retry(t, "three segments", func(context.Context) error {
 		if len(s.node.segmentFiles(s.topic, 0)) < 3 {
 			return errors.New("the log is shorter")
 		}
@@ -119,7 +119,7 @@ func (s *strike) createAgain() {
 // createOnTheDead gives partitions to a broker that was killed, while the controller still counts it as live.
 func (s *strike) createOnTheDead() {
 	c, t, topic := s.cluster, s.t, s.sideTopic()
-	eventually(t, "a creation before the broker is fenced", func(ctx context.Context) error {
+	retry(t, "a creation before the broker is fenced", func(ctx context.Context) error {
 		c.restore(t)
 		s.node.Kill(t)
 		return c.requestTopic(ctx, topic, map[string]string{"min.insync.replicas": "1"},
@@ -182,7 +182,7 @@ func (s *strike) reassignUnderVerification() {
 }
 
 func initProducer(t *testing.T, client *kgo.Client, id string) (producer *kmsg.InitProducerIDResponse) {
-	eventually(t, "the producer id of "+id, func(ctx context.Context) (err error) {
+	retry(t, "the producer id of "+id, func(ctx context.Context) (err error) {
 		req := kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 900_000,
 			ProducerID: -1, ProducerEpoch: -1}
 		if producer, err = req.RequestWith(ctx, client); err != nil {
@@ -198,7 +198,7 @@ func firstBatch(t *testing.T, client *kgo.Client, topic string) *kmsg.ProduceReq
 	producer := initProducer(t, client, topic)
 	batch := ledger.Batch{ProducerID: producer.ProducerID, Epoch: producer.ProducerEpoch, Transactional: true,
 		Records: []ledger.Record{{Timestamp: time.Now().UnixMilli()}}}
-	eventually(t, "a transaction in "+topic, func(ctx context.Context) error {
+	retry(t, "a transaction in "+topic, func(ctx context.Context) error {
 		add := kmsg.AddPartitionsToTxnRequest{TransactionalID: topic, ProducerID: batch.ProducerID,
 			ProducerEpoch: batch.Epoch, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
 		added, err := add.RequestWith(ctx, client)

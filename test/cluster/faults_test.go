@@ -119,7 +119,7 @@ func controllersScenario(t *testing.T, c *Cluster) {
 		c.restore(t)
 	}
 	// A busy machine can fence a broker just before the majority goes. Its partitions may then stand still.
-	eventually(t, "a loss of the majority with all replicas in sync", func(context.Context) error {
+	retry(t, "a loss of the majority with all replicas in sync", func(context.Context) error {
 		c.restore(t)
 		c.WaitInSync(t, w.topic)
 		c.Controllers[0].Freeze(t)

@@ -39,7 +39,7 @@ func (s twoLeaders) throttle(side string) {
 		}
 		return nil
 	}
-	eventually(s.t, "the first fetch", expectOneFetch)
+	retry(s.t, "the first fetch", expectOneFetch)
 	s.expectCounted(s.Broker(2), "max_fetch_lag", fmt.Sprintf(`partition_fetch_lag{topic=%q,partition="0"}`, s.topic))
 
 	// Each of these writes takes another fetch on the same connections.
@@ -110,7 +110,7 @@ func (s twoLeaders) racks() {
 		expect(rack, 0, rack <= 3)
 		expect(rack, 5, rack <= 3)
 	}
-	eventually(s.t, "a consumer that reads only in its rack", func(ctx context.Context) error {
+	retry(s.t, "a consumer that reads only in its rack", func(ctx context.Context) error {
 		var from sources
 		consumer := s.Client(s.t, kgo.ConsumeTopics(s.topic), kgo.Rack("rack-3"), kgo.WithHooks(&from))
 		defer consumer.Close()

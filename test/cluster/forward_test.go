@@ -132,7 +132,7 @@ func forwardsLikeKafka(t *testing.T, kafka, ours *Node) {
 			req := requestFrom(t, kmsg.Key(k.ApiKey), repeatable[kmsg.Key(k.ApiKey)])
 			for version := k.MinVersion; version <= k.MaxVersion; version++ {
 				req.SetVersion(version)
-				eventually(t, "equal answers", func(context.Context) error { // either request may time out
+				retry(t, "equal answers", func(context.Context) error { // either request may time out
 					if want, got := answerText(t, conns[0], req), answerText(t, conns[1], req); got != want {
 						return fmt.Errorf("%T as %s:\nKafka    %s\nTidemark %s", req, user, want, got)
 					}
@@ -155,7 +155,7 @@ func answerText(t *testing.T, conn *peer.Conn, req kmsg.Request) string {
 // It tries one group of each partition of __consumer_offsets, because the broker leads only some of them.
 func createsStreamsTopics(t *testing.T, n *Node) {
 	attempt := 0
-	eventually(t, "a task of a streams group", func(ctx context.Context) error {
+	retry(t, "a task of a streams group", func(ctx context.Context) error {
 		attempt++
 		group := fmt.Sprint("app", attempt%3)
 		if _, err := n.Conn.Request(ctx, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}); err != nil {
@@ -183,7 +183,7 @@ func forwardsTheClientsIdentity(t *testing.T, n *Node) {
 	must(t, kerr.ErrorForCode(token.ErrorCode))
 	holder := n.connAs(t, scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC),
 		IsToken: true})
-	eventually(t, "the automatic creation of a topic", func(ctx context.Context) error {
+	retry(t, "the automatic creation of a topic", func(ctx context.Context) error {
 		req := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("own")}}}
 		m, err := req.RequestWith(ctx, holder)
 		if err != nil {
@@ -200,7 +200,7 @@ func forwardsTheClientsIdentity(t *testing.T, n *Node) {
 	if err := expire(holder); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
 		t.Errorf("the token's holder ends it: %v", err)
 	}
-	eventually(t, "the controller to know the token", func(context.Context) error { return expire(owner) })
+	retry(t, "the controller to know the token", func(context.Context) error { return expire(owner) })
 	for _, event := range []string{"ACL created", "delegation token created", "delegation token expired"} {
 		n.awaitOutput(t, event)
 	}

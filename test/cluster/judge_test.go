@@ -24,7 +24,7 @@ func (w *Load) Judge(t testing.TB) *evidence {
 	w.stop()
 	partitions := c.WaitInSync(t, w.topic)
 	e := &evidence{history: w.history}
-	eventually(t, "the last records and markers to reach all replicas", func(context.Context) (err error) {
+	retry(t, "the last records and markers to reach all replicas", func(context.Context) (err error) {
 		if e.replicas, err = c.storedReplicas(w.topic, partitions); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (w *Load) checkTellerOffsets(t testing.TB, booked map[string]int) {
 // atAnyBroker tries a request at the live brokers until it succeeds, and returns that broker.
 func (c *Cluster) atAnyBroker(t testing.TB, what string, try func(context.Context, *peer.Conn) error) (n *Node) {
 	t.Helper()
-	eventually(t, what, func(ctx context.Context) error {
+	retry(t, what, func(ctx context.Context) error {
 		var errs []error
 		for _, n = range c.live() {
 			err := try(ctx, n.Conn)
@@ -98,7 +98,7 @@ func (c *Cluster) atAnyBroker(t testing.TB, what string, try func(context.Contex
 func (c *Cluster) CompareReplicas(t testing.TB, topic string) {
 	t.Helper()
 	partitions := c.WaitFor(t, topic, "partitions", func(Partition) bool { return true })
-	eventually(t, "equal replicas of "+topic, func(context.Context) error {
+	retry(t, "equal replicas of "+topic, func(context.Context) error {
 		replicas, err := c.storedReplicas(topic, partitions)
 		if err != nil {
 			return err

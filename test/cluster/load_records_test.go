@@ -78,7 +78,7 @@ func (w *Load) send(conn *peer.Conn, partition int32, acks int16, b ledger.Batch
 // startWriter starts a producer that knows which broker has acknowledged each record.
 func (w *Load) startWriter(t testing.TB, partition int32) {
 	var batch ledger.Batch
-	eventually(t, "a producer id", func(ctx context.Context) error {
+	retry(t, "a producer id", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, w.cluster)
 		if err != nil {
 			return err

@@ -92,7 +92,7 @@ func (c *Cluster) allowApplication(t testing.TB, prefix string) {
 		req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{ResourceType: kind,
 			ResourceName: prefix, ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed, Principal: "User:" + appUser,
 			Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow}}}
-		eventually(t, "an ACL", func(ctx context.Context) error {
+		retry(t, "an ACL", func(ctx context.Context) error {
 			resp, err := req.RequestWith(ctx, c)
 			if err != nil {
 				return err
@@ -146,7 +146,7 @@ func (w *Load) progressOf(t testing.TB, prefix string) {
 	t.Helper()
 	var before map[string]progress
 	w.locked(func() { before = maps.Clone(w.clients) })
-	eventually(t, "the clients of "+w.topic, func(context.Context) error {
+	retry(t, "the clients of "+w.topic, func(context.Context) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if len(w.complaints) > 0 {

@@ -61,7 +61,7 @@ func startWithKerberos(t *testing.T) (c *Cluster, realm *kdc.KDC, keytab string)
 	jaas := kdc.JAAS(kdc.Service, keytab)
 	c = startWithLogins(t, map[string]string{"sasl.kerberos.service.name": "kafka",
 		"listener.name.controller.gssapi.sasl.jaas.config": jaas, "listener.name.broker.gssapi.sasl.jaas.config": jaas})
-	eventually(t, "each broker to get a ticket for each listener", func(context.Context) error {
+	retry(t, "each broker to get a ticket for each listener", func(context.Context) error {
 		if n := strings.Count(realm.Log(), "TGS_REQ"); n < 4 {
 			return fmt.Errorf("%d tickets", n)
 		}
@@ -119,7 +119,7 @@ func TestNodesOutliveTheIdentityProvider(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
-	eventually(t, "a renewal", func(context.Context) error {
+	retry(t, "a renewal", func(context.Context) error {
 		if len(asked) == 0 {
 			return errors.New("the provider got no request")
 		}

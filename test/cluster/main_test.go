@@ -10,9 +10,11 @@ package cluster
 import (
 	"context"
 	"flag"
+	"fmt"
 	"testing"
 	"time"
 
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -29,21 +31,17 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// eventually repeats try until it succeeds. The first attempt has ten seconds. Later ones have more, in case the
+// retry repeats try until it succeeds. The first attempt has ten seconds. Later ones have more, in case the
 // machine is slow and not the node stuck.
-func eventually(t testing.TB, what string, try func(ctx context.Context) error) {
+func retry(t testing.TB, what string, try func(ctx context.Context) error) {
 	t.Helper()
 	began := time.Now()
-	for {
+	eventually.NoError(t, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second+time.Since(began)/2)
-		err := try(ctx)
-		cancel()
-		if err == nil {
-			return
+		defer cancel()
+		if err := try(ctx); err != nil {
+			return fmt.Errorf("%s: %w", what, err)
 		}
-		if time.Since(began) > proc.Patience {
-			t.Fatalf("waited %v for %s: %v", proc.Patience, what, err)
-		}
-		time.Sleep(150 * time.Millisecond)
-	}
+		return nil
+	})
 }

@@ -67,7 +67,7 @@ func (m membership) staysLeaderless(t *testing.T, topics ...string) {
 // recovers holds an unclean election, and checks that no record is lost and that our broker can lead again.
 func (m membership) recovers(t *testing.T, topic string, end int64) {
 	t.Helper()
-	eventually(t, "an unclean election", func(ctx context.Context) error {
+	retry(t, "an unclean election", func(ctx context.Context) error {
 		_, err := m.Request(ctx, &kmsg.ElectLeadersRequest{ElectionType: 1, TimeoutMillis: 10_000})
 		if err == nil {
 			_, err = m.check(ctx, topic, inSync)

@@ -66,7 +66,7 @@ func (membership) says(t *testing.T, text string, wanted ...string) {
 func (membership) run(t *testing.T, exit int, args ...string) string {
 	t.Helper()
 	var r proc.Result
-	eventually(t, fmt.Sprint(args), func(context.Context) error {
+	retry(t, fmt.Sprint(args), func(context.Context) error {
 		if r = proc.Run(t, "", proc.Tidemark(t), args...); r.Exit != 0 && exit == 0 {
 			return errors.New(r.Stdout + r.Stderr)
 		}
@@ -81,7 +81,7 @@ func (membership) run(t *testing.T, exit int, args ...string) string {
 // ends waits until a node stops by itself.
 func (m membership) ends(t *testing.T, n *Node, wanted ...string) {
 	t.Helper()
-	eventually(t, "the end of "+n.String(), func(context.Context) error {
+	retry(t, "the end of "+n.String(), func(context.Context) error {
 		if n.Running() {
 			return errors.New(proc.Tail(n.Log(), 5))
 		}
@@ -93,7 +93,7 @@ func (m membership) ends(t *testing.T, n *Node, wanted ...string) {
 // awaitRecord waits for a state of the controller's own log.
 func (m membership) awaitRecord(t *testing.T, what string, holds func(*metadata.Image) bool) (image *metadata.Image) {
 	t.Helper()
-	eventually(t, what, func(context.Context) (err error) {
+	retry(t, what, func(context.Context) (err error) {
 		if image, err = quorum.ReadImage(vfs.OS(), m.Controllers[0].Dir); err == nil && !holds(image) {
 			return errors.New("the metadata does not show it")
 		}
@@ -104,7 +104,7 @@ func (m membership) awaitRecord(t *testing.T, what string, holds func(*metadata.
 
 func (m membership) awaitProbe(t *testing.T, n *Node, status int, want string) {
 	t.Helper()
-	eventually(t, "/ready to say "+want, func(ctx context.Context) error {
+	retry(t, "/ready to say "+want, func(ctx context.Context) error {
 		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.AdminAddr+"/ready", nil)
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
@@ -155,7 +155,7 @@ func (m membership) holds(t *testing.T, topic string, end int64, nodes ...*Node)
 	request := kmsg.ListOffsetsRequest{ReplicaID: -2, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: topic,
 		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}}
 	for _, n := range nodes {
-		eventually(t, fmt.Sprintf("%d records of %s on %v", end, topic, n), func(ctx context.Context) error {
+		retry(t, fmt.Sprintf("%d records of %s on %v", end, topic, n), func(ctx context.Context) error {
 			response, err := request.RequestWith(ctx, n.Conn)
 			if err == nil && response.Topics[0].Partitions[0].Offset != end {
 				return fmt.Errorf("%+v", response.Topics[0].Partitions[0])
@@ -209,7 +209,7 @@ func (m membership) chosen(t *testing.T) {
 	m.ours.Start(t)
 	m.WaitInSync(t, "copied")
 	m.awaitRecord(t, "the cordon", func(i *metadata.Image) bool { return len(i.Broker(2).CordonedLogDirs) == 2 })
-	eventually(t, "a refusal that names the cordon", func(context.Context) error { // fenced brokers cause other ones
+	retry(t, "a refusal that names the cordon", func(context.Context) error { // fenced brokers cause other ones
 		if text := m.run(t, 1, "kafka-topics", "--bootstrap-server", m.ours.Addr, "--create", "--topic", "placed",
 			"--replication-factor", "2"); !strings.Contains(text, "cordoned") {
 			return errors.New(text)
@@ -249,7 +249,7 @@ func (m membership) twin(t *testing.T) {
 	second.Settings["node.id"] = first.Settings["node.id"]
 	second.Launch(t)
 	second.ID = first.ID // only now, because the proxies know one process for each id
-	eventually(t, "the refusal of the twin", func(context.Context) error {
+	retry(t, "the refusal of the twin", func(context.Context) error {
 		if first.Running() && !strings.Contains(second.Log(), "ends the last session") {
 			return errors.New(second.Log())
 		}

@@ -110,7 +110,7 @@ func (n *Node) WaitReady(t testing.TB) {
 		n.WaitListening(t, n.Addr)
 		return
 	}
-	eventually(t, n.String()+" to serve", func(ctx context.Context) error {
+	retry(t, n.String()+" to serve", func(ctx context.Context) error {
 		if !n.Running() {
 			t.Fatalf("%v has ended:\n%s", n, proc.Tail(n.Log(), 30))
 		}
@@ -164,7 +164,7 @@ func (n *Node) setFrozen(t testing.TB, frozen bool, s syscall.Signal) {
 	}
 	must(t, syscall.Kill(n.PID(), s))
 	n.frozen = frozen
-	eventually(t, "the signal to take effect", func(context.Context) error {
+	retry(t, "the signal to take effect", func(context.Context) error {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 		if err == nil && strings.Contains(string(status), "(stopped)") != frozen {
 			return errors.New("the state is unchanged")
@@ -177,7 +177,7 @@ func (n *Node) setFrozen(t testing.TB, frozen bool, s syscall.Signal) {
 func (n *Node) awaitOutput(t testing.TB, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
-		eventually(t, fmt.Sprintf("%v to print %q", n, text), func(context.Context) error {
+		retry(t, fmt.Sprintf("%v to print %q", n, text), func(context.Context) error {
 			if output := n.Log(); !strings.Contains(output, text) {
 				return errors.New(proc.Tail(output, 30))
 			}

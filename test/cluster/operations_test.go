@@ -88,7 +88,7 @@ func (n *Node) handOver(t *testing.T, kind Kind) {
 // waitForTool repeats one of Kafka's tools until it succeeds and its output matches a pattern.
 func (n *Node) waitForTool(t *testing.T, pattern, name string, args ...string) {
 	t.Helper()
-	eventually(t, name+" to print "+pattern, func(context.Context) error {
+	retry(t, name+" to print "+pattern, func(context.Context) error {
 		if r := n.Tool(t, name, args...); r.Exit != 0 || !regexp.MustCompile(pattern).MatchString(r.Stdout) {
 			return fmt.Errorf("%+v", r)
 		}
@@ -129,7 +129,7 @@ func reassignScenario(t *testing.T, c *Cluster) {
 			return slices.Equal(slices.Sorted(slices.Values(p.Replicas)), replicas)
 		})
 		w.Progress(t)
-		eventually(t, "logs on the replicas only", func(context.Context) error {
+		retry(t, "logs on the replicas only", func(context.Context) error {
 			for _, n := range c.Brokers {
 				if files := n.segmentFiles(topic, 0); (len(files) > 0) != slices.Contains(replicas, n.ID) {
 					return fmt.Errorf("%v has %q", n, files)
@@ -156,7 +156,7 @@ func reassignScenario(t *testing.T, c *Cluster) {
 func upgradeScenario(t *testing.T, c *Cluster) {
 	expect := func(level int16) {
 		for _, n := range c.Brokers {
-			eventually(t, fmt.Sprintf("level %d on %v", level, n), func(ctx context.Context) error {
+			retry(t, fmt.Sprintf("level %d on %v", level, n), func(ctx context.Context) error {
 				req := kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
 				resp, err := req.RequestWith(ctx, n.Conn)
 				wanted := func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
@@ -179,7 +179,7 @@ func upgradeScenario(t *testing.T, c *Cluster) {
 // verificationScenario lets Kafka's own tools judge the replicas and the copies of the metadata log.
 func verificationScenario(t *testing.T, c *Cluster) {
 	w := c.StartLoad(t, "verification")
-	eventually(t, "kafka-replica-verification", func(context.Context) error { return c.verifyReplicas(t, w.topic) })
+	retry(t, "kafka-replica-verification", func(context.Context) error { return c.verifyReplicas(t, w.topic) })
 	for _, n := range c.Brokers {
 		withoutLag := fmt.Sprintf(`(?m)^%d\s+\S+\s+\d+\s+0\s.*Observer`, n.ID)
 		n.waitForTool(t, withoutLag, "kafka-metadata-quorum", "describe", "--replication")

@@ -7,9 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,6 +20,7 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/proc"
+	"tidemark/test/scraper"
 )
 
 // In each scenario Kafka leads one partition and Tidemark another, so both must meet the same expectations. Broker 3
@@ -109,7 +108,7 @@ func (s twoLeaders) onAll(what string, check func(n *Node, partition int32) erro
 	s.t.Helper()
 	for _, n := range s.Brokers {
 		for p := range int32(2) {
-			eventually(s.t, fmt.Sprintf("%s in partition %d on %v", what, p, n), func(context.Context) error {
+			retry(s.t, fmt.Sprintf("%s in partition %d on %v", what, p, n), func(context.Context) error {
 				return check(n, p)
 			})
 		}
@@ -236,19 +235,17 @@ func (s twoLeaders) belowMinISR() {
 
 // expectCounted waits until metrics are above zero.
 func (s twoLeaders) expectCounted(n *Node, names ...string) {
-	eventually(s.t, "the metrics of "+n.String(), func(context.Context) error {
-		resp, err := http.Get("http://" + n.AdminAddr + "/metrics")
+	retry(s.t, "the metrics of "+n.String(), func(context.Context) error {
+		page, err := scraper.Fetch(n.AdminAddr)
 		if err != nil {
 			return err
 		}
-		defer resp.Body.Close()
-		page, err := io.ReadAll(resp.Body)
 		for _, name := range names {
-			if _, value, found := strings.Cut(string(page), "\ntidemark_"+name+" "); !found || value[0] == '0' {
+			if page.Samples["tidemark_"+name] <= 0 {
 				return fmt.Errorf("%s is missing or zero", name)
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -287,7 +284,7 @@ func (s twoLeaders) compaction() {
 		}
 		return nil
 	}
-	eventually(s.t, "the leaders to compact", func(context.Context) error {
+	retry(s.t, "the leaders to compact", func(context.Context) error {
 		return errors.Join(compacted(s.Broker(1), 0), compacted(s.Broker(2), 1))
 	})
 	s.Heal()
@@ -322,7 +319,7 @@ func (s twoLeaders) moveWhileDiverging() {
 	moved, err := s.admin.AlterBrokerReplicaLogDirs(s.ctx, n.ID, kadm.AlterReplicaLogDirsReq{target: {s.topic: {0: {}}}})
 	must(s.t, errors.Join(err, moved[s.topic][0].Err))
 	waitForCopy := func(future bool) {
-		eventually(s.t, "records in "+target, func(ctx context.Context) error {
+		retry(s.t, "records in "+target, func(ctx context.Context) error {
 			dirs, err := s.admin.DescribeBrokerLogDirs(ctx, n.ID, nil)
 			if got := dirs[target].Topics[s.topic][0]; err == nil && (got.Size == 0 || got.IsFuture != future) {
 				return fmt.Errorf("%+v", got)

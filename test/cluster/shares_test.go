@@ -81,7 +81,7 @@ func sharesScenario(t *testing.T, c *Cluster) {
 // configureGroups lets the groups begin at the earliest record.
 func (q *queue) configureGroups(t *testing.T) {
 	for _, group := range q.groups {
-		eventually(t, "the config of "+group, func(ctx context.Context) error {
+		retry(t, "the config of "+group, func(ctx context.Context) error {
 			req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset",
@@ -217,7 +217,7 @@ func (q *queue) rotateLeaders(t *testing.T, topics ...string) {
 		for _, p := range q.WaitInSync(t, topic) {
 			req.Assign(topic, p.Partition, slices.Concat(p.Replicas[1:], p.Replicas[:1]))
 		}
-		eventually(t, "the new order of replicas", func(ctx context.Context) error {
+		retry(t, "the new order of replicas", func(ctx context.Context) error {
 			resp, err := admin.AlterPartitionAssignments(ctx, req)
 			return errors.Join(err, resp.Error())
 		})
@@ -234,7 +234,7 @@ func (q *queue) deleteGroups(t *testing.T) {
 	topics, err := admin.ListTopics(t.Context(), queueTopic)
 	must(t, err)
 	for _, group := range q.groups {
-		eventually(t, "the deletion of "+group, func(ctx context.Context) error {
+		retry(t, "the deletion of "+group, func(ctx context.Context) error {
 			if _, err := admin.DeleteGroup(ctx, group); !errors.Is(err, kerr.GroupIDNotFound) {
 				return err
 			}

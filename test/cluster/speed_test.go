@@ -121,7 +121,7 @@ func (c *contender) discard(b *testing.B, topic string) {
 	_, err := kadm.NewClient(c.client).DeleteTopic(b.Context(), topic)
 	must(b, err)
 	for _, n := range c.Brokers {
-		eventually(b, "the removal of "+topic, func(context.Context) error {
+		retry(b, "the removal of "+topic, func(context.Context) error {
 			entries, err := os.ReadDir(n.Dir)
 			if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), topic) }) {
 				return fmt.Errorf("%v still has it", n)

@@ -37,7 +37,7 @@ func (c *Cluster) checkTopic(t testing.TB, topic string, counts ...int) {
 	client := c.Client(t)
 	defer client.Close()
 	var starts kadm.ListedOffsets
-	eventually(t, "the start offsets of "+topic, func(ctx context.Context) (err error) {
+	retry(t, "the start offsets of "+topic, func(ctx context.Context) (err error) {
 		starts, err = kadm.NewClient(client).ListStartOffsets(ctx, topic)
 		return errors.Join(err, starts.Error())
 	})
@@ -64,7 +64,7 @@ func (c *Cluster) deleteRecords(t testing.TB, topic string, before int64) {
 	for _, p := range c.WaitInSync(t, topic) {
 		offsets.AddOffset(topic, p.Partition, before, -1)
 	}
-	eventually(t, "the deletion of records of "+topic, func(ctx context.Context) error {
+	retry(t, "the deletion of records of "+topic, func(ctx context.Context) error {
 		answers, err := kadm.NewClient(client).DeleteRecords(ctx, offsets)
 		return errors.Join(err, answers.Error())
 	})
@@ -73,7 +73,7 @@ func (c *Cluster) deleteRecords(t testing.TB, topic string, before int64) {
 // deleteTopic waits until no live broker shows the topic.
 func (c *Cluster) deleteTopic(t testing.TB, topic string) {
 	t.Helper()
-	eventually(t, "the deletion of "+topic, func(ctx context.Context) error {
+	retry(t, "the deletion of "+topic, func(ctx context.Context) error {
 		req := kmsg.DeleteTopicsRequest{TimeoutMillis: 10_000, TopicNames: []string{topic},
 			Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}}
 		if _, err := req.RequestWith(ctx, c); err != nil {
@@ -98,7 +98,7 @@ func (c *Cluster) moveReplicas(t testing.TB, topic string, replicas ...[]int32) 
 		plan.Partitions = append(plan.Partitions,
 			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(i), Replicas: ids})
 	}
-	eventually(t, "the reassignment of "+topic, func(ctx context.Context) error {
+	retry(t, "the reassignment of "+topic, func(ctx context.Context) error {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.Topics = append(req.Topics, plan)
 		_, err := c.Request(ctx, req)
@@ -111,7 +111,7 @@ func (c *Cluster) moveReplicas(t testing.TB, topic string, replicas ...[]int32) 
 
 func (c *Cluster) transactionCoordinator(t testing.TB, id string) (n *Node) {
 	t.Helper()
-	eventually(t, "the coordinator of "+id, func(ctx context.Context) error {
+	retry(t, "the coordinator of "+id, func(ctx context.Context) error {
 		req := kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{id}}
 		resp, err := req.RequestWith(ctx, c)
 		if err == nil {

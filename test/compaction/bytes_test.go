@@ -21,6 +21,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/vfs"
@@ -277,7 +278,7 @@ func waitCompacted(t *testing.T, root, topic string) {
 	t.Helper()
 	name := kafka.TopicPartition{Topic: topic}
 	at := int64(-1)
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(root, checkpoint.CleanerOffsetFile))
 		if err != nil {
 			t.Fatal(err)
@@ -286,11 +287,11 @@ func waitCompacted(t *testing.T, root, topic string) {
 			at = offset
 		}
 		if at >= activeBase(t, filepath.Join(root, name.String())) {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("%s is not compacted: first dirty offset %d, active segment %d", topic, at,
-		activeBase(t, filepath.Join(root, name.String())))
+		return fmt.Errorf("%s is not compacted: first dirty offset %d, active segment %d", topic, at,
+			activeBase(t, filepath.Join(root, name.String())))
+	})
 }
 
 func copyFolder(t *testing.T, from, to string) {

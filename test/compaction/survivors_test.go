@@ -7,13 +7,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
@@ -133,12 +133,13 @@ func (h *history) deleteRecords() {
 		req.TimeoutMillis = 30_000
 		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: h.topic,
 			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: to}}}}
-		err := error(kerr.PolicyViolation)
-		for deadline := time.Now().Add(time.Minute); err == kerr.PolicyViolation && time.Now().Before(deadline); {
-			// Kafka answers the change of the policy before its broker has taken it on.
+		var err error
+		// Kafka answers the change of the policy before its broker has taken it on.
+		eventually.True(h.t, one.name+" applies the policy", func() bool {
 			answer := ledger.Ask[*kmsg.DeleteRecordsResponse](h.t, one.Client, req)
 			err = kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode)
-		}
+			return err != kerr.PolicyViolation
+		})
 		if err != nil {
 			h.t.Fatalf("%s: delete records before %d of %s: %v", one.name, to, h.topic, err)
 		}

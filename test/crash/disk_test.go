@@ -4,6 +4,7 @@ package crash
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/broker"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -170,14 +172,12 @@ func wantCode(failed bool) int16 {
 func checkOffline(t *testing.T, n node, p *ledger.Partition) {
 	t.Helper()
 	want := kerr.KafkaStorageError.Code
-	var fetch, list int16
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		fetch = n.FetchOne(t, p.Topic, p.ID, 0, 1<<20, 0).ErrorCode
-		_, list = n.ForTime(t, p.Topic, p.ID, -1, 0)
-		if fetch == want && list == want {
-			return
+	eventually.NoError(t, func() error {
+		fetch := n.FetchOne(t, p.Topic, p.ID, 0, 1<<20, 0).ErrorCode
+		if _, list := n.ForTime(t, p.Topic, p.ID, -1, 0); fetch != want || list != want {
+			return fmt.Errorf("%s is on a failed disk: fetch %v, list offsets %v", p.Name(), kerr.ErrorForCode(fetch),
+				kerr.ErrorForCode(list))
 		}
-	}
-	t.Errorf("%s is on a failed disk: fetch %v, list offsets %v", p.Name(), kerr.ErrorForCode(fetch),
-		kerr.ErrorForCode(list))
+		return nil
+	})
 }

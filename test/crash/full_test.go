@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -112,14 +113,7 @@ func TestPartitionsMadeOnAFullDisk(t *testing.T) {
 	}
 	d.broken.Store(false)
 	for _, p := range book.Partitions() {
-		got := add(t, n, p, "when there is room")
-		for deadline := time.Now().Add(30 * time.Second); got.Err() != nil && time.Now().Before(deadline); {
-			time.Sleep(50 * time.Millisecond)
-			got = add(t, n, p, "when there is room")
-		}
-		if got.Err() != nil {
-			t.Errorf("produce to %s: %v", p.Name(), got.Err())
-		}
+		eventually.NoError(t, func() error { return add(t, n, p, "when there is room").Err() })
 	}
 	book.Check(t, n.Client)
 	stopWell(t, n)

@@ -20,6 +20,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -158,15 +159,13 @@ func checkAborted(t *testing.T, n node) {
 	if got.Err() != nil || got.Base < 3 {
 		t.Errorf("the next record is at %d: %v", got.Base, got.Err())
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		end := n.FetchOne(t, "reported", 0, 0, 1<<20, 1)
 		if end.LastStableOffset == end.HighWatermark {
-			break
+			return nil
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("last stable offset %d, high watermark %d", end.LastStableOffset, end.HighWatermark)
-		}
-	}
+		return fmt.Errorf("last stable offset %d, high watermark %d", end.LastStableOffset, end.HighWatermark)
+	})
 	p.End = n.EndOffset(t, "reported", 0)
 	for _, committed := range []bool{false, true} {
 		var values []string

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 )
 
@@ -61,12 +62,10 @@ func newProducer(t *testing.T, client *ledger.Client) (id int64, epoch int16) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionTimeoutMillis = 60_000
 	var answer *kmsg.InitProducerIDResponse
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	eventually.True(t, "the coordinator has loaded", func() bool {
 		answer = ledger.Ask[*kmsg.InitProducerIDResponse](t, client, req)
-		if answer.ErrorCode != kerr.CoordinatorLoadInProgress.Code || time.Now().After(deadline) {
-			break
-		}
-	}
+		return answer.ErrorCode != kerr.CoordinatorLoadInProgress.Code
+	})
 	if answer.ErrorCode != 0 {
 		t.Fatalf("%s: InitProducerId: error %d", client.Addr, answer.ErrorCode)
 	}

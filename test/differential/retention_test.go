@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 )
 
@@ -170,20 +171,17 @@ func (w *world) checkRetention(t *testing.T, c retentionCase) {
 				s.firstSegment(files) <= c.start
 		})
 	}
-	difference := "not looked at"
-	for deadline := time.Now().Add(patience); difference != "" && time.Now().Before(deadline); {
+	eventually.NoError(t, func() error {
 		var listings [2]map[string]int64
 		for i, s := range w.sides { // a checkpoint that is being replaced has two files for a moment
 			listings[i] = s.listing(t, c.name+"-0")
 			comparable(listings[i])
 		}
-		if difference = cmp.Diff(listings[0], listings[1]); difference != "" {
-			time.Sleep(50 * time.Millisecond)
+		if difference := cmp.Diff(listings[0], listings[1]); difference != "" {
+			return fmt.Errorf("%s: folders differ (-Kafka +Tidemark):\n%s", c.name, difference)
 		}
-	}
-	if difference != "" {
-		t.Errorf("%s: folders differ (-Kafka +Tidemark):\n%s", c.name, difference)
-	}
+		return nil
+	})
 }
 
 // comparable leaves out of a listing Tidemark's own file, and the indexes of an empty segment, which come with their

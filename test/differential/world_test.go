@@ -18,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
 )
@@ -196,11 +197,7 @@ const patience = time.Minute
 
 func (s *side) waitFor(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not after %v: %s", s.Name, patience, what)
-		}
-	}
+	eventually.True(t, s.Name+": "+what, done)
 }
 
 func (s *side) learnID(topic string, id [16]byte) {

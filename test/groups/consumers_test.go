@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -179,20 +180,18 @@ func (w *world) note(group string, fetches kgo.Fetches) {
 // wait waits until a group has read all that was sent and committed it.
 func (w *world) wait(group string) {
 	w.t.Helper()
-	var missing int
-	var lag int64
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(w.t, func() error {
 		w.mu.Lock()
-		missing = w.sent - len(w.read[group])
+		missing := w.sent - len(w.read[group])
 		w.mu.Unlock()
 		if missing > 0 {
-			continue
+			return fmt.Errorf("group %s: %d records not read; broker:\n%s", group, missing, proc.Tail(w.process.Log(), 30))
 		}
-		if lag = w.lag(group); lag == 0 {
-			return
+		if lag := w.lag(group); lag != 0 {
+			return fmt.Errorf("group %s: lag %d; broker:\n%s", group, lag, proc.Tail(w.process.Log(), 30))
 		}
-	}
-	w.t.Fatalf("group %s: %d records not read, lag %d; broker:\n%s", group, missing, lag, proc.Tail(w.process.Log(), 30))
+		return nil
+	})
 }
 
 // lag returns the number of uncommitted records, or -1 if it is unknown.
@@ -217,19 +216,17 @@ func (w *world) lag(group string) int64 {
 // members waits until a group is settled with so many members.
 func (w *world) members(group string, n int) {
 	w.t.Helper()
-	var state string
-	var have int
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(w.t, func() error {
 		described, err := w.admin.DescribeGroups(context.Background(), group)
 		if err != nil {
-			continue
+			return err
 		}
-		state, have = described[group].State, len(described[group].Members)
+		state, have := described[group].State, len(described[group].Members)
 		if state == "Stable" && have == n || n == 0 && state == "Empty" {
-			return
+			return nil
 		}
-	}
-	w.t.Fatalf("group %s: %s with %d members, not %d", group, state, have, n)
+		return fmt.Errorf("group %s: %s with %d members, not %d", group, state, have, n)
+	})
 }
 
 // duplicates are the records that a group has read more than once.

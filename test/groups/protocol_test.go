@@ -4,11 +4,13 @@ package groups
 
 import (
 	"context"
+	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/eventually"
 )
 
 // quick are settings by which consumer groups miss their members soon.
@@ -19,15 +21,14 @@ var quick = []string{"--set", "group.consumer.min.session.timeout.ms=1000",
 // consumers waits until a consumer group is settled with so many members, of whom some speak the classic protocol.
 func (w *world) consumers(group string, n, classic int) {
 	w.t.Helper()
-	var last kmsg.ConsumerGroupDescribeResponseGroup
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(w.t, func() error {
 		req := kmsg.NewPtrConsumerGroupDescribeRequest()
 		req.Groups = []string{group}
 		answer, err := req.RequestWith(context.Background(), w.client)
 		if err != nil || len(answer.Groups) != 1 {
-			continue
+			return fmt.Errorf("describe group %s: %+v, %v", group, answer, err)
 		}
-		last = answer.Groups[0]
+		last := answer.Groups[0]
 		state, old := "Stable", 0
 		if n == 0 {
 			state = "Empty"
@@ -38,10 +39,10 @@ func (w *world) consumers(group string, n, classic int) {
 			}
 		}
 		if last.State == state && len(last.Members) == n && old == classic {
-			return
+			return nil
 		}
-	}
-	w.t.Fatalf("group %s has not %d members, %d of them classic: %+v", group, n, classic, last)
+		return fmt.Errorf("group %s has not %d members, %d of them classic: %+v", group, n, classic, last)
+	})
 }
 
 // Consumers of the consumer protocol share a topic by either assignor: some leave, some die, some come back, and the

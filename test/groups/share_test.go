@@ -4,12 +4,15 @@ package groups
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/eventually"
 )
 
 // joinShare starts a member of a share group that accepts every record of the topic.
@@ -45,10 +48,9 @@ func (w *world) joinShare(group string) {
 // waitShare waits until a share group has read all that was sent, and the broker has stored that.
 func (w *world) waitShare(group string) {
 	w.t.Helper()
-	var missing, finished int
-	for deadline := time.Now().Add(2 * patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(w.t, func() error {
 		w.mu.Lock()
-		missing, finished = w.sent-len(w.read[group]), 0
+		missing, finished := w.sent-len(w.read[group]), 0
 		w.mu.Unlock()
 		groups, _ := w.admin.DescribeShareGroupOffsets(w.t.Context(), group)
 		groups[group].Offsets.Each(func(o kadm.ShareOffset) {
@@ -57,8 +59,8 @@ func (w *world) waitShare(group string) {
 			}
 		})
 		if missing == 0 && finished == partitions {
-			return
+			return nil
 		}
-	}
-	w.t.Fatalf("share group %s: %d records not read, %d partitions without lag", group, missing, finished)
+		return fmt.Errorf("share group %s: %d records not read, %d partitions without lag", group, missing, finished)
+	})
 }

@@ -16,9 +16,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
@@ -136,17 +136,16 @@ func serve(t *testing.T, dir string) (*proc.Process, *ledger.Client) {
 // waitDurable waits until the checkpoint says that all records of all topics are durable.
 func waitDurable(t *testing.T, dir string) {
 	t.Helper()
-	var points string
-	for deadline := time.Now().Add(proc.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		data, err := os.ReadFile(filepath.Join(dir, "recovery-point-offset-checkpoint"))
-		points = string(data)
+		points := string(data)
 		if err == nil && !slices.ContainsFunc(damages, func(d damage) bool {
 			return !strings.Contains(points, "\n"+d.topic+" 0 6\n")
 		}) {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("recovery points %q", points)
+		return fmt.Errorf("recovery points %q", points)
+	})
 }
 
 func produce(t *testing.T, c *ledger.Client, topic, value string, n int) {

@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"tidemark/test/eventually"
 )
 
 // initName is the name under which the test binary sets up a container.
@@ -176,13 +178,16 @@ func (c *container) running() bool {
 // until polls a condition while the container runs.
 func (c *container) until(what string, done func() bool) {
 	c.t.Helper()
-	ctx, began := patient(c.t), time.Now()
-	for running := true; !done(); running = c.running() {
-		if !running || ctx.Err() != nil {
-			c.t.Fatal("gave up waiting for", what)
+	eventually.True(c.t, what, func() bool {
+		running := c.running() // first, so that done sees all that a container did before it ended
+		if done() {
+			return true
 		}
-		time.Sleep(time.Millisecond + time.Since(began)/50)
-	}
+		if !running {
+			c.t.Fatal("the container ended before", what)
+		}
+		return false
+	})
 }
 
 // await waits for a pattern on standard output and returns its submatches.

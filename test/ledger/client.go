@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"tidemark/test/eventually"
 )
 
 // Client sends single requests to the one server of a cluster.
@@ -145,17 +148,16 @@ func (c *Client) WaitLed(t testing.TB, topic string, partitions int32) {
 	for p := range partitions {
 		queries[p] = -1
 	}
-	var last error
-	for deadline := time.Now().Add(askTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		last = nil
+	eventually.NoError(t, func() error {
+		var last error
 		for _, p := range c.listOffsets(t, map[string]map[int32]int64{topic: queries})[topic] {
 			last = errors.Join(last, kerr.ErrorForCode(p.code))
 		}
 		if last == nil {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("%s: %s is not led: %v", c.Addr, topic, last)
+		return fmt.Errorf("%s: %s is not led: %w", c.Addr, topic, last)
+	})
 }
 
 // Metadata describes the topics named, or all.

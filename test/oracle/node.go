@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -147,18 +148,18 @@ func WaitReady(t testing.TB, p *proc.Process, addr string) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	deadline := time.Now().Add(proc.Patience)
-	for time.Now().Before(deadline) {
-		if err = ready(client); err == nil {
-			return
+	eventually.NoError(t, func() error {
+		err := ready(client)
+		if err == nil {
+			return nil
 		}
 		select {
 		case <-p.Ended():
 			t.Fatalf("%s ended at start; its log:\n%s", p.Name, proc.Tail(p.Log(), 40))
-		case <-time.After(20 * time.Millisecond):
+		default:
 		}
-	}
-	t.Fatalf("%s does not serve after %v: %v; its log:\n%s", p.Name, proc.Patience, err, proc.Tail(p.Log(), 40))
+		return fmt.Errorf("%s does not serve: %w; its log:\n%s", p.Name, err, proc.Tail(p.Log(), 40))
+	})
 }
 
 func ready(client *kgo.Client) error {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/inspect"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 )
 
@@ -99,18 +101,16 @@ func browse(t *testing.T, modules string, args ...string) {
 }
 
 func waitForGroups(t *testing.T, address string) {
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		response, err := http.Get(address)
 		must(t, err)
 		page, err := io.ReadAll(response.Body)
 		must(t, errors.Join(err, response.Body.Close()))
 		if text := string(page); strings.Contains(text, "billing") && !strings.Contains(text, "Groups may be missing") {
-			return
+			return nil
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the groups do not appear:\n%s", page)
-		}
-	}
+		return fmt.Errorf("the groups do not appear:\n%s", page)
+	})
 }
 
 func report(t *testing.T, dirs ...string) string {

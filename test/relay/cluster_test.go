@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 )
 
@@ -197,12 +198,9 @@ func (w *world) transaction(s *server, client *kgo.Client, commit bool) {
 func (w *world) learnMarker(s *server, p *ledger.Partition) {
 	w.t.Helper()
 	at := p.End
-	for deadline := time.Now().Add(30 * time.Second); s.EndOffset(w.t, p.Topic, p.ID) == at; {
-		if time.Now().After(deadline) {
-			w.t.Fatalf("no marker at offset %d of %s", at, p.Name())
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	eventually.True(w.t, fmt.Sprintf("a marker at offset %d of %s", at, p.Name()), func() bool {
+		return s.EndOffset(w.t, p.Topic, p.ID) != at
+	})
 	tail := &ledger.Partition{Topic: p.Topic, ID: p.ID, Start: at, End: at + 1}
 	for _, r := range ledger.Consume(w.t, s.Addr, []*ledger.Partition{tail}, false)[p.Name()] {
 		if !r.Control {
@@ -295,20 +293,19 @@ func (w *world) checkGroup(s *server) {
 
 func (w *world) awaitCoordinator(s *server, group string) {
 	w.t.Helper()
-	var last error
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	eventually.NoError(w.t, func() error {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKeys, req.CoordinatorKey = []string{group}, group
 		answer := ledger.Ask[*kmsg.FindCoordinatorResponse](w.t, s.Client, req)
-		last = kerr.ErrorForCode(answer.ErrorCode)
+		last := kerr.ErrorForCode(answer.ErrorCode)
 		if len(answer.Coordinators) > 0 {
 			last = kerr.ErrorForCode(answer.Coordinators[0].ErrorCode)
 		}
 		if last == nil && w.loaded(s, group) {
-			return
+			return nil
 		}
-	}
-	w.t.Fatalf("no coordinator of group %s: %v", group, last)
+		return fmt.Errorf("no coordinator of group %s: %v", group, last)
+	})
 }
 
 // loaded reports whether the group's coordinator has read its log.

@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/ledger"
 	"tidemark/test/oracle"
 	"tidemark/vfs"
@@ -225,13 +226,12 @@ func (c *compactedTopic) check(s *server) {
 func (c *compactedTopic) idle() {
 	t := c.w.t
 	t.Helper()
-	var dirty []string
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	eventually.NoError(t, func() error {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(c.w.dirs[0], checkpoint.CleanerOffsetFile))
 		if err != nil {
 			t.Fatal(err)
 		}
-		dirty = nil
+		var dirty []string
 		for _, folder := range c.w.folders() {
 			name := filepath.Base(folder)
 			i := strings.LastIndex(name, "-")
@@ -250,11 +250,11 @@ func (c *compactedTopic) idle() {
 				dirty = append(dirty, fmt.Sprintf("%s: %d of %v", name, at, bases))
 			}
 		}
-		if len(dirty) == 0 {
-			return
+		if len(dirty) > 0 {
+			return fmt.Errorf("not compacted: %v", dirty)
 		}
-	}
-	t.Errorf("not compacted: %v", dirty)
+		return nil
+	})
 }
 
 // bases are the base offsets of the segments in a folder, ascending.

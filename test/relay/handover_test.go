@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -119,7 +120,7 @@ func TestHalfMovedPartition(t *testing.T) {
 		t.Fatalf("move: %v, %v", err, r)
 	}
 	var copied string
-	waitFor(t, "a part of the copy is there", func() bool {
+	eventually.True(t, "a part of the copy is there", func() bool {
 		found, _ := filepath.Glob(filepath.Join(to, "t-0.*-future", "*.log"))
 		if len(found) == 0 {
 			return false
@@ -147,7 +148,7 @@ func TestHalfMovedPartition(t *testing.T) {
 	node = k.Start(t, options)
 	c = dial(t, node.Addr)
 	setMoveRate(t, c, "100000000")
-	waitFor(t, "the move has ended", func() bool { return placeOf(t, c, "t") == to })
+	eventually.True(t, "the move has ended", func() bool { return placeOf(t, c, "t") == to })
 	if got := readAll(t, node.Addr, "t", 0, end); int64(got) != end {
 		t.Errorf("%d records after the move, want %d", got, end)
 	}

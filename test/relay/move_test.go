@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -39,7 +40,7 @@ func (r *moveRelay) begin(c *kgo.Client, topic string) {
 }
 
 func (r *moveRelay) await(c *kgo.Client, topic string) {
-	waitFor(r.t, topic+" has moved", func() bool {
+	eventually.True(r.t, topic+" has moved", func() bool {
 		_, err := os.Stat(r.other(r.targets[topic]) + "/" + topic + "-0")
 		return placeOf(r.t, c, topic) == r.targets[topic] && err != nil
 	})
@@ -54,7 +55,7 @@ func (r *moveRelay) interrupt(p *proc.Process, addr string) {
 	}
 	setMoveRate(t, c, "20000")
 	r.begin(c, "copying")
-	waitFor(t, "a part of the copy is there", func() bool {
+	eventually.True(t, "a part of the copy is there", func() bool {
 		// Kafka may finish before it applies the rate, so the pattern matches the plain folder too.
 		found, _ := filepath.Glob(r.targets["copying"] + "/copying-0*/*.log")
 		for _, name := range found {
@@ -66,7 +67,7 @@ func (r *moveRelay) interrupt(p *proc.Process, addr string) {
 	})
 	r.ends["copying"] = writeRecords(t, c, "copying", 3, 100)
 	for _, topic := range stages[:3] { // Kafka writes the target's checkpoint only periodically
-		waitFor(t, "the log start offset is stored", func() bool {
+		eventually.True(t, "the log start offset is stored", func() bool {
 			text, _ := os.ReadFile(r.targets[topic] + "/log-start-offset-checkpoint")
 			_, trimmed := os.Stat(r.targets[topic] + "/" + topic + "-0/00000000000000000000.log")
 			return strings.Contains(string(text), topic) || trimmed != nil

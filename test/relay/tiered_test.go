@@ -14,12 +14,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 )
@@ -99,16 +99,6 @@ func startOffset(t *testing.T, c *kgo.Client, topic string) int64 {
 	return o.Offset
 }
 
-// waitFor asks until the answer is yes.
-func waitFor(t *testing.T, what string, asked func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(proc.Patience); !asked(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in %v: %s", proc.Patience, what)
-		}
-	}
-}
-
 // firstSegment is the base offset of the first segment in a partition's folder.
 func firstSegment(t *testing.T, folder string) string {
 	t.Helper()
@@ -137,7 +127,7 @@ func TestTieredTopic(t *testing.T) {
 	}
 	end := writeRecords(t, c, "tiered", 12, 300_000)
 	folder := filepath.Join(dir, "tiered-0")
-	waitFor(t, "segments are in remote storage alone", func() bool {
+	eventually.True(t, "segments are in remote storage alone", func() bool {
 		return firstSegment(t, folder) > "00000000000000000005"
 	})
 	node.Stop(t)

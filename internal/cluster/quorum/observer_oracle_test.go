@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
 	"tidemark/vfs"
@@ -88,7 +89,7 @@ func TestObserverFollowsKafka(t *testing.T) {
 		t.Errorf("producer ids: %+v", block)
 	}
 	changePartitions(t, ob, epoch)
-	eventually(t, "the controller to list the observer", func() bool { return isListed(t, ob) })
+	eventually.True(t, "the controller to list the observer", func() bool { return isListed(t, ob) })
 	c.joinBySnapshot(ob)
 }
 
@@ -100,7 +101,7 @@ func joinAs(t *testing.T, ob *Observer, id int32) (epoch int64) {
 	for _, cordoned := range [][]kafka.UUID{r.LogDirs, {}} {
 		askRemote[controller.HeartbeatReply](t, ob, controller.BrokerHeartbeat{BrokerID: id, BrokerEpoch: epoch,
 			CurrentOffset: epoch, CordonedDirs: cordoned})
-		eventually(t, "the heartbeat's effect", func() bool {
+		eventually.True(t, "the heartbeat's effect", func() bool {
 			b := ob.Image().Broker(id)
 			return b != nil && !b.Fenced && slices.Equal(b.CordonedLogDirs, cordoned)
 		})
@@ -159,7 +160,7 @@ func (c realController) joinBySnapshot(first *Observer) {
 			controller.CreateTopics{Topics: []controller.NewTopic{{Name: name, Partitions: 6000, ReplicationFactor: 2}}})
 	}
 	var id SnapshotID
-	eventually(c, "Kafka's snapshot", func() bool {
+	eventually.True(c, "Kafka's snapshot", func() bool {
 		entries, err := os.ReadDir(filepath.Join(c.dir, folder))
 		must(c, err)
 		list := snapshotsOf(entries)
@@ -167,7 +168,7 @@ func (c realController) joinBySnapshot(first *Observer) {
 		return id.EndOffset > 0 && first.Image().Topic("c") != nil
 	})
 	var second *Observer
-	eventually(c, "Kafka to offer its snapshot", func() bool {
+	eventually.True(c, "Kafka to offer its snapshot", func() bool {
 		var err error
 		second, err = c.observe(2, oracle.ClusterID)
 		must(c, err)

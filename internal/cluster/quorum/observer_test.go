@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/layout"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -221,7 +222,7 @@ func TestObserverOutlastsAFullDisk(t *testing.T) {
 	full.Store(false)
 	for _, topic := range []string{"d", "e"} {
 		s.do(func() { s.create(topic).commit() })
-		eventually(t, "the return to the disk", func() bool {
+		eventually.True(t, "the return to the disk", func() bool {
 			stored, _ := ReadImage(disk, "/data")
 			return stored.Topic(topic) != nil
 		})
@@ -306,7 +307,7 @@ func TestObserverOutlastsAControllerOfAnotherCluster(t *testing.T) {
 	a := s.observe(vfs.NewMem())
 	a.expect("+a")
 	amend(s, func(_ int32, _ kmsg.Request, r *kmsg.FetchResponse) { r.ErrorCode = kerr.InconsistentClusterID.Code })
-	eventually(t, "the end of requests to that controller", func() bool {
+	eventually.True(t, "the end of requests to that controller", func() bool {
 		must(t, context.Cause(a.life))
 		return !a.active.get().usable()
 	})
@@ -328,7 +329,7 @@ func TestObserverLooksPastADeadLeader(t *testing.T) {
 		}
 	})
 	a := s.observe(vfs.NewMem())
-	eventually(t, "an error that names the dead leader", func() bool {
+	eventually.True(t, "an error that names the dead leader", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		return strings.Contains(a.CaughtUp(ctx).Error(), s.addresses[101])
@@ -365,7 +366,7 @@ func TestHeartbeatReachesTheNextController(t *testing.T) {
 	})
 	s.do(func() { s.create("slow").commit() })
 	go func() { _, _ = a.Forward(t.Context(), &protocol.Conn{}, protocol.RequestHeader{Key: 19}, nil) }()
-	eventually(t, "both to be stuck", func() bool { return stuck.Load() >= 2 })
+	eventually.True(t, "both to be stuck", func() bool { return stuck.Load() >= 2 })
 	_, err := a.Submit(t.Context(), controller.BrokerHeartbeat{}, auth.Anonymous)
 	wantError(t, err, controller.ErrStaleBrokerEpoch)
 	wantError(t, err, kerr.StaleBrokerEpoch)

@@ -22,6 +22,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/vfs"
 )
@@ -190,19 +191,18 @@ func wantTopics(t *testing.T, addr string, ends checkpoint.Offsets) {
 	must(t, err)
 	defer client.Close()
 	admin, ctx := kadm.NewClient(client), context.Background()
-	got := checkpoint.Offsets{}
-	for deadline := time.Now().Add(time.Minute); fmt.Sprint(got) != fmt.Sprint(ends); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Errorf("end offsets %v, want %v", got, ends)
-			break
-		}
-		listed, err := admin.ListEndOffsets(ctx) // partitions get their leader shortly after the broker starts
+	eventually.NoError(t, func() error { // partitions get their leader shortly after the broker starts
+		listed, err := admin.ListEndOffsets(ctx)
 		must(t, err)
-		clear(got)
+		got := checkpoint.Offsets{}
 		listed.Each(func(o kadm.ListedOffset) {
 			got[kafka.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = o.Offset
 		})
-	}
+		if fmt.Sprint(got) != fmt.Sprint(ends) {
+			return fmt.Errorf("end offsets %v, want %v", got, ends)
+		}
+		return nil
+	})
 	configs, err := admin.DescribeTopicConfigs(ctx, "a")
 	must(t, err)
 	want := map[string]string{"retention.ms": "-1", "max.message.bytes": "100000", "min.insync.replicas": "1"}

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/scripted"
 	"tidemark/vfs"
 )
@@ -225,21 +226,12 @@ func (s *stage) observeWith(o Options, r Remote) *audience {
 	return a
 }
 
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out waiting for", what)
-		}
-	}
-}
-
 // expect waits until the observer has the whole log and has published what it will, and then checks the history.
 func (a *audience) expect(history string) {
 	t := a.s.t
 	t.Helper()
 	a.s.do(func() {})
-	eventually(t, "the end of the log", func() bool {
+	eventually.True(t, "the end of the log", func() bool {
 		must(t, context.Cause(a.life))
 		a.s.mu.Lock()
 		defer a.s.mu.Unlock()
@@ -253,6 +245,6 @@ func (a *audience) expect(history string) {
 
 func (a *audience) awaitStop() error {
 	a.s.t.Helper()
-	eventually(a.s.t, "the observer to stop", func() bool { return len(a.stopped) > 0 })
+	eventually.True(a.s.t, "the observer to stop", func() bool { return len(a.stopped) > 0 })
 	return <-a.stopped
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/test/eventually"
 )
 
 // startNode starts the world's broker as a node of a cluster.
@@ -40,7 +41,7 @@ func (w *world) createOn(topic string, replicas ...int32) {
 
 func (w *world) awaitAnswer(query, want string) {
 	w.Helper()
-	w.until(func() error {
+	eventually.NoError(w, func() error {
 		response, err := http.Get("http://" + w.port + "/why?" + query)
 		w.must(err)
 		defer response.Body.Close()

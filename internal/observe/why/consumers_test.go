@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/test/eventually"
 )
 
 func TestObstaclesInTheLog(t *testing.T) { play(t, obstacles) }
@@ -159,7 +160,7 @@ var members = []scenario{
 			w.client(kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()),
 				kgo.HeartbeatInterval(20*time.Millisecond), kgo.RequestRetries(1), kgo.Dialer(dial))
 		}
-		w.until(func() error {
+		eventually.NoError(w, func() error {
 			all, err := w.admin.DescribeGroups(w.Context(), w.group)
 			if g := all[w.group]; err == nil && (g.State != "Stable" || len(g.Members) < 3) {
 				return fmt.Errorf("the group is %+v", g)
@@ -194,7 +195,7 @@ var members = []scenario{
 				SubscribedTopicNames: []string{w.topic}}).(*kmsg.ShareGroupHeartbeatResponse)
 		}
 		share("idle")
-		w.until(func() error {
+		eventually.NoError(w, func() error {
 			if r := share("busy"); r.Assignment == nil || len(r.Assignment.TopicPartitions) == 0 {
 				return fmt.Errorf("the member got no partitions: %+v", r)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 )
 
@@ -30,7 +31,7 @@ func TestCausesOnKafka(t *testing.T) {
 				s.says = strings.NewReplacer("orders", w.topic, "billing", w.group).Replace(s.says)
 				s.build(w)
 				time.Sleep(longestPatience)
-				w.until(func() error { return s.check(t, w.askDirectory(), sick) })
+				eventually.NoError(w, func() error { return s.check(t, w.askDirectory(), sick) })
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/observe/why"
+	"tidemark/test/eventually"
 )
 
 // scenario brings about a cause, or a healthy state that is close to it.
@@ -50,10 +51,10 @@ func (s scenario) play(t *testing.T, sick bool) {
 	s.build(w)
 	time.Sleep(longestPatience)
 	if s.seen&online != 0 {
-		w.until(func() error { w.again(); return s.check(t, w.askBroker(), sick) })
+		eventually.NoError(w, func() error { w.again(); return s.check(t, w.askBroker(), sick) })
 	}
 	w.must(w.broker.Close())
-	w.until(func() error { w.again(); return s.check(t, w.askDirectory(), sick && s.seen&onDisk != 0) })
+	eventually.NoError(w, func() error { w.again(); return s.check(t, w.askDirectory(), sick && s.seen&onDisk != 0) })
 }
 
 func (s scenario) check(t *testing.T, r *why.Report, expected bool) error {

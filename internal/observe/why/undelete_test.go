@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/observe/why"
+	"tidemark/test/eventually"
 )
 
 func TestRecreatedTopicAdvisesUndelete(t *testing.T) {
@@ -27,7 +28,7 @@ func TestRecreatedTopicAdvisesUndelete(t *testing.T) {
 		return fmt.Errorf("no advice begins with %q in %+v", want, r)
 	}
 	want := "Stop the broker and run tidemark log undelete --replace --topic orders " + w.dir + " "
-	w.until(func() error { return begins(w.askBroker(), want) })
+	eventually.NoError(w, func() error { return begins(w.askBroker(), want) })
 	w.must(w.broker.Close())
 	w.must(begins(w.askDirectory(), want))
 

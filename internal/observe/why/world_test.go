@@ -25,6 +25,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/tidemarktest"
 	"tidemark/vfs"
 )
@@ -82,20 +83,6 @@ func (w *world) must(err error) {
 func (w *world) done(_ any, err error) {
 	w.Helper()
 	w.must(err)
-}
-
-// until repeats an attempt until it succeeds.
-func (w *world) until(attempt func() error) {
-	w.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		err := attempt()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			w.Fatal(err)
-		}
-	}
 }
 
 var baseSettings = []string{"group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1",
@@ -160,7 +147,7 @@ func (w *world) create(partitions int32, configs ...string) {
 		values[key] = &value
 	}
 	w.done(w.admin.CreateTopic(w.Context(), partitions, 1, values, w.topic))
-	w.until(func() error { return kerr.ErrorForCode(w.fetch(11, 0, kib).Topics[0].Partitions[0].ErrorCode) })
+	eventually.NoError(w, func() error { return kerr.ErrorForCode(w.fetch(11, 0, kib).Topics[0].Partitions[0].ErrorCode) })
 }
 
 func (w *world) alter(name, key, value string) {
@@ -201,7 +188,7 @@ func (w *world) fetch(version int16, offset int64, limit int32) *kmsg.FetchRespo
 
 // awaitCoordinator returns once the group's partition is loaded.
 func (w *world) awaitCoordinator() {
-	w.until(func() error {
+	eventually.NoError(w, func() error {
 		w.send(&kmsg.FindCoordinatorRequest{CoordinatorKey: w.group})
 		r := w.send(&kmsg.OffsetFetchRequest{Version: 3, Group: w.group}).(*kmsg.OffsetFetchResponse)
 		return kerr.ErrorForCode(r.ErrorCode)
@@ -264,7 +251,7 @@ func (w *world) beat(id string, epoch int32, instance *string, assignor string) 
 
 // joinFirst adds member "a" to an empty consumer group. Kafka's coordinator may learn of the topic only later.
 func (w *world) joinFirst(instance *string) {
-	w.until(func() error {
+	eventually.NoError(w, func() error {
 		w.must(w.beat("a", 0, instance, "uniform"))
 		r := w.send(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{w.group}}).(*kmsg.ConsumerGroupDescribeResponse)
 		if m := r.Groups[0].Members; len(m) == 1 && len(m[0].Assignment.TopicPartitions) > 0 {
@@ -304,7 +291,7 @@ func (w *world) whileStopped(do func()) {
 
 // awaitCleaner returns once the cleaner has reached an offset of partition 0.
 func (w *world) awaitCleaner(offset int64) {
-	w.until(func() error {
+	eventually.NoError(w, func() error {
 		data, _ := os.ReadFile(filepath.Join(w.dir, "cleaner-offset-checkpoint"))
 		if !strings.Contains(string(data), fmt.Sprintln(w.topic, 0, offset)) {
 			return fmt.Errorf("the cleaner's checkpoint is %q", data)

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -56,7 +57,7 @@ func (d disk) endsAsOf(t *testing.T, as AsOfOptions) map[string]int64 {
 // nextProducerID returns the id that a broker on the disk gives to its first producer.
 func (d disk) nextProducerID(t *testing.T) (id int64) {
 	d.on(vfs.Overlay(d.fs)).serve(t, startTidemark, func(c *client) {
-		c.eventually(func() (err error) {
+		eventually.NoError(c.t, func() (err error) {
 			id, _, err = c.ProducerID(t.Context())
 			return err
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -33,17 +34,6 @@ func connect(t *testing.T, addr string, options ...kgo.Opt) *client {
 	admin := kadm.NewClient(c)
 	admin.SetTimeoutMillis(int32(proc.Patience.Milliseconds()))
 	return &client{Client: c, t: t, addr: addr, admin: admin}
-}
-
-func (c *client) eventually(try func() error) {
-	c.t.Helper()
-	deadline := time.Now().Add(proc.Patience)
-	for err, pause := try(), time.Millisecond; err != nil; err, pause = try(), min(2*pause, 100*time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatal(err)
-		}
-		time.Sleep(pause)
-	}
 }
 
 // view holds what a read_committed consumer and an operator see. Each key begins with a topic and a blank.
@@ -70,7 +60,7 @@ func (c *client) view() view { return c.await("", func(view) bool { return true 
 // await returns the first view of a topic, or of all topics, that ok accepts.
 func (c *client) await(topic string, ok func(view) bool) (v view) {
 	c.t.Helper()
-	c.eventually(func() error {
+	eventually.NoError(c.t, func() error {
 		v = view{}
 		if err := cmp.Or(c.readTopics(v, topic), c.readGroups(v, topic)); err != nil || ok(v) {
 			return err
@@ -214,7 +204,7 @@ func (c *client) produce(topic string, partition int32, keys ...string) int64 {
 }
 
 func (c *client) commit(group, topic string, partition int32, offset int64) {
-	c.eventually(func() error {
+	eventually.NoError(c.t, func() error {
 		return c.admin.CommitAllOffsets(c.t.Context(), group,
 			kadm.Offsets{topic: {partition: {Topic: topic, Partition: partition, At: offset, LeaderEpoch: -1}}})
 	})
@@ -240,7 +230,7 @@ func (x transaction) commit(group, topic string, offset int64) {
 	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = x.id, group, id, epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{
 		{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-	x.eventually(func() error {
+	eventually.NoError(x.t, func() error {
 		resp, err := req.RequestWith(x.t.Context(), x)
 		if err != nil {
 			return err
@@ -252,7 +242,7 @@ func (x transaction) commit(group, topic string, offset int64) {
 func (x transaction) end(commit bool) {
 	defer x.Close()
 	check(x.t, x.EndTransaction(x.t.Context(), kgo.TransactionEndTry(commit)))
-	x.eventually(func() error {
+	eventually.NoError(x.t, func() error {
 		described, err := x.admin.DescribeTransactions(x.t.Context(), x.id)
 		if state := described[x.id].State; err == nil && !strings.HasPrefix(state, "Complete") {
 			err = fmt.Errorf("transaction %s is %s", x.id, state)

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
+	"tidemark/test/eventually"
 	"tidemark/vfs"
 )
 
@@ -29,7 +30,7 @@ func startPruning(t *testing.T, d disk) (string, func()) {
 }
 
 func (c *client) setShareStart(k sharestate.Key, offset int64) {
-	c.eventually(func() error {
+	eventually.NoError(c.t, func() error {
 		r, err := c.SeedBrokers()[0].Request(c.t.Context(), &kmsg.InitializeShareGroupStateRequest{GroupID: k.Group,
 			Topics: []kmsg.InitializeShareGroupStateRequestTopic{{TopicID: k.TopicID,
 				Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{StartOffset: offset}}}}})
@@ -41,7 +42,7 @@ func (c *client) setShareStart(k sharestate.Key, offset int64) {
 }
 
 func (c *client) shareStart(k sharestate.Key) (offset int64) {
-	c.eventually(func() error {
+	eventually.NoError(c.t, func() error {
 		r, err := c.SeedBrokers()[0].Request(c.t.Context(), &kmsg.ReadShareGroupStateSummaryRequest{GroupID: k.Group,
 			Topics: []kmsg.ReadShareGroupStateSummaryRequestTopic{{TopicID: k.TopicID,
 				Partitions: make([]kmsg.ReadShareGroupStateSummaryRequestTopicPartition, 1)}}})
@@ -70,7 +71,7 @@ func newShareNode(t *testing.T) (d disk, k sharestate.Key, timeMs int64) {
 		c.setShareStart(k, 2)
 		timeMs = mark()
 		c.setShareStart(k, 3)
-		c.eventually(func() error {
+		eventually.NoError(c.t, func() error {
 			starts, err := c.admin.ListStartOffsets(t.Context(), kafka.ShareStateTopic)
 			ends, endErr := c.admin.ListEndOffsets(t.Context(), kafka.ShareStateTopic)
 			start, end := starts[kafka.ShareStateTopic][0].Offset, ends[kafka.ShareStateTopic][0].Offset

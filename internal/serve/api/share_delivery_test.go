@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/eventually"
 )
 
 // deliveries is a world with one record in the topic "a", and a store whose writes end when the test says so.
@@ -98,11 +100,12 @@ func TestAcknowledgementWaitsForTheStore(t *testing.T) {
 	}
 	waiting(t, d.fetch(ctx, 1, false))
 	disconnect()
-	for deadline := time.Now().Add(time.Minute); d.ShareFetches.Census() != (sharefetch.Census{}); {
-		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
-			t.Fatalf("after the disconnect: %+v", d.ShareFetches.Census())
+	eventually.NoError(t, func() error {
+		if left := d.ShareFetches.Census(); left != (sharefetch.Census{}) {
+			return fmt.Errorf("after the disconnect: %+v", left)
 		}
-	}
+		return nil
+	})
 	if n := d.armed.Load(); n != 0 || len(d.writes) > 0 {
 		t.Errorf("after the disconnect: %d timers, %d writes", n, len(d.writes))
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/eventually"
 )
 
 // steppedClock stands still between steps, so that no client falls behind on a busy machine.
@@ -56,15 +57,11 @@ func outwaitHolders(t *testing.T, l *lane) {
 // until waits until cond, which is called under the lock, is true.
 func (b *budget) until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	eventually.True(t, what, func() bool {
 		b.mu.Lock()
-		ok := cond()
-		b.mu.Unlock()
-		if ok {
-			return
-		}
-	}
-	t.Fatalf("%s: not in time", what)
+		defer b.mu.Unlock()
+		return cond()
+	})
 }
 
 func (b *budget) held() int64 {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"tidemark/test/eventually"
 )
 
 // After large frames have raised SO_RCVLOWAT, a small frame must still wake the reader, wherever the sender pauses.
@@ -56,10 +58,8 @@ func TestFewBytesAreReadAtTheDeadline(t *testing.T) {
 	}
 	sender.send([]byte("more"))
 	_ = nc.SetReadDeadline(time.Unix(1, 0))
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if n, err := s.Read(into); n > 0 && err == nil {
-			return
-		}
-	}
-	t.Error("the read times out although bytes have arrived")
+	eventually.True(t, "a read after its deadline returns the bytes that have arrived", func() bool {
+		n, err := s.Read(into)
+		return n > 0 && err == nil
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/security/auth"
+	"tidemark/test/eventually"
 )
 
 const (
@@ -57,7 +58,7 @@ func (s *server) checkInternalTopics(t *testing.T) {
 		Principal:"User:only-group-read", Operation:"DESCRIBE", PermissionType:"ALLOW"}`
 	join := streamsJoin("creator", `SourceTopics:["seen"], StateChangelogTopics:[{Topic:"store"}]`)
 	s.insist(t, `CreateACLs 3 {Creations:[`+rights+`]}`)
-	await(t, "the refusal", func() bool {
+	eventually.True(t, "the refusal", func() bool {
 		return strings.Contains(toJSON(t, s.ask(t, "only-group-read", join)),
 			`"Internal topics are missing: store; Unauthorized to CREATE on topics store."`)
 	})

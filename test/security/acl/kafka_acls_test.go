@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/trial"
 )
 
@@ -43,7 +44,9 @@ func (b both) change(t *testing.T, request kmsg.Request) {
 	t.Helper()
 	b.send(t, admin, request)
 	want := comparableForm(t, b.tidemark.send(t, admin, describing(anyACL)))
-	await(t, "equal ACLs", func() bool { return comparableForm(t, b.kafka.send(t, admin, describing(anyACL))) == want })
+	eventually.True(t, "equal ACLs", func() bool {
+		return comparableForm(t, b.kafka.send(t, admin, describing(anyACL))) == want
+	})
 }
 
 func (b both) oddACLs(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/test/eventually"
 )
 
 // row is a line in the form of testdata/requests.txt.
@@ -87,7 +89,7 @@ func (s *server) expect(t *testing.T, user, line, want string) {
 // insist repeats a request of the super user until it succeeds.
 func (s *server) insist(t *testing.T, line string) (r kmsg.Response) {
 	t.Helper()
-	await(t, line, func() bool {
+	eventually.True(t, line, func() bool {
 		if r = s.ask(t, admin, line); r == nil {
 			t.Fatal("the connection was closed after", line)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )
@@ -119,15 +120,6 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(proc.Patience); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("gave up waiting for", what)
-		}
-	}
-}
-
 // send returns the response to a user's request, or nil if the broker closes the connection.
 func (s *server) send(t *testing.T, user string, request kmsg.Request) kmsg.Response {
 	t.Helper()
@@ -159,7 +151,7 @@ func (s *server) send(t *testing.T, user string, request kmsg.Request) kmsg.Resp
 
 func (s *server) login(t *testing.T, user string) (c net.Conn) {
 	t.Helper()
-	await(t, "the SASL listener", func() bool { // Kafka opens its listeners one by one
+	eventually.True(t, "the SASL listener", func() bool { // Kafka opens its listeners one by one
 		var err error
 		c, err = net.Dial("tcp", s.addr)
 		return err == nil

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/security/auth"
 	"tidemark/record"
+	"tidemark/test/eventually"
 )
 
 type creation = kmsg.CreateACLsRequestCreation
@@ -106,7 +107,7 @@ func (s *server) createTopic(t *testing.T, name string) {
 // join joins a consumer group and returns the first assignment that is not empty.
 func (s *server) join(t *testing.T, user, group, subscription string) *kmsg.ConsumerGroupHeartbeatResponseAssignment {
 	r := &kmsg.ConsumerGroupHeartbeatResponse{}
-	await(t, "an assignment", func() bool {
+	eventually.True(t, "an assignment", func() bool {
 		s.values["memberEpoch"] = r.MemberEpoch
 		r = s.ask(t, user, `ConsumerGroupHeartbeat 1 {Group:"`+group+`", MemberID:"m", MemberEpoch:$memberEpoch,
 			RebalanceTimeoutMillis:900000, Topics:[], `+subscription+`}`).(*kmsg.ConsumerGroupHeartbeatResponse)

@@ -3,8 +3,6 @@ package quota
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"testing"
 
@@ -13,6 +11,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/test/proc"
+	"tidemark/test/scraper"
 	"tidemark/vfs"
 )
 
@@ -47,18 +46,14 @@ func TestLargeBatchAndMetrics(t *testing.T) {
 	if fetches := consumer.PollFetches(ctx); fetches.NumRecords() != 1 {
 		t.Fatalf("read %d records: %v", fetches.NumRecords(), fetches.Err())
 	}
-	r, err := http.Get("http://" + admin + "/metrics")
-	must(err)
-	defer r.Body.Close()
-	text, err := io.ReadAll(r.Body)
-	must(err)
+	page := scraper.Get(t, admin)
 	for _, want := range []string{
 		`tidemark_throttled_requests_total{quota="producer_byte_rate"} [1-9]`,
 		`tidemark_throttled_requests_total{quota="request_percentage"} 0\n`,
 		`tidemark_throttle_seconds_total{quota="consumer_byte_rate"} [0.]*[1-9]`,
 		`tidemark_user_throttle_seconds_total{user="ANONYMOUS"} [0.]*[1-9]`,
 	} {
-		if !regexp.MustCompile(want).Match(text) {
+		if !regexp.MustCompile(want).MatchString(page.Text) {
 			t.Errorf("no metric matches %s", want)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/eventually"
 	"tidemark/test/oracle"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
@@ -89,7 +90,7 @@ func (w *world) storeQuotas(user string) {
 
 // storedQuotas returns a throttle time, in windows, for each quota of storeQuotas.
 func (w *world) storedQuotas(user string) [4]float64 {
-	w.await("the topic", func() bool {
+	eventually.True(w.t, "the topic", func() bool {
 		return len(w.ask("free", fetch("relay", 0)).(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) > 0
 	})
 	check := create(5, 8, "unused")
@@ -239,7 +240,7 @@ func (w *world) automaticTopics() {
 	r := lookUp("creator/app", "refused", true)
 	w.note("automatic topic above the quota: %d ms, error %d", r.ThrottleMillis, r.Topics[0].ErrorCode)
 	lookUp("creator/automatic", "created", true)
-	w.await("the topic", func() bool { return lookUp("free", "created", false).Topics[0].ErrorCode == 0 })
+	eventually.True(w.t, "the topic", func() bool { return lookUp("free", "created", false).Topics[0].ErrorCode == 0 })
 	w.note("later: error %d", lookUp("free", "refused", false).Topics[0].ErrorCode)
 	w.mutate("creator/automatic", create(5, 6, "e"))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/eventually"
 	"tidemark/test/pair"
 	"tidemark/test/proc"
 )
@@ -51,15 +52,6 @@ func (w *world) note(format string, args ...any) {
 	w.lines = append(w.lines, fmt.Sprintf(format, args...))
 }
 
-func (w *world) await(what string, done func() bool) {
-	w.t.Helper()
-	for deadline := time.Now().Add(proc.Patience); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			w.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // set sets a quota of "USER/CLIENT", or removes it if value is 0. An empty name is absent, and a star is the default.
 func (w *world) set(who, key string, value float64) {
 	w.t.Helper()
@@ -86,7 +78,7 @@ func (w *world) settle() {
 	for range 2 {
 		w.barrier++
 		w.set(name, "consumer_byte_rate", w.barrier)
-		w.await("a quota", func() bool {
+		eventually.True(w.t, "a quota", func() bool {
 			found, err := w.admin.DescribeClientQuotas(w.t.Context(), true,
 				[]kadm.DescribeClientQuotaComponent{{Type: "user", MatchName: &name}})
 			return err == nil && len(found) == 1 && found[0].Values[0].Value == w.barrier

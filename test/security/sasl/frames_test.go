@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"tidemark/internal/broker"
+	"tidemark/test/eventually"
 )
 
 func TestFrames(t *testing.T) {
@@ -31,7 +32,7 @@ func (n *node) replayFrames(t *testing.T) {
 	for _, user := range []string{"a=b,c", "jürgen", "carol"} {
 		n.setUser(t, user, "topsecret3")
 	}
-	eventually(t, "the last user", func() bool { return n.admits(t, "SCRAM-SHA-512", "carol", "topsecret3") })
+	eventually.True(t, "the last user", func() bool { return n.admits(t, "SCRAM-SHA-512", "carol", "topsecret3") })
 	datadriven.RunTest(t, "testdata/frames.txt", func(t *testing.T, d *datadriven.TestData) string {
 		if d.Cmd != "both" && d.Cmd != n.name {
 			return d.Expected

@@ -23,6 +23,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/test/certs"
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -133,18 +134,9 @@ func (s *site) connect(t *testing.T) {
 		must(s.admin.CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral)))
 	}
 	conn, secure := s.dial(t, "PLAINTEXT"), s.ca.ClientConfig(s.ca.Issue(t, "unknown"))
-	waitFor(t, "the ACLs", func() bool {
+	eventually.True(t, "the ACLs", func() bool {
 		return userOf(conn) == anonymous && userOf(tls.Client(s.dial(t, "REQUIRED"), secure)) == ""
 	})
-}
-
-func waitFor(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(proc.Patience); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 func (s *site) dial(t *testing.T, listener string) net.Conn {

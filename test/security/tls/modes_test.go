@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/security/secretfile"
 	"tidemark/test/certs"
+	"tidemark/test/eventually"
 	"tidemark/test/proc"
 )
 
@@ -35,7 +36,7 @@ func TestFileModes(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	p := proc.Start(t, "tidemark", binary, "serve", "--config", config)
-	waitFor(t, "the start", func() bool { return strings.Contains(p.Log(), "tidemark is ready") })
+	eventually.True(t, "the start", func() bool { return strings.Contains(p.Log(), "tidemark is ready") })
 	s.connect(t)
 	must(s.admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
 	p.Stop(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/test/certs"
+	"tidemark/test/eventually"
 )
 
 const reloaded = "listener.name.reloaded.ssl."
@@ -38,7 +39,7 @@ func (s *site) apply(t *testing.T, inForce func() bool, pairs ...string) {
 		t.Fatal(text)
 	}
 	if s.kafka {
-		waitFor(t, pairs[0], inForce)
+		eventually.True(t, pairs[0], inForce)
 	} else if !inForce() {
 		t.Fatalf("%s is not in force", pairs[0])
 	}

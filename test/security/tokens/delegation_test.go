@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"tidemark/test/eventually"
 )
 
 type (
@@ -81,7 +83,7 @@ func judgeHMAC(id string, sum []byte) string {
 
 // await waits for a token's expiry to have a value; 0 stands for a removed token.
 func (s *script) await(k token, expiry int64) {
-	eventually(s.t, "the change of a token is visible", func() bool {
+	eventually.True(s.t, "the change of a token is visible", func() bool {
 		all := s.list(k.PrincipalName, nil).TokenDetails
 		i := slices.IndexFunc(all, func(d detail) bool { return d.TokenID == k.TokenID })
 		return i < 0 && expiry == 0 || i >= 0 && all[i].ExpiryTimestamp == expiry
@@ -101,7 +103,7 @@ func (s *script) allow(user string, op kmsg.ACLOperation, kind kmsg.ACLResourceT
 	admin.do(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{ResourceType: kind,
 		ResourceName: name, ResourcePatternType: literal, Principal: "User:" + user, Host: "*", Operation: op,
 		PermissionType: allow}}})
-	eventually(s.t, "the ACL is in force", func() bool {
+	eventually.True(s.t, "the ACL is in force", func() bool {
 		r := admin.do(&kmsg.DescribeACLsRequest{Version: 3, ResourceType: kind, ResourceName: &name,
 			ResourcePatternType: literal, Operation: op, PermissionType: allow})
 		return len(r.(*kmsg.DescribeACLsResponse).Resources) > 0
@@ -197,7 +199,7 @@ func delegationTranscript(t *testing.T, on *server) string {
 	s.login("with a removed token", credentials(k))
 	s.notef("# an expired token")
 	k = s.create("alice", "", 1)
-	eventually(t, "the token has expired", func() bool { return time.Now().UnixMilli() > k.ExpiryTimestamp })
+	eventually.True(t, "the token has expired", func() bool { return time.Now().UnixMilli() > k.ExpiryTimestamp })
 	for _, user := range []string{"bob", "alice"} {
 		s.renew(user, k, -1)
 		s.expire(user, k, hourMs)
@@ -241,7 +243,7 @@ func TestDelegationTokens(t *testing.T) {
 	s := w.tidemark(t, dir)
 	compare(t, "delegation.txt", delegationTranscript(t, s))
 	k, brief := newScript(t, s).create("alice", "", -1), newScript(t, s).create("alice", "", 1)
-	eventually(t, "the expired token is refused", func() bool {
+	eventually.True(t, "the expired token is refused", func() bool {
 		return !accepted(t, s.addr["LOGIN"], credentials(brief).AsSha256Mechanism())
 	})
 	s.stop()

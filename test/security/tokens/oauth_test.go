@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"tidemark/test/certs"
+	"tidemark/test/eventually"
 	"tidemark/test/issuer"
 )
 
@@ -131,7 +132,7 @@ func TestKeysRotate(t *testing.T) {
 	w := newWorld(t)
 	s, next := w.tidemark(t, t.TempDir()), issuer.NewKey(t, "next", jose.ES256)
 	w.issuer.Publish(next)
-	eventually(t, "the new key is fetched", func() bool {
+	eventually.True(t, "the new key is fetched", func() bool {
 		return accepted(t, s.addr["LOGIN"], bearer(next.Sign(issuer.Claims("alice", nil))))
 	})
 	if accepted(t, s.addr["LOGIN"], bearer(w.issuer.Token("alice"))) {

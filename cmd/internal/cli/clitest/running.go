@@ -2,6 +2,7 @@ package clitest
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/eventually"
 )
 
 // Running is a tool that runs until it is stopped or the test ends.
@@ -45,7 +47,7 @@ func (r *Running) Write(p []byte) (int, error) {
 // Await waits until the tool has printed a text, after the text of the previous call.
 func (r *Running) Await(text string) {
 	r.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
+	eventually.NoError(r.t, func() error {
 		r.mu.Lock()
 		before, after, found := strings.Cut(r.unread, text)
 		if found {
@@ -53,12 +55,10 @@ func (r *Running) Await(text string) {
 		}
 		r.mu.Unlock()
 		if found {
-			return
+			return nil
 		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("no %q in:\n%s", text, before)
-		}
-	}
+		return fmt.Errorf("no %q in:\n%s", text, before)
+	})
 }
 
 // Produce writes values to partition 0 of a topic, which it creates if needed.
