@@ -18,7 +18,8 @@ var banned = []string{
 }
 
 func TestBannedWords(t *testing.T) {
-	text := []string{".go", ".md", ".txt", ".yml", ".yaml", ".java", ".mod", "Makefile", ".ci/run", ".gitignore", ".sh"}
+	text := []string{".go", ".md", ".txt", ".yml", ".yaml", ".java", ".mod", "Makefile", ".ci/run", ".ci/install",
+		".gitignore", ".sh"}
 	for _, name := range files(t, text...) {
 		for i, line := range strings.Split(read(t, name), "\n") {
 			for _, word := range banned {

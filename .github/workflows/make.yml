@@ -1,0 +1,55 @@
+# Runs one make verb for the other workflows.
+name: Make
+
+on:
+  workflow_call:
+    inputs:
+      verb:
+        required: true
+        type: string
+      seed:
+        description: TIDEMARK_SEED; empty for a fresh one
+        required: true
+        type: string
+      fuzztime:
+        description: FUZZTIME, for each fuzz target
+        required: true
+        type: string
+      minutes:
+        required: true
+        type: number
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    # The tests use Debian's JDK 17 and Chromium, and the image takes two packages from Debian 12. Those of the
+    # packages and the image need root and create namespaces.
+    container:
+      image: buildpack-deps:bookworm-scm
+      options: --init ${{ inputs.verb == 'test-dist' && '--privileged' || '' }}
+    timeout-minutes: ${{ inputs.minutes }}
+    env:
+      VERB: ${{ inputs.verb }}
+      SEED: ${{ inputs.seed }}
+      FUZZTIME: ${{ inputs.fuzztime }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the tests of upgrades build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache-dependency-path: "**/go.sum"
+      - name: Install what the tests need
+        run: .ci/install
+      - name: make ${{ inputs.verb }}
+        shell: bash
+        run: |
+          git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
+          export TIDEMARK_SEED=${SEED:-$((RANDOM * 32768 + RANDOM + 1))}
+          echo "To repeat this run: TIDEMARK_SEED=$TIDEMARK_SEED make $VERB" | tee -a "$GITHUB_STEP_SUMMARY"
+          make "$VERB" TESTFLAGS=-count=1
