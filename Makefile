@@ -1,4 +1,4 @@
-# The verbs of this project; .ci/run calls the same ones. "make help" lists them.
+# The verbs of this project; .ci/run and the workflows call the same ones. "make help" lists them.
 .DEFAULT_GOAL := help
 .PHONY: bench bench-cluster bench-hour bench-kafka bench-page build ci clean cross fuzz help lint race run test test-cluster test-cluster-long test-long test-oracle
 
@@ -31,12 +31,13 @@ help: ## list the verbs
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | sort | expand -t 19
 
 run: build ## start a broker: data in ./tidemark-data, clients on 127.0.0.1:9092; ARGS="--set key=value" adds to it
-	bin/tidemark serve $(ARGS)
+	@bin/tidemark serve $(ARGS)
 
 build: ## build bin/tidemark, static and stripped
-	$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
+	@echo "building bin/tidemark"
+	@$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
 
-test: ## run the quick tests of every package (under a minute; needs only Go)
+test: ## run the quick tests (needs only Go; the first run compiles for some minutes, later ones take about one)
 	$(GO) test -short $(TESTFLAGS) ./...
 
 test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
@@ -45,7 +46,7 @@ test-long: ## run those tests at full size, and the load and crash tests (needs 
 race: ## run the quick, load and crash tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -short -tags long -timeout 20m $(TESTFLAGS) $(RACY)
 
-test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/run installs
+test-oracle: ## run the tests against real Kafka: needs a JDK 17, Maven and the clients that .ci/install installs
 	$(GO) test -tags oracle -count=1 -p 2 -timeout 30m $(TESTFLAGS) $(ORACLE)
 
 .PHONY: test-rescue
@@ -68,16 +69,27 @@ test-cluster-long: ## run 200 faults and 20 relays per cluster, with a fresh see
 	TIDEMARK_SEED=$(or $(TIDEMARK_SEED),$(FRESH_SEED)) TIDEMARK_SCALE=50 \
 	  $(GO) test -tags cluster -count=1 -parallel 3 -timeout 4h -v $(TESTFLAGS) ./test/cluster -full
 
-lint: bin/golangci-lint ## check that go.mod is tidy, vet the darwin build, and run the pinned golangci-lint
+lint: bin/golangci-lint bin/actionlint ## check that go.mod is tidy, vet the darwin build, and run the pinned linters
 	$(GO) mod tidy -diff
 	GOOS=darwin GOARCH=arm64 $(GO) vet -tags long ./...
 	bin/golangci-lint run ./...
 	cd test/clients/go && $(GO) mod tidy -diff && ../../../bin/golangci-lint run ./...
 	cd tools/dist && $(GO) mod tidy -diff && ../../bin/golangci-lint run ./...
 	cd tools && ../bin/golangci-lint run ./...
+	bin/actionlint .github/workflows/*.yml
+
+.PHONY: vulncheck
+vulncheck: bin/govulncheck ## look for known vulnerabilities in the code that is called; needs the internet
+	bin/govulncheck ./...
 
 bin/golangci-lint: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o ../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+
+bin/actionlint: tools/ci/go.mod tools/ci/go.sum
+	cd tools/ci && $(GO) build -o ../../$@ github.com/rhysd/actionlint/cmd/actionlint
+
+bin/govulncheck: tools/ci/go.mod tools/ci/go.sum
+	cd tools/ci && $(GO) build -o ../../$@ golang.org/x/vuln/cmd/govulncheck
 
 cross: ## build for every platform
 	@for p in $(PLATFORMS); do \
