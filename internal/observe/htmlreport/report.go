@@ -1,5 +1,8 @@
 // Package htmlreport writes the page "Time" of log directories as one self-contained file, and adds the results of a
 // full scan.
+//
+// report.go measures the logs, and source.go presents them to package web. page.go, scan.go and the chart_ files compute
+// plain structs, which the files in templates/ turn into HTML together with the templates of package web.
 package htmlreport
 
 import (
@@ -30,7 +33,7 @@ type Options struct {
 	Progress      func(bytes int64) // may be nil
 }
 
-// report holds the data of the page.
+// report holds what was measured.
 type report struct {
 	Title      string
 	Made       string

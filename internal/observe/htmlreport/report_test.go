@@ -17,7 +17,7 @@ import (
 
 // Paths and file names come from the user, and appear in the title, the findings and the charts.
 func TestUserTextIsEscaped(t *testing.T) {
-	const name = `<u a="b">&` + "\u202e"
+	const name = `<u a="b">&` + "\u202e:"
 	fsys, dir := vfs.NewMem(), "/data/"+name+"-0"
 	golden.Load(t, "03-out-of-order").CopyTo(t, fsys, golden.Dir0, dir)
 	if err := vfs.WriteFileAtomic(fsys, dir+"/"+name, nil); err != nil {
@@ -39,6 +39,7 @@ func TestUserTextIsEscaped(t *testing.T) {
 	for text, want := range map[string]bool{
 		"<u ": false, `a="b"`: false, "\u202e": false, html.EscapeString(`<u a="b">&\u202e`): true,
 		string(inspect.Strange): true, "<svg": true,
+		`href="#topic-%3cu%20a%3d%22b%22%3e%26%5cu202e%3a"`: true, `id="topic-&lt;u a=&#34;b&#34;&gt;&amp;\u202e:"`: true,
 	} {
 		if strings.Contains(page.String(), text) != want {
 			t.Errorf("%q in the page: want %v", text, want)

@@ -12,7 +12,6 @@ import (
 	"tidemark/internal/observe/web"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/inspect"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -88,38 +87,6 @@ func (s *source) Positions(_ context.Context, topic string) ([]web.Position, err
 
 func (s *source) Transaction(_ context.Context, shown web.Partition) *web.Transaction {
 	return s.open[slices.IndexFunc(s.open, func(p *partitionReport) bool { return p.shown.Log == shown.Log })].holder
-}
-
-// drawTopic writes the drawn partitions of a topic, after their sum if that is the whole topic.
-func (s *source) drawTopic(ctx context.Context, file web.File, topic string) error {
-	defer s.closeLogs()
-	whole, seen := true, map[int32]bool{}
-	for _, p := range s.report.Partitions {
-		if p.Target.Topic != topic || p.Stats.Batches == 0 {
-			continue
-		}
-		whole = whole && p.anchor != "" && p.Target.State == layout.Live && !seen[p.Target.Partition]
-		if seen[p.Target.Partition] = true; p.anchor == "" {
-			continue
-		}
-		if err := s.openLog(p); err != nil {
-			return err
-		}
-	}
-	file.Put(`<div id="%v"></div>`, topicAnchor(topic))
-	if whole && len(s.open) > 1 {
-		if err := file.Topic(ctx, "sum-"+topic, topic); err != nil {
-			return err
-		}
-	}
-	for _, p := range s.open {
-		if err := file.Partition(ctx, p.anchor, p.shown); err != nil {
-			return err
-		}
-		p.closeLog()
-		p.write(file.HTML)
-	}
-	return nil
 }
 
 func (s *source) openLog(p *partitionReport) error {

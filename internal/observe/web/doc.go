@@ -1,8 +1,12 @@
 // Package web is the page "Time": what needs attention, and each topic and partition along time. [Site] serves it on
-// the admin port, and [File] writes it for "tidemark log report".
+// the admin port, and [File] computes it for "tidemark log report".
 //
-// The server draws everything as HTML, and the address holds the whole state of a view. The script adds only dragging,
-// arrow keys and the live tail. Nothing is prepared before the first visit.
+// A page is made in two steps. A view reads the logs that the address selects, and computes a plain struct for each part
+// of the page. The files in templates/ turn these structs into HTML, and no Go file holds markup. The two files of a
+// part mostly have the same name, as chart.go and templates/chart.html. The style and the script are in static/.
+//
+// The server draws everything, and the address holds the whole state of a view. The script adds only dragging, arrow
+// keys and the live tail. Nothing is prepared before the first visit.
 //
 // A Site does not decide who may see it: put it inside a [Guard].
 package web

@@ -15,6 +15,14 @@ const phrase = human.PageStyle
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 func size(n int64) string { return human.FormatBytes(n) }
 
+// percent is a place or a length on the page, and prints as CSS.
+type percent float64
+
+func (p percent) String() string { return strconv.FormatFloat(float64(p), 'f', 2, 64) + "%" }
+
+// atMost returns the first n of all.
+func atMost[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+
 // short formats a number for an axis.
 func short(n int64) string {
 	value, unit := float64(n), 0
@@ -26,8 +34,9 @@ func short(n int64) string {
 
 // Layouts of times.
 const (
-	toMinute = "2006-01-02 15:04"
-	toMilli  = "2006-01-02 15:04:05.000"
+	toMinute   = "2006-01-02 15:04"
+	toMilli    = "2006-01-02 15:04:05.000"
+	toFraction = "2006-01-02 15:04:05.999" // without zeros at the end
 )
 
 // layoutOf returns a layout that distinguishes times that lie step apart.

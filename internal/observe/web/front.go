@@ -16,7 +16,42 @@ const (
 	maxTopics     = 100
 )
 
-func (v *view) front(ctx context.Context) {
+// FrontPage is the data of the template "front.html".
+type FrontPage struct {
+	Unknown   error // why it is not known what needs attention
+	Attention attention
+	Topics    topicList
+	Gaps      []string // what could not be checked
+}
+
+type attention struct {
+	First, Folded []finding
+	Total, More   int  // findings in all, and after the first ones
+	Cut           bool // not all are listed
+}
+
+type finding struct {
+	Severity, Sentence, Advice string
+	Others                     int64 // partitions with the same cause
+	Topic                      *link
+}
+
+type topicList struct {
+	Searchable   bool
+	Wanted       string // the part of a name that was searched for
+	Count, Bytes int64
+	Tiles        []tile
+	Rows         []topicRow
+	Cut          bool // Rows has only the largest
+}
+
+type topicRow struct {
+	Name       link
+	Partitions int
+	Bytes      int64
+}
+
+func (v *view) frontPage(ctx context.Context) *FrontPage {
 	topics := v.source.Topics()
 	slices.SortFunc(topics, func(a, b Topic) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
@@ -24,86 +59,52 @@ func (v *view) front(ctx context.Context) {
 	report, err := v.source.Attention(ctx)
 	if err != nil {
 		report = new(why.Report)
-		v.Put("<p class=\"card error\">What needs attention is not known: %v</p>\n", err)
 	}
-	v.attention(report.Findings, topics)
-	v.topics(topics)
-	if len(report.Gaps) > 0 {
-		v.Put("<details><summary>What could not be checked</summary>\n")
-		for _, gap := range report.Gaps[:min(len(report.Gaps), maxFindings)] {
-			v.note("%v", gap)
-		}
-		v.Put("</details>\n")
-	}
+	page := &FrontPage{Unknown: err, Gaps: atMost(report.Gaps, maxFindings)}
+	page.Attention = v.attention(report.Findings, topics)
+	page.Topics = v.topicList(topics)
+	return page
 }
 
-func (v *view) attention(findings []why.Finding, topics []Topic) {
-	if len(findings) == 0 {
-		return
-	}
-	v.Put(`<section class="card attention"><h2>Needs attention</h2><ul>`)
-	for i, f := range findings[:min(len(findings), maxFindings)] {
-		if i == firstFindings {
-			v.Put(`</ul><details><summary>%v more</summary><ul>`, len(findings)-i)
+func (v *view) attention(findings []why.Finding, topics []Topic) attention {
+	var listed []finding
+	for _, f := range atMost(findings, maxFindings) {
+		one := finding{Severity: f.Severity, Sentence: f.Sentence, Advice: f.Advice, Others: int64(f.Others)}
+		if at := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == f.Topic }); at >= 0 {
+			if l := v.topicLink(topics[at]); l.Address != "" || l.Anchor != "" {
+				l.Text, one.Topic = "Open "+f.Topic, &l
+			}
 		}
-		if f.Others > 0 {
-			f.Sentence += " The same goes for " + phrase.Count(int64(f.Others), "other partition") + "."
-		}
-		v.Put(`<li><span class="tag %v">%v</span><div><p>%v</p><p class="soft">%v`, f.Severity, f.Severity, f.Sentence,
-			f.Advice)
-		at := slices.IndexFunc(topics, func(t Topic) bool { return t.Name == f.Topic })
-		if at >= 0 && v.addressOf(topics[at]) != "" {
-			v.Put(" %v", link(v.addressOf(topics[at]), "Open "+f.Topic))
-		}
-		v.Put("</p></div></li>\n")
+		listed = append(listed, one)
 	}
-	v.Put("</ul>")
-	if len(findings) > maxFindings {
-		v.note("<code>tidemark why</code> lists all %v.", len(findings))
-	}
-	v.Put("%v</section>\n", when(len(findings) > firstFindings, "</details>"))
+	first := atMost(listed, firstFindings)
+	return attention{First: first, Folded: listed[len(first):], Total: len(findings), More: len(findings) - len(first),
+		Cut: len(listed) < len(findings)}
 }
 
-func (v *view) addressOf(t Topic) string {
+func (v *view) topicLink(t Topic) link {
 	if t.Anchor != "" {
-		return "#" + t.Anchor
+		return link{Text: t.Name, Anchor: t.Anchor}
 	}
 	if t.Bytes <= smallLogBytes {
-		return v.address("topic", t.Name, "exact", "1")
+		return link{Text: t.Name, Address: v.address("topic", t.Name, "exact", "1")}
 	}
-	return v.address("topic", t.Name)
+	return link{Text: t.Name, Address: v.address("topic", t.Name)}
 }
 
-func (v *view) topics(topics []Topic) {
+// topicList removes from topics those that the search leaves out.
+func (v *view) topicList(topics []Topic) topicList {
 	wanted := strings.TrimSpace(v.values.Get("find"))
 	topics = slices.DeleteFunc(topics, func(t Topic) bool {
 		return !strings.Contains(strings.ToLower(t.Name), strings.ToLower(wanted))
 	})
-	total := int64(0)
+	list := topicList{Searchable: !v.inFile(), Wanted: wanted, Count: int64(len(topics)), Cut: len(topics) > maxTopics}
 	for _, t := range topics {
-		total += t.Bytes
+		list.Bytes += t.Bytes
 	}
-	v.Put(`<section class="card"><div class="head"><h2>%v in %v</h2>`, size(total),
-		phrase.Count(int64(len(topics)), "topic"))
-	if !v.inFile() {
-		v.Put(`<form role="search"><input name="find" value="%v" aria-label="Part of a topic's name" `+
-			`placeholder="Topic name"><button>Find</button></form>`, wanted)
+	list.Tiles = v.treemap(topics, list.Bytes)
+	for _, t := range atMost(topics, maxTopics) {
+		list.Rows = append(list.Rows, topicRow{v.topicLink(t), t.Partitions, t.Bytes})
 	}
-	v.Put("</div>\n")
-	if len(topics) == 0 {
-		v.Put("<p class=\"soft\">This node holds no topic%v.</p></section>\n", when(wanted != "", " with such a name"))
-		return
-	}
-	v.treemap(topics, total)
-	v.table("Topics", "Topic", ">Partitions", ">Size")
-	for _, t := range topics[:min(len(topics), maxTopics)] {
-		v.Put(`<tr><td class="name">%v</td>`, link(v.addressOf(t), t.Name))
-		v.Numbers(t.Partitions, size(t.Bytes))
-		v.Put("</tr>\n")
-	}
-	v.endTable()
-	if len(topics) > maxTopics {
-		v.note("These are the %v largest.", maxTopics)
-	}
-	v.Put("</section>\n")
+	return list
 }

@@ -108,3 +108,11 @@ func (v *view) address(changes ...string) string {
 	}
 	return "?" + values.Encode()
 }
+
+// addressAt returns the address of the records from an offset on.
+func (v *view) addressAt(partition int32, offset int64, show string) string {
+	if v.inFile() {
+		return ""
+	}
+	return v.address("partition", itoa(int64(partition)), "offset", itoa(offset), "show", show) + "#records"
+}

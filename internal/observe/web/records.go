@@ -13,63 +13,54 @@ import (
 // pageRecords is the number of records on a page.
 const pageRecords = 25
 
-func (v *view) addressAt(partition int32, offset int64, show string) string {
-	if v.inFile() {
-		return ""
-	}
-	return v.address("partition", itoa(int64(partition)), "offset", itoa(offset), "show", show) + "#records"
+// recordList holds the records that the address selects.
+type recordList struct {
+	Tail     string // the address of the live tail, if the rows are the newest and begin with the last
+	Problems []error
+	Rows     []row
+	Later    *link
 }
 
-// records writes the records that the address selects.
-func (v *view) records(ctx context.Context) {
+func (v *view) recordList(ctx context.Context) *recordList {
+	list := new(recordList)
 	var rows []row
 	v.loadSchemas(ctx)
-	v.Put(`<section class="card records" id="records">`)
-	if v.show == showTail {
-		v.Put(`<div class="head"><h2>Newest records</h2><span class="soft" role="status" data-tail="tail%v">`+
-			`Reload the page for newer ones.</span><button hidden>Pause</button></div>`, v.address())
-	} else {
-		v.Put("<h2>Records</h2>")
-	}
-	for _, p := range v.parts {
+	for _, p := range v.loaded {
 		more, err := v.selectRows(ctx, p)
 		if err != nil {
-			v.Put(`<p class="error">%v: %v</p>`, p.name(), err)
+			list.Problems = append(list.Problems, fmt.Errorf("%s: %w", p.name(), err))
 		}
 		if rows = merge(rows, more); v.show == showTail {
 			rows = rows[max(len(rows)-pageRecords, 0):]
 		} else {
-			rows = rows[:min(len(rows), pageRecords+1)]
+			rows = atMost(rows, pageRecords+1)
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	shown := rows[:min(len(rows), pageRecords)]
-	v.audit("topic", v.topic, "records", len(shown), "offsets", offsetRanges(shown))
-	v.table("Records", "Time", ">Partition", ">Offset", "Key", "Value")
-	v.writeRows(shown)
-	v.endTable()
-	if len(rows) == 0 && v.show != showTail {
-		v.note("There is no record here.")
+	list.Rows = atMost(rows, pageRecords)
+	v.audit("topic", v.topic, "records", len(list.Rows), "offsets", offsetRanges(list.Rows))
+	if v.show == showTail {
+		list.Tail = "tail" + v.address()
+		slices.Reverse(list.Rows)
 	} else if len(rows) > pageRecords {
-		v.laterLink(rows[0], rows[pageRecords])
+		list.Later = v.laterLink(rows[0], rows[pageRecords])
 	}
-	v.Put("</section>\n")
+	return list
 }
 
 // laterLink continues a topic by time and a partition by offset.
-func (v *view) laterLink(first, next row) {
-	if len(v.parts) > 1 && next.timestamp > first.timestamp {
-		v.Put("<p>%v</p>", link(v.address("at", itoa(next.timestamp))+"#records", "Later records"))
-		return
+func (v *view) laterLink(first, next row) *link {
+	if len(v.loaded) > 1 && next.timestamp > first.timestamp {
+		return &link{Text: "Later records", Address: v.address("at", itoa(next.timestamp)) + "#records"}
 	}
-	v.Put("<p>%v</p>", link(v.addressAt(next.partition, next.offset, showRecords),
-		fmt.Sprint("Later records of partition ", next.partition)))
+	return &link{Text: fmt.Sprint("Later records of partition ", next.Partition),
+		Address: v.addressAt(next.Partition, next.Offset, showRecords)}
 }
 
 // selectRows reads the records of one partition. A span runs from the look-up of its start to the look-up of its end.
-func (v *view) selectRows(ctx context.Context, p *part) (rows []row, err error) {
+func (v *view) selectRows(ctx context.Context, p *loadedPartition) (rows []row, err error) {
 	from, ms := v.offset, v.at
 	if ms == unset {
 		ms = v.from
@@ -98,7 +89,7 @@ func (v *view) strays(timestamp, asked int64) bool {
 }
 
 // offsetAt looks up a time. A record in the future would answer every later look-up, so offsetAt searches past it.
-func (v *view) offsetAt(ctx context.Context, p *part, ms int64) (int64, error) {
+func (v *view) offsetAt(ctx context.Context, p *loadedPartition, ms int64) (int64, error) {
 	found, ok, err := p.Log.OffsetForTime(ms, p.HighWatermark, nil)
 	if !ok {
 		return p.HighWatermark, err
@@ -108,7 +99,7 @@ func (v *view) offsetAt(ctx context.Context, p *part, ms int64) (int64, error) {
 	}
 	scan := timeline.Scan{To: p.HighWatermark}
 	scan.SkipKV, scan.Memory = true, v.memory
-	if scan.From, err = p.log.Near(ms, v.now.UnixMilli()); err != nil {
+	if scan.From, err = p.timeline.Near(ms, v.now.UnixMilli()); err != nil {
 		return 0, err
 	}
 	err = timeline.EachRecord(ctx, p.Log, scan, func(r timeline.Record) bool {
@@ -147,12 +138,12 @@ func merge(a, b []row) (out []row) {
 func offsetRanges(rows []row) (ranges []string) {
 	last := map[int32]int64{}
 	for _, r := range rows {
-		last[r.partition] = r.offset
+		last[r.Partition] = r.Offset
 	}
 	for _, r := range rows {
-		if offset, ok := last[r.partition]; ok {
-			ranges = append(ranges, fmt.Sprintf("%d:%d-%d", r.partition, r.offset, offset))
-			delete(last, r.partition)
+		if offset, ok := last[r.Partition]; ok {
+			ranges = append(ranges, fmt.Sprintf("%d:%d-%d", r.Partition, r.Offset, offset))
+			delete(last, r.Partition)
 		}
 	}
 	return ranges

@@ -3,7 +3,6 @@ package web
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -13,84 +12,89 @@ import (
 	"tidemark/record"
 )
 
-// Limits of users' text, in bytes.
+// Limits of a key, a value and the headers together, in bytes.
 const (
-	maxName     = 120
-	listedBytes = 240       // of a key or value in a list of records
-	singleBytes = 256 << 10 // of a key or value when one record is shown
+	listedBytes = 240       // in a list of records
+	singleBytes = 256 << 10 // when one record is shown
+	// headerBytes is what a header counts besides its text, so that the limit also holds for many empty ones.
+	headerBytes = 28
 )
 
 // row is a record as the page shows it.
 type row struct {
-	partition         int32
-	offset, timestamp int64
-	key, value        Markup
+	Partition int32
+	Offset    int64
+	Address   string // of this record alone
+	Time      string
+	timestamp int64
+
+	// A marker has only these two.
+	Marker     string
+	ProducerID int64
+
+	Aborted     bool
+	Key, Value  field
+	Headers     []header
+	MoreHeaders int64
+}
+
+type header struct {
+	Key   clientName
+	Value field
+}
+
+// field is a key or value: text if it is text, and otherwise hexadecimal.
+type field struct {
+	Null, Hex bool
+	Text      string
+	Size      int64  // is set if Text is only the start
+	Format    string // of the schema that decoded it
+	Remark    string // why all or a part is not decoded
 }
 
 func (v *view) newRow(partition int32, r timeline.Record) row {
-	out := row{partition: partition, offset: r.Offset, timestamp: r.Timestamp}
-	var value HTML
+	out := row{Partition: partition, Offset: r.Offset, Address: v.addressAt(partition, r.Offset, showRecord),
+		Time: v.format(r.Timestamp, toMilli), timestamp: r.Timestamp}
 	if r.Batch.IsControl() {
 		kind, _ := record.ParseControlKey(r.Key)
-		value.Put(`<span class="tag">%v marker of producer %v</span>`, strings.ToLower(kind.String()), r.Batch.ProducerID)
-		out.value = Markup(value.String())
+		out.Marker, out.ProducerID = strings.ToLower(kind.String()), r.Batch.ProducerID
 		return out
 	}
 	limit := listedBytes
-	if v.show == showRecord && len(v.parts) == 1 {
+	if v.show == showRecord && len(v.loaded) == 1 {
 		limit = singleBytes
 	}
-	out.key = v.decoded(r, schemas.KeyHeader, r.Key, limit)
-	value.Put(when(r.Aborted, `<span class="tag error">aborted</span> `))
-	value.Put("%v", v.decoded(r, schemas.ValueHeader, r.Value, limit))
-	start := value.Len()
-	for i, h := range r.Headers {
-		if value.Len()-start > limit {
-			value.Put("<small>and %v</small>", phrase.Count(int64(len(r.Headers)-i), "more header"))
-			break
-		}
-		value.Put("<small>%v: ", isolated(string(h.Key[:min(len(h.Key), maxName+1)])))
-		value.field(h.Value, limit)
-		value.Put("</small>")
-	}
-	out.value = Markup(value.String())
+	out.Aborted = r.Aborted
+	out.Key, out.Value = v.decode(r, schemas.KeyHeader, r.Key, limit), v.decode(r, schemas.ValueHeader, r.Value, limit)
+	out.Headers = firstHeaders(r.Headers, limit)
+	out.MoreHeaders = int64(len(r.Headers) - len(out.Headers))
 	return out
 }
 
-// field writes a key or value as text if it is text, and otherwise in hexadecimal.
-func (h *HTML) field(data []byte, limit int) {
-	head := data[:min(len(data), limit+1)]
+// firstHeaders returns the headers up to the one that passes the limit.
+func firstHeaders(all []record.RecordHeader, limit int) (shown []header) {
+	used := 0
+	for _, h := range all {
+		one := header{newClientName(string(atMost(h.Key, maxName+1))), newField(h.Value, limit)}
+		shown = append(shown, one)
+		if used += headerBytes + len(one.Key.Text) + len(one.Value.Text); used > limit {
+			break
+		}
+	}
+	return shown
+}
+
+func newField(data []byte, limit int) field {
+	head := atMost(data, limit+1)
 	binary := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
-	switch {
-	case data == nil:
-		h.Put("<em>null</em>")
-	case len(data) == 0:
-		h.Put("<em>empty</em>")
-	case utf8.Valid(data) && !bytes.ContainsFunc(head, binary):
-		h.Put("<bdi>%v</bdi>", clip(string(head), limit))
-	default:
-		h.Put("<em>hex</em> %v", clip(fmt.Sprintf("% x", head), limit))
+	f := field{Null: data == nil, Hex: !utf8.Valid(data) || bytes.ContainsFunc(head, binary)}
+	if f.Hex {
+		f.Text = clip(fmt.Sprintf("% x", head), limit)
+	} else {
+		f.Text = clip(string(head), limit)
 	}
 	if len(data) > limit {
-		h.Put(" <em>%v</em>", size(int64(len(data))))
+		f.Size = int64(len(data))
 	}
-}
-
-func clip(text string, limit int) string {
-	if len(text) > limit {
-		return strings.ToValidUTF8(text[:limit], "") + "…"
-	}
-	return strings.ToValidUTF8(text, "\ufffd")
-}
-
-// writeRows reverses the rows of a tail, so that the newest comes first.
-func (v *view) writeRows(rows []row) {
-	if v.show == showTail {
-		slices.Reverse(rows)
-	}
-	for _, r := range rows {
-		v.Put("<tr><td>%v</td>", v.format(r.timestamp, toMilli))
-		v.Numbers(r.partition, link(v.addressAt(r.partition, r.offset, showRecord), r.offset))
-		v.Put(`<td class="data">%v</td><td class="data">%v</td></tr>`, r.key, r.value)
-	}
+	return f
 }

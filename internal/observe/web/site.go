@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
-	"io"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -84,8 +83,17 @@ func (s *Site) begin(w http.ResponseWriter, r *http.Request) (*view, error) {
 	h.Set("Cache-Control", "no-store")
 	h.Set("Connection", "close") // idle browsers must not use up the few connections that probes and scrapes share
 	q, err := parseQuery(r.URL.Query(), s.o.Clock())
-	return &view{HTML: new(HTML), query: q, source: s.o.Source, cache: &s.cache, memory: s.o.Memory,
+	return &view{query: q, source: s.o.Source, cache: &s.cache, memory: s.o.Memory,
 		registry: &s.registry, audit: func(attrs ...any) { s.o.Audit(r, attrs...) }}, err
+}
+
+var siteTemplates = NewTemplates()
+
+// sitePage is the data of the template "main". One of its fields is set.
+type sitePage struct {
+	Front   *FrontPage
+	Topic   *TopicPage
+	Failure error
 }
 
 // ServePage answers with the front page or, if the address names one, with the page of a topic.
@@ -95,14 +103,14 @@ func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, http.StatusBadRequest, err)
 		return
 	}
-	v.Begin(cmp.Or(v.name(), "Time"), "./", s.o.Subject, "")
-	err = s.work(r.Context(), func(ctx context.Context) error {
+	var page sitePage
+	err = s.work(r.Context(), func(ctx context.Context) (err error) {
 		if v.topic == "" {
-			v.Put("<h1>Overview</h1>\n")
-			v.front(ctx)
-			return nil
+			page.Front = v.frontPage(ctx)
+		} else {
+			page.Topic, err = v.topicPage(ctx, s.o.Source.Partitions(v.topic))
 		}
-		return v.topicPage(ctx, s.o.Source.Partitions(v.topic))
+		return err
 	})
 	switch {
 	case errors.Is(err, errNotHere):
@@ -112,18 +120,20 @@ func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		s.fail(w, http.StatusServiceUnavailable, err)
 	default:
-		v.Put("<script>%v</script>\n", Markup(script))
-		v.End()
-		_, _ = io.WriteString(w, v.String())
+		s.answer(w, http.StatusOK, cmp.Or(v.name(), "Time"), page)
 	}
 }
 
 func (s *Site) fail(w http.ResponseWriter, status int, err error) {
-	var h HTML
-	h.Begin(http.StatusText(status), "./", s.o.Subject, "")
-	h.Put(`<h1>This view cannot be shown</h1><section class="card"><p role="alert">%v</p>
-<p><a href="./">All topics</a></p></section>`, err)
-	h.End()
+	s.answer(w, status, http.StatusText(status), sitePage{Failure: err})
+}
+
+func (s *Site) answer(w http.ResponseWriter, status int, title string, page sitePage) {
+	text, err := siteTemplates.Render(Document{Title: title, Home: "./", Subject: s.o.Subject, Main: page})
+	if err != nil {
+		http.Error(w, "the page cannot be drawn: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, h.String())
+	_, _ = w.Write(text)
 }

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -43,8 +46,7 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 	out := http.NewResponseController(w)
 	_ = out.SetWriteDeadline(v.now.Add(tailTime + viewTime))
 	for range tailTime / tailEvery {
-		rows, _ := json.Marshal(v.String())
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", rows); err != nil || out.Flush() != nil {
+		if t.send(w) != nil || out.Flush() != nil {
 			return
 		}
 		select {
@@ -60,11 +62,19 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 type tail struct {
 	*view
 	next map[int32]int64 // the first offset that was not sent, by partition
+	news tailEvent
 }
 
-// poll replaces the content of the view with the rows that are new.
+// tailEvent is what one poll has found.
+type tailEvent struct {
+	Problems []error
+	Rows     []row // the newest first
+	Skipped  int64 // offsets
+}
+
+// poll replaces the news.
 func (t *tail) poll(ctx context.Context) error {
-	t.Reset()
+	t.news = tailEvent{}
 	t.loadSchemas(ctx)
 	partitions, err := t.selected(t.source.Partitions(t.topic))
 	var rows []row
@@ -77,14 +87,25 @@ func (t *tail) poll(ctx context.Context) error {
 		fresh += p.HighWatermark - from
 		more, err := t.readRows(ctx, p, max(from, p.HighWatermark-pageRecords), pageRecords)
 		if err != nil {
-			t.Put(`<tr><td colspan="5" class="error">%v: %v</td></tr>`, p.name(), err)
+			t.news.Problems = append(t.news.Problems, fmt.Errorf("%s: %w", p.name(), err))
 		}
 		rows = merge(rows, more)
 		rows = rows[max(len(rows)-pageRecords, 0):]
 	}
-	t.writeRows(rows)
-	if skipped := int(fresh) - len(rows); skipped > 0 && !first {
-		t.Put(`<tr><td colspan="5" class="soft">%v skipped</td></tr>`, phrase.Count(int64(skipped), "offset"))
+	slices.Reverse(rows)
+	if t.news.Rows = rows; !first {
+		t.news.Skipped = max(fresh-int64(len(rows)), 0)
 	}
 	return cmp.Or(err, ctx.Err())
+}
+
+// send writes the news as one event.
+func (t *tail) send(w io.Writer) error {
+	rows, err := siteTemplates.execute("tail.html", t.news)
+	if err != nil {
+		return err
+	}
+	text, _ := json.Marshal(strings.TrimSpace(string(rows)))
+	_, err = fmt.Fprintf(w, "data: %s\n\n", text)
+	return err
 }

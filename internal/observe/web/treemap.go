@@ -1,60 +1,61 @@
 package web
 
-import "slices"
-
 const (
 	maxTiles = 40
 	// mapAspect is the usual ratio of the treemap's width to its height.
 	mapAspect = 2.5
 )
 
-// area is a rectangle, in percent of the treemap.
-type area struct{ x, y, w, h float64 }
+// area is a rectangle in the treemap.
+type area struct{ Left, Top, Width, Height percent }
 
-// treemap draws the topics, which are sorted by size. Keyboards and screen readers skip it for the table below.
-func (v *view) treemap(topics []Topic, total int64) {
+// tile is a topic in the treemap, or all the small ones.
+type tile struct {
+	Name  link
+	Bytes int64
+	Area  area
+}
+
+// treemap lays out the topics, which are sorted by size.
+func (v *view) treemap(topics []Topic, total int64) []tile {
 	if total == 0 {
-		return
+		return nil
 	}
 	n, rest := 0, total
 	for ; n < min(len(topics), maxTiles) && topics[n].Bytes > total/500; n++ {
 		rest -= topics[n].Bytes
 	}
-	tiles := slices.Clone(topics[:n])
+	var tiles []tile
+	for _, t := range topics[:n] {
+		tiles = append(tiles, tile{Name: v.topicLink(t), Bytes: t.Bytes})
+	}
 	if rest > total/500 {
-		tiles = append(tiles, Topic{Name: phrase.Count(int64(len(topics)-n), "other topic"), Bytes: rest})
+		tiles = append(tiles, tile{Name: link{Text: phrase.Count(int64(len(topics)-n), "other topic")}, Bytes: rest})
 	} else {
 		total -= rest
 	}
-	v.Put(`<div class="map" aria-hidden="true">`)
-	v.divide(tiles, total, area{0, 0, 100, 100})
-	v.Put("</div>\n")
+	divide(tiles, total, area{0, 0, 100, 100})
+	return tiles
 }
 
-// divide cuts an area across its longer side, into two parts of about equal weight.
-func (v *view) divide(topics []Topic, total int64, a area) {
-	if len(topics) == 1 {
-		t := topics[0]
-		v.Put(`<a tabindex="-1" title="%v: %v" style="left:%.2f%%;top:%.2f%%;width:%.2f%%;height:%.2f%%"`,
-			t.Name, size(t.Bytes), a.x, a.y, a.w, a.h)
-		if address := v.addressOf(t); address != "" && t.Partitions > 0 {
-			v.Put(` href="%v"`, address)
-		}
-		v.Put("><span><b>%v</b>%v</span></a>\n", t.Name, size(t.Bytes))
+// divide gives each tile its area. It cuts an area across its longer side, into two parts of about equal weight.
+func divide(tiles []tile, total int64, a area) {
+	if len(tiles) == 1 {
+		tiles[0].Area = a
 		return
 	}
-	n, sum := 1, topics[0].Bytes
-	for ; n < len(topics)-1 && sum+topics[n].Bytes/2 < total/2; n++ {
-		sum += topics[n].Bytes
+	n, sum := 1, tiles[0].Bytes
+	for ; n < len(tiles)-1 && sum+tiles[n].Bytes/2 < total/2; n++ {
+		sum += tiles[n].Bytes
 	}
 	first, second := a, a
-	if share := float64(sum) / float64(total); a.w*mapAspect > a.h {
-		first.w *= share
-		second.x, second.w = a.x+first.w, a.w-first.w
+	if share := percent(sum) / percent(total); a.Width*mapAspect > a.Height {
+		first.Width *= share
+		second.Left, second.Width = a.Left+first.Width, a.Width-first.Width
 	} else {
-		first.h *= share
-		second.y, second.h = a.y+first.h, a.h-first.h
+		first.Height *= share
+		second.Top, second.Height = a.Top+first.Height, a.Height-first.Height
 	}
-	v.divide(topics[:n], sum, first)
-	v.divide(topics[n:], total-sum, second)
+	divide(tiles[:n], sum, first)
+	divide(tiles[n:], total-sum, second)
 }

@@ -11,9 +11,8 @@ import (
 	"tidemark/record"
 )
 
-// view is the state of drawing one page, or one section of a file.
+// view holds the address and the logs of one page, or of one section of a file. Its methods compute the parts.
 type view struct {
-	*HTML
 	query
 	source Source
 	cache  *timeline.Cache
@@ -24,8 +23,8 @@ type view struct {
 	registry *registry
 	schemas  *schemas.Registry // nil if this node has none
 
-	parts       []*part
-	problems    []error // of the partitions that are not in parts
+	loaded      []*loadedPartition
+	problems    []error // of the partitions that are not loaded
 	bytes       int64
 	segments    int
 	first, last int64 // the times of the data; unset if there is none
@@ -33,10 +32,10 @@ type view struct {
 	bars        []timeline.Bar
 }
 
-// part is a partition that can be read.
-type part struct {
+// loadedPartition is a partition that can be read.
+type loadedPartition struct {
 	Partition
-	log      *timeline.Log
+	timeline *timeline.Log
 	last     int64 // the newest timestamp that is not in the future, or unset
 	deletion timeline.Deletion
 }
@@ -91,8 +90,8 @@ func (v *view) load(ctx context.Context, all []Partition) error {
 	}
 	v.exact = false
 	v.makeBars()
-	for _, p := range v.parts {
-		if err := p.log.AddTo(ctx, v.bars); err != nil {
+	for _, p := range v.loaded {
+		if err := p.timeline.AddTo(ctx, v.bars); err != nil {
 			return err
 		}
 	}
@@ -121,7 +120,8 @@ func (v *view) loadPartition(ctx context.Context, p Partition) error {
 		v.first = first
 	}
 	v.last, v.bytes, v.segments = max(v.last, last), v.bytes+log.Bytes, v.segments+len(log.Placed)
-	v.parts = append(v.parts, &part{p, log, last, log.NextDeletion(log.Config(), p.HighWatermark, v.now.UnixMilli())})
+	deletion := log.NextDeletion(log.Config(), p.HighWatermark, v.now.UnixMilli())
+	v.loaded = append(v.loaded, &loadedPartition{p, log, last, deletion})
 	return nil
 }
 
@@ -134,16 +134,16 @@ const (
 )
 
 func (v *view) countRecords(ctx context.Context) error {
-	for _, p := range v.parts {
-		first, last, err := p.log.ReadSpan(ctx, v.now.UnixMilli(), timeline.Reading{Memory: v.memory})
+	for _, p := range v.loaded {
+		first, last, err := p.timeline.ReadSpan(ctx, v.now.UnixMilli(), timeline.Reading{Memory: v.memory})
 		if err != nil {
 			return err
 		}
 		v.first, v.last = min(v.first, first), max(v.last, last)
 	}
 	v.makeBars()
-	for _, p := range v.parts {
-		if err := p.log.CountInto(ctx, v.bars, timeline.Reading{Memory: v.memory}); err != nil {
+	for _, p := range v.loaded {
+		if err := p.timeline.CountInto(ctx, v.bars, timeline.Reading{Memory: v.memory}); err != nil {
 			return err
 		}
 	}
@@ -171,8 +171,8 @@ func (v *view) makeBars() {
 // window returns the times at the left and the right edge of the chart.
 func (v *view) window() (from, to int64) { return v.bars[0].From, v.bars[len(v.bars)-1].To }
 
-// x returns the place of a time in percent of the chart's width. Times outside it lie at its edge.
-func (v *view) x(ms int64) float64 {
+// x returns the place of a time along the chart's width. Times outside it lie at its edge.
+func (v *view) x(ms int64) percent {
 	from, to := v.window()
-	return 100 * float64(min(max(ms, from), to)-from) / float64(to-from)
+	return 100 * percent(min(max(ms, from), to)-from) / percent(to-from)
 }

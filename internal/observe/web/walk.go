@@ -8,19 +8,52 @@ import (
 	"tidemark/internal/storage/commitlog"
 )
 
-// walk makes a real look-up of the chosen moment and draws its steps. On the page of a topic it takes the first
-// partition that has a record that new.
-func (v *view) walk() {
-	p := v.parts[max(slices.IndexFunc(v.parts, func(p *part) bool { return p.last >= v.at }), 0)]
-	v.Put(`<section class="card"%v><h2>How %v finds %v</h2>`, when(!v.inFile(), ` id="walk"`), p.name(),
-		v.format(v.at, "2006-01-02 15:04:05.999"))
-	if err := v.lookUp(p); err != nil {
-		v.Put(`<p class="error">The look-up failed: %v</p>`, err)
-	}
-	v.Put("</section>\n")
+// walk shows how a real look-up finds the chosen moment.
+type walk struct {
+	InFile            bool
+	Partition, Moment string
+	Steps             *walkSteps // nil if the look-up found nothing or failed
+	Transaction       *transactionStep
+	Failure           error
 }
 
-func (v *view) lookUp(p *part) (err error) {
+type walkSteps struct {
+	Segments, TimeIndex, OffsetIndex, Log step
+	BatchesDecoded, BytesScanned          int64
+}
+
+// step has the entry that a look-up took, between its neighbours.
+type step struct {
+	Entries []entry
+	Among   int64 // the segments, index entries or batch headers that the step chose from
+}
+
+type entry struct {
+	Key   string
+	Value int64
+	Taken bool
+}
+
+func (s *step) add(taken bool, key string, value int64) {
+	s.Entries = append(s.Entries, entry{key, value, taken})
+}
+
+// transactionStep is what the transaction index adds to a fetch of the batch that was found.
+type transactionStep struct {
+	Aborted                             bool
+	ProducerID, FirstOffset, LastOffset int64
+}
+
+// walk takes the first partition that has a record that new.
+func (v *view) walk() *walk {
+	p := v.loaded[max(slices.IndexFunc(v.loaded, func(p *loadedPartition) bool { return p.last >= v.at }), 0)]
+	w := &walk{InFile: v.inFile(), Partition: p.name(), Moment: v.format(v.at, toFraction)}
+	w.Failure = v.lookUp(p, w)
+	return w
+}
+
+// lookUp fills in the steps. After an error, those that it has are still shown.
+func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
 	var trace commitlog.Trace
 	var found commitlog.Found
 	var ok bool
@@ -29,93 +62,74 @@ func (v *view) lookUp(p *part) (err error) {
 	} else {
 		found, ok, err = p.Log.OffsetForTime(v.at, p.HighWatermark, &trace)
 	}
-	if err != nil {
+	if err != nil || !ok {
 		return err
 	}
-	if !ok {
-		v.Put("<p>No record has that timestamp or a later one, so the look-up finds nothing.</p>")
-		return nil
+	w.Steps = &walkSteps{BatchesDecoded: int64(trace.BatchesDecoded), BytesScanned: trace.BytesScanned}
+	var chosen *timeline.Segment
+	w.Steps.Segments, chosen = v.segmentStep(p.timeline.Placed, trace.SegmentBase)
+	w.Steps.TimeIndex, w.Steps.OffsetIndex, err = v.indexSteps(p, chosen, &trace)
+	w.Steps.Log.Among = int64(trace.BatchesScanned)
+	w.Steps.Log.add(true, v.nearTime(found.Timestamp), found.Offset)
+	if v.inFile() { // the next search may load every later segment, and a report must work in little memory
+		return err
 	}
-	at, _ := slices.BinarySearchFunc(p.log.Placed, trace.SegmentBase, func(s timeline.Segment, base int64) int {
-		return cmp.Compare(s.BaseOffset, base)
-	})
-	at = min(at, len(p.log.Placed)-1)
-	v.Put(`<ol class="walk">`)
-	v.beginStep("Segments", "largest time", "base offset")
-	for _, s := range p.log.Placed[max(at-1, 0):min(at+2, len(p.log.Placed))] {
-		if s.SizeBytes > 0 {
-			v.entry(s.BaseOffset == trace.SegmentBase, v.nearTime(s.To), s.BaseOffset)
-		}
-	}
-	v.endStep("The first of %v that is new enough.", phrase.Count(int64(len(p.log.Placed)), "segment"))
-	err = v.indexSteps(p, &p.log.Placed[at], &trace)
-	v.beginStep("Log", "time", "offset")
-	v.entry(true, v.nearTime(found.Timestamp), found.Offset)
-	v.endStep("The first record at or after the moment. The scan read %v in %v, and decoded %v.",
-		phrase.Count(int64(trace.BatchesScanned), "batch header"), size(trace.BytesScanned), trace.BatchesDecoded)
-	v.Put("</ol>\n")
-	return cmp.Or(err, v.abortedStep(p, found.Offset))
+	transaction, readErr := findAborted(p, found.Offset)
+	w.Transaction = transaction
+	return cmp.Or(err, readErr)
 }
 
-func (v *view) indexSteps(p *part, s *timeline.Segment, trace *commitlog.Trace) error {
-	times, offsets, err := p.log.Neighbours(s, v.at, trace.OffsetEntry.Offset)
-	v.beginStep("Time index", "time", "offset")
+func (v *view) segmentStep(all []timeline.Segment, base int64) (out step, chosen *timeline.Segment) {
+	at, _ := slices.BinarySearchFunc(all, base, func(s timeline.Segment, base int64) int {
+		return cmp.Compare(s.BaseOffset, base)
+	})
+	at = min(at, len(all)-1)
+	out.Among = int64(len(all))
+	for _, s := range all[max(at-1, 0):min(at+2, len(all))] {
+		if s.SizeBytes > 0 {
+			out.add(s.BaseOffset == base, v.nearTime(s.To), s.BaseOffset)
+		}
+	}
+	return out, &all[at]
+}
+
+func (v *view) indexSteps(p *loadedPartition, s *timeline.Segment, trace *commitlog.Trace) (
+	byTime, byOffset step, err error,
+) {
+	times, offsets, err := p.timeline.Neighbours(s, v.at, trace.OffsetEntry.Offset)
+	byTime.Among, byOffset.Among = int64(s.TimeEntries), int64(s.OffsetEntries)
 	if trace.TimeEntry.Timestamp < 0 {
-		v.entry(true, "start", s.BaseOffset)
+		byTime.add(true, "start", s.BaseOffset)
 	} else if !slices.Contains(times, trace.TimeEntry) { // the look-up has rebuilt the index
 		times = append(times[:0], trace.TimeEntry)
 	}
 	for _, e := range times {
-		v.entry(e == trace.TimeEntry, v.nearTime(e.Timestamp), e.Offset)
+		byTime.add(e == trace.TimeEntry, v.nearTime(e.Timestamp), e.Offset)
 	}
-	v.endStep("The last entry at or before the moment, out of %v.", phrase.Number(int64(s.TimeEntries)))
-	v.beginStep("Offset index", "offset", "position")
 	if trace.OffsetEntry.Pos == 0 {
-		v.entry(true, "start", 0)
+		byOffset.add(true, "start", 0)
 	} else if !slices.Contains(offsets, trace.OffsetEntry) {
 		offsets = append(offsets[:0], trace.OffsetEntry)
 	}
 	for _, e := range offsets {
-		v.entry(e == trace.OffsetEntry, e.Offset, e.Pos)
+		byOffset.add(e == trace.OffsetEntry, itoa(e.Offset), int64(e.Pos))
 	}
-	v.endStep("The last entry at or before that offset, out of %v.", phrase.Number(int64(s.OffsetEntries)))
-	return err
+	return byTime, byOffset, err
 }
 
-// abortedStep shows what the transaction index adds to a fetch of the batch that was found.
-func (v *view) abortedStep(p *part, offset int64) error {
-	if v.inFile() { // this search may load every later segment, and a report must work in little memory
-		return nil
-	}
+func findAborted(p *loadedPartition, offset int64) (*transactionStep, error) {
 	slice, err := p.Log.Read(offset, commitlog.ReadOptions{MaxBytes: 1, MinOneBatch: true, UpTo: p.HighWatermark,
 		Isolation: commitlog.ReadCommitted})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer slice.Release()
 	for _, t := range slice.AbortedTxns {
 		if t.FirstOffset <= offset && offset <= t.LastOffset {
-			v.note("<b>Transaction index:</b> producer %v aborted its records from offset %v to %v, so read_committed "+
-				"consumers skip them.", t.ProducerID, t.FirstOffset, t.LastOffset)
-			return nil
+			return &transactionStep{true, t.ProducerID, t.FirstOffset, t.LastOffset}, nil
 		}
 	}
-	v.note("<b>Transaction index:</b> no aborted transaction covers this offset.")
-	return nil
-}
-
-func (v *view) beginStep(title, key, value string) {
-	v.Put(`<li><h3>%v</h3><table><tr><th>%v</th><th class="n">%v</th></tr>`, title, key, value)
-}
-
-func (v *view) entry(taken bool, key, value any) {
-	v.Put(`<tr%v><td>%v</td><td class="n">%v</td></tr>`, when(taken, ` aria-current="true"`), key, value)
-}
-
-func (v *view) endStep(format Markup, values ...any) {
-	v.Put("</table>")
-	v.note(format, values...)
-	v.Put("</li>\n")
+	return &transactionStep{}, nil
 }
 
 // nearTime leaves out the date if it is that of the chosen moment.

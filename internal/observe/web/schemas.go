@@ -48,9 +48,8 @@ func (v *view) loadSchemas(ctx context.Context) {
 	v.schemas = r.schemas
 }
 
-// decoded returns a key or value, decoded if it has a schema. header names the header that may identify the schema.
-func (v *view) decoded(r timeline.Record, header string, data []byte, limit int) Markup {
-	var h HTML
+// decode returns a key or value, decoded if it has a schema. header names the header that may identify the schema.
+func (v *view) decode(r timeline.Record, header string, data []byte, limit int) field {
 	var d *schemas.Decoded
 	if v.schemas != nil {
 		var id []byte
@@ -61,18 +60,15 @@ func (v *view) decoded(r timeline.Record, header string, data []byte, limit int)
 		}
 		d = v.schemas.Decode(v.topic, id, data)
 	}
-	switch {
-	case d == nil:
-		h.field(data, limit)
-	case d.Error != "":
-		h.field(data, limit)
-		h.Put("<small>%v</small>", clip(d.Error, limit))
-	default:
-		h.Put("<em>%v</em> ", d.Format)
-		h.field(d.JSON, limit)
-		if d.Warning != "" {
-			h.Put("<small>%v</small>", clip(d.Warning, limit))
-		}
+	if d == nil {
+		return newField(data, limit)
 	}
-	return Markup(h.String())
+	if d.Error != "" {
+		f := newField(data, limit)
+		f.Remark = clip(d.Error, limit)
+		return f
+	}
+	f := newField(d.JSON, limit)
+	f.Format, f.Remark = d.Format, clip(d.Warning, limit)
+	return f
 }

@@ -1,0 +1,69 @@
+package web
+
+import (
+	"math"
+	"strings"
+
+	"tidemark/internal/observe/timeline"
+)
+
+// bar is a column of the chart and a row of its table. It has both units, because CSS switches between them.
+type bar struct {
+	From           int64
+	Time           string
+	Offsets, Bytes measure
+	Chosen         bool // it holds the moment that is looked up
+}
+
+// measure is a bar in one unit. The heights of the estimate and of its bounds are in thousandths of the chart.
+type measure struct {
+	Text               string
+	About, Least, Most int
+}
+
+// gridLine labels the vertical axis in both units.
+type gridLine struct {
+	Top            int64 // in percent
+	Offsets, Bytes string
+}
+
+func (v *view) scaleBars() (bars []bar, grid []gridLine) {
+	var offsets, bytes int64
+	for _, b := range v.bars {
+		offsets, bytes = max(offsets, b.Offsets.About), max(bytes, b.Bytes.About)
+	}
+	offsets, bytes = roundUp(offsets, 1000), roundUp(bytes, 1024)
+	for i := range int64(2) {
+		grid = append(grid, gridLine{50 * i, short(offsets / (i + 1)), strings.Replace(size(bytes/(i+1)), ".0", "", 1)})
+	}
+	for _, b := range v.bars {
+		bars = append(bars, bar{From: b.From, Time: v.format(max(b.From, 0), layoutOf(v.step)),
+			Offsets: newMeasure(b.Offsets, offsets, phrase.Number), Bytes: newMeasure(b.Bytes, bytes, size),
+			Chosen: b.From <= v.at && v.at < b.To})
+	}
+	return bars, grid
+}
+
+// newMeasure keeps a bar visible unless it is empty.
+func newMeasure(a timeline.Amount, top int64, format func(int64) string) measure {
+	height := func(n int64) int {
+		if n <= 0 {
+			return 0
+		}
+		return int(math.RoundToEven(min(max(1000*float64(n)/float64(top), 6), 1000)))
+	}
+	return measure{amount(a, format), height(a.About), height(a.Least), height(a.Most)}
+}
+
+// roundUp returns a top for the vertical axis that is round in units of base, and whose half is round too.
+func roundUp(n int64, base float64) int64 {
+	value := float64(min(max(n, 2), 1<<61))
+	unit := math.Pow(base, math.Floor(math.Log(value)/math.Log(base)))
+	unit *= math.Pow(10, math.Floor(math.Log10(value/unit)))
+	if unit < 10 {
+		unit = 2
+	} else if value/unit < 3 {
+		unit *= 0.4
+	}
+	return int64(math.Round(math.Ceil(value/unit) * unit))
+}

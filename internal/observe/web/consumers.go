@@ -1,0 +1,86 @@
+package web
+
+import (
+	"time"
+
+	"tidemark/internal/observe/timeline"
+)
+
+// maxWaits limits the open transactions that are named.
+const maxWaits = 5
+
+// consumers shows the readers of a topic.
+type consumers struct {
+	Waits      []wait
+	MoreWaits  int64
+	Groups     []groupRow
+	GroupCount int   // may be more than are listed
+	Gap        error // why groups may be missing
+}
+
+// wait is the place where read_committed consumers of a partition stop.
+type wait struct {
+	Partition string
+	Offset    link
+	Holder    holder
+}
+
+// holder is the transaction that holds a last stable offset.
+type holder struct {
+	ID         clientName // empty if its coordinator is elsewhere
+	ProducerID int64
+	Since      string // empty if unknown
+}
+
+type groupRow struct {
+	Name            clientName
+	Lag             string
+	ReadUpTo        link
+	Unread, Deleted int64 // offsets
+}
+
+// consumers returns nil if there is nothing to tell.
+func (v *view) consumers(r readers) *consumers {
+	if len(r.groups)+len(r.stable) == 0 && r.gap == nil {
+		return nil
+	}
+	c := &consumers{MoreWaits: int64(max(len(r.stable)-maxWaits, 0)), GroupCount: len(r.groups), Gap: r.gap}
+	for _, s := range atMost(r.stable, maxWaits) {
+		offset := link{Text: "offset " + itoa(s.FirstOffset), Address: v.addressAt(s.in.ID, s.FirstOffset, showRecords)}
+		c.Waits = append(c.Waits, wait{s.in.name(), offset, v.holder(s)})
+	}
+	for _, g := range atMost(r.groups, maxRows) {
+		row := groupRow{Name: newClientName(g.group), Lag: v.lag(g), Unread: g.unread, Deleted: g.deleted}
+		if g.at != unset {
+			row.ReadUpTo = link{Text: v.format(g.at, time.DateTime), Address: v.addressAt(g.in.ID, g.offset, showRecords)}
+		} else if !g.unknown {
+			row.ReadUpTo.Text = "the end"
+		}
+		c.Groups = append(c.Groups, row)
+	}
+	return c
+}
+
+func (v *view) holder(s stableOffset) holder {
+	h := holder{ID: newClientName(s.ID), ProducerID: s.ProducerID}
+	if s.since != unset {
+		h.Since = v.moment(s.since)
+	}
+	return h
+}
+
+// lag says how much older a group's next record is than the newest one. Unlike the age of that record, this stays
+// meaningful on the disk of a dead node.
+func (v *view) lag(g *progress) string {
+	switch {
+	case g.at == unset && g.unknown:
+		return "time unknown"
+	case g.at == unset:
+		return "up to date"
+	case g.unknown:
+		return "lags by at least " + phrase.Span(max(v.last-g.at, 0))
+	case v.last-g.at < timeline.Second:
+		return "lags by less than 1 s"
+	}
+	return "lags by " + phrase.Span(v.last-g.at)
+}

@@ -1,0 +1,54 @@
+package web
+
+import "strconv"
+
+// controls is the choice of the unit and of the span.
+type controls struct {
+	Anchor string       // tells the radio buttons of a file's sections apart
+	Spans  []spanChoice // a file has none
+}
+
+type spanChoice struct {
+	Text, Address string
+	Current       bool
+}
+
+func (v *view) controls() controls {
+	if v.inFile() {
+		return controls{Anchor: v.anchor}
+	}
+	since := func(text, from string) spanChoice {
+		return spanChoice{text, v.address("from", from, "to", ""),
+			v.values.Get("from") == from && v.to == unset && v.show != showTail}
+	}
+	live := []string{"from", "15m ago", "to", "", "show", showTail}
+	if v.bytes > smallLogBytes { // a live chart is drawn again every few seconds
+		live = append(live, "exact", "")
+	}
+	return controls{Spans: []spanChoice{
+		since("Hour", "1h ago"), since("Day", "24h ago"), since("Week", "7d ago"), since("All", ""),
+		{"Live", v.address(live...), v.show == showTail},
+	}}
+}
+
+// timeForm holds what the fields of "Go to a time" begin with.
+type timeForm struct {
+	Topic, From, To, At, Partition, Zone string
+	CurrentZone                          string
+}
+
+// timeForm returns nil for a file.
+func (v *view) timeForm() *timeForm {
+	if v.inFile() {
+		return nil
+	}
+	readable := func(key string, ms int64) string {
+		text := v.values.Get(key)
+		if _, err := strconv.Atoi(text); err == nil && ms != unset {
+			return v.format(ms, toFraction)
+		}
+		return text
+	}
+	return &timeForm{Topic: v.topic, From: readable("from", v.from), To: readable("to", v.to), At: readable("at", v.at),
+		Partition: v.values.Get("partition"), Zone: v.values.Get("zone"), CurrentZone: v.now.Format("MST")}
+}

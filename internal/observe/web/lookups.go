@@ -1,0 +1,24 @@
+package web
+
+import "tidemark/internal/observe/timeline"
+
+// lookups is the verdict on the indexes.
+type lookups struct {
+	Advice                       []string // none if they are fine
+	IndexBytes, ByOffset, ByTime int64
+	Cached                       float64 // in percent; negative if unknown
+}
+
+func (v *view) lookups() *lookups {
+	m := v.measureLookups()
+	return &lookups{Advice: m.Advice(), IndexBytes: m.IndexBytes, ByOffset: m.ByOffset, ByTime: m.ByTime,
+		Cached: 100 * m.Cached}
+}
+
+func (v *view) measureLookups() timeline.Lookups {
+	var logs []*timeline.Log
+	for _, p := range v.loaded {
+		logs = append(logs, p.timeline)
+	}
+	return timeline.Measure(logs, v.now.UnixMilli())
+}

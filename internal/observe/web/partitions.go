@@ -1,0 +1,27 @@
+package web
+
+type partitionTable struct {
+	Rows   []partitionRow
+	Cut    bool // Rows has only the first
+	InFile bool
+}
+
+type partitionRow struct {
+	Name       link
+	Bytes      int64
+	Segments   int
+	Start, End int64
+	Newest     string
+}
+
+func (v *view) partitionTable() *partitionTable {
+	table := &partitionTable{Cut: len(v.loaded) > maxRows, InFile: v.inFile()}
+	for _, p := range atMost(v.loaded, maxRows) {
+		table.Rows = append(table.Rows, partitionRow{
+			Name:  link{Text: p.name(), Address: v.address("partition", itoa(int64(p.ID)))},
+			Bytes: p.timeline.Bytes, Segments: len(p.timeline.Placed), Start: p.timeline.Start, End: p.timeline.End,
+			Newest: v.format(p.last, toMinute),
+		})
+	}
+	return table
+}

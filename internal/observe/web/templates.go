@@ -1,0 +1,120 @@
+package web
+
+import (
+	"bytes"
+	"embed"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"sync"
+	"text/template/parse"
+
+	"tidemark/internal/human/printable"
+)
+
+var (
+	//go:embed templates
+	templateFiles embed.FS
+	// The style and the script enter a page as values. As part of a template they would lose their comments, and the
+	// script would no longer match its hash in the Content-Security-Policy.
+	//
+	//go:embed static/page.css
+	style string
+	//go:embed static/page.js
+	script string
+)
+
+// functions are what templates can call.
+var functions = template.FuncMap{
+	"size":      size,
+	"number":    phrase.Number,
+	"count":     phrase.Count,
+	"span":      phrase.Span,
+	"style":     func() template.CSS { return template.CSS(style) },
+	"script":    func() template.JS { return template.JS(script) },
+	"printable": printableValue,
+}
+
+// Document is the frame of every page.
+type Document struct {
+	Title   string
+	Home    string       // the address of the front page
+	Subject string       // says what the page shows
+	Style   template.CSS // follows the common style
+	Main    any          // for the template "main"
+}
+
+// Templates turns the structs of a page into HTML. Every value that a template prints shows as it is: it is no markup,
+// and it does not change the direction of what follows.
+type Templates struct {
+	parsed func() (*template.Template, error)
+}
+
+// NewTemplates returns the templates of this package, followed by templates/*.html of more. Those may use the former,
+// and define "main" anew. They are parsed on first use, because most commands draw no page.
+func NewTemplates(more ...fs.FS) *Templates {
+	return &Templates{sync.OnceValues(func() (*template.Template, error) {
+		set := template.New("").Funcs(functions)
+		for _, files := range append([]fs.FS{templateFiles}, more...) {
+			if _, err := set.ParseFS(files, "templates/*.html"); err != nil {
+				return nil, err
+			}
+		}
+		for _, t := range set.Templates() {
+			if t.Tree != nil {
+				makePrintable(t.Tree.Root)
+			}
+		}
+		return set, nil
+	})}
+}
+
+// Render returns a whole page or an error, so that nobody is sent half a page.
+func (t *Templates) Render(d Document) ([]byte, error) { return t.execute("document.html", d) }
+
+func (t *Templates) execute(name string, data any) ([]byte, error) {
+	set, err := t.parsed()
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	if err := set.ExecuteTemplate(&out, name, data); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), nil
+}
+
+// makePrintable ends each action that prints with "| printable", so that no template can forget it. html/template adds
+// its own escapers in the same way, but those let control characters pass. A filter on the finished page would come too
+// late for NUL, which they replace, and for the anchors of links, which they encode.
+func makePrintable(list *parse.ListNode) {
+	if list == nil {
+		return
+	}
+	for _, node := range list.Nodes {
+		var branch parse.BranchNode
+		switch node := node.(type) {
+		case *parse.IfNode:
+			branch = node.BranchNode
+		case *parse.RangeNode:
+			branch = node.BranchNode
+		case *parse.WithNode:
+			branch = node.BranchNode
+		case *parse.ActionNode:
+			if len(node.Pipe.Decl) == 0 {
+				node.Pipe.Cmds = append(node.Pipe.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Pos: node.Pos,
+					Args: []parse.Node{parse.NewIdentifier("printable").SetPos(node.Pos)}})
+			}
+		}
+		makePrintable(branch.List)
+		makePrintable(branch.ElseList)
+	}
+}
+
+func printableValue(value any) any {
+	switch value.(type) {
+	case template.CSS, template.JS:
+		return value
+	}
+	return printable.Except(fmt.Sprint(value), "\t\r\n")
+}
