@@ -5,6 +5,8 @@ import (
 	"slices"
 	"unicode/utf16"
 
+	"github.com/zeebo/xxh3"
+
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -29,7 +31,7 @@ func (h topicHashes) group(image *metadata.Image, names []string) int64 {
 	if b == nil {
 		return 0
 	}
-	return int64(xxh3(b))
+	return int64(xxh3.Hash(b))
 }
 
 func (h topicHashes) topic(image *metadata.Image, t *metadata.Topic) uint64 {
@@ -67,7 +69,7 @@ func hashTopic(image *metadata.Image, t *metadata.Topic) uint64 {
 			b = appendJavaString(b, rack)
 		}
 	}
-	return xxh3(b)
+	return xxh3.Hash(b)
 }
 
 // racks returns the racks of a partition's replicas, sorted.
