@@ -284,5 +284,5 @@ func (c *consumer) expectSession(m *consumerMember) {
 	if m.instanceID != nil {
 		c.heardMs[m.id] = c.m.host.NowMs()
 	}
-	c.mind(sessionTimer, m.id, ms)
+	c.setTimer(sessionTimer, m.id, ms)
 }

@@ -29,8 +29,8 @@ func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write 
 		}
 		if g, ok := c.m.groups[c.id].(*consumer); ok && !downgrade {
 			g.stopJoinTimer(next.id)
-			g.mind(sessionTimer, next.id, r.SessionTimeoutMs)
-			g.mind(classicSyncTimer, next.id, r.RebalanceTimeoutMs)
+			g.setTimer(sessionTimer, next.id, r.SessionTimeoutMs)
+			g.setTimer(classicSyncTimer, next.id, r.RebalanceTimeoutMs)
 		}
 		reply(JoinResponse{Generation: next.epoch, ProtocolType: &kind, Protocol: &protocol, MemberID: next.id})
 	}
@@ -229,7 +229,7 @@ func (c *consumer) leaveClassic(members []Leaving) (each []error, w *Write) {
 func (c *consumer) startJoinTimer(m *consumerMember) {
 	if !c.joinTimers[m.id] {
 		c.joinTimers[m.id] = true
-		c.mind(classicJoinTimer, m.id, m.rebalanceTimeoutMs)
+		c.setTimer(classicJoinTimer, m.id, m.rebalanceTimeoutMs)
 	}
 }
 

@@ -153,7 +153,7 @@ func (s *step) heartbeat(r *ConsumerHeartbeat) (ConsumerAnswer, error) {
 	s.later(func() {
 		if s.regexes {
 			c.m.viewers[c.id] = r.Visible
-			c.mind(regexTimer, "", 0)
+			c.setTimer(regexTimer, "", 0)
 		}
 		c.expectSession(next)
 	})

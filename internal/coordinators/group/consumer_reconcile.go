@@ -36,7 +36,7 @@ func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool
 // mindRevocation starts the revocation timer if the member must revoke partitions, and stops it otherwise.
 func (c *consumer) mindRevocation(m *consumerMember) {
 	if m.state == memberUnrevoked {
-		c.mind(revocationTimer, m.id, m.rebalanceTimeoutMs)
+		c.setTimer(revocationTimer, m.id, m.rebalanceTimeoutMs)
 	} else {
 		c.m.host.StopTimer(timerKey(revocationTimer, c.id, m.id))
 	}

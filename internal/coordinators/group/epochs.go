@@ -63,8 +63,8 @@ func (e *epochs) replayTargetEpoch(value []byte) error {
 	return err
 }
 
-// mind sets a member's timer to fire after ms.
-func (e *epochs) mind(kind byte, member string, ms int32) {
+// setTimer sets a member's timer to fire after ms.
+func (e *epochs) setTimer(kind byte, member string, ms int32) {
 	e.m.host.SetTimer(timerKey(kind, e.id, member), e.m.host.NowMs()+int64(ms))
 }
 
@@ -84,7 +84,7 @@ func (e *epochs) timedOut(kind byte, member, clientID string, removal *Write) *W
 	e.m.noteDeparture(e.id, clientID, timeoutReasons[kind])
 	removal.stored = func(err error) {
 		if err != nil {
-			e.mind(kind, member, retryMs)
+			e.setTimer(kind, member, retryMs)
 		}
 	}
 	return removal

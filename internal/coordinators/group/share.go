@@ -88,7 +88,7 @@ func (g *shareGroup) stopTimers() {
 
 func (g *shareGroup) loaded() *Write {
 	for id := range g.members {
-		g.mind(sessionTimer, id, g.m.o.ShareConfig(g.id).SessionTimeoutMs)
+		g.setTimer(sessionTimer, id, g.m.o.ShareConfig(g.id).SessionTimeoutMs)
 	}
 	return nil
 }

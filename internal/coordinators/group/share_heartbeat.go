@@ -54,7 +54,7 @@ func (m *Machine) ShareHeartbeat(r *ShareHeartbeat) (ConsumerAnswer, Initializat
 	}
 	s := &shareStep{draft: g.begin(nil), g: g, next: *old, config: m.o.ShareConfig(g.id)}
 	s.heartbeat(r, old)
-	s.later(func() { g.mind(sessionTimer, old.id, s.config.SessionTimeoutMs) })
+	s.later(func() { g.setTimer(sessionTimer, old.id, s.config.SessionTimeoutMs) })
 	answer := ConsumerAnswer{MemberID: old.id, Epoch: s.next.epoch, HeartbeatIntervalMs: s.config.HeartbeatIntervalMs}
 	if answer.Assigned = r.Topics != nil || !old.assigned.same(s.next.assigned); answer.Assigned {
 		for _, id := range sortedIDs(s.next.assigned) {

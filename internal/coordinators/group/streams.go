@@ -185,7 +185,7 @@ func (g *streamsGroup) forgetMember(id string) {
 
 func (g *streamsGroup) mindRevocation(m *StreamsMember) {
 	if m.State == streams.Unrevoked {
-		g.mind(revocationTimer, m.ID, m.RebalanceTimeoutMs)
+		g.setTimer(revocationTimer, m.ID, m.RebalanceTimeoutMs)
 	} else {
 		g.m.host.StopTimer(timerKey(revocationTimer, g.id, m.ID))
 	}
@@ -193,7 +193,7 @@ func (g *streamsGroup) mindRevocation(m *StreamsMember) {
 
 func (g *streamsGroup) loaded() *Write {
 	for id, m := range g.members {
-		g.mind(sessionTimer, id, g.m.o.StreamsConfig(g.id).SessionTimeoutMs)
+		g.setTimer(sessionTimer, id, g.m.o.StreamsConfig(g.id).SessionTimeoutMs)
 		g.mindRevocation(m)
 	}
 	return nil

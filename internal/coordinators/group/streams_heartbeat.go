@@ -91,7 +91,7 @@ func (s *streamsStep) heartbeat() error {
 	if err := s.reconcile(s.aim(s.advance(changed))); err != nil {
 		return err
 	}
-	s.later(func() { g.mind(sessionTimer, r.MemberID, s.config.SessionTimeoutMs) })
+	s.later(func() { g.setTimer(sessionTimer, r.MemberID, s.config.SessionTimeoutMs) })
 	g.noteShutdown(r)
 	s.finishAnswer(r.Epoch == joiningEpoch || !old.Assigned.Equal(s.next.Assigned))
 	return nil
@@ -179,7 +179,7 @@ func (s *streamsStep) aim(epoch int32) (streams.Assignment, int32) {
 		s.later(func() {
 			if kept, ok := g.m.groups[g.id].(*streamsGroup); ok {
 				kept.delayed = true
-				kept.mind(delayTimer, "", s.config.InitialRebalanceDelayMs)
+				kept.setTimer(delayTimer, "", s.config.InitialRebalanceDelayMs)
 			}
 		})
 		fallthrough

@@ -125,7 +125,7 @@ func (a *acquisition) lock(r *run, joins bool) {
 	a.ranges = append(a.ranges, Range{r.first, r.last, r.count})
 }
 
-// suspect returns the number of deliveries from which on a record may be the reason why its members fail.
+// suspect returns a number of deliveries. After that many, a record may be crashing its consumers.
 func (a *acquisition) suspect() int16 { return max(2, (a.limit+1)/2) }
 
 // takeAgain acquires the available records of a lot from first to last. A member that gets suspect records gets nothing
