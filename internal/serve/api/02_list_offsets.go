@@ -19,6 +19,11 @@ import (
 // (KIP-734). v8: −4, earliest local (KIP-405). v9: −5, latest tiered (KIP-1005). v10: timeout (KIP-1075).
 // v11: −6, earliest pending upload (KIP-1023).
 
+type (
+	offsetQuestion = kmsg.ListOffsetsRequestTopicPartition
+	offsetAnswer   = kmsg.ListOffsetsResponseTopicPartition
+)
+
 // specialSince is the first version in which a special timestamp may be asked for.
 var specialSince = map[int64]int16{
 	replica.Latest: 1, replica.Earliest: 1, replica.MaxTimestamp: 7, replica.EarliestLocal: 8,
@@ -26,37 +31,25 @@ var specialSince = map[int64]int16{
 }
 
 func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Response {
-	response := answerTo[*kmsg.ListOffsetsResponse](request)
-	if known := request.IsolationLevel == 0 || request.IsolationLevel == int8(commitlog.ReadCommitted); !known ||
-		request.Version == 0 {
-		seen := seenNames[partitionKey]{}
-		for _, t := range request.Topics {
-			out := kmsg.NewListOffsetsResponseTopic()
-			out.Topic = t.Topic
-			for _, p := range t.Partitions {
-				var one kmsg.ListOffsetsResponseTopicPartition
-				if known {
-					one = a.listOffset(c, request, t.Topic, p)
-				} else {
-					one = a.noOffset(c, request, p, kerr.UnknownServerError)
-				}
-				if seen.again(partitionKey{topic: t.Topic, partition: p.Partition}) && !c.chargeRepeat(memoryOf(&one)) {
-					return nil
-				}
-				out.Partitions = append(out.Partitions, one)
-			}
-			response.Topics = append(response.Topics, out)
-		}
-		return response
+	switch {
+	case request.IsolationLevel != 0 && request.IsolationLevel != int8(commitlog.ReadCommitted):
+		return eachOffset(c, request, func(_ string, p offsetQuestion) offsetAnswer {
+			return a.noOffset(c, request, p, kerr.UnknownServerError)
+		})
+	case request.Version == 0:
+		return eachOffset(c, request, func(topic string, p offsetQuestion) offsetAnswer {
+			return a.listOffset(c, request, topic, p)
+		})
 	}
+	response := answerTo[*kmsg.ListOffsetsResponse](request)
 	for _, t := range askedOffsets(request) {
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = t.name
 		for _, p := range t.partitions {
-			if p.said.again && a.allowedTopic(c, auth.Describe, t.name) {
-				out.Partitions = append(out.Partitions, a.noOffset(c, request, p.said.in, kerr.InvalidRequest))
+			if asked := p.value; asked.twice && a.allowedTopic(c, auth.Describe, t.name) {
+				out.Partitions = append(out.Partitions, a.noOffset(c, request, asked.question, kerr.InvalidRequest))
 			} else {
-				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.name, p.said.in))
+				out.Partitions = append(out.Partitions, a.listOffset(c, request, t.name, asked.question))
 			}
 		}
 		response.Topics = append(response.Topics, out)
@@ -64,26 +57,46 @@ func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Respon
 	return response
 }
 
-// askedOffset is a requested partition. again is set if the request names it more than once.
-type askedOffset struct {
-	in    kmsg.ListOffsetsRequestTopicPartition
-	again bool
+// eachOffset answers every entry of a request, also those that repeat a partition. It returns nil if the repeats would
+// take too much memory.
+func eachOffset(c *call, request *kmsg.ListOffsetsRequest, answer func(topic string, p offsetQuestion) offsetAnswer,
+) kmsg.Response {
+	response := answerTo[*kmsg.ListOffsetsResponse](request)
+	seen := seenNames[partitionKey]{}
+	for _, t := range request.Topics {
+		out := kmsg.NewListOffsetsResponseTopic()
+		out.Topic = t.Topic
+		for _, p := range t.Partitions {
+			one := answer(t.Topic, p)
+			if seen.again(partitionKey{topic: t.Topic, partition: p.Partition}) && !c.chargeRepeat(memoryOf(&one)) {
+				return nil
+			}
+			out.Partitions = append(out.Partitions, one)
+		}
+		response.Topics = append(response.Topics, out)
+	}
+	return response
 }
 
-func askedOffsets(request *kmsg.ListOffsetsRequest) []topicOnce[askedOffset] {
-	var asked once[askedOffset]
+// askedOffset is a requested partition. twice is set if the request names it more than once.
+type askedOffset struct {
+	question offsetQuestion
+	twice    bool
+}
+
+func askedOffsets(request *kmsg.ListOffsetsRequest) []topicEntry[askedOffset] {
+	var asked partitionSet[askedOffset]
 	for _, t := range request.Topics {
 		for _, p := range t.Partitions {
-			_, again := asked.places[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
-			asked.put(t.Topic, p.Partition, askedOffset{p, again})
+			_, twice := asked.places[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
+			asked.put(t.Topic, p.Partition, askedOffset{p, twice})
 		}
 	}
 	return asked.topics
 }
 
 // noOffset returns the answer without an offset.
-func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in kmsg.ListOffsetsRequestTopicPartition, why error,
-) kmsg.ListOffsetsResponseTopicPartition {
+func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetQuestion, why error) offsetAnswer {
 	out := kmsg.NewListOffsetsResponseTopicPartition()
 	out.Partition, out.Timestamp, out.Offset, out.LeaderEpoch = in.Partition, -1, -1, -1
 	if request.Version == 0 {
@@ -93,9 +106,8 @@ func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in kmsg.ListOf
 	return out
 }
 
-func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string,
-	in kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
-	refuse := func(err error) kmsg.ListOffsetsResponseTopicPartition { return a.noOffset(c, request, in, err) }
+func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetQuestion) offsetAnswer {
+	refuse := func(err error) offsetAnswer { return a.noOffset(c, request, in, err) }
 	if !a.allowedTopic(c, auth.Describe, topic) {
 		return refuse(kerr.TopicAuthorizationFailed)
 	}
@@ -151,8 +163,7 @@ func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.Fou
 }
 
 // legacyOffsets answers version 0.
-func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest, topic string,
-	in kmsg.ListOffsetsRequestTopicPartition) kmsg.ListOffsetsResponseTopicPartition {
+func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetQuestion) offsetAnswer {
 	out := a.noOffset(c, request, in, nil)
 	if in.Timestamp < replica.Earliest {
 		out.ErrorCode = a.failed(c, kerr.UnsupportedVersion)

@@ -23,7 +23,7 @@ type recordDeletion struct {
 
 func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest, done func(kmsg.Response)) {
 	response := answerTo[*kmsg.DeleteRecordsResponse](request)
-	var asked once[kmsg.DeleteRecordsRequestTopicPartition]
+	var asked partitionSet[kmsg.DeleteRecordsRequestTopicPartition]
 	for _, t := range request.Topics {
 		for _, p := range t.Partitions {
 			asked.put(t.Topic, p.Partition, p)
@@ -34,7 +34,7 @@ func (a *API) deleteRecords(c *call, request *kmsg.DeleteRecordsRequest, done fu
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic, out.Partitions = t.name, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.partitions))
 		for i, p := range t.partitions {
-			d, err := a.deleteUpTo(c, t.name, p.said)
+			d, err := a.deleteUpTo(c, t.name, p.value)
 			d.answer = &out.Partitions[i]
 			d.answer.Partition, d.answer.LowWatermark, d.answer.ErrorCode = p.id, -1, a.failed(c, err)
 			if err == nil && !a.deletedEverywhere(c, d) {

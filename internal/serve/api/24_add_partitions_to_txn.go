@@ -24,22 +24,22 @@ type addition struct {
 	id         string
 	producer   txn.Producer
 	verifyOnly bool
-	topics     []topicOnce[int16] // as requested, without codes; may contain duplicates
+	topics     []topicEntry[int16] // as requested, without codes; may contain duplicates
 }
 
 func (one *addition) addTopic(name string, partitions []int32) {
-	t := topicOnce[int16]{name: name}
+	t := topicEntry[int16]{name: name}
 	for _, p := range partitions {
-		t.partitions = append(t.partitions, partitionOnce[int16]{id: p})
+		t.partitions = append(t.partitions, partitionEntry[int16]{id: p})
 	}
 	one.topics = append(one.topics, t)
 }
 
 // same gives all partitions one code.
-func (one *addition) same(code int16) []topicOnce[int16] {
+func (one *addition) same(code int16) []topicEntry[int16] {
 	for _, t := range one.topics {
 		for i := range t.partitions {
-			t.partitions[i].said = code
+			t.partitions[i].value = code
 		}
 	}
 	return one.topics
@@ -68,7 +68,7 @@ func (a *API) addPartitionsToTxn(c *call, request *kmsg.AddPartitionsToTxnReques
 		for _, t := range request.Topics {
 			one.addTopic(t.Topic, t.Partitions)
 		}
-		a.add(c, one, func(topics []topicOnce[int16]) {
+		a.add(c, one, func(topics []topicEntry[int16]) {
 			response.Topics = addedTopics(topics)
 			done(response)
 		})
@@ -94,7 +94,7 @@ func (a *API) addAll(c *call, request *kmsg.AddPartitionsToTxnRequest, response 
 		for _, t := range t.Topics {
 			one.addTopic(t.Topic, t.Partitions)
 		}
-		a.add(c, one, func(topics []topicOnce[int16]) {
+		a.add(c, one, func(topics []topicEntry[int16]) {
 			out := &response.Transactions[i]
 			*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
 			out.TransactionalID, out.Topics = one.id, addedTransactionTopics(topics)
@@ -109,7 +109,7 @@ func (a *API) addAll(c *call, request *kmsg.AddPartitionsToTxnRequest, response 
 
 // add adds the partitions of one transaction, or verifies that they are in it, and passes the error codes to done. If
 // all partitions have the same code, the result repeats the request; otherwise it has each partition once.
-func (a *API) add(c *call, one addition, done func([]topicOnce[int16])) {
+func (a *API) add(c *call, one addition, done func([]topicEntry[int16])) {
 	if refused := a.refusedPartitions(c, one); refused != nil {
 		done(refused)
 		return
@@ -121,7 +121,7 @@ func (a *API) add(c *call, one addition, done func([]topicOnce[int16])) {
 				done(one.same(a.failed(c, err)))
 				return
 			}
-			var codes once[int16]
+			var codes partitionSet[int16]
 			for i, tp := range partitions {
 				codes.put(tp.Topic, tp.Partition, a.failed(c, each[i]))
 			}
@@ -143,12 +143,12 @@ const transactionsV2 = 2
 
 // refusedPartitions returns the error codes if the transactional id or any partition is unauthorized, or if a partition
 // does not exist. The whole transaction is then refused. Otherwise it returns nil.
-func (a *API) refusedPartitions(c *call, one addition) []topicOnce[int16] {
+func (a *API) refusedPartitions(c *call, one addition) []topicEntry[int16] {
 	client := c.version() < brokersOnly
 	if client && !a.allowed(c, auth.Write, auth.TransactionalID(one.id)) {
 		return one.same(a.failed(c, kerr.TransactionalIDAuthorizationFailed))
 	}
-	var codes once[int16]
+	var codes partitionSet[int16]
 	refused := false
 	image := a.Metadata.Image()
 	for _, tp := range one.partitions() {
@@ -167,25 +167,25 @@ func (a *API) refusedPartitions(c *call, one addition) []topicOnce[int16] {
 	return codes.topics
 }
 
-func addedTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTopic {
+func addedTopics(topics []topicEntry[int16]) []kmsg.AddPartitionsToTxnResponseTopic {
 	out := make([]kmsg.AddPartitionsToTxnResponseTopic, len(topics))
 	for i, t := range topics {
 		out[i].Topic = t.name
 		for _, p := range t.partitions {
 			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
-				Partition: p.id, ErrorCode: p.said})
+				Partition: p.id, ErrorCode: p.value})
 		}
 	}
 	return out
 }
 
-func addedTransactionTopics(topics []topicOnce[int16]) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
+func addedTransactionTopics(topics []topicEntry[int16]) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
 	out := make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(topics))
 	for i, t := range topics {
 		out[i].Topic = t.name
 		for _, p := range t.partitions {
 			out[i].Partitions = append(out[i].Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
-				Partition: p.id, ErrorCode: p.said})
+				Partition: p.id, ErrorCode: p.value})
 		}
 	}
 	return out

@@ -139,7 +139,7 @@ func writtenMarkers(results []markerResults) []kmsg.WriteTxnMarkersResponseMarke
 func writtenMarker(m markerResults) kmsg.WriteTxnMarkersResponseMarker {
 	out := kmsg.NewWriteTxnMarkersResponseMarker()
 	out.ProducerID = m.producerID
-	var codes once[int16]
+	var codes partitionSet[int16]
 	for i, tp := range m.partitions {
 		codes.put(tp.Topic, tp.Partition, m.codes[i])
 	}
@@ -148,7 +148,7 @@ func writtenMarker(m markerResults) kmsg.WriteTxnMarkersResponseMarker {
 		topic.Topic = t.name
 		for _, p := range t.partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{
-				Partition: p.id, ErrorCode: p.said})
+				Partition: p.id, ErrorCode: p.value})
 		}
 		out.Topics = append(out.Topics, topic)
 	}

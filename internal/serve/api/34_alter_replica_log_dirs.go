@@ -24,7 +24,7 @@ const maxFolderName = 255
 
 func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	response := answerTo[*kmsg.AlterReplicaLogDirsResponse](request)
-	var dirs once[string]
+	var dirs partitionSet[string]
 	for _, d := range request.Dirs {
 		for _, t := range d.Topics {
 			for _, id := range t.Partitions {
@@ -38,7 +38,7 @@ func (a *API) alterReplicaLogDirs(c *call, request *kmsg.AlterReplicaLogDirsRequ
 		for _, p := range t.partitions {
 			one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 			one.Partition = p.id
-			one.ErrorCode = a.failed(c, a.moveTo(c, p.said, kafka.TopicPartition{Topic: t.name, Partition: p.id}))
+			one.ErrorCode = a.failed(c, a.moveTo(c, p.value, kafka.TopicPartition{Topic: t.name, Partition: p.id}))
 			out.Partitions = append(out.Partitions, one)
 		}
 		response.Topics = append(response.Topics, out)

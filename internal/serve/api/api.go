@@ -194,8 +194,8 @@ func (a *API) malformed(c *call, err error) {
 	c.reply(protocol.Response{Close: true})
 }
 
-// message returns a handler that decodes the request, calls answer and sends its result.
-func message[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
+// immediate returns a handler that decodes the request, calls answer and sends its result.
+func immediate[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
 	serve := func(a *API, c *call) {
 		decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
 		if err != nil {

@@ -27,17 +27,17 @@ func (a *API) listenerHandlers() []handler {
 		return !isForwardable(h.Key) && !slices.Contains(sharedKeys, kmsg.Key(h.Key))
 	})
 	return append(shared,
-		message(1, 4, 18, (*API).fetchMetadata),
-		message(56, 2, 3, (*API).alterPartition),
-		later(58, 0, 0, (*API).envelope),
-		message(59, 0, 1, (*API).fetchSnapshot),
-		message(60, 0, 2, (*API).describeControllers),
-		message(62, 0, 4, (*API).brokerRegistration),
-		message(63, 0, 2, (*API).brokerHeartbeat),
-		message(67, 0, 0, (*API).allocateProducerIDs),
-		message(73, 0, 0, (*API).assignReplicasToDirs),
-		message(80, 0, 1, (*API).changeVoters),
-		message(81, 0, 0, (*API).changeVoters),
+		immediate(1, 4, 18, (*API).fetchMetadata),
+		immediate(56, 2, 3, (*API).alterPartition),
+		deferred(58, 0, 0, (*API).envelope),
+		immediate(59, 0, 1, (*API).fetchSnapshot),
+		immediate(60, 0, 2, (*API).describeControllers),
+		immediate(62, 0, 4, (*API).brokerRegistration),
+		immediate(63, 0, 2, (*API).brokerHeartbeat),
+		immediate(67, 0, 0, (*API).allocateProducerIDs),
+		immediate(73, 0, 0, (*API).assignReplicasToDirs),
+		immediate(80, 0, 1, (*API).changeVoters),
+		immediate(81, 0, 0, (*API).changeVoters),
 	)
 }
 

@@ -68,7 +68,7 @@ func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
 	c.waits(a.Clock())
 	put := gather(len(r.parts), func(answers []stateAnswer) {
 		c.woken(a.Clock())
-		var merged once[stateAnswer]
+		var merged partitionSet[stateAnswer]
 		for i, answer := range answers {
 			merged.put(string(r.parts[i].Key.TopicID[:]), answer.partition, answer)
 		}
@@ -76,7 +76,7 @@ func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
 		for i, t := range merged.topics {
 			copy(topics[i].id[:], t.name)
 			for _, p := range t.partitions {
-				topics[i].answers = append(topics[i].answers, p.said)
+				topics[i].answers = append(topics[i].answers, p.value)
 			}
 		}
 		done(topics)

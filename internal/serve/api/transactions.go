@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
-// later is like message, but the function may answer later and from any goroutine.
-func later[Q kmsg.Request](key, minVersion, maxVersion int16,
+// deferred is like message, but the function may answer later and from any goroutine.
+func deferred[Q kmsg.Request](key, minVersion, maxVersion int16,
 	answer func(a *API, c *call, request Q, done func(kmsg.Response))) handler {
 	serve := func(a *API, c *call) {
 		decoded, err := protocol.DecodeRequest(c.request.Header, c.request.Body)
