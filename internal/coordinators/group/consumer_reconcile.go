@@ -28,13 +28,13 @@ func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool
 	}
 	s.put(kindCurrent, next.id, next.encodeCurrent())
 	if next.classic == nil {
-		s.later(func() { s.c.mindRevocation(next) })
+		s.later(func() { s.c.timeRevocation(next) })
 	}
 	return next, nil
 }
 
-// mindRevocation starts the revocation timer if the member must revoke partitions, and stops it otherwise.
-func (c *consumer) mindRevocation(m *consumerMember) {
+// timeRevocation starts the revocation timer if the member must revoke partitions, and stops it otherwise.
+func (c *consumer) timeRevocation(m *consumerMember) {
 	if m.state == memberUnrevoked {
 		c.setTimer(revocationTimer, m.id, m.rebalanceTimeoutMs)
 	} else {

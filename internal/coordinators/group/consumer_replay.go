@@ -155,7 +155,7 @@ func (c *consumer) loaded() *Write {
 	for _, m := range c.members {
 		c.expectSession(m)
 		if m.classic == nil {
-			c.mindRevocation(m)
+			c.timeRevocation(m)
 		}
 	}
 	return nil

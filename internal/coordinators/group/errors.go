@@ -3,6 +3,8 @@ package group
 import (
 	"errors"
 	"fmt"
+
+	"tidemark/internal/kafka"
 )
 
 // Errors of commands, each with Kafka's error code as a comment.
@@ -62,20 +64,8 @@ var (
 	ErrUnknownRecord = errors.New("kind of record is not known")
 )
 
-// Refusal is an error with a message for the client. Use errors.Is to find its kind.
-type Refusal struct {
-	Kind    error // one of the package's errors
-	Message string
-}
-
-// Error returns the message.
-func (e *Refusal) Error() string { return e.Message }
-
-// Unwrap returns the kind.
-func (e *Refusal) Unwrap() error { return e.Kind }
-
-func refuse(kind error, format string, args ...any) error {
-	return &Refusal{Kind: kind, Message: fmt.Sprintf(format, args...)}
+func refuse(reason error, format string, args ...any) error {
+	return kafka.Refuse(reason, fmt.Sprintf(format, args...))
 }
 
 func notFound(id string) error { return refuse(ErrNotFound, "Group %s not found.", id) }

@@ -36,7 +36,7 @@ func (r *ShareHeartbeat) Check() error {
 	default:
 		return nil
 	}
-	return &Refusal{Kind: ErrInvalidRequest, Message: message}
+	return kafka.Refuse(ErrInvalidRequest, message)
 }
 
 // ShareHeartbeat handles a heartbeat. Once the write is stored, the caller carries out the initialization, which is

@@ -183,7 +183,7 @@ func (g *streamsGroup) forgetMember(id string) {
 	g.m.host.StopTimer(timerKey(revocationTimer, g.id, id))
 }
 
-func (g *streamsGroup) mindRevocation(m *StreamsMember) {
+func (g *streamsGroup) timeRevocation(m *StreamsMember) {
 	if m.State == streams.Unrevoked {
 		g.setTimer(revocationTimer, m.ID, m.RebalanceTimeoutMs)
 	} else {
@@ -194,7 +194,7 @@ func (g *streamsGroup) mindRevocation(m *StreamsMember) {
 func (g *streamsGroup) loaded() *Write {
 	for id, m := range g.members {
 		g.setTimer(sessionTimer, id, g.m.o.StreamsConfig(g.id).SessionTimeoutMs)
-		g.mindRevocation(m)
+		g.timeRevocation(m)
 	}
 	return nil
 }

@@ -245,7 +245,7 @@ func (s *streamsStep) reconcile(target streams.Assignment, epoch int32) error {
 	if !progress.Equal(m.Progress) {
 		m.Progress = progress
 		s.put(kindStreamsCurrent, m.ID, encodeProgress(progress))
-		s.later(func() { s.g.mindRevocation(m) })
+		s.later(func() { s.g.timeRevocation(m) })
 	}
 	return nil
 }

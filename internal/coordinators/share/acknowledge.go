@@ -1,6 +1,10 @@
 package share
 
-import "errors"
+import (
+	"errors"
+
+	"tidemark/internal/kafka"
+)
 
 // The verdicts of a member on a record, with their values on the wire.
 const (
@@ -17,24 +21,13 @@ type Ack struct {
 	Verdicts    []int8
 }
 
-// The reasons of a Refusal.
+// The reasons of refusals.
 var (
 	// ErrInvalidRequest: the offsets were never handed out. INVALID_REQUEST (42).
 	ErrInvalidRequest = errors.New("invalid acknowledgement")
 	// ErrRecordState: the member does not hold the records. INVALID_RECORD_STATE (121).
 	ErrRecordState = errors.New("the member does not hold the records")
 )
-
-// Refusal is an error with Kafka's message.
-type Refusal struct {
-	Reason  error
-	Message string
-}
-
-func (r *Refusal) Error() string { return r.Message }
-
-// Unwrap returns the reason.
-func (r *Refusal) Unwrap() error { return r.Reason }
 
 // WellFormed reports whether acks are in ascending order and have a fitting number of verdicts, none above highest.
 func WellFormed(acks []Ack, highest int8) bool {
@@ -55,7 +48,7 @@ func WellFormed(acks []Ack, highest int8) bool {
 }
 
 // Acknowledge applies well-formed acks. Records below the start offset are ignored. The Write is nil if there is
-// nothing to store. After an error, which is a *Refusal, all records are as before, except that renewed locks stay so.
+// nothing to store. After a *kafka.Refusal, all records are as before, except that renewed locks stay so.
 func (p *Partition) Acknowledge(member string, acks []Ack, c Config, nowMs int64) (*Write, error) {
 	w := &Write{}
 	for _, a := range acks {
@@ -83,11 +76,11 @@ func (p *Partition) checkInFlight(a Ack) error {
 	}
 	switch {
 	case i < 0 || p.start <= a.First && a.First < p.lots[0].first:
-		return &Refusal{ErrRecordState, notFound + "The request batch offsets are not found in the cache."}
+		return kafka.Refuse(ErrRecordState, notFound+"The request batch offsets are not found in the cache.")
 	case p.lots[i].last < a.First:
-		return &Refusal{ErrInvalidRequest, notFound + "The first offset in request is past acquired records."}
+		return kafka.Refuse(ErrInvalidRequest, notFound+"The first offset in request is past acquired records.")
 	case p.lots[i].last < a.Last:
-		return &Refusal{ErrInvalidRequest, notFound + "The last offset in request is past acquired records."}
+		return kafka.Refuse(ErrInvalidRequest, notFound+"The last offset in request is past acquired records.")
 	}
 	return nil
 }
@@ -120,7 +113,7 @@ func (l *lot) acknowledge(member string, a Ack, w *Write, c Config, nowMs int64)
 			case c.Renew:
 				r.expires = nowMs + c.LockMs
 			default:
-				return &Refusal{ErrRecordState, "Renewing acquisition locks is not enabled for the group."}
+				return kafka.Refuse(ErrRecordState, "Renewing acquisition locks is not enabled for the group.")
 			}
 		}
 		first = last + 1
@@ -133,11 +126,11 @@ func (l *lot) checkHolder(r *run, member string) error {
 	case r.locked() && r.member == member:
 		return nil
 	case r.locked() && l.split:
-		return &Refusal{ErrRecordState, "Member is not the owner of offset"}
+		return kafka.Refuse(ErrRecordState, "Member is not the owner of offset")
 	case r.locked():
-		return &Refusal{ErrRecordState, "Member is not the owner of batch record"}
+		return kafka.Refuse(ErrRecordState, "Member is not the owner of batch record")
 	case l.split:
-		return &Refusal{ErrRecordState, "The offset cannot be acknowledged. The offset is not acquired."}
+		return kafka.Refuse(ErrRecordState, "The offset cannot be acknowledged. The offset is not acquired.")
 	}
-	return &Refusal{ErrRecordState, "The batch cannot be acknowledged. The batch is not in the acquired state."}
+	return kafka.Refuse(ErrRecordState, "The batch cannot be acknowledged. The batch is not in the acquired state.")
 }

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -44,7 +45,7 @@ func (a *API) createTopics(c *call, request *kmsg.CreateTopicsRequest) kmsg.Resp
 	return response
 }
 
-var errMayNotCreate = wireError(kerr.TopicAuthorizationFailed, "Authorization failed.")
+var errMayNotCreate = kafka.Refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")
 
 func (a *API) mayCreate(c *call, topic string) bool {
 	return a.permits(c, auth.Create, auth.Cluster) || a.allowed(c, auth.Create, auth.Topic(topic))

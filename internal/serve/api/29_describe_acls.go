@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -23,7 +24,7 @@ func (a *API) describeACLs(c *call, request *kmsg.DescribeACLsRequest) kmsg.Resp
 		c.unanswerable = err
 		return nil
 	case !a.Authorizer.UsesACLs():
-		err = wireError(kerr.SecurityDisabled, "No Authorizer is configured on the broker")
+		err = kafka.Refuse(kerr.SecurityDisabled, "No Authorizer is configured on the broker")
 	case !a.allowed(c, auth.Describe, auth.Cluster):
 		err = kerr.ClusterAuthorizationFailed
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -76,7 +77,7 @@ func (a *API) describeLogDir(d logdir.Directory, logs []logdir.Located, out *kms
 		}
 		t.Partitions = append(t.Partitions, one)
 	}
-	for _, name := range sortedKeys(topics) {
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
 		slices.SortFunc(t.Partitions, func(a, b kmsg.DescribeLogDirsResponseDirTopicPartition) int {
 			return cmp.Compare(a.Partition, b.Partition)

@@ -3,6 +3,8 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka"
 )
 
 // SaslAuthenticate (36) arrives here only if no login is in progress. Package sasl answers all others.
@@ -11,7 +13,7 @@ import (
 
 func (a *API) saslAuthenticate(c *call, request *kmsg.SASLAuthenticateRequest) kmsg.Response {
 	response := answerTo[*kmsg.SASLAuthenticateResponse](request)
-	err := wireError(kerr.IllegalSaslState, "SaslAuthenticate request received after successful authentication")
+	err := kafka.Refuse(kerr.IllegalSaslState, "SaslAuthenticate request received after successful authentication")
 	response.ErrorCode, response.ErrorMessage = a.failed(c, err), errorText(err)
 	return response
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -60,7 +61,7 @@ func newQuotaFilter(request *kmsg.DescribeClientQuotasRequest) (quotaFilter, err
 		}
 	}
 	if f.has("ip") && (f.has("user") || f.has("client-id")) {
-		return f, wireError(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component "+
+		return f, kafka.Refuse(kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component "+
 			"should not be used with user or clientId filter component.")
 	}
 	return f, nil
@@ -75,32 +76,32 @@ func (f quotaFilter) add(p kmsg.DescribeClientQuotasRequestComponent) error {
 	kind := p.EntityType
 	switch {
 	case kind == "":
-		return wireError(kerr.InvalidRequest, "Invalid empty entity type.")
+		return kafka.Refuse(kerr.InvalidRequest, "Invalid empty entity type.")
 	case f.has(kind):
-		return wireError(kerr.InvalidRequest, "Entity type "+kind+" cannot appear more than once in the filter.")
+		return kafka.Refuse(kerr.InvalidRequest, "Entity type "+kind+" cannot appear more than once in the filter.")
 	case kind != "ip" && kind != "user" && kind != "client-id":
-		return wireError(kerr.UnsupportedVersion, "Unsupported entity type "+kind)
+		return kafka.Refuse(kerr.UnsupportedVersion, "Unsupported entity type "+kind)
 	}
 	switch p.MatchType {
 	case kmsg.QuotasMatchTypeExact:
 		if p.Match == nil {
-			return wireError(kerr.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
+			return kafka.Refuse(kerr.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null.")
 		}
 		f.exact[kind] = p.Match
 	case kmsg.QuotasMatchTypeDefault:
 		if p.Match != nil {
-			return wireError(kerr.InvalidRequest,
+			return kafka.Refuse(kerr.InvalidRequest,
 				"Request specified MATCH_TYPE_DEFAULT, but also specified a match string.")
 		}
 		f.exact[kind] = nil
 	case kmsg.QuotasMatchTypeAny:
 		if p.Match != nil {
-			return wireError(kerr.InvalidRequest,
+			return kafka.Refuse(kerr.InvalidRequest,
 				"Request specified MATCH_TYPE_SPECIFIED, but also specified a match string.")
 		}
 		f.any[kind] = true
 	default:
-		return wireError(kerr.InvalidRequest, fmt.Sprintf("Unknown match type %d", int8(p.MatchType)))
+		return kafka.Refuse(kerr.InvalidRequest, fmt.Sprintf("Unknown match type %d", int8(p.MatchType)))
 	}
 	return nil
 }

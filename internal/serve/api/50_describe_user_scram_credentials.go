@@ -1,9 +1,13 @@
 package api
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -36,16 +40,16 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 			times[name] = 1
 		}
 	}
-	for _, name := range sortedKeys(times) {
+	for _, name := range slices.Sorted(maps.Keys(times)) {
 		out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		out.User, out.ErrorMessage = name, kmsg.StringPtr("")
 		var err error
 		switch {
 		case times[name] > 1:
-			err = wireError(kerr.DuplicateResource,
+			err = kafka.Refuse(kerr.DuplicateResource,
 				"Cannot describe SCRAM credentials for the same user twice in a single request: "+name)
 		case of[name] == nil:
-			err = wireError(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: "+name)
+			err = kafka.Refuse(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: "+name)
 		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = a.failed(c, err), errorText(err)

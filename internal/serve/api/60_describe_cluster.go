@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -78,8 +79,8 @@ func checkEndpointType(request *kmsg.DescribeClusterRequest, served int8) error 
 	case asked == served:
 		return nil
 	case endpointNames[asked] == "":
-		return wireError(kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", asked))
+		return kafka.Refuse(kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", asked))
 	}
-	return wireError(mismatch, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint "+
+	return kafka.Refuse(mismatch, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint "+
 		"of type %s", endpointNames[served], endpointNames[asked]))
 }

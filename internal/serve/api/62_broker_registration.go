@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -34,16 +35,16 @@ func (a *API) brokerRegistration(c *call, request *kmsg.BrokerRegistrationReques
 func (a *API) registerBroker(c *call, request *kmsg.BrokerRegistrationRequest) (controller.BrokerRegistered, error) {
 	switch {
 	case request.IsMigratingZkBroker:
-		return controller.BrokerRegistered{}, wireError(kerr.BrokerIDNotRegistered, "ZooKeeper is not supported")
+		return controller.BrokerRegistered{}, kafka.Refuse(kerr.BrokerIDNotRegistered, "ZooKeeper is not supported")
 	case request.BrokerID == a.NodeID || request.BrokerID < 0:
-		return controller.BrokerRegistered{}, wireError(kerr.InvalidRegistration, "its id is negative or the controller's")
+		return controller.BrokerRegistered{}, kafka.Refuse(kerr.InvalidRegistration, "its id is negative or the controller's")
 	}
 	r := controller.Registration{BrokerID: request.BrokerID, ClusterID: request.ClusterID, Rack: request.Rack,
 		IncarnationID: request.IncarnationID, LogDirs: directoryIDs(request.LogDirs),
 		PreviousEpoch: request.PreviousBrokerEpoch}
 	for _, l := range request.Listeners {
 		if l.SecurityProtocol < 0 || l.SecurityProtocol > lastSecurityProtocol { // Java brokers could not replay it
-			return controller.BrokerRegistered{}, wireError(kerr.UnknownServerError, "a security protocol is unknown")
+			return controller.BrokerRegistered{}, kafka.Refuse(kerr.UnknownServerError, "a security protocol is unknown")
 		}
 		r.Endpoints = append(r.Endpoints,
 			metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})

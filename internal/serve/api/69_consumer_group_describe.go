@@ -1,12 +1,14 @@
 package api
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -69,7 +71,7 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	return out
 }
 
-var errHiddenTopics = wireError(kerr.TopicAuthorizationFailed,
+var errHiddenTopics = kafka.Refuse(kerr.TopicAuthorizationFailed,
 	"The group has described topic(s) that the client is not authorized to describe.")
 
 // mayDescribe reports whether the caller may see every topic in the current and target assignments.
@@ -80,7 +82,7 @@ func (a *API) mayDescribe(c *call, d group.ConsumerDescription) bool {
 			topics[t.Topic] = true
 		}
 	}
-	return a.maySeeAll(c, sortedKeys(topics))
+	return a.maySeeAll(c, slices.Sorted(maps.Keys(topics)))
 }
 
 func describedPartitions(all []group.DescribedPartitions) []kmsg.AssignmentTopicPartition {

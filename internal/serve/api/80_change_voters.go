@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -13,6 +14,6 @@ func (a *API) changeVoters(c *call, request kmsg.Request) kmsg.Response {
 	if !a.allowed(c, auth.Alter, auth.Cluster) {
 		return a.refuseWhole(c, request, kerr.ClusterAuthorizationFailed)
 	}
-	return a.refuseWhole(c, request, wireError(kerr.UnsupportedVersion,
+	return a.refuseWhole(c, request, kafka.Refuse(kerr.UnsupportedVersion,
 		"Changing the voters is not supported: a Tidemark controller is the only voter of its quorum."))
 }

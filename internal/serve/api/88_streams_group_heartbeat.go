@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -60,10 +61,10 @@ func (a *API) mayStream(c *call, r *group.StreamsHeartbeat) error {
 	}
 	switch {
 	case internal != nil:
-		return wireError(kerr.StreamsInvalidTopology,
+		return kafka.Refuse(kerr.StreamsInvalidTopology,
 			"Use of Kafka internal topics "+strings.Join(internal, ",")+" in a Kafka Streams topology is prohibited.")
 	case invalid != nil:
-		return wireError(kerr.StreamsInvalidTopology, "Topic names "+strings.Join(invalid, ",")+" are not valid topic names.")
+		return kafka.Refuse(kerr.StreamsInvalidTopology, "Topic names "+strings.Join(invalid, ",")+" are not valid topic names.")
 	case !a.maySeeAll(c, topics):
 		return kerr.TopicAuthorizationFailed
 	}

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/coordinators/streams"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -35,7 +36,7 @@ func (a *API) describedStreams(c *call, id string, d group.StreamsDescription, e
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
 	out.Group = id
 	if err == nil && d.Topology != nil && !a.maySeeAll(c, d.Topology.Topics()) {
-		err = wireError(kerr.TopicAuthorizationFailed,
+		err = kafka.Refuse(kerr.TopicAuthorizationFailed,
 			"The described group uses topics that the client is not authorized to describe.")
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -31,7 +32,7 @@ func aclFilter(version int16, in kmsg.DeleteACLsRequestFilter) (auth.Filter, err
 func (a *API) checkACLChange(c *call) error {
 	switch {
 	case !a.Authorizer.UsesACLs():
-		return wireError(kerr.SecurityDisabled, "No Authorizer is configured.")
+		return kafka.Refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
 	case !a.allowed(c, auth.Alter, auth.Cluster):
 		return kerr.ClusterAuthorizationFailed
 	}

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -177,7 +179,7 @@ func (a *API) automaticTopic(name string) controller.NewTopic {
 		if configs["compression.type"] == "" {
 			configs["compression.type"] = "producer"
 		}
-		for _, key := range sortedKeys(configs) {
+		for _, key := range slices.Sorted(maps.Keys(configs)) {
 			value := configs[key]
 			topic.Configs = append(topic.Configs, controller.ConfigEntry{Key: key, Value: &value})
 		}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -29,14 +31,14 @@ var logLevels = []string{"DEBUG", "ERROR", "FATAL", "INFO", "TRACE", "WARN"}
 // describeLoggers returns the levels of this broker's loggers.
 func (a *API) describeLoggers(name string) ([]config.Entry, error) {
 	if name == "" {
-		return nil, wireError(kerr.InvalidRequest, "Broker id must not be empty")
+		return nil, kafka.Refuse(kerr.InvalidRequest, "Broker id must not be empty")
 	}
 	if err := a.checkOwnID(name, "Broker", "Unexpected broker id, expected %d but received %s"); err != nil {
 		return nil, err
 	}
 	var entries []config.Entry
 	levels := a.logLevels()
-	for _, logger := range sortedKeys(levels) {
+	for _, logger := range slices.Sorted(maps.Keys(levels)) {
 		level := levels[logger]
 		entries = append(entries, config.Entry{Name: logger, Value: &level, Source: config.SourceBrokerLogger})
 	}
@@ -86,21 +88,21 @@ func checkLoggerOp(levels map[string]string, op controller.ConfigOp) error {
 	switch op.Op {
 	case controller.OpSet, controller.OpDelete:
 	case controller.OpAppend:
-		return wireError(kerr.InvalidRequest, "APPEND operation is not allowed for the BROKER_LOGGER resource")
+		return kafka.Refuse(kerr.InvalidRequest, "APPEND operation is not allowed for the BROKER_LOGGER resource")
 	case controller.OpSubtract:
-		return wireError(kerr.InvalidRequest, "SUBTRACT operation is not allowed for the BROKER_LOGGER resource")
+		return kafka.Refuse(kerr.InvalidRequest, "SUBTRACT operation is not allowed for the BROKER_LOGGER resource")
 	default:
 		return kerr.UnknownServerError // Kafka: a null operation
 	}
 	_, known := levels[op.Key]
 	switch {
 	case !known:
-		return wireError(kerr.InvalidConfig, "Logger "+op.Key+" does not exist!")
+		return kafka.Refuse(kerr.InvalidConfig, "Logger "+op.Key+" does not exist!")
 	case op.Op == controller.OpSet && !slices.Contains(logLevels, *op.Value):
-		return wireError(kerr.InvalidConfig, fmt.Sprintf("Cannot set the log level of %s to %s as it is not a supported "+
+		return kafka.Refuse(kerr.InvalidConfig, fmt.Sprintf("Cannot set the log level of %s to %s as it is not a supported "+
 			"log level. Valid log levels are %s", op.Key, *op.Value, strings.Join(logLevels, ", ")))
 	case op.Op == controller.OpDelete && op.Key == rootLogger:
-		return wireError(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed")
+		return kafka.Refuse(kerr.InvalidRequest, "Removing the log level of the root logger is not allowed")
 	}
 	return nil
 }

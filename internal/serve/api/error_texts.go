@@ -3,15 +3,12 @@ package api
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/config"
-	"tidemark/internal/coordinators/group"
-	"tidemark/internal/coordinators/share"
+	"tidemark/internal/kafka"
 )
 
 // errorText returns the error message that Kafka would send, or nil for none. An error without a message of its own
@@ -39,17 +36,9 @@ func errorText(err error) *string {
 
 // ownText returns the message that an error carries, or nil.
 func ownText(err error) *string {
-	var texted *codedError
-	if errors.As(err, &texted) {
-		return &texted.text
-	}
-	var refusal *group.Refusal
+	var refusal *kafka.Refusal
 	if errors.As(err, &refusal) {
 		return &refusal.Message
-	}
-	var undelivered *share.Refusal
-	if errors.As(err, &undelivered) {
-		return &undelivered.Message
 	}
 	return nil
 }
@@ -96,20 +85,5 @@ var kafkaTexts = map[int16]string{
 	kerr.InvalidRecord.Code:               "This record has failed the validation on broker and hence will be rejected.",
 }
 
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
-
-// codedError is an error code with a text of its own.
-type codedError struct {
-	code *kerr.Error
-	text string
-}
-
-func wireError(code *kerr.Error, text string) error { return &codedError{code, text} }
-
 // withoutText returns an error whose message is null on the wire.
 func withoutText(code *kerr.Error) error { return &controller.Error{Reason: code} }
-
-func (e *codedError) Error() string { return e.text }
-
-// Unwrap returns the code.
-func (e *codedError) Unwrap() error { return e.code }

@@ -63,7 +63,6 @@ var neverAnswered = map[string]string{
 	"config.Error":                       "wraps its kind",
 	"controller.Error":                   "wraps its reason",
 	"group.ErrUnknownRecord":             "loading only",
-	"group.Refusal":                      "wraps its kind",
 	"txn.ErrUnknownKey":                  "loading only",
 }
 

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/record"
@@ -57,7 +58,7 @@ func (a *API) admitTransaction(c *call, request *protocol.ProduceRequest) (admis
 			}
 			p := txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 			if producer != txn.NoProducer && producer != p {
-				return nil, wireError(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
+				return nil, kafka.Refuse(kerr.InvalidProducerIDMapping, "Transactional records contained more than one producer ID")
 			}
 			producer = p
 			if batches == nil {

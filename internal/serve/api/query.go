@@ -10,7 +10,7 @@ import (
 // A connection runs one at a time. If the memory budget has no room for the answer, it is dropped, and built again once
 // there is room. So a small answer never waits for memory, and a waiting client holds none.
 
-// query is like message, for a query.
+// query is like immediate, for a query.
 func query[Q kmsg.Request](key, minVersion, maxVersion int16, answer func(*API, *call, Q) kmsg.Response) handler {
 	return coordinatorQuery(key, minVersion, maxVersion, func(a *API, c *call, request Q) kmsg.Response {
 		if !a.becomeBuilder(c) {

@@ -76,7 +76,7 @@ func offsetAt(log *replica.Partition, timestamp int64) (int64, error) {
 // Acknowledge applies a member's well-formed acks for one partition. done is called once, when they are stored or have
 // failed: before Acknowledge returns, or through resume.
 //
-// Errors: replica.ErrUnknownPartition if no member has fetched the partition from this leader, *share.Refusal, and
+// Errors: replica.ErrUnknownPartition if no member has fetched the partition from this leader, *kafka.Refusal, and
 // those of storeError.
 func (s *Session) Acknowledge(id kafka.TopicIDPartition, acks []share.Ack, resume Resume, done func(error)) {
 	p := s.m.loaded(s, id)
