@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -71,15 +72,25 @@ func TestInstallToolsLeavesForeignFiles(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
-	info := &debug.BuildInfo{GoVersion: "go1.26.0", Main: debug.Module{Version: "v1.2.3"}, Settings: []debug.BuildSetting{
-		{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"},
-		{Key: "GOOS", Value: "linux"}, {Key: "GOARCH", Value: "arm64"},
-	}}
-	want := "tidemark v1.2.3 commit abc+changes go1.26.0 linux/arm64, Kafka 4.3.1"
-	if got := versionText(info); got != want {
-		t.Errorf("%q, want %q", got, want)
+	if !regexp.MustCompile(`^v\d+\.\d+\.\d+(-[\w.]+)?$`).MatchString(releaseVersion()) {
+		t.Errorf("the version is %q", releaseVersion())
 	}
-	if out, _, status := call(t, "", "version"); status != 0 || !strings.HasPrefix(out, "tidemark ") {
+	platform := []debug.BuildSetting{{Key: "GOOS", Value: "linux"}, {Key: "GOARCH", Value: "arm64"}}
+	changed := append(platform, debug.BuildSetting{Key: "vcs.revision", Value: "abc"},
+		debug.BuildSetting{Key: "vcs.modified", Value: "true"})
+	fetched := debug.Module{Replace: &debug.Module{Version: "v0.0.0-20260102030405-0123456789ab"}}
+	for commit, info := range map[string]*debug.BuildInfo{
+		"abc+changes":  {Main: debug.Module{Version: "v1.2.3"}, Settings: changed},
+		"0123456789ab": {Main: fetched, Settings: platform},
+		"unknown":      {Main: debug.Module{Version: "(devel)"}, Settings: platform},
+	} {
+		info.GoVersion = "go1.26.0"
+		want := "tidemark " + releaseVersion() + " commit " + commit + " go1.26.0 linux/arm64, Kafka 4.3.1"
+		if got := versionText(info); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	if out, _, status := call(t, "", "version"); status != 0 || !strings.HasPrefix(out, "tidemark "+releaseVersion()+" ") {
 		t.Errorf("exit status %d, %q", status, out)
 	}
 }

@@ -67,7 +67,7 @@ func manName(c *cobra.Command) string {
 // manPage renders one command's page with roff's man macros.
 func manPage(c *cobra.Command) string {
 	var p roff
-	p.macro("TH", strings.ToUpper(manName(c)), "1", "", "tidemark "+releaseVersion(buildInfo()), "Tidemark")
+	p.macro("TH", strings.ToUpper(manName(c)), "1", "", "tidemark "+releaseVersion(), "Tidemark")
 	p.macro("SH", "NAME")
 	p.text(manName(c) + " - " + c.Short)
 	p.macro("SH", "SYNOPSIS")

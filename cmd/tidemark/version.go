@@ -2,15 +2,23 @@ package main
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
+	"regexp"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
 )
 
-// "make dist" sets these through the linker. Other builds use the values that the go command records.
+// versionFile is the only source of the version number. tools/dist reads the same file.
+//
+//go:embed VERSION
+var versionFile string
+
+// "make dist" sets these through the linker, so that a binary names the package that it came in.
 var stampedVersion, stampedCommit string
 
 func versionCommand(env *cli.Env) *cobra.Command {
@@ -25,31 +33,36 @@ func versionCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-func releaseVersion(info *debug.BuildInfo) string {
-	var module debug.Module
-	if info != nil {
-		module = info.Main
-	}
+func releaseVersion() string {
+	return cmp.Or(stampedVersion, "v"+strings.TrimSpace(versionFile))
+}
+
+// moduleCommit returns the commit of a module that the go command has fetched, or "". Such a build has no git
+// directory, but the version of an untagged commit ends with its time and hash.
+func moduleCommit(module debug.Module) string {
 	if module.Replace != nil {
 		module = *module.Replace
 	}
-	return cmp.Or(stampedVersion, module.Version, "(devel)")
+	if match := regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(module.Version); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // versionText returns one line with the version, the commit, the Go version, the platform and the Kafka version that
 // Tidemark is compatible with.
 func versionText(info *debug.BuildInfo) string {
 	if info == nil {
-		return "tidemark (built without module support), Kafka " + cli.Version
+		return fmt.Sprintf("tidemark %s (built without module support), Kafka %s", releaseVersion(), cli.Version)
 	}
 	settings := map[string]string{}
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
-	commit := cmp.Or(stampedCommit, settings["vcs.revision"], "unknown")
+	commit := cmp.Or(stampedCommit, settings["vcs.revision"], moduleCommit(info.Main), "unknown")
 	if settings["vcs.modified"] == "true" {
 		commit += "+changes"
 	}
 	return fmt.Sprintf("tidemark %s commit %s %s %s/%s, Kafka %s",
-		releaseVersion(info), commit, info.GoVersion, settings["GOOS"], settings["GOARCH"], cli.Version)
+		releaseVersion(), commit, info.GoVersion, settings["GOOS"], settings["GOARCH"], cli.Version)
 }

@@ -50,5 +50,5 @@ func TestBadOptionsAreNamed(t *testing.T) {
 	checkout := place{dir: top(t, ".")}
 	contains(t, checkout.fail(t, "bin/dist", "-only", "zip"), `unknown kind "zip"`)
 	contains(t, checkout.fail(t, "bin/dist", "-version", "1 2"), `"1 2" is not a valid version`)
-	contains(t, place{dir: t.TempDir()}.fail(t, top(t, "bin/dist")), "set VERSION and SOURCE_DATE_EPOCH")
+	contains(t, place{dir: t.TempDir()}.fail(t, top(t, "bin/dist")), "set SOURCE_DATE_EPOCH")
 }

@@ -43,6 +43,12 @@ func publish(t *testing.T, repository place, tag string) place {
 	return user
 }
 
+// sourceVersion returns the number that every build prints.
+func sourceVersion(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(read(t, top(t, "cmd/tidemark/VERSION")))
+}
+
 // TestReplaceRecipe follows the instructions for Go users in doc/guides/go.md.
 func TestReplaceRecipe(t *testing.T) {
 	t.Parallel()
@@ -54,7 +60,8 @@ func TestReplaceRecipe(t *testing.T) {
 	user.run(t, "go", "get", "-tool", module+"/cmd/tidemark@v0.0.0")
 	user.run(t, "go", "install", module+"/cmd/tidemark")
 	version := user.run(t, "go", "list", "-m", "-f", "{{.Replace.Version}}", module)
-	contains(t, user.run(t, "./tidemark", "--version"), "tidemark "+version+" ")
+	commit := version[strings.LastIndex(version, "-")+1:]
+	contains(t, user.run(t, "./tidemark", "--version"), "tidemark v"+sourceVersion(t)+" commit "+commit+" ")
 }
 
 func TestRename(t *testing.T) {
@@ -69,7 +76,7 @@ func TestRename(t *testing.T) {
 	equal(t, "unformatted files", repository.run(t, "gofmt", "-l", "."), "")
 	user := publish(t, repository, "v1.999.0")
 	user.run(t, "go", "install", gitURL+"/cmd/tidemark@latest")
-	contains(t, user.run(t, "./tidemark", "--version"), "tidemark v1.999.0 ")
+	contains(t, user.run(t, "./tidemark", "--version"), "tidemark v"+sourceVersion(t)+" ")
 	user.run(t, "go", "get", gitURL+"@latest")
 	user.run(t, "go", "mod", "tidy")
 	contains(t, user.run(t, "go", "test", "-v", "-vet=off"), "--- PASS: TestProduceThenLookUp")

@@ -54,7 +54,7 @@ func main() {
 	flag.StringVar(&o.goCommand, "go", "go", "the go `command`")
 	flag.StringVar(&o.out, "out", "dist", "output `directory`")
 	flag.StringVar(&o.only, "only", allKinds, "build only these `kinds` of artefact")
-	flag.StringVar(&o.wantedVersion, "version", "", "`version` of the release (default: derived from git)")
+	flag.StringVar(&o.wantedVersion, "version", "", "`version` of the release (default: from the source and the commit)")
 	flag.StringVar(&o.imageName, "image-name", "tidemark:latest", "`name` of the image once it is loaded")
 	flag.BoolVar(&o.host, "host", false, "build only for Linux on this machine's architecture")
 	flag.Parse()

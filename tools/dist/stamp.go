@@ -30,8 +30,8 @@ func git(args ...string) (string, error) {
 func readStamp(version string) (stamp, error) {
 	epoch := os.Getenv("SOURCE_DATE_EPOCH")
 	commit, committed, err := readHead()
-	if err != nil && (version == "" || epoch == "") {
-		return stamp{}, errors.Join(err, errors.New("outside a git checkout, set VERSION and SOURCE_DATE_EPOCH"))
+	if err != nil && epoch == "" {
+		return stamp{}, errors.Join(err, errors.New("outside a git checkout, set SOURCE_DATE_EPOCH"))
 	}
 	seconds, err := strconv.ParseInt(cmp.Or(epoch, committed), 10, 64)
 	if err != nil {
@@ -39,7 +39,9 @@ func readStamp(version string) (stamp, error) {
 	}
 	s := stamp{commit: commit, time: time.Unix(seconds, 0).UTC()}
 	if version == "" {
-		version = s.versionFromTags()
+		if version, err = s.defaultVersion(); err != nil {
+			return stamp{}, err
+		}
 	}
 	if s.version = strings.TrimPrefix(version, "v"); !validVersion.MatchString(s.version) {
 		return stamp{}, fmt.Errorf("%q is not a valid version; use a form like VERSION=1.2.3 or 1.2.3-rc.1", version)
@@ -60,15 +62,16 @@ func readHead() (commit, seconds string, err error) {
 	return commit, seconds, err
 }
 
-// versionFromTags returns the commit's tag. For an untagged commit it appends time and hash to the last tag, so that
-// package managers see a later commit as an upgrade.
-func (s stamp) versionFromTags() string {
-	if tag, err := git("describe", "--tags", "--match=v[0-9]*", "--exact-match"); err == nil {
-		return tag
-	}
-	tag, err := git("describe", "--tags", "--match=v[0-9]*", "--abbrev=0")
+// defaultVersion appends the commit's time and hash to the number that every build prints, so that package managers
+// see a later commit as an upgrade. A tagged commit gets them too: the bare number would sort below earlier commits.
+func (s stamp) defaultVersion() (string, error) {
+	number, err := os.ReadFile(mainPackage + "/VERSION")
 	if err != nil {
-		tag = "v0.0.0"
+		return "", err
 	}
-	return fmt.Sprintf("%s+%s.%.7s", tag, s.time.Format("20060102150405"), s.commit)
+	version := strings.TrimSpace(string(number)) + "+" + s.time.Format("20060102150405")
+	if s.commit != "" {
+		version += fmt.Sprintf(".%.7s", s.commit)
+	}
+	return version, nil
 }
