@@ -1,5 +1,6 @@
-// Package lint tests the source tree itself: the order of layers (doc/internals/layers.txt), the sizes of functions,
-// files and lines, access to clock, disk and randomness, exported names, wording, and references to files and headings.
+// Package lint holds the rules about the source tree that the linters in .golangci.yml cannot express: the order of
+// layers (doc/internals/layers.txt), users of exported names, wire codes of errors, and references to files and
+// headings.
 package lint
 
 import (
