@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -49,15 +50,39 @@ type program struct {
 	set        *token.FileSet
 	libraries  types.Importer
 	packages   map[string]*types.Package
+	syntax     map[string]syntax // by import path
 	used       map[types.Object]bool
 	interfaces map[string][]*types.Interface      // by the names of their methods
 	owners     map[*types.Func][]*types.MethodSet // the types that declare or embed a method
 }
 
+// syntax is the source of a package, and what its names and expressions stand for.
+type syntax struct {
+	files []*ast.File
+	info  *types.Info
+}
+
+var loaded struct {
+	sync.Mutex
+	program *program
+}
+
+// loadProgram checks the program once. The tests share the result and must not change it.
 func loadProgram(t *testing.T) *program {
 	t.Helper()
+	loaded.Lock()
+	defer loaded.Unlock()
+	if loaded.program == nil {
+		loaded.program = checkProgram(t)
+	}
+	return loaded.program
+}
+
+func checkProgram(t *testing.T) *program {
+	t.Helper()
 	p := &program{set: token.NewFileSet(), packages: map[string]*types.Package{}, used: map[types.Object]bool{},
-		interfaces: map[string][]*types.Interface{}, owners: map[*types.Func][]*types.MethodSet{}}
+		interfaces: map[string][]*types.Interface{}, owners: map[*types.Func][]*types.MethodSet{},
+		syntax: map[string]syntax{}}
 	exports := make(map[string]string)
 	p.libraries = importer.ForCompiler(p.set, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path])
@@ -97,12 +122,13 @@ func (p *program) check(t *testing.T, l listed) {
 		}
 		parsed = append(parsed, file)
 	}
-	info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
+	info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{},
+		Types: map[ast.Expr]types.TypeAndValue{}}
 	checked, err := (&types.Config{Importer: p}).Check(l.ImportPath, p.set, parsed, info)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.packages[l.ImportPath] = checked
+	p.packages[l.ImportPath], p.syntax[l.ImportPath] = checked, syntax{parsed, info}
 	for _, object := range info.Defs {
 		if method, ok := object.(*types.Func); ok && method.Signature().Recv() != nil {
 			p.noteInterface(method.Signature().Recv().Type())
