@@ -192,7 +192,7 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	if err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(env.Stdout, "tidemark is ready on %s\n", strings.Join(b.Addresses(), ", "))
+	_, _ = fmt.Fprint(env.Stdout, readyText(b))
 	ready(b)
 	select {
 	case <-signals:
@@ -200,6 +200,16 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	case <-starting.Done(): // ctx ended, or a signal arrived just as the start finished
 	}
 	return stopBroker(ctx, b, signals)
+}
+
+// readyText says where clients and people find the broker. Programs parse its first line and may then close the pipe,
+// so the text must be written at once: a second write would end the broker with SIGPIPE.
+func readyText(b *broker.Broker) string {
+	text := "tidemark is ready on " + strings.Join(b.Addresses(), ", ") + "\n"
+	if page := b.PageURL(); page != "" {
+		text += "its page is at " + page + "\n"
+	}
+	return text
 }
 
 // echoTime is the time in which further signals count as copies of the first. timeout(1) signals both its child and

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/eventually"
 	"tidemark/tidemarktest"
 )
 
@@ -75,6 +78,31 @@ func TestProducerFailsAtOnceOnAReadOnlyBroker(t *testing.T) {
 			t.Errorf("%s: exit status %d, %v\n%s", args, status, ctx.Err(), out.String())
 		}
 		cancel()
+	}
+}
+
+func TestServeNamesItsPage(t *testing.T) {
+	serving, stop := context.WithCancel(t.Context())
+	var out, errs lockedBuffer
+	env := &cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs, Now: time.Now}
+	args := []string{"tidemark", "serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0",
+		"--set", "tidemark.admin.listener=127.0.0.1:0"}
+	ended := make(chan int, 1)
+	go func() { ended <- run(serving, env, args) }()
+	defer func() { stop(); <-ended }()
+	eventually.True(t, "the start", func() bool { return out.String() != "" || len(ended) > 0 })
+	match := regexp.MustCompile(`^tidemark is ready on 127\.0\.0\.1:\d+\nits page is at (\S+)\n$`).
+		FindStringSubmatch(out.String())
+	if match == nil {
+		t.Fatalf("it printed:\n%s%s", errs.String(), out.String())
+	}
+	page, err := http.Get(match[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer page.Body.Close()
+	if page.StatusCode != http.StatusOK {
+		t.Errorf("%s: %s", match[1], page.Status)
 	}
 }
 

@@ -76,3 +76,6 @@ func (b *Broker) storedTransactionalIDs() map[int64]string {
 	}
 	return inspect.TransactionalIDs(b.opts.FS, targets)
 }
+
+// PageURL returns where a browser on this machine finds the page "Time", or "". See [admin.Port.PageURL].
+func (b *Broker) PageURL() string { return b.admin.PageURL() }

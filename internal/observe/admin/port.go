@@ -138,6 +138,15 @@ func (p *Port) Address() string {
 	return p.address.String()
 }
 
+// PageURL returns where a browser on this machine finds the page. It is "" if the node has no page, or if the port is
+// open to other machines: the port does not know under which name they reach it.
+func (p *Port) PageURL() string {
+	if !isLoopback(p.address) || p.node.Load() == nil {
+		return ""
+	}
+	return "http://" + p.address.String() + "/"
+}
+
 // Show lets the page and /why read the parts of n while the node is ready. A node without partitions never calls it.
 func (p *Port) Show(n Node) { p.node.Store(&n) }
 
