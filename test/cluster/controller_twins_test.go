@@ -79,7 +79,7 @@ func TestSameDecisions(t *testing.T) {
 		for i, w := range twins {
 			req = dice{rand.New(rand.NewPCG(seed, uint64(step))), w.image}.request(step / 100)
 			if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly && w.hasLeavingBroker() {
-				continue // Kafka may pick that broker, by chance; doc/guides/cluster.md lists this difference
+				continue // Kafka may pick that broker, by chance; see doc/reference/compatibility.md
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
