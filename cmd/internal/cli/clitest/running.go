@@ -2,7 +2,6 @@ package clitest
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -11,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/test/eventually"
 )
 
 // Running is a tool that runs until it is stopped or the test ends.
@@ -47,7 +45,7 @@ func (r *Running) Write(p []byte) (int, error) {
 // Await waits until the tool has printed a text, after the text of the previous call.
 func (r *Running) Await(text string) {
 	r.t.Helper()
-	eventually.NoError(r.t, func() error {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
 		r.mu.Lock()
 		before, after, found := strings.Cut(r.unread, text)
 		if found {
@@ -55,10 +53,12 @@ func (r *Running) Await(text string) {
 		}
 		r.mu.Unlock()
 		if found {
-			return nil
+			return
 		}
-		return fmt.Errorf("no %q in:\n%s", text, before)
-	})
+		if time.Now().After(deadline) {
+			r.t.Fatalf("no %q in:\n%s", text, before)
+		}
+	}
 }
 
 // Produce writes values to partition 0 of a topic, which it creates if needed.
