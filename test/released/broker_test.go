@@ -3,9 +3,7 @@ package released
 import (
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -88,12 +86,12 @@ func TestConfigKeys(t *testing.T) {
 var (
 	// Metrics of the Go runtime and of the process depend on the toolchain and the system, so they are left out.
 	servedMetric = regexp.MustCompile(`(?m)^(tidemark_\w+)(\{.*\})? `)
-	metricFormat = regexp.MustCompile(`["\x60](tidemark_\w+)(\{.*?\})`)
+	listedMetric = regexp.MustCompile(`(?m)^\| \x60(tidemark_\w+)\x60 \|([^|]*)\|`)
 	labelName    = regexp.MustCompile(`[{,](\w+)=`)
 )
 
-func addMetrics(metrics names, pattern *regexp.Regexp, text string) {
-	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+func addServed(metrics names, page string) {
+	for _, match := range servedMetric.FindAllStringSubmatch(page, -1) {
 		metrics.add(match[1])
 		for _, label := range labelName.FindAllStringSubmatch(match[2], -1) {
 			metrics.add(match[1], "label", label[1])
@@ -108,20 +106,15 @@ func TestMetrics(t *testing.T) {
 	b.tool(t, "kafka-producer-perf-test --topic t --num-records 3 --record-size 10 --throughput -1")
 	b.tool(t, "kafka-get-offsets --topic t --time 1")
 	_, body := b.waitFor(t, "/metrics")
-	addMetrics(metrics, servedMetric, body)
+	addServed(metrics, body)
 
-	// Some metrics appear only after a failure, such as a refused connection. Their names come from the source.
-	withLabels := regexp.MustCompile(`(?m)^(tidemark_\w+)(\{.*?\}) (?:gauge|counter)`)
-	err := filepath.WalkDir(filepath.Join(*source, "internal"), func(file string, _ fs.DirEntry, err error) error {
-		if filepath.Base(file) == "catalog.txt" {
-			addMetrics(metrics, withLabels, strings.NewReplacer(",", "=,", "}", "=}").Replace(readFile(t, file)))
-		} else if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") {
-			addMetrics(metrics, metricFormat, readFile(t, file))
+	// Some metrics appear only in a cluster or after a failure, such as a refused connection. The manual lists them, in
+	// tables that are generated from their declarations.
+	for _, row := range listedMetric.FindAllStringSubmatch(readFile(t, *source+"/doc/reference/metrics.md"), -1) {
+		metrics.add(row[1])
+		for label := range strings.FieldsSeq(strings.ReplaceAll(row[2], ",", "")) {
+			metrics.add(row[1], "label", label)
 		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	checkKept(t, "metrics.txt", metrics)
 }

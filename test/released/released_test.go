@@ -23,7 +23,7 @@ import (
 
 var (
 	recordAs = flag.String("record", "", "write the lists of the release with this name")
-	source   = flag.String("source", "../..", "the source tree to read the Go API and the metric names from")
+	source   = flag.String("source", "../..", "the source tree to read the Go API and the manual from")
 )
 
 func TestMain(m *testing.M) {

@@ -1,57 +1,89 @@
 package monitor
 
 import (
-	_ "embed"
-	"strings"
 	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// catalogText has a line "name{labels} type help" for each metric, under headings that begin with "# ".
-//
-//go:embed catalog.txt
-var catalogText string
+// section is a heading of doc/reference/metrics.md. Its methods declare metrics, and are called only to initialize
+// package variables. A help text may end with "Kafka: NAME.", the name of the same figure there.
+type section string
 
-// metric is one entry of the catalog.
+const (
+	ofTraffic      section = "Traffic"
+	ofLogs         section = "Logs and disks"
+	ofReplication  section = "Replication"
+	ofGroups       section = "Groups"
+	ofShares       section = "Delivery to share groups"
+	ofTransactions section = "Transactions"
+	ofRequests     section = "Requests"
+	ofConnections  section = "Connections"
+	ofSecurity     section = "Security and quotas"
+	ofLookups      section = "Look-ups by time"
+	ofDamage       section = "Checks and damage"
+	ofCompaction   section = "Compaction"
+	ofBroker       section = "The broker"
+	ofProcess      section = "The process"
+)
+
+type kind string
+
+const (
+	counter   kind = "counter"
+	gauge     kind = "gauge"
+	histogram kind = "histogram"
+)
+
+// metric is the declaration of a metric. It holds no values, so all nodes of a process share it.
 type metric struct {
-	section, name, kind, help string
-	labels                    []string
+	section    section
+	kind       kind
+	name, help string
+	labels     []string
+	buckets    []float64
+	desc       func() *prometheus.Desc // made on first use, because most commands of the binary serve no metrics
 }
 
-func parseCatalog() (all []metric) {
-	section := ""
-	for line := range strings.SplitSeq(catalogText, "\n") {
-		if heading, ok := strings.CutPrefix(line, "# "); ok {
-			section = heading
-		} else if fields := strings.SplitN(line, " ", 3); len(fields) == 3 {
-			names := strings.FieldsFunc(fields[0], func(r rune) bool { return strings.ContainsRune("{,}", r) })
-			all = append(all, metric{section, names[0], fields[1], fields[2], names[1:]})
-		}
-	}
-	return all
+// catalog holds all declarations by name.
+var catalog = map[string]*metric{}
+
+func (s section) counter(name, help string, labels ...string) *metric {
+	return declare(&metric{section: s, kind: counter, name: name, help: help, labels: labels})
 }
 
-var catalog = sync.OnceValue(func() map[string]metric {
-	byName := map[string]metric{}
-	for _, m := range parseCatalog() {
-		byName[m.name] = m
-	}
-	return byName
-})
+func (s section) gauge(name, help string, labels ...string) *metric {
+	return declare(&metric{section: s, kind: gauge, name: name, help: help, labels: labels})
+}
 
-// describe returns the type and help text of a metric. The metrics of the Go runtime and of the process vary with the
-// toolchain and the system, so they are not in the catalog, and their first sample shows their type.
-func describe(name, sample string) (kind, help string) {
-	if m, ok := catalog()[name]; ok {
-		return m.kind, m.help
+func (s section) histogram(name string, buckets []float64, help string, labels ...string) *metric {
+	return declare(&metric{section: s, kind: histogram, name: name, help: help, labels: labels, buckets: buckets})
+}
+
+func declare(d *metric) *metric {
+	if catalog[d.name] != nil {
+		panic("the metric " + d.name + " is declared twice")
 	}
-	help = "Reported by the Go runtime or the operating system."
-	switch {
-	case strings.HasPrefix(sample, name+"_bucket"):
-		return "histogram", help
-	case strings.Contains(sample, "quantile="):
-		return "summary", help
-	case strings.HasSuffix(name, "_total"):
-		return "counter", help
-	}
-	return "gauge", help
+	d.desc = sync.OnceValue(func() *prometheus.Desc { return prometheus.NewDesc(d.name, d.help, d.labels, nil) })
+	catalog[d.name] = d
+	return d
+}
+
+const latencyBounds = 10
+
+// latencyBuckets reach from 0.1 ms to 26 s.
+var latencyBuckets = prometheus.ExponentialBuckets(1e-4, 4, latencyBounds)
+
+func (d *metric) newCounters(r prometheus.Registerer) *prometheus.CounterVec {
+	return promauto.With(r).NewCounterVec(prometheus.CounterOpts{Name: d.name, Help: d.help}, d.labels)
+}
+
+func (d *metric) newGauges(r prometheus.Registerer) *prometheus.GaugeVec {
+	return promauto.With(r).NewGaugeVec(prometheus.GaugeOpts{Name: d.name, Help: d.help}, d.labels)
+}
+
+func (d *metric) newHistograms(r prometheus.Registerer) *prometheus.HistogramVec {
+	return promauto.With(r).NewHistogramVec(prometheus.HistogramOpts{Name: d.name, Help: d.help, Buckets: d.buckets},
+		d.labels)
 }

@@ -3,75 +3,68 @@ package monitor
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the catalog to doc/reference/metrics.md")
+var rewrite = flag.Bool("rewrite", false, "write the tables of doc/reference/metrics.md")
 
-func readText(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
+// sections has the order of the manual.
+var sections = []section{ofTraffic, ofLogs, ofReplication, ofGroups, ofShares, ofTransactions, ofRequests,
+	ofConnections, ofSecurity, ofLookups, ofDamage, ofCompaction, ofBroker, ofProcess}
 
-func catalogTables() string {
-	var out strings.Builder
-	section := ""
-	for _, m := range parseCatalog() {
-		if m.section != section {
-			section = m.section
-			fmt.Fprintf(&out, "\n### %s\n\n| metric | labels | type | meaning | in Kafka |\n|---|---|---|---|---|\n", section)
+func catalogTables(t *testing.T) string {
+	rows := map[section]string{}
+	for _, name := range slices.Sorted(maps.Keys(catalog)) {
+		d := catalog[name]
+		if !slices.Contains(sections, d.section) {
+			t.Errorf("the section %q has no place in the manual", d.section)
 		}
-		help, kafka, _ := strings.Cut(strings.TrimSuffix(m.help, "."), ". Kafka: ")
-		fmt.Fprintf(&out, "| `%s` | %s | %s | %s | %s |\n", m.name, strings.Join(m.labels, ", "), m.kind, help, kafka)
+		help, kafka, _ := strings.Cut(strings.TrimSuffix(d.help, "."), ". Kafka: ")
+		if n := len(d.buckets); n > 0 {
+			help += fmt.Sprintf(". Buckets from %s to %s", plain(d.buckets[0]), plain(d.buckets[n-1]))
+		}
+		rows[d.section] += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", name, strings.Join(d.labels, ", "), d.kind, help,
+			kafka)
+	}
+	var out strings.Builder
+	for _, s := range sections {
+		fmt.Fprintf(&out, "\n## %s\n\n| metric | labels | type | meaning | in Kafka |\n|---|---|---|---|---|\n%s", s, rows[s])
 	}
 	return out.String()
 }
 
+func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
 func TestManualListsTheCatalog(t *testing.T) {
-	const name, heading = "../../../doc/reference/metrics.md", "## All metrics\n"
-	before, tables, _ := strings.Cut(readText(t, name), heading)
+	const name, begin, end = "../../../doc/reference/metrics.md", "<!-- metrics:begin -->\n", "\n<!-- metrics:end -->\n"
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, _ := strings.Cut(string(text), begin)
+	_, after, _ := strings.Cut(rest, end)
+	want := before + begin + catalogTables(t) + end + after
 	if *rewrite {
-		if err := os.WriteFile(name, []byte(before+heading+catalogTables()), 0o644); err != nil {
+		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	} else if tables != catalogTables() {
+	} else if string(text) != want {
 		t.Error("doc/reference/metrics.md is out of date: run go test ./internal/observe/monitor -rewrite")
 	}
 }
 
-func TestCatalogHasEveryMetricOfTheSource(t *testing.T) {
-	top, _ := filepath.Glob("../../*/*.go")
-	nested, _ := filepath.Glob("../../*/*/*.go")
-	files := append(top, nested...)
-	if !slices.Contains(files, "../../observe/monitor/metrics.go") {
-		t.Fatal("the search misses the broker's metrics")
-	}
-	literal := regexp.MustCompile("[\"`](tidemark_\\w*[a-z])[\"`{]")
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
-			continue
+func TestDeclarationsAreValid(t *testing.T) {
+	for name, d := range catalog {
+		if strings.HasSuffix(name, "_total") != (d.kind == counter) {
+			t.Errorf("%s is a %s, but only counters end in _total, and all of them", name, d.kind)
 		}
-		for _, match := range literal.FindAllStringSubmatch(readText(t, file), -1) {
-			if _, ok := catalog()[match[1]]; !ok {
-				t.Errorf("%s: %s needs a line in catalog.txt", file, match[1])
-			}
-		}
-	}
-}
-
-func TestOnlyCountersEndInTotal(t *testing.T) {
-	for name, m := range catalog() {
-		if strings.HasSuffix(name, "_total") != (m.kind == "counter") {
-			t.Errorf("%s is a %s", name, m.kind)
+		if err := d.desc().Err(); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -1,27 +1,48 @@
 package monitor
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"tidemark/internal/serve/server"
 )
 
-func (m *Metrics) ConnectionOpened(listener string) {
-	m.set.GetOrCreateGauge(fmt.Sprintf("tidemark_connections{listener=%q}", listener), nil).Inc()
+var (
+	connectionsOpen = ofConnections.gauge("tidemark_connections",
+		"Open connections. Kafka: connection-count.", "listener")
+	connectionsClosed = ofConnections.counter("tidemark_connections_closed_total",
+		"Connections that ended, by reason.", "listener", "reason")
+	connectionsRefused = ofConnections.counter("tidemark_connections_refused_total",
+		"Connections that exceeded a limit of their address.", "listener")
+	connectionDelay = ofConnections.counter("tidemark_connection_delay_seconds_total",
+		"Time that new connections waited because of a limit on their rate.", "listener")
+)
+
+// connectionMetrics is the half of [server.Metrics] that counts connections.
+type connectionMetrics struct {
+	open                     *prometheus.GaugeVec
+	closed, refused, delayed *prometheus.CounterVec
 }
 
-func (m *Metrics) ConnectionClosed(listener string, why server.CloseReason) {
-	m.set.GetOrCreateGauge(fmt.Sprintf("tidemark_connections{listener=%q}", listener), nil).Dec()
-	m.count("tidemark_connections_closed_total{listener=%q,reason=%q}", listener, why.String())
+func newConnectionMetrics(r prometheus.Registerer) *connectionMetrics {
+	return &connectionMetrics{open: connectionsOpen.newGauges(r), closed: connectionsClosed.newCounters(r),
+		refused: connectionsRefused.newCounters(r), delayed: connectionDelay.newCounters(r)}
 }
 
-func (m *Metrics) ConnectionRefused(listener string) {
-	m.count("tidemark_connections_refused_total{listener=%q}", listener)
+func (m *connectionMetrics) ConnectionOpened(listener string) {
+	m.open.WithLabelValues(labelValue(listener)).Inc()
 }
 
-// ConnectionDelayed counts the time for which connections were held up.
-func (m *Metrics) ConnectionDelayed(listener string, wait time.Duration) {
-	name := fmt.Sprintf("tidemark_connection_delay_seconds_total{listener=%q}", listener)
-	m.set.GetOrCreateFloatCounter(name).Add(wait.Seconds())
+func (m *connectionMetrics) ConnectionClosed(listener string, why server.CloseReason) {
+	m.open.WithLabelValues(labelValue(listener)).Dec()
+	m.closed.WithLabelValues(labelValue(listener), why.String()).Inc()
+}
+
+func (m *connectionMetrics) ConnectionRefused(listener string) {
+	m.refused.WithLabelValues(labelValue(listener)).Inc()
+}
+
+func (m *connectionMetrics) ConnectionDelayed(listener string, wait time.Duration) {
+	addTime(m.delayed.WithLabelValues(labelValue(listener)), wait)
 }

@@ -2,22 +2,26 @@ package monitor
 
 import "tidemark/internal/kafka/metadata"
 
+var (
+	controllerBrokers = ofReplication.gauge("tidemark_controller_brokers",
+		"On a controller: registered brokers, active or fenced. Kafka: ActiveBrokerCount, FencedBrokerCount.",
+		"state")
+	controllerOffline = ofReplication.gauge("tidemark_controller_offline_partitions",
+		"On a controller: partitions of the whole cluster that have no leader. Kafka: OfflinePartitionsCount.")
+)
+
 // WatchController adds the metrics that only a controller can give.
 func (m *Metrics) WatchController(image func() *metadata.Image) {
-	brokers := func(fenced bool) func() int64 {
-		return func() (n int64) {
-			for registered := range image().Brokers() {
-				if registered.Fenced == fenced {
-					n++
-				}
-			}
-			return n
+	m.watch(func(s *samples) {
+		now := image()
+		var active, fenced float64
+		for registered := range now.Brokers() {
+			active += oneIf(!registered.Fenced)
+			fenced += oneIf(registered.Fenced)
 		}
-	}
-	m.watch(map[string]func() int64{
-		`tidemark_controller_brokers{state="active"}`: brokers(false),
-		`tidemark_controller_brokers{state="fenced"}`: brokers(true),
-		"tidemark_controller_offline_partitions":      func() int64 { return countLeaderless(image()) },
+		s.add(controllerBrokers, active, "active")
+		s.add(controllerBrokers, fenced, "fenced")
+		s.addInt(controllerOffline, countLeaderless(now))
 	})
 }
 

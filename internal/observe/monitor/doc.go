@@ -1,6 +1,14 @@
-// Package monitor builds the page that Prometheus scrapes.
+// Package monitor holds the metrics of a node, and writes them in the text format of Prometheus.
 //
-// catalog.txt gives the type and meaning of every metric; doc/reference/metrics.md is generated from it. A [Page]
-// collects the samples of one scrape and limits their number. A [Node] adds the samples that describe partitions,
-// topics and groups. They are read at each scrape, so a broker that is not scraped does no work for them.
+// To add a metric, declare it in the file of its subject, with its name, type, help and labels, and give it a value in
+// one of three ways. Then run "go test ./internal/observe/monitor -rewrite", which writes the tables of
+// doc/reference/metrics.md from the declarations.
+//
+//   - An event is counted when it happens, into a counter or histogram of the library. See connections.go.
+//   - A number that a part keeps anyway is read at each scrape. The part's Watch method adds it when the part starts.
+//     See storage.go.
+//   - Whatever needs the lock of a log, or grows with the number of topics or groups, belongs to [Node]. A scrape limits
+//     both the time and the series of those. See node.go and scrape.go.
+//
+// A node that nobody scrapes does no work for the last two.
 package monitor

@@ -10,6 +10,24 @@ import (
 	"tidemark/internal/storage/unread"
 )
 
+var (
+	groupLagRecords = ofGroups.gauge("tidemark_group_lag_records",
+		"Offsets between a group's commits and the high watermarks.", "group")
+	groupLagSeconds = ofGroups.gauge("tidemark_group_lag_seconds",
+		"Age of the first unread record, in the partition where it is oldest.", "group")
+	groupTopicLagRecords = ofGroups.gauge("tidemark_group_topic_lag_records",
+		"A group's lag in records, in one topic.", "group", "topic")
+	groupTopicLagSeconds = ofGroups.gauge("tidemark_group_topic_lag_seconds",
+		"A group's lag in seconds, in one topic.", "group", "topic")
+	totalLagRecords = ofGroups.gauge("tidemark_lag_records",
+		"Sum of the lag of all groups.")
+	maxLagSeconds = ofGroups.gauge("tidemark_max_lag_seconds",
+		"Largest lag of any group.")
+	lagUnmeasured = ofGroups.gauge("tidemark_lag_unmeasured_offsets",
+		"Committed offsets whose lag this scrape could not measure, for lack of time or because the partition "+
+			"is offline.")
+)
+
 // lag is how far a group is from the high watermarks of some partitions.
 type lag struct {
 	records, seconds float64
@@ -21,12 +39,12 @@ func (l lag) plus(other lag) lag {
 }
 
 // addTo leaves out a lower bound of 0, which would pass for a group that has caught up.
-func (l lag) addTo(p *Page, records, seconds string, labels ...string) {
+func (l lag) addTo(s *samples, records, seconds *metric, labels ...string) {
 	if l.records > 0 || !l.partial {
-		p.Add(records, l.records, labels...)
+		s.add(records, l.records, labels...)
 	}
 	if l.seconds > 0 || !l.partial {
-		p.Add(seconds, l.seconds, labels...)
+		s.add(seconds, l.seconds, labels...)
 	}
 }
 
@@ -45,7 +63,7 @@ type lagScrape struct {
 	unmeasured int
 }
 
-func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page, all []group.Census) {
+func (n *Node) readLag(ctx context.Context, totals, groups, groupTopics *samples, all []group.Census) {
 	s := lagScrape{Node: n, found: map[position]unread.Record{}}
 	var total lag
 	for _, g := range all {
@@ -54,15 +72,15 @@ func (n *Node) collectLag(ctx context.Context, totals, groups, groupTopics *Page
 		}
 		var ofGroup lag
 		for topic, l := range s.byTopic(ctx, g.Positions) {
-			l.addTo(groupTopics, "tidemark_group_topic_lag_records", "tidemark_group_topic_lag_seconds", g.ID, topic)
+			l.addTo(groupTopics, groupTopicLagRecords, groupTopicLagSeconds, g.ID, topic)
 			ofGroup = ofGroup.plus(l)
 		}
-		ofGroup.addTo(groups, "tidemark_group_lag_records", "tidemark_group_lag_seconds", g.ID)
+		ofGroup.addTo(groups, groupLagRecords, groupLagSeconds, g.ID)
 		total = total.plus(ofGroup)
 	}
 	n.unread = s.found
-	total.addTo(totals, "tidemark_lag_records", "tidemark_max_lag_seconds")
-	totals.Add("tidemark_lag_unmeasured_offsets", float64(s.unmeasured))
+	total.addTo(totals, totalLagRecords, maxLagSeconds)
+	totals.add(lagUnmeasured, float64(s.unmeasured))
 }
 
 func (s *lagScrape) byTopic(ctx context.Context, positions []group.Position) map[string]lag {

@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"tidemark/internal/cluster/replica"
@@ -12,7 +11,8 @@ import (
 	"tidemark/record"
 )
 
-// Node reads metrics from the parts of a running broker. All exported fields are required.
+// Node holds the parts from which a scrape reads the metrics of single directories, topics, partitions and groups.
+// All exported fields are required.
 type Node struct {
 	Dirs          *logdir.Set
 	Replicas      *replica.Manager
@@ -27,36 +27,26 @@ type Node struct {
 	unread map[position]unread.Record // found by the previous scrape
 }
 
-// collect adds the node's samples to a page. When ctx ends, it stops waiting for the coordinator and reading logs.
-// Calls must not overlap.
-func (n *Node) collect(ctx context.Context, p *Page) {
-	n.collectDirectories(p)
-	groups, topics := p.Detail("group"), p.Detail("topic")
-	groupTopics, partitions := p.Detail("group_topic"), p.Detail("partition")
-	n.collectGroups(ctx, p, groups, groupTopics)
-	n.collectTraffic(p, topics)
-	n.collectPartitions(p, topics, partitions)
-	n.collectReplication(p, partitions)
+// WatchNode adds the metrics of n.
+func (m *Metrics) WatchNode(n Node) { m.setNode(&n) }
+
+// ForgetNode undoes WatchNode. It waits for a scrape in progress, so the logs may be closed afterwards.
+func (m *Metrics) ForgetNode() { m.setNode(nil) }
+
+func (m *Metrics) setNode(node *Node) {
+	m.scraping <- struct{}{}
+	m.node = node
+	<-m.scraping
 }
 
-func (n *Node) collectDirectories(p *Page) {
-	for _, d := range n.Dirs.Directories() {
-		p.Add("tidemark_log_directory_offline", oneIf(d.Err != nil), d.Path)
-		p.Add("tidemark_log_directory_cordoned", oneIf(d.Cordoned), d.Path)
-		if d.Err != nil {
-			continue
-		}
-		if total, usable, err := n.Dirs.Space(d.Path); err == nil && total >= 0 {
-			p.Add("tidemark_log_directory_capacity_bytes", float64(total), d.Path)
-			p.Add("tidemark_log_directory_free_bytes", float64(usable), d.Path)
-		}
-	}
-	running, stopped := n.Dirs.Moves()
-	p.Add("tidemark_partition_moves", float64(running), "running")
-	p.Add("tidemark_partition_moves", float64(stopped), "stopped")
-	uncleanable := p.Detail("uncleanable")
-	for _, u := range n.Dirs.Cleaner().Uncleanable() {
-		uncleanable.Add("tidemark_cleaner_uncleanable", 1, u.Name.Topic, strconv.Itoa(int(u.Name.Partition)), u.Dir,
-			u.Reason.Error())
-	}
+// read stops waiting for the coordinator and reading logs when ctx ends. Calls must not overlap.
+func (n *Node) read(ctx context.Context, s *nodeSamples) {
+	n.readDirectories(&s.totals)
+	n.readUncleanable(s.detail("uncleanable"))
+	groups, topics := s.detail("group"), s.detail("topic")
+	groupTopics, partitions := s.detail("group_topic"), s.detail("partition")
+	n.readGroups(ctx, &s.totals, groups, groupTopics)
+	n.readTraffic(&s.totals, topics)
+	n.readPartitions(&s.totals, topics, partitions)
+	n.readReplication(&s.totals, partitions)
 }

@@ -8,6 +8,38 @@ import (
 	"tidemark/internal/storage/commitlog"
 )
 
+var (
+	partitionsOffline = ofLogs.gauge("tidemark_partitions_offline",
+		"Partitions whose log cannot be used. Kafka: OfflineReplicaCount.")
+	logSize = ofLogs.gauge("tidemark_log_size_bytes",
+		"Size of the .log files of all partitions.")
+	topicSize = ofLogs.gauge("tidemark_topic_size_bytes",
+		"Size of a topic's .log files.", "topic")
+	partitionSize = ofLogs.gauge("tidemark_partition_size_bytes",
+		"Size of a partition's .log files. Kafka: Size.", "topic", "partition")
+	partitionSizeRatio = ofLogs.gauge("tidemark_partition_retention_size_ratio",
+		"Size divided by retention.bytes, if that is set. Kafka: RetentionSizeInPercent.", "topic", "partition")
+	partitionStart = ofLogs.gauge("tidemark_partition_start_offset",
+		"First offset that can be read. Kafka: LogStartOffset.", "topic", "partition")
+	partitionEnd = ofLogs.gauge("tidemark_partition_end_offset",
+		"Offset that the next record gets. Kafka: LogEndOffset.", "topic", "partition")
+	partitionSegments = ofLogs.gauge("tidemark_partition_segments",
+		"Segments of a partition. Kafka: NumLogSegments.", "topic", "partition")
+	segmentCount = ofLogs.gauge("tidemark_segments",
+		"Segments of all partitions.")
+
+	lateTransactions = ofTransactions.gauge("tidemark_partitions_with_late_transactions",
+		"Partitions whose oldest open transaction has not written for transaction.max.timeout.ms plus 5 "+
+			"minutes. Kafka: PartitionsWithLateTransactionsCount.")
+	stableOffsetLag = ofTransactions.gauge("tidemark_partition_last_stable_offset_lag",
+		"Offsets that an open transaction hides from read_committed consumers. Kafka: LastStableOffsetLag.",
+		"topic", "partition")
+	maxStableOffsetLag = ofTransactions.gauge("tidemark_max_last_stable_offset_lag",
+		"Largest lag of the last stable offset in any partition.")
+	producerIDs = ofTransactions.gauge("tidemark_producer_ids",
+		"Producer ids that partitions remember, summed over all partitions. Kafka: ProducerIdCount.")
+)
+
 // lateTxnGrace is the time that a coordinator gets to abort a transaction after the longest possible time-out.
 //
 // Kafka: ProducerStateManager.LATE_TRANSACTION_BUFFER_MS.
@@ -20,48 +52,67 @@ type logSums struct {
 	topicBytes                                map[string]float64
 }
 
-func (n *Node) collectPartitions(totals, topics, partitions *Page) {
+func (n *Node) readPartitions(totals, topics, partitions *samples) {
 	sums := logSums{topicBytes: map[string]float64{}}
 	for _, p := range n.Replicas.Partitions() {
 		if log, err := p.Log(); err == nil && log != nil {
-			n.collectLog(partitions, p, log, &sums)
+			n.readLog(partitions, p, log, &sums)
 		} else {
 			sums.offline++
 		}
 	}
 	for topic, size := range sums.topicBytes {
-		topics.Add("tidemark_topic_size_bytes", size, topic)
+		topics.add(topicSize, size, topic)
 	}
-	totals.Add("tidemark_log_size_bytes", sums.bytes)
-	totals.Add("tidemark_segments", sums.segments)
-	totals.Add("tidemark_producer_ids", sums.producers)
-	totals.Add("tidemark_partitions_offline", sums.offline)
-	totals.Add("tidemark_partitions_with_late_transactions", sums.late)
-	totals.Add("tidemark_max_last_stable_offset_lag", sums.maxStableLag)
+	totals.add(logSize, sums.bytes)
+	totals.add(segmentCount, sums.segments)
+	totals.add(producerIDs, sums.producers)
+	totals.add(partitionsOffline, sums.offline)
+	totals.add(lateTransactions, sums.late)
+	totals.add(maxStableOffsetLag, sums.maxStableLag)
 }
 
-func (n *Node) collectLog(page *Page, p *replica.Partition, log *commitlog.Log, sums *logSums) {
+func (n *Node) readLog(s *samples, p *replica.Partition, log *commitlog.Log, sums *logSums) {
 	labels := []string{p.Topic, strconv.Itoa(int(p.ID))}
 	if size, err := log.SizeBytes(); err == nil {
 		sums.bytes += float64(size)
 		sums.topicBytes[p.Topic] += float64(size)
-		page.Add("tidemark_partition_size_bytes", float64(size), labels...)
+		s.add(partitionSize, float64(size), labels...)
 		if limit := log.Config().RetentionBytes; limit > 0 {
-			page.Add("tidemark_partition_retention_size_ratio", float64(size)/float64(limit), labels...)
+			s.add(partitionSizeRatio, float64(size)/float64(limit), labels...)
 		}
 	}
 	_, segments := log.Proven()
 	sums.segments += float64(segments)
-	page.Add("tidemark_partition_segments", float64(segments), labels...)
-	page.Add("tidemark_partition_start_offset", float64(log.StartOffset()), labels...)
-	page.Add("tidemark_partition_end_offset", float64(log.EndOffset()), labels...)
+	s.add(partitionSegments, float64(segments), labels...)
+	s.add(partitionStart, float64(log.StartOffset()), labels...)
+	s.add(partitionEnd, float64(log.EndOffset()), labels...)
 
 	hw := p.HighWatermark()
 	stableLag := float64(hw - log.LastStableOffset(hw))
 	sums.maxStableLag = max(sums.maxStableLag, stableLag)
-	page.Add("tidemark_partition_last_stable_offset_lag", stableLag, labels...)
+	s.add(stableOffsetLag, stableLag, labels...)
 
 	producers, txnWrittenMs := log.CountProducers()
 	sums.producers += float64(producers)
 	sums.late += oneIf(txnWrittenMs > 0 && n.Clock().Sub(time.UnixMilli(txnWrittenMs)) > n.MaxTxnTimeout+lateTxnGrace)
+}
+
+var (
+	partitionCount = ofLogs.gauge("tidemark_partitions",
+		"Partitions on this broker. Kafka: PartitionCount.")
+	wakeUps = ofRequests.counter("tidemark_parked_wakeups_total",
+		"Times that a request that waits for records or replicas was checked again.")
+)
+
+// WatchReplicas begins to count the partitions. Until then, and on a node that never holds any, they count as 0.
+func (m *Metrics) WatchReplicas(replicas *replica.Manager) { m.replicas.Store(replicas) }
+
+func (m *Metrics) readReplicas(s *samples) {
+	var partitions, checks int64
+	if r := m.replicas.Load(); r != nil {
+		partitions, checks = int64(len(r.Partitions())), r.WakeUps()
+	}
+	s.addInt(partitionCount, partitions)
+	s.addInt(wakeUps, checks)
 }

@@ -2,7 +2,47 @@ package monitor
 
 import "strconv"
 
-func (n *Node) collectReplication(totals, partitions *Page) {
+var (
+	partitionsLed = ofReplication.gauge("tidemark_partitions_led",
+		"Partitions that this broker leads. Kafka: LeaderCount.")
+	partitionsLeaderless = ofReplication.gauge("tidemark_partitions_leaderless",
+		"Partitions on this broker that have no leader. Kafka: OfflinePartitionsCount, on the controller.")
+	underReplicated = ofReplication.gauge("tidemark_partitions_under_replicated",
+		"Partitions that this broker leads and that have a replica out of sync. Kafka: "+
+			"UnderReplicatedPartitions.")
+	underMinISR = ofReplication.gauge("tidemark_partitions_under_min_isr",
+		"Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas. "+
+			"Kafka: UnderMinIsrPartitionCount.")
+	atMinISR = ofReplication.gauge("tidemark_partitions_at_min_isr",
+		"Partitions that this broker leads and that have no in-sync replica to spare. Kafka: "+
+			"AtMinIsrPartitionCount.")
+	partitionsStalled = ofReplication.gauge("tidemark_partitions_stalled",
+		"Partitions that this broker follows and whose last fetch or append failed. Kafka: "+
+			"FailedPartitionsCount.")
+	fetchLag = ofReplication.gauge("tidemark_partition_fetch_lag",
+		"Offsets that a follower lacks below the high watermark of its leader's last answer. Kafka: ConsumerLag "+
+			"of FetcherLagMetrics.", "topic", "partition")
+	maxFetchLag = ofReplication.gauge("tidemark_max_fetch_lag",
+		"Largest fetch lag of any followed partition. Kafka: MaxLag.")
+
+	replicatedIn = ofReplication.counter("tidemark_replication_bytes_in_total",
+		"Bytes fetched from leaders. Kafka: ReplicationBytesInPerSec.")
+	replicatedOut = ofReplication.counter("tidemark_replication_bytes_out_total",
+		"Bytes sent to followers. Kafka: ReplicationBytesOutPerSec.")
+	isrExpands = ofReplication.counter("tidemark_isr_expands_total",
+		"Times that this broker added a follower to the in-sync replicas. Kafka: IsrExpandsPerSec.")
+	isrShrinks = ofReplication.counter("tidemark_isr_shrinks_total",
+		"Times that this broker removed lagging followers from the in-sync replicas. Kafka: IsrShrinksPerSec.")
+	isrFailures = ofReplication.counter("tidemark_failed_isr_changes_total",
+		"Changes of in-sync replicas that the controller refused or did not answer. Kafka: "+
+			"FailedIsrUpdatesPerSec.")
+	truncations = ofReplication.counter("tidemark_truncations_total",
+		"Times that a follower removed records that its leader does not have.")
+	uncleanTruncations = ofReplication.counter("tidemark_unclean_truncations_total",
+		"Truncations below the high watermark; their records are kept in cut-* files.")
+)
+
+func (n *Node) readReplication(totals, partitions *samples) {
 	var leads, leaderless, under, underMin, atMin, stalled, maxLag float64
 	for _, p := range n.Replicas.Partitions() {
 		h := p.Health()
@@ -14,23 +54,23 @@ func (n *Node) collectReplication(totals, partitions *Page) {
 		stalled += oneIf(h.Stalled)
 		if h.Follows {
 			maxLag = max(maxLag, float64(h.Lag))
-			partitions.Add("tidemark_partition_fetch_lag", float64(h.Lag), p.Topic, strconv.Itoa(int(p.ID)))
+			partitions.add(fetchLag, float64(h.Lag), p.Topic, strconv.Itoa(int(p.ID)))
 		}
 	}
-	totals.Add("tidemark_partitions_led", leads)
-	totals.Add("tidemark_partitions_leaderless", leaderless)
-	totals.Add("tidemark_partitions_under_replicated", under)
-	totals.Add("tidemark_partitions_under_min_isr", underMin)
-	totals.Add("tidemark_partitions_at_min_isr", atMin)
-	totals.Add("tidemark_partitions_stalled", stalled)
-	totals.Add("tidemark_max_fetch_lag", maxLag)
+	totals.add(partitionsLed, leads)
+	totals.add(partitionsLeaderless, leaderless)
+	totals.add(underReplicated, under)
+	totals.add(underMinISR, underMin)
+	totals.add(atMinISR, atMin)
+	totals.add(partitionsStalled, stalled)
+	totals.add(maxFetchLag, maxLag)
 
 	c := &n.Replicas.Replication
-	totals.Add("tidemark_replication_bytes_in_total", float64(c.BytesIn.Load()))
-	totals.Add("tidemark_replication_bytes_out_total", float64(c.BytesOut.Load()))
-	totals.Add("tidemark_isr_expands_total", float64(c.ISRExpands.Load()))
-	totals.Add("tidemark_isr_shrinks_total", float64(c.ISRShrinks.Load()))
-	totals.Add("tidemark_failed_isr_changes_total", float64(c.FailedISRChanges.Load()))
-	totals.Add("tidemark_truncations_total", float64(c.Truncations.Load()))
-	totals.Add("tidemark_unclean_truncations_total", float64(c.UncleanTruncations.Load()))
+	totals.addInt(replicatedIn, c.BytesIn.Load())
+	totals.addInt(replicatedOut, c.BytesOut.Load())
+	totals.addInt(isrExpands, c.ISRExpands.Load())
+	totals.addInt(isrShrinks, c.ISRShrinks.Load())
+	totals.addInt(isrFailures, c.FailedISRChanges.Load())
+	totals.addInt(truncations, c.Truncations.Load())
+	totals.addInt(uncleanTruncations, c.UncleanTruncations.Load())
 }

@@ -1,125 +1,152 @@
 package monitor
 
 import (
-	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/serve/api"
 	"tidemark/internal/serve/server"
+)
+
+var (
+	requestCount = ofRequests.counter("tidemark_requests_total",
+		"Requests received. Kafka: RequestsPerSec.", "api")
+	requestTime = ofRequests.histogram("tidemark_request_seconds", latencyBuckets,
+		"Time from the arrival of a request to the last byte of its response. Kafka: TotalTimeMs.", "api")
+	requestWork = ofRequests.histogram("tidemark_request_work_seconds", latencyBuckets,
+		"Time of a request without its wait for records, replicas or group members.", "api")
+	requestPhases = ofRequests.counter("tidemark_request_phase_seconds_total",
+		"Time of requests by phase: local, remote, response_queue, response_send, throttle. Kafka: LocalTimeMs, "+
+			"RemoteTimeMs, ResponseQueueTimeMs, ResponseSendTimeMs, ThrottleTimeMs.", "api", "phase")
+	requestQueueTime = ofRequests.counter("tidemark_request_queue_seconds_total",
+		"Time that requests waited for memory, the only queue before a handler. Kafka: RequestQueueTimeMs.")
+	requestBytes = ofRequests.counter("tidemark_request_bytes_total",
+		"Bytes of all requests.")
+	apiRequestBytes = ofRequests.counter("tidemark_api_request_bytes_total",
+		"Bytes of requests, by API. Kafka: RequestBytes.", "api")
+	responseBytes = ofRequests.counter("tidemark_response_bytes_total",
+		"Bytes of all responses.")
+	handlerPanics = ofRequests.counter("tidemark_handler_panics_total",
+		"Requests whose handler panicked. Each is a bug.")
 )
 
 // maxKey is a power of two above the largest API key.
 const maxKey = 128
 
-// apiMetrics holds the metrics of one API, so that a request needs no look-up by name.
+// requestMetrics is the half of [server.Metrics] that counts requests. Every request passes here, so it adds to plain
+// numbers under one lock, and a scrape turns them into series. The library's types would cost a request about fifteen
+// atomic operations.
+type requestMetrics struct {
+	apis           [maxKey]apiMetrics
+	received, sent atomic.Int64 // bytes
+	queued, panics prometheus.Counter
+}
+
 type apiMetrics struct {
-	requests *metrics.Counter
-	latency  *metrics.PrometheusHistogram
-	// details registers its metrics at the first request, because most APIs are never used.
-	details func() *apiDetails
+	requests, bytes atomic.Int64
+
+	mu    sync.Mutex // guards times
+	times apiTimes
 }
 
-type apiDetails struct {
-	bytes                                    *metrics.Counter
-	work                                     *metrics.PrometheusHistogram
-	local, remote, queued, sending, throttle *metrics.FloatCounter
+// apiTimes adds up the times of the answered requests of one API. They are in seconds, because thousands of waiting
+// fetches would overflow a Duration within weeks.
+type apiTimes struct {
+	total, work                              latencies
+	local, remote, queued, sending, throttle float64
 }
 
-func (m *Metrics) watchRequests() {
-	m.requestBytes = m.set.NewCounter("tidemark_request_bytes_total")
-	m.responseBytes = m.set.NewCounter("tidemark_response_bytes_total")
-	m.panics = m.set.NewCounter("tidemark_handler_panics_total")
-	m.queueSeconds = m.set.NewFloatCounter("tidemark_request_queue_seconds_total")
+func newRequestMetrics(r prometheus.Registerer) *requestMetrics {
+	m := &requestMetrics{queued: requestQueueTime.newCounters(r).WithLabelValues(),
+		panics: handlerPanics.newCounters(r).WithLabelValues()}
+	r.MustRegister(reader(m.read))
+	return m
+}
+
+func (m *requestMetrics) RequestQueued(wait time.Duration) { addTime(m.queued, wait) }
+
+func (m *requestMetrics) RequestReceived(key, _ int16, frameBytes int) {
+	m.received.Add(int64(frameBytes))
+	a := &m.apis[key&(maxKey-1)]
+	a.requests.Add(1)
+	a.bytes.Add(int64(frameBytes))
+}
+
+func (m *requestMetrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
+	m.sent.Add(frameBytes)
+	work := t.Local + t.Queued + t.Sending
+	a := &m.apis[key&(maxKey-1)]
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.times.total.observe(seconds(work + t.Waited))
+	a.times.work.observe(seconds(work))
+	a.times.local += seconds(t.Local)
+	a.times.remote += seconds(t.Waited)
+	a.times.queued += seconds(t.Queued)
+	a.times.sending += seconds(t.Sending)
+	a.times.throttle += seconds(t.Throttle)
+}
+
+func (m *requestMetrics) HandlerPanic(int16) { m.panics.Inc() }
+
+func (m *requestMetrics) read(s *samples) {
+	s.addInt(requestBytes, m.received.Load())
+	s.addInt(responseBytes, m.sent.Load())
 	for key := range int16(maxKey) {
-		if kmsg.RequestForKey(key) == nil {
-			continue
-		}
-		name := kmsg.NameForKey(key)
-		m.apis[key] = &apiMetrics{
-			requests: m.set.NewCounter(fmt.Sprintf("tidemark_requests_total{api=%q}", name)),
-			latency:  m.histogram(fmt.Sprintf("tidemark_request_seconds{api=%q}", name), 1e-4, 4, 10),
-			details:  sync.OnceValue(func() *apiDetails { return m.newAPIDetails(name) }),
+		if kmsg.RequestForKey(key) != nil {
+			m.apis[key].read(s, kmsg.NameForKey(key))
 		}
 	}
 }
 
-func (m *Metrics) newAPIDetails(name string) *apiDetails {
-	phase := func(phase string) *metrics.FloatCounter {
-		return m.set.NewFloatCounter(fmt.Sprintf("tidemark_request_phase_seconds_total{api=%q,phase=%q}", name, phase))
-	}
-	return &apiDetails{
-		bytes: m.set.NewCounter(fmt.Sprintf("tidemark_api_request_bytes_total{api=%q}", name)),
-		work:  m.histogram(fmt.Sprintf("tidemark_request_work_seconds{api=%q}", name), 1e-4, 4, 10),
-		local: phase("local"), remote: phase("remote"), queued: phase("response_queue"),
-		sending: phase("response_send"), throttle: phase("throttle"),
-	}
-}
-
-func (m *Metrics) RequestQueued(wait time.Duration) { m.queueSeconds.Add(wait.Seconds()) }
-
-func (m *Metrics) RequestReceived(key, _ int16, frameBytes int) {
-	m.requestBytes.Add(frameBytes)
-	if a := m.apis[key&(maxKey-1)]; a != nil {
-		a.requests.Inc()
-		a.details().bytes.Add(frameBytes)
-	}
-}
-
-func (m *Metrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
-	m.responseBytes.Add(int(frameBytes))
-	a := m.apis[key&(maxKey-1)]
-	if a == nil {
+func (a *apiMetrics) read(s *samples, api string) {
+	a.mu.Lock()
+	t := a.times
+	a.mu.Unlock()
+	requests := a.requests.Load()
+	s.addInt(requestCount, requests, api)
+	s.addHistogram(requestTime, t.total.snapshot(), api)
+	if requests == 0 && t == (apiTimes{}) { // most APIs are never used, and their series count against the limit
 		return
 	}
-	work, d := t.Local+t.Queued+t.Sending, a.details()
-	a.latency.Update((work + t.Waited).Seconds())
-	d.work.Update(work.Seconds())
-	addTime(d.local, t.Local)
-	addTime(d.remote, t.Waited)
-	addTime(d.queued, t.Queued)
-	addTime(d.sending, t.Sending)
-	addTime(d.throttle, t.Throttle)
+	s.addInt(apiRequestBytes, a.bytes.Load(), api)
+	s.addHistogram(requestWork, t.work.snapshot(), api)
+	s.add(requestPhases, t.local, api, "local")
+	s.add(requestPhases, t.remote, api, "remote")
+	s.add(requestPhases, t.queued, api, "response_queue")
+	s.add(requestPhases, t.sending, api, "response_send")
+	s.add(requestPhases, t.throttle, api, "throttle")
 }
 
-func addTime(seconds *metrics.FloatCounter, d time.Duration) {
-	if d > 0 {
-		seconds.Add(d.Seconds())
-	}
+// latencies is a histogram with latencyBuckets, and without a lock of its own.
+type latencies struct {
+	counts [latencyBounds + 1]uint64 // the last is for what exceeds all bounds
+	sum    float64
 }
 
-func (m *Metrics) HandlerPanic(int16) { m.panics.Inc() }
-
-// watchHandlers returns the callbacks through which the handlers count.
-func (m *Metrics) watchHandlers() api.Metrics {
-	lookupSegments := m.histogram("tidemark_lookup_segments", 1, 2, 12)
-	lookupBytes := m.histogram("tidemark_lookup_scanned_bytes", 64, 4, 12)
-	lookupSeconds := m.histogram("tidemark_lookup_seconds", 1e-5, 4, 10)
-	converted := m.set.NewCounter(`tidemark_temporary_memory_bytes_total{use="conversion"}`)
-	converting := map[kmsg.Key]*metrics.FloatCounter{
-		kmsg.Produce: m.set.NewFloatCounter(`tidemark_conversion_seconds_total{api="Produce"}`),
-		kmsg.Fetch:   m.set.NewFloatCounter(`tidemark_conversion_seconds_total{api="Fetch"}`),
+func (l *latencies) observe(took float64) {
+	i := 0
+	for i < latencyBounds && took > latencyBuckets[i] {
+		i++
 	}
-	return api.Metrics{
-		Error: func(key, code int16) {
-			name := kerr.UnknownServerError.Message
-			if e := kerr.TypedErrorForCode(code); e != nil {
-				name = e.Message
-			}
-			m.count("tidemark_errors_total{api=%q,error=%q}", kmsg.NameForKey(key), name)
-		},
-		Lookup: func(segments int, bytes int64, took time.Duration) {
-			lookupSegments.Update(float64(segments))
-			lookupBytes.Update(float64(bytes))
-			lookupSeconds.Update(took.Seconds())
-		},
-		Conversion: func(key kmsg.Key, bytes int, took time.Duration) {
-			converted.Add(bytes)
-			addTime(converting[key], took)
-		},
-	}
+	l.counts[i]++
+	l.sum += took
 }
+
+func (l *latencies) snapshot() *distribution {
+	d := &distribution{sum: l.sum, upTo: make(map[float64]uint64, latencyBounds)}
+	for i, bound := range latencyBuckets {
+		d.count += l.counts[i]
+		d.upTo[bound] = d.count
+	}
+	d.count += l.counts[latencyBounds]
+	return d
+}
+
+// seconds takes a negative span as 0, because a counter must not fall.
+func seconds(d time.Duration) float64 { return float64(max(d, 0)) / float64(time.Second) }
+
+func addTime(c prometheus.Counter, d time.Duration) { c.Add(seconds(d)) }

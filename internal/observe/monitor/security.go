@@ -1,57 +1,78 @@
 package monitor
 
 import (
-	"fmt"
-	"io"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 )
 
+var (
+	logins = ofConnections.counter("tidemark_logins_total",
+		"SASL logins, `accepted` or `refused`, including re-authentication. Kafka: "+
+			"successful-authentication-total, failed-authentication-total.", "listener", "result")
+	openListeners = ofConnections.gauge("tidemark_open_listeners",
+		"Listeners that other machines can use without a login or a client certificate.")
+	refusals = ofSecurity.counter("tidemark_refusals_total",
+		"Operations that were not authorized. The audit log has the details.", "api")
+	certificateExpiry = ofSecurity.gauge("tidemark_certificate_expiry_seconds",
+		"Time until the first certificate in the chain of a listener expires; negative afterwards.", "listener")
+	aclCount = ofSecurity.gauge("tidemark_acls",
+		"ACLs in force, if there is an authorizer. Kafka: acls-total-count.")
+	throttledRequests = ofSecurity.counter("tidemark_throttled_requests_total",
+		"Requests that exceeded a quota.", "quota")
+	throttleTime = ofSecurity.counter("tidemark_throttle_seconds_total",
+		"Time that clients had to pause because of a quota.", "quota")
+	userThrottleTime = ofSecurity.counter("tidemark_user_throttle_seconds_total",
+		"Time that a user had to pause, for the 20 users who paused longest.", "user")
+)
+
+type securityMetrics struct {
+	logins, refusals *prometheus.CounterVec
+	openListeners    *prometheus.GaugeVec // without labels; it has no series until the listeners are open
+}
+
+func newSecurityMetrics(r prometheus.Registerer) securityMetrics {
+	return securityMetrics{logins.newCounters(r), refusals.newCounters(r), openListeners.newGauges(r)}
+}
+
 // CountLogins returns the functions that count the logins of a listener.
 func (m *Metrics) CountLogins(listener string) (accepted, refused func()) {
-	const name = "tidemark_logins_total{listener=%s,result=%q}"
-	return m.set.GetOrCreateCounter(fmt.Sprintf(name, quote(listener), "accepted")).Inc,
-		m.set.GetOrCreateCounter(fmt.Sprintf(name, quote(listener), "refused")).Inc
-}
-
-// SetOpenListeners notes how many listeners other machines can use without a login or a client certificate.
-func (m *Metrics) SetOpenListeners(n int) {
-	m.set.GetOrCreateGauge("tidemark_open_listeners", nil).Set(float64(n))
-}
-
-// WatchCertificate adds the time that is left until the first certificate in the chain of a listener expires.
-func (m *Metrics) WatchCertificate(listener string, expires func() time.Time) {
-	m.set.NewGauge("tidemark_certificate_expiry_seconds{listener="+quote(listener)+"}", func() float64 {
-		return float64(expires().Unix() - time.Now().Unix())
-	})
+	return m.security.logins.WithLabelValues(labelValue(listener), "accepted").Inc,
+		m.security.logins.WithLabelValues(labelValue(listener), "refused").Inc
 }
 
 // CountRefusal counts a check of access that was refused.
 func (m *Metrics) CountRefusal(apiKey int16) {
-	m.count("tidemark_refusals_total{api=%q}", kmsg.NameForKey(apiKey))
+	m.security.refusals.WithLabelValues(kmsg.NameForKey(apiKey)).Inc()
+}
+
+// SetOpenListeners notes how many listeners other machines can use without a login or a client certificate.
+func (m *Metrics) SetOpenListeners(n int) { m.security.openListeners.WithLabelValues().Set(float64(n)) }
+
+// WatchCertificate adds the time that is left until the first certificate in the chain of a listener expires.
+func (m *Metrics) WatchCertificate(listener string, expires func() time.Time) {
+	m.watch(func(s *samples) { s.addInt(certificateExpiry, expires().Unix()-time.Now().Unix(), listener) })
 }
 
 // WatchACLs adds the number of ACLs in force.
 func (m *Metrics) WatchACLs(a *auth.Authorizer) {
-	m.set.NewGauge("tidemark_acls", func() float64 { return float64(a.NumACLs()) })
+	m.watch(func(s *samples) { s.add(aclCount, float64(a.NumACLs())) })
 }
 
 // WatchQuotas adds the metrics of throttling.
 func (m *Metrics) WatchQuotas(quotas *quota.Manager) {
-	for kind := range quota.Kinds {
-		label := fmt.Sprintf("{quota=%q}", kind)
-		m.set.NewGauge("tidemark_throttled_requests_total"+label,
-			func() float64 { return float64(quotas.Total(kind).Requests) })
-		m.set.NewGauge("tidemark_throttle_seconds_total"+label,
-			func() float64 { return quotas.Total(kind).Seconds })
-	}
-	m.set.RegisterMetricsWriter(func(w io.Writer) {
+	m.watch(func(s *samples) {
+		for k := range quota.Kinds {
+			total := quotas.Total(k)
+			s.add(throttledRequests, float64(total.Requests), k.String())
+			s.add(throttleTime, total.Seconds, k.String())
+		}
 		for _, u := range quotas.MostThrottled() {
-			fmt.Fprintf(w, "tidemark_user_throttle_seconds_total{user=%s} %g\n", quote(u.User), u.Seconds)
+			s.add(userThrottleTime, u.Seconds, u.User)
 		}
 	})
 }

@@ -6,26 +6,53 @@ import (
 	"tidemark/internal/coordinators/share/sharefetch"
 )
 
+var (
+	shareSessions = ofShares.gauge("tidemark_share_sessions",
+		"Share sessions on this broker. Kafka: ShareSessionsCount.")
+	sharePartitions = ofShares.gauge("tidemark_share_loaded_partitions",
+		"Pairs of share group and partition that this broker holds in memory as their leader.")
+	shareWaiting = ofShares.gauge("tidemark_share_waiting_fetches",
+		"Share fetches that wait for records.")
+	shareAcquired = ofShares.counter("tidemark_share_acquired_total",
+		"Offsets that were handed out, including repeated deliveries.")
+	shareExpired = ofShares.counter("tidemark_share_expired_locks_total",
+		"Offsets whose lock ran out. Kafka: AcquisitionLockTimeoutPerSec.")
+	shareAcknowledged = ofShares.counter("tidemark_share_acknowledgements_total",
+		"Offsets that members have accepted, released, rejected or renewed. Kafka: "+
+			"RecordAcknowledgementsPerSec.", "type")
+)
+
 // WatchShareFetches adds the metrics of the delivery to share groups.
 func (m *Metrics) WatchShareFetches(f *sharefetch.Manager) {
-	m.watch(map[string]func() int64{
-		"tidemark_share_sessions":                               func() int64 { return int64(f.Census().Sessions) },
-		"tidemark_share_loaded_partitions":                      func() int64 { return int64(f.Census().Partitions) },
-		"tidemark_share_waiting_fetches":                        func() int64 { return int64(f.Census().Waiting) },
-		"tidemark_share_acquired_total":                         f.Counts.Acquired.Load,
-		"tidemark_share_expired_locks_total":                    f.Counts.Expired.Load,
-		`tidemark_share_acknowledgements_total{type="accept"}`:  f.Counts.Verdicts[share.Accept].Load,
-		`tidemark_share_acknowledgements_total{type="release"}`: f.Counts.Verdicts[share.Release].Load,
-		`tidemark_share_acknowledgements_total{type="reject"}`:  f.Counts.Verdicts[share.Reject].Load,
-		`tidemark_share_acknowledgements_total{type="renew"}`:   f.Counts.Verdicts[share.Renew].Load,
+	m.watch(func(s *samples) {
+		census := f.Census()
+		s.add(shareSessions, float64(census.Sessions))
+		s.add(sharePartitions, float64(census.Partitions))
+		s.add(shareWaiting, float64(census.Waiting))
+		s.addInt(shareAcquired, f.Counts.Acquired.Load())
+		s.addInt(shareExpired, f.Counts.Expired.Load())
+		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Accept].Load(), "accept")
+		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Release].Load(), "release")
+		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Reject].Load(), "reject")
+		s.addInt(shareAcknowledged, f.Counts.Verdicts[share.Renew].Load(), "renew")
 	})
 }
 
+var (
+	shareStatePartitions = ofGroups.gauge("tidemark_share_state_partitions",
+		"Share partitions whose state this broker coordinates.")
+	shareStateWrites = ofGroups.counter("tidemark_share_state_writes_total",
+		"Records that the share coordinator appended to __share_group_state. Kafka: write-total.")
+	shareStateRetries = ofGroups.counter("tidemark_share_state_retries_total",
+		"Requests for share state that this broker repeated because their coordinator was loading, moving or "+
+			"out of reach.")
+)
+
 // WatchShareState adds the metrics of the share coordinator.
 func (m *Metrics) WatchShareState(shares *coordinator.Shares, store *coordinator.ShareStore) {
-	m.watch(map[string]func() int64{
-		"tidemark_share_state_partitions":    shares.Held.Load,
-		"tidemark_share_state_writes_total":  shares.Writes.Load,
-		"tidemark_share_state_retries_total": store.Retries.Load,
+	m.watch(func(s *samples) {
+		s.addInt(shareStatePartitions, shares.Held.Load())
+		s.addInt(shareStateWrites, shares.Writes.Load())
+		s.addInt(shareStateRetries, store.Retries.Load())
 	})
 }

@@ -1,123 +1,113 @@
 package monitor
 
 import (
-	"math"
-	"sync/atomic"
 	"time"
 
-	"tidemark/internal/cluster/replica"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/logdir"
+)
+
+var (
+	segmentsRolled = ofLogs.counter("tidemark_segments_rolled_total",
+		"Times that a log began a new segment.")
+	segmentsDeleted = ofLogs.counter("tidemark_segments_deleted_total",
+		"Segments that were deleted.")
+	segmentsCompacted = ofCompaction.counter("tidemark_segments_compacted_total",
+		"Segments that compaction replaced.")
+	flushCount = ofLogs.counter("tidemark_flushes_total",
+		"Flushes of a log.")
+	flushTime = ofLogs.histogram("tidemark_flush_seconds", latencyBuckets,
+		"Duration of the flushes of logs. Kafka: LogFlushRateAndTimeMs.")
+	diskFullRefusals = ofLogs.counter("tidemark_disk_full_refusals_total",
+		"Changes that were refused because a disk was full.")
+	lookupsInBatches = ofLookups.counter("tidemark_lookup_marked_total",
+		"Look-ups that skipped part of a large batch, with the help of cached positions and times of its "+
+			"records.")
 )
 
 // WatchLogs adds the metrics that all logs count into. It must be called before a log is opened.
 func (m *Metrics) WatchLogs(logs *commitlog.Metrics) {
-	m.watch(map[string]func() int64{
-		"tidemark_lookup_marked_total":       logs.Segment.Marked.Load,
-		"tidemark_segments_rolled_total":     logs.Rolls.Load,
-		"tidemark_segments_deleted_total":    logs.SegmentsDeleted.Load,
-		"tidemark_segments_compacted_total":  logs.SegmentsCompacted.Load,
-		"tidemark_segments_recovered_total":  logs.SegmentsRecovered.Load,
-		"tidemark_recovery_cut_bytes_total":  logs.CutBytes.Load,
-		"tidemark_recovery_bytes":            logs.RecoveryBytes.Load,
-		"tidemark_recovery_bytes_read":       logs.RecoveryBytesRead.Load,
-		"tidemark_flushes_total":             logs.Flushes.Load,
-		"tidemark_seals_total":               logs.Seals.Load,
-		"tidemark_seals_void_total":          logs.Segment.SealsVoid.Load,
-		"tidemark_segments_reread_total":     logs.Reread.Load,
-		"tidemark_indexes_rebuilt_total":     logs.Segment.IndexesRebuilt.Load,
-		"tidemark_txn_indexes_rebuilt_total": logs.Segment.TxnIndexesRebuilt.Load,
-		"tidemark_damages":                   logs.Segment.Damages.Load,
-		"tidemark_damaged_bytes":             logs.Segment.DamagedBytes.Load,
-		"tidemark_disk_full_refusals_total":  logs.DiskFull.Load,
+	flushes := flushTime.newHistograms(m.registry).WithLabelValues()
+	logs.Flushed = func(took time.Duration) { flushes.Observe(took.Seconds()) }
+	m.watch(func(s *samples) {
+		s.addInt(segmentsRolled, logs.Rolls.Load())
+		s.addInt(segmentsDeleted, logs.SegmentsDeleted.Load())
+		s.addInt(segmentsCompacted, logs.SegmentsCompacted.Load())
+		s.addInt(flushCount, logs.Flushes.Load())
+		s.addInt(diskFullRefusals, logs.DiskFull.Load())
+		s.addInt(lookupsInBatches, logs.Segment.Marked.Load())
+		readRecovery(s, logs)
+		readDamage(s, logs)
 	})
-	flushes := m.histogram("tidemark_flush_seconds", 1e-4, 4, 10)
-	logs.Flushed = func(took time.Duration) { flushes.Update(took.Seconds()) }
 }
+
+var (
+	segmentsRecovered = ofBroker.counter("tidemark_segments_recovered_total",
+		"Segments that recovery read.")
+	recoveryBytes = ofBroker.gauge("tidemark_recovery_bytes",
+		"Bytes that recovery has to read.")
+	recoveryBytesRead = ofBroker.gauge("tidemark_recovery_bytes_read",
+		"Bytes that recovery has read.")
+	recoveryCutBytes = ofBroker.counter("tidemark_recovery_cut_bytes_total",
+		"Bytes that recovery or an unclean truncation moved to cut-* files.")
+)
+
+func readRecovery(s *samples, logs *commitlog.Metrics) {
+	s.addInt(segmentsRecovered, logs.SegmentsRecovered.Load())
+	s.addInt(recoveryBytes, logs.RecoveryBytes.Load())
+	s.addInt(recoveryBytesRead, logs.RecoveryBytesRead.Load())
+	s.addInt(recoveryCutBytes, logs.CutBytes.Load())
+}
+
+var (
+	damages = ofDamage.gauge("tidemark_damages",
+		"Damaged ranges found since the start.")
+	damagedBytes = ofDamage.gauge("tidemark_damaged_bytes",
+		"Bytes in the damaged ranges.")
+	seals = ofDamage.counter("tidemark_seals_total",
+		"Segments that got a seal, a note on disk that they were verified.")
+	sealsVoid = ofDamage.counter("tidemark_seals_void_total",
+		"Seals that were ignored, because the files of their segment had changed.")
+	segmentsReread = ofDamage.counter("tidemark_segments_reread_total",
+		"Verified segments that the background check of checksums read again.")
+	indexesRebuilt = ofDamage.counter("tidemark_indexes_rebuilt_total",
+		"Times that the offset and time indexes of a segment were rebuilt.")
+	txnIndexesRebuilt = ofDamage.counter("tidemark_txn_indexes_rebuilt_total",
+		"Transaction indexes that were rebuilt.")
+)
+
+func readDamage(s *samples, logs *commitlog.Metrics) {
+	s.addInt(damages, logs.Segment.Damages.Load())
+	s.addInt(damagedBytes, logs.Segment.DamagedBytes.Load())
+	s.addInt(seals, logs.Seals.Load())
+	s.addInt(sealsVoid, logs.Segment.SealsVoid.Load())
+	s.addInt(segmentsReread, logs.Reread.Load())
+	s.addInt(indexesRebuilt, logs.Segment.IndexesRebuilt.Load())
+	s.addInt(txnIndexesRebuilt, logs.Segment.TxnIndexesRebuilt.Load())
+}
+
+var (
+	openFiles = ofLogs.gauge("tidemark_open_files",
+		"Log and index files that are open.")
+	fileOpens = ofLogs.counter("tidemark_file_opens_total",
+		"Times that a log or index file was opened.")
+	indexCacheBytes = ofLookups.gauge("tidemark_index_cache_bytes",
+		"Size of the cache of index pages.")
+	indexCacheHits = ofLookups.counter("tidemark_index_cache_hits_total",
+		"Index pages that were found in the cache.")
+	indexCacheMisses = ofLookups.counter("tidemark_index_cache_misses_total",
+		"Index pages that were read from a file.")
+)
 
 // WatchCaches adds the metrics of the caches of open files and of index pages.
 func (m *Metrics) WatchCaches(files *filecache.Cache, pages *index.Cache) {
-	m.watch(map[string]func() int64{
-		"tidemark_index_cache_hits_total":   func() int64 { return pages.Stats().Hits },
-		"tidemark_index_cache_misses_total": func() int64 { return pages.Stats().Misses },
-		"tidemark_index_cache_bytes":        func() int64 { return pages.Stats().SizeBytes },
-		"tidemark_open_files":               func() int64 { return int64(files.Stats().Open) },
-		"tidemark_file_opens_total":         func() int64 { return files.Stats().Opens },
+	m.watch(func(s *samples) {
+		f, p := files.Stats(), pages.Stats()
+		s.add(openFiles, float64(f.Open))
+		s.addInt(fileOpens, f.Opens)
+		s.addInt(indexCacheBytes, p.SizeBytes)
+		s.addInt(indexCacheHits, p.Hits)
+		s.addInt(indexCacheMisses, p.Misses)
 	})
-}
-
-// WatchDecompression adds the memory that decompression has taken since the start.
-func (m *Metrics) WatchDecompression(taken func() int64) {
-	m.watch(map[string]func() int64{`tidemark_temporary_memory_bytes_total{use="decompression"}`: taken})
-}
-
-// WatchDirectories adds the metrics of loading, of the scrub and of compaction.
-func (m *Metrics) WatchDirectories(dirs *logdir.Set) {
-	m.watch(map[string]func() int64{
-		"tidemark_partitions_found":  func() int64 { _, total := dirs.Progress(); return total },
-		"tidemark_partitions_loaded": func() int64 { done, _ := dirs.Progress(); return done },
-		"tidemark_segments_proven":   func() int64 { n, _ := dirs.Proven(); return n },
-		"tidemark_segments_unproven": func() int64 { _, n := dirs.Proven(); return n },
-		"tidemark_scrub_running":     func() int64 { return int64(oneIf(dirs.Scrubbed().Running)) },
-		"tidemark_scrub_bytes_total": func() int64 { return dirs.Scrubbed().BytesRead },
-	})
-	m.watchCleaner(dirs)
-}
-
-// WatchReplicas begins to count the partitions.
-func (m *Metrics) WatchReplicas(replicas *replica.Manager) { m.replicas.Store(replicas) }
-
-func (m *Metrics) partitionCount() int64 {
-	if r := m.replicas.Load(); r != nil {
-		return int64(len(r.Partitions()))
-	}
-	return 0
-}
-
-func (m *Metrics) wakeUps() int64 {
-	if r := m.replicas.Load(); r != nil {
-		return r.WakeUps()
-	}
-	return 0
-}
-
-func (m *Metrics) watchCleaner(dirs *logdir.Set) {
-	count := func(of func(*cleaner.Metrics) *atomic.Int64) func(*cleaner.Cleaner) float64 {
-		return func(c *cleaner.Cleaner) float64 { return float64(of(c.Metrics()).Load()) }
-	}
-	for name, read := range map[string]func(*cleaner.Cleaner) float64{
-		"rounds_total":          count(func(m *cleaner.Metrics) *atomic.Int64 { return &m.Rounds }),
-		"read_bytes_total":      count(func(m *cleaner.Metrics) *atomic.Int64 { return &m.BytesRead }),
-		"written_bytes_total":   count(func(m *cleaner.Metrics) *atomic.Int64 { return &m.BytesWritten }),
-		"dropped_records_total": count(func(m *cleaner.Metrics) *atomic.Int64 { return &m.RecordsDropped }),
-		"invalid_records_total": count(func(m *cleaner.Metrics) *atomic.Int64 { return &m.InvalidRecords }),
-		"due_partitions":        func(c *cleaner.Cleaner) float64 { return float64(c.Metrics().Due()) },
-		"max_dirty_ratio":       func(c *cleaner.Cleaner) float64 { return c.Metrics().Dirtiest() },
-		"max_delay_seconds":     func(c *cleaner.Cleaner) float64 { return c.Metrics().MaxDelay().Seconds() },
-		"buffer_utilization":    func(c *cleaner.Cleaner) float64 { return c.Metrics().BufferUtilization() },
-		"recopy_ratio":          func(c *cleaner.Cleaner) float64 { return c.Metrics().Recopied() },
-		"last_round_seconds":    func(c *cleaner.Cleaner) float64 { return c.Metrics().Took().Seconds() },
-		"idle_seconds":          idleSeconds,
-		"uncleanable_partitions": func(c *cleaner.Cleaner) float64 {
-			return float64(len(c.Uncleanable()))
-		},
-		"left_out_segments": func(c *cleaner.Cleaner) float64 { return float64(c.LeftOut()) },
-		"uncleanable_bytes": func(c *cleaner.Cleaner) float64 { return float64(c.UncleanableBytes()) },
-	} {
-		m.set.NewGauge("tidemark_cleaner_"+name, func() float64 {
-			return read(dirs.Cleaner())
-		})
-	}
-}
-
-// idleSeconds returns the time since a cleaner thread last looked for work, or NaN if none has yet.
-func idleSeconds(c *cleaner.Cleaner) float64 {
-	last := c.Metrics().LastPass()
-	if last.IsZero() {
-		return math.NaN()
-	}
-	return time.Since(last).Seconds()
 }

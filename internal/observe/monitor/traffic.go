@@ -2,29 +2,71 @@ package monitor
 
 import "tidemark/internal/cluster/replica"
 
-var trafficCounters = map[string]func(*replica.Traffic) int64{
-	"produces_total":        func(t *replica.Traffic) int64 { return t.Produces.Load() },
-	"failed_produces_total": func(t *replica.Traffic) int64 { return t.FailedProduces.Load() },
-	"fetches_total":         func(t *replica.Traffic) int64 { return t.Fetches.Load() },
-	"failed_fetches_total":  func(t *replica.Traffic) int64 { return t.FailedFetches.Load() },
-	"records_in_total":      func(t *replica.Traffic) int64 { return t.RecordsIn.Load() },
-	"bytes_in_total":        func(t *replica.Traffic) int64 { return t.BytesIn.Load() },
-	"bytes_rejected_total":  func(t *replica.Traffic) int64 { return t.BytesRejected.Load() },
-	"bytes_out_total":       func(t *replica.Traffic) int64 { return t.BytesOut.Load() },
-}
+var trafficCounters = []struct {
+	total, byTopic *metric
+	read           func(*replica.Traffic) int64
+}{{
+	total: ofTraffic.counter("tidemark_bytes_in_total",
+		"Bytes of batches that clients produced. Kafka: BytesInPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_bytes_in_total",
+		"Bytes of batches that clients produced, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.BytesIn.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_bytes_out_total",
+		"Bytes of batches that clients fetched. Kafka: BytesOutPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_bytes_out_total",
+		"Bytes of batches that clients fetched, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.BytesOut.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_records_in_total",
+		"Records that clients produced. Kafka: MessagesInPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_records_in_total",
+		"Records that clients produced, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.RecordsIn.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_bytes_rejected_total",
+		"Bytes of batches that were refused for any reason. Kafka: BytesRejectedPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_bytes_rejected_total",
+		"Bytes of batches that were refused, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.BytesRejected.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_produces_total",
+		"Partitions in produce requests. Kafka: TotalProduceRequestsPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_produces_total",
+		"Partitions in produce requests, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.Produces.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_failed_produces_total",
+		"Partitions in produce requests that were refused. Kafka: FailedProduceRequestsPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_failed_produces_total",
+		"Partitions in produce requests that were refused, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.FailedProduces.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_fetches_total",
+		"Partitions in fetch requests. Kafka: TotalFetchRequestsPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_fetches_total",
+		"Partitions in fetch requests, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.Fetches.Load() },
+}, {
+	total: ofTraffic.counter("tidemark_failed_fetches_total",
+		"Partitions in fetch requests that got an error. Kafka: FailedFetchRequestsPerSec."),
+	byTopic: ofTraffic.counter("tidemark_topic_failed_fetches_total",
+		"Partitions in fetch requests that got an error, by topic.", "topic"),
+	read: func(t *replica.Traffic) int64 { return t.FailedFetches.Load() },
+}}
 
-// collectTraffic adds the traffic by topic and in total. The totals have counters of their own, so that they do not
-// fall when a topic is deleted.
-func (n *Node) collectTraffic(totals, topics *Page) {
+// readTraffic adds the traffic by topic and in total. The totals have counters of their own, so that they do not fall
+// when a topic is deleted.
+func (n *Node) readTraffic(totals, topics *samples) {
 	partitions := n.Replicas.Partitions()
-	for name, read := range trafficCounters {
-		totals.Add("tidemark_"+name, float64(read(&n.Replicas.Traffic)))
+	for _, c := range trafficCounters {
+		totals.addInt(c.total, c.read(&n.Replicas.Traffic))
 		sums := map[string]int64{}
 		for _, p := range partitions {
-			sums[p.Topic] += read(&p.Traffic)
+			sums[p.Topic] += c.read(&p.Traffic)
 		}
 		for topic, sum := range sums {
-			topics.Add("tidemark_topic_"+name, float64(sum), topic)
+			topics.addInt(c.byTopic, sum, topic)
 		}
 	}
 }

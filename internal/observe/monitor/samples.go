@@ -1,0 +1,106 @@
+package monitor
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// samples holds values that were read for one scrape. It is a [prometheus.Collector].
+type samples struct {
+	kept   []sample
+	series int // the number of samples added; beyond maxSeries they could not be shown, and are only counted
+}
+
+type sample struct {
+	metric       *metric
+	labels       []string
+	value        float64       // of a counter or a gauge
+	distribution *distribution // of a histogram
+}
+
+type distribution struct {
+	count uint64
+	sum   float64
+	upTo  map[float64]uint64 // by bound, the number of events that do not exceed it
+}
+
+// add adds a value of a counter or a gauge. labels are in the order of the declaration, and may hold any bytes.
+func (s *samples) add(d *metric, value float64, labels ...string) {
+	if s.series++; s.series <= maxSeries {
+		s.kept = append(s.kept, sample{metric: d, labels: labelValues(labels), value: value})
+	}
+}
+
+func (s *samples) addInt(d *metric, value int64, labels ...string) {
+	s.add(d, float64(value), labels...)
+}
+
+func (s *samples) addHistogram(d *metric, h *distribution, labels ...string) {
+	s.series += len(h.upTo) + histogramExtras
+	s.kept = append(s.kept, sample{metric: d, labels: labelValues(labels), distribution: h})
+}
+
+// histogramExtras is the number of series that a histogram has beside its bounds: +Inf, the sum and the count.
+const histogramExtras = 3
+
+// Describe describes nothing, because which metrics appear depends on the state of the node.
+func (*samples) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (s *samples) Collect(out chan<- prometheus.Metric) {
+	for _, one := range s.kept {
+		switch desc, h := one.metric.desc(), one.distribution; one.metric.kind {
+		case counter:
+			out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, one.value, one.labels...)
+		case gauge:
+			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, one.value, one.labels...)
+		case histogram:
+			out <- prometheus.MustNewConstHistogram(desc, h.count, h.sum, h.upTo, one.labels...)
+		}
+	}
+}
+
+// reader is a [prometheus.Collector] that reads its samples at each scrape.
+type reader func(*samples)
+
+// Describe describes nothing, because several readers may add to one metric, each with label values of its own.
+func (reader) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (read reader) Collect(out chan<- prometheus.Metric) {
+	var s samples
+	read(&s)
+	s.Collect(out)
+}
+
+// maxLabelBytes limits a label's value. Clients choose group ids, which may have 32 KiB.
+const maxLabelBytes = 256
+
+// labelValue shortens a value that is too long, and mends one that is not UTF-8, which the library would refuse. A hash
+// keeps the result distinct from others, because of two equal series only one is shown.
+func labelValue(value string) string {
+	if len(value) <= maxLabelBytes && utf8.ValidString(value) {
+		return value
+	}
+	hash := sha256.Sum256([]byte(value))
+	return fmt.Sprintf("%s~%x", strings.ToValidUTF8(value[:min(len(value), maxLabelBytes)], "?"), hash[:8])
+}
+
+func labelValues(values []string) []string {
+	valid := make([]string, len(values))
+	for i, value := range values {
+		valid[i] = labelValue(value)
+	}
+	return valid
+}
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,146 @@
+package monitor
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"runtime/debug"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+var (
+	nodeReady = ofBroker.gauge("tidemark_ready",
+		"1 from the end of the start to the beginning of the stop. Kafka: BrokerState.")
+	scrapeBlocked = ofBroker.gauge("tidemark_scrape_blocked",
+		"1 if this scrape gave up on the metrics of directories, topics and groups, usually because a disk "+
+			"hangs.")
+	omittedSeries = ofBroker.gauge("tidemark_metrics_omitted_series",
+		"Series that were left out to keep this scrape within its limit.", "detail")
+)
+
+// maxSeries limits the series of a scrape.
+const maxSeries = 10_000
+
+// Scrape writes all metrics as [ContentType]. patience limits how long it waits for the coordinator and reads logs. A
+// scrape that is blocked for twice as long is answered without the metrics of the [Node].
+func (m *Metrics) Scrape(w io.Writer, patience time.Duration) {
+	node, blocked := m.readNode(patience)
+	ready := m.o.Ready()
+	if !ready { // a stop closes the coordinator first, which would look like no groups and no lag
+		node, blocked = new(nodeSamples), false
+	}
+	node.totals.add(nodeReady, oneIf(ready))
+	node.totals.add(scrapeBlocked, oneIf(blocked))
+
+	families := m.gather(m.registry)
+	shown := prometheus.NewRegistry()
+	shown.MustRegister(node.fit(maxSeries - countSeries(families))...)
+	writeText(w, append(families, m.gather(shown)...))
+}
+
+// gather never fails. The registry leaves out only what is wrong, such as the second of two equal series, or the rest
+// of a collector that has panicked.
+func (m *Metrics) gather(r *prometheus.Registry) []*dto.MetricFamily {
+	families, err := r.Gather()
+	if err != nil { // it has a line for each series, and clients choose the names of groups
+		m.o.Logger.Warn("a scrape left out some series", "error", fmt.Sprintf("%.4000v", err))
+	}
+	return families
+}
+
+// readNode gives up if it runs out of time. A disk that hangs keeps the locks of its logs, and the operator needs the
+// other metrics all the more then. At most one goroutine stays blocked.
+func (m *Metrics) readNode(patience time.Duration) (_ *nodeSamples, blocked bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	late := time.After(2 * patience)
+	select {
+	case m.scraping <- struct{}{}:
+	case <-late:
+		return new(nodeSamples), true
+	}
+	read := make(chan *nodeSamples, 1)
+	go func() {
+		s := m.readNodeLocked(ctx)
+		<-m.scraping
+		read <- s
+	}()
+	select {
+	case s := <-read:
+		if s != nil {
+			return s, false
+		}
+	case <-late:
+	}
+	return new(nodeSamples), true
+}
+
+// readNodeLocked returns nil after a panic. As in the HTTP server, a bug here must not end the broker.
+func (m *Metrics) readNodeLocked(ctx context.Context) *nodeSamples {
+	defer func() {
+		if failure := recover(); failure != nil {
+			m.o.Logger.Error("a scrape panicked", "panic", failure, "stack", string(debug.Stack()))
+			m.server.panics.Inc()
+		}
+	}()
+	s := new(nodeSamples)
+	if m.node != nil {
+		m.node.read(ctx, s)
+	}
+	return s
+}
+
+// nodeSamples holds what one scrape has read from a [Node].
+type nodeSamples struct {
+	totals  samples // always shown
+	details []*detail
+}
+
+// detail is a set of series whose number grows with the data, such as those of all partitions.
+type detail struct {
+	name string
+	samples
+}
+
+// detail returns a set of series that is shown only if all of it fits, because a sum over some of its series would be
+// wrong. Earlier sets take precedence.
+func (s *nodeSamples) detail(name string) *samples {
+	d := &detail{name: name}
+	s.details = append(s.details, d)
+	return &d.samples
+}
+
+// fit returns the totals, and the details that fit into room series beside them. It reports the size of the others.
+func (s *nodeSamples) fit(room int) []prometheus.Collector {
+	shown := []prometheus.Collector{&s.totals}
+	room -= s.totals.series + len(s.details)
+	for _, d := range s.details {
+		omitted := d.series
+		if d.series <= room {
+			room, omitted = room-d.series, 0
+			shown = append(shown, &d.samples)
+		}
+		s.totals.add(omittedSeries, float64(omitted), d.name)
+	}
+	return shown
+}
+
+// countSeries counts as Prometheus does, where each bucket, quantile, sum and count is a series.
+func countSeries(families []*dto.MetricFamily) (n int) {
+	for _, f := range families {
+		for _, m := range f.Metric {
+			switch {
+			case m.Histogram != nil:
+				n += len(m.Histogram.Bucket) + histogramExtras
+			case m.Summary != nil:
+				n += len(m.Summary.Quantile) + 2
+			default:
+				n++
+			}
+		}
+	}
+	return n
+}
