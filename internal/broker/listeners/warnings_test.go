@@ -40,7 +40,10 @@ func TestKindsOfListeners(t *testing.T) {
 	n := open(t, props)
 	advertised := map[string]int16{}
 	for _, l := range n.Clients() {
-		l.Net, advertised[l.Name] = publicSocket{l.Net}, l.Advertised.SecurityProtocol
+		l.Net = publicSocket{l.Net}
+	}
+	for _, e := range n.Clients().Endpoints() {
+		advertised[e.Name] = e.SecurityProtocol
 	}
 	n.log.Reset()
 	n.WarnOfExposure()

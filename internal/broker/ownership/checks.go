@@ -22,8 +22,8 @@ func (ds *Dirs) CheckForSingleNode() error {
 	}
 	home := ds.Home()
 	if home.Err != nil {
-		return ds.refuseWithoutMetadata(home, fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v",
-			home.Path, home.Err))
+		return ds.refuseWithoutMetadata(home,
+			fmt.Sprintf("log directory %s, which holds the metadata log, cannot be used: %v", home.Path, home.Err))
 	}
 	return ds.checkHome(home)
 }
