@@ -174,7 +174,6 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	secretfile.RestrictNewFiles()
 	defer showRole(options.Properties)()
 	options.Logger, options.Version = newLogger(env), versionText(buildInfo())
-	options.ClientLogin = cli.NodeLogin
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 	received := make(chan os.Signal, 2)
 	signal.Notify(received, cli.StopSignals()...)

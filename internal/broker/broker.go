@@ -54,8 +54,6 @@ type Options struct {
 	ReadOnly []string
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file.
 	SystemProperties map[string]string
-	// ClientLogin is needed to log in to other nodes with SASL.
-	ClientLogin listeners.ClientLogin
 	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.
 	LostGuards []config.Guard
 	// AcceptStrays lets a controller, or the first start after another program, rename folders that the metadata does

@@ -55,7 +55,8 @@ func (b *Broker) directoryOnline(_ string, partitions []kafka.TopicPartition) {
 // continues the unfinished moves between them.
 func (b *Broker) announceOnline() {
 	if b.member == nil { // the directories of a member come back only with a restart
-		command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch, LogDirs: b.owned.OnlineIDs()}
+		command := controller.DirectoriesOnline{BrokerID: b.config().NodeID, BrokerEpoch: b.epoch,
+			LogDirs: b.owned.OnlineIDs()}
 		_, err := b.quorum.Submit(context.Background(), command, auth.Anonymous)
 		if err != nil && !quorum.IsFailure(err) {
 			b.log.Warn("cannot record in the metadata that a log directory is online again", "error", err)

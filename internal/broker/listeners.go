@@ -20,7 +20,7 @@ import (
 
 func (b *Broker) makeListeners() {
 	b.listeners = listeners.New(listeners.Options{Static: b.static, Config: b.node.Load,
-		SystemProperties: b.opts.SystemProperties, ClientLogin: b.opts.ClientLogin, Users: b.credentialImage,
+		SystemProperties: b.opts.SystemProperties, Users: b.credentialImage,
 		Secret: b.loginSecret, Scheduler: b.scheduler, Log: b.log, Audit: b.audit,
 		Metrics: b.metrics, WarnIfExposed: b.warnIfExposed})
 }

@@ -380,7 +380,8 @@ func TestReadOnlyMetadataDirectoryIsInTheAdvice(t *testing.T) {
 		return op.Mutates() && op != faultfs.Open || op == faultfs.Lock
 	}}
 	_, err := startOn(t, faultfs.Wrap(vfs.OS(), disk), false, d.first, d.second)
-	if want := ownership.ReadOnlyCommand([]string{d.first, d.second}); err == nil || !strings.HasSuffix(err.Error(), want) {
+	want := ownership.ReadOnlyCommand([]string{d.first, d.second})
+	if err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Fatalf("got %v, want the advice %q", err, want)
 	}
 	runNamedCommand(t, err)

@@ -273,8 +273,8 @@ func TestStraysAfterAdoption(t *testing.T) {
 		}
 		return err
 	}
-	if err := start(false); !errors.As(err, new(*ownership.RefusedError)) || !strings.Contains(err.Error(), "--accept-strays") ||
-		strays() != 0 {
+	if err := start(false); !errors.As(err, new(*ownership.RefusedError)) ||
+		!strings.Contains(err.Error(), "--accept-strays") || strays() != 0 {
 		t.Errorf("started with %v, %d strays", err, strays())
 	}
 	if err := start(true); err != nil || strays() != 1 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/java/jaas"
 	"tidemark/internal/security/keystore"
 )
 
@@ -28,9 +29,9 @@ var guardKeys = []guardKey{
 	{key: "alter.config.policy.class.name", lost: "configs are changed without its checks", changes: true},
 	{key: "client.quota.callback.class", lost: "only the quotas in the metadata apply"},
 	{key: "principal.builder.class", lost: "users are named by their logins and the mapping rules"},
-	{key: "*.callback.handler.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},
-	{key: "sasl.login.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},
-	{key: "sasl.oauthbearer.jwt.validator.class", asks: IsCustomLoginClass, lost: "only the built-in checks run"},
+	{key: "*.callback.handler.class", asks: jaas.IsCustomClass, lost: "only the built-in checks run"},
+	{key: "sasl.login.class", asks: jaas.IsCustomClass, lost: "only the built-in checks run"},
+	{key: "sasl.oauthbearer.jwt.validator.class", asks: jaas.IsCustomClass, lost: "only the built-in checks run"},
 	{key: "security.providers", lost: "the checks of these classes do not run"},
 	{key: "ssl.engine.factory.class", asks: isOtherEngine, lost: "only the ssl.* settings of Kafka itself apply"},
 }

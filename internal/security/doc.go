@@ -4,6 +4,7 @@
 //   - sasl: the frames of a login, and the mechanisms with passwords
 //   - oauth: OAUTHBEARER
 //   - kerberos: GSSAPI
+//   - login: the client's side of all mechanisms, for tools and nodes
 //   - auth: ACLs and the audit log
 //   - quota: rates and throttle times
 //   - secretfile: files that hold secrets

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/internal/security/login"
 )
 
 // Java names of the exceptions that Kafka's tools show most.
@@ -110,6 +112,7 @@ func Retriable(code int16) bool { return apiErrorOf(code).retriable }
 func AsFailure(err error) *Failure {
 	var failure *Failure
 	var option *OptionError
+	var mistake *login.Error
 	switch {
 	case err == nil:
 		return nil
@@ -117,6 +120,8 @@ func AsFailure(err error) *Failure {
 		return failure
 	case errors.As(err, &option):
 		return &Failure{Class: option.Class, Message: option.Message, Cause: option.Cause}
+	case errors.As(err, &mistake):
+		return loginFailure(mistake)
 	}
 	return &Failure{Class: classKafka, Message: err.Error()}
 }

@@ -1,9 +1,17 @@
 package cli
 
 import (
+	"crypto/rand"
+	"os"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/login"
 )
 
 // securityOptions reads security.protocol, and the settings of TLS and SASL if it names them.
@@ -30,4 +38,23 @@ func securityOptions(settings Properties) ([]kgo.Opt, error) {
 		options = append(options, kgo.SASL(mechanism))
 	}
 	return options, nil
+}
+
+// saslMechanism prepares the login of a tool, and reports a mistake as Kafka's clients do.
+func saslMechanism(settings Properties) (sasl.Mechanism, error) {
+	env := login.Environment{Properties: jaas.SystemProperties(os.Getenv("KAFKA_OPTS")), Getenv: os.Getenv,
+		ReadText: textfile.Read, ReadBytes: textfile.ReadBytes, ReadDir: os.ReadDir, Stat: os.Stat, Now: time.Now,
+		RandomText: rand.Text}
+	mechanism, err := login.ForTool(env, settings)
+	if err != nil {
+		return nil, &Failure{Class: classKafka, Message: "Failed to create new NetworkClient", Cause: AsFailure(err)}
+	}
+	return mechanism, nil
+}
+
+func loginFailure(e *login.Error) *Failure {
+	if e == nil {
+		return nil
+	}
+	return &Failure{Class: e.Class, Message: e.Message, Cause: loginFailure(e.Cause)}
 }

@@ -7,18 +7,15 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
+	"tidemark/internal/security/login"
 )
 
 // alwaysUsed lists the settings that every tool supports.
-var alwaysUsed = []string{
-	"bootstrap.servers", "client.id", "security.protocol", "sasl.mechanism", "sasl.jaas.config",
-	"sasl.kerberos.service.name", loginHandlerKey, retrieverKey, endpointKey, clientIDKey, clientSecretKey,
-	"sasl.oauthbearer.scope", "sasl.oauthbearer.header.urlencode", "sasl.login.connect.timeout.ms",
-	"sasl.login.read.timeout.ms", "sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms",
+var alwaysUsed = slices.Concat([]string{"bootstrap.servers", "client.id", "security.protocol"}, login.Keys, []string{
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
 	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
 	"ssl.keystore.password", "ssl.key.password", "ssl.truststore.password", "ssl.enabled.protocols", "ssl.cipher.suites",
-}
+})
 
 // WarnUnused logs the settings that Kafka's client would use but this tool ignores.
 func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
@@ -30,8 +27,8 @@ func WarnUnused(env *Env, kind Kind, settings Properties, used ...string) {
 func describeUnused(settings Properties, used []string) string {
 	var unused []string
 	for key := range settings {
-		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !strings.HasPrefix(key, assertionPrefix) &&
-			!strings.HasPrefix(key, provider.Key) {
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) &&
+			!strings.HasPrefix(key, login.AssertionPrefix) && !strings.HasPrefix(key, provider.Key) {
 			unused = append(unused, key)
 		}
 	}

@@ -1,11 +1,10 @@
 package listeners
 
 import (
-	"context"
+	"crypto/rand"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,15 +13,11 @@ import (
 
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
-	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/keystore"
+	"tidemark/internal/security/login"
 	"tidemark/internal/security/secretfile"
 )
-
-// ClientLogin prepares the client's side of a SASL mechanism from JAAS modules, sasl.* settings and system properties.
-// Its background work ends with life.
-type ClientLogin func(life context.Context, log *slog.Logger, name string, modules []jaas.Module,
-	settings, system map[string]string) (sasl.Mechanism, error)
 
 // ControllerDialer returns the settings for connections to the controllers.
 func (s *Set) ControllerDialer() (*peer.Dialer, error) {
@@ -54,23 +49,22 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 	return d, nil
 }
 
-func (s *Set) clientLogin(l config.Listener, mechanismKey string) (login sasl.Mechanism, err error) {
-	if s.opts.ClientLogin == nil {
-		return nil, errors.New("SASL between nodes is not supported in an embedded broker: use `tidemark serve`")
-	}
+func (s *Set) clientLogin(l config.Listener, mechanismKey string) (mechanism sasl.Mechanism, err error) {
 	node := s.opts.Config()
 	settings := node.OfListener(l.Name)
 	name := settings.Text(mechanismKey)
 	modules, err := s.supportedModules(node, l.Name, name)
 	if err == nil {
+		env := login.Environment{Properties: s.opts.SystemProperties, Getenv: os.Getenv,
+			ReadText: textfile.Read, ReadBytes: textfile.ReadBytes, ReadDir: os.ReadDir, Stat: os.Stat, Now: time.Now,
+			RandomText: rand.Text}
 		log := s.opts.Log.With("listener", l.Name, "mechanism", name)
-		login, err = s.opts.ClientLogin(s.opts.Scheduler.Context(), log,
-			name, modules, settings.OfMechanism(name).SASL(), s.opts.SystemProperties)
+		mechanism, err = login.ForNode(s.opts.Scheduler.Context(), log, env, name, modules, settings.OfMechanism(name).SASL())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)
 	}
-	return login, nil
+	return mechanism, nil
 }
 
 // clientStores holds the certificates with which this node connects to one listener of other nodes.

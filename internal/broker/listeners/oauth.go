@@ -43,7 +43,8 @@ func (m mechanisms) oauthBearer(settings config.ListenerSettings, modules []jaas
 }
 
 // unsecuredBearer provides Kafka's default, but only on request.
-func (m mechanisms) unsecuredBearer(settings config.ListenerSettings, options map[string]string) (sasl.Mechanism, error) {
+func (m mechanisms) unsecuredBearer(settings config.ListenerSettings,
+	options map[string]string) (sasl.Mechanism, error) {
 	if !settings.Bool(unsecuredKey) {
 		return nil, fmt.Errorf("without a validator, any client could log in under any name with an unsigned token: set "+
 			"%s=org.apache.kafka.common.security.oauthbearer%s and %s, or for tests %s=true",

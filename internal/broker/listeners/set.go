@@ -20,8 +20,6 @@ type Options struct {
 	Config func() *config.Node
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file, krb5.conf and stores.
 	SystemProperties map[string]string
-	// ClientLogin is needed to log in to other nodes with SASL.
-	ClientLogin ClientLogin
 
 	// Users returns the metadata that holds the SCRAM users and delegation tokens. It is first called at a login.
 	Users func() *metadata.Image

@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"cmp"
@@ -9,14 +9,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
-	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/oauth"
 )
 
@@ -27,51 +26,52 @@ const (
 	clientSecretKey = "sasl.oauthbearer.client.credentials.client.secret"
 )
 
-func (l login) retrieverClass() string {
-	return cmp.Or(l.setting(retrieverKey), oauthPackage+"DefaultJwtRetriever")
+func (in inputs) retrieverClass() string {
+	return cmp.Or(in.setting(retrieverKey), oauthPackage+"DefaultJwtRetriever")
 }
 
 func optionRequired(key string) error {
-	return Fail(classConfig, "The OAuth configuration option %s value is required", key)
+	return fail(classConfig, "The OAuth configuration option %s value is required", key)
 }
 
 // number returns a setting that must not be negative.
-func (l login) number(key, otherwise string) (int64, error) {
-	n, err := strconv.ParseUint(cmp.Or(l.setting(key), otherwise), 10, 31)
+func (in inputs) number(key, otherwise string) (int64, error) {
+	n, err := strconv.ParseUint(cmp.Or(in.setting(key), otherwise), 10, 31)
 	if err != nil {
-		return 0, Fail(classConfig, "Invalid value %s for configuration %s: Not a number of type INT", l.setting(key), key)
+		return 0, fail(classConfig, "Invalid value %s for configuration %s: Not a number of type INT", in.setting(key), key)
 	}
 	return int64(n), nil
 }
 
 // retriever returns the source of tokens that Kafka's OAuthBearerLoginCallbackHandler would use.
-func (l login) retriever() (tokenSource, error) {
-	if l.setting(endpointKey) == "" {
+func (in inputs) retriever() (tokenSource, error) {
+	if in.setting(endpointKey) == "" {
 		return nil, optionRequired(endpointKey)
 	}
-	endpoint, err := oauth.ParseEndpoint(l.setting(endpointKey))
+	endpoint, err := oauth.ParseEndpoint(in.setting(endpointKey))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", endpointKey, err)
 	}
 	if endpoint.File != "" {
-		return tokenFile(endpointKey, endpoint.File)
+		return in.tokenFile(endpointKey, endpoint.File)
 	}
-	r := &tokenRequest{endpoint: endpoint, form: url.Values{}, header: http.Header{"Accept": {"application/json"},
-		"Cache-Control": {"no-cache"}, "Content-Type": {"application/x-www-form-urlencoded"}}}
-	return r.retrieve, cmp.Or(r.setGrant(l), r.setTimes(l),
-		r.endpoint.UseTLS(l.options, l.system, textfile.ReadBytes, time.Now))
+	r := &tokenRequest{endpoint: endpoint, now: in.env.Now, form: url.Values{}, header: http.Header{
+		"Accept": {"application/json"}, "Cache-Control": {"no-cache"},
+		"Content-Type": {"application/x-www-form-urlencoded"}}}
+	return r.retrieve, cmp.Or(r.setGrant(in), r.setTimes(in),
+		r.endpoint.UseTLS(in.options, in.env.Properties, in.env.ReadBytes, in.env.Now))
 }
 
 // tokenFile reads a file each time, because another program renews it.
-func tokenFile(key, name string) (tokenSource, error) {
-	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		return nil, Fail(classConfig, "The OAuth configuration option %s contains a file (%s) that doesn't exist", key, name)
+func (in inputs) tokenFile(key, name string) (tokenSource, error) {
+	if _, err := in.env.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return nil, fail(classConfig, "The OAuth configuration option %s contains a file (%s) that doesn't exist", key, name)
 	}
 	return func(context.Context) (string, error) {
-		text, err := textfile.Read(name)
+		text, err := in.env.ReadText(name)
 		text = strings.TrimSpace(text)
 		if err == nil && (strings.Count(text, ".") != 2 || strings.ContainsAny(text, "\"' \n")) {
-			err = BadArgument("Malformed JWT provided; expected three sections (header, payload, and signature) and "+
+			err = badArgument("Malformed JWT provided; expected three sections (header, payload, and signature) and "+
 				"nothing else in %s", name)
 		}
 		return text, err
@@ -87,20 +87,21 @@ type tokenRequest struct {
 	assertionField string
 	// backoff is the first pause between attempts, and patience is the time after which they end.
 	backoff, patience time.Duration
+	now               func() time.Time
 }
 
-func (r *tokenRequest) setGrant(l login) (err error) {
-	either := func(key, option string) string { return cmp.Or(l.setting(key), strings.TrimSpace(l.options[option])) }
+func (r *tokenRequest) setGrant(in inputs) (err error) {
+	either := func(key, option string) string { return cmp.Or(in.setting(key), strings.TrimSpace(in.options[option])) }
 	id := either(clientIDKey, "clientId")
 	if scope := either("sasl.oauthbearer.scope", "scope"); scope != "" {
 		r.form.Set("scope", scope)
 	}
 	r.form.Set("grant_type", "client_credentials")
 	switch {
-	case l.retrieverClass() == oauthPackage+"JwtBearerJwtRetriever":
+	case in.retrieverClass() == oauthPackage+"JwtBearerJwtRetriever":
 		r.form.Set("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")
 		r.assertionField = "assertion"
-	case l.setting(assertionPrefix+"file") != "" || l.setting(assertionPrefix+"claim.iss") != "":
+	case in.setting(AssertionPrefix+"file") != "" || in.setting(AssertionPrefix+"claim.iss") != "":
 		r.form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 		r.assertionField = "client_assertion"
 		if id != "" {
@@ -108,9 +109,9 @@ func (r *tokenRequest) setGrant(l login) (err error) {
 		}
 	default:
 		return r.setSecret(id, either(clientSecretKey, "clientSecret"),
-			isTrue(l.setting("sasl.oauthbearer.header.urlencode")))
+			isTrue(in.setting("sasl.oauthbearer.header.urlencode")))
 	}
-	r.assertion, err = l.assertion()
+	r.assertion, err = in.assertion()
 	return err
 }
 
@@ -118,9 +119,9 @@ func (r *tokenRequest) setSecret(id, secret string, escape bool) error {
 	const missing = "Invalid value null for configuration %s"
 	switch {
 	case id == "":
-		return Fail(classConfig, missing, clientIDKey)
+		return fail(classConfig, missing, clientIDKey)
 	case secret == "":
-		return Fail(classConfig, missing, clientSecretKey)
+		return fail(classConfig, missing, clientSecretKey)
 	case escape:
 		id, secret = url.QueryEscape(id), url.QueryEscape(secret)
 	}
@@ -128,9 +129,9 @@ func (r *tokenRequest) setSecret(id, secret string, escape bool) error {
 	return nil
 }
 
-func (r *tokenRequest) setTimes(l login) (first error) {
+func (r *tokenRequest) setTimes(in inputs) (first error) {
 	millis := func(key, otherwise string) time.Duration {
-		n, err := l.number("sasl.login."+key, otherwise)
+		n, err := in.number("sasl.login."+key, otherwise)
 		first = cmp.Or(first, err)
 		return time.Duration(n) * time.Millisecond
 	}
@@ -140,10 +141,10 @@ func (r *tokenRequest) setTimes(l login) (first error) {
 }
 
 func (r *tokenRequest) retrieve(ctx context.Context) (string, error) {
-	deadline := time.Now().Add(r.patience)
+	deadline := r.now().Add(r.patience)
 	for pause := max(r.backoff, time.Millisecond); ; pause *= 2 {
 		token, retry, err := r.attempt(ctx)
-		if !retry || time.Until(deadline) < pause {
+		if !retry || deadline.Sub(r.now()) < pause {
 			return token, err
 		}
 		select {
@@ -165,9 +166,15 @@ func (r *tokenRequest) attempt(ctx context.Context) (token string, retry bool, e
 	}
 	status, body, err := r.endpoint.Request(ctx, http.MethodPost, r.header, strings.NewReader(form.Encode()))
 	if err != nil {
-		return "", status == 0 && !tlsRefused(err), fmt.Errorf("cannot get a token from %s: %w", r.endpoint, err)
+		return "", status == 0 && !isTLSAlert(err), fmt.Errorf("cannot get a token from %s: %w", r.endpoint, err)
 	}
 	return readTokenResponse(status, body)
+}
+
+// isTLSAlert reports whether the provider has refused the handshake, which another attempt would not change.
+func isTLSAlert(err error) bool {
+	remote, ok := errors.AsType[*net.OpError](err)
+	return ok && remote.Op == "remote error"
 }
 
 // readTokenResponse quotes only the error fields of a response, because others may hold secrets.
@@ -182,13 +189,13 @@ func readTokenResponse(status int, body []byte) (token string, retry bool, err e
 	reason := fmt.Sprintf("{%.200q - %.1000q}", field("error", "errorCode"), field("error_description", "errorSummary"))
 	switch token = field("access_token", "id_token"); {
 	case status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
-		return "", true, Fail(classKafka, "The unexpected response code %d and error message %s was encountered reading "+
+		return "", true, fail(classKafka, "The unexpected response code %d and error message %s was encountered reading "+
 			"the token endpoint response", status, reason)
 	case status != http.StatusOK && status != http.StatusCreated:
-		return "", false, Fail(classKafka, "The response code %d and error response %s was encountered reading the token "+
+		return "", false, fail(classKafka, "The response code %d and error response %s was encountered reading the token "+
 			"endpoint response; will not attempt further retries", status, reason)
 	case token == "":
-		return "", false, Fail(classKafka, "The token endpoint response did not contain a valid JWT.")
+		return "", false, fail(classKafka, "The token endpoint response did not contain a valid JWT.")
 	}
 	return token, false, nil
 }

@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"cmp"
@@ -9,16 +9,15 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/kerberos"
 )
 
 // gssapi logs in with Kerberos. It reads the credentials for each connection, so a tool can outlive its first ticket.
 type gssapi struct {
+	env     Environment
 	options map[string]string // of Krb5LoginModule
 	service string
 
@@ -26,24 +25,24 @@ type gssapi struct {
 	config kerberos.Config
 }
 
-func (l login) kerberos() (_ sasl.Mechanism, err error) {
-	inJAAS, inSettings := l.options["serviceName"], l.setting("sasl.kerberos.service.name")
-	g := &gssapi{options: l.options, service: cmp.Or(inJAAS, inSettings)}
+func (in inputs) kerberos() (_ sasl.Mechanism, err error) {
+	inJAAS, inSettings := in.options["serviceName"], in.setting("sasl.kerberos.service.name")
+	g := &gssapi{env: in.env, options: in.options, service: cmp.Or(inJAAS, inSettings)}
 	switch {
 	case g.service == "":
-		return nil, wrapped(BadArgument("No serviceName defined in either JAAS or Kafka config"))
+		return nil, wrapped(badArgument("No serviceName defined in either JAAS or Kafka config"))
 	case inSettings != "" && inSettings != g.service:
-		return nil, wrapped(BadArgument("Conflicting serviceName values found in JAAS and Kafka configs value in JAAS "+
+		return nil, wrapped(badArgument("Conflicting serviceName values found in JAAS and Kafka configs value in JAAS "+
 			"file %s, value in Kafka config %s", inJAAS, inSettings))
 	}
-	g.config, err = kerberos.LoadConfig(kerberos.Environment{Properties: l.system, Getenv: os.Getenv,
-		ReadText: textfile.Read, ReadDir: os.ReadDir})
+	g.config, err = kerberos.LoadConfig(kerberos.Environment{Properties: in.env.Properties, Getenv: in.env.Getenv,
+		ReadText: in.env.ReadText, ReadDir: in.env.ReadDir})
 	if err != nil {
-		return nil, loginFailure("%s", err)
+		return nil, loginError("%s", err)
 	}
 	client, err := g.login()
 	if err != nil {
-		return nil, loginFailure("Could not login: %s", err)
+		return nil, loginError("Could not login: %s", err)
 	}
 	client.Close()
 	return g, nil
@@ -62,12 +61,12 @@ func (g *gssapi) login() (client *kerberos.Client, err error) {
 }
 
 func (g *gssapi) fromCache() (*kerberos.Client, error) {
-	name := cmp.Or(g.options["ticketCache"], os.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid()))
-	data, err := textfile.ReadBytes(strings.TrimPrefix(name, "FILE:"))
+	name := cmp.Or(g.options["ticketCache"], g.env.Getenv("KRB5CCNAME"), fmt.Sprintf("/tmp/krb5cc_%d", os.Getuid()))
+	data, err := g.env.ReadBytes(strings.TrimPrefix(name, "FILE:"))
 	if err != nil {
 		return nil, fmt.Errorf("%w; set KRB5CCNAME=FILE:PATH and run kinit", err)
 	}
-	client, err := kerberos.LoginWithCache(g.config, data, g.options["principal"], time.Now())
+	client, err := kerberos.LoginWithCache(g.config, data, g.options["principal"], g.env.Now())
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; run kinit", name, err)
 	}
@@ -79,7 +78,7 @@ func (g *gssapi) fromKeytab() (*kerberos.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := textfile.ReadBytes(name)
+	data, err := g.env.ReadBytes(name)
 	if err != nil {
 		return nil, err
 	}
@@ -119,9 +118,12 @@ func gssapiLogin(ticket kerberos.Ticket, err error) (sasl.Session, []byte, error
 	return gssapiSession{initiation}, first, refusedLogin(err)
 }
 
+// hostOf is more lenient than net.SplitHostPort, as Kafka is with addresses: an IPv6 host needs no brackets.
 func hostOf(addr string) string {
-	host, _, _ := HostPort(addr)
-	return host
+	if _, rest, found := strings.Cut(addr, "://"); found {
+		addr = rest
+	}
+	return strings.Trim(addr[:max(0, strings.LastIndexByte(addr, ':'))], "[]")
 }
 
 // serviceHost returns the host in a broker's principal. Like Java, it looks up the name of an IP address.

@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"context"
@@ -27,7 +27,7 @@ type thirdParty struct {
 func newThirdParty(t *testing.T) *thirdParty {
 	p := &thirdParty{t: t, began: time.Now(), requests: map[string]int{}}
 	p.keeper = &keeper[string]{life: t.Context(), log: slog.New(slog.NewTextHandler(p, nil)), window: 0.8,
-		fetch: p.answer}
+		now: time.Now, fetch: p.answer}
 	return p
 }
 

@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"cmp"
@@ -29,41 +29,42 @@ type tokenSource func(context.Context) (string, error)
 type bearer struct {
 	source     tokenSource
 	extensions string
+	now        func() time.Time
 
 	mu      sync.Mutex
 	token   string
 	renewal time.Time
 }
 
-func (l login) bearer() (_ sasl.Mechanism, err error) {
-	b, prefix := &bearer{source: l.unsecuredToken}, "unsecuredLoginExtension_"
-	if strings.HasSuffix(l.setting(loginHandlerKey), ".OAuthBearerLoginCallbackHandler") {
+func (in inputs) bearer() (_ sasl.Mechanism, err error) {
+	b, prefix := &bearer{source: in.unsecuredToken, now: in.env.Now}, "unsecuredLoginExtension_"
+	if strings.HasSuffix(in.setting(loginHandlerKey), ".OAuthBearerLoginCallbackHandler") {
 		prefix = "extension_"
-		if b.source, err = l.retriever(); err != nil {
-			return nil, wrapped(Fail(classConfig, "The class %s defined in the %s configuration encountered an error on "+
-				"configure(): %s", l.retrieverClass(), retrieverKey, err))
+		if b.source, err = in.retriever(); err != nil {
+			return nil, wrapped(fail(classConfig, "The class %s defined in the %s configuration encountered an error on "+
+				"configure(): %s", in.retrieverClass(), retrieverKey, err))
 		}
 	}
-	if b.extensions, err = l.extensions(prefix); err != nil {
+	if b.extensions, err = in.extensions(prefix); err != nil {
 		return nil, err
 	}
-	if _, err := b.current(context.Background(), time.Now()); err != nil {
-		return nil, loginFailure("%s", err)
+	if _, err := b.current(context.Background(), b.now()); err != nil {
+		return nil, loginError("%s", err)
 	}
 	return b, nil
 }
 
 // extensions returns the JAAS options with this prefix, in the form that they have in the first message.
-func (l login) extensions(prefix string) (text string, err error) {
-	for _, option := range slices.Sorted(maps.Keys(l.options)) {
+func (in inputs) extensions(prefix string) (text string, err error) {
+	for _, option := range slices.Sorted(maps.Keys(in.options)) {
 		switch name, ok := strings.CutPrefix(option, prefix); {
 		case !ok:
 		case name == "auth" || !oauth.ValidKey(name):
-			return "", loginFailure("Extension name %s is invalid", name)
-		case !oauth.ValidValue(l.options[option]):
-			return "", loginFailure("Extension value for extension %s is invalid", name)
+			return "", loginError("Extension name %s is invalid", name)
+		case !oauth.ValidValue(in.options[option]):
+			return "", loginError("Extension value for extension %s is invalid", name)
 		default:
-			text += name + "=" + l.options[option] + "\x01"
+			text += name + "=" + in.options[option] + "\x01"
 		}
 	}
 	return text, nil
@@ -90,7 +91,7 @@ func (*bearer) Name() string { return "OAUTHBEARER" }
 
 // Authenticate implements sasl.Mechanism.
 func (b *bearer) Authenticate(ctx context.Context, _ string) (sasl.Session, []byte, error) {
-	token, err := b.current(ctx, time.Now())
+	token, err := b.current(ctx, b.now())
 	return b, b.firstMessage(token), refusedLogin(err)
 }
 
@@ -110,37 +111,37 @@ func (*bearer) Challenge(message []byte) (bool, []byte, error) {
 // unsecuredToken makes an unsigned token from the JAAS options.
 //
 // Kafka: OAuthBearerUnsecuredLoginCallbackHandler.
-func (l login) unsecuredToken(context.Context) (string, error) {
-	claims, err := l.unsecuredClaims()
+func (in inputs) unsecuredToken(context.Context) (string, error) {
+	claims, err := in.unsecuredClaims()
 	if err != nil {
 		return "", err
 	}
-	if name := cmp.Or(l.options["unsecuredLoginPrincipalClaimName"], "sub"); claims[name] == nil {
-		return "", BadArgument("No principal name in JWT claim: %s. To get a token from an identity provider, set %s=%s",
+	if name := cmp.Or(in.options["unsecuredLoginPrincipalClaimName"], "sub"); claims[name] == nil {
+		return "", badArgument("No principal name in JWT claim: %s. To get a token from an identity provider, set %s=%s",
 			name, loginHandlerKey, oauthPackage+"OAuthBearerLoginCallbackHandler")
 	}
-	lifetime, err := strconv.ParseInt(cmp.Or(l.options["unsecuredLoginLifetimeSeconds"], "3600"), 10, 64)
+	lifetime, err := strconv.ParseInt(cmp.Or(in.options["unsecuredLoginLifetimeSeconds"], "3600"), 10, 64)
 	if err != nil {
-		return "", BadArgument("unsecuredLoginLifetimeSeconds must be a number")
+		return "", badArgument("unsecuredLoginLifetimeSeconds must be a number")
 	}
-	now := float64(time.Now().Unix())
+	now := float64(in.env.Now().Unix())
 	claims["iat"], claims["exp"] = now, now+float64(lifetime)
 	payload, err := json.Marshal(claims)
 	encode := base64.RawURLEncoding.EncodeToString
 	return encode([]byte(`{"alg":"none"}`)) + "." + encode(payload) + ".", err
 }
 
-func (l login) unsecuredClaims() (claims map[string]any, err error) {
+func (in inputs) unsecuredClaims() (claims map[string]any, err error) {
 	claims = map[string]any{}
-	for option, value := range l.options {
+	for option, value := range in.options {
 		switch kind, name, _ := strings.Cut(option, "Claim_"); {
 		case name == "iat" || name == "exp":
-			return nil, BadArgument("Cannot explicitly set the '%s' claim", name)
+			return nil, badArgument("Cannot explicitly set the '%s' claim", name)
 		case kind == "unsecuredLoginString":
 			claims[name] = value
 		case kind == "unsecuredLoginNumber":
 			if claims[name], err = strconv.ParseFloat(value, 64); err != nil {
-				return nil, BadArgument("%s must be a number", option)
+				return nil, badArgument("%s must be a number", option)
 			}
 		case kind == "unsecuredLoginList" && len(value) > 1: // the first character is the separator
 			claims[name] = strings.Split(value[1:], value[:1])

@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"context"
@@ -13,33 +13,33 @@ import (
 	"tidemark/internal/security/oauth"
 )
 
-// NodeLogin prepares the login of a broker at other nodes, with the same code as the login of a tool. Unlike a tool, a
+// ForNode prepares the login of a broker at other nodes, with the same code as the login of a tool. Unlike a tool, a
 // broker keeps its tokens and tickets, and renews them in the background until life ends.
-func NodeLogin(life context.Context, log *slog.Logger, name string, modules []jaas.Module,
-	settings, system map[string]string) (sasl.Mechanism, error) {
+func ForNode(life context.Context, log *slog.Logger, env Environment, name string, modules []jaas.Module,
+	settings map[string]string) (sasl.Mechanism, error) {
 	// A broker's JAAS section may begin with modules that only check the passwords of clients.
 	if i := slices.IndexFunc(modules, func(m jaas.Module) bool { return m.Options["username"] != "" }); i > 0 {
 		modules = append([]jaas.Module{modules[i]}, modules...)
 	}
-	l := login{settings: settings, system: system}
-	if err := l.checkSupported(name); err != nil {
+	in := inputs{env: env, settings: settings}
+	if err := in.checkSupported(name); err != nil {
 		return nil, err
 	}
-	mechanism, err := l.withModules(name, modules)
+	mechanism, err := in.withModules(name, modules)
 	switch m := mechanism.(type) {
 	case *bearer:
-		return keepToken(life, log, m, l.renewalWindow("sasl.login.refresh.window.factor")), nil
+		return keepToken(life, log, m, in.renewalWindow("sasl.login.refresh.window.factor")), nil
 	case *gssapi:
 		return &nodeGSSAPI{gssapi: m, tickets: &keeper[kerberos.Ticket]{life: life, log: log, fetch: m.fetchTicket,
-			window: l.renewalWindow("sasl.kerberos.ticket.renew.window.factor")}}, nil
+			now: env.Now, window: in.renewalWindow("sasl.kerberos.ticket.renew.window.factor")}}, nil
 	}
 	return mechanism, err
 }
 
 // renewalWindow leaves at least a tenth of a credential's life for retries.
-func (l login) renewalWindow(key string) float64 {
+func (in inputs) renewalWindow(key string) float64 {
 	const usual, latest = 0.8, 0.9
-	if factor, err := strconv.ParseFloat(l.setting(key), 64); err == nil && factor > 0 {
+	if factor, err := strconv.ParseFloat(in.setting(key), 64); err == nil && factor > 0 {
 		return min(factor, latest)
 	}
 	return usual
@@ -54,7 +54,8 @@ type nodeBearer struct {
 const tokenName = "token"
 
 func keepToken(life context.Context, log *slog.Logger, b *bearer, window float64) *nodeBearer {
-	tokens := &keeper[string]{life: life, log: log, window: window, expected: map[string]bool{tokenName: true},
+	tokens := &keeper[string]{life: life, log: log, now: b.now, window: window,
+		expected: map[string]bool{tokenName: true},
 		fetch: func(ctx context.Context, _ string) (credential[string], error) {
 			token, err := b.source(ctx)
 			return credential[string]{token, oauth.Expiry(token)}, err

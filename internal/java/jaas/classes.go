@@ -1,4 +1,4 @@
-package config
+package jaas
 
 import (
 	"slices"
@@ -33,8 +33,8 @@ var loginClasses = []string{
 	"scram.internals.ScramServerCallbackHandler",
 }
 
-// IsCustomLoginClass reports whether the value of a sasl.*.class key names Java code that is not part of Kafka.
-func IsCustomLoginClass(class string) bool {
+// IsCustomClass reports whether the value of a sasl.*.class key names Java code that is not part of Kafka.
+func IsCustomClass(class string) bool {
 	name, kafkas := strings.CutPrefix(class, "org.apache.kafka.common.security.")
 	return class != "" && (!kafkas || !slices.Contains(loginClasses, name))
 }

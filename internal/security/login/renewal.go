@@ -1,4 +1,4 @@
-package cli
+package login
 
 import (
 	"cmp"
@@ -28,6 +28,7 @@ type credential[T any] struct {
 type keeper[T any] struct {
 	life   context.Context
 	log    *slog.Logger
+	now    func() time.Time
 	window float64 // the part of a credential's remaining life after which it is renewed
 	fetch  func(ctx context.Context, name string) (credential[T], error)
 
@@ -102,10 +103,10 @@ func (k *keeper[T]) get(ctx context.Context, name string) (value T, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.entry(name)
-	if e.used = true; time.Now().Before(e.expires) {
+	if e.used = true; k.now().Before(e.expires) {
 		return e.value, nil
 	}
-	e.dueBy(time.Now())
+	e.dueBy(k.now())
 	attempt := e.attempt
 	k.mu.Unlock()
 	select {
@@ -146,7 +147,7 @@ func (k *keeper[T]) keep(name string, e *kept[T]) {
 func (k *keeper[T]) next(name string, e *kept[T]) (pause time.Duration, wanted bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	pause = time.Until(e.due)
+	pause = e.due.Sub(k.now())
 	if wanted = pause > 0 || e.used || k.expected[name]; !wanted {
 		delete(k.entries, name)
 	}
@@ -157,7 +158,7 @@ var errExpired = errors.New("the new one has expired already, or does not state 
 
 // record stores the result of a fetch and plans the next one. The caller holds mu.
 func (k *keeper[T]) record(name string, e *kept[T], c credential[T], err error) {
-	now := time.Now()
+	now := k.now()
 	e.fetched, e.err = now, err
 	close(e.attempt)
 	e.attempt = make(chan struct{})

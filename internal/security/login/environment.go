@@ -1,0 +1,20 @@
+package login
+
+import (
+	"io/fs"
+	"time"
+)
+
+// Environment is what a login takes from its machine. All functions are required.
+type Environment struct {
+	Properties map[string]string // the -D options of KAFKA_OPTS
+	Getenv     func(name string) string
+
+	ReadText  func(name string) (string, error)
+	ReadBytes func(name string) ([]byte, error)
+	ReadDir   func(name string) ([]fs.DirEntry, error)
+	Stat      func(name string) (fs.FileInfo, error)
+
+	Now        func() time.Time
+	RandomText func() string // for the ids of assertions
+}

@@ -1,0 +1,48 @@
+package login
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Error is a mistake for which Kafka's clients have an exception. Tools print its class and causes as Java does.
+type Error struct {
+	Class   string
+	Message string
+	Cause   *Error // or nil
+}
+
+// Error returns the message.
+func (e *Error) Error() string { return e.Message }
+
+const (
+	classKafka  = "org.apache.kafka.common.KafkaException"
+	classConfig = "org.apache.kafka.common.config.ConfigException"
+)
+
+func fail(class, format string, args ...any) *Error {
+	return &Error{Class: class, Message: fmt.Sprintf(format, args...)}
+}
+
+func badArgument(format string, args ...any) *Error {
+	return fail("java.lang.IllegalArgumentException", format, args...)
+}
+
+// wrapped returns the KafkaException in which Kafka's clients report a failure to set up their login.
+func wrapped(cause *Error) *Error {
+	return &Error{Class: classKafka, Message: cause.Class + ": " + cause.Message, Cause: cause}
+}
+
+func loginError(format string, args ...any) *Error {
+	return wrapped(fail("javax.security.auth.login.LoginException", format, args...))
+}
+
+// refusedLogin makes an error on the client's side of a login look like a refusal by the broker, so that tools and
+// nodes handle both in one way.
+func refusedLogin(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", kerr.SaslAuthenticationFailed, err.Error())
+}
