@@ -1,8 +1,8 @@
 // Package htmlreport writes the page "Time" of log directories as one self-contained file, and adds the results of a
 // full scan.
 //
-// report.go measures the logs, and source.go presents them to package web. page.go, scan.go and the chart_ files compute
-// plain structs, which the files in templates/ turn into HTML together with the templates of package web.
+// report.go measures the logs, and source.go presents them to package web. page.go, scan.go and the chart_ files
+// compute plain structs, which the files in templates/ turn into HTML together with those of package web.
 package htmlreport
 
 import (

@@ -34,7 +34,8 @@ func (v *view) scaleBars() (bars []bar, grid []gridLine) {
 	}
 	offsets, bytes = roundUp(offsets, 1000), roundUp(bytes, 1024)
 	for i := range int64(2) {
-		grid = append(grid, gridLine{50 * i, short(offsets / (i + 1)), strings.Replace(size(bytes/(i+1)), ".0", "", 1)})
+		grid = append(grid, gridLine{Top: 50 * i, Offsets: axisNumber(offsets / (i + 1)),
+			Bytes: strings.Replace(size(bytes/(i+1)), ".0", "", 1)})
 	}
 	for _, b := range v.bars {
 		bars = append(bars, bar{From: b.From, Time: v.format(max(b.From, 0), layoutOf(v.step)),

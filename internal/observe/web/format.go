@@ -23,8 +23,8 @@ func (p percent) String() string { return strconv.FormatFloat(float64(p), 'f', 2
 // atMost returns the first n of all.
 func atMost[T any](all []T, n int) []T { return all[:min(len(all), n)] }
 
-// short formats a number for an axis.
-func short(n int64) string {
+// axisNumber formats a number for an axis.
+func axisNumber(n int64) string {
 	value, unit := float64(n), 0
 	for ; value >= 1000; unit++ {
 		value /= 1000

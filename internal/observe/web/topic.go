@@ -5,7 +5,7 @@ import "context"
 // maxRows limits the tables and lists of a topic's page.
 const maxRows = 50
 
-// TopicPage is the data of the template "topic.html": a topic, or one of its partitions. A part that is nil is left out.
+// TopicPage is the data of the template "topic.html": a topic, or one of its partitions. A nil part is left out.
 type TopicPage struct {
 	Heading  heading
 	Problems []error
