@@ -81,8 +81,8 @@ linters:
       # Tests, programs and wiring use the real clock and disk, and so do the packages that wrap them.
       - path: _test\.go$|^[^/]+\.go$|^(test|tools|cmd|examples|tidemarktest|vfs|internal/(broker|java/textfile|offline/owner))/
         linters: [forbidigo]
-      # The admin port is an HTTP server, whose time limits run on the real clock.
-      - path: ^internal/observe/admin/
+      # The admin port and its scrapes have time limits and report ages, both on the real clock.
+      - path: ^internal/observe/(admin|monitor)/
         text: the clock is passed in
         linters: [forbidigo]
       # A comment may begin with another word than the name.

@@ -87,7 +87,7 @@ func Open(ctx context.Context, o Options) (*Port, error) {
 			ListenerKey, err)
 	}
 	p.address = listener.Addr()
-	o.Logger.Info("admin port is open", "address", p.address.String(), "paths", "/ /metrics /ready /live")
+	o.Logger.Info("admin port is open", "address", p.Address(), "paths", "/ /metrics /ready /live")
 	p.warnIfOpenToAll()
 	go func() {
 		err := p.server.Serve(&limitedListener{Listener: listener, spare: o.Spare, log: o.Logger})

@@ -30,7 +30,7 @@ func (p *Port) checkTokenFile() error {
 func (p *Port) warnIfOpenToAll() {
 	if !isLoopback(p.address) && p.o.TokenFile == "" {
 		p.o.Logger.Warn("other machines can read /metrics, which names topics and groups: set a token to restrict it",
-			"config", tokenKey, "address", p.address.String())
+			"config", tokenKey, "address", p.Address())
 	}
 }
 

@@ -7,8 +7,8 @@
 //   - An event is counted when it happens, into a counter or histogram of the library. See connections.go.
 //   - A number that a part keeps anyway is read at each scrape. The part's Watch method adds it when the part starts.
 //     See storage.go.
-//   - Whatever needs the lock of a log, or grows with the number of topics or groups, belongs to [Node]. A scrape limits
-//     both the time and the series of those. See node.go and scrape.go.
+//   - Whatever needs the lock of a log, or grows with the number of topics or groups, belongs to [Node]. A scrape
+//     limits both the time and the series of those. See node.go and scrape.go.
 //
 // A node that nobody scrapes does no work for the last two.
 package monitor
