@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"tidemark/internal/coordinators/group/stored"
 
-	"tidemark/internal/coordinators/group"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 type (
@@ -208,7 +208,7 @@ func (s *side) streamsLog(t *testing.T) map[string][]string {
 		if len(r.Key) == 4 { // the marker of a transaction
 			continue
 		}
-		key, err := group.DecodeKey(r.Key)
+		key, err := stored.DecodeKey(r.Key)
 		if err != nil {
 			t.Fatal(err)
 		}

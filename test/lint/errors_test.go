@@ -15,7 +15,8 @@ var belowHandlers = []string{
 	"internal/storage/index", "internal/storage/checkpoint", "internal/storage/producerstate", "internal/storage/segment",
 	"internal/storage/commitlog", "internal/storage/cleaner", "internal/storage/logdir", "internal/security/auth",
 	"internal/config", "internal/cluster/controller", "internal/cluster/quorum", "internal/cluster/replica",
-	"internal/coordinators/group", "internal/coordinators/txn", "internal/coordinators/coordinator",
+	"internal/coordinators/group", "internal/coordinators/group/stored", "internal/coordinators/txn",
+	"internal/coordinators/coordinator",
 }
 
 // neverAnswered are the errors that no client can meet, and why. UNKNOWN_SERVER_ERROR would be the answer.
@@ -57,7 +58,7 @@ var neverAnswered = map[string]string{
 	"config.GuardError":                  "start only",
 	"config.Error":                       "wraps its kind",
 	"controller.Error":                   "wraps its reason",
-	"group.ErrUnknownRecord":             "loading only",
+	"stored.ErrUnknownRecord":            "loading only",
 	"txn.ErrUnknownKey":                  "loading only",
 }
 

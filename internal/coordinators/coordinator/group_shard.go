@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 )
 
 // groupShard is one partition of __consumer_offsets. It implements [Shard], and group.Host for its machine.
@@ -28,7 +29,7 @@ func (s *groupShard) StopTimer(key string)            { s.env.StopTimer(key) }
 func (s *groupShard) Replay(r Replayed) error {
 	err := s.machine.Replay(group.Replayed{Offset: r.Offset, TimestampMs: r.Timestamp, ProducerID: r.ProducerID,
 		Key: r.Key, Value: r.Value})
-	if errors.Is(err, group.ErrUnknownRecord) {
+	if errors.Is(err, stored.ErrUnknownRecord) {
 		s.unknown++
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -79,7 +80,7 @@ func TestExpiryLeavesAGroupThatAMemberHasJustJoined(t *testing.T) {
 	w.commitOffset(kafka.UUID{1}, 1, 0)
 	w.queueExpiry()
 	w.Join(&group.JoinRequest{Group: "g", SessionTimeoutMs: 1 << 20, RebalanceTimeoutMs: 1 << 20, ProtocolType: "other",
-		Protocols: []group.Protocol{{Name: "p"}}}, func(group.JoinResponse) {})
+		Protocols: []stored.Protocol{{Name: "p"}}}, func(group.JoinResponse) {})
 	w.settle(t)
 	members := 0
 	w.Describe("g", func(d group.Description, _ error) { members = len(d.Members) })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -16,7 +17,7 @@ const (
 )
 
 // assignors compute targets: every partition of a topic goes to one of its subscribers.
-var assignors = map[string]func(*assignmentSpec) map[string]target{
+var assignors = map[string]func(*assignmentSpec) map[string]stored.Target{
 	UniformAssignor: assignUniform,
 	RangeAssignor:   assignRange,
 }
@@ -33,7 +34,7 @@ type assignee struct {
 	id         string
 	instanceID *string
 	topics     map[kafka.UUID]bool // existing topics only
-	had        target              // the previous target
+	had        stored.Target       // the previous target
 }
 
 // topicToAssign is a topic with its subscribers.
@@ -60,7 +61,7 @@ func (s *assignmentSpec) topics() []topicToAssign {
 		}
 	}
 	all := make([]topicToAssign, 0, len(byID))
-	for _, id := range sortedIDs(byID) {
+	for _, id := range stored.SortedIDs(byID) {
 		all = append(all, *byID[id])
 	}
 	return all
@@ -69,7 +70,7 @@ func (s *assignmentSpec) topics() []topicToAssign {
 // assignRange gives each subscriber a contiguous range of a topic's partitions. If topics have the same partition
 // count, a member therefore gets the same partition numbers of each. Members are sorted by instance id; members without
 // one follow, sorted by member id.
-func assignRange(s *assignmentSpec) map[string]target {
+func assignRange(s *assignmentSpec) map[string]stored.Target {
 	members := slices.Clone(s.members)
 	slices.SortFunc(members, func(a, b assignee) int {
 		switch {
@@ -101,16 +102,16 @@ func assignRange(s *assignmentSpec) map[string]target {
 	return targets
 }
 
-func emptyTargets(members []assignee) map[string]target {
-	targets := make(map[string]target, len(members))
+func emptyTargets(members []assignee) map[string]stored.Target {
+	targets := make(map[string]stored.Target, len(members))
 	for _, m := range members {
-		targets[m.id] = target{}
+		targets[m.id] = stored.Target{}
 	}
 	return targets
 }
 
 // assignUniform spreads partitions as evenly as the subscriptions allow. Members keep their partitions where possible.
-func assignUniform(s *assignmentSpec) map[string]target {
+func assignUniform(s *assignmentSpec) map[string]stored.Target {
 	u := newUniform(s)
 	u.keep()
 	u.fill()
@@ -162,7 +163,7 @@ func (u *uniform) keep() {
 				quota++
 			}
 		}
-		for _, id := range sortedIDs(m.had) {
+		for _, id := range stored.SortedIDs(m.had) {
 			for _, p := range m.had[id] {
 				owners := u.owners[id]
 				if m.topics[id] && int(p) < len(owners) && p >= 0 && owners[p] < 0 && u.loads[i] < quota {
@@ -240,7 +241,7 @@ func (u *uniform) balanceTopic(t topicToAssign) (moved bool) {
 	}
 }
 
-func (u *uniform) targets() map[string]target {
+func (u *uniform) targets() map[string]stored.Target {
 	targets := emptyTargets(u.s.members)
 	for _, t := range u.topics {
 		for p, owner := range u.owners[t.id] {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/java/javahash"
 )
 
@@ -66,18 +67,12 @@ type member struct {
 	clientID, clientHost string
 	rebalanceTimeoutMs   int32
 	sessionTimeoutMs     int32
-	protocols            []Protocol // by preference
+	protocols            []stored.Protocol // by preference
 	assignment           []byte
 	join                 func(JoinResponse) // nil when no join is waiting
 	sync                 func(SyncResponse) // nil when no sync is waiting
 	isNew                bool               // since its first join, until the rebalance is done
 	heardMs              int64              // when its session was last renewed
-}
-
-// Protocol is an assignment strategy that a member offers, with metadata for the group's leader.
-type Protocol struct {
-	Name     string
-	Metadata []byte
 }
 
 func newClassic(m *Machine, id string) *classic {
@@ -92,7 +87,7 @@ func (c *classic) stateName() string        { return c.state.String() }
 func (c *classic) protocolTypeName() string { return c.protocolType }
 func (c *classic) isEmpty() bool            { return c.state == Empty }
 
-func (c *classic) tombstones() []Record { return []Record{{Key: classicKey(c.id)}} }
+func (c *classic) tombstones() []Record { return []Record{{Key: stored.ClassicKey(c.id)}} }
 
 func (c *classic) stopTimers() {
 	c.m.host.StopTimer(timerKey(joinTimer, c.id, ""))
@@ -195,7 +190,7 @@ func (one *member) answerSync(r SyncResponse) bool {
 // protocolNames returns the distinct protocol names.
 func (one *member) protocolNames() []string { return protocolNames(one.protocols) }
 
-func protocolNames(all []Protocol) []string {
+func protocolNames(all []stored.Protocol) []string {
 	names, seen := make([]string, 0, len(all)), map[string]bool{}
 	for _, p := range all {
 		if !seen[p.Name] {
@@ -212,28 +207,31 @@ func (one *member) metadata(protocol *string) []byte {
 	}
 	for _, p := range one.protocols {
 		if p.Name == *protocol {
-			return notNil(p.Metadata)
+			if p.Metadata == nil {
+				return []byte{}
+			}
+			return p.Metadata
 		}
 	}
 	return nil
 }
 
 // offers reports whether a member has exactly these protocols.
-func (one *member) offers(protocols []Protocol) bool {
-	return slices.EqualFunc(one.protocols, protocols, func(a, b Protocol) bool {
+func (one *member) offers(protocols []stored.Protocol) bool {
+	return slices.EqualFunc(one.protocols, protocols, func(a, b stored.Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
 
 // supports reports whether a member with these protocols fits into the group.
-func (c *classic) supports(protocolType string, protocols []Protocol) bool {
+func (c *classic) supports(protocolType string, protocols []stored.Protocol) bool {
 	if c.state == Empty {
 		return protocolType != "" && len(protocols) > 0
 	}
 	if protocolType != c.protocolType {
 		return false
 	}
-	return slices.ContainsFunc(protocols, func(p Protocol) bool { return c.supporters[p.Name] == len(c.members) })
+	return slices.ContainsFunc(protocols, func(p stored.Protocol) bool { return c.supporters[p.Name] == len(c.members) })
 }
 
 // selectProtocol returns the most preferred of the protocols that all members support.

@@ -1,5 +1,7 @@
 package group
 
+import "tidemark/internal/coordinators/group/stored"
+
 // JoinRequest asks to join the group's next generation.
 type JoinRequest struct {
 	Group                string
@@ -9,8 +11,8 @@ type JoinRequest struct {
 	SessionTimeoutMs     int32
 	RebalanceTimeoutMs   int32
 	ProtocolType         string
-	Protocols            []Protocol // by preference
-	Reason               string     // for log messages
+	Protocols            []stored.Protocol // by preference
+	Reason               string            // for log messages
 	// NeedsMemberID makes a new member rejoin with the id that it is given (KIP-394, from v4 on).
 	NeedsMemberID bool
 	// CanSkipAssignment says that the leader understands SkipAssignment (KIP-814, from v9 on).
@@ -109,9 +111,9 @@ func onceJoin(answer func(JoinResponse)) func(JoinResponse) {
 // writeNew writes the record of a new group, so that it survives a restart. ends holds the tombstones of the group that
 // it replaces, which are written first.
 func (c *classic) writeNew(ends []Record, reply func(JoinResponse)) *Write {
-	value := classicValue{currentStateMs: c.stateMs}
+	value := stored.Classic{CurrentStateMs: c.stateMs}
 	return &Write{
-		Records: append(ends, Record{Key: classicKey(c.id), Value: value.appendTo(nil)}),
+		Records: append(ends, Record{Key: stored.ClassicKey(c.id), Value: value.AppendTo(nil)}),
 		stored: func(err error) {
 			if err != nil {
 				c.m.log.Warn("record of a new group cannot be written", "group", c.id, "error", err)
@@ -242,7 +244,7 @@ func (c *classic) updateMember(one *member, r *JoinRequest, why string, reply fu
 	return c.rebalanceOrComplete(why + ": " + one.id + reasonOf(r))
 }
 
-func (c *classic) update(one *member, protocols []Protocol, rebalanceTimeoutMs, sessionTimeoutMs int32) {
+func (c *classic) update(one *member, protocols []stored.Protocol, rebalanceTimeoutMs, sessionTimeoutMs int32) {
 	c.count(one, -1)
 	one.protocols = protocols
 	c.count(one, 1)

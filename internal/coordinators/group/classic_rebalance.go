@@ -1,6 +1,10 @@
 package group
 
-import "slices"
+import (
+	"slices"
+
+	"tidemark/internal/coordinators/group/stored"
+)
 
 // rebalanceOrComplete begins a rebalance, or completes the current one if all members have joined.
 func (c *classic) rebalanceOrComplete(why string) *Write {
@@ -197,13 +201,13 @@ func (c *classic) syncTimeIsUp() *Write {
 
 // record returns the group's record, with the assignment of each member.
 func (c *classic) record(assignments map[string][]byte) Record {
-	v := classicValue{protocolType: c.protocolType, generation: c.generation, protocol: c.protocol,
-		leader: textOrNil(c.leader), currentStateMs: c.stateMs}
+	v := stored.Classic{ProtocolType: c.protocolType, Generation: c.generation, Protocol: c.protocol,
+		Leader: textOrNil(c.leader), CurrentStateMs: c.stateMs}
 	for _, one := range c.members {
-		v.members = append(v.members, classicMember{id: one.id, clientID: one.clientID, clientHost: one.clientHost,
-			instanceID: one.instanceID, rebalanceTimeoutMs: one.rebalanceTimeoutMs,
-			sessionTimeoutMs: one.sessionTimeoutMs, subscription: one.metadata(c.protocol),
-			assignment: assignments[one.id]})
+		v.Members = append(v.Members, stored.ClassicMember{ID: one.id, ClientID: one.clientID, ClientHost: one.clientHost,
+			InstanceID: one.instanceID, RebalanceTimeoutMs: one.rebalanceTimeoutMs,
+			SessionTimeoutMs: one.sessionTimeoutMs, Subscription: one.metadata(c.protocol),
+			Assignment: assignments[one.id]})
 	}
-	return Record{Key: classicKey(c.id), Value: v.appendTo(nil)}
+	return Record{Key: stored.ClassicKey(c.id), Value: v.AppendTo(nil)}
 }

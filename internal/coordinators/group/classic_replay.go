@@ -1,5 +1,7 @@
 package group
 
+import "tidemark/internal/coordinators/group/stored"
+
 // replayClassic applies the record of a classic group. A nil value deletes the group.
 func (m *Machine) replayClassic(id string, value []byte) error {
 	if value == nil {
@@ -9,22 +11,22 @@ func (m *Machine) replayClassic(id string, value []byte) error {
 		delete(m.groups, id)
 		return nil
 	}
-	v, err := decodeClassic(value)
+	v, err := stored.DecodeClassic(value)
 	if err != nil {
 		return err
 	}
 	c := newClassic(m, id)
-	c.stateMs, c.generation, c.protocol = v.currentStateMs, v.generation, v.protocol
-	c.protocolType = v.protocolType
-	if v.leader != nil {
-		c.leader = *v.leader
+	c.stateMs, c.generation, c.protocol = v.CurrentStateMs, v.Generation, v.Protocol
+	c.protocolType = v.ProtocolType
+	if v.Leader != nil {
+		c.leader = *v.Leader
 	}
-	for _, one := range v.members {
+	for _, one := range v.Members {
 		if err := c.replayMember(v, one); err != nil {
 			return err
 		}
 	}
-	if len(v.members) > 0 {
+	if len(v.Members) > 0 {
 		c.state = Stable
 	}
 	c.noteSubscriptions()
@@ -32,20 +34,20 @@ func (m *Machine) replayClassic(id string, value []byte) error {
 	return nil
 }
 
-func (c *classic) replayMember(v *classicValue, one classicMember) error {
-	if c.byID[one.id] != nil {
+func (c *classic) replayMember(v *stored.Classic, one stored.ClassicMember) error {
+	if c.byID[one.ID] != nil {
 		return ErrUnexpected
 	}
 	protocol := ""
-	if v.protocol != nil {
-		protocol = *v.protocol
+	if v.Protocol != nil {
+		protocol = *v.Protocol
 	}
-	if one.rebalanceTimeoutMs < 0 {
-		one.rebalanceTimeoutMs = one.sessionTimeoutMs
+	if one.RebalanceTimeoutMs < 0 {
+		one.RebalanceTimeoutMs = one.SessionTimeoutMs
 	}
-	c.add(&member{id: one.id, instanceID: one.instanceID, clientID: one.clientID, clientHost: one.clientHost,
-		rebalanceTimeoutMs: one.rebalanceTimeoutMs, sessionTimeoutMs: one.sessionTimeoutMs,
-		protocols:  []Protocol{{Name: protocol, Metadata: one.subscription}},
-		assignment: one.assignment}, v.protocolType, nil)
+	c.add(&member{id: one.ID, instanceID: one.InstanceID, clientID: one.ClientID, clientHost: one.ClientHost,
+		rebalanceTimeoutMs: one.RebalanceTimeoutMs, sessionTimeoutMs: one.SessionTimeoutMs,
+		protocols:  []stored.Protocol{{Name: protocol, Metadata: one.Subscription}},
+		assignment: one.Assignment}, v.ProtocolType, nil)
 	return nil
 }

@@ -3,6 +3,7 @@ package group
 import (
 	"unicode/utf16"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -152,7 +153,7 @@ func (m *Machine) commit(r *CommitRequest, producer int64) (each []error, w *Wri
 				continue
 			}
 			o := p.offset(now)
-			o.rigid = rigid
+			o.Rigid = rigid
 			if producer == noProducer && !rigid {
 				o.TopicID = t.TopicID
 			}
@@ -177,17 +178,17 @@ func (m *Machine) commit(r *CommitRequest, producer int64) (each []error, w *Wri
 }
 
 func (p *CommitPartition) offset(nowMs int64) Offset {
-	o := Offset{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, CommitMs: nowMs, ExpireMs: noExpiry}
+	o := stored.Commit{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, CommitMs: nowMs, ExpireMs: stored.NoExpiry}
 	if p.CommitMs >= 0 {
 		o.CommitMs = p.CommitMs
 	}
 	if o.LeaderEpoch < 0 {
-		o.LeaderEpoch = unknownLeaderEpoch
+		o.LeaderEpoch = stored.UnknownLeaderEpoch
 	}
 	if p.Metadata != nil {
 		o.Metadata = *p.Metadata
 	}
-	return o
+	return Offset{Commit: o}
 }
 
 // utf16Len returns the length of a Java string.

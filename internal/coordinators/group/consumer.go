@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -14,10 +15,10 @@ import (
 // confirms the revocation.
 type consumer struct {
 	epochs
-	members     map[string]*consumerMember
+	members     map[string]*stored.ConsumerMember
 	static      map[string]string // instance id → member id
-	targets     map[string]target
-	regexes     map[string]resolved
+	targets     map[string]stored.Target
+	regexes     map[string]stored.Resolved
 	oldMetadata bool // there is a record of partition metadata, to be removed
 
 	// owners holds the epoch in which each partition is owned.
@@ -28,14 +29,6 @@ type consumer struct {
 	heardMs map[string]int64
 }
 
-// The states of a member.
-const (
-	memberStable     int8 = 0
-	memberUnrevoked  int8 = 1 // must revoke partitions
-	memberUnreleased int8 = 2 // waits for partitions that others have
-	memberUnknown    int8 = 127
-)
-
 // Special member epochs.
 const (
 	joiningEpoch     = 0
@@ -43,68 +36,32 @@ const (
 	staticLeaveEpoch = -2
 )
 
-// owned maps a member's partitions to the epoch in which it received each.
-type owned map[kafka.UUID]map[int32]int32
-
-// target holds the sorted partitions that a member should own.
-type target map[kafka.UUID][]int32
-
-// consumerMember is a member of a consumer group. It is not changed once it is in the group.
-type consumerMember struct {
-	id                   string
-	instanceID, rackID   *string
-	clientID, clientHost string
-	topics               []string // sorted
-	regex                *string
-	rebalanceTimeoutMs   int32
-	assignor             *string
-	classic              *classicMetadata // of a member of the classic protocol
-
-	epoch, previousEpoch int32
-	state                int8
-	assigned, revoking   owned
-}
-
-// classicMetadata holds the data that a member sent through the classic protocol.
-type classicMetadata struct {
-	sessionTimeoutMs int32
-	protocols        []Protocol
-}
-
 func newConsumer(m *Machine, id string) *consumer {
 	return &consumer{epochs: newEpochs(m, id),
-		members: map[string]*consumerMember{}, static: map[string]string{},
-		targets: map[string]target{}, regexes: map[string]resolved{}, owners: map[kafka.UUID]map[int32]int32{},
+		members: map[string]*stored.ConsumerMember{}, static: map[string]string{},
+		targets: map[string]stored.Target{}, regexes: map[string]stored.Resolved{}, owners: map[kafka.UUID]map[int32]int32{},
 		joinTimers: map[string]bool{}, heardMs: map[string]int64{}}
 }
 
-func newConsumerMember(id string) *consumerMember {
+func newConsumerMember(id string) *stored.ConsumerMember {
 	empty := ""
-	return &consumerMember{id: id, previousEpoch: -1, rebalanceTimeoutMs: -1, regex: &empty, assigned: owned{},
-		revoking: owned{}}
-}
-
-// pattern returns the subscribed topic pattern, or "".
-func (m *consumerMember) pattern() string {
-	if m == nil || m.regex == nil {
-		return ""
-	}
-	return *m.regex
+	return &stored.ConsumerMember{ID: id, PreviousEpoch: -1, RebalanceTimeoutMs: -1, Regex: &empty,
+		Assigned: stored.Owned{}, Revoking: stored.Owned{}}
 }
 
 // sameWishes reports whether two members agree in every field of the member metadata record.
-func (m *consumerMember) sameWishes(o *consumerMember) bool {
-	return equalText(m.instanceID, o.instanceID) && equalText(m.rackID, o.rackID) && m.clientID == o.clientID &&
-		m.clientHost == o.clientHost && slices.Equal(m.topics, o.topics) && equalText(m.regex, o.regex) &&
-		m.rebalanceTimeoutMs == o.rebalanceTimeoutMs && equalText(m.assignor, o.assignor) && m.classic.same(o.classic)
+func sameWishes(m, o *stored.ConsumerMember) bool {
+	return equalText(m.InstanceID, o.InstanceID) && equalText(m.RackID, o.RackID) && m.ClientID == o.ClientID &&
+		m.ClientHost == o.ClientHost && slices.Equal(m.Topics, o.Topics) && equalText(m.Regex, o.Regex) &&
+		m.RebalanceTimeoutMs == o.RebalanceTimeoutMs && equalText(m.Assignor, o.Assignor) && sameClassic(m.Classic, o.Classic)
 }
 
-func (c *classicMetadata) same(o *classicMetadata) bool {
+func sameClassic(c, o *stored.ClassicMetadata) bool {
 	if c == nil || o == nil {
 		return c == o
 	}
-	one := &member{protocols: c.protocols}
-	return c.sessionTimeoutMs == o.sessionTimeoutMs && one.offers(o.protocols)
+	one := &member{protocols: c.Protocols}
+	return c.SessionTimeoutMs == o.SessionTimeoutMs && one.offers(o.Protocols)
 }
 
 func equalText(a, b *string) bool {
@@ -112,20 +69,6 @@ func equalText(a, b *string) bool {
 		return a == b
 	}
 	return *a == *b
-}
-
-func (o owned) same(p owned) bool {
-	return maps.EqualFunc(o, p, func(a, b map[int32]int32) bool { return maps.Equal(a, b) })
-}
-
-func (o owned) has(id kafka.UUID, partition int32) bool {
-	_, ok := o[id][partition]
-	return ok
-}
-
-// isReconciled reports whether a member has reached its target assignment for the epoch.
-func (m *consumerMember) isReconciled(epoch int32) bool {
-	return m.state == memberStable && m.epoch == epoch
 }
 
 func (c *consumer) kind() string             { return ConsumerType }
@@ -143,7 +86,7 @@ func (c *consumer) stateName() string {
 		return "Assigning"
 	}
 	for _, m := range c.members {
-		if !m.isReconciled(c.assignmentEpoch) {
+		if !m.IsReconciled(c.assignmentEpoch) {
 			return "Reconciling"
 		}
 	}
@@ -161,12 +104,12 @@ func (c *consumer) checkOffsetDelete() error { return nil }
 
 func (c *consumer) subscribes(topic string) bool {
 	for _, m := range c.members {
-		if slices.Contains(m.topics, topic) {
+		if slices.Contains(m.Topics, topic) {
 			return true
 		}
 	}
 	for _, r := range c.regexes {
-		if slices.Contains(r.topics, topic) {
+		if slices.Contains(r.Topics, topic) {
 			return true
 		}
 	}
@@ -188,21 +131,21 @@ func (c *consumer) checkCommit(by *committer) (each commitCheck, err error) {
 		return nil, c.unknownMember(by.memberID)
 	}
 	stale := ErrStaleMemberEpoch
-	if m.classic != nil || by.transactional {
+	if m.Classic != nil || by.transactional {
 		stale = ErrIllegalGeneration
 	}
 	switch {
-	case !by.transactional && m.classic == nil && by.version < versionWithGroupErrors:
+	case !by.transactional && m.Classic == nil && by.version < versionWithGroupErrors:
 		return nil, ErrUnsupportedVersion
-	case by.generation == m.epoch:
+	case by.generation == m.Epoch:
 		return nil, nil
-	case by.generation > m.epoch:
+	case by.generation > m.Epoch:
 		return nil, stale
 	}
 	return func(id kafka.UUID, _ string, partition int32) error {
-		since, ok := m.assigned[id][partition]
+		since, ok := m.Assigned[id][partition]
 		if !ok {
-			since, ok = m.revoking[id][partition]
+			since, ok = m.Revoking[id][partition]
 		}
 		if !ok || by.generation < since {
 			return stale
@@ -224,9 +167,9 @@ func (c *consumer) checkFetch(memberID *string, epoch int32) error {
 	switch {
 	case m == nil:
 		return c.unknownMember(id)
-	case epoch == m.epoch:
+	case epoch == m.Epoch:
 		return nil
-	case m.classic != nil:
+	case m.Classic != nil:
 		return ErrIllegalGeneration
 	}
 	return ErrStaleMemberEpoch
@@ -242,20 +185,20 @@ func (c *consumer) tombstonesOf(members []string) []Record {
 	var records []Record
 	erase := func(key []byte) { records = append(records, Record{Key: key}) }
 	for _, id := range members {
-		erase(c.key(kindCurrent, id))
+		erase(c.key(stored.KindCurrent, id))
 	}
 	for _, id := range members {
-		erase(c.key(kindTarget, id))
+		erase(c.key(stored.KindTarget, id))
 	}
-	erase(c.key(kindTargetEpoch, ""))
+	erase(c.key(stored.KindTargetEpoch, ""))
 	for _, id := range members {
-		erase(c.key(kindMember, id))
+		erase(c.key(stored.KindMember, id))
 	}
 	for _, regex := range slices.Sorted(maps.Keys(c.regexes)) {
-		erase(Key{Kind: kindRegex, Group: c.id, Regex: regex}.AppendTo(nil))
+		erase(stored.Key{Kind: stored.KindRegex, Group: c.id, Regex: regex}.AppendTo(nil))
 	}
-	erase(c.key(kindPartitionMetadata, ""))
-	erase(c.key(kindEpoch, ""))
+	erase(c.key(stored.KindPartitionMetadata, ""))
+	erase(c.key(stored.KindEpoch, ""))
 	return records
 }
 
@@ -276,13 +219,13 @@ func (c *consumer) forgetMember(id string) {
 }
 
 // expectSession restarts a member's session timer.
-func (c *consumer) expectSession(m *consumerMember) {
+func (c *consumer) expectSession(m *stored.ConsumerMember) {
 	ms := c.m.o.ConsumerConfig(c.id).SessionTimeoutMs
-	if m.classic != nil {
-		ms = m.classic.sessionTimeoutMs
+	if m.Classic != nil {
+		ms = m.Classic.SessionTimeoutMs
 	}
-	if m.instanceID != nil {
-		c.heardMs[m.id] = c.m.host.NowMs()
+	if m.InstanceID != nil {
+		c.heardMs[m.ID] = c.m.host.NowMs()
 	}
-	c.setTimer(sessionTimer, m.id, ms)
+	c.setTimer(sessionTimer, m.ID, ms)
 }

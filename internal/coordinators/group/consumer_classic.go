@@ -1,6 +1,10 @@
 package group
 
-import "slices"
+import (
+	"slices"
+
+	"tidemark/internal/coordinators/group/stored"
+)
 
 // joinClassic adds a member of the classic protocol to a consumer group. The member is answered at once and as a
 // follower, because the coordinator computes the assignment.
@@ -10,7 +14,7 @@ func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write 
 	if err != nil {
 		id := ""
 		if next != nil {
-			id = next.id
+			id = next.ID
 		}
 		reply(JoinResponse{Err: err, MemberID: id, Generation: NoGeneration})
 		return nil
@@ -28,11 +32,11 @@ func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write 
 			return
 		}
 		if g, ok := c.m.groups[c.id].(*consumer); ok && !downgrade {
-			g.stopJoinTimer(next.id)
-			g.setTimer(sessionTimer, next.id, r.SessionTimeoutMs)
-			g.setTimer(classicSyncTimer, next.id, r.RebalanceTimeoutMs)
+			g.stopJoinTimer(next.ID)
+			g.setTimer(sessionTimer, next.ID, r.SessionTimeoutMs)
+			g.setTimer(classicSyncTimer, next.ID, r.RebalanceTimeoutMs)
 		}
-		reply(JoinResponse{Generation: next.epoch, ProtocolType: &kind, Protocol: &protocol, MemberID: next.id})
+		reply(JoinResponse{Generation: next.Epoch, ProtocolType: &kind, Protocol: &protocol, MemberID: next.ID})
 	}
 	if len(w.Records) == 0 {
 		w.stored(nil)
@@ -41,7 +45,7 @@ func (c *consumer) joinClassic(r *JoinRequest, reply func(JoinResponse)) *Write 
 	return w
 }
 
-func (s *step) joinClassic(r *JoinRequest) (next *consumerMember, downgrade bool, err error) {
+func (s *step) joinClassic(r *JoinRequest) (next *stored.ConsumerMember, downgrade bool, err error) {
 	c, config := s.c, s.c.m.o.Config()
 	id := r.MemberID
 	if id == "" {
@@ -83,20 +87,20 @@ func (s *step) joinClassic(r *JoinRequest) (next *consumerMember, downgrade bool
 }
 
 // wishes returns the member updated with the fields of a classic join request.
-func (r *JoinRequest) wishes(old *consumerMember, wanted subscription) *consumerMember {
+func (r *JoinRequest) wishes(old *stored.ConsumerMember, wanted subscription) *stored.ConsumerMember {
 	next, none := *old, ""
 	if r.InstanceID != nil {
-		next.instanceID = r.InstanceID
+		next.InstanceID = r.InstanceID
 	}
 	if rack := filled(wanted.rack); rack != nil {
-		next.rackID = rack
+		next.RackID = rack
 	}
 	if r.RebalanceTimeoutMs != -1 {
-		next.rebalanceTimeoutMs = r.RebalanceTimeoutMs
+		next.RebalanceTimeoutMs = r.RebalanceTimeoutMs
 	}
-	next.topics, next.regex = sortedTopics(wanted.topics), &none
-	next.clientID, next.clientHost = r.ClientID, r.ClientHost
-	next.classic = &classicMetadata{sessionTimeoutMs: r.SessionTimeoutMs, protocols: r.Protocols}
+	next.Topics, next.Regex = stored.SortedTopics(wanted.topics), &none
+	next.ClientID, next.ClientHost = r.ClientID, r.ClientHost
+	next.Classic = &stored.ClassicMetadata{SessionTimeoutMs: r.SessionTimeoutMs, Protocols: r.Protocols}
 	return &next
 }
 
@@ -107,19 +111,19 @@ func (c *consumer) supportsClassic(r *JoinRequest) bool {
 	}
 	classics, supporters := 0, map[string]int{}
 	for _, m := range c.members {
-		if m.classic == nil {
+		if m.Classic == nil {
 			continue
 		}
 		classics++
-		for _, name := range protocolNames(m.classic.protocols) {
+		for _, name := range protocolNames(m.Classic.Protocols) {
 			supporters[name]++
 		}
 	}
-	return slices.ContainsFunc(r.Protocols, func(p Protocol) bool { return supporters[p.Name] == classics })
+	return slices.ContainsFunc(r.Protocols, func(p stored.Protocol) bool { return supporters[p.Name] == classics })
 }
 
 // classicMemberFor finds or creates the joining member. replaced is the static member that it replaces, if any.
-func (s *step) classicMemberFor(r *JoinRequest, id string) (m, replaced *consumerMember, err error) {
+func (s *step) classicMemberFor(r *JoinRequest, id string) (m, replaced *stored.ConsumerMember, err error) {
 	if r.InstanceID == nil {
 		if m = s.c.members[id]; m == nil {
 			m = newConsumerMember(id)
@@ -137,15 +141,15 @@ func (s *step) classicMemberFor(r *JoinRequest, id string) (m, replaced *consume
 }
 
 // classicMember finds a member of the classic protocol.
-func (c *consumer) classicMember(id string, instanceID *string) (*consumerMember, error) {
+func (c *consumer) classicMember(id string, instanceID *string) (*stored.ConsumerMember, error) {
 	m := c.members[id]
 	if instanceID != nil {
 		m = c.members[c.static[*instanceID]]
-		if m != nil && m.id != id {
+		if m != nil && m.ID != id {
 			return nil, ErrFencedInstance
 		}
 	}
-	if m == nil || m.classic == nil {
+	if m == nil || m.Classic == nil {
 		return nil, ErrUnknownMember
 	}
 	return m, nil
@@ -161,23 +165,23 @@ func (c *consumer) syncClassic(r *SyncRequest, answer func(SyncResponse)) *Write
 		answer(SyncResponse{Err: err})
 		return nil
 	}
-	c.m.host.StopTimer(timerKey(classicSyncTimer, c.id, m.id))
+	c.m.host.StopTimer(timerKey(classicSyncTimer, c.id, m.ID))
 	c.expectSession(m)
-	first := m.classic.protocols[0]
-	assigned := m.assigned.target().byName(c.m.o.Image())
+	first := m.Classic.Protocols[0]
+	assigned := byName(m.Assigned.Target(), c.m.o.Image())
 	answer(SyncResponse{ProtocolType: r.ProtocolType, Protocol: r.Protocol,
 		Assignment: writeAssignment(assigned, first.Metadata)})
 	return nil
 }
 
-func (c *consumer) checkClassicSync(r *SyncRequest, m *consumerMember) error {
+func (c *consumer) checkClassicSync(r *SyncRequest, m *stored.ConsumerMember) error {
 	kind := ConsumerProtocolType
 	switch {
-	case r.Generation != m.epoch:
+	case r.Generation != m.Epoch:
 		return ErrIllegalGeneration
-	case len(m.classic.protocols) == 0, differs(r.ProtocolType, &kind), differs(r.Protocol, &m.classic.protocols[0].Name):
+	case len(m.Classic.Protocols) == 0, differs(r.ProtocolType, &kind), differs(r.Protocol, &m.Classic.Protocols[0].Name):
 		return ErrInconsistentProtocol
-	case c.assignmentEpoch > m.epoch && m.state != memberUnrevoked:
+	case c.assignmentEpoch > m.Epoch && m.State != stored.MemberUnrevoked:
 		c.startJoinTimer(m)
 		return ErrRebalance
 	}
@@ -191,11 +195,12 @@ func (c *consumer) heartbeatClassic(id string, instanceID *string, generation in
 	if err != nil {
 		return err
 	}
-	if m.epoch != generation {
+	if m.Epoch != generation {
 		return ErrIllegalGeneration
 	}
 	c.expectSession(m)
-	if m.epoch < c.assignmentEpoch || m.state == memberUnrevoked || m.state == memberUnreleased && !c.waits(m) {
+	if m.Epoch < c.assignmentEpoch || m.State == stored.MemberUnrevoked ||
+		m.State == stored.MemberUnreleased && !c.waits(m) {
 		c.startJoinTimer(m)
 		return ErrRebalance
 	}
@@ -204,13 +209,13 @@ func (c *consumer) heartbeatClassic(id string, instanceID *string, generation in
 
 // leaveClassic handles a classic LeaveGroup request, which may also name members of the consumer protocol.
 func (c *consumer) leaveClassic(members []Leaving) (each []error, w *Write) {
-	var gone []*consumerMember
+	var gone []*stored.ConsumerMember
 	each = make([]error, len(members))
 	for i, l := range members {
 		m := c.members[l.MemberID]
 		if l.InstanceID != nil {
 			m = c.members[c.static[*l.InstanceID]]
-			if m != nil && l.MemberID != "" && m.id != l.MemberID {
+			if m != nil && l.MemberID != "" && m.ID != l.MemberID {
 				each[i] = ErrFencedInstance
 				continue
 			}
@@ -226,10 +231,10 @@ func (c *consumer) leaveClassic(members []Leaving) (each []error, w *Write) {
 
 // startJoinTimer gives a member of the classic protocol its rebalance timeout to join again, unless the timer is
 // already running.
-func (c *consumer) startJoinTimer(m *consumerMember) {
-	if !c.joinTimers[m.id] {
-		c.joinTimers[m.id] = true
-		c.setTimer(classicJoinTimer, m.id, m.rebalanceTimeoutMs)
+func (c *consumer) startJoinTimer(m *stored.ConsumerMember) {
+	if !c.joinTimers[m.ID] {
+		c.joinTimers[m.ID] = true
+		c.setTimer(classicJoinTimer, m.ID, m.RebalanceTimeoutMs)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -157,19 +158,19 @@ func (s *step) heartbeat(r *ConsumerHeartbeat) (ConsumerAnswer, error) {
 		}
 		c.expectSession(next)
 	})
-	answer := ConsumerAnswer{MemberID: next.id, Epoch: next.epoch,
+	answer := ConsumerAnswer{MemberID: next.ID, Epoch: next.Epoch,
 		HeartbeatIntervalMs: c.m.o.ConsumerConfig(c.id).HeartbeatIntervalMs}
 	full := r.RebalanceTimeoutMs != -1 && (r.Topics != nil || r.Regex != nil) && r.Owned != nil
-	if r.Epoch == joiningEpoch || full || !old.assigned.same(next.assigned) {
-		answer.Assigned, answer.Partitions = true, next.assigned.list()
+	if r.Epoch == joiningEpoch || full || !old.Assigned.Same(next.Assigned) {
+		answer.Assigned, answer.Partitions = true, listOwned(next.Assigned)
 	}
 	return answer, nil
 }
 
 // list returns the partitions grouped by topic.
-func (o owned) list() []OwnedPartitions {
+func listOwned(o stored.Owned) []OwnedPartitions {
 	var all []OwnedPartitions
-	for _, id := range sortedIDs(o) {
+	for _, id := range stored.SortedIDs(o) {
 		one := OwnedPartitions{TopicID: id}
 		for p := range o[id] {
 			one.Partitions = append(one.Partitions, p)
@@ -181,32 +182,32 @@ func (o owned) list() []OwnedPartitions {
 }
 
 // wishes returns a copy of the member, updated with the fields that the request sets.
-func (r *ConsumerHeartbeat) wishes(old *consumerMember) *consumerMember {
+func (r *ConsumerHeartbeat) wishes(old *stored.ConsumerMember) *stored.ConsumerMember {
 	next := *old
 	if r.InstanceID != nil {
-		next.instanceID = r.InstanceID
+		next.InstanceID = r.InstanceID
 	}
 	if r.RackID != nil {
-		next.rackID = r.RackID
+		next.RackID = r.RackID
 	}
 	if r.RebalanceTimeoutMs != -1 {
-		next.rebalanceTimeoutMs = r.RebalanceTimeoutMs
+		next.RebalanceTimeoutMs = r.RebalanceTimeoutMs
 	}
 	if r.Assignor != nil {
-		next.assignor = r.Assignor
+		next.Assignor = r.Assignor
 	}
 	if r.Topics != nil {
-		next.topics = sortedTopics(r.Topics)
+		next.Topics = stored.SortedTopics(r.Topics)
 	}
 	if r.Regex != nil {
-		next.regex = r.Regex
+		next.Regex = r.Regex
 	}
-	next.clientID, next.clientHost, next.classic = r.ClientID, r.ClientHost, nil
+	next.ClientID, next.ClientHost, next.Classic = r.ClientID, r.ClientHost, nil
 	return &next
 }
 
 // memberFor finds or creates the member that sent the request.
-func (s *step) memberFor(r *ConsumerHeartbeat, id string) (*consumerMember, error) {
+func (s *step) memberFor(r *ConsumerHeartbeat, id string) (*stored.ConsumerMember, error) {
 	if r.InstanceID != nil {
 		return s.staticMemberFor(r, id)
 	}
@@ -217,16 +218,16 @@ func (s *step) memberFor(r *ConsumerHeartbeat, id string) (*consumerMember, erro
 		}
 		return newConsumerMember(id), nil
 	}
-	return m, m.checkEpoch(r.Epoch, r.Owned)
+	return m, checkConsumerEpoch(m, r.Epoch, r.Owned)
 }
 
-func (s *step) staticMemberFor(r *ConsumerHeartbeat, id string) (*consumerMember, error) {
+func (s *step) staticMemberFor(r *ConsumerHeartbeat, id string) (*stored.ConsumerMember, error) {
 	m := s.c.members[s.c.static[*r.InstanceID]]
 	if r.Epoch != joiningEpoch {
 		if err := s.c.checkInstance(m, *r.InstanceID, id); err != nil {
 			return nil, err
 		}
-		return m, m.checkEpoch(r.Epoch, r.Owned)
+		return m, checkConsumerEpoch(m, r.Epoch, r.Owned)
 	}
 	if m == nil {
 		if known := s.c.members[id]; known != nil {
@@ -234,52 +235,52 @@ func (s *step) staticMemberFor(r *ConsumerHeartbeat, id string) (*consumerMember
 		}
 		return newConsumerMember(id), nil
 	}
-	if m.classic == nil && m.epoch != staticLeaveEpoch {
+	if m.Classic == nil && m.Epoch != staticLeaveEpoch {
 		return nil, refuse(ErrUnreleasedInstance, "Static member %s with instance id %s cannot join the group because "+
-			"the instance id is owned by %s member.", id, *r.InstanceID, m.id)
+			"the instance id is owned by %s member.", id, *r.InstanceID, m.ID)
 	}
 	return s.replace(m, id), nil
 }
 
 // checkInstance returns an error unless the instance id belongs to the member.
-func (c *consumer) checkInstance(m *consumerMember, instanceID, id string) error {
+func (c *consumer) checkInstance(m *stored.ConsumerMember, instanceID, id string) error {
 	switch {
 	case m == nil:
 		return refuse(ErrUnknownMember, "Instance id %s is unknown.", instanceID)
-	case m.id != id:
+	case m.ID != id:
 		return refuse(ErrFencedInstance, "Static member %s with instance id %s was fenced by member %s.", id, instanceID,
-			m.id)
+			m.ID)
 	}
 	return nil
 }
 
 // replace puts a new member in the place of a static one.
-func (s *step) replace(old *consumerMember, id string) *consumerMember {
+func (s *step) replace(old *stored.ConsumerMember, id string) *stored.ConsumerMember {
 	next := *old
-	next.id, next.epoch, next.previousEpoch = id, joiningEpoch, joiningEpoch
-	s.erase(old.id)
-	s.put(kindMember, id, next.appendTo(nil))
-	s.put(kindTarget, id, encodeTarget(s.c.targets[old.id]))
-	s.put(kindCurrent, id, next.encodeCurrent())
+	next.ID, next.Epoch, next.PreviousEpoch = id, joiningEpoch, joiningEpoch
+	s.erase(old.ID)
+	s.put(stored.KindMember, id, next.EncodeMetadata())
+	s.put(stored.KindTarget, id, stored.EncodeTarget(s.c.targets[old.ID]))
+	s.put(stored.KindCurrent, id, next.EncodeCurrent())
 	return &next
 }
 
 // erase removes a member.
 func (s *step) erase(id string) {
-	s.put(kindCurrent, id, nil)
-	s.put(kindTarget, id, nil)
-	s.put(kindMember, id, nil)
+	s.put(stored.KindCurrent, id, nil)
+	s.put(stored.KindTarget, id, nil)
+	s.put(stored.KindMember, id, nil)
 }
 
-// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
-func (m *consumerMember) checkEpoch(epoch int32, has []OwnedPartitions) error {
-	return checkMemberEpoch(ConsumerType, epoch, m.epoch, epoch == m.previousEpoch && m.assigned.contains(has))
+// checkConsumerEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
+func checkConsumerEpoch(m *stored.ConsumerMember, epoch int32, has []OwnedPartitions) error {
+	return checkMemberEpoch(ConsumerType, epoch, m.Epoch, epoch == m.PreviousEpoch && ownsAll(m.Assigned, has))
 }
 
-func (o owned) contains(has []OwnedPartitions) bool {
+func ownsAll(o stored.Owned, has []OwnedPartitions) bool {
 	for _, t := range has {
 		for _, p := range t.Partitions {
-			if !o.has(t.TopicID, p) {
+			if !o.Has(t.TopicID, p) {
 				return false
 			}
 		}
@@ -302,31 +303,31 @@ func (m *Machine) consumerLeave(r *ConsumerHeartbeat) (ConsumerAnswer, *Write, e
 			return ConsumerAnswer{}, nil, err
 		}
 		if r.Epoch == staticLeaveEpoch {
-			return answer, m.replayed([]Record{{Key: c.key(kindCurrent, one.id), Value: one.away().encodeCurrent()}}), nil
+			return answer, m.replayed([]Record{{Key: c.key(stored.KindCurrent, one.ID), Value: away(one).EncodeCurrent()}}), nil
 		}
 	}
 	if one == nil {
 		return ConsumerAnswer{}, nil, c.unknownMember(r.MemberID)
 	}
-	c.left(one.id, one.clientID)
-	return answer, c.fence([]*consumerMember{one}), nil
+	c.left(one.ID, one.ClientID)
+	return answer, c.fence([]*stored.ConsumerMember{one}), nil
 }
 
 // away returns the state of a static member that has left temporarily.
-func (m *consumerMember) away() *consumerMember {
+func away(m *stored.ConsumerMember) *stored.ConsumerMember {
 	next := *m
-	next.epoch, next.revoking, next.assigned = staticLeaveEpoch, owned{}, owned{}
-	for id, partitions := range m.assigned {
-		next.assigned[id] = map[int32]int32{}
+	next.Epoch, next.Revoking, next.Assigned = staticLeaveEpoch, stored.Owned{}, stored.Owned{}
+	for id, partitions := range m.Assigned {
+		next.Assigned[id] = map[int32]int32{}
 		for p := range partitions {
-			next.assigned[id][p] = 0
+			next.Assigned[id][p] = 0
 		}
 	}
 	return &next
 }
 
 // fence removes members, so that their partitions are reassigned to the others.
-func (c *consumer) fence(gone []*consumerMember) *Write {
+func (c *consumer) fence(gone []*stored.ConsumerMember) *Write {
 	if len(gone) == 0 {
 		return nil
 	}
@@ -336,15 +337,15 @@ func (c *consumer) fence(gone []*consumerMember) *Write {
 	s := &step{c: c, draft: c.begin(nil)}
 	left := c.without(gone)
 	for _, m := range gone {
-		s.erase(m.id)
+		s.erase(m.ID)
 	}
 	for _, regex := range sortedKeys(c.regexes) {
 		if !left.wantsPattern(regex) {
-			s.records = append(s.records, Record{Key: Key{Kind: kindRegex, Group: c.id, Regex: regex}.AppendTo(nil)})
+			s.records = append(s.records, Record{Key: stored.RegexKey(c.id, regex)})
 		}
 	}
 	c.m.o.Counters.ConsumerRebalances.Add(1)
-	s.put(kindEpoch, "", encodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.topics(c.regexes))))
+	s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.topics(c.regexes))))
 	return s.write()
 }
 
@@ -354,8 +355,8 @@ func (c *consumer) timeout(kind byte, id string) *Write {
 		return c.resolvePatterns()
 	}
 	m := c.members[id]
-	if m == nil || kind == revocationTimer && m.state != memberUnrevoked {
+	if m == nil || kind == revocationTimer && m.State != stored.MemberUnrevoked {
 		return nil
 	}
-	return c.timedOut(kind, id, m.clientID, c.fence([]*consumerMember{m}))
+	return c.timedOut(kind, id, m.ClientID, c.fence([]*stored.ConsumerMember{m}))
 }

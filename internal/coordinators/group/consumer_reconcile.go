@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -12,9 +13,9 @@ import (
 //	stable, unrevoked, unreleased ── another member owns part of its target ──▶ unreleased, at the target's epoch
 //
 // Kafka: CurrentAssignmentBuilder.
-func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool, has []OwnedPartitions,
-) (*consumerMember, error) {
-	if !changed && m.isReconciled(epoch) {
+func (s *step) reconcile(m *stored.ConsumerMember, to stored.Target, epoch int32, changed bool, has []OwnedPartitions,
+) (*stored.ConsumerMember, error) {
+	if !changed && m.IsReconciled(epoch) {
 		return m, nil
 	}
 	r := reconciler{c: s.c, m: m, to: to, epoch: epoch, has: has, topics: s.c.topicIDs(s.image, m)}
@@ -22,49 +23,49 @@ func (s *step) reconcile(m *consumerMember, to target, epoch int32, changed bool
 	if err != nil || next == nil {
 		return m, err
 	}
-	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.state == m.state &&
-		next.assigned.same(m.assigned) && next.revoking.same(m.revoking) {
+	if next.Epoch == m.Epoch && next.PreviousEpoch == m.PreviousEpoch && next.State == m.State &&
+		next.Assigned.Same(m.Assigned) && next.Revoking.Same(m.Revoking) {
 		return m, nil
 	}
-	s.put(kindCurrent, next.id, next.encodeCurrent())
-	if next.classic == nil {
+	s.put(stored.KindCurrent, next.ID, next.EncodeCurrent())
+	if next.Classic == nil {
 		s.later(func() { s.c.timeRevocation(next) })
 	}
 	return next, nil
 }
 
 // timeRevocation starts the revocation timer if the member must revoke partitions, and stops it otherwise.
-func (c *consumer) timeRevocation(m *consumerMember) {
-	if m.state == memberUnrevoked {
-		c.setTimer(revocationTimer, m.id, m.rebalanceTimeoutMs)
+func (c *consumer) timeRevocation(m *stored.ConsumerMember) {
+	if m.State == stored.MemberUnrevoked {
+		c.setTimer(revocationTimer, m.ID, m.RebalanceTimeoutMs)
 	} else {
-		c.m.host.StopTimer(timerKey(revocationTimer, c.id, m.id))
+		c.m.host.StopTimer(timerKey(revocationTimer, c.id, m.ID))
 	}
 }
 
 // reconciler works out a member's next assignment.
 type reconciler struct {
 	c      *consumer
-	m      *consumerMember
-	to     target
+	m      *stored.ConsumerMember
+	to     stored.Target
 	epoch  int32             // of the target
 	has    []OwnedPartitions // partitions that the member reports; nil if it sent none
 	topics map[kafka.UUID]bool
 }
 
 // next returns the member's next state, or nil if it is unchanged.
-func (r *reconciler) next(changed bool) (*consumerMember, error) {
-	switch r.m.state {
-	case memberStable:
-		if r.m.epoch != r.epoch {
-			return r.toward(r.m.epoch), nil
+func (r *reconciler) next(changed bool) (*stored.ConsumerMember, error) {
+	switch r.m.State {
+	case stored.MemberStable:
+		if r.m.Epoch != r.epoch {
+			return r.toward(r.m.Epoch), nil
 		}
-	case memberUnrevoked:
-		if !r.owns(r.m.revoking) {
-			return r.toward(r.m.epoch), nil
+	case stored.MemberUnrevoked:
+		if !r.owns(r.m.Revoking) {
+			return r.toward(r.m.Epoch), nil
 		}
-	case memberUnreleased:
-		return r.toward(r.m.epoch), nil
+	case stored.MemberUnreleased:
+		return r.toward(r.m.Epoch), nil
 	default:
 		if r.has == nil || len(r.has) > 0 {
 			return nil, refuse(ErrFencedMemberEpoch, "The consumer group member is in a unknown state. "+
@@ -79,13 +80,13 @@ func (r *reconciler) next(changed bool) (*consumerMember, error) {
 }
 
 // owns reports whether the member owns, or may own, any of the given partitions.
-func (r *reconciler) owns(some owned) bool {
+func (r *reconciler) owns(some stored.Owned) bool {
 	if r.has == nil {
 		return true
 	}
 	for _, t := range r.has {
 		for _, p := range t.Partitions {
-			if some.has(t.TopicID, p) {
+			if some.Has(t.TopicID, p) {
 				return true
 			}
 		}
@@ -94,9 +95,9 @@ func (r *reconciler) owns(some owned) bool {
 }
 
 // unsubscribe revokes the topics that the member no longer subscribes to.
-func (r *reconciler) unsubscribe() *consumerMember {
-	keep, revoking := owned{}, owned{}
-	for id, partitions := range r.m.assigned {
+func (r *reconciler) unsubscribe() *stored.ConsumerMember {
+	keep, revoking := stored.Owned{}, stored.Owned{}
+	for id, partitions := range r.m.Assigned {
 		if r.topics[id] {
 			keep[id] = partitions
 		} else {
@@ -106,34 +107,34 @@ func (r *reconciler) unsubscribe() *consumerMember {
 	if len(revoking) == 0 {
 		return nil
 	}
-	for id, partitions := range r.m.revoking {
+	for id, partitions := range r.m.Revoking {
 		if revoking[id] == nil {
 			revoking[id] = map[int32]int32{}
 		}
 		maps.Copy(revoking[id], partitions)
 	}
-	next := r.moved(r.m.epoch)
-	next.assigned = keep
+	next := r.moved(r.m.Epoch)
+	next.Assigned = keep
 	if r.owns(revoking) {
-		next.state, next.revoking = memberUnrevoked, revoking
+		next.State, next.Revoking = stored.MemberUnrevoked, revoking
 	}
 	return next
 }
 
 // moved returns a copy of the member with a new epoch.
-func (r *reconciler) moved(epoch int32) *consumerMember {
+func (r *reconciler) moved(epoch int32) *stored.ConsumerMember {
 	next := *r.m
-	next.previousEpoch, next.epoch = r.m.epoch, epoch
+	next.PreviousEpoch, next.Epoch = r.m.Epoch, epoch
 	return &next
 }
 
 // toward gives the member the free partitions of its target. If it owns partitions outside the target, it must revoke
 // them first.
-func (r *reconciler) toward(epoch int32) *consumerMember {
+func (r *reconciler) toward(epoch int32) *stored.ConsumerMember {
 	keep, revoking, free, waits := r.divide()
 	if len(revoking) > 0 && r.owns(revoking) {
 		next := r.moved(epoch)
-		next.state, next.assigned, next.revoking = memberUnrevoked, keep, revoking
+		next.State, next.Assigned, next.Revoking = stored.MemberUnrevoked, keep, revoking
 		return next
 	}
 	for id, partitions := range free {
@@ -145,18 +146,18 @@ func (r *reconciler) toward(epoch int32) *consumerMember {
 		}
 	}
 	next := r.moved(r.epoch)
-	next.state, next.assigned, next.revoking = memberStable, keep, owned{}
+	next.State, next.Assigned, next.Revoking = stored.MemberStable, keep, stored.Owned{}
 	if waits {
-		next.state = memberUnreleased
+		next.State = stored.MemberUnreleased
 	}
 	return next
 }
 
 // divide sorts partitions into those that the member keeps, those that it must give up, and free ones that it gets.
 // waits reports whether other members still own partitions of its target.
-func (r *reconciler) divide() (keep, revoking owned, free target, waits bool) {
-	keep, revoking, free = owned{}, owned{}, target{}
-	wanted := owned{}
+func (r *reconciler) divide() (keep, revoking stored.Owned, free stored.Target, waits bool) {
+	keep, revoking, free = stored.Owned{}, stored.Owned{}, stored.Target{}
+	wanted := stored.Owned{}
 	for id, partitions := range r.to {
 		if !r.topics[id] {
 			continue
@@ -165,18 +166,18 @@ func (r *reconciler) divide() (keep, revoking owned, free target, waits bool) {
 		for _, p := range partitions {
 			wanted[id][p] = 0
 			switch {
-			case r.m.assigned.has(id, p):
-			case r.c.isHeld(id, p) && !r.m.revoking.has(id, p):
+			case r.m.Assigned.Has(id, p):
+			case r.c.isHeld(id, p) && !r.m.Revoking.Has(id, p):
 				waits = true
 			default:
 				free[id] = append(free[id], p)
 			}
 		}
 	}
-	for id, partitions := range r.m.assigned {
+	for id, partitions := range r.m.Assigned {
 		for p, since := range partitions {
 			to := revoking
-			if wanted.has(id, p) {
+			if wanted.Has(id, p) {
 				to = keep
 			}
 			if to[id] == nil {
@@ -189,13 +190,13 @@ func (r *reconciler) divide() (keep, revoking owned, free target, waits bool) {
 }
 
 // waits reports whether another member still owns a partition of m's target.
-func (c *consumer) waits(m *consumerMember) bool {
-	if m.state != memberUnreleased {
+func (c *consumer) waits(m *stored.ConsumerMember) bool {
+	if m.State != stored.MemberUnreleased {
 		return false
 	}
-	for id, partitions := range c.targets[m.id] {
+	for id, partitions := range c.targets[m.ID] {
 		for _, p := range partitions {
-			if !m.assigned.has(id, p) && c.isHeld(id, p) {
+			if !m.Assigned.Has(id, p) && c.isHeld(id, p) {
 				return true
 			}
 		}

@@ -3,29 +3,30 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
-func (c *consumer) replay(key Key, value []byte) (err error) {
+func (c *consumer) replay(key stored.Key, value []byte) (err error) {
 	switch key.Kind {
-	case kindEpoch:
+	case stored.KindEpoch:
 		if value == nil {
 			c.stopTimers()
 			delete(c.m.groups, c.id)
 			return nil
 		}
-		c.epoch, c.metadataHash, err = decodeEpoch(value)
-	case kindPartitionMetadata:
+		c.epoch, c.metadataHash, err = stored.DecodeEpoch(value)
+	case stored.KindPartitionMetadata:
 		c.oldMetadata = value != nil
-	case kindMember:
+	case stored.KindMember:
 		return c.replayWishes(key.Member, value)
-	case kindTargetEpoch:
+	case stored.KindTargetEpoch:
 		return c.replayTargetEpoch(value)
-	case kindTarget:
+	case stored.KindTarget:
 		return c.replayTarget(key.Member, value)
-	case kindCurrent:
+	case stored.KindCurrent:
 		return c.replayCurrent(key.Member, value)
-	case kindRegex:
+	case stored.KindRegex:
 		return c.replayRegex(key.Regex, value)
 	}
 	return err
@@ -37,7 +38,7 @@ func (c *consumer) replayWishes(id string, value []byte) error {
 		return nil
 	}
 	next := c.copyOf(id)
-	if err := next.decodeWishes(value); err != nil {
+	if err := next.DecodeMetadata(value); err != nil {
 		return err
 	}
 	c.put(next)
@@ -49,7 +50,7 @@ func (c *consumer) replayTarget(id string, value []byte) error {
 		delete(c.targets, id)
 		return nil
 	}
-	t, err := decodeTarget(value)
+	t, err := stored.DecodeTarget(value)
 	if err == nil {
 		c.targets[id] = t
 	}
@@ -62,9 +63,9 @@ func (c *consumer) replayCurrent(id string, value []byte) error {
 	}
 	next := c.copyOf(id)
 	if value == nil {
-		next.epoch, next.previousEpoch = leavingEpoch, leavingEpoch
-		next.assigned, next.revoking = owned{}, owned{}
-	} else if err := next.decodeCurrent(value); err != nil {
+		next.Epoch, next.PreviousEpoch = leavingEpoch, leavingEpoch
+		next.Assigned, next.Revoking = stored.Owned{}, stored.Owned{}
+	} else if err := next.DecodeCurrent(value); err != nil {
 		return err
 	}
 	c.put(next)
@@ -76,7 +77,7 @@ func (c *consumer) replayRegex(regex string, value []byte) error {
 		delete(c.regexes, regex)
 		return nil
 	}
-	r, err := decodeResolved(value)
+	r, err := stored.DecodeResolved(value)
 	if err == nil {
 		c.regexes[regex] = r
 	}
@@ -84,7 +85,7 @@ func (c *consumer) replayRegex(regex string, value []byte) error {
 }
 
 // copyOf returns a copy of a member for changing, or a new member if the id is unknown.
-func (c *consumer) copyOf(id string) *consumerMember {
+func (c *consumer) copyOf(id string) *stored.ConsumerMember {
 	m := c.members[id]
 	if m == nil {
 		return newConsumerMember(id)
@@ -94,21 +95,21 @@ func (c *consumer) copyOf(id string) *consumerMember {
 }
 
 // put stores a member and records the partitions that it owns.
-func (c *consumer) put(m *consumerMember) {
-	if old := c.members[m.id]; old != nil {
+func (c *consumer) put(m *stored.ConsumerMember) {
+	if old := c.members[m.ID]; old != nil {
 		c.release(old)
 	}
-	c.members[m.id] = m
-	if m.instanceID != nil {
-		c.static[*m.instanceID] = m.id
+	c.members[m.ID] = m
+	if m.InstanceID != nil {
+		c.static[*m.InstanceID] = m.ID
 	}
-	for _, held := range []owned{m.assigned, m.revoking} {
+	for _, held := range []stored.Owned{m.Assigned, m.Revoking} {
 		for id, partitions := range held {
 			if c.owners[id] == nil {
 				c.owners[id] = map[int32]int32{}
 			}
 			for p := range partitions {
-				c.owners[id][p] = m.epoch
+				c.owners[id][p] = m.Epoch
 			}
 		}
 	}
@@ -123,17 +124,17 @@ func (c *consumer) remove(id string) {
 	c.release(m)
 	c.forgetMember(id)
 	delete(c.members, id)
-	if m.instanceID != nil && c.static[*m.instanceID] == id {
-		delete(c.static, *m.instanceID)
+	if m.InstanceID != nil && c.static[*m.InstanceID] == id {
+		delete(c.static, *m.InstanceID)
 	}
 }
 
 // release ends a member's ownership of its partitions, unless another member has taken them since.
-func (c *consumer) release(m *consumerMember) {
-	for _, held := range []owned{m.assigned, m.revoking} {
+func (c *consumer) release(m *stored.ConsumerMember) {
+	for _, held := range []stored.Owned{m.Assigned, m.Revoking} {
 		for id, partitions := range held {
 			for p := range partitions {
-				if c.owners[id][p] == m.epoch {
+				if c.owners[id][p] == m.Epoch {
 					delete(c.owners[id], p)
 				}
 			}
@@ -154,7 +155,7 @@ func (c *consumer) isHeld(id kafka.UUID, partition int32) bool {
 func (c *consumer) loaded() *Write {
 	for _, m := range c.members {
 		c.expectSession(m)
-		if m.classic == nil {
+		if m.Classic == nil {
 			c.timeRevocation(m)
 		}
 	}

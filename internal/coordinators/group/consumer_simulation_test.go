@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -63,7 +64,7 @@ func checkConsumers(s *simulation, clients []*consumerClient) {
 	}
 	holders := map[string]string{}
 	for id, m := range c.members {
-		for _, held := range []owned{m.assigned, m.revoking} {
+		for _, held := range []stored.Owned{m.Assigned, m.Revoking} {
 			for topic, partitions := range held {
 				for p := range partitions {
 					key := fmt.Sprint(nameOf(topic), p)
@@ -105,11 +106,12 @@ func checkReplay(s *simulation, c *consumer) {
 	}
 	d, ok := again.m.groups["g"].(*consumer)
 	s.require(ok && d.epoch == c.epoch && d.assignmentEpoch == c.assignmentEpoch && len(d.members) == len(c.members) &&
-		maps.EqualFunc(d.targets, c.targets, target.same) && maps.Equal(d.static, c.static), "log leads to another group")
+		maps.EqualFunc(d.targets, c.targets, stored.Target.Same) && maps.Equal(d.static, c.static),
+		"log leads to another group")
 	for id, m := range c.members {
 		n := d.members[id]
-		s.require(n != nil && n.sameWishes(m) && n.epoch == m.epoch && n.state == m.state && n.assigned.same(m.assigned) &&
-			n.revoking.same(m.revoking), "log leads to another member %s", id)
+		s.require(n != nil && sameWishes(n, m) && n.Epoch == m.Epoch && n.State == m.State && n.Assigned.Same(m.Assigned) &&
+			n.Revoking.Same(m.Revoking), "log leads to another member %s", id)
 	}
 }
 
@@ -120,11 +122,11 @@ func checkSettledConsumers(s *simulation, alive []*consumerClient) {
 	held := 0
 	for _, one := range alive {
 		m := c.members[one.memberID]
-		s.require(m != nil && m.epoch == one.epoch, "%s is not at its epoch", one.name)
+		s.require(m != nil && m.Epoch == one.epoch, "%s is not at its epoch", one.name)
 		for id, partitions := range one.has {
 			s.require(slices.Contains(one.topics, nameOf(id)), "%s has a topic that it does not want", one.name)
 			held += len(partitions)
-			s.require(slices.Equal(partitions, m.assigned.target()[id]), "%s has %v", one.name, one.has)
+			s.require(slices.Equal(partitions, m.Assigned.Target()[id]), "%s has %v", one.name, one.has)
 		}
 		for _, t := range one.topics {
 			wanted[t] = true
@@ -229,7 +231,7 @@ func (c *consumerClient) request(r *ConsumerHeartbeat, done func(ConsumerAnswer,
 
 func (c *consumerClient) owned() []OwnedPartitions {
 	all := []OwnedPartitions{}
-	for _, id := range sortedIDs(c.has) {
+	for _, id := range stored.SortedIDs(c.has) {
 		all = append(all, OwnedPartitions{TopicID: id, Partitions: c.has[id]})
 	}
 	return all

@@ -8,26 +8,27 @@ import (
 	"regexp/syntax"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
 // membership holds the members of a consumer group after a step, sorted by id.
-type membership []*consumerMember
+type membership []*stored.ConsumerMember
 
 // with returns the members including next, which replaces any member with the same id or instance id.
-func (c *consumer) with(next *consumerMember) membership {
+func (c *consumer) with(next *stored.ConsumerMember) membership {
 	all := make(membership, 0, len(c.members)+1)
 	for _, id := range c.memberIDs() {
 		m := c.members[id]
-		replaced := next.instanceID != nil && m.instanceID != nil && *m.instanceID == *next.instanceID
-		if id != next.id && !replaced {
+		replaced := next.InstanceID != nil && m.InstanceID != nil && *m.InstanceID == *next.InstanceID
+		if id != next.ID && !replaced {
 			all = append(all, m)
 		}
 	}
 	all = append(all, next)
-	slices.SortFunc(all, func(a, b *consumerMember) int {
-		if a.id < b.id {
+	slices.SortFunc(all, func(a, b *stored.ConsumerMember) int {
+		if a.ID < b.ID {
 			return -1
 		}
 		return 1
@@ -36,7 +37,7 @@ func (c *consumer) with(next *consumerMember) membership {
 }
 
 // without returns all members that are not in gone.
-func (c *consumer) without(gone []*consumerMember) membership {
+func (c *consumer) without(gone []*stored.ConsumerMember) membership {
 	var all membership
 	for _, id := range c.memberIDs() {
 		if m := c.members[id]; !slices.Contains(gone, m) {
@@ -47,14 +48,14 @@ func (c *consumer) without(gone []*consumerMember) membership {
 }
 
 func (all membership) wantsPattern(regex string) bool {
-	return slices.ContainsFunc(all, func(m *consumerMember) bool { return m.pattern() == regex })
+	return slices.ContainsFunc(all, func(m *stored.ConsumerMember) bool { return m.Pattern() == regex })
 }
 
 // patterns returns the subscribed patterns, sorted.
 func (all membership) patterns() []string {
 	found := map[string]bool{}
 	for _, m := range all {
-		if p := m.pattern(); p != "" {
+		if p := m.Pattern(); p != "" {
 			found[p] = true
 		}
 	}
@@ -62,15 +63,15 @@ func (all membership) patterns() []string {
 }
 
 // topics returns the sorted names of the subscribed topics, including the matches of patterns.
-func (all membership) topics(regexes map[string]resolved) []string {
+func (all membership) topics(regexes map[string]stored.Resolved) []string {
 	found := map[string]bool{}
 	for _, m := range all {
-		for _, t := range m.topics {
+		for _, t := range m.Topics {
 			found[t] = true
 		}
 	}
 	for _, pattern := range all.patterns() {
-		for _, t := range regexes[pattern].topics {
+		for _, t := range regexes[pattern].Topics {
 			found[t] = true
 		}
 	}
@@ -86,19 +87,19 @@ const leastPatternRefreshMs = 10_000
 
 // takeWishes records a member's metadata. changed reports whether its subscription changed, and bump whether the group
 // therefore needs a new target.
-func (s *step) takeWishes(old, next *consumerMember) (changed, bump bool, err error) {
-	if !old.sameWishes(next) {
-		s.put(kindMember, next.id, next.appendTo(nil))
+func (s *step) takeWishes(old, next *stored.ConsumerMember) (changed, bump bool, err error) {
+	if !sameWishes(old, next) {
+		s.put(stored.KindMember, next.ID, next.EncodeMetadata())
 	}
-	changed = !slices.Equal(old.topics, next.topics)
+	changed = !slices.Equal(old.Topics, next.Topics)
 	bump = changed
 	refresh := false
-	before, after := old.pattern(), next.pattern()
+	before, after := old.Pattern(), next.Pattern()
 	if before != after {
 		changed = true
 		left := s.c.with(next)
 		if before != "" && !left.wantsPattern(before) {
-			s.records = append(s.records, Record{Key: Key{Kind: kindRegex, Group: s.c.id, Regex: before}.AppendTo(nil)})
+			s.records = append(s.records, Record{Key: stored.RegexKey(s.c.id, before)})
 		}
 		_, isResolved := s.c.regexes[after]
 		switch {
@@ -118,7 +119,7 @@ func (s *step) takeWishes(old, next *consumerMember) (changed, bump bool, err er
 }
 
 // needsPatterns reports whether the topic patterns must be resolved again.
-func (s *step) needsPatterns(next *consumerMember, refresh bool) bool {
+func (s *step) needsPatterns(next *stored.ConsumerMember, refresh bool) bool {
 	c := s.c
 	patterns := c.with(next).patterns()
 	if len(patterns) == 0 {
@@ -126,7 +127,7 @@ func (s *step) needsPatterns(next *consumerMember, refresh bool) bool {
 	}
 	now, last, version := c.m.host.NowMs(), int64(math.MinInt64), int64(0)
 	for _, r := range c.regexes {
-		last, version = r.timestampMs, r.version
+		last, version = r.TimestampMs, r.Version
 		break
 	}
 	if last != math.MinInt64 && last <= now && now <= last+leastPatternRefreshMs {
@@ -160,18 +161,17 @@ func (c *consumer) resolvePatterns() *Write {
 	s := &step{c: c, draft: c.begin(nil)}
 	all := c.without(nil)
 	now, bump := c.m.host.NowMs(), false
-	next := map[string]resolved{}
+	next := map[string]stored.Resolved{}
 	for _, pattern := range all.patterns() {
-		r := resolved{topics: c.matching(s.image, pattern), version: s.image.Offset(), timestampMs: now}
-		bump = bump || !slices.Equal(r.topics, c.regexes[pattern].topics)
+		r := stored.Resolved{Topics: c.matching(s.image, pattern), Version: s.image.Offset(), TimestampMs: now}
+		bump = bump || !slices.Equal(r.Topics, c.regexes[pattern].Topics)
 		next[pattern] = r
-		s.records = append(s.records, Record{Key: Key{Kind: kindRegex, Group: c.id, Regex: pattern}.AppendTo(nil),
-			Value: r.encode()})
+		s.records = append(s.records, Record{Key: stored.RegexKey(c.id, pattern), Value: r.Encode()})
 	}
 	hash := c.m.hashes.group(s.image, all.topics(next))
 	if bump || hash != c.metadataHash {
 		c.m.o.Counters.ConsumerRebalances.Add(1)
-		s.put(kindEpoch, "", encodeEpoch(c.epoch+1, hash))
+		s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch+1, hash))
 	}
 	return c.m.replayed(s.records)
 }
@@ -189,11 +189,11 @@ func (c *consumer) matching(image *metadata.Image, pattern string) []string {
 			topics = append(topics, t.Name)
 		}
 	}
-	return sortedTopics(topics)
+	return stored.SortedTopics(topics)
 }
 
 // advance raises the group's epoch if the subscribed topics or their partitions have changed.
-func (s *step) advance(next *consumerMember, bump bool) {
+func (s *step) advance(next *stored.ConsumerMember, bump bool) {
 	c := s.c
 	s.epoch = c.epoch
 	if !bump && c.checked == s.image {
@@ -203,18 +203,18 @@ func (s *step) advance(next *consumerMember, bump bool) {
 	if bump || hash != c.metadataHash {
 		s.epoch++
 		c.m.o.Counters.ConsumerRebalances.Add(1)
-		s.put(kindEpoch, "", encodeEpoch(s.epoch, hash))
+		s.put(stored.KindEpoch, "", stored.EncodeEpoch(s.epoch, hash))
 		c.m.log.Info("group has a new epoch", "group", c.id, "epoch", s.epoch)
 	} else {
 		c.checked = s.image
 	}
 	if c.oldMetadata {
-		s.put(kindPartitionMetadata, "", nil)
+		s.put(stored.KindPartitionMetadata, "", nil)
 	}
 }
 
 // aim returns a member's target and the epoch of that target.
-func (s *step) aim(next *consumerMember) (target, int32) {
+func (s *step) aim(next *stored.ConsumerMember) (stored.Target, int32) {
 	c := s.c
 	if !c.targetIsDue(s.epoch, c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs) {
 		return c.lastTarget(next), c.assignmentEpoch
@@ -223,20 +223,20 @@ func (s *step) aim(next *consumerMember) (target, int32) {
 }
 
 // lastTarget returns the target of a member, or of the static one it replaces.
-func (c *consumer) lastTarget(m *consumerMember) target {
-	if m.instanceID != nil {
-		return c.targets[c.static[*m.instanceID]]
+func (c *consumer) lastTarget(m *stored.ConsumerMember) stored.Target {
+	if m.InstanceID != nil {
+		return c.targets[c.static[*m.InstanceID]]
 	}
-	return c.targets[m.id]
+	return c.targets[m.ID]
 }
 
 // retarget computes the targets of all members and returns the target of next.
-func (s *step) retarget(next *consumerMember) target {
+func (s *step) retarget(next *stored.ConsumerMember) stored.Target {
 	c := s.c
 	members := c.with(next)
 	spec := assignmentSpec{image: s.image}
 	for _, m := range members {
-		one := assignee{id: m.id, instanceID: m.instanceID, topics: c.topicIDs(s.image, m), had: c.targets[m.id]}
+		one := assignee{id: m.ID, instanceID: m.InstanceID, topics: c.topicIDs(s.image, m), had: c.targets[m.ID]}
 		if m == next {
 			one.had = c.lastTarget(m)
 		}
@@ -245,22 +245,18 @@ func (s *step) retarget(next *consumerMember) target {
 	spec.homogeneous = isHomogeneous(members)
 	assigned := assignors[c.assignorFor(members)](&spec)
 	for _, m := range members {
-		if had, ok := c.targets[m.id]; !ok || !had.same(assigned[m.id]) {
-			s.put(kindTarget, m.id, encodeTarget(assigned[m.id]))
+		if had, ok := c.targets[m.ID]; !ok || !had.Same(assigned[m.ID]) {
+			s.put(stored.KindTarget, m.ID, stored.EncodeTarget(assigned[m.ID]))
 		}
 	}
-	s.put(kindTargetEpoch, "", encodeTargetEpoch(s.epoch, c.m.host.NowMs()))
-	return assigned[next.id]
-}
-
-func (t target) same(o target) bool {
-	return maps.EqualFunc(t, o, func(a, b []int32) bool { return slices.Equal(a, b) })
+	s.put(stored.KindTargetEpoch, "", stored.EncodeTargetEpoch(s.epoch, c.m.host.NowMs()))
+	return assigned[next.ID]
 }
 
 // isHomogeneous reports whether all members have the same subscription.
 func isHomogeneous(all membership) bool {
 	for _, m := range all {
-		if !slices.Equal(m.topics, all[0].topics) || m.pattern() != all[0].pattern() {
+		if !slices.Equal(m.Topics, all[0].Topics) || m.Pattern() != all[0].Pattern() {
 			return false
 		}
 	}
@@ -271,8 +267,8 @@ func isHomogeneous(all membership) bool {
 func (c *consumer) assignorFor(all membership) string {
 	votes := map[string]int{}
 	for _, m := range all {
-		if m.assignor != nil {
-			votes[*m.assignor]++
+		if m.Assignor != nil {
+			votes[*m.Assignor]++
 		}
 	}
 	best := ""
@@ -291,7 +287,7 @@ func (c *consumer) assignorFor(all membership) string {
 }
 
 // topicIDs returns the ids of the existing topics that a member subscribes to.
-func (c *consumer) topicIDs(image *metadata.Image, m *consumerMember) map[kafka.UUID]bool {
+func (c *consumer) topicIDs(image *metadata.Image, m *stored.ConsumerMember) map[kafka.UUID]bool {
 	ids := map[kafka.UUID]bool{}
 	add := func(names []string) {
 		for _, name := range names {
@@ -300,9 +296,9 @@ func (c *consumer) topicIDs(image *metadata.Image, m *consumerMember) map[kafka.
 			}
 		}
 	}
-	add(m.topics)
-	if p := m.pattern(); p != "" {
-		add(c.regexes[p].topics)
+	add(m.Topics)
+	if p := m.Pattern(); p != "" {
+		add(c.regexes[p].Topics)
 	}
 	return ids
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -71,17 +72,17 @@ func consumeCommand(w *world, a *args) {
 
 func nameOf(id kafka.UUID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
-func showTarget(t target) string {
+func showTarget(t stored.Target) string {
 	s := ""
-	for _, id := range sortedIDs(t) {
+	for _, id := range stored.SortedIDs(t) {
 		s += fmt.Sprintf(" %s%v", nameOf(id), t[id])
 	}
 	return s
 }
 
-func showOwned(o owned) string {
+func showOwned(o stored.Owned) string {
 	s := ""
-	for _, id := range sortedIDs(o) {
+	for _, id := range stored.SortedIDs(o) {
 		s += " " + nameOf(id)
 		for _, p := range slices.Sorted(maps.Keys(o[id])) {
 			s += fmt.Sprintf(" %d@%d", p, o[id][p])
@@ -91,45 +92,47 @@ func showOwned(o owned) string {
 }
 
 // showConsumerRecord is a record without its group. Hashes and times are left out.
-func showConsumerRecord(key Key, value []byte) string {
-	name := map[int16]string{kindEpoch: " epoch", kindPartitionMetadata: " old metadata", kindMember: " member",
-		kindTargetEpoch: " target epoch", kindTarget: " target", kindCurrent: " current", kindRegex: " pattern"}[key.Kind]
+func showConsumerRecord(key stored.Key, value []byte) string {
+	name := map[int16]string{stored.KindEpoch: " epoch", stored.KindPartitionMetadata: " old metadata",
+		stored.KindMember: " member", stored.KindTargetEpoch: " target epoch", stored.KindTarget: " target",
+		stored.KindCurrent: " current", stored.KindRegex: " pattern"}[key.Kind]
 	name += strings.TrimRight(" "+key.Member+key.Regex, " ")
 	if value == nil {
 		return name + " tombstone"
 	}
 	m := newConsumerMember(key.Member)
 	switch key.Kind {
-	case kindEpoch, kindTargetEpoch:
-		epoch, _, err := decodeEpoch(value)
+	case stored.KindEpoch, stored.KindTargetEpoch:
+		epoch, _, err := stored.DecodeEpoch(value)
 		return name + fmt.Sprintf(" %d", epoch) + showError(err)
-	case kindMember:
-		err := m.decodeWishes(value)
-		s := fmt.Sprintf("%s%s %v rebalance=%d", name, showInstance(m.instanceID), m.topics, m.rebalanceTimeoutMs)
-		if m.pattern() != "" {
-			s += " pattern=" + m.pattern()
+	case stored.KindMember:
+		err := m.DecodeMetadata(value)
+		s := fmt.Sprintf("%s%s %v rebalance=%d", name, showInstance(m.InstanceID), m.Topics, m.RebalanceTimeoutMs)
+		if m.Pattern() != "" {
+			s += " pattern=" + m.Pattern()
 		}
-		if m.assignor != nil {
-			s += " assignor=" + *m.assignor
+		if m.Assignor != nil {
+			s += " assignor=" + *m.Assignor
 		}
-		if m.classic != nil {
-			s += fmt.Sprintf(" classic %v session=%d", protocolNames(m.classic.protocols), m.classic.sessionTimeoutMs)
+		if m.Classic != nil {
+			s += fmt.Sprintf(" classic %v session=%d", protocolNames(m.Classic.Protocols), m.Classic.SessionTimeoutMs)
 		}
 		return s + showError(err)
-	case kindTarget:
-		t, err := decodeTarget(value)
+	case stored.KindTarget:
+		t, err := stored.DecodeTarget(value)
 		return name + showTarget(t) + showError(err)
-	case kindCurrent:
-		err := m.decodeCurrent(value)
-		state := map[int8]string{memberStable: "stable", memberUnrevoked: "unrevoked", memberUnreleased: "unreleased"}
-		s := fmt.Sprintf("%s epoch=%d from=%d %s%s", name, m.epoch, m.previousEpoch, state[m.state], showOwned(m.assigned))
-		if len(m.revoking) > 0 {
-			s += " gives up" + showOwned(m.revoking)
+	case stored.KindCurrent:
+		err := m.DecodeCurrent(value)
+		state := map[int8]string{stored.MemberStable: "stable", stored.MemberUnrevoked: "unrevoked",
+			stored.MemberUnreleased: "unreleased"}
+		s := fmt.Sprintf("%s epoch=%d from=%d %s%s", name, m.Epoch, m.PreviousEpoch, state[m.State], showOwned(m.Assigned))
+		if len(m.Revoking) > 0 {
+			s += " gives up" + showOwned(m.Revoking)
 		}
 		return s + showError(err)
-	case kindRegex:
-		r, err := decodeResolved(value)
-		return name + fmt.Sprintf(" %v", r.topics) + showError(err)
+	case stored.KindRegex:
+		r, err := stored.DecodeResolved(value)
+		return name + fmt.Sprintf(" %v", r.Topics) + showError(err)
 	}
 	return name
 }

@@ -3,6 +3,8 @@ package group
 import (
 	"fmt"
 	"slices"
+
+	"tidemark/internal/coordinators/group/stored"
 )
 
 // crowd holds many members of group "g". Their answers are counted instead of printed.
@@ -37,7 +39,7 @@ func crowdCommand(w *world, a *args) {
 func (c *crowd) join(w *world, i int) {
 	r := &JoinRequest{Group: "g", MemberID: c.ids[i], ClientID: fmt.Sprintf("m%d", i), ClientHost: "/10.0.0.1",
 		SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 60_000, ProtocolType: "consumer",
-		Protocols: []Protocol{{Name: "range", Metadata: subscribed("t")}}}
+		Protocols: []stored.Protocol{{Name: "range", Metadata: subscribed("t")}}}
 	_ = w.write(w.m.Join(r, func(r JoinResponse) {
 		if r.Err != nil {
 			c.tally["join: "+r.Err.Error()]++

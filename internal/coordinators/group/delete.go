@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -45,13 +46,13 @@ func (m *Machine) groupTombstones(id string, g group) []Record {
 	var records []Record
 	for _, topic := range slices.Sorted(maps.Keys(m.offsets[id])) {
 		for _, partition := range slices.Sorted(maps.Keys(m.offsets[id][topic])) {
-			records = append(records, Record{Key: offsetKey(id, topic, partition)})
+			records = append(records, Record{Key: stored.OffsetKey(id, topic, partition)})
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(m.pending.open[id])) {
 		for _, partition := range slices.Sorted(maps.Keys(m.pending.open[id][topic])) {
 			if _, ok := m.offsets.get(id, topic, partition); !ok {
-				records = append(records, Record{Key: offsetKey(id, topic, partition)})
+				records = append(records, Record{Key: stored.OffsetKey(id, topic, partition)})
 			}
 		}
 	}
@@ -85,7 +86,7 @@ func (m *Machine) DeleteOffsets(id string, topics []TopicPartitions) (each []err
 			}
 			each = append(each, nil)
 			if _, ok := m.offsets.get(id, t.Topic, p); ok || m.pending.has(id, t.Topic, p) {
-				records = append(records, Record{Key: offsetKey(id, t.Topic, p)})
+				records = append(records, Record{Key: stored.OffsetKey(id, t.Topic, p)})
 			}
 		}
 	}
@@ -112,7 +113,7 @@ func (m *Machine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*Write 
 	for _, id := range slices.Sorted(maps.Keys(m.groups)) {
 		for _, t := range topics {
 			for _, partition := range m.partitionsOf(id, t) {
-				b.add(Record{Key: offsetKey(id, t.Name, partition)}, batchBytes)
+				b.add(Record{Key: stored.OffsetKey(id, t.Name, partition)}, batchBytes)
 			}
 		}
 	}

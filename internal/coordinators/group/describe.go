@@ -3,6 +3,7 @@ package group
 import (
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -134,20 +135,20 @@ func (m *Machine) DescribeConsumers(id string) (ConsumerDescription, error) {
 	image := m.o.Image()
 	for _, id := range c.memberIDs() {
 		one := c.members[id]
-		has := one.assigned.target()
-		for topic, partitions := range one.revoking.target() {
+		has := one.Assigned.Target()
+		for topic, partitions := range one.Revoking.Target() {
 			has[topic] = append(has[topic], partitions...)
 		}
-		d.Members = append(d.Members, DescribedConsumer{ID: id, InstanceID: one.instanceID, RackID: one.rackID,
-			ClientID: one.clientID, ClientHost: one.clientHost, Epoch: one.epoch, Topics: one.topics, Regex: one.regex,
-			Assigned: has.described(image), Target: c.targets[id].described(image), Classic: one.classic != nil})
+		d.Members = append(d.Members, DescribedConsumer{ID: id, InstanceID: one.InstanceID, RackID: one.RackID,
+			ClientID: one.ClientID, ClientHost: one.ClientHost, Epoch: one.Epoch, Topics: one.Topics, Regex: one.Regex,
+			Assigned: described(has, image), Target: described(c.targets[id], image), Classic: one.Classic != nil})
 	}
 	return d, nil
 }
 
-func (t target) described(image *metadata.Image) []DescribedPartitions {
+func described(t stored.Target, image *metadata.Image) []DescribedPartitions {
 	var all []DescribedPartitions
-	for _, id := range sortedIDs(t) {
+	for _, id := range stored.SortedIDs(t) {
 		if topic := image.TopicByID(id); topic != nil {
 			all = append(all, DescribedPartitions{Topic: topic.Name, TopicID: id, Partitions: t[id]})
 		}

@@ -1,10 +1,13 @@
-// Package group is the state machine of a group coordinator: the members of classic groups with their rebalances, the
-// offsets that groups committed, and the records of __consumer_offsets in which both are kept.
+// Package group is the state machine of a group coordinator: the members of classic, consumer, share and streams
+// groups, and the offsets that they committed. The four types share ids and offsets, and the first two convert into
+// each other. Each type's files have its name as a prefix. Package stored has their records in __consumer_offsets.
 //
 // A [Machine] holds the groups of one partition of that topic. It is pure: no goroutine, no socket, no file; clock,
 // timers and random ids come from a [Host]. Requests that wait, such as join and sync, take a function that is called
 // with the answer, at once or later. A command that must write to the log returns a [Write]: the caller appends its
 // records and calls Apply. It calls Stored when the records are on all in-sync replicas or the write has failed.
+//
+// The members of a classic group assign the partitions themselves, in a rebalance:
 //
 //	Empty ── first Join ──▶ PreparingRebalance ── all joined, or time is up ──▶ CompletingRebalance
 //	  ▲                         ▲  │                                               │

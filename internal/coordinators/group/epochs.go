@@ -1,6 +1,9 @@
 package group
 
-import "tidemark/internal/kafka/metadata"
+import (
+	"tidemark/internal/coordinators/group/stored"
+	"tidemark/internal/kafka/metadata"
+)
 
 // epochs is the common part of the groups for which the coordinator assigns. The group's epoch rises with each change
 // that requires a new target assignment. All their state is in the log: commands produce records, which are replayed.
@@ -22,7 +25,7 @@ func newEpochs(m *Machine, id string) epochs {
 }
 
 func (e *epochs) key(kind int16, member string) []byte {
-	return Key{Kind: kind, Group: e.id, Member: member}.AppendTo(nil)
+	return stored.Key{Kind: kind, Group: e.id, Member: member}.AppendTo(nil)
 }
 
 func (e *epochs) unknownMember(id string) error {
@@ -56,7 +59,7 @@ func (e *epochs) replayTargetEpoch(value []byte) error {
 		e.assignmentEpoch, e.assignmentMs = -1, 0
 		return nil
 	}
-	epoch, atMs, err := decodeTargetEpoch(value)
+	epoch, atMs, err := stored.DecodeTargetEpoch(value)
 	if err == nil {
 		e.assignmentEpoch, e.assignmentMs = epoch, atMs
 	}

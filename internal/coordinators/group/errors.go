@@ -59,9 +59,6 @@ var (
 	ErrInvalidTopology = errors.New("topology is invalid")
 	// ErrUnknownTopic: the topic does not exist, or the share group has no state for it. UNKNOWN_TOPIC_OR_PARTITION (3).
 	ErrUnknownTopic = errors.New("topic is not known")
-
-	// ErrUnknownRecord: the record is of a kind that this version does not know. Such records are skipped.
-	ErrUnknownRecord = errors.New("kind of record is not known")
 )
 
 func refuse(reason error, format string, args ...any) error {

@@ -3,6 +3,8 @@ package group
 import (
 	"maps"
 	"slices"
+
+	"tidemark/internal/coordinators/group/stored"
 )
 
 // Expire removes expired offsets, and empty groups without offsets, in writes of about batchBytes.
@@ -47,14 +49,14 @@ func (m *Machine) expireOffsets(id string, g group, b *batches, batchBytes int) 
 				continue
 			}
 			m.o.Counters.OffsetExpirations.Add(1)
-			b.add(Record{Key: offsetKey(id, topic, partition)}, batchBytes)
+			b.add(Record{Key: stored.OffsetKey(id, topic, partition)}, batchBytes)
 		}
 	}
 	return none
 }
 
 func (o Offset) expired(nowMs, retentionMs int64, from func(Offset) int64) bool {
-	if o.ExpireMs != noExpiry {
+	if o.ExpireMs != stored.NoExpiry {
 		return nowMs >= o.ExpireMs
 	}
 	return nowMs-from(o) >= retentionMs

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -25,7 +26,7 @@ type FetchedPartition struct {
 }
 
 func noOffset(partition int32, err error) FetchedPartition {
-	return FetchedPartition{Partition: partition, Err: err, Offset: -1, LeaderEpoch: unknownLeaderEpoch}
+	return FetchedPartition{Partition: partition, Err: err, Offset: -1, LeaderEpoch: stored.UnknownLeaderEpoch}
 }
 
 // FetchRequest asks for the offsets of a group.

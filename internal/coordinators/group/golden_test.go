@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/record"
 	"tidemark/test/golden"
 )
@@ -83,7 +84,7 @@ func TestGoldenOffsets(t *testing.T) {
 			for _, r := range goldenRecords(t, c) {
 				if commit, ok := asMarker(r); ok {
 					w.m.ReplayMarker(r.ProducerID, commit)
-				} else if err := w.m.Replay(r); err != nil && !errors.Is(err, ErrUnknownRecord) {
+				} else if err := w.m.Replay(r); err != nil && !errors.Is(err, stored.ErrUnknownRecord) {
 					t.Fatal(err)
 				}
 			}
@@ -150,8 +151,8 @@ func TestGoldenRecordsAgain(t *testing.T) {
 	for _, c := range golden.Cases(t, "13-") {
 		n := 0
 		for _, r := range goldenRecords(t, c) {
-			key, err := DecodeKey(r.Key)
-			if _, marker := asMarker(r); marker || errors.Is(err, ErrUnknownRecord) {
+			key, err := stored.DecodeKey(r.Key)
+			if _, marker := asMarker(r); marker || errors.Is(err, stored.ErrUnknownRecord) {
 				continue
 			}
 			if err != nil {
@@ -171,13 +172,13 @@ func TestGoldenRecordsAgain(t *testing.T) {
 	}
 }
 
-func writtenAgain(t *testing.T, key Key, value []byte) []byte {
+func writtenAgain(t *testing.T, key stored.Key, value []byte) []byte {
 	t.Helper()
 	if value == nil {
 		return nil
 	}
-	if key.isOffset() {
-		o, err := DecodeOffset(value)
+	if key.IsOffset() {
+		o, err := stored.DecodeCommit(value)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,37 +187,37 @@ func writtenAgain(t *testing.T, key Key, value []byte) []byte {
 	if typeOf(key.Kind) == ConsumerType {
 		return consumerAgain(t, key, value)
 	}
-	v, err := decodeClassic(value)
+	v, err := stored.DecodeClassic(value)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return v.appendTo(nil)
+	return v.AppendTo(nil)
 }
 
-func consumerAgain(t *testing.T, key Key, value []byte) (again []byte) {
+func consumerAgain(t *testing.T, key stored.Key, value []byte) (again []byte) {
 	t.Helper()
 	m := newConsumerMember(key.Member)
 	var err error
 	switch key.Kind {
-	case kindEpoch, kindTargetEpoch:
+	case stored.KindEpoch, stored.KindTargetEpoch:
 		var epoch int32
 		var hash int64
-		epoch, hash, err = decodeEpoch(value)
-		again = encodeEpoch(epoch, hash)
-	case kindMember:
-		err = m.decodeWishes(value)
-		again = m.appendTo(nil)
-	case kindTarget:
-		var to target
-		to, err = decodeTarget(value)
-		again = encodeTarget(to)
-	case kindCurrent:
-		err = m.decodeCurrent(value)
-		again = m.encodeCurrent()
-	case kindRegex:
-		var r resolved
-		r, err = decodeResolved(value)
-		again = r.encode()
+		epoch, hash, err = stored.DecodeEpoch(value)
+		again = stored.EncodeEpoch(epoch, hash)
+	case stored.KindMember:
+		err = m.DecodeMetadata(value)
+		again = m.EncodeMetadata()
+	case stored.KindTarget:
+		var to stored.Target
+		to, err = stored.DecodeTarget(value)
+		again = stored.EncodeTarget(to)
+	case stored.KindCurrent:
+		err = m.DecodeCurrent(value)
+		again = m.EncodeCurrent()
+	case stored.KindRegex:
+		var r stored.Resolved
+		r, err = stored.DecodeResolved(value)
+		again = r.Encode()
 	default:
 		err = errors.New("a kind that is not written any more")
 	}

@@ -3,6 +3,8 @@ package group
 import (
 	"slices"
 	"strings"
+
+	"tidemark/internal/coordinators/group/stored"
 )
 
 // History is the recent past of a group, for diagnosis. It outlives the group, and no answer to a client depends on it.
@@ -74,16 +76,16 @@ func (m *Machine) timeOf(r Replayed) int64 {
 	return m.host.NowMs()
 }
 
-func (c *classic) noteReplayed(_ Key, atMs int64) {
+func (c *classic) noteReplayed(_ stored.Key, atMs int64) {
 	c.m.noteRebalance(c.id, Rebalance{atMs, c.generation, len(c.members)})
 }
 
-func (c *consumer) noteReplayed(key Key, atMs int64) {
-	if key.Kind == kindEpoch {
+func (c *consumer) noteReplayed(key stored.Key, atMs int64) {
+	if key.Kind == stored.KindEpoch {
 		c.m.noteRebalance(c.id, Rebalance{atMs, c.epoch, len(c.members)})
 	}
-	if one := c.members[key.Member]; one != nil && one.epoch == staticLeaveEpoch && key.Kind == kindCurrent {
-		c.heardMs[one.id] = atMs
+	if one := c.members[key.Member]; one != nil && one.Epoch == staticLeaveEpoch && key.Kind == stored.KindCurrent {
+		c.heardMs[one.ID] = atMs
 	}
 }
 
@@ -104,7 +106,7 @@ func (m *Machine) noteDeparture(id, clientID, why string) {
 }
 
 // noteRemoval adds the tombstone of an offset to the history, before it is applied.
-func (m *Machine) noteRemoval(key Key, atMs int64) {
+func (m *Machine) noteRemoval(key stored.Key, atMs int64) {
 	o, ok := m.offsets.get(key.Group, key.Topic, key.Partition)
 	if !ok {
 		return

@@ -4,12 +4,14 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"tidemark/internal/coordinators/group/stored"
 )
 
 // The lists of these tests are so long that quadratic work would not end within the time limit of the tests.
 
-func protocolsNamed(prefix string, n int) []Protocol {
-	all := make([]Protocol, n)
+func protocolsNamed(prefix string, n int) []stored.Protocol {
+	all := make([]stored.Protocol, n)
 	for i := range all {
 		all[i].Name = prefix + strconv.Itoa(i)
 	}
@@ -19,8 +21,8 @@ func protocolsNamed(prefix string, n int) []Protocol {
 func TestCommonProtocolAmongMany(t *testing.T) {
 	const n = 100_000
 	theirs := protocolsNamed("a", n)
-	c := &consumer{members: map[string]*consumerMember{
-		"classic": {classic: &classicMetadata{protocols: append(theirs, theirs[n-1])}}, "other": {}}}
+	c := &consumer{members: map[string]*stored.ConsumerMember{
+		"classic": {Classic: &stored.ClassicMetadata{Protocols: append(theirs, theirs[n-1])}}, "other": {}}}
 	r := &JoinRequest{ProtocolType: ConsumerProtocolType, Protocols: protocolsNamed("b", n)}
 	if c.supportsClassic(r) {
 		t.Error("accepted without a common protocol")

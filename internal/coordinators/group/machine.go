@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -110,7 +111,7 @@ type group interface {
 	// fillStatus sets AssignedMs, Subscribed and Members.
 	fillStatus(s *Status)
 	// noteReplayed adds a record to the group's history, after the record was applied.
-	noteReplayed(key Key, atMs int64)
+	noteReplayed(key stored.Key, atMs int64)
 }
 
 // Record is a key and value for the log; a nil Value is a tombstone.
@@ -163,17 +164,17 @@ type Replayed struct {
 
 // Replay applies one record of the log; a nil value is a tombstone.
 //
-// Errors: ErrUnknownRecord and those of a malformed record; the machine has not changed then, and the caller may go
+// Errors: stored.ErrUnknownRecord and those of a malformed record; the machine has not changed, and the caller may go
 // on.
 func (m *Machine) Replay(r Replayed) error {
-	key, err := DecodeKey(r.Key)
+	key, err := stored.DecodeKey(r.Key)
 	if err != nil {
 		return err
 	}
 	switch {
-	case key.isOffset():
+	case key.IsOffset():
 		err = m.replayOffset(key, r)
-	case key.Kind == kindClassic:
+	case key.Kind == stored.KindClassic:
 		err = m.replayClassic(key.Group, r.Value)
 	default:
 		err = m.replayPart(key, r.Value)
@@ -181,7 +182,7 @@ func (m *Machine) Replay(r Replayed) error {
 	if err != nil {
 		return fmt.Errorf("group %q: %w", key.Group, err)
 	}
-	if g := m.groups[key.Group]; g != nil && !key.isOffset() {
+	if g := m.groups[key.Group]; g != nil && !key.IsOffset() {
 		g.noteReplayed(key, m.timeOf(r))
 	}
 	return nil

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -45,7 +46,7 @@ func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
 			return nil, nil, err
 		}
 		c.put(next)
-		c.targets[next.id] = to
+		c.targets[next.ID] = to
 	}
 	c.metadataHash = m.hashes.group(image, c.without(nil).topics(nil))
 	m.log.Info("classic group becomes a consumer group", "group", g.id, "members", len(g.members))
@@ -56,7 +57,7 @@ func (m *Machine) upgrade(g *classic) (*consumer, []Record, error) {
 }
 
 // upgraded converts a member of a classic group to a member of a consumer group.
-func (g *classic) upgraded(one *member, image *metadata.Image) (*consumerMember, target, error) {
+func (g *classic) upgraded(one *member, image *metadata.Image) (*stored.ConsumerMember, stored.Target, error) {
 	const cannot = "Cannot upgrade classic group %s to consumer group because "
 	s, ok := readSubscription(one.metadata(g.protocol), false)
 	if !ok {
@@ -68,18 +69,18 @@ func (g *classic) upgraded(one *member, image *metadata.Image) (*consumerMember,
 			"documentation or switch to a default assignor before re-attempting the upgrade.", g.id)
 	}
 	next := newConsumerMember(one.id)
-	next.epoch, next.previousEpoch = g.generation, g.generation
-	next.instanceID, next.rackID = one.instanceID, filled(s.rack)
-	next.clientID, next.clientHost, next.topics = one.clientID, one.clientHost, sortedTopics(s.topics)
-	next.rebalanceTimeoutMs = one.rebalanceTimeoutMs
-	next.classic = &classicMetadata{sessionTimeoutMs: one.sessionTimeoutMs, protocols: one.protocols}
-	to := target{}
+	next.Epoch, next.PreviousEpoch = g.generation, g.generation
+	next.InstanceID, next.RackID = one.instanceID, filled(s.rack)
+	next.ClientID, next.ClientHost, next.Topics = one.clientID, one.clientHost, stored.SortedTopics(s.topics)
+	next.RebalanceTimeoutMs = one.rebalanceTimeoutMs
+	next.Classic = &stored.ClassicMetadata{SessionTimeoutMs: one.sessionTimeoutMs, Protocols: one.protocols}
+	to := stored.Target{}
 	for _, t := range assigned {
 		if topic := image.Topic(t.topic); topic != nil {
 			to[topic.ID] = slices.Sorted(slices.Values(t.partitions))
-			next.assigned[topic.ID] = map[int32]int32{}
+			next.Assigned[topic.ID] = map[int32]int32{}
 			for _, p := range t.partitions {
-				next.assigned[topic.ID][p] = g.generation
+				next.Assigned[topic.ID][p] = g.generation
 			}
 		}
 	}
@@ -98,27 +99,27 @@ func filled(s *string) *string {
 func (c *consumer) records() []Record {
 	s := &step{c: c, draft: c.begin(nil)}
 	for _, id := range c.memberIDs() {
-		s.put(kindMember, id, c.members[id].appendTo(nil))
+		s.put(stored.KindMember, id, c.members[id].EncodeMetadata())
 	}
-	s.put(kindEpoch, "", encodeEpoch(c.epoch, c.metadataHash))
+	s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch, c.metadataHash))
 	for _, id := range c.memberIDs() {
-		s.put(kindTarget, id, encodeTarget(c.targets[id]))
+		s.put(stored.KindTarget, id, stored.EncodeTarget(c.targets[id]))
 	}
-	s.put(kindTargetEpoch, "", encodeTargetEpoch(c.assignmentEpoch, c.assignmentMs))
+	s.put(stored.KindTargetEpoch, "", stored.EncodeTargetEpoch(c.assignmentEpoch, c.assignmentMs))
 	for _, id := range c.memberIDs() {
-		s.put(kindCurrent, id, c.members[id].encodeCurrent())
+		s.put(stored.KindCurrent, id, c.members[id].EncodeCurrent())
 	}
 	return s.records
 }
 
 // canDowngrade reports whether the group becomes a classic group, because the leaving or replaced members are the last
 // that use the consumer protocol.
-func (c *consumer) canDowngrade(gone []*consumerMember, replaced *consumerMember) bool {
+func (c *consumer) canDowngrade(gone []*stored.ConsumerMember, replaced *stored.ConsumerMember) bool {
 	if replaced != nil {
-		if replaced.classic != nil {
+		if replaced.Classic != nil {
 			return false
 		}
-		gone = []*consumerMember{replaced}
+		gone = []*stored.ConsumerMember{replaced}
 	}
 	left := c.without(gone)
 	size := len(left)
@@ -126,13 +127,15 @@ func (c *consumer) canDowngrade(gone []*consumerMember, replaced *consumerMember
 		size++
 	}
 	policy := c.m.o.Config().ConsumerMigration
-	return size > 0 && !slices.ContainsFunc(left, func(m *consumerMember) bool { return m.classic == nil }) &&
+	return size > 0 && !slices.ContainsFunc(left, func(m *stored.ConsumerMember) bool { return m.Classic == nil }) &&
 		(policy == MigrateDown || policy == MigrateEither) && size <= int(c.m.o.Config().MaxSize)
 }
 
 // downgrade converts a consumer group to a classic group, without the members in gone. If joins is set, it is a static
 // member of the classic protocol and replaces the member with its instance id.
-func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, rebalance bool, before ...Record) *Write {
+func (c *consumer) downgrade(
+	gone []*stored.ConsumerMember, joins *stored.ConsumerMember, rebalance bool, before ...Record,
+) *Write {
 	g := newClassic(c.m, c.id)
 	g.state, g.generation = Stable, c.epoch
 	ids := c.memberIDs()
@@ -140,8 +143,8 @@ func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, reba
 		m := c.members[id]
 		switch {
 		case slices.Contains(gone, m):
-		case joins != nil && m.instanceID != nil && *m.instanceID == *joins.instanceID:
-			ids[i] = joins.id
+		case joins != nil && m.InstanceID != nil && *m.InstanceID == *joins.InstanceID:
+			ids[i] = joins.ID
 			g.adopt(joins)
 		default:
 			g.adopt(m)
@@ -153,10 +156,10 @@ func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, reba
 	assignments := map[string][]byte{}
 	for _, one := range g.members {
 		to := c.targets[one.id]
-		if joins != nil && one.id == joins.id {
+		if joins != nil && one.id == joins.ID {
 			to = c.lastTarget(joins)
 		}
-		one.assignment = writeAssignment(to.byName(image), one.metadata(g.protocol))
+		one.assignment = writeAssignment(byName(to, image), one.metadata(g.protocol))
 		assignments[one.id] = one.assignment
 	}
 	records := append(slices.Clone(before), c.tombstonesOf(ids)...)
@@ -175,30 +178,21 @@ func (c *consumer) downgrade(gone []*consumerMember, joins *consumerMember, reba
 }
 
 // adopt adds a member of a consumer group to the classic group. The member must use the classic protocol.
-func (g *classic) adopt(m *consumerMember) {
-	g.add(&member{id: m.id, instanceID: m.instanceID, clientID: m.clientID, clientHost: m.clientHost,
-		rebalanceTimeoutMs: m.rebalanceTimeoutMs, sessionTimeoutMs: m.classic.sessionTimeoutMs,
-		protocols: m.classic.protocols}, ConsumerProtocolType, nil)
+func (g *classic) adopt(m *stored.ConsumerMember) {
+	g.add(&member{id: m.ID, instanceID: m.InstanceID, clientID: m.ClientID, clientHost: m.ClientHost,
+		rebalanceTimeoutMs: m.RebalanceTimeoutMs, sessionTimeoutMs: m.Classic.SessionTimeoutMs,
+		protocols: m.Classic.Protocols}, ConsumerProtocolType, nil)
 }
 
 // byName returns the partitions of a target by the names of their topics.
-func (t target) byName(image *metadata.Image) []topicPartitionsByName {
+func byName(t stored.Target, image *metadata.Image) []topicPartitionsByName {
 	var all []topicPartitionsByName
-	for _, id := range sortedIDs(t) {
+	for _, id := range stored.SortedIDs(t) {
 		if topic := image.TopicByID(id); topic != nil {
 			all = append(all, topicPartitionsByName{topic.Name, t[id]})
 		}
 	}
 	return all
-}
-
-// target returns the same partitions without their epochs.
-func (o owned) target() target {
-	t := target{}
-	for _, one := range o.list() {
-		t[one.TopicID] = one.Partitions
-	}
-	return t
 }
 
 // ownedByID replaces topic names with ids and omits topics that do not exist.

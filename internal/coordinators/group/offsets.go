@@ -1,6 +1,26 @@
 package group
 
-import "tidemark/internal/kafka"
+import (
+	"tidemark/internal/coordinators/group/stored"
+	"tidemark/internal/kafka"
+)
+
+// Offset is a committed offset with what only this process knows of it.
+type Offset struct {
+	stored.Commit
+	record  int64 // offset of the record in __consumer_offsets
+	movedMs int64 // when this offset was first committed
+}
+
+// offsetRecord returns the record of an offset. Key and value share an array.
+func offsetRecord(group, topic string, partition int32, o Offset) Record {
+	const fixed = 80 // an upper bound for the fields of fixed size
+	b := make([]byte, 0, fixed+len(group)+len(topic)+len(o.Metadata))
+	b = stored.Key{Kind: stored.KindOffset, Group: group, Topic: topic, Partition: partition}.AppendTo(b)
+	n := len(b)
+	b = o.AppendTo(b)
+	return Record{Key: b[:n:n], Value: b[n:]}
+}
 
 // offsetTable holds offsets by group, topic and partition.
 type offsetTable map[string]map[string]map[int32]Offset
@@ -117,17 +137,17 @@ func (p *pendingOffsets) take(producer int64) offsetTable {
 	return table
 }
 
-func (m *Machine) replayOffset(key Key, r Replayed) error {
+func (m *Machine) replayOffset(key stored.Key, r Replayed) error {
 	if r.Value == nil {
 		m.noteRemoval(key, m.timeOf(r))
 		m.forget(key.Group, key.Topic, key.Partition)
 		return nil
 	}
-	o, err := DecodeOffset(r.Value)
+	commit, err := stored.DecodeCommit(r.Value)
 	if err != nil {
 		return err
 	}
-	o.record = r.Offset
+	o := Offset{Commit: commit, record: r.Offset}
 	m.keep(key.Group, key.Topic, key.Partition, o, r.ProducerID)
 	return nil
 }

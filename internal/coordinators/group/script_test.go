@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
@@ -223,7 +224,7 @@ func joinCommand(w *world, a *args) {
 		names = []string{"range"}
 	}
 	for _, name := range names {
-		r.Protocols = append(r.Protocols, Protocol{Name: name, Metadata: a.subscription()})
+		r.Protocols = append(r.Protocols, stored.Protocol{Name: name, Metadata: a.subscription()})
 	}
 	if err := r.Check(w.config); err != nil {
 		w.printf("%s: %v", a.who(), err)

@@ -1,34 +1,26 @@
 package group
 
+import "tidemark/internal/coordinators/group/stored"
+
 // shareGroup is a share group (KIP-932). Its members may read the same partition at the same time, so a member takes
 // its target at once and revokes nothing. The group commits no offsets: the share coordinator keeps its progress, and
 // the group lists the partitions that have such state. Only those are assigned.
 type shareGroup struct {
 	epochs
-	members map[string]*shareMember
-	targets map[string]target
+	members map[string]*stored.ShareMember
+	targets map[string]stored.Target
 	// states is nil until the group has that record.
-	states *shareStates
+	states *stored.ShareStates
 	// statesMs is when states was replayed, which starts the wait for the initializations that it lists.
 	statesMs int64
-}
-
-// shareMember is a member of a share group. It is not changed once it is in the group.
-type shareMember struct {
-	id                   string
-	rackID               *string
-	clientID, clientHost string
-	topics               []string // sorted
-
-	epoch, previousEpoch int32
-	assigned             target
 }
 
 // SimpleAssignor is the assignor of share groups.
 const SimpleAssignor = "simple"
 
 func newShareGroup(m *Machine, id string) *shareGroup {
-	return &shareGroup{epochs: newEpochs(m, id), members: map[string]*shareMember{}, targets: map[string]target{}}
+	return &shareGroup{epochs: newEpochs(m, id), members: map[string]*stored.ShareMember{},
+		targets: map[string]stored.Target{}}
 }
 
 // shareFor finds a share group. With create, it returns a new one if the id is free; its first record adds it to the
@@ -76,8 +68,8 @@ func (g *shareGroup) checkDelete() error {
 
 // tombstones returns the records that delete the group, which must be empty.
 func (g *shareGroup) tombstones() []Record {
-	return []Record{{Key: g.key(kindShareTargetEpoch, "")}, {Key: g.key(kindShareStates, "")},
-		{Key: g.key(kindShareEpoch, "")}}
+	return []Record{{Key: g.key(stored.KindShareTargetEpoch, "")}, {Key: g.key(stored.KindShareStates, "")},
+		{Key: g.key(stored.KindShareEpoch, "")}}
 }
 
 func (g *shareGroup) stopTimers() {
@@ -98,12 +90,12 @@ func (g *shareGroup) timeout(kind byte, id string) *Write {
 	if one == nil || kind != sessionTimer {
 		return nil
 	}
-	return g.timedOut(kind, id, one.clientID, g.fence(id))
+	return g.timedOut(kind, id, one.ClientID, g.fence(id))
 }
 
 // others returns the members except one, sorted by id.
-func (g *shareGroup) others(except string) []*shareMember {
-	all := make([]*shareMember, 0, len(g.members)+1)
+func (g *shareGroup) others(except string) []*stored.ShareMember {
+	all := make([]*stored.ShareMember, 0, len(g.members)+1)
 	for _, id := range sortedKeys(g.members) {
 		if id != except {
 			all = append(all, g.members[id])
@@ -113,10 +105,10 @@ func (g *shareGroup) others(except string) []*shareMember {
 }
 
 // subscribedBy returns the sorted names of the members' topics.
-func subscribedBy(members []*shareMember) []string {
+func subscribedBy(members []*stored.ShareMember) []string {
 	found := map[string]bool{}
 	for _, one := range members {
-		for _, topic := range one.topics {
+		for _, topic := range one.Topics {
 			found[topic] = true
 		}
 	}
@@ -127,13 +119,13 @@ func (g *shareGroup) fillStatus(s *Status) {
 	image, members := g.m.o.Image(), g.others("")
 	s.AssignedMs, s.Subscribed = g.assignmentMs, subscribedBy(members)
 	for _, one := range members {
-		s.Members = append(s.Members, MemberStatus{ClientID: one.clientID, ClientHost: one.clientHost,
-			Assigned: one.assigned.described(image)})
+		s.Members = append(s.Members, MemberStatus{ClientID: one.ClientID, ClientHost: one.ClientHost,
+			Assigned: described(one.Assigned, image)})
 	}
 }
 
 // noteReplayed notes no rebalances, because a new epoch does not interrupt the members of a share group.
-func (g *shareGroup) noteReplayed(Key, int64) {}
+func (g *shareGroup) noteReplayed(stored.Key, int64) {}
 
 // DescribeShares describes a share group. It omits the partitions of deleted topics.
 //
@@ -147,8 +139,8 @@ func (m *Machine) DescribeShares(id string) (ConsumerDescription, error) {
 		Assignor: SimpleAssignor}
 	image := m.o.Image()
 	for _, one := range g.others("") {
-		d.Members = append(d.Members, DescribedConsumer{ID: one.id, RackID: one.rackID, ClientID: one.clientID,
-			ClientHost: one.clientHost, Epoch: one.epoch, Topics: one.topics, Assigned: one.assigned.described(image)})
+		d.Members = append(d.Members, DescribedConsumer{ID: one.ID, RackID: one.RackID, ClientID: one.ClientID,
+			ClientHost: one.ClientHost, Epoch: one.Epoch, Topics: one.Topics, Assigned: described(one.Assigned, image)})
 	}
 	return d, nil
 }

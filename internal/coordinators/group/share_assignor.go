@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -11,20 +12,20 @@ import (
 // together. Otherwise it spreads each topic over its subscribers.
 //
 // Kafka: SimpleAssignor. The numbers of partitions per member and of members per partition are the same.
-func (g *shareGroup) assign(image *metadata.Image, members []*shareMember) []target {
-	targets, topics := make([]target, len(members)), subscribedBy(members)
+func (g *shareGroup) assign(image *metadata.Image, members []*stored.ShareMember) []stored.Target {
+	targets, topics := make([]stored.Target, len(members)), subscribedBy(members)
 	for i := range targets {
-		targets[i] = target{}
+		targets[i] = stored.Target{}
 	}
 	together := len(topics)
-	if slices.ContainsFunc(members, func(m *shareMember) bool { return len(m.topics) < len(topics) }) {
+	if slices.ContainsFunc(members, func(m *stored.ShareMember) bool { return len(m.Topics) < len(topics) }) {
 		together = 1
 	}
 	for ; len(topics) > 0; topics = topics[together:] {
-		var had, to []target
+		var had, to []stored.Target
 		for i, one := range members {
-			if _, ok := slices.BinarySearch(one.topics, topics[0]); ok {
-				had, to = append(had, g.targets[one.id]), append(to, targets[i])
+			if _, ok := slices.BinarySearch(one.Topics, topics[0]); ok {
+				had, to = append(had, g.targets[one.ID]), append(to, targets[i])
 			}
 		}
 		partitions := g.assignable(image, topics[:together])
@@ -48,7 +49,7 @@ type spreading struct {
 }
 
 // spread returns the readers of each partition. had holds each member's previous target, of which it keeps what fits.
-func spread(partitions []kafka.TopicIDPartition, had []target) [][]int {
+func spread(partitions []kafka.TopicIDPartition, had []stored.Target) [][]int {
 	if len(partitions) == 0 {
 		return nil
 	}

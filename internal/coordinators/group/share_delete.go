@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -15,12 +16,12 @@ type ShareDeletion struct {
 
 // doomed returns the partitions of a topic that may have state. The record of an unfinished deletion does not list
 // them, so they are all that the topic has.
-func (s *shareStates) doomed(t *metadata.Topic) ShareDeletion {
+func doomed(s *stored.ShareStates, t *metadata.Topic) ShareDeletion {
 	d := ShareDeletion{DescribedPartitions: DescribedPartitions{Topic: t.Name, TopicID: t.ID}}
-	_, again := s.deleting[t.ID]
+	_, again := s.Deleting[t.ID]
 	for p := range int32(t.NumPartitions()) {
 		one := kafka.TopicIDPartition{TopicID: t.ID, Partition: p}
-		if again || s.initialized.has(one) || s.initializing.has(one) {
+		if again || s.Initialized.Has(one) || s.Initializing.Has(one) {
 			d.Partitions = append(d.Partitions, p)
 		}
 	}
@@ -37,18 +38,18 @@ func (m *Machine) DeleteShareOffsets(id string, topics []string) ([]ShareDeletio
 		return nil, nil, err
 	}
 	var all []ShareDeletion
-	next, image, named := g.states.edit(), m.o.Image(), map[string]bool{}
+	next, image, named := g.states.Edit(), m.o.Image(), map[string]bool{}
 	for _, name := range topics {
 		one := ShareDeletion{DescribedPartitions{Topic: name}, ErrUnknownTopic}
 		if t := image.Topic(name); t != nil {
-			_, deleting := g.states.deleting[t.ID]
+			_, deleting := g.states.Deleting[t.ID]
 			switch {
 			case named[name]:
 				continue
-			case deleting || g.states.initialized[t.ID] != nil:
-				one, named[name], next.deleting[t.ID] = g.states.doomed(t), true, nil
-				delete(next.initialized, t.ID)
-				delete(next.initializing, t.ID)
+			case deleting || g.states.Initialized[t.ID] != nil:
+				one, named[name], next.Deleting[t.ID] = doomed(g.states, t), true, nil
+				delete(next.Initialized, t.ID)
+				delete(next.Initializing, t.ID)
 			default:
 				one.Err = refuse(ErrUnknownTopic, "There is no offset information to delete.")
 			}
@@ -64,10 +65,10 @@ func (m *Machine) ShareOffsetsDeleted(id string, topics []ShareDeletion) *Write 
 	if g == nil || g.states == nil || !slices.ContainsFunc(topics, func(t ShareDeletion) bool { return t.Err == nil }) {
 		return nil
 	}
-	next := g.states.edit()
+	next := g.states.Edit()
 	for _, t := range topics {
 		if t.Err == nil {
-			delete(next.deleting, t.TopicID)
+			delete(next.Deleting, t.TopicID)
 		}
 	}
 	return g.putStates(next)
@@ -81,11 +82,11 @@ func (m *Machine) DeleteShareStates(id string) ([]ShareDeletion, *Write) {
 		return nil, nil
 	}
 	var all []ShareDeletion
-	next, image := &shareStates{deleting: target{}, names: g.states.names}, m.o.Image()
-	for _, topicID := range sortedIDs(g.states.names) {
+	next, image := &stored.ShareStates{Deleting: stored.Target{}, Names: g.states.Names}, m.o.Image()
+	for _, topicID := range stored.SortedIDs(g.states.Names) {
 		// The share coordinator removes the state of deleted topics by itself.
 		if t := image.TopicByID(topicID); t != nil {
-			all, next.deleting[t.ID] = append(all, g.states.doomed(t)), nil
+			all, next.Deleting[t.ID] = append(all, doomed(g.states, t)), nil
 		}
 	}
 	return all, g.putStates(next)
@@ -97,9 +98,9 @@ func (m *Machine) ShareTopicsDeleted(id string, topics []DeletedTopic) *Write {
 	if g == nil || !g.lists(topics) {
 		return nil
 	}
-	next := g.states.edit()
+	next := g.states.Edit()
 	for _, t := range topics {
-		for _, list := range []target{next.initializing, next.initialized, next.deleting} {
+		for _, list := range []stored.Target{next.Initializing, next.Initialized, next.Deleting} {
 			delete(list, t.ID)
 		}
 	}
@@ -119,7 +120,7 @@ func (m *Machine) SharesOf(topics []DeletedTopic) (ids []string) {
 
 func (g *shareGroup) lists(topics []DeletedTopic) bool {
 	return g.states != nil && slices.ContainsFunc(topics, func(t DeletedTopic) bool {
-		_, ok := g.states.names[t.ID]
+		_, ok := g.states.Names[t.ID]
 		return ok
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -49,23 +50,23 @@ func (m *Machine) ShareHeartbeat(r *ShareHeartbeat) (ConsumerAnswer, Initializat
 		return ConsumerAnswer{}, Initialization{}, nil, err
 	}
 	if r.Epoch == leavingEpoch {
-		g.left(old.id, old.clientID)
-		return ConsumerAnswer{MemberID: old.id, Epoch: leavingEpoch}, Initialization{}, g.fence(old.id), nil
+		g.left(old.ID, old.ClientID)
+		return ConsumerAnswer{MemberID: old.ID, Epoch: leavingEpoch}, Initialization{}, g.fence(old.ID), nil
 	}
 	s := &shareStep{draft: g.begin(nil), g: g, next: *old, config: m.o.ShareConfig(g.id)}
 	s.heartbeat(r, old)
-	s.later(func() { g.setTimer(sessionTimer, old.id, s.config.SessionTimeoutMs) })
-	answer := ConsumerAnswer{MemberID: old.id, Epoch: s.next.epoch, HeartbeatIntervalMs: s.config.HeartbeatIntervalMs}
-	if answer.Assigned = r.Topics != nil || !old.assigned.same(s.next.assigned); answer.Assigned {
-		for _, id := range sortedIDs(s.next.assigned) {
-			answer.Partitions = append(answer.Partitions, OwnedPartitions{id, s.next.assigned[id]})
+	s.later(func() { g.setTimer(sessionTimer, old.ID, s.config.SessionTimeoutMs) })
+	answer := ConsumerAnswer{MemberID: old.ID, Epoch: s.next.Epoch, HeartbeatIntervalMs: s.config.HeartbeatIntervalMs}
+	if answer.Assigned = r.Topics != nil || !old.Assigned.Same(s.next.Assigned); answer.Assigned {
+		for _, id := range stored.SortedIDs(s.next.Assigned) {
+			answer.Partitions = append(answer.Partitions, OwnedPartitions{id, s.next.Assigned[id]})
 		}
 	}
 	return answer, s.initialization, s.write(), nil
 }
 
 // shareMemberFor finds or creates the group and the member of a heartbeat.
-func (m *Machine) shareMemberFor(r *ShareHeartbeat) (*shareGroup, *shareMember, error) {
+func (m *Machine) shareMemberFor(r *ShareHeartbeat) (*shareGroup, *stored.ShareMember, error) {
 	if r.Epoch > joiningEpoch && m.groups[r.Group] == nil {
 		return nil, nil, refuse(ErrNotFound, "Share group %s not found.", r.Group)
 	}
@@ -76,7 +77,7 @@ func (m *Machine) shareMemberFor(r *ShareHeartbeat) (*shareGroup, *shareMember, 
 	one, most := g.members[r.MemberID], m.o.Config().ShareMaxSize
 	switch {
 	case one != nil:
-		return g, one, one.checkEpoch(r.Epoch)
+		return g, one, checkShareEpoch(one, r.Epoch)
 	case r.Epoch != leavingEpoch && len(g.members) >= int(most):
 		return nil, nil, refuse(ErrMaxSize, "The share group has reached its maximum capacity of %d members.", most)
 	case r.Epoch != joiningEpoch:
@@ -85,18 +86,18 @@ func (m *Machine) shareMemberFor(r *ShareHeartbeat) (*shareGroup, *shareMember, 
 	return g, g.copyOf(r.MemberID), nil
 }
 
-// checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
-func (m *shareMember) checkEpoch(epoch int32) error {
+// checkShareEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
+func checkShareEpoch(m *stored.ShareMember, epoch int32) error {
 	const (
 		text = "The share group member has a %s member epoch (%d) than the one known by the group coordinator (%d)"
 		end  = ". The member must abandon all its partitions and rejoin."
 	)
 	switch {
-	case epoch > m.epoch:
-		return refuse(ErrFencedMemberEpoch, text+end, "greater", epoch, m.epoch)
-	case epoch > joiningEpoch && epoch != m.epoch && epoch != m.previousEpoch:
+	case epoch > m.Epoch:
+		return refuse(ErrFencedMemberEpoch, text+end, "greater", epoch, m.Epoch)
+	case epoch > joiningEpoch && epoch != m.Epoch && epoch != m.PreviousEpoch:
 		return refuse(ErrFencedMemberEpoch, text+", and it does not match the previous member epoch (%d)"+end,
-			"smaller", epoch, m.epoch, m.previousEpoch)
+			"smaller", epoch, m.Epoch, m.PreviousEpoch)
 	}
 	return nil
 }
@@ -104,10 +105,11 @@ func (m *shareMember) checkEpoch(epoch int32) error {
 // fence removes a member.
 func (g *shareGroup) fence(id string) *Write {
 	d := g.begin(nil)
-	d.put(kindShareCurrent, id, nil)
-	d.put(kindShareTarget, id, nil)
-	d.put(kindShareMember, id, nil)
-	d.put(kindShareEpoch, "", encodeShareEpoch(g.epoch+1, g.m.hashes.group(d.image, subscribedBy(g.others(id)))))
+	d.put(stored.KindShareCurrent, id, nil)
+	d.put(stored.KindShareTarget, id, nil)
+	d.put(stored.KindShareMember, id, nil)
+	hash := g.m.hashes.group(d.image, subscribedBy(g.others(id)))
+	d.put(stored.KindShareEpoch, "", stored.EncodeShareEpoch(g.epoch+1, hash))
 	g.m.o.Counters.ShareRebalances.Add(1)
 	return d.write()
 }
@@ -117,19 +119,19 @@ type shareStep struct {
 	draft
 	g              *shareGroup
 	config         ConsumerConfig
-	next           shareMember // the member after the step
+	next           stored.ShareMember // the member after the step
 	initialization Initialization
 }
 
-func (s *shareStep) heartbeat(r *ShareHeartbeat, old *shareMember) {
+func (s *shareStep) heartbeat(r *ShareHeartbeat, old *stored.ShareMember) {
 	g, bump := s.g, s.takeWishes(r, old)
 	if !bump && g.checked == s.image {
-		s.reconcile(g.targets[old.id], g.assignmentEpoch, false)
+		s.reconcile(g.targets[old.ID], g.assignmentEpoch, false)
 		return
 	}
-	members := g.others(old.id)
-	at, _ := slices.BinarySearchFunc(members, old.id, func(m *shareMember, id string) int {
-		return strings.Compare(m.id, id)
+	members := g.others(old.ID)
+	at, _ := slices.BinarySearchFunc(members, old.ID, func(m *stored.ShareMember, id string) int {
+		return strings.Compare(m.ID, id)
 	})
 	members = slices.Insert(members, at, &s.next)
 	topics := subscribedBy(members)
@@ -138,13 +140,13 @@ func (s *shareStep) heartbeat(r *ShareHeartbeat, old *shareMember) {
 	if bump {
 		epoch++
 		g.m.o.Counters.ShareRebalances.Add(1)
-		s.put(kindShareEpoch, "", encodeShareEpoch(epoch, hash))
+		s.put(stored.KindShareEpoch, "", stored.EncodeShareEpoch(epoch, hash))
 		g.m.log.Info("group has a new epoch", "group", g.id, "epoch", epoch)
 	}
 	if g.targetIsDue(epoch, s.config.AssignmentIntervalMs) {
 		s.reconcile(s.retarget(members, epoch), epoch, bump)
 	} else {
-		s.reconcile(g.targets[old.id], g.assignmentEpoch, bump)
+		s.reconcile(g.targets[old.ID], g.assignmentEpoch, bump)
 	}
 	missing, waits := g.missingStates(s.image, topics)
 	s.initialization = g.initialize(&s.draft, epoch, missing)
@@ -155,19 +157,19 @@ func (s *shareStep) heartbeat(r *ShareHeartbeat, old *shareMember) {
 }
 
 // takeWishes records the member's metadata and reports whether its subscription changed.
-func (s *shareStep) takeWishes(r *ShareHeartbeat, old *shareMember) (changed bool) {
+func (s *shareStep) takeWishes(r *ShareHeartbeat, old *stored.ShareMember) (changed bool) {
 	next := &s.next
-	next.clientID, next.clientHost = r.ClientID, r.ClientHost
+	next.ClientID, next.ClientHost = r.ClientID, r.ClientHost
 	if r.RackID != nil {
-		next.rackID = r.RackID
+		next.RackID = r.RackID
 	}
 	if r.Topics != nil {
-		next.topics = sortedTopics(r.Topics)
-		changed = !slices.Equal(old.topics, next.topics)
+		next.Topics = stored.SortedTopics(r.Topics)
+		changed = !slices.Equal(old.Topics, next.Topics)
 	}
-	if changed || !equalText(old.rackID, next.rackID) || old.clientID != next.clientID ||
-		old.clientHost != next.clientHost {
-		s.put(kindShareMember, next.id, next.encodeWishes())
+	if changed || !equalText(old.RackID, next.RackID) || old.ClientID != next.ClientID ||
+		old.ClientHost != next.ClientHost {
+		s.put(stored.KindShareMember, next.ID, next.EncodeMetadata())
 	}
 	return changed
 }
@@ -186,39 +188,39 @@ func (g *shareGroup) hasUnassigned(image *metadata.Image, topics []string) bool 
 }
 
 // retarget computes the targets of all members and returns the target of the one that sent the heartbeat.
-func (s *shareStep) retarget(members []*shareMember, epoch int32) (own target) {
+func (s *shareStep) retarget(members []*stored.ShareMember, epoch int32) (own stored.Target) {
 	g := s.g
 	for i, to := range g.assign(s.image, members) {
-		id := members[i].id
-		if had, ok := g.targets[id]; !ok || !had.same(to) {
-			s.put(kindShareTarget, id, encodeTarget(to))
+		id := members[i].ID
+		if had, ok := g.targets[id]; !ok || !had.Same(to) {
+			s.put(stored.KindShareTarget, id, stored.EncodeTarget(to))
 		}
-		if id == s.next.id {
+		if id == s.next.ID {
 			own = to
 		}
 	}
-	s.put(kindShareTargetEpoch, "", encodeTargetEpoch(epoch, g.m.host.NowMs()))
+	s.put(stored.KindShareTargetEpoch, "", stored.EncodeTargetEpoch(epoch, g.m.host.NowMs()))
 	return own
 }
 
 // reconcile gives the member its target. An old target can hold topics that the member no longer wants, or that were
 // deleted; it does not get those.
-func (s *shareStep) reconcile(to target, epoch int32, bumped bool) {
+func (s *shareStep) reconcile(to stored.Target, epoch int32, bumped bool) {
 	next := &s.next
-	if next.epoch == epoch && !bumped {
+	if next.Epoch == epoch && !bumped {
 		return
 	}
-	assigned := target{}
-	for _, name := range next.topics {
+	assigned := stored.Target{}
+	for _, name := range next.Topics {
 		if t := s.image.Topic(name); t != nil && to[t.ID] != nil {
 			assigned[t.ID] = to[t.ID]
 		}
 	}
-	if next.epoch != epoch {
-		next.previousEpoch, next.epoch = next.epoch, epoch
-	} else if next.assigned.same(assigned) {
+	if next.Epoch != epoch {
+		next.PreviousEpoch, next.Epoch = next.Epoch, epoch
+	} else if next.Assigned.Same(assigned) {
 		return
 	}
-	next.assigned = assigned
-	s.put(kindShareCurrent, next.id, next.encodeCurrent())
+	next.Assigned = assigned
+	s.put(stored.KindShareCurrent, next.ID, next.EncodeCurrent())
 }

@@ -1,68 +1,74 @@
 package group
 
+import "tidemark/internal/coordinators/group/stored"
+
 // replay applies a record. Compaction leaves the records of a group in any order, so each may be the first.
-func (g *shareGroup) replay(key Key, value []byte) error {
+func (g *shareGroup) replay(key stored.Key, value []byte) error {
 	g.checked = nil
 	if value == nil {
 		return g.replayTombstone(key)
 	}
 	switch key.Kind {
-	case kindShareEpoch:
-		return g.replayEpoch(value)
-	case kindShareTargetEpoch:
+	case stored.KindShareEpoch:
+		epoch, hash, err := stored.DecodeShareEpoch(value)
+		if err == nil {
+			g.epoch, g.metadataHash = epoch, hash
+		}
+		return err
+	case stored.KindShareTargetEpoch:
 		return g.replayTargetEpoch(value)
-	case kindShareTarget:
-		t, err := decodeTarget(value)
+	case stored.KindShareTarget:
+		t, err := stored.DecodeTarget(value)
 		if err == nil {
 			g.targets[key.Member] = t
 		}
 		return err
-	case kindShareStates:
-		states, err := decodeShareStates(value)
+	case stored.KindShareStates:
+		states, err := stored.DecodeShareStates(value)
 		if err == nil {
 			g.states, g.statesMs = states, g.m.host.NowMs()
 		}
 		return err
 	}
 	next := g.copyOf(key.Member)
-	decode := next.decodeWishes
-	if key.Kind == kindShareCurrent {
-		decode = next.decodeCurrent
+	decode := next.DecodeMetadata
+	if key.Kind == stored.KindShareCurrent {
+		decode = next.DecodeCurrent
 	}
 	err := decode(value)
 	if err == nil {
-		g.members[next.id] = next
+		g.members[next.ID] = next
 	}
 	return err
 }
 
-func (g *shareGroup) replayTombstone(key Key) error {
+func (g *shareGroup) replayTombstone(key stored.Key) error {
 	switch key.Kind {
-	case kindShareEpoch:
+	case stored.KindShareEpoch:
 		g.stopTimers()
 		delete(g.m.groups, g.id)
-	case kindShareTargetEpoch:
+	case stored.KindShareTargetEpoch:
 		return g.replayTargetEpoch(nil)
-	case kindShareTarget:
+	case stored.KindShareTarget:
 		delete(g.targets, key.Member)
-	case kindShareStates:
+	case stored.KindShareStates:
 		g.states = nil
-	case kindShareMember:
+	case stored.KindShareMember:
 		g.m.host.StopTimer(timerKey(sessionTimer, g.id, key.Member))
 		delete(g.members, key.Member)
-	case kindShareCurrent:
+	case stored.KindShareCurrent:
 		if g.members[key.Member] != nil {
 			next := g.copyOf(key.Member)
-			next.epoch, next.previousEpoch, next.assigned = leavingEpoch, leavingEpoch, nil
-			g.members[next.id] = next
+			next.Epoch, next.PreviousEpoch, next.Assigned = leavingEpoch, leavingEpoch, nil
+			g.members[next.ID] = next
 		}
 	}
 	return nil
 }
 
 // copyOf returns a copy of a member for changing, or a new member if the id is unknown.
-func (g *shareGroup) copyOf(id string) *shareMember {
-	next := shareMember{id: id, previousEpoch: -1}
+func (g *shareGroup) copyOf(id string) *stored.ShareMember {
+	next := stored.ShareMember{ID: id, PreviousEpoch: -1}
 	if known := g.members[id]; known != nil {
 		next = *known
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 )
 
@@ -181,11 +182,11 @@ func (s *shareSimulation) administer() {
 
 func (s *shareSimulation) check() {
 	g := s.group()
-	states := g.states.edit()
+	states := g.states.Edit()
 	for _, p := range partitionsOf(s.w.image, s.topics) {
-		s.require(s.stored[p] || !states.initialized.has(p), "%v is listed without state", p)
+		s.require(s.stored[p] || !states.Initialized.Has(p), "%v is listed without state", p)
 		for id, one := range g.members {
-			s.require(states.initialized.has(p) || !one.assigned.has(p), "%s has %v, which is not initialized", id, p)
+			s.require(states.Initialized.Has(p) || !one.Assigned.Has(p), "%s has %v, which is not initialized", id, p)
 		}
 	}
 	for id := range g.members {
@@ -201,7 +202,7 @@ func (s *shareSimulation) settle() {
 		for _, member := range simulatedSharers {
 			epoch := int32(joiningEpoch)
 			if one := s.group().members[member]; one != nil {
-				epoch = one.epoch
+				epoch = one.Epoch
 			}
 			s.beat(member, epoch, nil)
 		}
@@ -217,9 +218,10 @@ func (s *shareSimulation) settle() {
 	s.require(len(s.w.log) == written, "a settled group still writes")
 	members := g.others("")
 	for _, p := range partitionsOf(s.w.image, subscribedBy(members)) {
-		s.require(slices.ContainsFunc(members, func(m *shareMember) bool { return m.assigned.has(p) }), "nobody reads %v", p)
+		s.require(slices.ContainsFunc(members, func(m *stored.ShareMember) bool { return m.Assigned.Has(p) }),
+			"nobody reads %v", p)
 	}
 	for _, one := range members {
-		s.require(len(one.assigned) > 0 || partitionsOf(s.w.image, one.topics) == nil, "%s is idle", one.id)
+		s.require(len(one.Assigned) > 0 || partitionsOf(s.w.image, one.Topics) == nil, "%s is idle", one.ID)
 	}
 }

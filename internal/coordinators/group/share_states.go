@@ -1,22 +1,12 @@
 package group
 
 import (
-	"maps"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
-
-// shareStates lists the partitions for which the share coordinator has, or may have, state of a group. Each change is
-// written here before the share coordinator is asked, and again afterwards, so that a crash leaves no state unlisted.
-//
-//	not listed ──▶ initializing ──▶ initialized ──▶ deleting ──▶ not listed
-type shareStates struct {
-	initializing, initialized target
-	deleting                  target // whole topics; the partitions are nil
-	names                     map[kafka.UUID]string
-}
 
 // ShareStart is the offset at which a share group begins to read a partition.
 type ShareStart struct {
@@ -31,31 +21,8 @@ type Initialization struct {
 	Starts     []ShareStart
 }
 
-// edit returns a copy for changing. It shares the slices of partitions, which must be replaced instead of changed.
-func (s *shareStates) edit() *shareStates {
-	if s == nil {
-		return &shareStates{target{}, target{}, target{}, map[kafka.UUID]string{}}
-	}
-	return &shareStates{maps.Clone(s.initializing), maps.Clone(s.initialized), maps.Clone(s.deleting),
-		maps.Clone(s.names)}
-}
-
-func (t target) has(p kafka.TopicIDPartition) bool {
-	_, ok := slices.BinarySearch(t[p.TopicID], p.Partition)
-	return ok
-}
-
-// add adds partitions, which need not be sorted.
-func (t target) add(more target) {
-	for id, partitions := range more {
-		all := slices.Concat(t[id], partitions)
-		slices.Sort(all)
-		t[id] = slices.Compact(all)
-	}
-}
-
-func (g *shareGroup) putStates(next *shareStates) *Write {
-	return g.m.replayed([]Record{{Key: g.key(kindShareStates, ""), Value: next.encode()}})
+func (g *shareGroup) putStates(next *stored.ShareStates) *Write {
+	return g.m.replayed([]Record{{Key: g.key(stored.KindShareStates, ""), Value: next.Encode()}})
 }
 
 // partitionsOf returns the partitions of the named topics that exist.
@@ -73,7 +40,7 @@ func partitionsOf(image *metadata.Image, topics []string) (all []kafka.TopicIDPa
 // assignable returns the initialized partitions of topics.
 func (g *shareGroup) assignable(image *metadata.Image, topics []string) []kafka.TopicIDPartition {
 	return slices.DeleteFunc(partitionsOf(image, topics), func(p kafka.TopicIDPartition) bool {
-		return g.states == nil || !g.states.initialized.has(p)
+		return g.states == nil || !g.states.Initialized.Has(p)
 	})
 }
 
@@ -84,8 +51,8 @@ func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (miss
 	recent := ageMs >= 0 && ageMs < g.m.o.Config().ShareRetryMs
 	for _, p := range partitionsOf(image, topics) {
 		switch {
-		case g.states != nil && g.states.initialized.has(p):
-		case g.states != nil && g.states.initializing.has(p) && recent:
+		case g.states != nil && g.states.Initialized.Has(p):
+		case g.states != nil && g.states.Initializing.Has(p) && recent:
 			waits = true
 		default:
 			missing = append(missing, ShareStart{p, -1})
@@ -99,16 +66,16 @@ func (g *shareGroup) initialize(d *draft, epoch int32, starts []ShareStart) Init
 	if len(starts) == 0 {
 		return Initialization{}
 	}
-	next, added := g.states.edit(), target{}
+	next, added := g.states.Edit(), stored.Target{}
 	for _, p := range starts {
 		// Without its topic, the share coordinator refuses the partition.
 		if t := d.image.TopicByID(p.TopicID); t != nil {
-			added[t.ID], next.names[t.ID] = append(added[t.ID], p.Partition), t.Name
-			delete(next.deleting, t.ID)
+			added[t.ID], next.Names[t.ID] = append(added[t.ID], p.Partition), t.Name
+			delete(next.Deleting, t.ID)
 		}
 	}
-	next.initializing.add(added)
-	d.put(kindShareStates, "", next.encode())
+	next.Initializing.Add(added)
+	d.put(stored.KindShareStates, "", next.Encode())
 	return Initialization{g.id, epoch, starts}
 }
 
@@ -119,9 +86,9 @@ func (m *Machine) Initialized(task Initialization, each []error) *Write {
 	if g == nil || g.states == nil {
 		return nil
 	}
-	ended, ready := map[kafka.TopicIDPartition]bool{}, target{}
+	ended, ready := map[kafka.TopicIDPartition]bool{}, stored.Target{}
 	for i, p := range task.Starts {
-		if !g.states.initializing.has(p.TopicIDPartition) {
+		if !g.states.Initializing.Has(p.TopicIDPartition) {
 			continue
 		}
 		if ended[p.TopicIDPartition] = true; each[i] == nil {
@@ -131,13 +98,13 @@ func (m *Machine) Initialized(task Initialization, each []error) *Write {
 	if len(ended) == 0 {
 		return nil
 	}
-	next := g.states.edit()
-	next.initialized.add(ready)
-	next.initializing = target{}
-	for id, partitions := range g.states.initializing {
+	next := g.states.Edit()
+	next.Initialized.Add(ready)
+	next.Initializing = stored.Target{}
+	for id, partitions := range g.states.Initializing {
 		for _, p := range partitions {
 			if !ended[kafka.TopicIDPartition{TopicID: id, Partition: p}] {
-				next.initializing[id] = append(next.initializing[id], p)
+				next.Initializing[id] = append(next.Initializing[id], p)
 			}
 		}
 	}
@@ -147,7 +114,7 @@ func (m *Machine) Initialized(task Initialization, each []error) *Write {
 // SharedPartitions returns the initialized partitions of a share group, or nil if there is no such group.
 func (m *Machine) SharedPartitions(id string) []DescribedPartitions {
 	if g, _ := m.groups[id].(*shareGroup); g != nil && g.states != nil {
-		return g.states.initialized.described(m.o.Image())
+		return described(g.states.Initialized, m.o.Image())
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -126,8 +127,9 @@ func (w *world) dropTopic(name string, seen bool) {
 }
 
 // showShareRecord is a record without its group. Hashes and times are left out.
-func showShareRecord(key Key, value []byte) string {
-	name := []string{" member ", " epoch", " target epoch", " target ", " current ", " states"}[key.Kind-kindShareMember]
+func showShareRecord(key stored.Key, value []byte) string {
+	names := []string{" member ", " epoch", " target epoch", " target ", " current ", " states"}
+	name := names[key.Kind-stored.KindShareMember]
 	if name += key.Member; value == nil {
 		return name + " tombstone"
 	}
@@ -136,39 +138,39 @@ func showShareRecord(key Key, value []byte) string {
 		return name + showError(err)
 	}
 	switch one := g.members[key.Member]; key.Kind {
-	case kindShareMember:
-		return fmt.Sprintf("%s %v rack=%s", name, one.topics, show(one.rackID))
-	case kindShareEpoch:
+	case stored.KindShareMember:
+		return fmt.Sprintf("%s %v rack=%s", name, one.Topics, show(one.RackID))
+	case stored.KindShareEpoch:
 		return fmt.Sprint(name, " ", g.epoch)
-	case kindShareTargetEpoch:
+	case stored.KindShareTargetEpoch:
 		return fmt.Sprint(name, " ", g.assignmentEpoch)
-	case kindShareTarget:
+	case stored.KindShareTarget:
 		return name + showTarget(g.targets[key.Member])
-	case kindShareCurrent:
-		return fmt.Sprintf("%s epoch=%d from=%d%s", name, one.epoch, one.previousEpoch, showTarget(one.assigned))
+	case stored.KindShareCurrent:
+		return fmt.Sprintf("%s epoch=%d from=%d%s", name, one.Epoch, one.PreviousEpoch, showTarget(one.Assigned))
 	}
 	return fmt.Sprintf("%s initializing(%s) initialized(%s) deleting(%s)", name,
-		strings.TrimSpace(showTarget(g.states.initializing)), strings.TrimSpace(showTarget(g.states.initialized)),
-		strings.TrimSpace(showTarget(g.states.deleting)))
+		strings.TrimSpace(showTarget(g.states.Initializing)), strings.TrimSpace(showTarget(g.states.Initialized)),
+		strings.TrimSpace(showTarget(g.states.Deleting)))
 }
 
 // spreadOver spreads the partitions of one topic, and checks the result.
-func spreadOver(t *testing.T, count int, had []target) []target {
+func spreadOver(t *testing.T, count int, had []stored.Target) []stored.Target {
 	t.Helper()
 	var partitions []kafka.TopicIDPartition
 	for p := range int32(count) {
 		partitions = append(partitions, kafka.TopicIDPartition{TopicID: topicID("t"), Partition: p})
 	}
-	to, sharing := make([]target, len(had)), (len(had)+count-1)/count
+	to, sharing := make([]stored.Target, len(had)), (len(had)+count-1)/count
 	for p, readers := range spread(partitions, had) {
 		if distinct := slices.Compact(slices.Sorted(slices.Values(readers))); len(distinct) != sharing {
 			t.Fatalf("%d partitions after %v: partition %d has the readers %v", count, had, p, readers)
 		}
 		for _, member := range readers {
-			to[member] = target{topicID("t"): append(to[member][topicID("t")], int32(p))}
+			to[member] = stored.Target{topicID("t"): append(to[member][topicID("t")], int32(p))}
 		}
 	}
-	byLoad := func(a, b target) int { return cmp.Compare(len(a[topicID("t")]), len(b[topicID("t")])) }
+	byLoad := func(a, b stored.Target) int { return cmp.Compare(len(a[topicID("t")]), len(b[topicID("t")])) }
 	least, most := slices.MinFunc(to, byLoad)[topicID("t")], slices.MaxFunc(to, byLoad)[topicID("t")]
 	if len(least) == 0 || len(most) > len(least)+1 {
 		t.Fatalf("%d partitions after %v: uneven %v", count, had, to)
@@ -179,19 +181,19 @@ func spreadOver(t *testing.T, count int, had []target) []target {
 // TestSpread tries every previous assignment of four members to three partitions, and then growing groups.
 func TestSpread(t *testing.T) {
 	for bits := range 1 << (4 * 3) {
-		had := make([]target, 4)
+		had := make([]stored.Target, 4)
 		for i := range 4 * 3 {
 			if bits>>i&1 == 1 {
-				had[i/3] = target{topicID("t"): append(had[i/3][topicID("t")], int32(i%3))}
+				had[i/3] = stored.Target{topicID("t"): append(had[i/3][topicID("t")], int32(i%3))}
 			}
 		}
 		spreadOver(t, 3, had)
 	}
 	for count := 1; count <= 12; count++ {
-		var had []target
+		var had []stored.Target
 		for range 20 {
 			had = spreadOver(t, count, append(had, nil))
-			if again := spreadOver(t, count, had); !slices.EqualFunc(again, had, target.same) {
+			if again := spreadOver(t, count, had); !slices.EqualFunc(again, had, stored.Target.Same) {
 				t.Fatalf("%v became %v without a reason", had, again)
 			}
 		}

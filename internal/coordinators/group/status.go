@@ -117,10 +117,10 @@ func (c *consumer) memberStatuses() (all []MemberStatus) {
 	image := c.m.o.Image()
 	for _, id := range c.memberIDs() {
 		one := c.members[id]
-		s := MemberStatus{ClientID: one.clientID, ClientHost: one.clientHost, InstanceID: one.instanceID,
-			Assigned: one.assigned.target().described(image), HeardMs: c.heardMs[id]}
-		if one.classic != nil {
-			s.Assignors = protocolNames(one.classic.protocols)
+		s := MemberStatus{ClientID: one.ClientID, ClientHost: one.ClientHost, InstanceID: one.InstanceID,
+			Assigned: described(one.Assigned.Target(), image), HeardMs: c.heardMs[id]}
+		if one.Classic != nil {
+			s.Assignors = protocolNames(one.Classic.Protocols)
 		}
 		all = append(all, s)
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka"
 )
@@ -27,10 +28,10 @@ type streamsGroup struct {
 	validatedEpoch int32
 	// assignorConfigs are the settings of the assignor at the group's epoch, by key.
 	assignorConfigs []streams.Pair
-	members         map[string]*StreamsMember
+	members         map[string]*stored.StreamsMember
 	targets         map[string]streams.Assignment
 	// holders lists the members that have a task in any role, or must still give it up.
-	holders map[streams.Task][]*StreamsMember
+	holders map[streams.Task][]*stored.StreamsMember
 
 	// The log does not store the following fields.
 
@@ -41,33 +42,14 @@ type streamsGroup struct {
 	endpointEpoch int32         // rises when a member with an endpoint gets other tasks
 }
 
-// StreamsMember is a member of a streams group. It is not changed once it is in the group.
-type StreamsMember struct {
-	ID                   string
-	InstanceID, RackID   *string
-	ClientID, ClientHost string
-	RebalanceTimeoutMs   int32
-	TopologyEpoch        int32
-	Process              string
-	Endpoint             *Endpoint
-	Tags                 []streams.Pair // by key
-	streams.Progress
-}
-
-// Endpoint is the address at which a member answers interactive queries.
-type Endpoint struct {
-	Host string
-	Port uint16
-}
-
 func newStreamsGroup(m *Machine, id string) *streamsGroup {
-	return &streamsGroup{epochs: newEpochs(m, id), members: map[string]*StreamsMember{},
-		targets: map[string]streams.Assignment{}, holders: map[streams.Task][]*StreamsMember{}}
+	return &streamsGroup{epochs: newEpochs(m, id), members: map[string]*stored.StreamsMember{},
+		targets: map[string]streams.Assignment{}, holders: map[streams.Task][]*stored.StreamsMember{}}
 }
 
 // copyOf returns a copy of a member for changing, or a new member if the id is unknown.
-func (g *streamsGroup) copyOf(id string) *StreamsMember {
-	next := StreamsMember{ID: id, RebalanceTimeoutMs: -1, TopologyEpoch: -1}
+func (g *streamsGroup) copyOf(id string) *stored.StreamsMember {
+	next := stored.StreamsMember{ID: id, RebalanceTimeoutMs: -1, TopologyEpoch: -1}
 	next.State = streams.Stable
 	if m := g.members[id]; m != nil {
 		next = *m
@@ -167,8 +149,8 @@ func (g *streamsGroup) checkFetch(memberID *string, epoch int32) error {
 
 // tombstones needs no records for members, because only an empty group is deleted.
 func (g *streamsGroup) tombstones() []Record {
-	return []Record{{Key: g.key(kindStreamsTargetEpoch, "")}, {Key: g.key(kindStreamsEpoch, "")},
-		{Key: g.key(kindTopology, "")}}
+	return []Record{{Key: g.key(stored.KindStreamsTargetEpoch, "")}, {Key: g.key(stored.KindStreamsEpoch, "")},
+		{Key: g.key(stored.KindTopology, "")}}
 }
 
 func (g *streamsGroup) stopTimers() {
@@ -183,7 +165,7 @@ func (g *streamsGroup) forgetMember(id string) {
 	g.m.host.StopTimer(timerKey(revocationTimer, g.id, id))
 }
 
-func (g *streamsGroup) timeRevocation(m *StreamsMember) {
+func (g *streamsGroup) timeRevocation(m *stored.StreamsMember) {
 	if m.State == streams.Unrevoked {
 		g.setTimer(revocationTimer, m.ID, m.RebalanceTimeoutMs)
 	} else {
@@ -213,17 +195,18 @@ func (g *streamsGroup) timeout(kind byte, id string) *Write {
 // fence removes a member, so that the others get its tasks.
 func (g *streamsGroup) fence(id string) *Write {
 	d := g.begin(nil)
-	for _, kind := range []int16{kindStreamsCurrent, kindStreamsTarget, kindStreamsMember} {
+	for _, kind := range []int16{stored.KindStreamsCurrent, stored.KindStreamsTarget, stored.KindStreamsMember} {
 		d.put(kind, id, nil)
 	}
 	g.m.o.Counters.StreamsRebalances.Add(1)
-	d.put(kindStreamsEpoch, "", encodeStreamsEpoch(g.epoch+1, g.metadataHash, g.validatedEpoch, g.assignorConfigs))
+	d.put(stored.KindStreamsEpoch, "",
+		stored.EncodeStreamsEpoch(g.epoch+1, g.metadataHash, g.validatedEpoch, g.assignorConfigs))
 	return d.write()
 }
 
 // isFree reports whether a member may take up a duty. A task is active once, and runs once in each process.
-func (g *streamsGroup) isFree(m *StreamsMember, d streams.Duty) bool {
-	return !slices.ContainsFunc(g.holders[d.Task], func(holder *StreamsMember) bool {
+func (g *streamsGroup) isFree(m *stored.StreamsMember, d streams.Duty) bool {
+	return !slices.ContainsFunc(g.holders[d.Task], func(holder *stored.StreamsMember) bool {
 		_, has := holder.Assigned[d]
 		_, had := holder.Revoking[d]
 		return holder.Process == m.Process || d.Role == streams.Active && (has || had)

@@ -1,6 +1,9 @@
 package group
 
-import "tidemark/internal/coordinators/streams"
+import (
+	"tidemark/internal/coordinators/group/stored"
+	"tidemark/internal/coordinators/streams"
+)
 
 // StreamsDescription is a streams group with its members.
 type StreamsDescription struct {
@@ -13,7 +16,7 @@ type StreamsDescription struct {
 
 // DescribedStreamsMember is a member of a streams group.
 type DescribedStreamsMember struct {
-	*StreamsMember
+	*stored.StreamsMember
 	Target streams.Assignment
 }
 

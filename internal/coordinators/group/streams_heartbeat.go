@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka/metadata"
 )
@@ -62,7 +63,7 @@ type streamsStep struct {
 	g        *streamsGroup
 	config   StreamsConfig
 	r        *StreamsHeartbeat
-	next     *StreamsMember // the sender after the step
+	next     *stored.StreamsMember // the sender after the step
 	topology *streams.Topology
 	answer   StreamsAnswer
 }
@@ -77,10 +78,10 @@ func (s *streamsStep) heartbeat() error {
 	}
 	old := *s.next
 	r.update(s.next)
-	value := s.next.encode()
-	changed := !bytes.Equal(value, old.encode())
+	value := s.next.EncodeMetadata()
+	changed := !bytes.Equal(value, old.EncodeMetadata())
 	if changed {
-		s.put(kindStreamsMember, r.MemberID, value)
+		s.put(stored.KindStreamsMember, r.MemberID, value)
 	}
 	if err := s.takeTopology(); err != nil {
 		return err
@@ -109,11 +110,11 @@ func (s *streamsStep) takeTopology() error {
 		return refuse(ErrFencedMemberEpoch, "The streams group has no topology. The member must rejoin.")
 	case s.topology == nil:
 		s.topology = sent
-		s.put(kindTopology, "", encodeTopology(sent))
+		s.put(stored.KindTopology, "", stored.EncodeTopology(sent))
 	case s.next.TopologyEpoch < s.topology.Epoch:
 		s.report(streams.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
 			s.next.TopologyEpoch, s.topology.Epoch)
-	case sent != nil && !bytes.Equal(encodeTopology(sent.Sorted()), encodeTopology(s.topology.Sorted())):
+	case sent != nil && !bytes.Equal(stored.EncodeTopology(sent.Sorted()), stored.EncodeTopology(s.topology.Sorted())):
 		return refuse(ErrInvalidRequest, "Topology updates are not supported yet.")
 	}
 	return nil
@@ -132,7 +133,7 @@ func partitionCounter(image *metadata.Image) streams.PartitionCounter {
 func (s *streamsStep) refreshPlan() error {
 	g := s.g
 	if isNew := g.plan == nil || g.topology == nil; isNew || g.checked != s.image {
-		hash := g.m.hashes.group(s.image, sortedTopics(s.topology.Required()))
+		hash := g.m.hashes.group(s.image, stored.SortedTopics(s.topology.Required()))
 		if isNew || hash != g.planHash {
 			plan, err := s.topology.Plan(partitionCounter(s.image))
 			if err != nil {
@@ -155,7 +156,7 @@ func itoa(n int32) string { return strconv.Itoa(int(n)) }
 
 // advance raises the group's epoch if a member, a topic or a setting of the assignor has changed. It returns the epoch.
 func (s *streamsStep) advance(memberChanged bool) int32 {
-	g, validated := s.g, int32(notValidated)
+	g, validated := s.g, int32(stored.NotValidated)
 	if g.plan.Obstacle == nil {
 		validated = s.topology.Epoch
 	}
@@ -166,7 +167,7 @@ func (s *streamsStep) advance(memberChanged bool) int32 {
 	}
 	g.m.o.Counters.StreamsRebalances.Add(1)
 	g.m.log.Info("group has a new epoch", "group", g.id, "epoch", g.epoch+1)
-	s.put(kindStreamsEpoch, "", encodeStreamsEpoch(g.epoch+1, g.planHash, validated, configs))
+	s.put(stored.KindStreamsEpoch, "", stored.EncodeStreamsEpoch(g.epoch+1, g.planHash, validated, configs))
 	return g.epoch + 1
 }
 
@@ -205,7 +206,7 @@ func (g *streamsGroup) delayEnded() *Write {
 }
 
 // members returns the members after the step: the others by id, and then the sender.
-func (s *streamsStep) members() (all []*StreamsMember) {
+func (s *streamsStep) members() (all []*stored.StreamsMember) {
 	for _, id := range sortedKeys(s.g.members) {
 		if s.next == nil || id != s.next.ID {
 			all = append(all, s.g.members[id])
@@ -227,10 +228,10 @@ func (s *streamsStep) retarget(epoch int32) map[string]streams.Assignment {
 	targets := g.plan.Assign(members, int(s.config.StandbyReplicas))
 	for _, m := range members {
 		if m.Had == nil || !m.Had.Equal(targets[m.ID]) {
-			s.put(kindStreamsTarget, m.ID, encodeStreamsTarget(targets[m.ID]))
+			s.put(stored.KindStreamsTarget, m.ID, stored.EncodeStreamsTarget(targets[m.ID]))
 		}
 	}
-	s.put(kindStreamsTargetEpoch, "", encodeTargetEpoch(epoch, g.m.host.NowMs()))
+	s.put(stored.KindStreamsTargetEpoch, "", stored.EncodeTargetEpoch(epoch, g.m.host.NowMs()))
 	return targets
 }
 
@@ -244,7 +245,7 @@ func (s *streamsStep) reconcile(target streams.Assignment, epoch int32) error {
 	}
 	if !progress.Equal(m.Progress) {
 		m.Progress = progress
-		s.put(kindStreamsCurrent, m.ID, encodeProgress(progress))
+		s.put(stored.KindStreamsCurrent, m.ID, stored.EncodeProgress(progress))
 		s.later(func() { s.g.timeRevocation(m) })
 	}
 	return nil

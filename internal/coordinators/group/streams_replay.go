@@ -3,68 +3,81 @@ package group
 import (
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 )
 
 // replay needs no order among the kinds of records, because compaction keeps only the last record of each key.
-func (g *streamsGroup) replay(key Key, value []byte) error {
+func (g *streamsGroup) replay(key stored.Key, value []byte) error {
 	if value == nil {
 		g.replayTombstone(key)
 		return nil
 	}
-	r, f, err := valueReader(value)
+	switch key.Kind {
+	case stored.KindStreamsTargetEpoch:
+		return g.replayTargetEpoch(value)
+	case stored.KindStreamsEpoch:
+		e, err := stored.DecodeStreamsEpoch(value)
+		if err == nil {
+			g.epoch, g.metadataHash, g.validatedEpoch, g.assignorConfigs = e.Epoch, e.MetadataHash, e.Validated, e.Configs
+		}
+		return err
+	case stored.KindTopology:
+		return g.replayTopology(value)
+	case stored.KindStreamsTarget:
+		target, err := stored.DecodeStreamsTarget(value)
+		if err == nil {
+			g.targets[key.Member] = target
+		}
+		return err
+	}
+	return g.replayMember(key, value)
+}
+
+func (g *streamsGroup) replayTopology(value []byte) error {
+	t, err := stored.DecodeTopology(value)
 	if err != nil {
 		return err
 	}
-	var apply func()
-	switch key.Kind {
-	case kindStreamsTargetEpoch:
-		return g.replayTargetEpoch(value)
-	case kindStreamsEpoch:
-		epoch, hash, validated, configs := f.streamsEpoch()
-		apply = func() { g.epoch, g.metadataHash, g.validatedEpoch, g.assignorConfigs = epoch, hash, validated, configs }
-	case kindTopology:
-		t := f.topology()
-		if err := t.Check(); err != nil {
-			r.Fail(err)
-		}
-		apply = func() { g.topology, g.readers, g.plan = t, t.Readers(), nil }
-	case kindStreamsTarget:
-		target := f.assignment(0)
-		apply = func() { g.targets[key.Member] = target }
-	default:
-		m := g.copyOf(key.Member)
-		if key.Kind == kindStreamsMember {
-			f.streamsMember(m)
-		} else {
-			m.Progress = f.progress()
-		}
-		apply = func() { g.put(m) }
+	if err := t.Check(); err != nil {
+		return err
 	}
-	if r.Err() == nil {
-		apply()
-	}
-	return r.Err()
+	g.topology, g.readers, g.plan = t, t.Readers(), nil
+	return nil
 }
 
-func (g *streamsGroup) replayTombstone(key Key) {
+// replayMember applies the record of a member's metadata or of its current assignment.
+func (g *streamsGroup) replayMember(key stored.Key, value []byte) (err error) {
+	m := g.copyOf(key.Member)
+	if key.Kind == stored.KindStreamsMember {
+		err = m.DecodeMetadata(value)
+	} else {
+		m.Progress, err = stored.DecodeProgress(value)
+	}
+	if err == nil {
+		g.put(m)
+	}
+	return err
+}
+
+func (g *streamsGroup) replayTombstone(key stored.Key) {
 	switch key.Kind {
-	case kindStreamsEpoch:
+	case stored.KindStreamsEpoch:
 		g.stopTimers()
 		delete(g.m.groups, g.id)
-	case kindTopology:
+	case stored.KindTopology:
 		g.topology, g.readers, g.plan = nil, nil, nil
-	case kindStreamsTargetEpoch:
+	case stored.KindStreamsTargetEpoch:
 		g.assignmentEpoch, g.assignmentMs = -1, 0
-	case kindStreamsTarget:
+	case stored.KindStreamsTarget:
 		delete(g.targets, key.Member)
-	case kindStreamsCurrent:
+	case stored.KindStreamsCurrent:
 		if g.members[key.Member] != nil {
 			m := g.copyOf(key.Member)
 			m.Progress = streams.Progress{Epoch: leavingEpoch, PreviousEpoch: leavingEpoch, State: m.State}
 			g.put(m)
 		}
-	case kindStreamsMember:
+	case stored.KindStreamsMember:
 		g.release(key.Member)
 		g.forgetMember(key.Member)
 		delete(g.members, key.Member)
@@ -75,7 +88,7 @@ func (g *streamsGroup) replayTombstone(key Key) {
 }
 
 // put stores a member and notes the tasks that it holds.
-func (g *streamsGroup) put(m *StreamsMember) {
+func (g *streamsGroup) put(m *stored.StreamsMember) {
 	g.release(m.ID)
 	g.members[m.ID] = m
 	for _, held := range []streams.Assignment{m.Assigned, m.Revoking} {
@@ -92,7 +105,7 @@ func (g *streamsGroup) release(id string) {
 	}
 	for _, held := range []streams.Assignment{m.Assigned, m.Revoking} {
 		for d := range held {
-			g.holders[d.Task] = slices.DeleteFunc(g.holders[d.Task], func(h *StreamsMember) bool { return h == m })
+			g.holders[d.Task] = slices.DeleteFunc(g.holders[d.Task], func(h *stored.StreamsMember) bool { return h == m })
 			if len(g.holders[d.Task]) == 0 {
 				delete(g.holders, d.Task)
 			}
@@ -101,8 +114,8 @@ func (g *streamsGroup) release(id string) {
 }
 
 // noteReplayed leaves out the epochs in which the group waits for its topics, because they move no tasks.
-func (g *streamsGroup) noteReplayed(key Key, atMs int64) {
-	if key.Kind == kindStreamsEpoch && g.validatedEpoch != notValidated {
+func (g *streamsGroup) noteReplayed(key stored.Key, atMs int64) {
+	if key.Kind == stored.KindStreamsEpoch && g.validatedEpoch != stored.NotValidated {
 		g.m.noteRebalance(g.id, Rebalance{atMs, g.epoch, len(g.members)})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 )
 
@@ -18,7 +19,7 @@ type StreamsHeartbeat struct {
 	Topology             *streams.Topology
 	Owned                streams.Listing
 	Process              *string
-	Endpoint             *Endpoint
+	Endpoint             *stored.Endpoint
 	Tags                 []streams.Pair
 	// HasOffsets and HasEndOffsets are set if the member reports how far its tasks have come.
 	HasOffsets, HasEndOffsets bool
@@ -39,7 +40,7 @@ type StreamsAnswer struct {
 
 // EndpointPartitions says for which partitions a member answers interactive queries.
 type EndpointPartitions struct {
-	Endpoint
+	stored.Endpoint
 	Active, Standby []streams.Partitions
 }
 
@@ -130,7 +131,7 @@ func (r *StreamsHeartbeat) owned() *streams.Listing {
 }
 
 // update copies the fields that the request sets into m.
-func (r *StreamsHeartbeat) update(m *StreamsMember) {
+func (r *StreamsHeartbeat) update(m *stored.StreamsMember) {
 	m.ClientID, m.ClientHost = r.ClientID, r.ClientHost
 	if r.RackID != nil {
 		m.RackID = r.RackID
@@ -154,7 +155,7 @@ func (r *StreamsHeartbeat) update(m *StreamsMember) {
 }
 
 // checkEpoch accepts the member's current epoch, or its previous one in case the last answer was lost.
-func (r *StreamsHeartbeat) checkEpoch(m *StreamsMember) error {
+func (r *StreamsHeartbeat) checkEpoch(m *stored.StreamsMember) error {
 	return checkMemberEpoch(StreamsType, r.Epoch, m.Epoch,
 		r.Epoch == m.PreviousEpoch && r.owned().Within(m.Assigned))
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 )
 
@@ -48,7 +49,7 @@ func streamCommand(w *world, a *args) {
 		r.Owned = has.List()
 	}
 	if host := a.optional("host"); host != nil {
-		r.Endpoint = &Endpoint{*host, 80}
+		r.Endpoint = &stored.Endpoint{Host: *host, Port: 80}
 	}
 	answer, err := w.stream(r)
 	if err != nil {
@@ -97,31 +98,37 @@ func showProgress(p streams.Progress) string {
 }
 
 // showStreamsRecord is a record without its group. Hashes and times are left out.
-func showStreamsRecord(key Key, value []byte) string {
-	name := map[int16]string{kindStreamsEpoch: " epoch", kindStreamsMember: " member", kindTopology: " topology",
-		kindStreamsTargetEpoch: " target epoch", kindStreamsTarget: " target", kindStreamsCurrent: " current"}[key.Kind]
+func showStreamsRecord(key stored.Key, value []byte) string {
+	name := map[int16]string{stored.KindStreamsEpoch: " epoch", stored.KindStreamsMember: " member",
+		stored.KindTopology: " topology", stored.KindStreamsTargetEpoch: " target epoch",
+		stored.KindStreamsTarget: " target", stored.KindStreamsCurrent: " current"}[key.Kind]
 	if name += strings.TrimRight(" "+key.Member, " "); value == nil {
 		return name + " tombstone"
 	}
-	r, f, _ := valueReader(value)
+	var detail string
+	var err error
 	switch key.Kind {
-	case kindStreamsEpoch:
-		epoch, _, validated, configs := f.streamsEpoch()
-		name += fmt.Sprintf(" %d validated=%d %v", epoch, validated, configs)
-	case kindStreamsMember:
-		var m StreamsMember
-		f.streamsMember(&m)
-		name += " process=" + m.Process
-	case kindTopology:
-		name += fmt.Sprint(" ", f.topology().Topics())
-	case kindStreamsTargetEpoch:
-		name += fmt.Sprint(" ", r.Int32())
-	case kindStreamsTarget:
-		name += showListing(f.assignment(0).List())
-	case kindStreamsCurrent:
-		name += showProgress(f.progress())
+	case stored.KindStreamsEpoch:
+		e, bad := stored.DecodeStreamsEpoch(value)
+		detail, err = fmt.Sprintf(" %d validated=%d %v", e.Epoch, e.Validated, e.Configs), bad
+	case stored.KindStreamsMember:
+		var m stored.StreamsMember
+		err = m.DecodeMetadata(value)
+		detail = " process=" + m.Process
+	case stored.KindTopology:
+		t, bad := stored.DecodeTopology(value)
+		detail, err = fmt.Sprint(" ", t.Topics()), bad
+	case stored.KindStreamsTargetEpoch:
+		epoch, _, bad := stored.DecodeTargetEpoch(value)
+		detail, err = fmt.Sprint(" ", epoch), bad
+	case stored.KindStreamsTarget:
+		a, bad := stored.DecodeStreamsTarget(value)
+		detail, err = showListing(a.List()), bad
+	case stored.KindStreamsCurrent:
+		p, bad := stored.DecodeProgress(value)
+		detail, err = showProgress(p), bad
 	}
-	return name + showError(r.Err())
+	return name + detail + showError(err)
 }
 
 func (w *world) showStreams(id string) string {

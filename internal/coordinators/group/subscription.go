@@ -18,6 +18,7 @@ type topicPartitionsByName struct {
 }
 
 const (
+	partitionBytes          = 4
 	smallestTopic           = 2
 	smallestTopicPartitions = 2 + 4
 	ownedInSubscription     = 1

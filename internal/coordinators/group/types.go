@@ -1,5 +1,7 @@
 package group
 
+import "tidemark/internal/coordinators/group/stored"
+
 // The types of groups, as ListGroups names them.
 const (
 	ClassicType  = "classic"
@@ -12,7 +14,7 @@ const (
 type replayer interface {
 	group
 	// replay applies one of the group's records. A nil value is a tombstone.
-	replay(key Key, value []byte) error
+	replay(key stored.Key, value []byte) error
 	// yieldsToClassic reports whether a member of the classic protocol may replace the group with a classic one.
 	yieldsToClassic() bool
 }
@@ -20,13 +22,13 @@ type replayer interface {
 // typeOf returns the type of the groups that have records of a kind, or "" for offsets and unknown kinds.
 func typeOf(kind int16) string {
 	switch {
-	case kind == kindClassic:
+	case kind == stored.KindClassic:
 		return ClassicType
-	case kind >= kindEpoch && kind <= kindCurrent, kind == kindRegex:
+	case kind >= stored.KindEpoch && kind <= stored.KindCurrent, kind == stored.KindRegex:
 		return ConsumerType
-	case kind >= kindShareMember && kind <= kindShareStates:
+	case kind >= stored.KindShareMember && kind <= stored.KindShareStates:
 		return ShareType
-	case kind == kindStreamsEpoch, kind >= kindStreamsMember && kind <= kindTopology:
+	case kind == stored.KindStreamsEpoch, kind >= stored.KindStreamsMember && kind <= stored.KindTopology:
 		return StreamsType
 	}
 	return ""
@@ -50,7 +52,7 @@ func (m *Machine) newReplayer(groupType, id string) replayer {
 //
 // Kafka: GroupMetadataManager.replay. If the existing group is of another type, the record replaces it. That happens
 // when a group changes its protocol.
-func (m *Machine) replayPart(key Key, value []byte) error {
+func (m *Machine) replayPart(key stored.Key, value []byte) error {
 	old, groupType := m.groups[key.Group], typeOf(key.Kind)
 	if g, ok := old.(replayer); ok && g.kind() == groupType {
 		return g.replay(key, value)

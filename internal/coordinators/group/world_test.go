@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -190,12 +191,12 @@ func (w *world) release(err error) {
 }
 
 func showRecord(r Record) string {
-	key, err := DecodeKey(r.Key)
+	key, err := stored.DecodeKey(r.Key)
 	if err != nil {
 		return err.Error()
 	}
 	name := key.Group
-	if key.isOffset() {
+	if key.IsOffset() {
 		name += fmt.Sprintf(" %s-%d", key.Topic, key.Partition)
 	}
 	if typeOf(key.Kind) == StreamsType {
@@ -210,11 +211,11 @@ func showRecord(r Record) string {
 	if r.Value == nil {
 		return name + " tombstone"
 	}
-	if key.isOffset() {
-		o, err := DecodeOffset(r.Value)
-		return name + " " + showOffset(o) + showError(err)
+	if key.IsOffset() {
+		o, err := stored.DecodeCommit(r.Value)
+		return name + " " + showOffset(Offset{Commit: o}) + showError(err)
 	}
-	v, err := decodeClassic(r.Value)
+	v, err := stored.DecodeClassic(r.Value)
 	if err != nil {
 		return name + showError(err)
 	}
@@ -245,12 +246,12 @@ func showOffset(o Offset) string {
 	return s
 }
 
-func showClassic(v *classicValue) string {
-	s := fmt.Sprintf("%s generation=%d protocol=%s leader=%s since=%d", v.protocolType, v.generation, show(v.protocol),
-		show(v.leader), v.currentStateMs)
-	for _, m := range v.members {
-		s += fmt.Sprintf(" [%s%s session=%d rebalance=%d %q %q]", m.id, showInstance(m.instanceID), m.sessionTimeoutMs,
-			m.rebalanceTimeoutMs, m.subscription, m.assignment)
+func showClassic(v *stored.Classic) string {
+	s := fmt.Sprintf("%s generation=%d protocol=%s leader=%s since=%d", v.ProtocolType, v.Generation, show(v.Protocol),
+		show(v.Leader), v.CurrentStateMs)
+	for _, m := range v.Members {
+		s += fmt.Sprintf(" [%s%s session=%d rebalance=%d %q %q]", m.ID, showInstance(m.InstanceID), m.SessionTimeoutMs,
+			m.RebalanceTimeoutMs, m.Subscription, m.Assignment)
 	}
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
@@ -25,25 +26,25 @@ type StoredGroups struct {
 // ReadGroups replays a partition of __consumer_offsets as a coordinator does. Its memory grows with the number of
 // members and offsets. progress, if not nil, receives the bytes read. Errors come from the disk.
 func ReadGroups(fsys vfs.FS, t Target, settings *Settings, progress func(int64)) (*StoredGroups, error) {
-	stored, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
+	groups, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
 	cfg := group.Config{RetentionMs: settings.node.Broker().Groups.OffsetsRetention.Milliseconds()}
 	m := group.New(group.Options{Config: func() group.Config { return cfg },
-		Image: func() *metadata.Image { return image }}, replayHost{stored})
+		Image: func() *metadata.Image { return image }}, replayHost{groups})
 	warn := func(text string) {
-		if stored.Damage == "" {
-			stored.Damage = text
+		if groups.Damage == "" {
+			groups.Damage = text
 		}
 	}
 	o := CatOptions{Control: true, Warn: warn, Progress: progress}
 	err := Cat(fsys, t, commitlog.DefaultConfig(), o, func(r Record) error {
-		stored.LastMs = max(stored.LastMs, r.Timestamp)
-		if err := replayGroupRecord(m, r); err != nil && !errors.Is(err, group.ErrUnknownRecord) {
+		groups.LastMs = max(groups.LastMs, r.Timestamp)
+		if err := replayGroupRecord(m, r); err != nil && !errors.Is(err, stored.ErrUnknownRecord) {
 			warn(fmt.Sprintf("offset %d: %v", r.Offset, err))
 		}
 		return nil
 	})
-	stored.Groups = m.Statuses()
-	return stored, err
+	groups.Groups = m.Statuses()
+	return groups, err
 }
 
 func replayGroupRecord(m *group.Machine, r Record) error {
@@ -62,9 +63,9 @@ func replayGroupRecord(m *group.Machine, r Record) error {
 }
 
 // replayHost runs a machine on the time of its records, without timers.
-type replayHost struct{ stored *StoredGroups }
+type replayHost struct{ groups *StoredGroups }
 
-func (h replayHost) NowMs() int64         { return h.stored.LastMs }
+func (h replayHost) NowMs() int64         { return h.groups.LastMs }
 func (replayHost) SetTimer(string, int64) {}
 func (replayHost) StopTimer(string)       {}
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
@@ -186,7 +186,7 @@ func (d disk) dropTopicIDsOfCommits(t *testing.T) {
 	check(t, p.eachRecord(f, func(h record.Header, r *record.Record) {
 		o, value := record.DefaultBuilderOptions(), r.Value
 		o.BaseOffset, o.LeaderEpoch = r.Offset, h.LeaderEpoch
-		if offset, err := group.DecodeOffset(value); err == nil {
+		if offset, err := stored.DecodeCommit(value); err == nil {
 			offset.TopicID = kafka.ZeroUUID
 			value = offset.AppendTo(nil)
 		}

@@ -1,16 +1,16 @@
 package rescue
 
 import (
-	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
 // commit is a record about a group's offset.
 type commit struct {
-	key      group.Key
-	offset   *group.Offset // nil for a tombstone
-	position int64         // the record's own offset
+	key      stored.Key
+	offset   *stored.Commit // nil for a tombstone
+	position int64          // the record's own offset
 	timeMs   int64
 }
 
@@ -19,13 +19,13 @@ const offsetKind = 1
 
 // decodeCommit returns false for the other records of __consumer_offsets.
 func decodeCommit(h record.Header, r *record.Record) (commit, bool) {
-	key, err := group.DecodeKey(r.Key)
+	key, err := stored.DecodeKey(r.Key)
 	if h.IsControl() || err != nil || key.Topic == "" {
 		return commit{}, false
 	}
 	key.Kind = offsetKind
 	c := commit{key: key, position: r.Offset, timeMs: r.Timestamp}
-	if offset, err := group.DecodeOffset(r.Value); err == nil {
+	if offset, err := stored.DecodeCommit(r.Value); err == nil {
 		c.offset = &offset
 	}
 	return c, true
@@ -66,7 +66,7 @@ func (p *plan) eachCommit(f *folder, each func(commit)) (pending map[int64][]com
 }
 
 // latestCommits holds the last record of each key.
-type latestCommits map[group.Key]commit
+type latestCommits map[stored.Key]commit
 
 // put adds a record. As in the coordinator, a transaction does not override a record that was written after its own.
 func (l latestCommits) put(c commit) {

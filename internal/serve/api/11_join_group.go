@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/security/auth"
 )
 
@@ -42,7 +43,7 @@ func (a *API) joinGroup(c *call, request *kmsg.JoinGroupRequest, done func(kmsg.
 		join.RebalanceTimeoutMs = request.SessionTimeoutMillis
 	}
 	for _, p := range request.Protocols {
-		join.Protocols = append(join.Protocols, group.Protocol{Name: p.Name, Metadata: slices.Clone(p.Metadata)})
+		join.Protocols = append(join.Protocols, stored.Protocol{Name: p.Name, Metadata: slices.Clone(p.Metadata)})
 	}
 	c.request.ReleaseBody()
 	c.waits(a.Clock()) // for the other members

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
@@ -64,7 +65,8 @@ func (a *API) mayStream(c *call, r *group.StreamsHeartbeat) error {
 		return kafka.Refuse(kerr.StreamsInvalidTopology,
 			"Use of Kafka internal topics "+strings.Join(internal, ",")+" in a Kafka Streams topology is prohibited.")
 	case invalid != nil:
-		return kafka.Refuse(kerr.StreamsInvalidTopology, "Topic names "+strings.Join(invalid, ",")+" are not valid topic names.")
+		return kafka.Refuse(kerr.StreamsInvalidTopology,
+			"Topic names "+strings.Join(invalid, ",")+" are not valid topic names.")
 	case !a.maySeeAll(c, topics):
 		return kerr.TopicAuthorizationFailed
 	}
@@ -98,7 +100,7 @@ func streamsHeartbeatOf(c *call, request *kmsg.StreamsGroupHeartbeatRequest) *gr
 		}
 	}
 	if e := request.UserEndpoint; e != nil {
-		r.Endpoint = &group.Endpoint{Host: e.Host, Port: e.Port}
+		r.Endpoint = &stored.Endpoint{Host: e.Host, Port: e.Port}
 	}
 	if request.ClientTags != nil {
 		r.Tags = []streams.Pair{}

@@ -1,44 +1,76 @@
-package group
+package stored
 
 import (
 	"tidemark/internal/coordinators/streams"
 	"tidemark/internal/kafka/wire"
 )
 
+// StreamsMember is a member of a streams group. It is not changed once it is in the group.
+type StreamsMember struct {
+	ID                   string
+	InstanceID, RackID   *string
+	ClientID, ClientHost string
+	RebalanceTimeoutMs   int32
+	TopologyEpoch        int32
+	Process              string
+	Endpoint             *Endpoint
+	Tags                 []streams.Pair // by key
+	streams.Progress
+}
+
+// Endpoint is the address at which a member answers interactive queries.
+type Endpoint struct {
+	Host string
+	Port uint16
+}
+
 // The values of a streams group's records are of version 0, which is flexible. All strings and arrays are compact, and
 // each structure ends with its tags.
 const (
 	tagValidatedEpoch  = 0
 	tagAssignorConfigs = 1
-	notValidated       = -1
 	absentStruct       = -1
 	presentStruct      = 1
 )
 
-// encodeStreamsEpoch makes the value of a group's epoch:
+// StreamsEpoch is the value of a streams group's epoch.
+type StreamsEpoch struct {
+	Epoch        int32
+	MetadataHash int64
+	Validated    int32          // the topology's epoch if all its topics were in order, or else NotValidated
+	Configs      []streams.Pair // of the assignor
+}
+
+// NotValidated says that the topics of a topology were not in order.
+const NotValidated = -1
+
+// EncodeStreamsEpoch makes the value of a group's epoch:
 //
 //	int16 0 | int32 epoch | int64 hash of the topics' metadata | tag 0: int32 validated topology epoch
 //	| tag 1: [] { STRING key, STRING value } of the assignor
-func encodeStreamsEpoch(epoch int32, hash int64, validated int32, configs []streams.Pair) []byte {
+func EncodeStreamsEpoch(epoch int32, hash int64, validated int32, configs []streams.Pair) []byte {
 	tags := []wire.Tag{{Tag: tagValidatedEpoch, Data: wire.AppendInt32(nil, validated)},
 		{Tag: tagAssignorConfigs, Data: appendPairs(nil, configs)}}
-	if validated == notValidated {
+	if validated == NotValidated {
 		tags = tags[1:]
 	}
 	return wire.AppendTags(wire.AppendInt64(wire.AppendInt32(newValue(), epoch), hash), tags...)
 }
 
-func (f framing) streamsEpoch() (epoch int32, hash int64, validated int32, configs []streams.Pair) {
-	epoch, hash, validated = f.r.Int32(), f.r.Int64(), notValidated
-	f.r.Tags(func(tag uint32, data []byte) {
-		switch r := wire.NewReader(data); tag {
-		case tagValidatedEpoch:
-			validated = r.Int32()
-		case tagAssignorConfigs:
-			configs = newFraming(r, true).pairs()
-		}
+// DecodeStreamsEpoch reads what EncodeStreamsEpoch makes.
+func DecodeStreamsEpoch(b []byte) (StreamsEpoch, error) {
+	return decode(b, func(f framing) StreamsEpoch {
+		e := StreamsEpoch{Epoch: f.r.Int32(), MetadataHash: f.r.Int64(), Validated: NotValidated}
+		f.r.Tags(func(tag uint32, data []byte) {
+			switch r := wire.NewReader(data); tag {
+			case tagValidatedEpoch:
+				e.Validated = r.Int32()
+			case tagAssignorConfigs:
+				e.Configs = newFraming(r, true).pairs()
+			}
+		})
+		return e
 	})
-	return epoch, hash, validated, configs
 }
 
 func appendPairs(b []byte, pairs []streams.Pair) []byte {
@@ -49,25 +81,17 @@ func appendPairs(b []byte, pairs []streams.Pair) []byte {
 	return b
 }
 
-// each calls read for every structure of an array, and skips its tags.
-func (f framing) each(read func()) {
-	for n := f.length(1); n > 0 && f.r.Err() == nil; n-- {
-		read()
-		f.tags()
-	}
-}
-
 func (f framing) pairs() (all []streams.Pair) {
 	f.each(func() { all = append(all, streams.Pair{Key: f.text(), Value: f.text()}) })
 	return all
 }
 
-// encode makes the value of a member's metadata record:
+// EncodeMetadata makes the value of a member's metadata record:
 //
 //	int16 0 | STRING? instance id | STRING? rack | STRING client id | STRING client host | int32 rebalance time-out ms
 //	| int32 topology epoch | STRING process | int8 -1, or 1 and { STRING host, uint16 port }
 //	| [] { STRING key, STRING value }
-func (m *StreamsMember) encode() []byte {
+func (m *StreamsMember) EncodeMetadata() []byte {
 	b := wire.AppendCompactNullableString(wire.AppendCompactNullableString(newValue(), m.InstanceID), m.RackID)
 	b = wire.AppendCompactString(wire.AppendCompactString(b, m.ClientID), m.ClientHost)
 	b = wire.AppendInt32(wire.AppendInt32(b, m.RebalanceTimeoutMs), m.TopologyEpoch)
@@ -81,7 +105,12 @@ func (m *StreamsMember) encode() []byte {
 	return wire.AppendTags(appendPairs(b, m.Tags))
 }
 
-func (f framing) streamsMember(m *StreamsMember) {
+// DecodeMetadata reads a member's metadata record into m.
+func (m *StreamsMember) DecodeMetadata(b []byte) error {
+	r, f, err := valueReader(b)
+	if err != nil {
+		return err
+	}
 	m.InstanceID, m.RackID, m.ClientID, m.ClientHost = f.textOrNil(), f.textOrNil(), f.text(), f.text()
 	m.RebalanceTimeoutMs, m.TopologyEpoch, m.Process, m.Endpoint = f.r.Int32(), f.r.Int32(), f.text(), nil
 	if f.r.Int8() >= 0 {
@@ -89,6 +118,7 @@ func (f framing) streamsMember(m *StreamsMember) {
 		f.tags()
 	}
 	m.Tags = f.pairs()
+	return r.Err()
 }
 
 // appendAssignment appends, for each role:
@@ -135,17 +165,26 @@ func (f framing) assignment(since int32) streams.Assignment {
 	return a
 }
 
-func encodeStreamsTarget(a streams.Assignment) []byte {
+// EncodeStreamsTarget makes the value of a member's target assignment.
+func EncodeStreamsTarget(a streams.Assignment) []byte {
 	return wire.AppendTags(appendAssignment(newValue(), a, false))
 }
 
-// encodeProgress makes the value of a member's current assignment:
+// DecodeStreamsTarget reads what EncodeStreamsTarget makes.
+func DecodeStreamsTarget(b []byte) (streams.Assignment, error) {
+	return decode(b, func(f framing) streams.Assignment { return f.assignment(0) })
+}
+
+// EncodeProgress makes the value of a member's current assignment:
 //
 //	int16 0 | int32 member epoch | int32 previous one | int8 state | its assignment | what it must give up
-func encodeProgress(p streams.Progress) []byte {
+func EncodeProgress(p streams.Progress) []byte {
 	b := wire.AppendInt8(wire.AppendInt32(wire.AppendInt32(newValue(), p.Epoch), p.PreviousEpoch), p.State)
 	return wire.AppendTags(appendAssignment(appendAssignment(b, p.Assigned, true), p.Revoking, true))
 }
+
+// DecodeProgress reads what EncodeProgress makes.
+func DecodeProgress(b []byte) (streams.Progress, error) { return decode(b, framing.progress) }
 
 func (f framing) progress() streams.Progress {
 	p := streams.Progress{Epoch: f.r.Int32(), PreviousEpoch: f.r.Int32(), State: f.r.Int8()}
@@ -153,13 +192,13 @@ func (f framing) progress() streams.Progress {
 	return p
 }
 
-// encodeTopology makes the value of a group's topology:
+// EncodeTopology makes the value of a group's topology:
 //
 //	int16 0 | int32 epoch | [] { STRING id, [] STRING source, [] STRING pattern, [] changelog topic, [] STRING sink,
 //	  [] repartition topic, [] { three times [] int16 index } }
 //
 // A topic is { STRING name, int32 partitions, int16 replication factor, [] { STRING key, STRING value } }.
-func encodeTopology(t *streams.Topology) []byte {
+func EncodeTopology(t *streams.Topology) []byte {
 	b := wire.AppendCompactArrayLen(wire.AppendInt32(newValue(), t.Epoch), len(t.Subtopologies))
 	for _, s := range t.Subtopologies {
 		b = appendTopics(appendTopics(wire.AppendCompactString(b, s.ID), s.Sources), s.Patterns)
@@ -187,6 +226,9 @@ func appendInternalTopics(b []byte, topics []streams.InternalTopic) []byte {
 	}
 	return b
 }
+
+// DecodeTopology reads what EncodeTopology makes. It does not check the topology.
+func DecodeTopology(b []byte) (*streams.Topology, error) { return decode(b, framing.topology) }
 
 func (f framing) topology() *streams.Topology {
 	t := &streams.Topology{Epoch: f.r.Int32()}

@@ -1,4 +1,4 @@
-package group
+package stored
 
 import (
 	"fmt"
@@ -7,29 +7,30 @@ import (
 	"tidemark/internal/kafka/wire"
 )
 
-// Offset is a group's committed offset for one partition.
-type Offset struct {
+// Commit is a group's committed offset for one partition.
+type Commit struct {
 	Offset      int64
 	LeaderEpoch int32 // of the last record read; -1: not known
 	Metadata    string
 	CommitMs    int64
 	ExpireMs    int64      // -1: by the group's retention
 	TopicID     kafka.UUID // zero: not known
-
-	record  int64 // offset of the record in __consumer_offsets
-	movedMs int64 // when this offset was first committed
-	rigid   bool  // the record must do without tagged fields, because an old Kafka may read it
+	Rigid       bool       // the record must do without tagged fields, because an old Kafka may read it
 }
 
 // Versions of an offset's value.
 const (
-	offsetWithExpiry   = 1 // written if the client set its own retention
-	offsetWithEpoch    = 3
-	offsetFlexible     = 4
-	tagTopicID         = 0
-	newestOffset       = offsetFlexible
-	unknownLeaderEpoch = -1
-	noExpiry           = -1
+	offsetWithExpiry = 1 // written if the client set its own retention
+	offsetWithEpoch  = 3
+	offsetFlexible   = 4
+	tagTopicID       = 0
+	newestOffset     = offsetFlexible
+)
+
+// Values of fields that a record leaves open.
+const (
+	UnknownLeaderEpoch = -1
+	NoExpiry           = -1
 )
 
 // AppendTo appends the value of an offset's record. It writes version 1 if the offset has an expiry time, version 3 if
@@ -39,15 +40,15 @@ const (
 //	int16 4 | int64 offset | int32 leader epoch | COMPACT_STRING metadata | int64 commit ms | tag 0: UUID topic id
 //
 // Kafka: OffsetCommitValue; 0 lacks the expiry of 1, as 2 does, and 3 is 4 without tags.
-func (o Offset) AppendTo(b []byte) []byte {
-	if o.ExpireMs != noExpiry {
+func (o Commit) AppendTo(b []byte) []byte {
+	if o.ExpireMs != NoExpiry {
 		b = wire.AppendInt16(b, offsetWithExpiry)
 		b = wire.AppendInt64(b, o.Offset)
 		b = wire.AppendString(b, o.Metadata)
 		b = wire.AppendInt64(b, o.CommitMs)
 		return wire.AppendInt64(b, o.ExpireMs)
 	}
-	if o.rigid {
+	if o.Rigid {
 		b = wire.AppendInt16(b, offsetWithEpoch)
 		b = wire.AppendInt64(b, o.Offset)
 		b = wire.AppendInt32(b, o.LeaderEpoch)
@@ -65,17 +66,17 @@ func (o Offset) AppendTo(b []byte) []byte {
 	return wire.AppendTags(b, wire.Tag{Tag: tagTopicID, Data: wire.AppendUUID(nil, o.TopicID)})
 }
 
-// DecodeOffset reads the value of an offset's record, of any version.
+// DecodeCommit reads the value of an offset's record, of any version.
 //
 // Errors: a version that is not known; those of package wire.
-func DecodeOffset(b []byte) (Offset, error) {
+func DecodeCommit(b []byte) (Commit, error) {
 	r := wire.NewReader(b)
 	version := r.Int16()
-	o := Offset{LeaderEpoch: unknownLeaderEpoch, ExpireMs: noExpiry}
+	o := Commit{LeaderEpoch: UnknownLeaderEpoch, ExpireMs: NoExpiry}
 	if r.Err() == nil && (version < 0 || version > newestOffset) {
 		return o, fmt.Errorf("version %d of an offset's record is not known", version)
 	}
-	o.rigid = version < offsetFlexible && version != offsetWithExpiry
+	o.Rigid = version < offsetFlexible && version != offsetWithExpiry
 	o.Offset = r.Int64()
 	if version >= offsetWithEpoch {
 		o.LeaderEpoch = r.Int32()

@@ -1,0 +1,121 @@
+package stored
+
+import (
+	"fmt"
+
+	"tidemark/internal/kafka/wire"
+)
+
+// Classic is the value of a classic group's record.
+type Classic struct {
+	ProtocolType   string
+	Generation     int32
+	Protocol       *string
+	Leader         *string
+	CurrentStateMs int64 // -1: not known
+	Members        []ClassicMember
+}
+
+// ClassicMember is a member in a classic group's record.
+type ClassicMember struct {
+	ID, ClientID, ClientHost string
+	InstanceID               *string
+	RebalanceTimeoutMs       int32 // -1: not known
+	SessionTimeoutMs         int32
+	Subscription, Assignment []byte
+}
+
+// Versions of a classic group's value.
+const (
+	classicWithRebalanceTimeout = 1
+	classicWithStateTime        = 2
+	classicWithInstance         = 3 // the version that is written
+	classicFlexible             = 4
+	smallestMember              = 2 + 2 + 2 + 4 + 4 + 4
+	smallestFlexibleMember      = 1 + 1 + 1 + 1 + 4 + 4 + 1 + 1 + 1
+)
+
+// AppendTo appends the value in version 3:
+//
+//	int16 3 | STRING protocol type | int32 generation | STRING? protocol | STRING? leader | int64 state since ms
+//	| [] { STRING member id, STRING? instance id, STRING client id, STRING client host,
+//	       int32 rebalance time-out ms, int32 session time-out ms, BYTES subscription, BYTES assignment }
+//
+// Kafka: GroupMetadataValue; 0 lacks rebalance time-outs, 1 the time of the state, 2 instance ids, 4 is flexible.
+func (v *Classic) AppendTo(b []byte) []byte {
+	b = wire.AppendInt16(b, classicWithInstance)
+	b = wire.AppendString(b, v.ProtocolType)
+	b = wire.AppendInt32(b, v.Generation)
+	b = wire.AppendNullableString(b, v.Protocol)
+	b = wire.AppendNullableString(b, v.Leader)
+	b = wire.AppendInt64(b, v.CurrentStateMs)
+	b = wire.AppendArrayLen(b, len(v.Members))
+	for _, m := range v.Members {
+		b = wire.AppendString(b, m.ID)
+		b = wire.AppendNullableString(b, m.InstanceID)
+		b = wire.AppendString(b, m.ClientID)
+		b = wire.AppendString(b, m.ClientHost)
+		b = wire.AppendInt32(b, m.RebalanceTimeoutMs)
+		b = wire.AppendInt32(b, m.SessionTimeoutMs)
+		b = wire.AppendBytes(b, notNil(m.Subscription))
+		b = wire.AppendBytes(b, notNil(m.Assignment))
+	}
+	return b
+}
+
+func notNil(b []byte) []byte {
+	if b == nil {
+		return []byte{}
+	}
+	return b
+}
+
+// DecodeClassic reads the value of a classic group's record, of any version.
+//
+// Errors: a version that is not known; those of package wire.
+func DecodeClassic(b []byte) (*Classic, error) {
+	r := wire.NewReader(b)
+	version := r.Int16()
+	if r.Err() == nil && (version < 0 || version > classicFlexible) {
+		return nil, fmt.Errorf("version %d of a group's record is not known", version)
+	}
+	f := newFraming(r, version >= classicFlexible)
+	v := &Classic{CurrentStateMs: -1}
+	v.ProtocolType = f.text()
+	v.Generation = r.Int32()
+	v.Protocol = f.textOrNil()
+	v.Leader = f.textOrNil()
+	if version >= classicWithStateTime {
+		v.CurrentStateMs = r.Int64()
+	}
+	smallest := smallestMember
+	if f.flexible {
+		smallest = smallestFlexibleMember
+	}
+	for range max(0, f.length(smallest)) {
+		v.Members = append(v.Members, readClassicMember(r, f, version))
+		if r.Err() != nil {
+			break
+		}
+	}
+	f.tags()
+	return v, r.Err()
+}
+
+func readClassicMember(r *wire.Reader, f framing, version int16) ClassicMember {
+	m := ClassicMember{RebalanceTimeoutMs: -1}
+	m.ID = f.text()
+	if version >= classicWithInstance {
+		m.InstanceID = f.textOrNil()
+	}
+	m.ClientID = f.text()
+	m.ClientHost = f.text()
+	if version >= classicWithRebalanceTimeout {
+		m.RebalanceTimeoutMs = r.Int32()
+	}
+	m.SessionTimeoutMs = r.Int32()
+	m.Subscription = f.bytes()
+	m.Assignment = f.bytes()
+	f.tags()
+	return m
+}
