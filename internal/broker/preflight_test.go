@@ -146,7 +146,7 @@ var settingRefusals = []refusal{
 			"inter.broker.listener.name=SASL_PLAINTEXT",
 			"listener.name.sasl_plaintext.plain.sasl.jaas.config="+
 				"org.apache.kafka.common.security.plain.PlainLoginModule required;")
-	}, "SASL between nodes"},
+	}, "PLAIN needs username"},
 	{"static voters", "sco", false, setting("controller.quorum.voters=1@127.0.0.1:1,2@127.0.0.1:2"),
 		"lists 2 controllers"},
 	{"bootstrap servers", "sco", false, setting("controller.quorum.bootstrap.servers=127.0.0.1:0,127.0.0.1:2"),
