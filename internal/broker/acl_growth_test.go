@@ -66,7 +66,7 @@ func TestOneChangeDoesNotPayForAllACLsAndQuotas(t *testing.T) {
 			t.Errorf("one %s allocates %d bytes", name, least)
 		}
 	}
-	if n := b.authorizer.NumACLs(); n != many {
+	if n := b.base.acls.Authorizer.NumACLs(); n != many {
 		t.Errorf("%d ACLs are in force, want %d", n, many)
 	}
 }

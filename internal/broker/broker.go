@@ -1,39 +1,17 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"tidemark/internal/broker/budget"
-	"tidemark/internal/broker/listeners"
-	"tidemark/internal/broker/loggers"
-	"tidemark/internal/broker/ownership"
-	"tidemark/internal/broker/scheduler"
-	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
-	"tidemark/internal/config/provider"
-	"tidemark/internal/coordinators/coordinator"
-	"tidemark/internal/coordinators/share/sharefetch"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/observe/admin"
-	"tidemark/internal/observe/monitor"
-	"tidemark/internal/security/auth"
-	"tidemark/internal/security/quota"
-	"tidemark/internal/serve/api"
-	"tidemark/internal/serve/server"
-	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -70,61 +48,10 @@ type Options struct {
 	Intercept func(next protocol.Handler, image func() *metadata.Image) protocol.Handler
 }
 
-// Broker is a running broker.
+// Broker is a running node, in any role.
 type Broker struct {
-	opts      Options
-	loggers   *loggers.Set
-	log       *slog.Logger // the root logger
-	started   time.Time
-	node      atomic.Pointer[config.Node]
-	static    *config.Node
-	scheduler *scheduler.Scheduler
-	files     *filecache.Cache
-	pages     *index.Cache
-	fds       *budget.Descriptors
-	logs      commitlog.Metrics
-	owned     *ownership.Dirs
-	dirs      *logdir.Set     // owned.Logs()
-	member    *member         // nil unless the node is a broker of a cluster
-	control   *control        // nil unless other brokers can join this node
-	preview   *quorum.Replay  // from previewMetadata until openMetadata
-	expected  *metadata.Image // the result of the preview, until identify
-	quorum    cluster
-	door      *door            // passes the commands of clients to quorum
-	found     *foundPartitions // with Options.ReadOnly
-	replicas  *replica.Manager
-	assigning sync.Mutex      // keeps a move from overtaking assignDirectories
-	followed  *metadata.Image // the last image that followRegistration saw
-
-	producerIDs  *coordinator.ProducerIDs
-	markers      *coordinator.LocalMarkers
-	transactions *coordinator.Transactions
-	groups       *coordinator.Groups
-	shares       *coordinator.Shares
-	shareStore   *coordinator.ShareStore
-	shareFetches *sharefetch.Manager
-	// groupSettings caches the result of groupConfig.
-	groupSettings atomic.Pointer[groupSettings]
-	// flushWarned holds the topics that warnOfFlushMs has logged; "" stands for the broker's own config.
-	flushWarned map[string]bool
-	// exposed holds the paths that warnIfExposed has logged.
-	exposed sync.Map
-
-	audit      *auth.Audit
-	authorizer *auth.Authorizer
-	api        *api.API
-	quotas     *quota.Manager
-	server     *server.Server
-	metrics    *monitor.Metrics
-	admin      *admin.Port
-	listeners  *listeners.Set
-	limiting   sync.Mutex // serializes limitConnections
-	serving    sync.WaitGroup
-
-	decompression *budget.Decompression
-
-	ready    atomic.Bool
-	epoch    int64 // broker epoch of this start; -1 until registered
+	base     *base
+	role     role
 	stopping sync.Once
 }
 
@@ -133,152 +60,64 @@ type Broker struct {
 // If another process holds a log directory, the error wraps vfs.ErrLocked. Other errors are a *config.Error, a
 // *ownership.RefusedError, or come from the disk or the network.
 func Start(ctx context.Context, o Options) (*Broker, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
-	levels := loggers.New(o.Logger, o.LogLevel)
-	b := &Broker{opts: o, loggers: levels, log: levels.Logger(loggers.Root), started: time.Now(), epoch: -1}
-	b.fds = budget.NewDescriptors(vfs.Descriptors(), b.log)
-	b.opts.FS = vfs.Patient(o.FS, b.fds.Again)
-	err := runSteps(ctx, b.resolveProviders)
-	if err == nil {
-		err = runSteps(ctx, b.steps()...)
-	}
+	p := newProcess(o)
+	b, err := start(ctx, p)
 	if err != nil {
-		return nil, errors.Join(err, b.abort())
+		return nil, errors.Join(err, p.stops.run(context.Background(), withdraw))
 	}
-	b.metrics.SetStartTime(time.Since(b.started))
-	if !b.readOnly() {
-		b.probeDirectories()
-	}
-	if b.controllerOnly() {
-		b.fds.SetServing(true)
-		b.ready.Store(true)
-		b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID())
-		return b, nil
-	}
-	b.showPartitions()
-	b.ready.Store(true)
-	b.fds.SetServing(true)
-	b.fds.Watch(b.scheduler, func() int { return len(b.replicas.Partitions()) })
-	b.freeStartGarbage()
-	b.reconfigure() // configs may have changed since the listeners were opened
-	if len(b.dirs.Directories()) > 1 && !b.readOnly() {
-		b.scheduler.Soon(b.announceOnline) // a log directory may have come back during registration
-	}
-	b.log.Info("ready", "listeners", b.Addresses(), "node", b.config().NodeID, "cluster", b.clusterID(),
-		"partitions", len(b.replicas.Partitions()), "took", time.Since(b.started).Round(time.Millisecond))
 	return b, nil
 }
 
-func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
-	for _, step := range steps {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := step(ctx); err != nil {
-			return err
-		}
+// start takes a role through its phases. It ends early if ctx ends or the node fails.
+func start(ctx context.Context, p *process) (b *Broker, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
-	return nil
+	if p.opts.Properties, err = p.secrets.Resolve(p.opts.Properties); err != nil {
+		return nil, err
+	}
+	b = &Broker{role: pickRole(p.opts)}
+	if b.base, err = b.role.configure(p); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.life, cancel)()
+	if err = cmp.Or(b.role.check(ctx), ctx.Err()); err == nil {
+		err = b.role.start(ctx)
+	}
+	if err = cmp.Or(context.Cause(p.life), err); err != nil {
+		return nil, err
+	}
+	b.base.metrics.SetStartTime(time.Since(p.started))
+	b.role.becomeReady()
+	return b, nil
 }
 
-// steps returns the steps of a start, in order. preflight.go explains that order.
-func (b *Broker) steps() []func(context.Context) error {
-	if b.readOnly() {
-		return []func(context.Context) error{b.findPartitions, b.configure, b.makeAuthorizer, b.checkFound,
-			b.openReadOnly, b.followACLs, b.secureListeners, b.startAdmin, b.loadReadOnly, b.listen, b.freeze,
-			b.makeCoordinators, b.makeReplicas, b.leadReadOnly, b.serve}
-	}
-	if config.ControllerOnly(b.opts.Properties) {
-		return []func(context.Context) error{b.startControllerOnly}
-	}
-	if config.BrokerOnly(b.opts.Properties) || config.ServesBrokers(b.opts.Properties) {
-		return []func(context.Context) error{b.join}
-	}
-	return []func(context.Context) error{b.configure, b.checkSoleVoter, b.makeAuthorizer, b.openDirectories,
-		b.checkOwnership, b.checkNotJoining, b.preflight, b.startAdmin, b.checkPorts,
-		b.identify, b.openMetadata, b.followACLs, b.makeCoordinators, b.makeReplicas,
-		b.loadPartitions, b.listen, b.addFirstUsers, b.register, b.serve, b.watchTokens}
-}
+// Addresses returns the addresses of the listeners, in the order of the config. Those of the controller come last.
+func (b *Broker) Addresses() []string { return b.base.listeners.All().Addresses() }
 
-func (b *Broker) config() *config.Broker { return b.node.Load().Broker() }
+// PageURL returns where a browser on this machine finds the page "Time", or "". See [admin.Port.PageURL].
+func (b *Broker) PageURL() string { return b.role.adminPort().PageURL() }
 
-// configure resolves the configs and creates the scheduler, caches and metrics that all parts share.
-func (b *Broker) configure(context.Context) error {
-	props, err := b.fillProperties()
-	if err != nil {
-		return err
-	}
-	budget.FitMemory(props, b.opts.FS, b.log)
-	node, err := config.NewNode(props)
-	if err != nil {
-		return err
-	}
-	node = node.WithHost(config.Host{System: provider.Local(), Check: func(next *config.Node, keys []string) error {
-		return b.listeners.CheckChange(next, keys)
-	}})
-	b.static = node
-	b.node.Store(node)
-	b.warnOfConfigs()
-	if err := b.checkGuards(append(slices.Clone(b.opts.LostGuards), node.Guards()...)); err != nil {
-		return err
-	}
-	if err := b.checkListeners(node); err != nil {
-		return err
-	}
-	c := node.Broker()
-	b.scheduler = scheduler.New(schedulerThreads)
-	b.audit = auth.NewAudit(b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit), b.scheduler.After)
-	b.files = b.fds.OpenFiles(b.opts.FS, int(c.OpenFiles))
-	b.pages = index.NewCache(budget.PageBytes(c))
-	b.decompression = budget.NewDecompression(c)
-	b.makeMetrics()
-	b.makeQuotas()
-	b.makeListeners()
-	return nil
-}
-
-// schedulerThreads limits how many background tasks run at once. It is Kafka's default for background.threads.
-const schedulerThreads = 10
-
-// abort releases everything that a failed start has acquired.
-func (b *Broker) abort() error {
-	var err error
-	if b.owned != nil {
-		err = b.owned.Withdraw()
-	}
-	return errors.Join(err, b.stop(context.Background(), false))
-}
+// Failed returns a channel that is closed when a member or a controller cannot stay in its cluster. The caller must
+// then call [Broker.Stop], which returns the reason. For a single node it is never closed.
+func (b *Broker) Failed() <-chan struct{} { return b.base.life.Done() }
 
 // Stop shuts the broker down cleanly: it stops reading requests, answers those in flight, fences the broker, flushes
 // and closes the logs, and writes the clean markers. A client that does not read its responses is disconnected after
 // answerGrace, or when ctx ends. Further calls do nothing.
 func (b *Broker) Stop(ctx context.Context) (err error) {
 	b.stopping.Do(func() {
-		b.log.Info("stopping")
+		n := b.base
+		n.log.Info("stopping")
 		start := time.Now()
-		if b.member != nil && b.member.life.Err() != nil {
-			err = fmt.Errorf("the broker had to leave the cluster: %w", context.Cause(b.member.life))
-		} else if b.control != nil && b.control.life.Err() != nil {
-			err = fmt.Errorf("the controller had to stop: %w", context.Cause(b.control.life))
+		if cause := context.Cause(n.life); cause != nil {
+			err = fmt.Errorf("%s: %w", n.failure, cause)
 		}
-		err = errors.Join(err, b.stop(ctx, true))
-		b.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))
+		n.ready.Store(false)
+		err = errors.Join(err, n.stops.run(ctx, closePage))
+		n.log.Info("stopped", "took", time.Since(start).Round(time.Millisecond))
 	})
 	return err
-}
-
-// largeStart is the number of partitions from which the garbage of a start is worth an extra collection.
-const largeStart = 2000
-
-// freeStartGarbage returns the garbage of a large start to the system. It is about as large as the live heap, and the
-// runtime would keep that much in reserve even while the broker is idle.
-func (b *Broker) freeStartGarbage() {
-	if len(b.dirs.Partitions()) >= largeStart {
-		b.scheduler.Soon(debug.FreeOSMemory)
-	}
 }

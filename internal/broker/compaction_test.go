@@ -44,7 +44,7 @@ func TestCompactionByConfigs(t *testing.T) {
 		all, err := checkpoint.ReadOffsets(vfs.OS(), filepath.Join(dir, checkpoint.CleanerOffsetFile))
 		return err == nil && all[name] > 30
 	})
-	eventually.True(t, "the round is counted", func() bool { return b.dirs.Cleaner().Metrics().Rounds.Load() > 0 })
+	eventually.True(t, "the round is counted", func() bool { return b.dirs().Cleaner().Metrics().Rounds.Load() > 0 })
 	all := scraper.Get(t, b.AdminAddress()).Samples
 	for _, name := range []string{"tidemark_cleaner_uncleanable_partitions", "tidemark_cleaner_max_dirty_ratio",
 		"tidemark_segments_compacted_total"} {

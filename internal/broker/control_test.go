@@ -67,7 +67,7 @@ func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 		"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": first.Addresses()[1]})
 	c := client(t, second, kgo.UnknownTopicRetries(-1))
 	must(kadm.NewClient(c).CreateTopic(t.Context(), 1, 2, nil, "a"))
-	if err := second.member.observer.Await(t.Context(), first.newest().Image().Offset()); err != nil {
+	if err := second.observer().Await(t.Context(), first.newest().Image().Offset()); err != nil {
 		t.Fatal(err)
 	}
 	must(c.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).First())
@@ -85,7 +85,7 @@ func TestBrokerJoinsNodeWithBothRoles(t *testing.T) {
 	}
 	for range 2 { // the first start gives the voter's directory a new id
 		b := startBroker(t, dir, props)
-		if p := b.quorum.Image().Topic("a").Partition(0); p.Leader == 1 {
+		if p := b.quorum().Image().Topic("a").Partition(0); p.Leader == 1 {
 			t.Errorf("a lost log leads: %+v", p)
 		}
 		checkSamples(t, b, samples{"partitions_leaderless": 1, "controller_offline_partitions": 1, "partitions_led": 0})

@@ -1,13 +1,26 @@
-// Package broker assembles a broker from its parts. It opens the log directories and the metadata log, loads the
-// partitions, registers the broker, and accepts clients once every partition can answer. It owns the order of start and
-// stop, the scheduler, the real clock and the admin port.
+// Package broker wires a node together from its parts, and owns the order of its start and stop. It passes the real
+// clock, disk and random numbers to the folders below.
 //
-// A start locks the log directories and checks them without writing. It then opens the metadata log, loads and recovers
-// the partitions, gives them the roles of the newest image, registers and unfences the broker (which raises the leader
-// epochs), and serves. A stop runs in reverse and writes the clean markers last.
+// Each role of a node is one type in a role_*.go file, whose methods list its start in order. Only pickRole asks which
+// role a node has. A part registers its stop where it is started, under one of the stages in stop.go.
 //
-// With process.roles=broker, the broker is a member of a cluster whose controllers are other nodes. The member*.go
-// files hold its start, its session with the controller and the checks of its directories.
+// The roles share four pieces of wiring: base (what every node has), disks, ownLog (the metadata log of its only
+// voter) and service (partitions, coordinators and the server for clients). The rules are in the packages below:
+//
+//	single        the broker of a single node: registration, directories, moves
+//	member        a broker of a cluster: controllers, session, lost logs; the view of a standby
+//	control       the controller: checks of its settings, sessions, elections, first users
+//	readonly      finds partitions in any folders, and builds their image
+//	ownership     whether the node may use its directories, and claiming them
+//	listeners     sockets, TLS and logins, and connections to other nodes
+//	access        ACLs in force, and refusals to drop a protection
+//	coordination  the coordinators of transactions, groups and share state, as one
+//	settings      the configs in force, and what the parts derive from them
+//	features      the feature levels that a node implements
+//	budget        memory, file descriptors and connections
+//	scheduler     all delayed and periodic work
+//	loggers       the loggers and their levels
+//	ids           random and derived ids
 //
 // Concurrency: a [Broker] is started once and stopped once. Its other methods are safe for concurrent use.
 //

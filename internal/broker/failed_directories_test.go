@@ -31,7 +31,7 @@ func startUnreachable(t *testing.T, fsys vfs.FS, dirs, metadataDir string) *Brok
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Stop(context.Background()) }) // it fails on a failed disk
-	if err := b.server.Shutdown(t.Context()); err != nil {
+	if err := b.server().Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -51,14 +51,14 @@ func TestHighWatermarkIsWrittenOneIntervalAfterAChange(t *testing.T) {
 			}
 		}
 		expect("at the start", nil)
-		_, err := b.quorum.Submit(t.Context(), controller.CreateTopics{
+		_, err := b.quorum().Submit(t.Context(), controller.CreateTopics{
 			Topics: []controller.NewTopic{{Name: "a", Partitions: 1, ReplicationFactor: 1}}}, auth.Anonymous)
 		if err != nil {
 			t.Fatal(err)
 		}
 		tp := kafka.TopicPartition{Topic: "a"}
 		expect("new partition", checkpoint.Offsets{tp: 0})
-		p, _ := b.replicas.Partition("a", 0)
+		p, _ := b.replicas().Partition("a", 0)
 		batch := record.NewBuilder(record.BuilderOptions{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})
 		if err = batch.Append(time.Now().UnixMilli(), nil, nil, nil); err == nil {
 			_, err = p.Append(batch.Bytes(), replica.AppendOptions{LeaderEpoch: replica.NoEpoch})
@@ -102,7 +102,7 @@ func TestIdleNodeReportsADirectoryThatRefusesWrites(t *testing.T) {
 			time.Sleep(b.config().ReplicaHighWatermarkCheckpointInterval)
 			synctest.Wait()
 			answer := httptest.NewRecorder()
-			b.admin.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/ready", nil))
+			b.role.adminPort().ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/ready", nil))
 			if answer.Code != c.status || strings.Contains(answer.Body.String(), "directory "+c.broken) != c.offline {
 				t.Errorf("%+v: /ready answers %d %s", c, answer.Code, answer.Body)
 			}

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
+const flushSchedulerKey = "log.flush.scheduler.interval.ms"
+
 // By default the check for flush.ms never runs. Each ineffective setting gets one warning that names the missing key.
 func TestFlushMsWithoutEffectIsNamed(t *testing.T) {
 	t.Parallel()

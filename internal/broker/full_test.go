@@ -115,7 +115,7 @@ func checkFullDisk(t *testing.T, d smallDisk) {
 	if end := c.EndOffset(t, "a", 0); end != 4 || start.Offset != 2 {
 		t.Errorf("after a restart the log goes from %d to %d, want 2 to 4", start.Offset, end)
 	}
-	if b.quorum.Image().Topic("gone") != nil {
+	if b.quorum().Image().Topic("gone") != nil {
 		t.Error("the deleted topic is there again")
 	}
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
-	"tidemark/internal/kafka"
-	"tidemark/internal/kafka/metadata"
 )
 
 // startsWith starts a broker whose admin port is taken, and returns its error. That port opens first, so a network
@@ -111,40 +109,6 @@ func TestReadOnlyNeedsNoPolicies(t *testing.T) {
 	}
 }
 
-func TestStoredACLsKeepOthersOut(t *testing.T) {
-	d := metadata.NewDelta(metadata.NewImage())
-	acl := &metadata.AccessControlEntryRecord{ID: kafka.UUID{1}, ResourceType: 2, ResourceName: "orders",
-		PatternType: 3, Principal: "User:a", Host: "*", Operation: 3, PermissionType: 3}
-	if err := d.Replay(metadata.Record{Body: acl}); err != nil {
-		t.Fatal(err)
-	}
-	b := startBroker(t, t.TempDir(), nil)
-	for _, c := range []struct {
-		listeners, without string
-		refused            bool
-	}{
-		{"PLAINTEXT://127.0.0.1:1,B://[::1]:2,C://localhost:3", "", false},
-		{"PLAINTEXT://127.0.0.1:1,B://:2", "", true},
-		{"PLAINTEXT://10.0.0.1:1", "", true},
-		{"PLAINTEXT://:1", "acls", false},
-		{"PLAINTEXT://:1", "authorizer.class.name", false},
-		{"PLAINTEXT://127.0.0.1:1,CONTROLLER://:2", "", false},
-	} {
-		props := maps.Clone(b.opts.Properties)
-		maps.Copy(props, map[string]string{"listeners": c.listeners, "tidemark.without.guards": c.without, "node.id": "1",
-			"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,B:PLAINTEXT,C:PLAINTEXT,CONTROLLER:PLAINTEXT"})
-		config.FillStandalone(props)
-		node, err := config.NewNode(props)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.static = node
-		if err := b.checkStoredGuards(d.Image()); isRefused(err) != c.refused {
-			t.Errorf("%s without %q: %v", c.listeners, c.without, err)
-		}
-	}
-}
-
 func TestManyUnknownKeysAreSummedUp(t *testing.T) {
 	props := map[string]string{"log.dirs": t.TempDir(), "num.partition": "1"}
 	for i := range 1000 {
@@ -152,7 +116,7 @@ func TestManyUnknownKeysAreSummedUp(t *testing.T) {
 	}
 	log, _ := startsWith(t, Options{}, props)
 	lines := strings.Count(log, "config is not known")
-	if lines != maxNamed+1 || !strings.Contains(log, "more_keys=981") ||
+	if lines != 20+1 || !strings.Contains(log, "more_keys=981") ||
 		!strings.Contains(log, "did_you_mean=num.partitions") {
 		t.Errorf("%d lines:\n%s", lines, log)
 	}

@@ -152,7 +152,7 @@ func TestPartitionWithoutItsDisk(t *testing.T) {
 		}
 		b := startBroker(t, strings.Join(dirs, ","), nil)
 		for id := range int32(4) {
-			p, err := b.replicas.Partition("a", id)
+			p, err := b.replicas().Partition("a", id)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,7 +24,7 @@ func TestTopicConfigsOfKafka3BlockNothing(t *testing.T) {
 	}
 	stored := func(want map[string]string) {
 		t.Helper()
-		if diff := cmp.Diff(want, b.quorum.Image().Config(metadata.TopicConfigs("orders")).Map()); diff != "" {
+		if diff := cmp.Diff(want, b.quorum().Image().Config(metadata.TopicConfigs("orders")).Map()); diff != "" {
 			t.Errorf("stored configs (-want +got):\n%s", diff)
 		}
 	}
@@ -67,10 +67,10 @@ func TestConfigsOfOtherVersionsBlockNothing(t *testing.T) {
 	check(t, must(kadm.NewClient(client(t, b)).AlterBrokerConfigs(t.Context(), set))[0].Err)
 	for _, c := range cases {
 		for _, op := range []controller.ConfigOp{{Key: c.key, Value: &c.value}, {Key: c.leftover, Op: controller.OpDelete}} {
-			result := must(quorum.Ask[controller.AlterConfigsResult](t.Context(), b.quorum,
+			result := must(quorum.Ask[controller.AlterConfigsResult](t.Context(), b.quorum(),
 				controller.IncrementalAlterConfigs{Resources: []controller.AlterResource{
 					{Resource: c.ConfigResource, Ops: []controller.ConfigOp{op}}}}, auth.Anonymous))
-			_, kept := b.quorum.Image().Config(c.ConfigResource).Get(c.leftover)
+			_, kept := b.quorum().Image().Config(c.ConfigResource).Get(c.leftover)
 			if err := result.Resources[0].Err; err != nil || kept != (op.Op == controller.OpSet) {
 				t.Errorf("%s beside %s: error %v, kept %v", op.Key, c.leftover, err, kept)
 			}

@@ -45,7 +45,7 @@ func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 		t.Errorf("produce without the disk: %v", kerr.ErrorForCode(code))
 	}
 	mount()
-	b.dirs.RetryOffline()
+	b.dirs().RetryOffline()
 	c.WaitLed(t, "a", 1)
 	if code, end := produceOne(t, c, 0), c.EndOffset(t, "a", 0); code != 0 || end != 2 {
 		t.Errorf("produce with the disk: %v; the log ends at %d, want 2", kerr.ErrorForCode(code), end)
@@ -66,7 +66,7 @@ func TestLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 		t.Fatal(err)
 	}
 	mount()
-	b.dirs.RetryOffline()
+	b.dirs().RetryOffline()
 	c.WaitLed(t, "a", 1)
 	kept := must(filepath.Glob(filepath.Join(dir, "a-0.*-stray", "*.log")))
 	if end := c.EndOffset(t, "a", 0); end != 0 || len(kept) != 1 {

@@ -41,7 +41,7 @@ func makeTwoDisks(t *testing.T) twoDisks {
 		if code := produceOne(t, c, p); code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
-		if dir, _ := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p}); dir.Path == d.second {
+		if dir, _ := b.dirs().DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p}); dir.Path == d.second {
 			d.onSecond = append(d.onSecond, p)
 		}
 	}
@@ -186,7 +186,7 @@ func (c lossCase) check(t *testing.T) {
 		}
 		move(t, aside, d.second)
 	}
-	b.dirs.RetryOffline()
+	b.dirs().RetryOffline()
 	client := ledger.Dial(t, b.Addresses()[0])
 	client.WaitLed(t, "a", 4)
 	for _, p := range d.onSecond {
@@ -311,7 +311,7 @@ func TestLostLogsAreAccepted(t *testing.T) {
 				t.Fatalf("with the old disk back: %v", err)
 			}
 			for _, p := range d.onSecond {
-				at, ok := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p})
+				at, ok := b.dirs().DirectoryOf(kafka.TopicPartition{Topic: "a", Partition: p})
 				if !ok || at.Path == d.second {
 					t.Errorf("a-%d is in %s again", p, at.Path)
 				}

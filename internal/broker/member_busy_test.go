@@ -43,7 +43,7 @@ func createOn(t *testing.T, first *Broker, topic string, brokers ...int32) {
 }
 
 func leads(b *Broker, topic string) bool {
-	p, err := b.replicas.Partition(topic, 0)
+	p, err := b.replicas().Partition(topic, 0)
 	return err == nil && p.State().Leader == b.config().NodeID
 }
 
@@ -79,12 +79,12 @@ func TestBrokerLeavesBesideABusyOne(t *testing.T) {
 	}
 	disk.awaitBlocked(t, offsetsLog)
 	end := first.newest().Image().Offset()
-	eventually.True(t, "a report of the last record", func() bool { return busy.nextHeartbeat().CurrentOffset >= end })
+	eventually.True(t, "a report of the last record", func() bool { return busy.observer().Applied() >= end })
 	resume()
 
-	busy.replicas.AwaitLogs(t.Context())
+	busy.replicas().AwaitLogs(t.Context())
 	for _, name := range []string{"new", "new-twice"} {
-		topic, p := first.newest().Image().Topic(name), must(busy.replicas.Partition(name, 0))
+		topic, p := first.newest().Image().Topic(name), must(busy.replicas().Partition(name, 0))
 		stored := must(checkpoint.ReadPartitionMetadata(disk.mem, "/data/"+name+"-0/"+checkpoint.PartitionMetadataFile))
 		if !leads(busy, name) || p.State().LeaderEpoch != topic.Partition(0).LeaderEpoch || topic.ID != stored {
 			t.Errorf("%s has state %+v and topic id %v, but the metadata has %+v", name, p.State(), stored, topic)
@@ -110,13 +110,13 @@ func TestNewPartitionEntersInItsNewestState(t *testing.T) {
 	must(admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.bytes", Value: new("7")}}, "a"))
 	must(admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"a": {0: {1, 2}}}))
 	must(admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"a": {0: {}}}))
-	if err := busy.member.observer.Await(t.Context(), first.newest().Image().Offset()); err != nil {
+	if err := busy.observer().Await(t.Context(), first.newest().Image().Offset()); err != nil {
 		t.Fatal(err)
 	}
 	resume()
 	eventually.True(t, "the other leader", func() bool { return leads(first, "a") })
 	produceValues(t, client(t, busy), "a", 0, 1)
-	log := must(must(busy.replicas.Partition("a", 0)).Log())
+	log := must(must(busy.replicas().Partition("a", 0)).Log())
 	if leads(busy, "a") || log.EndOffset() != 1 || log.Config().RetentionBytes != 7 {
 		t.Errorf("leads: %v; the log ends at %d and has %+v", leads(busy, "a"), log.EndOffset(), log.Config())
 	}

@@ -1,12 +1,13 @@
 package broker
 
 import (
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"tidemark/internal/cluster/replica"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/eventually"
@@ -26,7 +27,7 @@ func TestLastInSyncWithAHoleLeadsOnlyAsSoleReplica(t *testing.T) {
 	for topic, brokers := range map[string][]int32{"sole": {2}, "shared": {2, 3}} {
 		createOn(t, first, topic, brokers...)
 		awaitLead(topic)
-		p := must(second.replicas.Partition(topic, 0))
+		p := must(second.replicas().Partition(topic, 0))
 		batch := record.NewBuilder(record.DefaultBuilderOptions())
 		if err := batch.Append(time.Now().UnixMilli(), nil, nil, nil); err != nil {
 			t.Fatal(err)
@@ -43,12 +44,19 @@ func TestLastInSyncWithAHoleLeadsOnlyAsSoleReplica(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	second = joinNode(t, first, "2", disk)
+	var logged strings.Builder
+	props = memberProperties(t, first.Addresses()[1])
+	props["log.dirs"], props["log.index.size.max.bytes"], props["broker.heartbeat.interval.ms"] = "/data", "1024", "50"
+	second = must(Start(t.Context(), Options{FS: disk, Properties: props,
+		Logger: slog.New(slog.NewTextHandler(&logged, nil))}))
+	defer stopBroker(t, second)
 	awaitLead("sole")
-	if lost := second.stillLost(); !slices.Equal(lost, []string{"shared-0"}) || leads(second, "shared") {
-		t.Errorf("the lost logs are %v, want shared-0 without a leader", lost)
+	const lost = "lost logs that are not in sync again: shared-0"
+	if remarks := second.member().Remarks(); !slices.Contains(remarks, lost) || leads(second, "shared") {
+		t.Errorf("the remarks are %q, want shared-0 lost and without a leader", remarks)
 	}
-	if epoch := second.member.previousEpoch; epoch != checkpoint.UnknownBrokerEpoch {
-		t.Errorf("the broker claims a clean stop in epoch %d", epoch)
+	stopBroker(t, second)
+	if !strings.Contains(logged.String(), "previous_epoch=-1\n") {
+		t.Errorf("the broker claims a clean stop:\n%s", &logged)
 	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/broker/features"
 	"tidemark/internal/cluster/controller"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
@@ -72,7 +74,7 @@ func (c *crashing) crash() {
 // restart starts broker 2 again. Its session ends with a restart of the controller.
 func (c *crashing) restart() {
 	for !c.first.newest().Image().Broker(2).Fenced { // a heartbeat that was under way can unfence it once more
-		c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.epoch})
+		c.submit(controller.FenceBroker{BrokerID: 2, BrokerEpoch: c.second.member().Epoch()})
 		stopBroker(c.T, c.first)
 		c.first = startNode(c.T, c.firstDisk, bothRoles("127.0.0.1:0"))
 	}
@@ -91,9 +93,11 @@ func (c *crashing) remove(names ...string) {
 func (c *crashing) wantLeaderless(want ...string) {
 	c.Helper()
 	var got []string
-	for r := range c.second.ownReplicas(c.second.quorum.Image()) {
-		if r.Leader == metadata.NoLeader {
-			got = append(got, r.name.String())
+	for topic := range c.second.quorum().Image().Topics() {
+		for id, p := range topic.Partitions() {
+			if slices.Contains(p.Replicas, 2) && p.Leader == metadata.NoLeader {
+				got = append(got, fmt.Sprintf("%s-%d", topic.Name, id))
+			}
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
@@ -108,7 +112,7 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 			t.Parallel()
 			c := newCrashing(t, dirs)
 			c.create("again", "grown", "removed")
-			removed, _ := c.second.dirs.DirectoryOf(kafka.TopicPartition{Topic: "removed"})
+			removed, _ := c.second.dirs().DirectoryOf(kafka.TopicPartition{Topic: "removed"})
 			produceValues(t, client(t, c.second), "again", 0, 3)
 			c.crash()
 			c.submit(controller.DeleteTopics{Names: []string{"again"}})
@@ -119,7 +123,7 @@ func TestPartitionsPlacedOnACrashedBrokerAreNotLost(t *testing.T) {
 			c.remove(removed.Path + "/removed-0")
 			c.restart()
 			c.wantLeaderless("removed-0")
-			must(c.second.replicas.Partition("grown", 1))
+			must(c.second.replicas().Partition("grown", 1))
 			produceValues(t, client(t, c.second), "again", 0, 1)
 		})
 	}
@@ -132,7 +136,7 @@ func TestATopicThatIsCreatedAgainOutlivesAFailedStart(t *testing.T) {
 	c := newCrashing(t, "/data")
 	c.create("a")
 	c.submit(controller.DeleteTopics{Names: []string{"a"}})
-	if err := c.second.member.observer.Await(t.Context(), c.first.newest().Image().Offset()); err != nil {
+	if err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset()); err != nil {
 		t.Fatal(err)
 	}
 	c.crash()
@@ -204,8 +208,9 @@ func TestDirectoriesWithoutEvidenceHaveLostTheirLogs(t *testing.T) {
 func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	t.Parallel()
 	c := newCrashing(t, "/data")
-	other := c.first.registration(kafka.UUID{3})
-	other.BrokerID, other.LogDirs, other.Features = 3, []kafka.UUID{{3, 1}}, memberFeatures
+	other := controller.Registration{BrokerID: 3, ClusterID: c.first.clusterID(), IncarnationID: kafka.UUID{3},
+		Endpoints: c.first.base.listeners.Clients().Endpoints(), Features: features.OfMember,
+		PreviousEpoch: checkpoint.UnknownBrokerEpoch, LogDirs: []kafka.UUID{{3, 1}}}
 	epoch := c.submit(controller.RegisterBroker{Registration: other}).(controller.BrokerRegistered).Epoch
 	createOn(t, c.first, "a", 2, 3)
 	eventually.True(t, "the log", func() bool { return leads(c.second, "a") })
@@ -214,56 +219,21 @@ func TestALostLogThatIsInSyncAgainLeadsAfterItsLeaderHasLeft(t *testing.T) {
 	c.restart()
 	c.wantLeaderless("a-0")
 
-	c.second.assigning.Lock()
+	resume := c.second.member().PauseAssignments()
 	c.submit(controller.BrokerHeartbeat{BrokerID: 3, BrokerEpoch: epoch, CurrentOffset: epoch})
 	c.submit(controller.ElectLeaders{Type: 1, All: true})
 	topic := c.first.newest().Image().Topic("a")
 	p := topic.Partition(0)
 	expand := controller.AlterPartition{BrokerID: 3, BrokerEpoch: epoch, Proposals: []controller.ISRProposal{
 		{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
-			ISR: []controller.ISRMember{{BrokerID: 3, BrokerEpoch: epoch}, {BrokerID: 2, BrokerEpoch: c.second.epoch}}}}}
+			ISR: []controller.ISRMember{{BrokerID: 3, BrokerEpoch: epoch},
+				{BrokerID: 2, BrokerEpoch: c.second.member().Epoch()}}}}}
 	result := must(quorum.Ask[controller.AlterPartitionResult](t.Context(), c.first.newest(), expand, auth.Anonymous))
 	c.submit(controller.FenceBroker{BrokerID: 3, BrokerEpoch: epoch})
-	err := c.second.member.observer.Await(t.Context(), c.first.newest().Image().Offset())
-	c.second.assigning.Unlock()
+	err := c.second.observer().Await(t.Context(), c.first.newest().Image().Offset())
+	resume()
 	if err != nil || result.Partitions[0].Err != nil {
 		t.Fatal(err, result.Partitions[0].Err)
 	}
 	eventually.True(t, "the election", func() bool { return leads(c.second, "a") })
-}
-
-func TestALostLogIsWholeOnlyAfterItHasEnteredTheInSyncSet(t *testing.T) {
-	type state struct {
-		leader   int32
-		isr, elr []int32
-	}
-	last, outside := state{-1, []int32{2}, nil}, state{1, []int32{1}, nil}
-	for i, c := range []struct {
-		states []state
-		lost   bool
-	}{
-		{[]state{last, last}, true},
-		{[]state{last, {-1, nil, []int32{2}}}, true},
-		{[]state{outside, {-1, nil, []int32{1}}}, true},
-		{[]state{last, outside, last}, false},
-		{[]state{outside, {-1, nil, []int32{2}}}, false},
-		{[]state{{1, []int32{1, 2}, nil}, outside}, false},
-	} {
-		var logs lostLogs
-		id := kafka.TopicIDPartition{TopicID: kafka.UUID{9}}
-		logs.add(id)
-		for _, s := range c.states {
-			d := metadata.NewDelta(metadata.NewImage())
-			topic := &metadata.TopicRecord{Name: "a", TopicID: id.TopicID}
-			p := &metadata.PartitionRecord{TopicID: id.TopicID, Replicas: []int32{1, 2}, Leader: s.leader, ISR: s.isr,
-				EligibleLeaderReplicas: s.elr}
-			if err := errors.Join(d.Replay(metadata.Record{Body: topic}), d.Replay(metadata.Record{Body: p})); err != nil {
-				t.Fatal(err)
-			}
-			logs.follow(d.Image(), 2)
-		}
-		if logs.has(id) != c.lost {
-			t.Errorf("case %d: lost is %v", i, !c.lost)
-		}
-	}
 }

@@ -35,7 +35,7 @@ func TestSeparateMetadataDirectory(t *testing.T) {
 		produceValues(t, client(t, b, kgo.AllowAutoTopicCreation()), "a", round, 1)
 		_, metadataErr := os.Stat(filepath.Join(home, layout.MetadataFolder))
 		_, dataErr := os.Stat(filepath.Join(data, "a-0"))
-		if dirs := b.quorum.Image().Broker(1).LogDirs; len(dirs) != 1 || errors.Join(metadataErr, dataErr) != nil {
+		if dirs := b.quorum().Image().Broker(1).LogDirs; len(dirs) != 1 || errors.Join(metadataErr, dataErr) != nil {
 			t.Errorf("registered %v; %v, %v", dirs, metadataErr, dataErr)
 		}
 		stopBroker(t, b)

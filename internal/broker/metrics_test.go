@@ -28,7 +28,7 @@ func scrape(t *testing.T, b *Broker) samples {
 
 func scrapeText(b *Broker, patience time.Duration) string {
 	var text strings.Builder
-	b.metrics.Scrape(&text, patience)
+	b.base.metrics.Scrape(&text, patience)
 	return text.String()
 }
 

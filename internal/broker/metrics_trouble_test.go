@@ -36,8 +36,8 @@ func startTroubled(t *testing.T) *troubled {
 		"log.dirs": b.first + "," + b.second, "listeners": "PLAINTEXT://127.0.0.1:0", adminKey: "127.0.0.1:0",
 		"offsets.topic.num.partitions": "1"}}))
 	t.Cleanup(func() { stopBroker(t, b.Broker) })
-	b.dirs.Prefer(kafka.TopicPartition{Topic: "a"}, b.second)
-	b.dirs.Prefer(kafka.TopicPartition{Topic: "__consumer_offsets"}, b.first)
+	b.dirs().Prefer(kafka.TopicPartition{Topic: "a"}, b.second)
+	b.dirs().Prefer(kafka.TopicPartition{Topic: "__consumer_offsets"}, b.first)
 	c := client(t, b.Broker)
 	must(kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"))
 	produceValues(t, c, "a", 0, 2)
@@ -110,9 +110,9 @@ func TestMetricsShowAMoveThatDamageHasStopped(t *testing.T) {
 	file := must(os.OpenFile(b.second+"/a-0/00000000000000000000.log", os.O_WRONLY, 0))
 	must(file.WriteAt([]byte("xx"), 66))
 	must(0, file.Close())
-	must(0, b.dirs.Move(tp, b.first))
+	must(0, b.dirs().Move(tp, b.first))
 	const running, stopped = `partition_moves{state="running"}`, `partition_moves{state="stopped"}`
 	eventually.True(t, "the move stops", func() bool { return scrape(t, b.Broker)[stopped] == 1 })
-	must(0, b.dirs.Move(tp, b.second))
+	must(0, b.dirs().Move(tp, b.second))
 	checkSamples(t, b.Broker, samples{running: 0, stopped: 0})
 }

@@ -24,11 +24,11 @@ func keepMoving(ctx context.Context, b *Broker, dirs []string) {
 	tp := kafka.TopicPartition{Topic: "a"}
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 		target := dirs[0]
-		if at, _ := b.dirs.DirectoryOf(tp); at.Path == target {
+		if at, _ := b.dirs().DirectoryOf(tp); at.Path == target {
 			target = dirs[1]
 		}
-		_ = b.dirs.Move(tp, target) // the topic may be deleted
-		b.metrics.Scrape(io.Discard, time.Minute)
+		_ = b.dirs().Move(tp, target) // the topic may be deleted
+		b.base.metrics.Scrape(io.Discard, time.Minute)
 	}
 }
 

@@ -24,13 +24,13 @@ import (
 
 // moveEverything returns when all partitions are in dir.
 func moveEverything(t *testing.T, b *Broker, dir string) {
-	for _, tp := range b.dirs.Partitions() {
-		if err := b.dirs.Move(tp, dir); err != nil {
+	for _, tp := range b.dirs().Partitions() {
+		if err := b.dirs().Move(tp, dir); err != nil {
 			t.Errorf("move %s: %v", tp, err)
 		}
 	}
 	deadline := time.Now().Add(2 * time.Minute)
-	for slices.ContainsFunc(b.dirs.Locate(), func(l logdir.Located) bool { return l.Future }) {
+	for slices.ContainsFunc(b.dirs().Locate(), func(l logdir.Located) bool { return l.Future }) {
 		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
 			t.Error("the moves do not end")
 			return
@@ -78,8 +78,8 @@ func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
 	offsets, err := kadm.NewClient(c).FetchOffsets(ctx, "g")
-	if !slices.Equal(got, want) || err != nil || offsets["a"][0].At != 11 || b.dirs.Directories()[0].Partitions != 3 {
-		t.Errorf("read %v, want %v; offsets %v, %v; %+v", got, want, offsets, err, b.dirs.Directories())
+	if !slices.Equal(got, want) || err != nil || offsets["a"][0].At != 11 || b.dirs().Directories()[0].Partitions != 3 {
+		t.Errorf("read %v, want %v; offsets %v, %v; %+v", got, want, offsets, err, b.dirs().Directories())
 	}
 }
 
@@ -94,7 +94,7 @@ func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 		t.Fatalf("%v, %v", answer, err)
 	}
 	_, err = admin.CreateTopic(t.Context(), 1, 1, nil, "a")
-	if at, _ := b.dirs.DirectoryOf(kafka.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
+	if at, _ := b.dirs().DirectoryOf(kafka.TopicPartition{Topic: "a"}); err != nil || at.Path != second {
 		t.Errorf("created in %q: %v", at.Path, err)
 	}
 }
@@ -125,7 +125,7 @@ func TestMoveOffAFullDisk(t *testing.T) {
 	produceValues(t, client(t, b, kgo.DisableIdempotentWrite()), "a", 3, 3)
 	stopBroker(t, b)
 	again := startBroker(t, first+","+second, nil)
-	if got := consumeValues(t, again, "a", 6); len(got) != 6 || again.dirs.Directories()[1].Partitions != 1 {
-		t.Errorf("read %v from %+v", got, again.dirs.Directories())
+	if got := consumeValues(t, again, "a", 6); len(got) != 6 || again.dirs().Directories()[1].Partitions != 1 {
+		t.Errorf("read %v from %+v", got, again.dirs().Directories())
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 func raiseLevel(t *testing.T, b *Broker, level int16) {
 	t.Helper()
-	must(b.quorum.Submit(t.Context(), controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
+	must(b.quorum().Submit(t.Context(), controller.UpdateFeatures{Updates: []controller.FeatureUpdate{
 		{Name: metadata.MetadataVersionFeature, Level: level, Type: controller.Upgrade}}}, auth.Anonymous))
 }
 
@@ -75,7 +75,7 @@ func TestDirectoriesGetIDsWithTheLevel(t *testing.T) {
 	stopBroker(t, b)
 
 	b = startBroker(t, strings.Join(dirs, ","), nil)
-	if ids := b.quorum.Image().Broker(1).LogDirs; len(ids) != 2 || !strings.Contains(meta(1), "directory.id") {
+	if ids := b.quorum().Image().Broker(1).LogDirs; len(ids) != 2 || !strings.Contains(meta(1), "directory.id") {
 		t.Errorf("registered directories %v, and meta.properties is:\n%s", ids, meta(1))
 	}
 	if got := consumeValues(t, b, "orders", 3); !slices.Equal(got, []string{"a", "b", "c"}) {

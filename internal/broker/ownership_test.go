@@ -16,9 +16,11 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/eventually"
 	"tidemark/test/golden"
+	"tidemark/vfs"
 )
 
 // treeHash is a checksum over the names and bytes of all files below the folders; the empty .lock files are left out.
@@ -242,11 +244,19 @@ func runNamedCommand(t *testing.T, err error) {
 		t.Fatalf("no command is named: %v", err)
 	}
 	b := startReadOnly(t, refused.Dirs...)
-	if len(b.found.places) == 0 {
+	var found []kafka.TopicPartition
+	for _, dir := range refused.Dirs {
+		for _, f := range must(layout.FindFolders(vfs.OS(), dir)) {
+			if f.State == layout.Live && filepath.Base(f.Path) != layout.MetadataFolder {
+				found = append(found, kafka.TopicPartition{Topic: f.Topic, Partition: f.Partition})
+			}
+		}
+	}
+	if len(found) == 0 {
 		t.Error("nothing is served")
 	}
-	for tp := range b.found.places {
-		if p, err := b.replicas.Partition(tp.Topic, tp.Partition); err != nil || p.State().Leader != b.config().NodeID {
+	for _, tp := range found {
+		if p, err := b.replicas().Partition(tp.Topic, tp.Partition); err != nil || p.State().Leader != b.config().NodeID {
 			t.Errorf("%s is not served: %v", tp, err)
 		}
 	}
@@ -304,9 +314,9 @@ func TestPartitionsTellTheirLogDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	told := func() (n int) {
-		for id, p := range b.quorum.Image().Topic("a").Partitions() {
+		for id, p := range b.quorum().Image().Topic("a").Partitions() {
 			name := kafka.TopicPartition{Topic: "a", Partition: id}
-			if dir, ok := b.dirs.DirectoryOf(name); ok && p.Directories[0] == dir.ID {
+			if dir, ok := b.dirs().DirectoryOf(name); ok && p.Directories[0] == dir.ID {
 				n++
 			}
 		}

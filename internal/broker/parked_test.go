@@ -43,7 +43,7 @@ func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 	if err := producer.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	frame, before := waitingFetch(), b.server.Wakeups()
+	frame, before := waitingFetch(), b.server().Wakeups()
 	conns := make([]net.Conn, parkedFetches)
 	for i := range conns {
 		c, err := net.Dial("tcp", b.Addresses()[0])
@@ -57,17 +57,17 @@ func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 		conns[i] = c
 	}
 	// Wait until every connection has run at least once and all have been quiet for a second.
-	settled, still := b.server.Wakeups(), 0
+	settled, still := b.server().Wakeups(), 0
 	for deadline := time.Now().Add(time.Minute); still < 5 && time.Now().Before(deadline); {
 		time.Sleep(200 * time.Millisecond)
-		now := b.server.Wakeups()
+		now := b.server().Wakeups()
 		if still++; now != settled || now-before < parkedFetches {
 			settled, still = now, 0
 		}
 	}
-	looks := b.replicas.WakeUps()
+	looks := b.replicas().WakeUps()
 	time.Sleep(quiet)
-	if woken, looked := b.server.Wakeups()-settled, b.replicas.WakeUps()-looks; woken != 0 || looked != 0 {
+	if woken, looked := b.server().Wakeups()-settled, b.replicas().WakeUps()-looks; woken != 0 || looked != 0 {
 		t.Errorf("in %v with %d waiting fetches: %d runs of connections and %d looks at fetches, want none",
 			quiet, parkedFetches, woken, looked)
 	}

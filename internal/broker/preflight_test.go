@@ -98,7 +98,7 @@ func (a *attempt) appendRecord(body metadata.Body) {
 
 // The kinds of nodes, as letters in refusal.of.
 const (
-	single, combined, controllerAlone, joining = 's', 'c', 'o', 'm'
+	singleNode, combined, controllerAlone, joining = 's', 'c', 'o', 'm'
 )
 
 // refusal is a reason not to start. Unless it needs used directories, it is also tried on absent ones.
@@ -248,7 +248,7 @@ var directoryRefusals = []refusal{
 func propertiesOf(kind rune, root, controller string) map[string]string {
 	props := bothRoles("127.0.0.1:0")
 	switch kind {
-	case single:
+	case singleNode:
 		delete(props, config.OpenControllerKey)
 	case controllerAlone:
 		maps.Copy(props, map[string]string{"process.roles": "controller", "listeners": "CONTROLLER://127.0.0.1:0"})
@@ -265,7 +265,7 @@ func TestRefusedStartsChangeNothing(t *testing.T) {
 	t.Parallel()
 	controller := startBroker(t, "", propertiesOf(controllerAlone, t.TempDir(), "")).Addresses()[0]
 	own, members := t.TempDir(), t.TempDir()
-	b := startBroker(t, "", propertiesOf(single, own, ""))
+	b := startBroker(t, "", propertiesOf(singleNode, own, ""))
 	must(kadm.NewClient(client(t, b)).CreateTopic(t.Context(), 2, 1, nil, "a"))
 	stopBroker(t, b)
 	stopBroker(t, startBroker(t, "", propertiesOf(joining, members, controller)))
@@ -327,7 +327,7 @@ func TestSoleVotersStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			a := &attempt{T: t, root: root, d: root + "/logs/d"}
-			a.Properties = propertiesOf(single, root, "")
+			a.Properties = propertiesOf(singleNode, root, "")
 			setUp(a)
 			startBroker(t, "", a.Properties)
 		})

@@ -349,7 +349,7 @@ func TestReadOnlyNotesTheHighWatermark(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := b.replicas.Partition("a", 0)
+	p, err := b.replicas().Partition("a", 0)
 	stopBroker(t, b)
 	if err != nil || p.HighWatermark() != 20 {
 		t.Errorf("high watermark %d, %v", p.HighWatermark(), err)

@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/broker/features"
 )
 
 func TestChangedFeaturesApplyAtOnce(t *testing.T) {
@@ -22,8 +24,9 @@ func TestChangedFeaturesApplyAtOnce(t *testing.T) {
 	if err != nil || r.ErrorCode != kerr.UnsupportedVersion.Code {
 		t.Errorf("heartbeat: %+v, %v", r, err)
 	}
-	if b.transactionVersion() != 1 || b.quorum.VoterDirectory() != b.dirs.Directories()[0].ID {
-		t.Errorf("features: %+v", b.features().Finalized)
+	if features.TransactionVersion(b.quorum().Image()) != 1 ||
+		b.quorum().VoterDirectory() != b.dirs().Directories()[0].ID {
+		t.Errorf("features: %+v", features.OfSingleNode(b.quorum()).Finalized)
 	}
 }
 

@@ -36,7 +36,8 @@ func startQueue(t *testing.T, more map[string]string) *queue {
 	q.client = client(t, q.Broker)
 	q.topic = kafka.UUID(must(kadm.NewClient(q.client).CreateTopic(t.Context(), 1, 1, nil, "a")).ID)
 	done := make(chan error)
-	q.shareStore.Initialize(sharestate.Key{Group: "g", TopicID: q.topic}, 1, 0, func(err error) { done <- err })
+	q.coordinators().ShareStore.Initialize(sharestate.Key{Group: "g", TopicID: q.topic}, 1, 0,
+		func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func startQueue(t *testing.T, more map[string]string) *queue {
 
 func (q *queue) waitFor(want sharefetch.Census) {
 	q.t.Helper()
-	eventually.True(q.t, fmt.Sprintf("%+v", want), func() bool { return q.shareFetches.Census() == want })
+	eventually.True(q.t, fmt.Sprintf("%+v", want), func() bool { return q.coordinators().ShareFetches.Census() == want })
 }
 
 // shareMember is a connection with a share session.

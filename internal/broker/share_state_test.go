@@ -48,10 +48,10 @@ func TestReadOnlyShareState(t *testing.T) {
 	must(earliest.RequestWith(t.Context(), c))
 	alterShareStart(t, c, 2, 0)
 	checkSamples(t, b, samples{"share_state_partitions": 1, "share_state_writes_total": 1})
-	key := sharestate.Key{Group: "queue", TopicID: b.quorum.Image().Topic("a").ID}
+	key := sharestate.Key{Group: "queue", TopicID: b.quorum().Image().Topic("a").ID}
 	own := coordinator.PartitionFor(key.String(), 2)
 	fenced := make(chan error) // by a leader whose epoch is on no record of the log
-	b.shareStore.Read(key, 7, func(_ sharestate.State, err error) { fenced <- err })
+	b.coordinators().ShareStore.Read(key, 7, func(_ sharestate.State, err error) { fenced <- err })
 	if err := <-fenced; err != nil {
 		t.Fatal(err)
 	}

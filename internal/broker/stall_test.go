@@ -108,7 +108,7 @@ func TestCleanStartSyncsNoPartition(t *testing.T) {
 	b = disk.start(t)
 	resume()
 	for i := range int32(partitions) {
-		want := fmt.Sprintf("0\n1\n%d 0\n", b.quorum.Image().Topic("a").Partition(i).LeaderEpoch)
+		want := fmt.Sprintf("0\n1\n%d 0\n", b.quorum().Image().Topic("a").Partition(i).LeaderEpoch)
 		eventually.NoError(t, func() error {
 			got, err := vfs.ReadFile(disk.mem, fmt.Sprintf("/data/a-%d/%s", i, checkpoint.LeaderEpochFile))
 			if string(got) != want {

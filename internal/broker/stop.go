@@ -4,136 +4,86 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"time"
-
-	"tidemark/internal/cluster/controller"
-	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/cluster/replica"
-	"tidemark/internal/security/auth"
 )
 
 // answerGrace limits how long a stop waits for clients to read their responses. It is short because Docker kills a
 // container 10 s after SIGTERM, and the logs still have to be closed.
 const answerGrace = 2 * time.Second
 
-// stop shuts down the parts that were started. clean is false after a failed start.
-func (b *Broker) stop(ctx context.Context, clean bool) error {
-	b.ready.Store(false)
-	if b.admin != nil {
-		b.admin.ClosePage()
-	}
-	if b.member != nil {
-		b.leaveCluster(ctx)
-	}
-	if b.control != nil {
-		b.control.stopServing(ctx)
-	}
-	b.fds.SetServing(false)
+// stage is a step of a stop. The stages run in this order, which protects the data and is not the reverse of a start.
+// After a failed start they run too, with the parts that were started.
+type stage int
+
+const (
+	// withdraw begins the stop of a failed start. It removes what that has created, unless it has claimed the directories.
+	withdraw stage = iota
+	closePage
+	// leaveCluster is a member's controlled shutdown. Clients and followers need the broker until its leaderships have
+	// moved.
+	leaveCluster
+	// stopController lets the other brokers fetch the records of that shutdown first.
+	stopController
+	// refuseWork refuses further changes of the metadata by clients.
+	refuseWork
+	// endWaits answers the requests that wait for data or for group members.
+	endWaits
+	// drainClients stops reading requests, and sends the responses to those in flight.
+	drainClients
+	closeListeners
+	// lastImage makes sure that no image arrives while the partitions close: a single node fences its broker, and a
+	// member stops following the metadata log.
+	lastImage
+	// closeReplicas comes before closeCoordinators, because a new partition may elect a coordinator.
+	closeReplicas
+	closeCoordinators
+	// stopLoading comes before stopTasks, which waits for a task that loads a log.
+	stopLoading
+	stopTasks
+	writeHighWatermarks
+	closeMetadataLog
+	// closeDirectories flushes and closes every log, writes the checkpoints and clean markers, and releases the locks.
+	closeDirectories
+	// closeAdminPort comes last, so that a slow stop can be watched.
+	closeAdminPort
+
+	numStages
+)
+
+// stopPlan holds the stops of the parts that have been started. Within a stage they run in the order of their
+// registration. Only the goroutine of the start adds to it.
+type stopPlan [numStages][]func(context.Context) error
+
+// add registers a stop that can fail or wait.
+func (p *stopPlan) add(s stage, stop func(context.Context) error) { p[s] = append(p[s], stop) }
+
+// call registers a stop that cannot fail.
+func (p *stopPlan) call(s stage, stop func()) {
+	p.add(s, func(context.Context) error {
+		stop()
+		return nil
+	})
+}
+
+// close registers the closing of something that has a name in errors.
+func (p *stopPlan) close(s stage, name string, c io.Closer) {
+	p.add(s, func(context.Context) error { return wrap("close "+name, c.Close()) })
+}
+
+// run runs every stop of the stages from first on, whatever the others return.
+func (p *stopPlan) run(ctx context.Context, first stage) error {
 	var errs []error
-	note := func(what string, err error) {
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", what, err))
-		}
-	}
-	b.endServing(ctx)
-	b.audit.Flush()
-	if b.listeners != nil {
-		errs = append(errs, b.listeners.All().Close())
-	}
-	if b.member != nil && b.quorum != nil { // no image may arrive while the partitions close
-		note("close metadata log", b.quorum.Close())
-		note("close groups", b.member.view.closeGroups())
-	} else if clean {
-		note("leave the cluster", b.leave(ctx))
-	}
-	if b.metrics != nil {
-		b.metrics.ForgetNode()
-	}
-	if b.replicas != nil { // before the coordinators, which a new partition may elect
-		b.replicas.Close()
-	}
-	if b.transactions != nil {
-		b.shares.Close()
-		b.transactions.Close()
-	}
-	if b.dirs != nil {
-		b.dirs.StopLoading()
-	}
-	if b.scheduler != nil {
-		b.scheduler.Stop()
-	}
-	if clean && b.replicas != nil && !b.readOnly() {
-		b.replicas.CheckpointHighWatermarks()
-	}
-	if b.quorum != nil {
-		note("close metadata log", b.quorum.Close())
-	}
-	if b.owned != nil {
-		errs = append(errs, b.owned.Close(b.epoch))
-	}
-	if b.admin != nil {
-		note("close admin port", b.admin.Close())
+	for _, stop := range slices.Concat(p[first:]...) {
+		errs = append(errs, stop(ctx))
 	}
 	return errors.Join(errs...)
 }
 
-// endServing stops reading requests and answers those in flight. A request that waits for data, for group members or
-// for its turn is answered at once. A client that does not read its responses is disconnected.
-func (b *Broker) endServing(ctx context.Context) {
-	if b.door != nil {
-		b.door.shut()
+func wrap(doing string, err error) error {
+	if err == nil {
+		return nil
 	}
-	if b.groups != nil {
-		b.groups.Close()
-		b.shareStore.Close()
-		b.shareFetches.Close()
-	}
-	if b.replicas != nil {
-		b.replicas.EndWaits()
-	}
-	if b.server == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, answerGrace)
-	defer cancel()
-	if err := b.server.Shutdown(ctx); err != nil {
-		b.log.Warn("connections were closed before all responses were sent", "waited", answerGrace)
-	}
-	b.serving.Wait()
-}
-
-// door passes the commands of clients to the cluster. Once the broker begins to stop, it refuses new and waiting
-// commands. The broker itself bypasses the door, because it still has to leave the cluster.
-type door struct {
-	cluster
-	replicas *replica.Manager // nil without the broker role
-	open     context.Context
-	shut     context.CancelFunc
-}
-
-func newDoor(c cluster, replicas *replica.Manager) *door {
-	d := &door{cluster: c, replicas: replicas}
-	d.open, d.shut = context.WithCancel(context.Background())
-	return d
-}
-
-// Submit implements quorum.Door. It returns quorum.ErrClosed once the broker is stopping.
-func (d *door) Submit(ctx context.Context, cmd controller.Command, who auth.Principal) (any, error) {
-	if d.open.Err() != nil {
-		return nil, quorum.ErrClosed
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(d.open, cancel)()
-	result, err := d.cluster.Submit(ctx, cmd, who)
-	if errors.Is(err, context.Canceled) && d.open.Err() != nil {
-		return nil, quorum.ErrClosed
-	}
-	switch cmd.(type) {
-	case controller.CreateTopics, controller.CreatePartitions:
-		if d.replicas != nil { // the client can use this broker's new partitions at once
-			d.replicas.AwaitLogs(ctx)
-		}
-	}
-	return result, err
+	return fmt.Errorf("%s: %w", doing, err)
 }

@@ -49,11 +49,11 @@ func TestStopAnswersAWaitingFetch(t *testing.T) {
 	b := startBroker(t, t.TempDir(), nil)
 	createTopic(t, b, "a")
 	c := dial(t, b)
-	looks := b.server.Wakeups()
+	looks := b.server().Wakeups()
 	if _, err := c.Write(waitingFetch()); err != nil {
 		t.Fatal(err)
 	}
-	eventually.True(t, "the fetch arrives", func() bool { return b.server.Wakeups() > looks })
+	eventually.True(t, "the fetch arrives", func() bool { return b.server().Wakeups() > looks })
 	began := time.Now()
 	stopBroker(t, b)
 	if took := time.Since(began); took > 30*time.Second {
@@ -134,13 +134,13 @@ func TestStopWhileTopicsAreCreated(t *testing.T) {
 		m.Topics = append(m.Topics, kmsg.MetadataRequestTopic{Topic: kmsg.StringPtr(fmt.Sprint("t", i))})
 	}
 	send(t, dial(t, b), m)
-	eventually.True(t, "topics are there", func() bool { return b.quorum.Image().NumTopics() > 0 })
+	eventually.True(t, "topics are there", func() bool { return b.quorum().Image().NumTopics() > 0 })
 	createTopic(t, b, "between")
-	if n := b.quorum.Image().NumTopics(); n > asked {
+	if n := b.quorum().Image().NumTopics(); n > asked {
 		t.Errorf("another topic came after all %d", n)
 	}
 	stopBroker(t, b)
-	if n := b.quorum.Image().NumTopics(); n > asked {
+	if n := b.quorum().Image().NumTopics(); n > asked {
 		t.Errorf("all %d topics were created after the stop began", n)
 	}
 }
@@ -174,7 +174,7 @@ func TestMetadataDoesNotCreateTooManyTopics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Topics) != 2 || r.Topics[0].ErrorCode != 3 || b.quorum.Image().NumTopics() != 0 {
-		t.Errorf("got %+v and %d topics, want none", r.Topics, b.quorum.Image().NumTopics())
+	if len(r.Topics) != 2 || r.Topics[0].ErrorCode != 3 || b.quorum().Image().NumTopics() != 0 {
+		t.Errorf("got %+v and %d topics, want none", r.Topics, b.quorum().Image().NumTopics())
 	}
 }

@@ -90,7 +90,7 @@ func TestReadyNamesTopicsOnlyWithTheToken(t *testing.T) {
 	for _, token := range []string{"", "wrong", "right"} {
 		request, response := httptest.NewRequest(http.MethodGet, "/ready", nil), httptest.NewRecorder()
 		request.Header.Set("Authorization", "Bearer "+token)
-		b.admin.ServeHTTP(response, request)
+		b.role.adminPort().ServeHTTP(response, request)
 		if response.Code != http.StatusOK || strings.Contains(response.Body.String(), "a-0") != (token == "right") {
 			t.Errorf("%q: %d %s", token, response.Code, response.Body)
 		}

@@ -38,3 +38,6 @@ func OwnIncarnation() kafka.UUID {
 
 // IsOwnIncarnation reports whether an id comes from [OwnIncarnation].
 func IsOwnIncarnation(id kafka.UUID) bool { return id[6]>>4 == 8 }
+
+// FirstNode is the node id for new log directories if none is configured.
+const FirstNode = 1

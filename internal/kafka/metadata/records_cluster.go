@@ -1,6 +1,11 @@
 package metadata
 
-import "tidemark/internal/kafka"
+import (
+	"net"
+	"strconv"
+
+	"tidemark/internal/kafka"
+)
 
 // RegisterBrokerRecord begins a broker's registration, or replaces it.
 type RegisterBrokerRecord struct {
@@ -24,6 +29,9 @@ type Endpoint struct {
 	Port             uint16
 	SecurityProtocol int16 // 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
 }
+
+// Address returns the endpoint as HOST:PORT.
+func (e Endpoint) Address() string { return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) }
 
 // FeatureRange holds the lowest and highest level of a feature that a node supports.
 type FeatureRange struct {

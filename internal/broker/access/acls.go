@@ -1,0 +1,75 @@
+package access
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// ACLs gives an authorizer the ACLs of the metadata.
+type ACLs struct {
+	Authorizer *auth.Authorizer
+	Settings   *auth.Settings // nil: there is no authorizer, and the methods do nothing
+	Log        *slog.Logger
+}
+
+// Follow loads the stored ACLs and every later change, which is then in force before its request is answered.
+func (a ACLs) Follow(source quorum.Source) {
+	if a.Settings == nil {
+		return
+	}
+	inForce := metadata.NewImage()
+	source.Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
+		a.change(inForce, image)
+		inForce = image
+	})
+	a.warn()
+}
+
+// Load puts the ACLs of one image in force for good.
+func (a ACLs) Load(image *metadata.Image) {
+	if a.Settings != nil {
+		a.change(metadata.NewImage(), image)
+		a.warn()
+	}
+}
+
+// change puts the ACLs of the image after in force, in place of those of before. In a cluster of Kafka 4.4, their
+// hosts may be networks (KIP-1276).
+func (a ACLs) change(before, after *metadata.Image) {
+	removed, added := controller.ACLChanges(before, after)
+	a.Authorizer.Change(removed, added, after.MetadataVersion() > metadata.MaxMetadataVersion)
+}
+
+// warn logs settings that lock out the operator or that protect nothing.
+func (a ACLs) warn() {
+	s := a.Settings
+	if a.Authorizer.NumACLs() == 0 && len(s.SuperUsers) == 0 && !s.AllowIfNoACL {
+		a.Log.Warn("there is no super user and no ACL, so every client is refused and none can create the first ACL",
+			"add", "super.users=User:NAME")
+	}
+	onCluster := func(acl auth.ACL) bool { return acl.Type == auth.ClusterType }
+	if s.AllowIfNoACL && !slices.ContainsFunc(slices.Collect(a.Authorizer.ACLs()), onCluster) {
+		a.Log.Warn("allow.everyone.if.no.acl.found is true and the cluster has no ACL, so every client has the rights " +
+			"of an administrator; add one with kafka-acls --add --cluster")
+	}
+	for _, p := range s.SuperUsers {
+		if p.Type != auth.Anonymous.Type || strings.Contains(p.Name, "User:") {
+			a.Log.Warn("an entry of super.users looks wrong; write them like User:alice;User:bob", "entry", p.String())
+		}
+	}
+}
+
+// WarnOfAuthorizerKeys logs the configs of an authorizer on a node that has none.
+func WarnOfAuthorizerKeys(log *slog.Logger, static *config.Node) {
+	for _, key := range static.AuthorizerKeys() {
+		log.Warn("config has no effect without an authorizer: every client may do everything", "key", key,
+			"add", "authorizer.class.name="+config.StandardAuthorizer)
+	}
+}

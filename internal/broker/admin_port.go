@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/config"
+	"tidemark/internal/observe/admin"
+)
+
+// health is what a role adds to the answer of /ready.
+type health interface {
+	// Trouble returns why the node cannot serve, or "" if it can or is only loading its logs.
+	Trouble() string
+	// Remarks returns the problems that leave the node ready.
+	Remarks() []string
+}
+
+// selfSufficient is the health of a node that depends on no other.
+type selfSufficient struct{}
+
+func (selfSufficient) Trouble() string   { return "" }
+func (selfSufficient) Remarks() []string { return nil }
+
+// openAdminPort comes before the partitions are loaded, so that a long recovery can be watched. note follows the node's
+// id in the title of the page.
+func openAdminPort(ctx context.Context, b *base, dirs *disks, h health, note string) (*admin.Port, error) {
+	c := b.config()
+	b.metrics.WatchDirectories(dirs.Logs())
+	port, err := admin.Open(ctx, admin.Options{
+		Address: c.AdminListener, Optional: b.opts.Properties[admin.ListenerKey] == "",
+		TokenFile: c.AdminTokenFile, WarnIfExposed: b.secrets.WarnIfExposed, Protection: b.protection,
+		Subject: fmt.Sprintf("node %d%s", c.NodeID, note), Metrics: b.metrics, Memory: b.decompression, Spare: b.fds.Spare,
+		Health: admin.Health{Ready: b.ready.Load, Trouble: h.Trouble, Dirs: dirs.Logs(),
+			MetadataFailure: dirs.HomeFailure,
+			Remarks:         func() []string { return append(dirs.Remarks(), h.Remarks()...) }},
+		Logger: b.log, Audit: b.audit, AuditLogger: b.auditLogger()})
+	if err != nil {
+		return nil, err
+	}
+	b.stops.call(closePage, port.ClosePage)
+	b.stops.close(closeAdminPort, "admin port", port)
+	return port, nil
+}
+
+// protection returns what keeps some clients from reading records, or "".
+func (b *base) protection() string {
+	switch {
+	case b.acls.Authorizer.UsesACLs():
+		return "an authorizer is on"
+	case slices.ContainsFunc(b.config().Listeners, func(l config.Listener) bool { return l.UsesSASL() || l.UsesTLS() }):
+		return "a listener uses SASL or TLS"
+	}
+	return ""
+}

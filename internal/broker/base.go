@@ -1,0 +1,146 @@
+package broker
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"tidemark/internal/broker/access"
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/scheduler"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/internal/config/provider"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/monitor"
+	"tidemark/internal/security/auth"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+)
+
+// traits are the inputs of a base in which the roles differ.
+type traits struct {
+	properties map[string]string
+	// servesClients demands a listener for clients.
+	servesClients bool
+	// opensController and decidesChanges are those of access.Guards.
+	opensController, decidesChanges bool
+	// refusesWrites makes the authorizer refuse every change.
+	refusesWrites bool
+	// users and secret are those of listeners.Options.
+	users  func() *metadata.Image
+	secret func() []byte
+	// failure introduces the reason with which the node's life has ended.
+	failure string
+}
+
+// base holds the parts that every node has. No field changes after newBase.
+type base struct {
+	*process
+	failure string
+
+	settings  *settings.Live
+	guards    access.Guards
+	acls      access.ACLs
+	audit     *auth.Audit
+	quotas    *quota.Manager
+	listeners *listeners.Set
+	scheduler *scheduler.Scheduler
+	metrics   *monitor.Metrics
+
+	files         *filecache.Cache
+	pages         *index.Cache
+	decompression *budget.Decompression
+	logMetrics    commitlog.Metrics
+}
+
+// schedulerThreads limits how many background tasks run at once. It is Kafka's default for background.threads.
+const schedulerThreads = 10
+
+func newBase(p *process, t traits) (*base, error) {
+	b := &base{process: p, failure: t.failure}
+	budget.FitMemory(t.properties, p.opts.FS, p.log)
+	static, err := config.NewNode(t.properties)
+	if err != nil {
+		return nil, err
+	}
+	static = static.WithHost(config.Host{System: provider.Local(), Check: func(next *config.Node, keys []string) error {
+		return b.listeners.CheckChange(next, keys)
+	}})
+	b.settings = settings.New(static, p.log)
+	settings.WarnOfIneffective(p.log, static)
+	b.guards = access.Guards{Static: static, Log: p.log, DecidesChanges: t.decidesChanges,
+		OpensController: t.opensController, NeedsClients: t.servesClients}
+	if err := b.guards.CheckStatic(p.opts.LostGuards); err != nil {
+		return nil, err
+	}
+
+	c := static.Broker()
+	b.scheduler = scheduler.New(schedulerThreads)
+	p.stops.call(stopTasks, b.scheduler.Stop)
+	b.audit = auth.NewAudit(b.auditLogger(), b.scheduler.After)
+	p.stops.call(closeListeners, b.audit.Flush)
+	b.files = p.fds.OpenFiles(p.opts.FS, int(c.OpenFiles))
+	b.pages = index.NewCache(budget.PageBytes(c))
+	b.decompression = budget.NewDecompression(c)
+	b.quotas = quota.NewManager(quota.Options{Clock: time.Now,
+		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
+		MutationWindows: quota.Windows{Num: int(c.ControllerQuotaWindows), Size: c.ControllerQuotaWindow}})
+
+	b.metrics = monitor.New(monitor.Options{Version: p.opts.Version, Ready: p.ready.Load, Logger: p.log})
+	b.metrics.WatchLogs(&b.logMetrics)
+	b.metrics.WatchCaches(b.files, b.pages)
+	b.metrics.WatchDecompression(b.decompression.Taken)
+	b.metrics.WatchQuotas(b.quotas)
+
+	b.listeners = listeners.New(listeners.Options{Static: static, Config: b.settings.Node,
+		SystemProperties: p.opts.SystemProperties, Users: t.users, Secret: t.secret,
+		Scheduler: b.scheduler, Log: p.log, Audit: b.audit, Metrics: b.metrics, WarnIfExposed: p.secrets.WarnIfExposed})
+	p.stops.add(closeListeners, func(context.Context) error { return b.listeners.All().Close() })
+	b.acls, err = b.newACLs(t.refusesWrites)
+	return b, err
+}
+
+// newACLs creates the authorizer. It gets its ACLs once the metadata is open.
+func (b *base) newACLs(refusesWrites bool) (access.ACLs, error) {
+	s, err := b.settings.Static().Authorizer()
+	if err != nil {
+		return access.ACLs{}, err
+	}
+	authorizer := auth.NewAuthorizer(auth.Options{Settings: s, ReadOnly: refusesWrites, Audit: b.audit,
+		Refused: b.metrics.CountRefusal})
+	if s != nil {
+		b.metrics.WatchACLs(authorizer)
+	} else {
+		access.WarnOfAuthorizerKeys(b.log, b.settings.Static())
+	}
+	return access.ACLs{Authorizer: authorizer, Settings: s, Log: b.log}, nil
+}
+
+func (b *base) config() *config.Broker { return b.settings.Broker() }
+
+func (b *base) auditLogger() *slog.Logger {
+	return b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit)
+}
+
+// secureListeners reads the certificates and the login settings of the configs in force.
+func (b *base) secureListeners() error {
+	settings.WarnOfMisdirected(b.log, b.settings.Node())
+	return b.listeners.Secure()
+}
+
+// listen opens the sockets for clients. Nothing is accepted yet.
+func (b *base) listen(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := b.listeners.OpenClients(ctx); err != nil {
+		return err
+	}
+	b.listeners.WarnOfExposure()
+	return nil
+}

@@ -1,0 +1,183 @@
+package coordination
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+)
+
+// makeGroups creates the group coordinator. It loads a partition when this broker becomes its leader.
+func (s *Set) makeGroups(c *config.Broker) {
+	s.Groups = coordinator.NewGroups(coordinator.GroupsOptions{
+		Machine: group.Options{Config: s.groupConfig, ConsumerConfig: s.consumerConfig, NewID: randomUUID,
+			ShareConfig: s.shareConfig, StreamsConfig: s.streamsConfig,
+			NewShortID: func() string { return ids.New().String() }, Counters: s.o.Metrics.GroupCounters()},
+		Loaded: s.o.Metrics.LoadTimer("group"), Shares: s.ShareStore,
+		Image: s.o.Shown, Clock: time.Now, Timer: replica.RealTimer,
+		Logger:      s.o.Loggers.Logger(loggers.Coordinator),
+		ExpireEvery: s.expireGroupsEvery(c), WriteTimeout: c.Groups.OffsetsCommitTimeout,
+		LoadBytes: int(c.Groups.OffsetsLoadBufferSizeBytes), Codec: record.Codec(c.Groups.OffsetsCodec),
+	})
+	s.Markers.Offsets = s.Groups.EndTransaction
+	if configured, offered := c.Groups.ConsumerAssignors, assignorNames(c.Groups.ConsumerAssignors); len(offered) <
+		len(configured) {
+		s.o.Loggers.Logger(loggers.Root).Warn("only the uniform and range assignors are supported for consumer groups",
+			"configured", configured,
+			"offered", offered)
+	}
+}
+
+// expireGroupsEvery returns the interval for removing expired offsets. Frozen logs keep them all.
+func (s *Set) expireGroupsEvery(c *config.Broker) time.Duration {
+	if s.o.Frozen {
+		return 100 * 365 * 24 * time.Hour
+	}
+	return c.Groups.OffsetsRetentionCheck
+}
+
+// groupSettings pairs a group.Config with the broker configs that it was derived from.
+type groupSettings struct {
+	configs *config.Broker
+	group.Config
+}
+
+// groupConfig returns the current settings for groups. The result is cached, because every offset commit needs it.
+func (s *Set) groupConfig() group.Config {
+	c := s.o.Settings.Broker()
+	cached := s.groupSettings.Load()
+	if cached == nil || cached.configs != c {
+		cached = &groupSettings{c, groupConfigOf(&c.Groups)}
+		s.groupSettings.Store(cached)
+	}
+	return cached.Config
+}
+
+func groupConfigOf(c *config.GroupCoordinator) group.Config {
+	return group.Config{
+		MinSessionTimeoutMs:     int32(c.MinSessionTimeout.Milliseconds()),
+		MaxSessionTimeoutMs:     int32(c.MaxSessionTimeout.Milliseconds()),
+		InitialRebalanceDelayMs: int32(c.InitialRebalanceDelay.Milliseconds()),
+		MaxSize:                 c.MaxSize,
+		MetadataMaxBytes:        c.OffsetMetadataMaxBytes,
+		RetentionMs:             c.OffsetsRetention.Milliseconds(),
+		ConsumerMaxSize:         c.ConsumerMaxSize,
+		ConsumerAssignors:       assignorNames(c.ConsumerAssignors),
+		ConsumerMigration:       c.ConsumerMigrationPolicy,
+		PatternRefreshMs:        c.ConsumerRegexRefresh.Milliseconds(),
+		ShareMaxSize:            c.ShareMaxSize,
+		ShareRetryMs:            max(c.ShareInitializeRetry, c.OffsetsCommitTimeout).Milliseconds(),
+	}
+}
+
+// assignorNames returns the built-in assignors that are configured by name or by Kafka's class name. Other classes
+// cannot be loaded. If no assignor remains, it returns the uniform assignor.
+func assignorNames(configured []string) []string {
+	var names []string
+	for _, name := range configured {
+		switch name {
+		case group.UniformAssignor, uniformClass:
+			names = append(names, group.UniformAssignor)
+		case group.RangeAssignor, rangeClass:
+			names = append(names, group.RangeAssignor)
+		}
+	}
+	if names == nil {
+		return []string{group.UniformAssignor}
+	}
+	return names
+}
+
+const (
+	uniformClass = "org.apache.kafka.coordinator.group.assignor.UniformAssignor"
+	rangeClass   = "org.apache.kafka.coordinator.group.assignor.RangeAssignor"
+)
+
+// groupOverrides holds the configs that were set for one group.
+type groupOverrides map[string]string
+
+func (s *Set) overridesOf(id string) groupOverrides {
+	return s.o.Metadata.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id}).Map()
+}
+
+func (o groupOverrides) int(name string, otherwise int32) int32 {
+	if n, err := strconv.ParseInt(config.Trim(o[name]), 10, 32); err == nil {
+		return int32(n)
+	}
+	return otherwise
+}
+
+func (o groupOverrides) ms(name string, otherwise time.Duration) int32 {
+	return o.int(name, int32(otherwise.Milliseconds()))
+}
+
+// consumerConfig returns the settings of one consumer group, with the broker's as defaults.
+func (s *Set) consumerConfig(id string) group.ConsumerConfig {
+	c := &s.o.Settings.Broker().Groups
+	return s.groupTimes(id, "consumer.", c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval,
+		c.ConsumerAssignmentInterval)
+}
+
+// shareConfig does the same for a share group.
+func (s *Set) shareConfig(id string) group.ConsumerConfig {
+	c := &s.o.Settings.Broker().Groups
+	return s.groupTimes(id, "share.", c.ShareSessionTimeout, c.ShareHeartbeatInterval, c.ShareAssignmentInterval)
+}
+
+// groupTimes reads the keys of a group that begin with prefix. The durations are their defaults.
+func (s *Set) groupTimes(id, prefix string, session, heartbeat, assignment time.Duration) group.ConsumerConfig {
+	own := s.overridesOf(id)
+	return group.ConsumerConfig{
+		SessionTimeoutMs:     own.ms(prefix+"session.timeout.ms", session),
+		HeartbeatIntervalMs:  own.ms(prefix+"heartbeat.interval.ms", heartbeat),
+		AssignmentIntervalMs: own.ms(prefix+"assignment.interval.ms", assignment),
+	}
+}
+
+// streamsConfig returns the settings of one streams group, with the broker's as defaults.
+func (s *Set) streamsConfig(id string) group.StreamsConfig {
+	c, own := s.o.Settings.Broker().Groups.Streams, s.overridesOf(id)
+	return group.StreamsConfig{
+		SessionTimeoutMs:        own.ms("streams.session.timeout.ms", c.SessionTimeout),
+		HeartbeatIntervalMs:     own.ms("streams.heartbeat.interval.ms", c.HeartbeatInterval),
+		AssignmentIntervalMs:    own.ms("streams.assignment.interval.ms", c.AssignmentInterval),
+		InitialRebalanceDelayMs: own.ms("streams.initial.rebalance.delay.ms", c.InitialRebalanceDelay),
+		StandbyReplicas:         own.int("streams.num.standby.replicas", c.StandbyReplicas),
+		MaxSize:                 c.MaxSize,
+	}
+}
+
+// ConsumerGroups reports whether the consumer group protocol (KIP-848) is enabled.
+func (s *Set) ConsumerGroups() bool { return s.o.Settings.Broker().Groups.Offers(group.ConsumerType) }
+
+// randomUUID returns a random UUID (version 4) in the usual text form.
+func randomUUID() string {
+	id := ids.New()
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+// NotifyGroups passes created and deleted topics to the group coordinator, which removes the committed offsets of
+// deleted topics.
+func (s *Set) NotifyGroups(d *metadata.Delta, image *metadata.Image) {
+	var deleted []group.DeletedTopic
+	for _, change := range d.Topics() {
+		switch {
+		case change.Before == nil:
+			s.Groups.TopicsCreated(image.Offset())
+		case change.After == nil:
+			deleted = append(deleted, group.DeletedTopic{Name: change.Before.Name, ID: change.Before.ID})
+		}
+	}
+	if len(deleted) > 0 {
+		s.Groups.TopicsDeleted(deleted)
+	}
+}

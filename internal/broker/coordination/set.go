@@ -1,0 +1,91 @@
+// Package coordination runs the coordinators of a broker as one: those of transactions, groups and share state, and the
+// share sessions. It gives them their settings, tells them of leaderships and topics, and closes them in order.
+package coordination
+
+import (
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/monitor"
+)
+
+// Options are the inputs of a [Set].
+type Options struct {
+	Settings *settings.Live
+	Metadata quorum.Source
+	// Shown returns the metadata as clients see it.
+	Shown func() *metadata.Image
+	// Connect reaches the coordinators and leaders on another broker; nil: there are no other brokers.
+	Connect func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
+	// Frozen says that the logs are served as they were found: no offset expires, and no transaction is aborted.
+	Frozen bool
+	// OwnGroups says that the groups are not those of the cluster, so their share state stays in memory.
+	OwnGroups bool
+
+	Loggers *loggers.Set
+	Metrics *monitor.Metrics
+}
+
+// Set is the coordinators of one broker. They load a partition when the broker becomes its leader.
+type Set struct {
+	ProducerIDs  *coordinator.ProducerIDs
+	Markers      *coordinator.LocalMarkers // needs its Replicas before a partition has a leader
+	Transactions *coordinator.Transactions
+	Groups       *coordinator.Groups
+	Shares       *coordinator.Shares
+	ShareStore   *coordinator.ShareStore
+	ShareFetches *sharefetch.Manager
+
+	o             Options
+	groupSettings atomic.Pointer[groupSettings] // caches the result of groupConfig
+}
+
+// New creates the coordinators.
+func New(o Options) *Set {
+	s := &Set{o: o}
+	routes := s.makeTransactions()
+	s.makeShareState(routes)
+	s.makeShareFetches()
+	s.makeGroups(o.Settings.Broker())
+	return s
+}
+
+// Leadership notifies the coordinators when this broker gains or loses the leadership of a partition.
+func (s *Set) Leadership(p *replica.Partition, leaderEpoch int32, leads bool) {
+	if !s.o.Frozen { // the coordinator would abort transactions that were left open
+		s.Transactions.Leadership(p, leaderEpoch, leads)
+	}
+	s.Shares.Leadership(p, leaderEpoch, leads)
+	s.Groups.Leadership(p, leaderEpoch, leads)
+	if !leads {
+		s.ShareFetches.Resign(p)
+	}
+}
+
+// Follow tells the coordinators of created and deleted topics.
+func (s *Set) Follow(d *metadata.Delta, image *metadata.Image) {
+	s.NotifyGroups(d, image)
+	s.notifyShareState(d)
+}
+
+// EndWaits answers the requests of group members and share consumers that wait, and takes no new ones.
+func (s *Set) EndWaits() {
+	s.Groups.Close()
+	s.ShareStore.Close()
+	s.ShareFetches.Close()
+}
+
+// Close ends the coordinators that EndWaits has left. It comes after the partitions have closed, because a new
+// partition may elect a coordinator.
+func (s *Set) Close() {
+	s.Shares.Close()
+	s.Transactions.Close()
+}

@@ -1,0 +1,64 @@
+package coordination
+
+import (
+	"time"
+
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/coordinators/coordinator"
+	"tidemark/internal/coordinators/share/sharefetch"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/record"
+)
+
+// makeShareState creates the share coordinator, and the store through which this broker reaches all share coordinators.
+// routes is nil without other brokers.
+func (s *Set) makeShareState(routes *coordinator.Routes) {
+	c := s.o.Settings.Broker().ShareCoordinator
+	o := coordinator.SharesOptions{Image: s.o.Shown, Clock: time.Now, Timer: replica.RealTimer,
+		UpdatesPerSnapshot: int(c.UpdatesPerSnapshot), WriteTimeout: c.WriteTimeout,
+		LoadBytes: int(c.LoadBufferSizeBytes), Codec: record.Codec(c.Codec), Logger: s.o.Loggers.Logger(loggers.Coordinator)}
+	o.Loaded = s.o.Metrics.LoadTimer("share")
+	switch {
+	case s.o.OwnGroups:
+		o.InMemory, routes = true, nil
+	case s.o.Frozen:
+		o.InitializeOnRead, o.IgnoreLeaderEpochs = true, true
+		o.InMemory = s.o.Metadata.Image().Topic(kafka.ShareStateTopic) == nil
+	default:
+		o.SnapshotEvery, o.PruneEvery = c.ColdSnapshotInterval, c.PruneInterval
+	}
+	s.Shares = coordinator.NewShares(o)
+	s.ShareStore = coordinator.NewShareStore(s.Shares, routes)
+	s.o.Metrics.WatchShareState(s.Shares, s.ShareStore)
+}
+
+// notifyShareState lets the share coordinator remove the state of deleted topics.
+func (s *Set) notifyShareState(d *metadata.Delta) {
+	deleted := map[kafka.UUID]bool{}
+	for _, change := range d.Topics() {
+		if change.After == nil {
+			deleted[change.Before.ID] = true
+		}
+	}
+	if len(deleted) > 0 {
+		s.Shares.TopicsDeleted(deleted)
+	}
+}
+
+// makeShareFetches creates the manager of share sessions and share partitions.
+func (s *Set) makeShareFetches() {
+	s.ShareFetches = sharefetch.NewManager(sharefetch.Options{Store: s.ShareStore, Config: s.shareDelivery,
+		MaxSessions: s.o.Settings.Node().MaxShareSessions(), MaxBytes: budget.SessionBytes(s.o.Settings.Broker()),
+		Clock: time.Now, Timer: replica.RealTimer, Logger: s.o.Loggers.Logger(loggers.API)})
+	s.o.Metrics.WatchShareFetches(s.ShareFetches)
+}
+
+// shareDelivery returns the settings by which one share group gets its records, with the broker's as defaults.
+func (s *Set) shareDelivery(id string) config.ShareDelivery {
+	own := s.o.Metadata.Image().Config(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
+	return s.o.Settings.Node().ShareDelivery(own.Get)
+}

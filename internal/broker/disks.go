@@ -1,0 +1,163 @@
+package broker
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+)
+
+// disks are the locked directories of a node. They are opened before the parts that react to their events, so those
+// sign up when they start.
+type disks struct {
+	*ownership.Dirs
+	base *base
+
+	mu     sync.Mutex // guards the two lists
+	failed []func(dir string, partitions []kafka.TopicPartition, cause error)
+	online []func(partitions []kafka.TopicPartition)
+
+	broker registered // set before the node is ready
+}
+
+// registered is the broker as its controller knows it: a *single.Node or a *member.Member.
+type registered interface {
+	// Epoch returns the broker epoch, which a clean marker stores.
+	Epoch() int64
+	// Hold implements logdir.Hold.
+	Hold(tp kafka.TopicPartition, work func(logdir.Record) error) error
+	// AnnounceOnline and AnnounceCordoned bring the metadata up to date with the log directories.
+	AnnounceOnline()
+	AnnounceCordoned()
+}
+
+// unregistered stands for a broker that no controller knows.
+type unregistered struct{}
+
+func (unregistered) Epoch() int64 { return checkpoint.UnknownBrokerEpoch }
+func (unregistered) Hold(kafka.TopicPartition, func(logdir.Record) error) error {
+	return commitlog.ErrClosed
+}
+func (unregistered) AnnounceOnline()   {}
+func (unregistered) AnnounceCordoned() {}
+
+// openDisks locks the directories with open. replicated says that other brokers may have copies of their logs.
+func openDisks(b *base, open func(ownership.Options) (*ownership.Dirs, error), replicated bool) (*disks, error) {
+	d, c := &disks{base: b, broker: unregistered{}}, b.config()
+	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
+		Clock: time.Now, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
+		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
+		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs,
+		Offline: d.directoryFailed, Online: d.directoryOnline, Hold: d.hold}
+	var err error
+	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
+		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log})
+	if err != nil {
+		return nil, err
+	}
+	b.stops.call(stopLoading, d.Logs().StopLoading)
+	b.stops.add(closeDirectories, func(context.Context) error { return d.Close(d.broker.Epoch()) })
+	b.stops.add(withdraw, func(context.Context) error { return d.Withdraw() })
+	return d, nil
+}
+
+// onFailure lets react run in the background whenever a directory goes offline.
+func (d *disks) onFailure(react func(dir string, partitions []kafka.TopicPartition, cause error)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failed = append(d.failed, react)
+}
+
+// onOnline lets react run in the background whenever a log directory or a single partition has come back.
+func (d *disks) onOnline(react func(partitions []kafka.TopicPartition)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.online = append(d.online, react)
+}
+
+// failWithHome ends a node of a cluster that loses its metadata log, and passes the other failures to report.
+func (d *disks) failWithHome(report func(dir string, cause error)) {
+	d.onFailure(func(dir string, _ []kafka.TopicPartition, cause error) {
+		if err := d.HomeFailure(); err != nil {
+			d.base.fail(err)
+		} else {
+			report(dir, cause)
+		}
+	})
+}
+
+// directoryFailed is called by logdir, possibly while partitions are still loading. It must not block, because the
+// append that hit the failure holds its partition's lock.
+func (d *disks) directoryFailed(dir string, partitions []kafka.TopicPartition, cause error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, react := range d.failed {
+		d.base.scheduler.Soon(func() { react(dir, partitions, cause) })
+	}
+}
+
+func (d *disks) directoryOnline(_ string, partitions []kafka.TopicPartition) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, react := range d.online {
+		d.base.scheduler.Soon(func() { react(partitions) })
+	}
+}
+
+// hold lets a move go on only while the node is ready.
+func (d *disks) hold(tp kafka.TopicPartition, work func(logdir.Record) error) error {
+	if !d.base.ready.Load() {
+		return commitlog.ErrClosed
+	}
+	return d.broker.Hold(tp, work)
+}
+
+// probe makes an idle node notice a failed disk as soon as Kafka does, which writes its high watermarks at this
+// interval even if they are unchanged.
+func (d *disks) probe() {
+	interval := d.base.config().ReplicaHighWatermarkCheckpointInterval
+	for _, set := range d.Sets() {
+		d.base.scheduler.Every(interval, interval, set.Probe)
+	}
+}
+
+// secret returns the id of a log directory, which is random and outlasts a restart.
+func (d *disks) secret() []byte {
+	if online := d.OnlineIDs(); len(online) > 0 {
+		return online[0][:]
+	}
+	return nil
+}
+
+// assignments returns how an image sees the partitions that are found in the log directories.
+func (d *disks) assignments(image func() *metadata.Image) func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
+	live := d.base.settings
+	return func(tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
+		image, node := image(), live.Broker().NodeID
+		topic := image.Topic(tp.Topic)
+		if topic == nil || id != kafka.ZeroUUID && topic.ID != id {
+			return logdir.Assignment{Config: commitlog.DefaultConfig()}
+		}
+		a := logdir.Assignment{TopicID: topic.ID, Config: live.Topic(image, tp.Topic).Log,
+			Assigned: ownership.IsAssigned(image, node, tp, id)}
+		if p := topic.Partition(tp.Partition); p != nil {
+			a.Directory, _ = p.Directory(node)
+			a.Sole = len(p.Replicas) == 1
+		}
+		return a
+	}
+}
+
+func fixed(image *metadata.Image) func() *metadata.Image {
+	return func() *metadata.Image { return image }
+}

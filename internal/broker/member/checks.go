@@ -1,0 +1,169 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// CheckCluster refuses a cluster in which this broker could not do its part.
+func (m *Member) CheckCluster(image *metadata.Image) error {
+	err := errors.Join(m.CheckFeatures(image), m.checkMembership(image), m.checkInterBrokerListener(image),
+		m.checkNotTiered(image, settings.TieredTopics(image)))
+	if err != nil {
+		return fmt.Errorf("cannot join the cluster: %w", err)
+	}
+	return nil
+}
+
+// checkChange returns why the broker cannot stay in the cluster after a change, or nil.
+func (m *Member) checkChange(d *metadata.Delta, image *metadata.Image) error {
+	var changed []string
+	for _, c := range d.Topics() {
+		if c.After != nil {
+			changed = append(changed, c.After.Name)
+		}
+	}
+	for _, r := range d.Configs() {
+		if r.Type == metadata.ResourceTopic {
+			changed = append(changed, r.Name)
+		}
+	}
+	slices.Sort(changed)
+	return errors.Join(m.CheckFeatures(image), m.checkNotTiered(image, slices.Compact(changed)))
+}
+
+// checkRegistered returns an error if the registration of this process is no longer the current one.
+func (m *Member) checkRegistered(image *metadata.Image) error {
+	id := m.config().NodeID
+	switch self := image.Broker(id); {
+	case self == nil:
+		return fmt.Errorf("broker %d was unregistered; start it again to register it again", id)
+	case self.Epoch != m.epoch:
+		return fmt.Errorf("another process has registered as broker %d, at %s; give each broker its own node.id", id,
+			m.addressOf(self))
+	}
+	return nil
+}
+
+// CheckFeatures refuses feature levels that this broker lacks, and names the commands that change them.
+func (m *Member) CheckFeatures(image *metadata.Image) error {
+	var levels, commands []string
+	for name, level := range image.Features() {
+		var built metadata.FeatureRange
+		if i := slices.IndexFunc(features.OfMember, func(f metadata.FeatureRange) bool { return f.Name == name }); i >= 0 {
+			built = features.OfMember[i]
+		}
+		if level >= built.Min && level <= built.Max {
+			continue
+		}
+		verb := "downgrade"
+		if level < built.Min {
+			verb = "upgrade"
+		}
+		levels = append(levels, fmt.Sprintf("%s=%d", name, level))
+		commands = append(commands, m.featureCommand(image, verb, name, built.Max))
+	}
+	if levels == nil {
+		return nil
+	}
+	return fmt.Errorf("these feature levels are not supported: %s. If no application depends on them, run:\n  %s",
+		strings.Join(levels, ", "), strings.Join(commands, "\n  "))
+}
+
+func (m *Member) featureCommand(image *metadata.Image, verb, name string, level int16) string {
+	target := "--bootstrap-controller " + shell.Quote(m.o.Controllers()[0])
+	if others := m.otherBrokers(image); len(others) > 0 {
+		target = "--bootstrap-server " + shell.Quote(m.addressOf(others[0]))
+	}
+	return fmt.Sprintf("kafka-features.sh %s %s --feature %s=%d", target, verb, shell.Quote(name), level)
+}
+
+func (m *Member) otherBrokers(image *metadata.Image) (active []*metadata.Broker) {
+	for other := range image.Brokers() {
+		if other.Active() && other.ID != m.config().NodeID {
+			active = append(active, other)
+		}
+	}
+	return active
+}
+
+// addressOf returns a broker's address for use in a message.
+func (m *Member) addressOf(other *metadata.Broker) string {
+	e, found := other.Endpoint(m.config().InterBrokerListenerName)
+	if !found && len(other.Endpoints) > 0 {
+		e = other.Endpoints[0]
+	}
+	return e.Address()
+}
+
+func (m *Member) checkMembership(image *metadata.Image) error {
+	membership := m.config().Member.Membership
+	if membership != config.FullMember && !metadata.SupportsCordonedDirectories(image.MetadataVersion()) {
+		return fmt.Errorf("%s=%s needs cordoned log directories, which came with Kafka 4.3; run:\n  %s",
+			config.MembershipKey, membership,
+			m.featureCommand(image, "upgrade", metadata.MetadataVersionFeature, metadata.MaxMetadataVersion))
+	}
+	internal := slices.Concat(m.hosted(image, kafka.OffsetsTopic), m.hosted(image, kafka.TransactionsTopic))
+	if image.FeatureLevel("share.version") > 0 { // without it, the topic is unused
+		internal = append(internal, m.hosted(image, kafka.ShareStateTopic)...)
+	}
+	if membership == config.Chosen && len(internal) > 0 {
+		return fmt.Errorf("with %[1]s=%[2]s the broker coordinates no groups or transactions, but it has replicas of "+
+			"%[3]s; move them away with kafka-reassign-partitions, or set %[1]s=%[4]s", config.MembershipKey, membership,
+			human.List(internal), config.FullMember)
+	}
+	return nil
+}
+
+// hosted returns the names of a topic's partitions that have a replica on this broker.
+func (m *Member) hosted(image *metadata.Image, topic string) (names []string) {
+	t := image.Topic(topic)
+	if t == nil {
+		return nil
+	}
+	for id, p := range t.Partitions() {
+		if slices.Contains(p.Replicas, m.config().NodeID) {
+			names = append(names, fmt.Sprintf("%s-%d", topic, id))
+		}
+	}
+	return names
+}
+
+// checkInterBrokerListener refuses to join brokers that this one could not fetch from.
+func (m *Member) checkInterBrokerListener(image *metadata.Image) error {
+	name := m.config().InterBrokerListenerName
+	for _, other := range m.otherBrokers(image) {
+		if _, found := other.Endpoint(name); !found {
+			return fmt.Errorf("broker %d has no listener named %s; use the listener names and the "+
+				"inter.broker.listener.name of the other brokers", other.ID, name)
+		}
+	}
+	return nil
+}
+
+// checkNotTiered returns an error if one of the topics has tiered storage and a replica on this broker.
+func (m *Member) checkNotTiered(image *metadata.Image, topics []string) error {
+	var names []string
+	for _, topic := range topics {
+		if settings.IsTiered(image, topic) {
+			names = append(names, m.hosted(image, topic)...)
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return fmt.Errorf("tiered storage (%s=true) is not supported, but this broker has replicas of %s; move them away "+
+		"with kafka-reassign-partitions, and set %s=%s to get no new ones", settings.TieredKey, human.List(names),
+		config.MembershipKey,
+		config.Chosen)
+}

@@ -1,0 +1,148 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// misplaced returns the assignments that make the metadata agree with the disks. It leaves out a lost log until a
+// leader has taken it back into the in-sync set.
+//
+// The request that makes a replica electable does not elect it, because the controller decides on the old directory. So
+// the assignment is repeated for a partition that waits for this broker.
+func (m *Member) misplaced() (all []controller.DirectoryAssignment) {
+	image := m.observer.Image()
+	self := image.Broker(m.config().NodeID)
+	for r := range m.ownReplicas(image) {
+		dir, found := m.dirs.DirectoryOf(r.name)
+		if found && !m.lost.has(r.id) && (dir.ID != r.directory || r.awaitsElectionOf(self)) {
+			all = append(all, r.assignedTo(dir.ID))
+		}
+	}
+	return all
+}
+
+// awaitsElectionOf reports whether the partition has no leader although the controller could elect a broker.
+func (r ownReplica) awaitsElectionOf(b *metadata.Broker) bool {
+	if r.Leader != metadata.NoLeader || b == nil || !b.Active() || !b.HasLogDir(r.directory) {
+		return false
+	}
+	return slices.Contains(r.ISR, b.ID) || len(r.ISR) == 0 && slices.Contains(r.ELR, b.ID)
+}
+
+// keepAssigning records the directories of new replicas, and of lost logs that are in sync again.
+func (m *Member) keepAssigning() {
+	for await.Sleep(m.working, quickHeartbeat) { // one pass covers a burst of changes
+		select {
+		case <-m.assign:
+			_ = m.sendAssignments(m.working, m.misplaced) // it fails only at the stop
+		case <-m.working.Done():
+		}
+	}
+}
+
+// longestAssignPause limits the back-off between attempts to assign directories.
+const longestAssignPause = 10 * time.Second
+
+// sendAssignments sends what due returns, until the controller has accepted all of it or ctx ends.
+func (m *Member) sendAssignments(ctx context.Context, due func() []controller.DirectoryAssignment) error {
+	for wait := quickHeartbeat; ; wait = min(2*wait, longestAssignPause) {
+		err := m.assignOnce(ctx, due)
+		if err == nil {
+			return nil
+		}
+		if !await.Sleep(ctx, wait) {
+			return ctx.Err()
+		}
+		if wait > time.Second { // a refusal is normal for a topic that was just deleted
+			m.o.Log.Warn("cannot record the log directories of partitions in the metadata; trying again", "error", err)
+		}
+	}
+}
+
+func (m *Member) assignOnce(ctx context.Context, due func() []controller.DirectoryAssignment) error {
+	m.assigning.Lock()
+	defer m.assigning.Unlock()
+	return m.submitAssignments(ctx, due())
+}
+
+// resign gives up leaderships. Kafka has no request for that, but the controller replaces a leader whose replica is
+// assigned to a lost directory. The true directory then follows twice: the first request makes the replica electable
+// again, and the second elects it if the other replicas have failed meanwhile.
+func (m *Member) resign(ctx context.Context, partitions []*replica.Partition) error {
+	m.assigning.Lock()
+	defer m.assigning.Unlock()
+	defer m.assign.Raise()
+	var away, back []controller.DirectoryAssignment
+	for _, p := range partitions {
+		a := controller.DirectoryAssignment{Directory: kafka.DirLost, TopicID: p.TopicID, Partition: p.ID}
+		away = append(away, a)
+		a.Directory = m.recordedDirectory(m.observer.Image(), p)
+		if dir, found := m.dirs.DirectoryOf(p.Name()); found {
+			a.Directory = dir.ID
+		}
+		back = append(back, a)
+	}
+	return errors.Join(m.submitAssignments(ctx, away), m.submitAssignments(ctx, back), m.submitAssignments(ctx, back))
+}
+
+// submitAssignments makes one attempt. The caller holds assigning.
+func (m *Member) submitAssignments(ctx context.Context, all []controller.DirectoryAssignment) error {
+	command := controller.AssignReplicasToDirs{BrokerID: m.config().NodeID, BrokerEpoch: m.epoch, Assignments: all}
+	if len(command.Assignments) == 0 {
+		return nil
+	}
+	result, err := quorum.Ask[controller.AssignReplicasToDirsResult](ctx, m.observer, command, auth.Anonymous)
+	for _, refused := range result.Errs {
+		if refused != nil {
+			return refused
+		}
+	}
+	return err
+}
+
+// ReportFailed makes the controller move the leaderships of a failed directory. If the controller cannot be reached,
+// only the end of the broker's session moves them, so the broker stops.
+func (m *Member) ReportFailed(path string, cause error) {
+	m.beat.Raise()
+	timeout := m.config().Member.LogDirFailureTimeout
+	m.o.Scheduler.After(timeout, func() {
+		if m.current() != running {
+			return // the heartbeat that unfences the broker reports the failure
+		}
+		self := m.observer.Image().Broker(m.config().NodeID)
+		for _, d := range m.dirs.Directories() {
+			if d.Path == path && self != nil && slices.Contains(self.LogDirs, d.ID) {
+				m.o.Fail(fmt.Errorf("log directory %s has failed, and the controller has not confirmed that within %v "+
+					"(log.dir.failure.timeout.ms): %w", path, timeout, cause))
+			}
+		}
+	})
+}
+
+// AnnounceOnline records the directories of partitions that have come back, and continues their moves. A whole log
+// directory comes back only with a restart.
+func (m *Member) AnnounceOnline() {
+	m.assign.Raise()
+	m.dirs.ResumeMoves()
+}
+
+// AnnounceCordoned tells the controller at once which log directories take no new partitions (KIP-1066).
+func (m *Member) AnnounceCordoned() { m.beat.Raise() }
+
+// PauseAssignments holds back every request that assigns a directory, until resume is called.
+func (m *Member) PauseAssignments() (resume func()) {
+	m.assigning.Lock()
+	return m.assigning.Unlock
+}

@@ -1,0 +1,195 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
+)
+
+// The controller takes the id of a log directory as a promise that nothing is missing in it. If it elected a replica
+// that has lost records, the other replicas would truncate their logs to match. So a directory with such a replica gets
+// a new id, and the replica is assigned to kafka.DirLost until it is in sync again. That assignment outlives a
+// restart, after which the recreated log could not be distinguished from a whole one.
+
+// ownReplica is a replica on this broker, as an image shows it.
+type ownReplica struct {
+	*metadata.Partition
+	id        kafka.TopicIDPartition
+	name      kafka.TopicPartition
+	directory kafka.UUID
+}
+
+func (m *Member) ownReplicas(image *metadata.Image) iter.Seq[ownReplica] {
+	node := m.config().NodeID
+	return func(yield func(ownReplica) bool) {
+		for topic := range image.Topics() {
+			for id, p := range topic.Partitions() {
+				directory, here := p.Directory(node)
+				name := kafka.TopicPartition{Topic: topic.Name, Partition: id}
+				if here && !yield(ownReplica{p, kafka.TopicIDPartition{TopicID: topic.ID, Partition: id}, name, directory}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r ownReplica) assignedTo(directory kafka.UUID) controller.DirectoryAssignment {
+	return controller.DirectoryAssignment{Directory: directory, TopicID: r.id.TopicID, Partition: r.id.Partition}
+}
+
+// findLostLogs checks every replica that the controller could elect.
+func (m *Member) findLostLogs() (err error) {
+	image := m.observer.Image()
+	if m.survey, err = m.dirs.Survey(); err != nil {
+		return err
+	}
+	m.previousEpoch = m.survey.PreviousEpoch()
+	var accepted []string
+	unfit, fresh := m.unfitToLead(image)
+	m.survey.Disown(fresh)
+	for r, why := range unfit {
+		if r.directory != kafka.DirLost {
+			m.previousEpoch = checkpoint.UnknownBrokerEpoch
+		}
+		if err := m.dirs.RenewID(r.directory); err != nil {
+			return err
+		}
+		if m.o.AcceptLostLogs && !m.hasOtherCopy(image, r) {
+			accepted = append(accepted, r.name.String())
+			continue
+		}
+		if m.lost.add(r.id); m.lost.count() <= human.MaxListed {
+			m.o.Log.Error("a log has lost records, so this broker does not lead it until it is in sync again",
+				"partition", r.name.String(), "cause", why, "next", adviceOnLost(r))
+		}
+	}
+	if more := m.lost.count() - human.MaxListed; more > 0 {
+		m.o.Log.Error("more logs have lost records", "partitions", more)
+	}
+	if accepted != nil {
+		m.o.Log.Warn("accepting the loss of records: these logs may lead as they are", "partitions", human.List(accepted))
+	}
+	return nil
+}
+
+// unfitToLead returns the replicas that must not lead, each with the reason. fresh are those that lack a log only
+// because they have never had one.
+func (m *Member) unfitToLead(image *metadata.Image) (lost map[ownReplica]string, fresh []kafka.TopicPartition) {
+	node, lost := m.config().NodeID, map[ownReplica]string{}
+	last := image.Broker(node)
+	for r := range m.ownReplicas(image) {
+		if r.directory == kafka.DirLost {
+			lost[r] = "an earlier start found it incomplete"
+			continue
+		}
+		if !slices.Contains(slices.Concat(r.ISR, r.ELR, r.LastKnownELR), node) {
+			continue
+		}
+		e := logdir.Expected{Partition: r.name, TopicID: r.id.TopicID, BrokerEpoch: checkpoint.UnknownBrokerEpoch,
+			Sole: len(r.Replicas) == 1}
+		if !r.directory.Reserved() {
+			e.Directory = r.directory
+		}
+		if !e.Sole && last != nil && last.HasLogDir(r.directory) { // a sole replica may come from a backup
+			e.BrokerEpoch = last.Epoch
+		}
+		switch err := m.survey.Check(e); {
+		case err == nil:
+		case m.neverHad(r, last):
+			fresh = append(fresh, r.name)
+		default:
+			lost[r] = err.Error()
+		}
+	}
+	return lost, fresh
+}
+
+// neverHad reports whether a replica has had no log on this broker. The controller places new partitions on a broker
+// that has crashed until its session ends. last is the broker's latest registration, or nil.
+func (m *Member) neverHad(r ownReplica, last *metadata.Broker) bool {
+	if !m.leftByLastRun(last) {
+		return false
+	}
+	if !r.directory.Reserved() && !slices.Equal(last.LogDirs, []kafka.UUID{r.directory}) {
+		return false // among several directories, only the broker can have named one
+	}
+	var seenID kafka.UUID
+	if seen := m.lastSeen.Topic(r.name.Topic); seen != nil {
+		seenID = seen.ID
+	}
+	return !m.survey.Traces(r.name, r.id.TopicID, seenID)
+}
+
+// leftByLastRun reports whether the metadata log and the checkpoints of all log directories are those that the broker
+// wrote under a registration. Otherwise it means nothing that they lack a partition.
+func (m *Member) leftByLastRun(last *metadata.Broker) bool {
+	seen := m.lastSeen.Broker(m.config().NodeID)
+	if last == nil || seen == nil || seen.Epoch != last.Epoch || len(last.LogDirs) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(last.LogDirs, func(id kafka.UUID) bool {
+		return !m.survey.Covers(id, last.Epoch)
+	})
+}
+
+// hasOtherCopy reports whether another broker, even a stopped one, has the partition in a working directory.
+func (m *Member) hasOtherCopy(image *metadata.Image, r ownReplica) bool {
+	return slices.ContainsFunc(r.Replicas, func(id int32) bool {
+		other := image.Broker(id)
+		directory, _ := r.Directory(id)
+		return id != m.config().NodeID && other != nil && other.HasLogDir(directory)
+	})
+}
+
+func adviceOnLost(r ownReplica) string {
+	if len(r.Replicas) == 1 {
+		return "there is no other replica: restore the folder if you can, and start once with --accept-lost-logs"
+	}
+	return fmt.Sprintf("the log is fetched again; if the partition stays without a leader, run: tidemark "+
+		"kafka-leader-election --bootstrap-server HOST:PORT --election-type unclean --topic %s --partition %d",
+		r.name.Topic, r.name.Partition)
+}
+
+// reportLostLogs records the lost logs in the metadata before loading removes the evidence. It returns when the image
+// shows the new registration.
+func (m *Member) reportLostLogs(ctx context.Context) error {
+	err := m.sendAssignments(ctx, func() (all []controller.DirectoryAssignment) {
+		for r := range m.ownReplicas(m.observer.Image()) {
+			if m.lost.has(r.id) {
+				all = append(all, r.assignedTo(kafka.DirLost))
+			}
+		}
+		return all
+	})
+	if err != nil {
+		return err
+	}
+	m.survey.Restamp(m.epoch)
+	m.survey, m.lastSeen = nil, nil
+	return m.awaitImage(ctx, func(image *metadata.Image) bool {
+		self := image.Broker(m.config().NodeID)
+		return self != nil && self.Epoch >= m.epoch
+	})
+}
+
+// stillLost returns the names of the lost logs that are not in sync again.
+func (m *Member) stillLost() (names []string) {
+	if m.lost.count() == 0 {
+		return nil
+	}
+	for r := range m.ownReplicas(m.observer.Image()) {
+		if r.directory == kafka.DirLost {
+			names = append(names, r.name.String())
+		}
+	}
+	return names
+}

@@ -1,0 +1,227 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/scheduler"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
+)
+
+// Observer is a member's way to the controller: a *quorum.Observer, or a *quorum.Local in the controller's process.
+type Observer interface {
+	quorum.Source
+	Applied() int64
+	Await(ctx context.Context, offset int64) error
+	CaughtUp(ctx context.Context) error
+	KRaftVersion() int16
+}
+
+// Options are the inputs of a [Member].
+type Options struct {
+	Settings *settings.Live
+	Dirs     *ownership.Dirs
+	// Controllers returns the addresses of the controllers, for messages.
+	Controllers func() []string
+	// StayFenced makes a broker that only copies: it never leads, and is never in sync.
+	StayFenced bool
+	// AcceptLostLogs lets a log that has lost records lead, if no other broker has a copy.
+	AcceptLostLogs bool
+	// Fail is called with the reason when the broker cannot stay in the cluster.
+	Fail func(error)
+
+	Scheduler *scheduler.Scheduler
+	Log       *slog.Logger
+}
+
+// Member is a broker of a cluster.
+type Member struct {
+	o       Options
+	dirs    *logdir.Set // o.Dirs.Logs()
+	started time.Time
+
+	observer Observer         // set by Observe
+	epoch    int64            // set by Register
+	replicas *replica.Manager // set by Load
+
+	// working ends the loops that talk to the controller.
+	working  context.Context
+	endLoops context.CancelFunc
+	loops    sync.WaitGroup
+
+	state    atomic.Int32  // a state
+	contact  atomic.Int64  // time of the last answered heartbeat, in ns since started
+	beat     await.Signal  // asks for a heartbeat now
+	assign   await.Signal  // asks for a check of the directory assignments
+	released chan struct{} // closed when the heartbeats have ended
+
+	assigning sync.Mutex // orders the requests that assign directories
+
+	// The evidence for lost logs, from Observe until the end of Register.
+	survey        *logdir.Survey
+	lastSeen      *metadata.Image // of the metadata log as the last run left it
+	previousEpoch int64
+
+	lost lostLogs
+}
+
+type state int32
+
+const (
+	catchingUp state = iota
+	registering
+	recovering
+	running
+	leaving
+)
+
+func (m *Member) enter(s state) {
+	m.state.Store(int32(s))
+	m.beat.Raise()
+}
+
+func (m *Member) current() state { return state(m.state.Load()) }
+
+// New returns a member that has not reached its controller yet.
+func New(o Options) *Member {
+	m := &Member{o: o, dirs: o.Dirs.Logs(), started: time.Now(), epoch: checkpoint.UnknownBrokerEpoch,
+		beat:   await.NewSignal(),
+		assign: await.NewSignal(), released: make(chan struct{})}
+	m.working, m.endLoops = context.WithCancel(context.Background())
+	return m
+}
+
+func (m *Member) config() *config.Broker { return m.o.Settings.Broker() }
+
+// Epoch returns the broker epoch of this start, or -1 before the registration.
+func (m *Member) Epoch() int64 { return m.epoch }
+
+// Features returns the features for ApiVersions.
+func (m *Member) Features() protocol.Features {
+	return features.OfCluster(features.OfMember, m.observer.Image(), m.observer.KRaftVersion())
+}
+
+// Observe gives the member its way to the controller. lastSeen is the image that the last run left on disk.
+func (m *Member) Observe(observer Observer, lastSeen *metadata.Image) {
+	m.observer, m.lastSeen = observer, lastSeen
+}
+
+// CatchUp waits until the observer has the controller's metadata.
+func (m *Member) CatchUp(ctx context.Context) error {
+	m.o.Log.Info("joining the cluster", "cluster", m.o.Dirs.ClusterID(), "membership", m.config().Member.Membership)
+	return m.patience().await(ctx, m.observer.CaughtUp)
+}
+
+func (m *Member) patience() patience { return patience{m.config(), m.o.Controllers()} }
+
+// Register registers the broker with the addresses of its listeners. It finds the logs that have lost records before
+// that, and reports them afterwards.
+func (m *Member) Register(ctx context.Context, endpoints []metadata.Endpoint) error {
+	if err := m.findLostLogs(); err != nil {
+		return err
+	}
+	if err := m.register(ctx, endpoints); err != nil {
+		return err
+	}
+	return m.reportLostLogs(ctx)
+}
+
+// Partitions is the part of a broker that holds its logs.
+type Partitions interface {
+	// Load opens the logs that an image places on the broker.
+	Load(ctx context.Context, image *metadata.Image) error
+	// Follow applies a change of the metadata.
+	Follow(d *metadata.Delta, image *metadata.Image)
+	Replicas() *replica.Manager
+}
+
+// Load opens the logs and gives them their roles. Both happen in the first call of the subscriber, and so with one
+// image. Otherwise a topic that is deleted and recreated in between would inherit the old records.
+func (m *Member) Load(ctx context.Context, partitions Partitions) error {
+	m.replicas = partitions.Replicas()
+	var load sync.Once
+	var err error
+	m.observer.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+		load.Do(func() { err = partitions.Load(ctx, image) })
+		if err != nil {
+			return
+		}
+		if replaced := m.checkRegistered(image); replaced != nil {
+			m.o.Fail(replaced) // the roles in this image are not meant for this process
+			return
+		}
+		partitions.Follow(d, image)
+		m.follow(d, image)
+	})
+	if err == nil {
+		m.replicas.CheckpointHighWatermarks() // a directory without checkpoints looks wiped
+	}
+	return err
+}
+
+func (m *Member) follow(d *metadata.Delta, image *metadata.Image) {
+	if err := m.checkChange(d, image); err != nil {
+		m.o.Fail(err)
+	}
+	if len(d.Topics()) > 0 {
+		m.lost.follow(image, m.config().NodeID)
+		m.assign.Raise()
+	}
+}
+
+// awaitImage waits until an image that meets a condition has been applied.
+func (m *Member) awaitImage(ctx context.Context, met func(*metadata.Image) bool) error {
+	for o := m.observer; ; {
+		image := o.Image()
+		if met(image) {
+			return o.Await(ctx, image.Offset())
+		}
+		if err := o.Await(ctx, image.Offset()+1); err != nil {
+			return err
+		}
+	}
+}
+
+// Trouble returns why a member is not ready, or "" if it is ready or loading its logs.
+func (m *Member) Trouble() string {
+	switch m.current() {
+	case catchingUp:
+		return "fetching the metadata from the controllers"
+	case registering:
+		return "registering with the controller, which waits until the session of the last run has ended"
+	case leaving:
+		return "leaving the cluster"
+	case running:
+		if self := m.observer.Image().Broker(m.config().NodeID); self == nil || self.Fenced && !m.o.StayFenced {
+			return "fenced by the controller"
+		}
+	}
+	return ""
+}
+
+// Remarks returns the problems that leave a member ready. Without controllers, the present leaders keep working.
+func (m *Member) Remarks() (lines []string) {
+	silence := time.Since(m.started) - time.Duration(m.contact.Load())
+	if silence > m.config().Member.SessionTimeout {
+		lines = append(lines, fmt.Sprintf("no controller has answered for %v", silence.Round(time.Second)))
+	}
+	if names := m.stillLost(); len(names) > 0 {
+		lines = append(lines, "lost logs that are not in sync again: "+human.List(names))
+	}
+	return lines
+}

@@ -1,0 +1,180 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tidemark/internal/base/await"
+	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+const (
+	// controllerRetry is the pause before a request that the controller has refused is sent again.
+	controllerRetry = 500 * time.Millisecond
+	// quickHeartbeat is the interval of heartbeats while the broker waits to be unfenced or released.
+	quickHeartbeat = 100 * time.Millisecond
+	// leaveTimeout limits a controlled shutdown. Kubernetes kills a process 30 s after SIGTERM.
+	leaveTimeout = 20 * time.Second
+	// newLeadersTimeout limits the wait for the image that shows the result of the shutdown.
+	newLeadersTimeout = 2 * time.Second
+)
+
+// register registers a new incarnation and starts its heartbeats. The controller refuses that until the session
+// of the last one has ended, even after a clean stop. Reusing the incarnation id would avoid the wait, but the broker
+// epoch would stay, and leaders would count the fetches of the old process.
+func (m *Member) register(ctx context.Context, endpoints []metadata.Endpoint) error {
+	m.enter(registering)
+	limited, cancel := context.WithTimeout(ctx, m.config().Member.RegistrationTimeout)
+	defer cancel()
+	command := controller.RegisterBroker{Registration: m.registration(endpoints)}
+	for taken := false; ; await.Sleep(limited, controllerRetry) {
+		registered, err := quorum.Ask[controller.BrokerRegistered](limited, m.observer, command, auth.Anonymous)
+		switch {
+		case err == nil:
+			m.epoch = registered.Epoch
+			m.o.Log.Info("registered", "broker_epoch", m.epoch, "previous_epoch", m.previousEpoch)
+			m.enter(recovering)
+			m.loops.Go(m.sendHeartbeats)
+			return nil
+		case limited.Err() != nil && taken && ctx.Err() == nil:
+			return m.idInUse()
+		case limited.Err() != nil:
+			return m.patience().ended(ctx, err)
+		case errors.Is(err, controller.ErrDuplicateBrokerRegistration):
+			if !taken {
+				m.o.Log.Info("waiting until the controller ends the last session of this node id (broker.session.timeout.ms)")
+			}
+			taken = true
+		case errors.Is(err, controller.ErrInvalidRegistration):
+			return fmt.Errorf("the controller refuses the registration: %w; if a log directory is a copy from another "+
+				"broker, remove its meta.properties and run: %s", err, ownership.FormatCommand(m.o.Dirs.ClusterID()))
+		case errors.Is(err, controller.ErrUnsupportedVersion), errors.Is(err, controller.ErrInconsistentClusterID):
+			return errors.Join(fmt.Errorf("the controller refuses the registration: %w", err),
+				m.CheckFeatures(m.observer.Image()))
+		}
+	}
+}
+
+func (m *Member) registration(endpoints []metadata.Endpoint) controller.Registration {
+	c := m.config()
+	r := controller.Registration{BrokerID: c.NodeID, ClusterID: m.o.Dirs.ClusterID(), IncarnationID: ids.OwnIncarnation(),
+		Endpoints: endpoints, Features: features.OfMember, PreviousEpoch: m.previousEpoch, LogDirs: m.o.Dirs.OnlineIDs()}
+	if c.Rack != "" {
+		r.Rack = &c.Rack
+	}
+	return r
+}
+
+func (m *Member) idInUse() error {
+	id, where := m.config().NodeID, ""
+	if other := m.observer.Image().Broker(id); other != nil {
+		where = " at " + m.addressOf(other)
+	}
+	return fmt.Errorf("another process%s is still running as broker %d: stop it, or start this one with a new node.id "+
+		"and empty log directories", where, id)
+}
+
+// sendHeartbeats keeps the session alive until the controller releases the broker. The first heartbeat goes out at
+// once, because a registration cannot cordon a directory.
+func (m *Member) sendHeartbeats() {
+	defer close(m.released)
+	for answered := true; ; {
+		c, request := m.config().Member, m.nextHeartbeat()
+		ctx, cancel := context.WithTimeout(m.working, c.SessionTimeout/2)
+		reply, err := quorum.Ask[controller.HeartbeatReply](ctx, m.observer, request, auth.Anonymous)
+		cancel()
+		stale := errors.Is(err, controller.ErrStaleBrokerEpoch) // the metadata will show why
+		if reply.ShouldShutDown || stale && request.WantShutdown || m.working.Err() != nil || quorum.IsFailure(err) {
+			return
+		}
+		if err == nil {
+			m.contact.Store(int64(time.Since(m.started)))
+		}
+		if err != nil && answered {
+			m.o.Log.Warn("heartbeats to the controller fail", "error", err)
+		} else if err == nil && !answered {
+			m.o.Log.Info("heartbeats to the controller succeed again")
+		}
+		answered = err == nil
+		wait := c.HeartbeatInterval
+		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence {
+			wait = quickHeartbeat
+		}
+		m.beat.Wait(m.working, wait)
+	}
+}
+
+func (m *Member) nextHeartbeat() controller.BrokerHeartbeat {
+	state, c := m.current(), m.config()
+	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
+		WantFence: state < running || m.o.StayFenced, WantShutdown: state == leaving}
+	cordoned := []kafka.UUID{}
+	for _, d := range m.dirs.Directories() {
+		switch {
+		case d.ID == kafka.ZeroUUID:
+		case d.Err != nil:
+			h.OfflineDirs = append(h.OfflineDirs, d.ID)
+		case d.Cordoned || c.Member.Membership != config.FullMember:
+			cordoned = append(cordoned, d.ID)
+		}
+	}
+	if metadata.SupportsCordonedDirectories(m.observer.Image().MetadataVersion()) {
+		slices.SortFunc(cordoned, kafka.UUID.Compare)
+		h.CordonedDirs = cordoned
+	}
+	return h
+}
+
+// Unfence offers the broker for work. The directories are assigned first, because the controller elects leaders when
+// it unfences a broker, and passes over replicas in directories that it does not know.
+func (m *Member) Unfence(ctx context.Context) error {
+	m.replicas.AwaitLogs(ctx)
+	if err := m.sendAssignments(ctx, m.misplaced); err != nil {
+		return err
+	}
+	m.loops.Go(m.keepAssigning)
+	m.enter(running)
+	return m.awaitImage(ctx, func(image *metadata.Image) bool {
+		self := image.Broker(m.config().NodeID)
+		return self != nil && (!self.Fenced || m.o.StayFenced && len(self.CordonedLogDirs) > 0)
+	})
+}
+
+// Leave is a member's controlled shutdown. It comes first in a stop, because clients and followers need the
+// broker until its leaderships have moved.
+func (m *Member) Leave(ctx context.Context) {
+	defer m.loops.Wait()
+	defer m.endLoops()
+	if m.current() != running || !m.config().Member.ControlledShutdown {
+		return
+	}
+	m.enter(leaving)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	select {
+	case <-m.released:
+	case <-ctx.Done():
+		m.o.Log.Warn("the controller has not confirmed the shutdown; remaining leaderships move when the session ends")
+		return
+	}
+	// With the new leaders in its image, the broker can name them to the clients that still wait for an answer.
+	brief, cancel := context.WithTimeout(ctx, newLeadersTimeout)
+	defer cancel()
+	_ = m.awaitImage(brief, func(image *metadata.Image) bool {
+		return m.checkRegistered(image) != nil || image.Broker(m.config().NodeID).Fenced
+	})
+	// The next start cannot know that a lost log is whole again. If this fails, the log stays lost.
+	_ = m.assignOnce(brief, m.misplaced)
+	m.replicas.AwaitLogs(ctx) // the clean marker covers the new logs too
+}

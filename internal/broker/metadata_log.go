@@ -1,0 +1,107 @@
+package broker
+
+import (
+	"crypto/rand"
+	"time"
+
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// ownLog is the metadata log of a node that is its only voter, replayed in memory but not yet opened.
+type ownLog struct {
+	base   *base
+	dirs   *disks
+	shared bool // other brokers may fetch it
+
+	expected *metadata.Image // the metadata as the start will find it
+	replay   *quorum.Replay
+}
+
+// previewOwnLog replays the metadata log in memory. Without a log, it yields the first metadata of a new cluster.
+func previewOwnLog(b *base, dirs *disks, shared bool) (*ownLog, error) {
+	l := &ownLog{base: b, dirs: dirs, shared: shared}
+	o, err := quorumOptions(b, dirs)
+	if err != nil {
+		return nil, err
+	}
+	o.Shared = shared
+	if l.expected, l.replay, err = quorum.Preview(o); err != nil {
+		return nil, dirs.RefuseReplay(err)
+	}
+	return l, nil
+}
+
+// open claims the directories and opens the log, or creates one if they are new. It lets go of the preview.
+func (l *ownLog) open() (*quorum.Quorum, error) {
+	b, expected, replay := l.base, l.expected, l.replay
+	l.expected, l.replay = nil, nil
+	if err := l.dirs.Claim(expected); err != nil {
+		return nil, err
+	}
+	if err := l.dirs.WriteBootstrap(); err != nil {
+		return nil, err
+	}
+	o, err := quorumOptions(b, l.dirs)
+	if err != nil {
+		return nil, err
+	}
+	o.Shared, o.Preview = l.shared, replay
+	q, err := quorum.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	b.stops.close(closeMetadataLog, "metadata log", q)
+	b.scheduler.Every(roomCheck, roomCheck, func() { q.Settle() })
+	scheduleSnapshots(b, q.MaybeSnapshot)
+	return q, nil
+}
+
+// roomCheck is the interval for retrying metadata writes that wait in memory because the disk was full.
+const roomCheck = time.Second
+
+// snapshotCheck is the interval for checking whether a metadata snapshot is due.
+const snapshotCheck = 10 * time.Second
+
+func scheduleSnapshots(b *base, maybeSnapshot func() (quorum.SnapshotID, bool, error)) {
+	b.scheduler.Every(snapshotCheck, snapshotCheck, func() {
+		if _, _, err := maybeSnapshot(); err != nil && !quorum.IsFailure(err) {
+			b.log.Error("cannot write a snapshot of the metadata", "error", err)
+		}
+	})
+}
+
+func quorumOptions(b *base, dirs *disks) (quorum.Options, error) {
+	c, home := b.config(), dirs.Home()
+	decides, err := controller.NodeOptions(dirs.ClusterID(), b.settings.Static(), b.settings.Node)
+	if err != nil {
+		return quorum.Options{}, err
+	}
+	var others []string
+	for _, d := range dirs.Logs().Directories() {
+		if d.Err == nil && d.Path != home.Path {
+			others = append(others, d.Path)
+		}
+	}
+	return quorum.Options{
+		FS: b.opts.FS, LogDir: home.Path, OtherDirs: others, DirectoryID: home.ID, NodeID: c.NodeID,
+		Controller: controller.New(decides),
+		Clock:      time.Now, Random: rand.Reader, Logger: b.loggers.Logger(loggers.Quorum),
+		Endpoints:    b.listeners.ControllerEndpoints(),
+		SegmentBytes: c.MetadataLogSegmentBytes, SegmentMs: c.MetadataLogSegmentAge.Milliseconds(),
+		SnapshotBytes: c.MetadataLogMaxRecordBytesBetweenSnapshots, SnapshotInterval: neverIfZero(c),
+		MaxRetentionBytes: c.MetadataMaxRetentionBytes, MaxRetention: c.MetadataMaxRetention,
+		Files: b.files, Pages: b.pages, Background: b.scheduler.Background, After: b.scheduler.After,
+	}, nil
+}
+
+// neverIfZero converts the snapshot interval: "never" is 0 in Kafka's config, but negative in package quorum.
+func neverIfZero(c *config.Broker) time.Duration {
+	if c.MetadataLogMaxSnapshotInterval == 0 {
+		return -1
+	}
+	return c.MetadataLogMaxSnapshotInterval
+}

@@ -1,0 +1,85 @@
+package broker
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/vfs"
+)
+
+// process is what a node has before its configs are known.
+type process struct {
+	opts    Options
+	started time.Time
+	loggers *loggers.Set
+	log     *slog.Logger // the root logger
+	fds     *budget.Descriptors
+	secrets *settings.SecretFiles
+
+	stops stopPlan
+	ready atomic.Bool // the start has ended and the stop has not begun
+
+	// life ends, with the reason as its cause, when the node cannot stay in its cluster.
+	life context.Context
+	fail context.CancelCauseFunc
+}
+
+func newProcess(o Options) *process {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.FS == nil {
+		o.FS = vfs.OS()
+	}
+	p := &process{opts: o, started: time.Now(), loggers: loggers.New(o.Logger, o.LogLevel)}
+	p.log = p.loggers.Logger(loggers.Root)
+	p.secrets = &settings.SecretFiles{Log: p.log}
+	p.fds = budget.NewDescriptors(vfs.Descriptors(), p.log)
+	p.opts.FS = vfs.Patient(o.FS, p.fds.Again)
+	p.life, p.fail = context.WithCancelCause(context.Background())
+	return p
+}
+
+// properties returns the static configs with the defaults of their roles. If no node id is configured, it comes from
+// the meta.properties of the log directories.
+func (p *process) properties() map[string]string {
+	props := maps.Clone(p.opts.Properties)
+	config.FillDefaults(props)
+	if !hasNodeID(props) {
+		if id, found := ownership.StoredNodeID(p.opts.FS, config.LogDirs(props)); found {
+			props["node.id"] = strconv.Itoa(int(id))
+		}
+	}
+	return props
+}
+
+// founderProperties is properties for a node that may begin a cluster, and so needs no configured id. In an existing
+// cluster, the first id may be taken.
+func (p *process) founderProperties() map[string]string {
+	props := p.properties()
+	if !hasNodeID(props) {
+		props["node.id"] = strconv.Itoa(ids.FirstNode)
+	}
+	return props
+}
+
+func hasNodeID(props map[string]string) bool {
+	return props["node.id"] != "" || props["broker.id"] != ""
+}
+
+// markReady lets probes and scrapes see the node as ready.
+func (p *process) markReady() {
+	p.ready.Store(true)
+	p.fds.SetServing(true)
+	p.stops.call(refuseWork, func() { p.fds.SetServing(false) })
+}

@@ -1,0 +1,182 @@
+package readonly
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
+	"tidemark/vfs"
+)
+
+// Found describes the contents of the paths that are to be served.
+type Found struct {
+	fs  vfs.FS
+	log *slog.Logger
+
+	dirs        []string                   // log directories, in the order they were found
+	folders     map[string][]logdir.Folder // by log directory
+	places      map[kafka.TopicPartition]string
+	ids         map[string]kafka.UUID // topic ids from the folders
+	idFrom      map[string]string     // the folder that each id came from
+	nodeID      int32                 // from the first usable meta.properties, or -1
+	cluster     string                // from the same file, or ""
+	clusterFrom string                // the log directory with that file
+	stored      *metadata.Image       // from the metadata log; empty if there is none
+	storedIn    string                // the log directory with that metadata log, or ""
+	// unreadable is the reason why stored may lack the latest changes, or nil.
+	unreadable error
+}
+
+// Find looks for partitions in paths. overlay must keep changes in memory, as a vfs.Overlay does.
+func Find(overlay vfs.FS, paths []string, log *slog.Logger) (*Found, error) {
+	f := &Found{fs: overlay, log: log,
+		folders: map[string][]logdir.Folder{}, places: map[kafka.TopicPartition]string{},
+		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1}
+	for _, path := range paths {
+		path, err := filepath.Abs(path)
+		if err != nil {
+			return nil, err
+		}
+		targets, err := findFolders(f.fs, path)
+		if err != nil {
+			return nil, fmt.Errorf("serve read-only: %w", err)
+		}
+		if len(targets) == 0 {
+			f.log.Warn("this directory contains no partitions", "dir", path)
+			err = f.addDir(path)
+		}
+		for _, target := range targets {
+			err = errors.Join(err, f.addFolder(path, target))
+			if err != nil {
+				break
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	f.readStoredMetadata()
+	return f, f.checkTopicIDs()
+}
+
+func findFolders(fsys vfs.FS, path string) ([]layout.Location, error) {
+	info, err := layout.Stat(fsys, path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return nil, fmt.Errorf("%s is a file: give the folder of the partition, %s", path, filepath.Dir(path))
+	}
+	return layout.FindFolders(fsys, path)
+}
+
+// addDir adds a log directory and reads its identity. Directories may come from several nodes, but only of one cluster.
+func (f *Found) addDir(dir string) error {
+	if slices.Contains(f.dirs, dir) {
+		return nil
+	}
+	f.dirs = append(f.dirs, dir)
+	name := filepath.Join(dir, checkpoint.MetaPropertiesFile)
+	m, err := checkpoint.ReadAnyMetaProperties(f.fs, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := checkpoint.ReadMetaProperties(f.fs, name); errors.As(err, new(*checkpoint.ZooKeeperError)) {
+		f.log.Warn("this directory is from ZooKeeper mode: its topic configs, users and ACLs are in ZooKeeper, and are "+
+			"not served", "dir", dir)
+	} else if m.ClusterID == "" {
+		f.log.Warn("cannot read a cluster id from meta.properties", "dir", dir, "error", err)
+	}
+	if m.ClusterID == "" {
+		return nil
+	}
+	if f.cluster != "" && m.ClusterID != f.cluster {
+		return fmt.Errorf("serve read-only: %s belongs to cluster %s, but %s to cluster %s: serve them one by one",
+			f.clusterFrom,
+			f.cluster, dir, m.ClusterID)
+	}
+	if f.cluster == "" {
+		f.cluster, f.clusterFrom, f.nodeID = m.ClusterID, dir, m.NodeID
+	}
+	return nil
+}
+
+// addFolder adds one folder that was found at or below path.
+func (f *Found) addFolder(path string, target layout.Location) error {
+	folder := target.Path
+	dir, name := filepath.Dir(folder), filepath.Base(folder)
+	if err := f.addDir(dir); err != nil {
+		return err
+	}
+	if target.Lost != nil {
+		f.log.Warn("a folder cannot be served; mount its disk or fix the link, then restart",
+			"error", layout.BrokenLink(folder, target.Lost))
+	}
+	if name == layout.MetadataFolder {
+		return nil
+	}
+	if config.CheckTopicName(target.Topic) != nil {
+		return fmt.Errorf("serve read-only: %s: %q is not a valid topic name: rename the copy, as in events-0", folder,
+			target.Topic)
+	}
+	tp := kafka.TopicPartition{Topic: target.Topic, Partition: target.Partition}
+	if target.State == layout.Live && name != tp.String() {
+		f.log.Warn("the folder's name is not TOPIC-PARTITION", "folder", folder, "served_as", tp.String())
+	}
+	if target.State != layout.Live && folder != path {
+		f.log.Warn("skipping a folder whose name shows that it is not in use; to read it, pass its own path",
+			"folder", folder)
+		return nil
+	}
+	switch other, twice := f.places[tp]; {
+	case other == folder:
+		return nil
+	case twice:
+		return fmt.Errorf("serve read-only: %s is both in %s and in %s: give only one of them", tp, other, folder)
+	}
+	f.places[tp] = folder
+	f.folders[dir] = append(f.folders[dir], logdir.Folder{Name: name, Partition: tp})
+	return f.noteTopicID(tp.Topic, folder)
+}
+
+// noteTopicID reads the topic id from a folder. All partitions of a topic must agree on it.
+func (f *Found) noteTopicID(topic, folder string) error {
+	name := filepath.Join(folder, checkpoint.PartitionMetadataFile)
+	id, err := checkpoint.ReadPartitionMetadata(f.fs, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		f.log.Warn("topic id cannot be read; using another one", "error", err)
+		return f.fs.Remove(name) // only in the overlay
+	}
+	if other, known := f.ids[topic]; known && other != id {
+		return fmt.Errorf("serve read-only: topic %s has the id %s in %s and %s in %s: the folders belong to two "+
+			"topics of that name; pass the folders of only one", topic, other.String(), f.idFrom[topic],
+			id.String(), folder)
+	}
+	f.ids[topic], f.idFrom[topic] = id, folder
+	return nil
+}
+
+// checkTopicIDs refuses two topics with the same id.
+func (f *Found) checkTopicIDs() error {
+	topics := map[kafka.UUID]string{}
+	for topic, id := range f.ids {
+		if other, twice := topics[id]; twice {
+			return fmt.Errorf("serve read-only: topics %s and %s have the same id %s: one is a copy of the other under "+
+				"another name, give only one of them", min(topic, other), max(topic, other), id.String())
+		}
+		topics[id] = topic
+	}
+	return nil
+}

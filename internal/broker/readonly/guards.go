@@ -1,0 +1,46 @@
+package readonly
+
+import (
+	"cmp"
+	"fmt"
+
+	"tidemark/internal/broker/access"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
+	"tidemark/internal/security/auth"
+)
+
+// CheckGuards refuses to ignore the stored ACLs, and warns of the stored configs that would have protected a listener.
+func (f *Found) CheckGuards(g access.Guards) error {
+	_, own := settings.Stored(f.stored, g.Static.Broker().NodeID)
+	settings.WarnOfKeys(f.log, "stored config has no effect on a read-only broker: to apply it, pass it with --set",
+		config.SecurityKeys(own))
+	return g.CheckStoredACLs(f.stored)
+}
+
+// CheckACLs refuses to run an authorizer with ACLs that may be incomplete. s is nil without an authorizer.
+func (f *Found) CheckACLs(g access.Guards, s *auth.Settings) error {
+	if s == nil {
+		return nil
+	}
+	return cmp.Or(f.checkACLsAreFound(g, s), f.checkACLsAreComplete(g))
+}
+
+// checkACLsAreFound stops a read-only broker that would open every topic because it has no metadata log.
+func (f *Found) checkACLsAreFound(g access.Guards, s *auth.Settings) error {
+	if f.storedIn != "" || !s.AllowIfNoACL {
+		return nil
+	}
+	return g.Check([]config.Guard{{Key: config.ACLs, Lost: "allow.everyone.if.no.acl.found opens every topic, " +
+		"because the given paths have no metadata log; to enforce the ACLs, add the directory with __cluster_metadata-0"}})
+}
+
+// checkACLsAreComplete stops a read-only broker whose metadata log is damaged, because the lost part may revoke rights.
+func (f *Found) checkACLsAreComplete(g access.Guards) error {
+	if f.unreadable == nil ||
+		g.Check([]config.Guard{{Key: config.ACLs, Lost: "the latest changes of ACLs may be missing"}}) == nil {
+		return nil
+	}
+	return fmt.Errorf("the latest changes of ACLs may be missing, because part of the metadata log cannot be read: %w; "+
+		"to serve with the ACLs that were found, pass --set tidemark.without.guards=%s", f.unreadable, config.ACLs)
+}

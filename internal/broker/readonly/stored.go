@@ -1,0 +1,125 @@
+package readonly
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+)
+
+// readStoredMetadata reads the metadata logs of all log directories and keeps the most recent one. It supplies the ids,
+// configs and partition counts of the topics that were found. If there is no metadata log, topics get the configs that
+// the broker was started with.
+func (f *Found) readStoredMetadata() {
+	f.stored = metadata.NewImage()
+	for _, dir := range f.dirs {
+		image, err := quorum.ReadImage(f.fs, dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			f.unreadable = err
+			f.log.Warn("part of the metadata log cannot be read, so the latest changes may be missing",
+				"dir", dir, "error", err)
+		}
+		if f.storedIn == "" || cmp.Or(cmp.Compare(image.Epoch(), f.stored.Epoch()),
+			cmp.Compare(image.Offset(), f.stored.Offset())) > 0 {
+			f.stored, f.storedIn = image, dir
+		}
+	}
+	if f.storedIn == "" {
+		f.log.Info("there is no metadata log: topics get the default configs, and their folders decide the number of " +
+			"partitions")
+		return
+	}
+	f.log.Info("using the topic configs from the metadata log", "dir", f.storedIn, "offset", f.stored.Offset(),
+		"topics", f.stored.NumTopics())
+	tiered := slices.DeleteFunc(settings.TieredTopics(f.stored), func(name string) bool { return !f.has(name) })
+	if len(tiered) > 0 {
+		f.log.Warn("topics have tiered storage: records that are only in remote storage are not served, so each "+
+			"partition begins with the first record in its folder", "topics", human.List(tiered))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(f.ids)) {
+		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
+			f.log.Warn("the folders belong to an older topic of that name than the one in the metadata log, so its "+
+				"configs are unknown",
+				"topic", topic, "id", kafka.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
+		}
+	}
+}
+
+// has reports whether the metadata log knows the topic and one of its partitions was found.
+func (f *Found) has(topic string) bool {
+	for tp := range f.places {
+		if tp.Topic == topic {
+			return f.storedTopic(topic) != nil
+		}
+	}
+	return false
+}
+
+// storedTopic returns a topic from the metadata log. It returns nil if the topic is unknown, or if the folders belong
+// to another topic of the same name.
+func (f *Found) storedTopic(topic string) *metadata.Topic {
+	stored := f.stored.Topic(topic)
+	if id, known := f.ids[topic]; stored != nil && known && stored.ID != id {
+		return nil
+	}
+	return stored
+}
+
+// storedPartitions returns a topic's partition count from the metadata log, or 0 if the topic is unknown.
+func (f *Found) storedPartitions(topic string) int32 {
+	stored := f.storedTopic(topic)
+	if stored == nil {
+		return 0
+	}
+	return int32(stored.NumPartitions())
+}
+
+// topicConfigs returns a topic's configs from the metadata log.
+func (f *Found) topicConfigs(topic string) map[string]string {
+	if f.storedTopic(topic) == nil {
+		return nil
+	}
+	return f.stored.Config(metadata.TopicConfigs(topic)).Map()
+}
+
+// storedConfigs returns the configs in the metadata log that affect the served data: configs of the topics that were
+// found, group configs, and broker configs that are defaults for topics. The node's listeners and limits do not apply
+// to a read-only broker.
+func (f *Found) storedConfigs(node int32) []metadata.Record {
+	var records []metadata.Record
+	add := func(r metadata.ConfigResource, key, value string) {
+		records = append(records, metadata.Record{Body: &metadata.ConfigRecord{
+			ResourceType: r.Type, ResourceName: r.Name, Name: key, Value: &value}})
+	}
+	found := map[string]bool{}
+	for tp := range f.places {
+		found[tp.Topic] = true
+	}
+	self := strconv.Itoa(int(node))
+	for r, stored := range f.stored.ConfigResources() {
+		for key, value := range stored.All() {
+			switch {
+			case r.Type == metadata.ResourceTopic && found[r.Name] && f.storedTopic(r.Name) != nil,
+				r.Type == metadata.ResourceGroup,
+				r.Type == metadata.ResourceBroker && (r.Name == "" || r.Name == self) && config.IsTopicDefault(key):
+				add(r, key, value)
+			}
+		}
+	}
+	return records
+}
+
+// Stored returns the image of the metadata log, which holds the users and ACLs. It is empty if there is no such log.
+func (f *Found) Stored() *metadata.Image { return f.stored }

@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"context"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/admin"
+)
+
+// role is one kind of node. A start calls the first four methods in this order, and ends at the first error.
+type role interface {
+	// configure resolves the configs, and makes the parts that every node has.
+	configure(p *process) (*base, error)
+	// check locks the log directories and only reads them. It holds every step that can refuse them or the settings,
+	// and judges by the metadata as the start will find it. So whoever wrote a refused directory can still use it.
+	check(ctx context.Context) error
+	// start claims the log directories, loads them and serves. It fails only if a disk or another node does.
+	start(ctx context.Context) error
+	// becomeReady reports the node as ready, and registers the parts of a stop that a failed start must not run.
+	becomeReady()
+
+	// adminPort returns the port that check has opened.
+	adminPort() *admin.Port
+}
+
+// pickRole is the only place that asks which role a node has.
+func pickRole(o Options) role {
+	switch props := o.Properties; {
+	case len(o.ReadOnly) > 0:
+		return new(readOnlyRole)
+	case config.ControllerOnly(props):
+		return new(controllerRole)
+	case config.ServesBrokers(props):
+		return new(combinedRole)
+	case config.BrokerOnly(props) && config.Trim(props[config.MembershipKey]) == config.Standby:
+		return new(standbyRole)
+	case config.BrokerOnly(props):
+		return new(memberRole)
+	default:
+		return new(singleRole)
+	}
+}
+
+// checkAll runs checks of an image in order, until one fails.
+func checkAll(image *metadata.Image, checks ...func(*metadata.Image) error) error {
+	for _, check := range checks {
+		if err := check(image); err != nil {
+			return err
+		}
+	}
+	return nil
+}

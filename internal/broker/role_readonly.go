@@ -1,0 +1,80 @@
+package broker
+
+import (
+	"context"
+	"sync"
+
+	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/readonly"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/observe/admin"
+	"tidemark/vfs"
+)
+
+// readOnlyRole serves the partitions in any folders, and changes nothing on disk. An authorizer refuses all changes,
+// and the transaction coordinator leads no partition.
+type readOnlyRole struct {
+	*base
+	found *readonly.Found
+	// Set by check.
+	dirs *disks
+	port *admin.Port
+	// Set by start.
+	service *service
+}
+
+// configure looks for the partitions first, because the configs depend on the result.
+func (r *readOnlyRole) configure(p *process) (_ *base, err error) {
+	p.opts.FS = vfs.Overlay(p.opts.FS)
+	if r.found, err = readonly.Find(p.opts.FS, p.opts.ReadOnly, p.log); err != nil {
+		return nil, err
+	}
+	r.base, err = newBase(p, traits{properties: r.found.Properties(p.opts.Properties), servesClients: true,
+		refusesWrites: true, users: r.found.Stored,
+		secret: func() []byte { return nil }}) // the ids of its directories are made up from paths
+	return r.base, err
+}
+
+func (r *readOnlyRole) check(ctx context.Context) (err error) {
+	if err := r.found.CheckGuards(r.guards); err != nil {
+		return err
+	}
+	if r.dirs, err = openDisks(r.base, r.found.Open, false); err != nil {
+		return err
+	}
+	if err := r.found.CheckACLs(r.guards, r.acls.Settings); err != nil {
+		return err
+	}
+	r.acls.Load(r.found.Stored())
+	if err := r.secureListeners(); err != nil {
+		return err
+	}
+	r.port, err = openAdminPort(ctx, r.base, r.dirs, selfSufficient{}, ", read-only")
+	return err
+}
+
+func (r *readOnlyRole) start(ctx context.Context) error {
+	logs := r.dirs.Logs()
+	if err := r.found.Load(ctx, logs, r.settings.Node()); err != nil {
+		return err
+	}
+	if err := r.listen(ctx); err != nil {
+		return err
+	}
+	frozen, err := r.found.Freeze(r.config(), logs, r.listeners.Clients().Endpoints(), r.started)
+	if err != nil {
+		return err
+	}
+	r.service = newService(r.base, r.dirs, serviceOptions{clusterID: r.found.ClusterID(), metadata: frozen, shown: frozen,
+		features: func() protocol.Features { return features.OfSingleNode(frozen) }, frozen: true})
+	if err := r.found.Lead(logs, r.service.replicas, frozen.Image()); err != nil {
+		return err
+	}
+	return r.service.serve(ctx)
+}
+
+func (r *readOnlyRole) adminPort() *admin.Port { return r.port }
+
+func (r *readOnlyRole) becomeReady() {
+	r.service.becomeReady(r.port, view{storedTransactionalIDs: sync.OnceValue(r.found.TransactionalIDs)})
+}

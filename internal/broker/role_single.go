@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"context"
+
+	"tidemark/internal/broker/access"
+	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/features"
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/single"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/observe/admin"
+)
+
+// singleRole is a node that is a whole cluster: its only controller, and its only broker.
+type singleRole struct {
+	*base
+	// Set by check.
+	dirs *disks
+	own  *ownLog
+	port *admin.Port
+	// Set by start.
+	quorum  *quorum.Quorum
+	service *service
+	node    *single.Node
+}
+
+func (r *singleRole) configure(p *process) (_ *base, err error) {
+	r.base, err = newBase(p, traits{properties: p.founderProperties(), servesClients: true, decidesChanges: true,
+		users: func() *metadata.Image { return r.quorum.Image() }, secret: func() []byte { return r.dirs.secret() }})
+	return r.base, err
+}
+
+func (r *singleRole) check(ctx context.Context) (err error) {
+	static := r.settings.Static()
+	if err := control.CheckSoleVoter(static); err != nil {
+		return err
+	}
+	if r.dirs, err = openDisks(r.base, ownership.Open, false); err != nil {
+		return err
+	}
+	if err := r.dirs.CheckForSingleNode(); err != nil {
+		return err
+	}
+	if r.own, err = previewOwnLog(r.base, r.dirs, false); err != nil {
+		return err
+	}
+	if err := checkAll(r.own.expected, r.dirs.CheckAlone, r.guards.CheckStored, r.dirs.CheckStraysOfSingleNode,
+		r.dirs.FindLost); err != nil {
+		return err
+	}
+	if err := control.CheckNotJoining(ctx, static, r.opts.FS, r.dirs.ClusterID()); err != nil {
+		return err
+	}
+	if err := checkService(r.base, r.dirs, r.own.expected); err != nil {
+		return err
+	}
+	if len(r.settings.Node().Controller().Listeners) > 0 {
+		r.log.Info("this is a single node, which other brokers cannot join", "to_allow", config.OpenControllerKey+"=true")
+	}
+	if r.port, err = openAdminPort(ctx, r.base, r.dirs, selfSufficient{}, ""); err != nil {
+		return err
+	}
+	return r.listeners.CheckPorts(ctx)
+}
+
+func (r *singleRole) start(ctx context.Context) (err error) {
+	if r.quorum, err = r.own.open(); err != nil {
+		return err
+	}
+	r.acls.Follow(r.quorum)
+	r.service = newService(r.base, r.dirs, serviceOptions{clusterID: r.dirs.ClusterID(), metadata: r.quorum,
+		shown: r.quorum, features: func() protocol.Features { return features.OfSingleNode(r.quorum) }})
+	r.node = single.New(single.Options{Settings: r.settings, Quorum: r.quorum, Dirs: r.dirs.Dirs,
+		Replicas: r.service.replicas, Ready: r.ready.Load, Scheduler: r.scheduler, Log: r.log})
+	r.dirs.broker = r.node
+
+	if err := r.dirs.Logs().Load(ctx, r.dirs.assignments(r.quorum.Image)); err != nil {
+		return err
+	}
+	r.dirs.WarnOfMissing(r.quorum.Image())
+	r.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
+		r.service.Follow(d, image)
+		r.node.Follow(d, image)
+	})
+	r.service.scheduleHighWatermarks()
+
+	if err := r.listen(ctx); err != nil {
+		return err
+	}
+	if err := control.AddFirstUsers(ctx, r.quorum, r.opts.FirstUsers); err != nil {
+		return err
+	}
+	if err := r.node.Register(ctx, r.listeners.Clients().Endpoints()); err != nil {
+		return err
+	}
+	if err := r.service.serve(ctx); err != nil {
+		return err
+	}
+	control.ExpireTokens(r.settings.Static(), r.service.door, r.scheduler, r.log)
+	access.WarnOfTokens(r.log, r.settings.Static(), r.quorum.Image())
+	return nil
+}
+
+func (r *singleRole) adminPort() *admin.Port { return r.port }
+
+func (r *singleRole) becomeReady() {
+	r.stops.add(lastImage, func(ctx context.Context) error { return wrap("leave the cluster", r.node.Leave(ctx)) })
+	r.service.keepDisks()
+	r.service.becomeReady(r.port, view{})
+}

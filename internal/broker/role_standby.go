@@ -1,0 +1,40 @@
+package broker
+
+import (
+	"context"
+
+	"tidemark/internal/broker/member"
+)
+
+// standbyRole is a member that stays fenced and only copies. Its partitions follow the real metadata, while its clients
+// see a read-only cluster of one broker.
+type standbyRole struct{ memberRole }
+
+func (r *standbyRole) configure(p *process) (_ *base, err error) {
+	t := r.traits(p)
+	t.refusesWrites = true
+	r.base, err = newBase(p, t)
+	return r.base, err
+}
+
+func (r *standbyRole) check(ctx context.Context) error { return r.checkToJoin(ctx, true) }
+
+func (r *standbyRole) start(ctx context.Context) error {
+	if err := r.catchUp(ctx); err != nil {
+		return err
+	}
+	shown := member.NewStandby(r.broker.observer)
+	if err := r.broker.load(ctx, serviceOptions{shown: shown, ownGroups: true}); err != nil {
+		return err
+	}
+	coordinators := r.broker.service.coordinators
+	shown.Follow(r.config().NodeID, coordinators.NotifyGroups, r.fail)
+	offsets, err := member.OpenOffsets(r.settings, r.scheduler, coordinators.Groups)
+	if err != nil {
+		return err
+	}
+	r.stops.close(lastImage, "groups", offsets)
+	return r.broker.serve(ctx)
+}
+
+func (r *standbyRole) becomeReady() { r.broker.becomeReady(r.port, false) }

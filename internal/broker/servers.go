@@ -1,0 +1,125 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/quota"
+	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/server"
+)
+
+// serve begins to accept the connections of clients.
+func (s *service) serve(ctx context.Context) error {
+	b, c, co := s.base, s.base.config(), s.coordinators
+	profile, err := protocol.ParseProfile(c.APIVersions)
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return err
+	}
+	s.door = openDoor(&b.stops, s.o.shown, s.replicas.AwaitLogs)
+	o := apiOptions(b, s.o.clusterID, s.o.metadata)
+	o.Profile, o.Features, o.Leader = profile, s.o.features, s.o.leader
+	o.Metadata, o.Forwarder = s.door, s.door.forwarder()
+	o.Replicas, o.Dirs, o.Memory, o.FetchSessionBytes = s.replicas, s.dirs.Logs(), b.decompression, budget.SessionBytes(c)
+	o.NewProducerID, o.Transactions, o.Markers = co.ProducerIDs.New, co.Transactions, co.Markers
+	o.Groups, o.ConsumerGroups = co.Groups, co.ConsumerGroups
+	o.Shares, o.ShareStore, o.ShareFetches = co.Shares, co.ShareStore, co.ShareFetches
+	s.api = api.New(o)
+	var handler protocol.Handler = s.api
+	if b.opts.Intercept != nil {
+		handler = b.opts.Intercept(handler, s.o.metadata.Image)
+	}
+	if s.server, err = newServer(b, handler, s.api.Versions(), s.o.metadata.Image()); err != nil {
+		return err
+	}
+	var serving sync.WaitGroup
+	for _, l := range b.listeners.Clients() {
+		serving.Go(func() {
+			if err := s.server.Serve(l.Listener); !errors.Is(err, server.ErrClosed) {
+				b.log.Error("listener failed", "listener", l.Name, "error", err)
+			}
+		})
+	}
+	b.stops.add(drainClients, withinGrace(func(ctx context.Context) {
+		if err := s.server.Shutdown(ctx); err != nil {
+			b.log.Warn("connections were closed before all responses were sent", "waited", answerGrace)
+		}
+		serving.Wait()
+	}))
+	return nil
+}
+
+// limitConnections applies the connection limits from configs and quotas. Resolving host names takes time, so it reads
+// the configs under the lock; otherwise a slow call could overwrite newer limits.
+func (s *service) limitConnections() {
+	s.limiting.Lock()
+	defer s.limiting.Unlock()
+	s.server.SetLimits(s.base.fds.ConnectionLimits(s.base.settings.Node(), s.o.metadata.Image()))
+}
+
+// serveBrokers begins to answer on the controller's listeners. The controller has a server of its own, so that clients
+// cannot use up the connections or the memory that heartbeats need.
+func serveBrokers(b *base, clusterID string, c *control.Controller) error {
+	leader := c.Leader()
+	o := apiOptions(b, clusterID, leader)
+	o.Profile, o.Features, o.Leader, o.Metadata = protocol.Controller, c.Features, leader, leader
+	handler := api.New(o)
+	s, err := newServer(b, handler, handler.Versions(), metadata.NewImage())
+	if err != nil {
+		return err
+	}
+	b.stops.add(stopController, withinGrace(c.Serve(s, b.listeners.Controller())))
+	b.metrics.WatchController(leader.Image)
+	return nil
+}
+
+// withinGrace limits the stop of a server to answerGrace.
+func withinGrace(stop func(context.Context)) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, answerGrace)
+		defer cancel()
+		stop(ctx)
+		return nil
+	}
+}
+
+// apiOptions returns the options that the handlers for clients and those of the controller share.
+func apiOptions(b *base, clusterID string, source quorum.Source) api.Options {
+	return api.Options{NodeID: b.config().NodeID, ClusterID: clusterID, Node: b.settings.Node,
+		Authorizer: b.acls.Authorizer, Audit: b.audit, Quotas: b.quotas, LookupHost: lookupHost, Clock: time.Now,
+		Rand: rand.Uint64, Logger: b.loggers.Logger(loggers.API), Loggers: b.loggers, Metrics: b.metrics.Handlers(),
+		Quorum: func() api.Quorum {
+			return api.Quorum{LeaderEpoch: source.LeaderEpoch(), EndOffset: source.EndOffset(),
+				DirectoryID: source.VoterDirectory()}
+		}}
+}
+
+// newServer returns a server with the limits of the configs, and with the quotas for addresses of an image.
+func newServer(b *base, handler protocol.Handler, versions *protocol.Table, quotas *metadata.Image,
+) (*server.Server, error) {
+	c := b.config()
+	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
+		Logger:  b.loggers.Logger(loggers.Server),
+		Metrics: b.fds.Counting(b.metrics.Server()), Spare: b.fds.Spare,
+		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
+		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle,
+		Limits:          b.fds.ConnectionLimits(b.settings.Node(), quotas),
+		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
+		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
+}
+
+func lookupHost(ctx context.Context, host string) error {
+	_, err := net.DefaultResolver.LookupHost(ctx, host)
+	return err
+}

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tidemark/internal/broker/access"
+	"tidemark/internal/broker/budget"
+	"tidemark/internal/broker/coordination"
+	"tidemark/internal/broker/loggers"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/server"
+)
+
+// serviceOptions are the inputs of a service in which the roles differ.
+type serviceOptions struct {
+	clusterID string
+	metadata  quorum.Source
+	// shown is the metadata as clients see it.
+	shown    quorum.Source
+	features func() protocol.Features
+	// leader is the controller in this process if other brokers can join it, or nil.
+	leader *quorum.Leader
+	// replication and connect reach the other brokers; both are nil if there are none.
+	replication *replica.Cluster
+	connect     func(other *metadata.Broker, timeout time.Duration) (*peer.Conn, error)
+	// frozen and ownGroups are those of coordination.Options.
+	frozen, ownGroups bool
+}
+
+// service is what a node with the broker role offers: partitions, coordinators, and the server for clients.
+type service struct {
+	base *base
+	dirs *disks
+	o    serviceOptions
+
+	coordinators *coordination.Set
+	replicas     *replica.Manager
+
+	// Set by serve.
+	door   *door
+	api    *api.API
+	server *server.Server
+
+	limiting sync.Mutex // serializes limitConnections
+}
+
+// checkService holds the checks that all roles with partitions of their own share. It puts the configs of the expected
+// metadata in force.
+func checkService(b *base, dirs *disks, expected *metadata.Image) error {
+	b.settings.Apply(expected)
+	if err := dirs.Logs().CheckFolders(dirs.assignments(fixed(expected))); err != nil {
+		return err
+	}
+	access.WarnOfUsers(b.log, b.settings.Node(), expected)
+	return b.secureListeners()
+}
+
+// newService creates the coordinators and the manager of the partitions. It opens no log.
+func newService(b *base, dirs *disks, o serviceOptions) *service {
+	s := &service{base: b, dirs: dirs, o: o}
+	s.coordinators = coordination.New(coordination.Options{Settings: b.settings, Metadata: o.metadata,
+		Shown: o.shown.Image, Connect: o.connect, Frozen: o.frozen, OwnGroups: o.ownGroups, Loggers: b.loggers,
+		Metrics: b.metrics})
+	b.stops.call(endWaits, s.coordinators.EndWaits)
+	b.stops.call(closeCoordinators, s.coordinators.Close)
+
+	s.applyConfigs(o.metadata.Image())
+	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
+		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.Leadership,
+		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication})
+	b.stops.call(endWaits, s.replicas.EndWaits)
+	b.stops.call(closeReplicas, b.metrics.ForgetNode) // waits for a scrape that reads the logs
+	b.stops.call(closeReplicas, s.replicas.Close)
+	b.metrics.WatchReplicas(s.replicas)
+	s.coordinators.Markers.Replicas = s.replicas
+
+	dirs.onFailure(s.replicas.Offline)
+	dirs.onOnline(func(partitions []kafka.TopicPartition) {
+		s.replicas.Online(partitions)
+		if b.ready.Load() {
+			dirs.broker.AnnounceOnline()
+		}
+	})
+	return s
+}
+
+// Replicas implements member.Partitions.
+func (s *service) Replicas() *replica.Manager { return s.replicas }
+
+// Load implements member.Partitions.
+func (s *service) Load(ctx context.Context, image *metadata.Image) error {
+	return s.dirs.Logs().Load(ctx, s.dirs.assignments(fixed(image)))
+}
+
+// Follow applies a new image. Configs come first, because new partitions are opened with them.
+func (s *service) Follow(d *metadata.Delta, image *metadata.Image) {
+	b := s.base
+	if len(d.Configs()) > 0 {
+		s.applyConfigs(image)
+	}
+	b.settings.WarnOfFlushMs(image, d.Configs())
+	if err := s.replicas.Apply(d); err != nil {
+		b.log.Error("cannot apply a metadata change to the partitions", "error", err)
+	}
+	s.coordinators.Follow(d, image)
+	b.quotas.Apply(image)
+	if budget.ChangesLimits(d) && b.ready.Load() {
+		b.scheduler.Soon(s.limitConnections)
+	}
+}
+
+// applyConfigs overrides the static broker configs with the dynamic ones.
+func (s *service) applyConfigs(image *metadata.Image) {
+	s.base.settings.Apply(image)
+	s.dirs.Logs().Cleaner().Configure(settings.Cleaner(s.base.config()))
+	s.reconfigure()
+}
+
+// reconfigure passes the current configs to the parts that keep their own copy.
+func (s *service) reconfigure() {
+	b := s.base
+	s.dirs.Logs().Configure(settings.DynamicDirectories(b.config()))
+	if !b.ready.Load() {
+		return // the remaining parts read the current configs when they start
+	}
+	b.listeners.Reconfigure()
+	b.scheduler.Soon(func() {
+		s.limitConnections()
+		s.dirs.broker.AnnounceCordoned()
+	})
+}
+
+func (s *service) scheduleHighWatermarks() {
+	interval := s.base.config().ReplicaHighWatermarkCheckpointInterval
+	s.base.scheduler.Every(interval, interval, s.replicas.CheckpointHighWatermarks)
+}

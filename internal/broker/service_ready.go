@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"runtime/debug"
+	"time"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/observe/admin"
+	"tidemark/internal/observe/monitor"
+)
+
+// view says what the admin port cannot know from the parts of a service.
+type view struct {
+	// partitionsElsewhere is that of monitor.Node.
+	partitionsElsewhere bool
+	// groupsElsewhere and storedTransactionalIDs are those of admin.Node.
+	groupsElsewhere        bool
+	storedTransactionalIDs func() map[int64]string
+}
+
+// largeStart is the number of partitions from which the garbage of a start is worth an extra collection.
+const largeStart = 2000
+
+// becomeReady shows the partitions and the coordinators to the operator, and reports the node as ready.
+func (s *service) becomeReady(port *admin.Port, v view) {
+	b, c, logs := s.base, s.base.config(), s.dirs.Logs()
+	b.metrics.WatchNode(monitor.Node{ID: c.NodeID, Dirs: logs, Replicas: s.replicas, Groups: s.coordinators.Groups,
+		Memory: b.decompression, Clock: time.Now, MaxTxnTimeout: c.Transactions.MaxTimeout,
+		PartitionsElsewhere: v.partitionsElsewhere})
+	port.Show(admin.Node{ID: c.NodeID, FS: b.opts.FS, Dirs: logs, Replicas: s.replicas, Groups: s.coordinators.Groups,
+		Transactions: s.coordinators.Transactions, Image: s.o.metadata.Image, Incidents: s.api.Incidents,
+		CleanerOff: func() bool { return settings.Cleaner(b.config()).Threads == 0 },
+		ReadOnly:   s.o.frozen, GroupsElsewhere: v.groupsElsewhere, StoredTransactionalIDs: v.storedTransactionalIDs})
+	b.markReady()
+	b.fds.Watch(b.scheduler, func() int { return len(s.replicas.Partitions()) })
+	// The garbage of a large start is about as large as the live heap, and the runtime would keep that much in reserve
+	// even while the broker is idle.
+	if len(logs.Partitions()) >= largeStart {
+		b.scheduler.Soon(debug.FreeOSMemory)
+	}
+	s.reconfigure() // configs may have changed since the listeners were opened
+	if len(logs.Directories()) > 1 {
+		b.scheduler.Soon(s.dirs.broker.AnnounceOnline) // a log directory may have come back during registration
+	}
+	b.log.Info("ready", "listeners", b.listeners.All().Addresses(), "node", c.NodeID, "cluster", s.o.clusterID,
+		"partitions", len(s.replicas.Partitions()), "took", time.Since(b.started).Round(time.Millisecond))
+}
+
+// keepDisks is for a service that writes. It comes before becomeReady, once the start can no longer fail.
+func (s *service) keepDisks() {
+	s.dirs.probe()
+	s.base.stops.call(writeHighWatermarks, s.replicas.CheckpointHighWatermarks)
+}

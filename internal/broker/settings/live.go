@@ -1,0 +1,65 @@
+package settings
+
+import (
+	"log/slog"
+	"strconv"
+	"sync/atomic"
+
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/metadata"
+)
+
+// Live holds the configs of a node as they change. It is safe for concurrent use.
+type Live struct {
+	static *config.Node
+	node   atomic.Pointer[config.Node]
+	log    *slog.Logger
+
+	// flushWarned holds the topics that WarnOfFlushMs has logged; "" stands for the broker's own config.
+	flushWarned map[string]bool
+}
+
+// New begins with the static configs alone.
+func New(static *config.Node, log *slog.Logger) *Live {
+	l := &Live{static: static, log: log}
+	l.node.Store(static)
+	return l
+}
+
+// Static returns the configs that the node was started with.
+func (l *Live) Static() *config.Node { return l.static }
+
+// Node returns the configs in force.
+func (l *Live) Node() *config.Node { return l.node.Load() }
+
+// Broker returns the broker's part of the configs in force.
+func (l *Live) Broker() *config.Broker { return l.Node().Broker() }
+
+// Apply overrides the static configs with the dynamic ones of an image.
+func (l *Live) Apply(image *metadata.Image) {
+	node, unusable := l.static.WithDynamic(Stored(image, l.Broker().NodeID))
+	for _, err := range unusable {
+		l.log.Warn("ignoring an invalid dynamic config", "error", err)
+	}
+	l.node.Store(node)
+}
+
+// Stored returns the dynamic configs of all brokers, and those of one.
+func Stored(image *metadata.Image, node int32) (cluster, own map[string]string) {
+	self := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(node))}
+	return image.Config(metadata.ClusterConfigs).Map(), image.Config(self).Map()
+}
+
+// Topic resolves a topic's configs. Overrides were checked when they were set, but another Kafka version may have
+// stored values that are invalid here. They are left out, with a warning.
+func (l *Live) Topic(image *metadata.Image, topic string) replica.TopicConfig {
+	node := l.Node()
+	overrides := image.Config(metadata.TopicConfigs(topic)).Map()
+	log, err := node.Topic(overrides)
+	if err != nil {
+		l.log.Warn("topic has invalid configs; ignoring them", "topic", topic, "error", err)
+		log, _ = node.Topic(node.ValidOverrides(overrides))
+	}
+	return replica.TopicConfig{Log: log, MinInSyncReplicas: int(log.MinInsyncReplicas)}
+}

@@ -1,0 +1,37 @@
+package settings
+
+import (
+	"log/slog"
+	"sync"
+
+	"tidemark/internal/config/provider"
+	"tidemark/internal/security/secretfile"
+)
+
+// SecretFiles reads the files that configs name for secrets, and warns of those that all users can read.
+type SecretFiles struct {
+	Log     *slog.Logger
+	exposed sync.Map // the paths that have been logged
+}
+
+// Resolve fills in the placeholders of config.providers. It comes before anything reads the static configs.
+func (s *SecretFiles) Resolve(props map[string]string) (map[string]string, error) {
+	WarnOfKeys(s.Log, "the text ${…} itself is used as a secret, because it names none of config.providers",
+		provider.Undeclared(props))
+	system := provider.Local()
+	system.ReadFile = func(path string) ([]byte, error) {
+		s.WarnIfExposed(path)
+		return secretfile.Read(path)
+	}
+	return provider.Resolve(props, system)
+}
+
+// WarnIfExposed warns once if all users can read a file that holds secrets.
+func (s *SecretFiles) WarnIfExposed(path string) {
+	if !secretfile.Exposed(path) {
+		return
+	}
+	if _, warned := s.exposed.LoadOrStore(path, true); !warned {
+		s.Log.Warn(secretfile.Warning, "file", path)
+	}
+}

@@ -1,0 +1,44 @@
+package settings
+
+import (
+	"log/slog"
+
+	"tidemark/internal/config"
+)
+
+// maxNamed limits how many keys get a warning of their own for the same problem.
+const maxNamed = 20
+
+// WarnOfIneffective logs the static configs that have no effect.
+func WarnOfIneffective(log *slog.Logger, static *config.Node) {
+	warnOfKeys(log, "config is not known and has no effect", static.Unknown(), config.Suggest)
+	WarnOfKeys(log, "config has no effect: the feature is not supported", static.WithoutEffect())
+	WarnOfKeys(log, "tidemark.without.guards lists a key that needs no waiver: it is misspelled, or the protection is "+
+		"supported", static.UnknownWithoutGuards())
+}
+
+// WarnOfMisdirected logs the configs whose prefix names no listener or mechanism.
+func WarnOfMisdirected(log *slog.Logger, node *config.Node) {
+	WarnOfKeys(log, "config has no effect: a JAAS text needs the prefix listener.name.LISTENER.MECHANISM. of a SASL "+
+		"listener and one of its enabled mechanisms, in lower case", node.IgnoredJAAS())
+	WarnOfKeys(log, "config has no effect: its prefix must name a listener, and optionally one of its enabled "+
+		"mechanisms, in lower case", node.MisdirectedKeys())
+}
+
+// WarnOfKeys logs message for each of the first keys, and then the number of remaining keys.
+func WarnOfKeys(log *slog.Logger, message string, keys []string) {
+	warnOfKeys(log, message, keys, func(string) string { return "" })
+}
+
+func warnOfKeys(log *slog.Logger, message string, keys []string, meant func(key string) string) {
+	for _, key := range keys[:min(len(keys), maxNamed)] {
+		if other := meant(key); other != "" {
+			log.Warn(message, "key", key, "did_you_mean", other)
+		} else {
+			log.Warn(message, "key", key)
+		}
+	}
+	if more := len(keys) - maxNamed; more > 0 {
+		log.Warn(message, "more_keys", more)
+	}
+}

@@ -1,0 +1,104 @@
+package single
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single
+// log directory the controller assigns it without being asked.
+func (n *Node) assignDirectories(ctx context.Context) error {
+	n.assigning.Lock()
+	defer n.assigning.Unlock()
+	image := n.o.Quorum.Image()
+	if !metadata.SupportsDirectories(image.MetadataVersion()) {
+		return nil
+	}
+	command := controller.AssignReplicasToDirs{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch}
+	for _, p := range n.o.Replicas.Partitions() {
+		dir, ok := n.dirs.DirectoryOf(p.Name())
+		topic := image.TopicByID(p.TopicID)
+		if !ok || dir.Err != nil || topic == nil {
+			continue
+		}
+		known := topic.Partition(p.ID)
+		if known == nil || len(known.Directories) != 1 || known.Directories[0] == dir.ID {
+			continue
+		}
+		command.Assignments = append(command.Assignments, controller.DirectoryAssignment{
+			Directory: dir.ID, TopicID: p.TopicID, Partition: p.ID})
+	}
+	if len(command.Assignments) == 0 {
+		return nil
+	}
+	result, err := quorum.Ask[controller.AssignReplicasToDirsResult](ctx, n.o.Quorum, command, auth.Anonymous)
+	for _, refused := range result.Errs {
+		if refused != nil && !errors.Is(refused, controller.ErrUnknownTopicID) { // the topic may just have been deleted
+			return refused
+		}
+	}
+	return err
+}
+
+// assignDirectoriesSoon works in the background, because the caller is applying an image and must not wait for the next
+// one.
+func (n *Node) assignDirectoriesSoon() {
+	n.o.Scheduler.Soon(func() {
+		if !n.o.Ready() {
+			return
+		}
+		if err := n.assignDirectories(context.Background()); err != nil && !quorum.IsFailure(err) {
+			n.o.Log.Warn("cannot record the log directories of partitions in the metadata", "error", err)
+		}
+	})
+}
+
+// AnnounceOnline records in the metadata which log directories have come back since the broker registered, and
+// continues the unfinished moves between them.
+func (n *Node) AnnounceOnline() {
+	command := controller.DirectoriesOnline{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch,
+		LogDirs: n.o.Dirs.OnlineIDs()}
+	_, err := n.o.Quorum.Submit(context.Background(), command, auth.Anonymous)
+	if err != nil && !quorum.IsFailure(err) {
+		n.o.Log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
+	}
+	n.assignDirectoriesSoon()
+	n.dirs.ResumeMoves()
+}
+
+// AnnounceCordoned records in the metadata which log directories take no new partitions (KIP-1066).
+func (n *Node) AnnounceCordoned() {
+	self := n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID)
+	if self == nil || slices.Equal(self.CordonedLogDirs, n.cordonedIDs()) {
+		return
+	}
+	if _, err := n.heartbeat(context.Background(), false); err != nil && !quorum.IsFailure(err) {
+		n.o.Log.Warn("cannot record the cordoned log directories in the metadata", "error", err)
+	}
+}
+
+// cordonedIDs returns the ids of the log directories that take no new partitions. It returns nil if neither the config
+// nor the metadata lists any.
+func (n *Node) cordonedIDs() []kafka.UUID {
+	paths := settings.CordonedPaths(n.o.Settings.Broker())
+	self := n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID)
+	if len(paths) == 0 && (self == nil || len(self.CordonedLogDirs) == 0) {
+		return nil
+	}
+	ids := []kafka.UUID{}
+	for _, d := range n.dirs.Directories() {
+		if slices.Contains(paths, d.Path) {
+			ids = append(ids, d.ID)
+		}
+	}
+	slices.SortFunc(ids, kafka.UUID.Compare)
+	return ids
+}

@@ -1,0 +1,33 @@
+package single
+
+import (
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logdir"
+)
+
+// Hold implements logdir.Hold.
+func (n *Node) Hold(tp kafka.TopicPartition, work func(logdir.Record) error) error {
+	n.assigning.Lock()
+	defer n.assigning.Unlock()
+	return n.o.Quorum.Hold(func(submit func(controller.Command) (any, error)) error {
+		p, err := n.o.Replicas.Partition(tp.Topic, tp.Partition)
+		if err != nil {
+			return commitlog.ErrClosed // it was deleted a moment ago
+		}
+		record := func(directory kafka.UUID) error {
+			result, err := submit(controller.AssignReplicasToDirs{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch,
+				Assignments: []controller.DirectoryAssignment{{Directory: directory, TopicID: p.TopicID, Partition: p.ID}}})
+			if err != nil {
+				n.assignDirectoriesSoon()
+				return err
+			}
+			if refused := result.(controller.AssignReplicasToDirsResult).Errs[0]; refused != nil {
+				return refused
+			}
+			return nil
+		}
+		return n.o.Replicas.Hold(p, func() error { return work(record) })
+	})
+}

@@ -1,0 +1,61 @@
+// Package single is the broker's side of a node that is a whole cluster by itself. It keeps the metadata true to the
+// process and its disks: the registration, the log directory of each partition, and the cordoned directories.
+//
+// Package member does the same for a broker among others. The rules differ: here the controller is in the same process
+// and answers at once, there is no session to keep alive, and no other replica can replace a lost log.
+package single
+
+import (
+	"log/slog"
+	"sync"
+
+	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/scheduler"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/cluster/replica"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/logdir"
+)
+
+// Options are the inputs of a [Node].
+type Options struct {
+	Settings *settings.Live
+	Quorum   *quorum.Quorum
+	Dirs     *ownership.Dirs
+	Replicas *replica.Manager
+	// Ready reports whether the start has ended and the stop has not begun.
+	Ready     func() bool
+	Scheduler *scheduler.Scheduler
+	Log       *slog.Logger
+}
+
+// Node is the only broker of a cluster.
+type Node struct {
+	o    Options
+	dirs *logdir.Set // o.Dirs.Logs()
+
+	// Set by Register.
+	epoch     int64
+	endpoints []metadata.Endpoint
+
+	assigning sync.Mutex      // keeps a move from overtaking assignDirectories
+	followed  *metadata.Image // the last image that followRegistration saw
+}
+
+// New returns a node that has not registered yet.
+func New(o Options) *Node {
+	return &Node{o: o, dirs: o.Dirs.Logs(), epoch: checkpoint.UnknownBrokerEpoch}
+}
+
+// Epoch returns the broker epoch of this start, or -1 before the registration.
+func (n *Node) Epoch() int64 { return n.epoch }
+
+// Follow reacts to a new image, after the partitions have applied it.
+func (n *Node) Follow(d *metadata.Delta, image *metadata.Image) {
+	n.followRegistration(image)
+	if len(n.dirs.Directories()) > 1 && len(d.Topics()) > 0 {
+		n.assignDirectoriesSoon()
+	}
+}

@@ -1,0 +1,102 @@
+package single
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"tidemark/internal/broker/ids"
+	"tidemark/internal/cluster/controller"
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/security/auth"
+)
+
+// Register registers this process as a new incarnation of its broker and then unfences it, which raises the leader
+// epochs of its partitions.
+func (n *Node) Register(ctx context.Context, endpoints []metadata.Endpoint) error {
+	n.endpoints = endpoints
+	r := n.registration(ids.OwnIncarnation())
+	registered, err := quorum.Ask[controller.BrokerRegistered](ctx, n.o.Quorum, controller.RegisterBroker{Registration: r},
+		auth.Anonymous)
+	if err != nil {
+		return fmt.Errorf("register broker: %w", err)
+	}
+	n.epoch = registered.Epoch
+	// This comes first, because a partition has no leader while the metadata places it in an offline log directory.
+	if err := n.assignDirectories(ctx); err != nil {
+		return err
+	}
+	reply, err := n.heartbeat(ctx, false)
+	if err != nil || reply.IsFenced {
+		return fmt.Errorf("unfence broker: still fenced: %v: %w", reply.IsFenced, err)
+	}
+	return nil
+}
+
+func (n *Node) registration(incarnation kafka.UUID) controller.Registration {
+	c := n.o.Settings.Broker()
+	_, previous := n.dirs.CleanShutdown()
+	r := controller.Registration{BrokerID: c.NodeID, ClusterID: n.o.Dirs.ClusterID(), IncarnationID: incarnation,
+		Features: controller.FollowedFeatures(n.o.Quorum.Image()), PreviousEpoch: previous, LogDirs: n.o.Dirs.OnlineIDs()}
+	if c.Rack != "" {
+		r.Rack = &c.Rack
+	}
+	r.Endpoints = n.endpoints
+	return r
+}
+
+func (n *Node) heartbeat(ctx context.Context, shutdown bool) (controller.HeartbeatReply, error) {
+	return quorum.Ask[controller.HeartbeatReply](ctx, n.o.Quorum,
+		controller.BrokerHeartbeat{BrokerID: n.o.Settings.Broker().NodeID,
+			BrokerEpoch: n.epoch, CurrentOffset: n.o.Quorum.Image().Offset(), WantShutdown: shutdown,
+			CordonedDirs: n.cordonedIDs()}, auth.Anonymous)
+}
+
+// Leave gives up the leaderships and fences the broker, as a controlled shutdown does.
+func (n *Node) Leave(ctx context.Context) error {
+	if n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID) == nil {
+		return nil
+	}
+	if err := n.assignDirectories(ctx); err != nil { // partitions may have been created a moment ago
+		return err
+	}
+	for range 3 { // one heartbeat begins the shutdown, a later one fences the broker
+		reply, err := n.heartbeat(ctx, true)
+		if err != nil || reply.ShouldShutDown {
+			return err
+		}
+	}
+	return errors.New("broker was not fenced")
+}
+
+// followRegistration reacts to an administrator who has unregistered this broker or changed metadata.version.
+func (n *Node) followRegistration(image *metadata.Image) {
+	before, id := n.followed, n.o.Settings.Broker().NodeID
+	n.followed = image
+	switch {
+	case before == nil || before.Broker(id) == nil:
+	case image.Broker(id) == nil:
+		n.o.Log.Error("this broker was unregistered and leads no partition; restart it to register it again")
+	case image.MetadataVersion() > before.MetadataVersion():
+		n.o.Scheduler.Soon(n.refreshRegistration)
+	}
+}
+
+// refreshRegistration records the facts about log directories that an older metadata.version could not hold.
+func (n *Node) refreshRegistration() {
+	image := n.o.Quorum.Image()
+	self := image.Broker(n.o.Settings.Broker().NodeID)
+	if self == nil || !metadata.SupportsDirectories(image.MetadataVersion()) {
+		return
+	}
+	if len(self.LogDirs) == 0 {
+		again := controller.RegisterBroker{Registration: n.registration(self.IncarnationID)}
+		if _, err := n.o.Quorum.Submit(context.Background(), again, auth.Anonymous); err != nil && !quorum.IsFailure(err) {
+			n.o.Log.Warn("cannot record the log directories in the metadata; the next start does it", "error", err)
+		}
+		n.assignDirectoriesSoon()
+	}
+	n.AnnounceCordoned()
+}
