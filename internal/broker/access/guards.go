@@ -45,8 +45,8 @@ func (g Guards) Check(asked []config.Guard) error {
 	return err
 }
 
-// CheckStored checks the configs and ACLs in the metadata log. It comes before anything is written or a listener is
-// opened.
+// CheckStored checks the configs and ACLs in the metadata log. It comes before anything is written or a client is
+// accepted.
 func (g Guards) CheckStored(image *metadata.Image) error {
 	cluster, own := settings.Stored(image, g.Static.Broker().NodeID)
 	node, _ := g.Static.WithDynamic(cluster, own)

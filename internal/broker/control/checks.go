@@ -25,8 +25,7 @@ import (
 func CheckSoleVoter(static *config.Node) error {
 	c := static.Broker()
 	if n := len(c.QuorumVoters); n > 1 {
-		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s", n,
-			ownership.SeveralControllers)
+		return fmt.Errorf("controller.quorum.voters lists %d controllers, and %s", n, ownership.SeveralControllers)
 	}
 	if others := otherAddresses(static); len(others) > 0 && len(c.QuorumBootstrapServers) > 1 {
 		return otherController(static, others[0])

@@ -18,8 +18,8 @@ import (
 const moveTimeout = 2 * time.Second
 
 // Hold implements logdir.Hold. It first records the present directory, so that a move waits without blocking its
-// partition while the controllers are away. A lost log must be in sync again before it moves, because
-// recording a directory makes it electable.
+// partition while the controllers are away. A lost log must be in sync again before it moves, because recording a
+// directory makes it electable.
 func (m *Member) Hold(tp kafka.TopicPartition, work func(logdir.Record) error) error {
 	m.assigning.Lock()
 	defer m.assigning.Unlock()

@@ -101,8 +101,7 @@ func (f *Found) addDir(dir string) error {
 	}
 	if f.cluster != "" && m.ClusterID != f.cluster {
 		return fmt.Errorf("serve read-only: %s belongs to cluster %s, but %s to cluster %s: serve them one by one",
-			f.clusterFrom,
-			f.cluster, dir, m.ClusterID)
+			f.clusterFrom, f.cluster, dir, m.ClusterID)
 	}
 	if f.cluster == "" {
 		f.cluster, f.clusterFrom, f.nodeID = m.ClusterID, dir, m.NodeID

@@ -22,7 +22,7 @@ func (n *Node) assignDirectories(ctx context.Context) error {
 	if !metadata.SupportsDirectories(image.MetadataVersion()) {
 		return nil
 	}
-	command := controller.AssignReplicasToDirs{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch}
+	command := controller.AssignReplicasToDirs{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch}
 	for _, p := range n.o.Replicas.Partitions() {
 		dir, ok := n.dirs.DirectoryOf(p.Name())
 		topic := image.TopicByID(p.TopicID)
@@ -64,7 +64,7 @@ func (n *Node) assignDirectoriesSoon() {
 // AnnounceOnline records in the metadata which log directories have come back since the broker registered, and
 // continues the unfinished moves between them.
 func (n *Node) AnnounceOnline() {
-	command := controller.DirectoriesOnline{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch,
+	command := controller.DirectoriesOnline{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch,
 		LogDirs: n.o.Dirs.OnlineIDs()}
 	_, err := n.o.Quorum.Submit(context.Background(), command, auth.Anonymous)
 	if err != nil && !quorum.IsFailure(err) {
@@ -76,7 +76,7 @@ func (n *Node) AnnounceOnline() {
 
 // AnnounceCordoned records in the metadata which log directories take no new partitions (KIP-1066).
 func (n *Node) AnnounceCordoned() {
-	self := n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID)
+	self := n.o.Quorum.Image().Broker(n.config().NodeID)
 	if self == nil || slices.Equal(self.CordonedLogDirs, n.cordonedIDs()) {
 		return
 	}
@@ -88,8 +88,8 @@ func (n *Node) AnnounceCordoned() {
 // cordonedIDs returns the ids of the log directories that take no new partitions. It returns nil if neither the config
 // nor the metadata lists any.
 func (n *Node) cordonedIDs() []kafka.UUID {
-	paths := settings.CordonedPaths(n.o.Settings.Broker())
-	self := n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID)
+	paths := settings.CordonedPaths(n.config())
+	self := n.o.Quorum.Image().Broker(n.config().NodeID)
 	if len(paths) == 0 && (self == nil || len(self.CordonedLogDirs) == 0) {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (n *Node) Hold(tp kafka.TopicPartition, work func(logdir.Record) error) err
 			return commitlog.ErrClosed // it was deleted a moment ago
 		}
 		record := func(directory kafka.UUID) error {
-			result, err := submit(controller.AssignReplicasToDirs{BrokerID: n.o.Settings.Broker().NodeID, BrokerEpoch: n.epoch,
+			result, err := submit(controller.AssignReplicasToDirs{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch,
 				Assignments: []controller.DirectoryAssignment{{Directory: directory, TopicID: p.TopicID, Partition: p.ID}}})
 			if err != nil {
 				n.assignDirectoriesSoon()

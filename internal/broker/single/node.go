@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/logdir"
@@ -48,6 +49,8 @@ type Node struct {
 func New(o Options) *Node {
 	return &Node{o: o, dirs: o.Dirs.Logs(), epoch: checkpoint.UnknownBrokerEpoch}
 }
+
+func (n *Node) config() *config.Broker { return n.o.Settings.Broker() }
 
 // Epoch returns the broker epoch of this start, or -1 before the registration.
 func (n *Node) Epoch() int64 { return n.epoch }

@@ -36,27 +36,26 @@ func (n *Node) Register(ctx context.Context, endpoints []metadata.Endpoint) erro
 }
 
 func (n *Node) registration(incarnation kafka.UUID) controller.Registration {
-	c := n.o.Settings.Broker()
+	c := n.config()
 	_, previous := n.dirs.CleanShutdown()
 	r := controller.Registration{BrokerID: c.NodeID, ClusterID: n.o.Dirs.ClusterID(), IncarnationID: incarnation,
-		Features: controller.FollowedFeatures(n.o.Quorum.Image()), PreviousEpoch: previous, LogDirs: n.o.Dirs.OnlineIDs()}
+		Endpoints: n.endpoints, Features: controller.FollowedFeatures(n.o.Quorum.Image()),
+		PreviousEpoch: previous, LogDirs: n.o.Dirs.OnlineIDs()}
 	if c.Rack != "" {
 		r.Rack = &c.Rack
 	}
-	r.Endpoints = n.endpoints
 	return r
 }
 
 func (n *Node) heartbeat(ctx context.Context, shutdown bool) (controller.HeartbeatReply, error) {
-	return quorum.Ask[controller.HeartbeatReply](ctx, n.o.Quorum,
-		controller.BrokerHeartbeat{BrokerID: n.o.Settings.Broker().NodeID,
-			BrokerEpoch: n.epoch, CurrentOffset: n.o.Quorum.Image().Offset(), WantShutdown: shutdown,
-			CordonedDirs: n.cordonedIDs()}, auth.Anonymous)
+	beat := controller.BrokerHeartbeat{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch,
+		CurrentOffset: n.o.Quorum.Image().Offset(), WantShutdown: shutdown, CordonedDirs: n.cordonedIDs()}
+	return quorum.Ask[controller.HeartbeatReply](ctx, n.o.Quorum, beat, auth.Anonymous)
 }
 
 // Leave gives up the leaderships and fences the broker, as a controlled shutdown does.
 func (n *Node) Leave(ctx context.Context) error {
-	if n.o.Quorum.Image().Broker(n.o.Settings.Broker().NodeID) == nil {
+	if n.o.Quorum.Image().Broker(n.config().NodeID) == nil {
 		return nil
 	}
 	if err := n.assignDirectories(ctx); err != nil { // partitions may have been created a moment ago
@@ -73,7 +72,7 @@ func (n *Node) Leave(ctx context.Context) error {
 
 // followRegistration reacts to an administrator who has unregistered this broker or changed metadata.version.
 func (n *Node) followRegistration(image *metadata.Image) {
-	before, id := n.followed, n.o.Settings.Broker().NodeID
+	before, id := n.followed, n.config().NodeID
 	n.followed = image
 	switch {
 	case before == nil || before.Broker(id) == nil:
@@ -87,7 +86,7 @@ func (n *Node) followRegistration(image *metadata.Image) {
 // refreshRegistration records the facts about log directories that an older metadata.version could not hold.
 func (n *Node) refreshRegistration() {
 	image := n.o.Quorum.Image()
-	self := image.Broker(n.o.Settings.Broker().NodeID)
+	self := image.Broker(n.config().NodeID)
 	if self == nil || !metadata.SupportsDirectories(image.MetadataVersion()) {
 		return
 	}
