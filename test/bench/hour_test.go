@@ -6,11 +6,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
-	"net/http"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +17,7 @@ import (
 
 	"tidemark/internal/storage/layout"
 	"tidemark/test/proc"
+	"tidemark/test/scraper"
 )
 
 var lengthFlag = flag.Duration("length", time.Hour, "how long make bench-hour runs")
@@ -100,17 +98,13 @@ func churn(ctx context.Context, addr, topic string) error {
 
 // metrics reads the broker's metrics and returns a function that looks one up.
 func (s *session) metrics(admin string) func(name string) int64 {
-	response, err := http.Get("http://" + admin + "/metrics")
-	s.check(err)
-	defer response.Body.Close()
-	page, err := io.ReadAll(response.Body)
-	s.check(err)
-	return func(name string) (n int64) {
-		_, rest, _ := strings.Cut(string(page), "\ntidemark_"+name+" ")
-		if _, err := fmt.Sscan(rest, &n); err != nil {
-			s.b.Errorf("metric %s: %v", name, err)
+	samples := scraper.Get(s.b, admin).Samples
+	return func(name string) int64 {
+		value, ok := samples["tidemark_"+name]
+		if !ok {
+			s.b.Errorf("no metric %s", name)
 		}
-		return n
+		return int64(value)
 	}
 }
 
