@@ -4,7 +4,8 @@
 // one of three ways. Then run "go test ./internal/observe/monitor -rewrite", which writes the tables of
 // doc/reference/metrics.md from the declarations.
 //
-//   - An event is counted when it happens, into a counter or histogram of the library. See connections.go.
+//   - An event is counted when it happens, into a counter or histogram of the library. The part that sees it calls
+//     a function or interface from its own options, which package broker fills from here. See connections.go.
 //   - A number that a part keeps anyway is read at each scrape. The part's Watch method adds it when the part starts.
 //     See storage.go.
 //   - Whatever needs the lock of a log, or grows with the number of topics or groups, belongs to [Node]. A scrape
