@@ -58,7 +58,7 @@ func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
 	var found commitlog.Found
 	var ok bool
 	if v.inFile() {
-		found, ok, err = p.Log.OffsetForTimeOnce(v.at, &trace)
+		found, ok, err = p.Log.OffsetForTime(v.at, p.Log.EndOffset(), &trace)
 	} else {
 		found, ok, err = p.Log.OffsetForTime(v.at, p.HighWatermark, &trace)
 	}

@@ -107,16 +107,17 @@ func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*
 }
 
 func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
+	if err := log.LoadMaxima(); err != nil {
+		return err
+	}
 	var trace commitlog.Trace
 	var found commitlog.Found
 	var ok bool
 	var err error
 	if f.Query.Max {
-		if err = log.LoadMaxima(); err == nil {
-			found, ok, err = log.MaxTimestamp(log.EndOffset())
-		}
+		found, ok, err = log.MaxTimestamp(log.EndOffset())
 	} else {
-		found, ok, err = log.OffsetForTimeOnce(*f.Query.Time, &trace)
+		found, ok, err = log.OffsetForTime(*f.Query.Time, log.EndOffset(), &trace)
 	}
 	if err != nil {
 		return err

@@ -74,16 +74,12 @@ func (r *Reader) OffsetForTime(ts, upTo int64, trace *Trace) (Found, bool, error
 	}
 }
 
+// searchTime searches the segments from the first candidate on, until one has a matching record.
 func (r *Reader) searchTime(v *view, ts, upTo int64, trace *Trace) (Found, bool, error) {
 	first, err := r.firstCandidate(v, ts, trace)
 	if err != nil {
 		return Found{}, false, err
 	}
-	return r.searchFrom(v, first, ts, upTo, trace)
-}
-
-// searchFrom searches the segments from index first on, until one has a matching record.
-func (r *Reader) searchFrom(v *view, first int, ts, upTo int64, trace *Trace) (Found, bool, error) {
 	from := r.StartOffset()
 	for i := first; i < len(v.segments) && v.segments[i].BaseOffset() < upTo; i++ {
 		largest, err := v.segments[i].Largest()

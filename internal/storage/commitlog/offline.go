@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -131,8 +130,9 @@ func (r *Reader) UnloadSegment(base int64) error {
 	return nil
 }
 
-// LoadMaxima loads the largest timestamps of all segments in parallel, to speed up a following [Reader.MaxTimestamp].
-// It unloads the segments, so it is only for a Reader from [OpenReader] that no other goroutine uses.
+// LoadMaxima loads the largest timestamps of all segments in parallel and unloads each segment again. A tool calls it
+// before [Reader.OffsetForTime] or [Reader.MaxTimestamp], which would load them one by one and keep every index that
+// was rebuilt in memory. It is only for a Reader from [OpenReader] that no other goroutine uses.
 func (r *Reader) LoadMaxima() error {
 	segments := r.view.Load().segments
 	return inParallel(parallelReads, len(segments), func(i int) error {
@@ -145,50 +145,3 @@ func (r *Reader) LoadMaxima() error {
 
 // parallelReads limits how many segments are read at once.
 const parallelReads = 4
-
-// OffsetForTimeOnce is [Reader.OffsetForTime] over the whole log, for a caller of [OpenReader] that makes a single
-// look-up and does not share the Reader. It skips the old segments without checking their indexes, because that check
-// only pays off over many look-ups.
-func (r *Reader) OffsetForTimeOnce(ts int64, trace *Trace) (Found, bool, error) {
-	first, err := r.countOlder(ts)
-	if err != nil {
-		return Found{}, false, err
-	}
-	if trace == nil {
-		trace = new(Trace)
-	}
-	trace.reset()
-	trace.SegmentsConsidered = first
-	v := r.view.Load()
-	f, ok, err := r.searchFrom(v, first, ts, v.end, trace)
-	return f, ok, closedError(err)
-}
-
-// countOlder returns how many segments at the start of the log hold only records older than ts. It accepts the last
-// time index entry of a segment if the last batch confirms it, and otherwise checks the indexes. If an index overstates
-// its largest timestamp, the search merely starts too early.
-func (r *Reader) countOlder(ts int64) (int, error) {
-	segments := r.view.Load().segments
-	n := atomic.Int64{}
-	n.Store(int64(len(segments) - 1))
-	err := inParallel(parallelReads, len(segments)-1, func(i int) error {
-		if int64(i) >= n.Load() {
-			return nil
-		}
-		largest, confirmed, err := segments[i].PeekLargest(segments[i+1].BaseOffset(), ts)
-		if err == nil && !confirmed {
-			if largest, err = segments[i].Largest(); err == nil {
-				err = segments[i].Unload()
-			}
-		}
-		if err != nil || largest < ts {
-			return err
-		}
-		for { // lower n to i
-			if now := n.Load(); int64(i) >= now || n.CompareAndSwap(now, int64(i)) {
-				return nil
-			}
-		}
-	})
-	return int(n.Load()), err
-}

@@ -4,13 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"tidemark/internal/storage/layout"
@@ -47,9 +43,9 @@ func unsealedWorlds(t *testing.T) map[string]*world {
 	return worlds
 }
 
-// TestOffsetForTimeOnce looks up every time with intact and with damaged time indexes: one flipped bit of any byte,
+// TestOfflineLookUp looks up every time with intact and with damaged time indexes: one flipped bit of any byte,
 // entries cut off, zeros, no file, in one segment and in all of them. The answer is always that of the log.
-func TestOffsetForTimeOnce(t *testing.T) {
+func TestOfflineLookUp(t *testing.T) {
 	damages := map[string]func(b []byte) []byte{
 		"none": func(b []byte) []byte { return b },
 		"gone": func([]byte) []byte { return nil },
@@ -92,13 +88,13 @@ func TestOffsetForTimeOnce(t *testing.T) {
 		for damage, change := range damages {
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, change([]byte(content))))
-				must(t, w.checkOffsetForTimeOnce(name, damage, file))
+				must(t, w.checkOfflineLookUp(name, damage, file))
 				must(t, spoilFile(w.mem, file, []byte(content)))
 			}
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, change([]byte(content))))
 			}
-			must(t, w.checkOffsetForTimeOnce(name, damage, "all"))
+			must(t, w.checkOfflineLookUp(name, damage, "all"))
 			for file, content := range indexes {
 				must(t, spoilFile(w.mem, file, []byte(content)))
 			}
@@ -113,15 +109,18 @@ func spoilFile(fsys vfs.FS, file string, content []byte) error {
 	return vfs.WriteFileAtomic(fsys, worldDir+"/"+file, content)
 }
 
-// checkOffsetForTimeOnce looks each time up in a log of its own.
-func (w *world) checkOffsetForTimeOnce(what ...string) error {
+// checkOfflineLookUp looks each time up in a log of its own.
+func (w *world) checkOfflineLookUp(what ...string) error {
 	for i, r := range append(slices.Clone(w.acked), row{ts: 0}, row{ts: 1 << 60}) {
 		ts := r.ts + int64(i%2)
 		l, err := OpenReader(Options{FS: w.mem, Dir: worldDir, Topic: "t", Config: w.cfg})
 		if err != nil {
 			return err
 		}
-		found, ok, err := l.OffsetForTimeOnce(ts, nil)
+		if err := l.LoadMaxima(); err != nil {
+			return err
+		}
+		found, ok, err := l.OffsetForTime(ts, l.EndOffset(), nil)
 		if err != nil {
 			return err
 		}
@@ -134,42 +133,4 @@ func (w *world) checkOffsetForTimeOnce(what ...string) error {
 		}
 	}
 	return nil
-}
-
-// TestOffsetForTimeOnceReadsLittle checks that intact segments with rising times are skipped with few reads.
-func TestOffsetForTimeOnceReadsLittle(t *testing.T) {
-	w := unsealedWorlds(t)["rising"]
-	fsys := &openCounter{FS: w.mem}
-	l, err := OpenReader(Options{FS: fsys, Dir: worldDir, Topic: "t", Config: w.cfg})
-	must(t, err)
-	fsys.opened = nil
-	if n, err := l.countOlder(t0 + 2005); n != 2 || err != nil {
-		t.Fatalf("%d older segments, error %v", n, err)
-	}
-	slices.Sort(fsys.opened)
-	want := []string{ // each file once, and only the time index of the segment that is not skipped
-		layout.FileName(0, layout.OffsetIndex), layout.FileName(0, layout.Log), layout.FileName(0, layout.TimeIndex),
-		layout.FileName(3, layout.OffsetIndex), layout.FileName(3, layout.Log), layout.FileName(3, layout.TimeIndex),
-		layout.FileName(6, layout.TimeIndex),
-	}
-	if !slices.Equal(fsys.opened, want) {
-		t.Errorf("opened %q, want %q", fsys.opened, want)
-	}
-	must(t, l.Close())
-}
-
-// openCounter notes the names of the files that are opened.
-type openCounter struct {
-	vfs.FS
-	mu     sync.Mutex
-	opened []string
-}
-
-func (c *openCounter) Open(name string) (vfs.File, error) { return c.OpenFile(name, os.O_RDONLY, 0) }
-
-func (c *openCounter) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	c.mu.Lock()
-	c.opened = append(c.opened, filepath.Base(name))
-	c.mu.Unlock()
-	return c.FS.OpenFile(name, flag, perm)
 }

@@ -33,18 +33,6 @@ func (e TimeEntry) encode(b []byte, baseOffset int64) {
 	binary.BigEndian.PutUint32(b[8:], uint32(e.Offset-baseOffset))
 }
 
-// DecodeTimes decodes one or more entries. It returns the last one, and whether they are in the order that Append
-// enforces.
-func DecodeTimes(b []byte, baseOffset int64) (last TimeEntry, rise bool) {
-	rise = true
-	for at := 0; at+TimeEntrySize <= len(b); at += TimeEntrySize {
-		e := TimeEntry{}.decode(b[at:], baseOffset)
-		rise = rise && (at == 0 || e.Timestamp > last.Timestamp && e.Offset >= last.Offset)
-		last = e
-	}
-	return last, rise
-}
-
 func timestampOf(e TimeEntry) int64  { return e.Timestamp }
 func timeOffsetOf(e TimeEntry) int64 { return e.Offset }
 

@@ -81,13 +81,3 @@ func TestMaxTimestampSkipsDamage(t *testing.T) {
 	}
 }
 
-func TestPeekLargest(t *testing.T) {
-	for i, fault := range []fault{shorten(0), shorten(12), shorten(1), addZeros(12), flip(6*12 + 7), removed} {
-		s := unsealed(t, 20)
-		spoil(t, s, layout.TimeIndex, fault)
-		if ts, ok, err := s.PeekLargest(140, 5000); err != nil || ok != (i == 0) || ok && ts != 1019 {
-			t.Errorf("fault %d: %d, %v, %v", i, ts, ok, err)
-		}
-		wantTrust(t, s, unchecked, 0)
-	}
-}
