@@ -47,7 +47,7 @@ type Partition struct {
 	full    atomic.Bool // see resign.go
 
 	watchMu  sync.Mutex
-	watchers map[watcher]struct{}
+	watchers map[anyWatcher]struct{}
 
 	verifyMu      sync.Mutex // taken after mu; held during transactional appends, because they end verifications
 	verifications verifications
@@ -67,7 +67,7 @@ type State struct {
 
 func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		state: noState(), watchers: map[watcher]struct{}{}}
+		state: noState(), watchers: map[anyWatcher]struct{}{}}
 }
 
 // noState is the state before the first metadata image.

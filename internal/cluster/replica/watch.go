@@ -15,7 +15,9 @@ type Watcher struct {
 
 func (w *Watcher) moved() { w.Moved() }
 
-type watcher interface{ moved() }
+// anyWatcher is a [Watcher] or a parkedWatch. The latter is no Watcher, because that would cost a closure for each
+// partition of each waiting request.
+type anyWatcher interface{ moved() }
 
 // Watch calls w.Moved after every change, until Unwatch.
 func (p *Partition) Watch(w *Watcher) { p.watch(w) }
@@ -23,13 +25,13 @@ func (p *Partition) Watch(w *Watcher) { p.watch(w) }
 // Unwatch ends the calls of w.Moved.
 func (p *Partition) Unwatch(w *Watcher) { p.unwatch(w) }
 
-func (p *Partition) watch(w watcher) {
+func (p *Partition) watch(w anyWatcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	p.watchers[w] = struct{}{}
 }
 
-func (p *Partition) unwatch(w watcher) {
+func (p *Partition) unwatch(w anyWatcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	delete(p.watchers, w)
@@ -41,7 +43,7 @@ func (p *Partition) notify() {
 		p.watchMu.Unlock()
 		return
 	}
-	woken := make([]watcher, 0, len(p.watchers))
+	woken := make([]anyWatcher, 0, len(p.watchers))
 	for w := range p.watchers {
 		woken = append(woken, w)
 	}

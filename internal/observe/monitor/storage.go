@@ -36,7 +36,7 @@ func (m *Metrics) WatchLogs(logs *commitlog.Metrics) {
 		s.addInt(segmentsCompacted, logs.SegmentsCompacted.Load())
 		s.addInt(flushCount, logs.Flushes.Load())
 		s.addInt(diskFullRefusals, logs.DiskFull.Load())
-		s.addInt(lookupsInBatches, logs.Segment.Marked.Load())
+		s.addInt(lookupsInBatches, logs.Segment.TimeStepSearches.Load())
 		readRecovery(s, logs)
 		readDamage(s, logs)
 	})

@@ -140,9 +140,9 @@ func (l *logRepair) wrong(suffix string) bool {
 	return slices.ContainsFunc(l.p.found, func(f Finding) bool { return f.File == name })
 }
 
-// guessInterval infers index.interval.bytes from the intact indexes. Their entries only give a range, so it picks the
-// default in otherwise if that fits, or else a round number in the range.
-func guessInterval(reports []segmentReport, otherwise int64) int64 {
+// guessInterval infers index.interval.bytes from the intact indexes. Their entries only give a range, so it picks
+// fallback if that lies in the range, or else a round number in it.
+func guessInterval(reports []segmentReport, fallback int64) int64 {
 	least, most := int64(0), int64(0)
 	for i := range reports {
 		r := &reports[i]
@@ -155,8 +155,8 @@ func guessInterval(reports []segmentReport, otherwise int64) int64 {
 		}
 	}
 	switch {
-	case most == 0, otherwise >= least && otherwise <= most:
-		return otherwise
+	case most == 0, fallback >= least && fallback <= most:
+		return fallback
 	case least > most:
 		return most
 	}

@@ -84,7 +84,7 @@ func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, e
 		return 0, err
 	}
 	if base > l.ActiveBaseOffset() && base >= l.EndOffset() {
-		if err := l.rollLike(original, base); err != nil {
+		if err := l.rollAsOriginal(original, base); err != nil {
 			return 0, l.failUnlessFull("roll "+l.name, err)
 		}
 	}
@@ -102,9 +102,9 @@ func (l *Log) appendCopied(original *view, base int64, batches []byte) (n int, e
 	}
 }
 
-// rollLike starts a segment at base. The finished segment gets the modification time of its original, which retention
-// uses for records without timestamps. The caller holds mu.
-func (l *Log) rollLike(original *view, base int64) error {
+// rollAsOriginal starts a segment at base. The finished segment gets the modification time of its original, which
+// retention uses for records without timestamps. The caller holds mu.
+func (l *Log) rollAsOriginal(original *view, base int64) error {
 	finished := l.view.Load().active()
 	l.writer.producers.Expire(l.now())
 	if err := l.roll(base); err != nil {

@@ -112,7 +112,7 @@ func (l *Log) recoverSegment(
 	l.o.Logger.Info("recovering segment", "segment", s.BaseOffset())
 	l.o.Metrics.SegmentsRecovered.Add(1)
 	producers := l.newProducers(l.o.FS, l.writer.producers.Snapshots())
-	replay := replayer{log: &l.Reader, producers: producers, snapshotAt: lastBases(all)}
+	replay := replayer{log: &l.Reader, producers: producers, snapshotAt: snapshotOffsets(all)}
 	if err := replay.load(before, l.o.StartOffset, s.BaseOffset()); err != nil {
 		return segment.Recovered{}, err
 	}

@@ -17,9 +17,9 @@ type replayer struct {
 	snapshotAt []int64 // base offsets at which to write a snapshot during the replay
 }
 
-// lastBases returns the base offsets of the last two segments. Kafka writes snapshots there, so that a truncation near
-// the end need not replay the whole log.
-func lastBases(segments []*segment.Segment) []int64 {
+// snapshotOffsets returns the base offsets of the last two segments. Kafka writes snapshots there, so that a truncation
+// near the end need not replay the whole log.
+func snapshotOffsets(segments []*segment.Segment) []int64 {
 	var out []int64
 	for _, s := range segments[max(len(segments)-2, 0):] {
 		out = append(out, s.BaseOffset())
@@ -123,7 +123,7 @@ func (l *Log) loadProducers(end int64) error {
 	if err := l.writer.producers.RemoveStraySnapshots(bases); err != nil {
 		return err
 	}
-	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(v.segments)}
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: snapshotOffsets(v.segments)}
 	if err := replay.load(v.segments, l.StartOffset(), end); err != nil {
 		return err
 	}

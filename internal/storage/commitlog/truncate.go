@@ -141,7 +141,7 @@ func (l *Log) afterTruncation(offset int64) error {
 	l.recoveryPoint.Store(min(l.RecoveryPoint(), l.view.Load().active().BaseOffset()))
 	l.highWatermark.Store(min(l.highWatermark.Load(), offset))
 	segments := l.view.Load().segments
-	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: lastBases(segments)}
+	replay := replayer{log: &l.Reader, producers: l.writer.producers, snapshotAt: snapshotOffsets(segments)}
 	if err := replay.load(segments, l.StartOffset(), offset); err != nil {
 		return err
 	}

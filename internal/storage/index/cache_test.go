@@ -80,26 +80,27 @@ func TestLookupTouchesFewPages(t *testing.T) {
 	}
 }
 
-// A note is found by its generation and position until it is evicted or a longer one replaces it.
-func TestNotes(t *testing.T) {
+// Time steps are found by their generation and position until they are evicted or longer ones replace them.
+func TestTimeSteps(t *testing.T) {
 	c := NewCache(64 << 10)
 	a, b := c.NewGeneration(), c.NewGeneration()
 	var none *Cache
-	for _, note := range []string{"seven", "at seven", "short"} {
-		c.PutNote(a, 7, []byte(note))
-		none.PutNote(a, 7, []byte(note))
+	for _, steps := range []string{"seven", "at seven", "short"} {
+		c.PutTimeSteps(a, 7, []byte(steps))
+		none.PutTimeSteps(a, 7, []byte(steps))
 	}
-	c.PutNote(b, 7, []byte("of the other"))
-	if got := c.Note(a, 7); string(got) != "at seven" || c.Note(a, 8) != nil || none.Note(a, 7) != nil {
+	c.PutTimeSteps(b, 7, []byte("of the other"))
+	if got := c.TimeSteps(a, 7); string(got) != "at seven" || c.TimeSteps(a, 8) != nil ||
+		none.TimeSteps(a, 7) != nil {
 		t.Errorf("%q", got)
 	}
 	fresh := c.NewGeneration()
-	c.PutNote(a, 8, []byte("too late"))
-	if c.Note(fresh, 7) != nil || c.Note(fresh, 8) != nil || string(c.Note(b, 7)) != "of the other" {
-		t.Error("generations share their notes")
+	c.PutTimeSteps(a, 8, []byte("too late"))
+	if c.TimeSteps(fresh, 7) != nil || c.TimeSteps(fresh, 8) != nil || string(c.TimeSteps(b, 7)) != "of the other" {
+		t.Error("generations share their time steps")
 	}
 	for i := range int64(1000) {
-		c.PutNote(fresh, i, make([]byte, 1000))
+		c.PutTimeSteps(fresh, i, make([]byte, 1000))
 	}
 	if s := c.Stats(); s.SizeBytes > 64<<10 || s.Evictions == 0 || s.Hits+s.Misses != 0 {
 		t.Errorf("%+v", s)

@@ -25,8 +25,8 @@ type Cache struct {
 	hits, misses, evictions atomic.Int64
 }
 
-// CacheStats holds the counters of a [Cache]. A look-up counts one hit or miss for each page that it touches. Notes
-// count as neither.
+// CacheStats holds the counters of a [Cache]. A look-up counts one hit or miss for each page that it touches. Time
+// steps count as neither.
 type CacheStats struct {
 	Hits, Misses, Evictions int64
 	SizeBytes               int64 // held now
@@ -99,8 +99,9 @@ func (c *Cache) shard(k pageKey) *shard {
 	return &c.shards[(h>>32)&uint64(len(c.shards)-1)]
 }
 
-// Note returns the bytes that PutNote stored, or nil if there are none or they were evicted. They must not be changed.
-func (c *Cache) Note(generation uint64, pos int64) []byte {
+// TimeSteps returns the bytes that PutTimeSteps stored, or nil if there are none or they were evicted. They must not be
+// changed.
+func (c *Cache) TimeSteps(generation uint64, pos int64) []byte {
 	if c == nil {
 		return nil
 	}
@@ -108,9 +109,9 @@ func (c *Cache) Note(generation uint64, pos int64) []byte {
 	return data
 }
 
-// PutNote stores bytes that the caller derived from a position in a file, so that they share the memory limit of the
-// pages. A note replaces only a shorter one. The caller must not change data afterwards.
-func (c *Cache) PutNote(generation uint64, pos int64, data []byte) {
+// PutTimeSteps stores the time steps of the batch at a position, so that they share the memory limit of the pages.
+// Package segment defines their form. They replace only shorter ones. The caller must not change data afterwards.
+func (c *Cache) PutTimeSteps(generation uint64, pos int64, data []byte) {
 	c.put(pageKey{generation, pos}, data)
 }
 

@@ -46,7 +46,7 @@ type Metrics struct {
 	Damages           atomic.Int64 // damaged ranges found
 	DamagedBytes      atomic.Int64
 	SealsVoid         atomic.Int64 // seals that no longer matched their segments
-	Marked            atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
+	TimeStepSearches  atomic.Int64 // batches searched by their time steps: tidemark_lookup_marked_total
 }
 
 // Damages returns a counter that rises whenever a segment finds damage.

@@ -80,4 +80,3 @@ func TestMaxTimestampSkipsDamage(t *testing.T) {
 		t.Error("the lower timestamp was not announced")
 	}
 }
-

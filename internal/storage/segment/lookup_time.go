@@ -129,7 +129,7 @@ func (s *Segment) searchBatch(sc *scanner, q timeQuery) (Found, bool, error) {
 	if ok && !q.matches(offset, timestamp) {
 		return s.decodeBatch(sc, q, nil) // the log starts after this step, and the next match need not be a step
 	}
-	s.env.Metrics.Marked.Add(1)
+	s.env.Metrics.TimeStepSearches.Add(1)
 	if !ok {
 		return Found{}, false, nil
 	}

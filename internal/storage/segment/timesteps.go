@@ -137,20 +137,20 @@ func (s *Segment) stepsSlot(sc *scanner) (stepsSlot, error) {
 
 // load ignores content with another header, because that describes an earlier batch at the same position.
 func (slot *stepsSlot) load() (steps timeSteps, visited bool) {
-	note := slot.cache.Note(slot.generation, slot.pos)
-	visited = bytes.HasPrefix(note, slot.header[:])
-	if visited && len(note) > record.HeaderSize {
-		steps = note
+	stored := slot.cache.TimeSteps(slot.generation, slot.pos)
+	visited = bytes.HasPrefix(stored, slot.header[:])
+	if visited && len(stored) > record.HeaderSize {
+		steps = stored
 	}
 	return steps, visited
 }
 
 func (slot *stepsSlot) storeVisit() {
-	slot.cache.PutNote(slot.generation, slot.pos, bytes.Clone(slot.header[:]))
+	slot.cache.PutTimeSteps(slot.generation, slot.pos, bytes.Clone(slot.header[:]))
 }
 
 func (slot *stepsSlot) store(b *stepsBuilder) {
-	slot.cache.PutNote(slot.generation, slot.pos, b.build(slot.header[:]))
+	slot.cache.PutTimeSteps(slot.generation, slot.pos, b.build(slot.header[:]))
 }
 
 // dropTimeSteps makes the segment's time steps unreachable. The cache evicts them in time.

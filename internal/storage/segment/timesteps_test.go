@@ -113,11 +113,11 @@ func withTimeSteps(t testing.TB, codec record.Codec) *Segment {
 	for range 2 {
 		wantFound(t, s, 500, 500)
 	}
-	if n := s.env.Metrics.Marked.Load(); n != 0 {
+	if n := s.env.Metrics.TimeStepSearches.Load(); n != 0 {
 		t.Fatalf("%d answers by time steps that were not made yet", n)
 	}
 	wantFound(t, s, 501, 501)
-	if n := s.env.Metrics.Marked.Load(); n != 1 {
+	if n := s.env.Metrics.TimeStepSearches.Load(); n != 1 {
 		t.Fatalf("%d answers by time steps", n)
 	}
 	return s
@@ -230,7 +230,7 @@ func TestTimeStepsAreBounded(t *testing.T) {
 	for _, ts := range []int64{n - 1, n - 1, n - 1, 5} {
 		wantFound(t, s, ts, ts)
 	}
-	if got := env.Metrics.Marked.Load(); got != 0 || env.Pages.Stats().SizeBytes > 4096 {
+	if got := env.Metrics.TimeStepSearches.Load(); got != 0 || env.Pages.Stats().SizeBytes > 4096 {
 		t.Errorf("%d answers by time steps, cache %+v", got, env.Pages.Stats())
 	}
 }
