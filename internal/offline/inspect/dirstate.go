@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -119,24 +120,7 @@ func startOffset(fsys vfs.FS, t Target) int64 {
 	if err != nil {
 		return 0
 	}
-	return OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.key()])
-}
-
-// OwnStartOffset returns the part of a checkpointed log start offset that holds for the log in a folder. The entry
-// names no topic id, so without a clean stop it can still describe a deleted topic of that name. A log whose own start
-// has moved has also moved its first leader epoch there.
-func OwnStartOffset(fsys vfs.FS, logDir, folder string, entry int64) int64 {
-	if entry == 0 {
-		return 0
-	}
-	if _, err := fsys.Stat(filepath.Join(logDir, checkpoint.CleanShutdownFile)); err == nil {
-		return entry
-	}
-	epochs, err := checkpoint.OpenLeaderEpochs(fsys, filepath.Join(folder, checkpoint.LeaderEpochFile))
-	if err != nil || len(epochs.Entries()) == 0 {
-		return entry
-	}
-	return min(entry, epochs.Entries()[0].StartOffset)
+	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.key()])
 }
 
 // lockHolder reports whether a process holds the lock of a target's log directory. pid is 0 if it is unknown.

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -169,7 +169,7 @@ func (l *storedLog) startOffset(f *folder) (int64, error) {
 	if f.State != layout.Live {
 		return l.deletedStart()
 	}
-	return inspect.OwnStartOffset(l.fs, f.dir.path, f.path, f.checkpointed(checkpoint.LogStartOffsetFile)), nil
+	return logdir.OwnStartOffset(l.fs, f.dir.path, f.path, f.checkpointed(checkpoint.LogStartOffsetFile)), nil
 }
 
 // deletedStart returns the log start offset of a deleted partition, which the checkpoint file no longer has.

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
 )
 
 // dropInherited drops the lines that describe an earlier log of a folder's name. Kafka leaves such lines after it has
@@ -50,13 +51,37 @@ func inherits(f found, ended bool) bool {
 	if !ended && !madeAfter(f, checkpoint.LogStartOffsetFile) {
 		return false
 	}
-	// A log drops its older leader epochs as soon as its start rises, which is before the checkpoint says so.
-	epochs, err := checkpoint.OpenLeaderEpochs(f.dir.fs, filepath.Join(f.path(), checkpoint.LeaderEpochFile))
-	if err != nil {
-		return false
+	own, _ := startByEpochs(f.dir.fs, f.path(), start)
+	return own < start
+}
+
+// OwnStartOffset returns the part of a checkpointed log start offset that holds for the log in a folder, for tools
+// that read a log directory without opening a [Set]. Unlike a broker, they act on the leader epochs alone: they often
+// read copies, which lack the other signs, and they drop no line.
+func OwnStartOffset(fsys vfs.FS, logDir, folder string, line int64) int64 {
+	if line == 0 {
+		return 0
 	}
-	first, _ := epochs.Earliest()
-	return first.StartOffset < start
+	if _, err := fsys.Stat(filepath.Join(logDir, checkpoint.CleanShutdownFile)); err == nil {
+		return line
+	}
+	if own, hasEpochs := startByEpochs(fsys, folder, line); hasEpochs {
+		return own
+	}
+	return line
+}
+
+// startByEpochs lowers a checkpointed log start offset to the start of the log's first leader epoch, or to 0 if it has
+// none. A log drops its older leader epochs as soon as its start rises, which is before the checkpoint says so. A lower
+// result is therefore a sign that the line, which names no topic id, describes an earlier log. Unreadable epochs are no
+// sign.
+func startByEpochs(fsys vfs.FS, folder string, line int64) (start int64, hasEpochs bool) {
+	epochs, err := checkpoint.OpenLeaderEpochs(fsys, filepath.Join(folder, checkpoint.LeaderEpochFile))
+	if err != nil {
+		return line, false
+	}
+	first, hasEpochs := epochs.Earliest()
+	return min(line, first.StartOffset), hasEpochs
 }
 
 // madeAfter reports whether a folder got its topic id after the last write of a checkpoint file.
