@@ -32,7 +32,9 @@ type Partition struct {
 	offline error
 	// config is kept to create the log later, if the disk was full.
 	config TopicConfig
-	// epochStart is the log end offset at which this broker became leader of the epoch.
+	// epochStart is the log end offset at which this broker became leader of the epoch. While it leads, that is at
+	// most the log end. As long as hw is below it, the previous leader may have shown a higher one, so consumers are not
+	// told the latest offset. On a follower it means nothing.
 	epochStart int64
 	// ledSince is the leader epoch since which this broker has led without a break.
 	ledSince int32
@@ -40,7 +42,15 @@ type Partition struct {
 	sync *syncState
 
 	hwMu sync.Mutex // guards the movement of hw, and a follower's appends
-	hw   atomic.Int64
+	// hw is the high watermark: log start ≤ last stable offset ≤ hw ≤ log end. setHighWatermark is its only writer.
+	//
+	// A leader raises it to the lowest log end among the replicas that it waits for, and never lowers it. Records are
+	// deleted only below it. A follower raises it to the leader's, as far as its own log reaches. It falls only when a
+	// follower cuts its log below it, or when the partition gets another log.
+	//
+	// The order breaks twice, both on a follower. In rewrite, hw lies outside the log until the change is done; mu keeps
+	// readers out, except those of [Partition.HighWatermark]. In store, the log start rises just before hw does.
+	hw atomic.Int64
 
 	lag     atomic.Int64 // see Health
 	stalled atomic.Bool

@@ -17,13 +17,17 @@ import (
 // removal is confirmed (KIP-497).
 type syncState struct {
 	leaderEpoch int32
-	epochStart  int64
+	epochStart  int64 // see Partition.epochStart
 	followers   []follower
 	open        *proposal // its outcome is not known yet
 	quietUntil  time.Time // after a refusal
 }
 
 // follower is the leader's view of another replica.
+//
+// Its end is noted only if the follower's log matches the leader's, so it is at most the leader's log end. The high
+// watermark never rises past the end of a follower in the ISR. That end may still lie below it: it is -1 until the
+// first fetch of the epoch, and it goes back if the follower loses records in a crash. The high watermark then waits.
 type follower struct {
 	position                  // of its last fetch; -1 if there was none in this epoch
 	fetchedAt       time.Time // of its last fetch

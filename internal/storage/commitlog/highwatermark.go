@@ -1,7 +1,8 @@
 package commitlog
 
 // UpdateHighWatermark records how far the log is replicated. Retention deletes only below hw, and a transaction that
-// ended above hw still holds back the last stable offset.
+// ended above hw still holds back the last stable offset. The caller keeps hw between the log start and the log end;
+// that is not checked.
 func (l *Log) UpdateHighWatermark(hw int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,14 +17,33 @@ import (
 
 // Log is the log of one partition: a [Reader] plus appends, flushes, truncation and retention. Create it with [Open]
 // and end it with [Log.Close] or [Log.Abandon].
+//
+// Between two changes, its offsets are ordered like this:
+//
+//	first base offset ≤ log start ≤ last stable offset ≤ high watermark ≤ log end
+//	                                                     recovery point ≤ log end
+//
+// They are published one by one, so a reader without mu may see values from before and after a change. Only a
+// truncation lowers the log start, the recovery point or the log end. It publishes the lower end first and lowers the
+// others when the files are durable; until then, and for good if the log fails, they may lie beyond the end.
 type Log struct {
 	Reader
 
 	// These fields can be read without a lock.
-	epochs             *checkpoint.LeaderEpochs // has its own lock
-	highWatermark      atomic.Int64
-	firstUnstable      atomic.Int64 // -1 if no transaction is open
-	recoveryPoint      atomic.Int64
+	epochs *checkpoint.LeaderEpochs // has its own lock
+
+	// highWatermark is the owner's value, see [Log.UpdateHighWatermark]. It is the log start after Open. The log itself
+	// only keeps it in range: a rising log start takes it along, and a truncation lowers it.
+	highWatermark atomic.Int64
+	// firstUnstable is the first offset of the oldest transaction that is open or whose marker is not below the high
+	// watermark, but at least the log start; -1 if there is none. It may lie above the high watermark. The last stable
+	// offset is the lower of the two, and is not stored.
+	firstUnstable atomic.Int64
+	// recoveryPoint is the offset below which the log is durable. A flush raises it, without mu, and so does a rising
+	// log start. It has no order with the high watermark, because a record may be replicated before or after it is
+	// flushed. After an unclean start or a truncation it may lie below the log start.
+	recoveryPoint atomic.Int64
+
 	lastFlushMs        atomic.Int64
 	truncatedTo        atomic.Int64 // see [Log.TruncatedTo]; math.MaxInt64 if there was no truncation
 	verifyTransactions atomic.Bool

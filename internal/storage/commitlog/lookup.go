@@ -7,6 +7,19 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
+// A look-up holds no lock against the writer. It works on one view, and afterwards makes sure that what it relied on
+// still holds. If not, it starts over, so the answer is right for a state that the log really had.
+//
+//   - view.generation tells that a truncation or compaction has changed the batches. Any result is then discarded.
+//   - errGone tells that a segment of the view cannot be used any more. [Reader.outdated] decides whether there is a
+//     newer view to try; if there is none, the log was closed. Callers never see errGone.
+//   - Env.Lowered tells that the largest timestamp of a segment has fallen, which damage can cause within one view.
+//     The cached maxima are then computed again. A maximum that is too high only makes OffsetForTime begin too early,
+//     but it makes MaxTimestamp pick the wrong segment, so only the latter starts over.
+//
+// A look-up may come across damage, but it never changes the list of segments. It ends with afterRead, which leaves
+// that to the writer.
+
 // Found is the result of a look-up by time.
 type Found = segment.Found
 

@@ -21,7 +21,11 @@ type Reader struct {
 	afterRead func() // lets the writer react to damage that a read or look-up has found
 
 	// The writer changes these fields under Log.mu. Readers load them without a lock.
-	view                 atomic.Pointer[view]
+	view atomic.Pointer[view]
+	// start is the log start offset. It lies between the first base offset and the end of the view, and may lie inside a
+	// batch. Retention and SetStartOffset raise it before the segments leave the view, so every offset from start on
+	// has its segment. [Log] says how a truncation breaks this order. A Reader from [OpenReader] takes the checkpoint's
+	// word, so there start lies beyond the end if the log has lost records.
 	start                atomic.Int64
 	producerExpirationMs atomic.Int64
 	closed               atomic.Bool

@@ -8,10 +8,17 @@ import (
 
 // view is an immutable state of the log for readers: at least one segment, oldest first, and the end of the log.
 type view struct {
-	segments   []*segment.Segment
-	end        int64  // log end offset
-	endPos     int64  // bytes of batches in the last segment
-	generation uint64 // rises with each truncation or compaction; a reader that sees it change starts over
+	// segments have rising base offsets. Compaction and damage leave offsets without records, but no overlaps.
+	segments []*segment.Segment
+	// end is the log end offset, at least the base offset of the last segment. An append raises it after its batches
+	// are written and indexed. It may lie above the last record, for example after a truncation inside a batch.
+	end int64
+	// endPos is the length of the batches below end in the last segment. The file is longer while an append is under
+	// way, so readers stop here and never ask that segment for its size.
+	endPos int64
+	// generation rises when batches of an earlier view are cut off or replaced, that is with each truncation or
+	// compaction. Appends, rolls and retention keep it. A reader that sees it change starts over.
+	generation uint64
 }
 
 func (v *view) active() *segment.Segment { return v.segments[len(v.segments)-1] }

@@ -249,6 +249,9 @@ func (w *world) visible(start, end int64) []row {
 
 // check compares the log with the model: records, and the look-up of every interesting time.
 func (w *world) check() error {
+	if err := w.checkOffsetOrder(); err != nil {
+		return err
+	}
 	got, err := readAll(w.log)
 	if err != nil {
 		return fmt.Errorf("read all: %w", err)
@@ -258,6 +261,18 @@ func (w *world) check() error {
 		return fmt.Errorf("records:\n got  %v\n want %v", got, want)
 	}
 	return w.checkTimes(want)
+}
+
+// checkOffsetOrder asserts the order that the comment of Log promises.
+func (w *world) checkOffsetOrder() error {
+	l := w.log
+	hw, end := l.highWatermark.Load(), l.EndOffset()
+	chain := []int64{l.FirstBaseOffset(), l.StartOffset(), l.LastStableOffset(hw), hw, end}
+	if !slices.IsSorted(chain) || l.RecoveryPoint() > end || l.ActiveBaseOffset() > end {
+		return fmt.Errorf("first base, start, last stable, high watermark, end: %v; recovery point %d, active base %d",
+			chain, l.RecoveryPoint(), l.ActiveBaseOffset())
+	}
+	return nil
 }
 
 func (w *world) checkTimes(rows []row) error {

@@ -18,15 +18,27 @@ type Config struct {
 }
 
 // Segment is one .log file with its indexes. Get one from [Create] or [Open].
+//
+// Its good batches have rising offsets, with gaps allowed, and every one of them satisfies
+//
+//	base ≤ offset < limit   and   offset − base < 2³¹
+//
+// The second bound is that of an index entry. An old Kafka could exceed it; a start that reads such a segment splits
+// it, and otherwise it is served as it is.
 type Segment struct {
 	env  *Env
 	base int64
 	cfg  Config
 
-	refs   atomic.Int32
-	size   atomic.Int64 // of the log without preallocated space; -1 until Size has asked the disk
-	limit  atomic.Int64 // base offset of the next segment; 0 if there is none
-	active atomic.Bool  // takes appends: from Create, Activate or Truncate until Finish
+	refs atomic.Int32
+	// size is the length of the log without preallocated space; -1 until Size has asked the disk. Write raises it before
+	// Index raises writer.indexedTo, so no index entry of an append points beyond it. Only Undo, a truncation and
+	// recovery lower it.
+	size atomic.Int64
+	// limit is the base offset of the next segment; 0 if there is none, and the offsets then have no such bound. The log
+	// sets it when it lists, rolls or compacts, and a truncation clears it.
+	limit  atomic.Int64
+	active atomic.Bool // takes appends: from Create, Activate or Truncate until Finish
 
 	openTxn         atomic.Pointer[int64] // see OpenTxn
 	stepsGeneration atomic.Uint64         // the key of this segment's time steps in env.Pages
