@@ -1,5 +1,10 @@
 // Package schemas turns keys and values in Confluent's wire format into JSON. It learns the Avro, Protobuf and JSON
 // schemas from the records of a schema registry's topic, so it needs no running registry.
+//
+// The decoders are our own, because a tool for damaged data must show what it can. Protobuf schemas are parsed by
+// protocompile, but not compiled, because its compiler refuses a schema whose imports are missing. The libraries' way
+// from a message to JSON also drops unknown fields and refuses a string that is not UTF-8. An Avro library could decode
+// the data, but its JSON for bytes and times is not the documented one, so the printer would remain.
 package schemas
 
 import (
