@@ -1,84 +1,91 @@
 package parquet
 
 import (
-	"slices"
+	"strings"
 
-	"github.com/parquet-go/parquet-go/deprecated"
-	"github.com/parquet-go/parquet-go/encoding/thrift"
-	"github.com/parquet-go/parquet-go/format"
+	"tidemark/record"
 )
 
-// The leaves of recordSchema, in order. After those that a file has comes timestamp_ms.
-const (
-	topicColumn = iota
-	partitionColumn
-	offsetColumn
-	timestampColumn
-	keyColumn
-	valueColumn
-	headerKeyColumn
-	headerValueColumn
-	keyJSONColumn
-	valueJSONColumn
+// The fields of these types are the columns of a file, in order. The JSON columns lie in the middle, so there is one
+// type for files with them and one for files without.
+type (
+	plainRow struct {
+		commonColumns
+		TimestampMs *int64 `parquet:"timestamp_ms,optional"`
+	}
+
+	decodedRow struct {
+		commonColumns
+		KeyJSON     []byte `parquet:"key_json,optional,string"`
+		ValueJSON   []byte `parquet:"value_json,optional,string"`
+		TimestampMs *int64 `parquet:"timestamp_ms,optional"`
+	}
+
+	commonColumns struct {
+		Topic     string   `parquet:"topic"`
+		Partition int32    `parquet:"partition"`
+		Offset    int64    `parquet:"offset"`
+		Timestamp *int64   `parquet:"timestamp,optional,timestamp(millisecond)"`
+		Key       []byte   `parquet:"key,optional"`
+		Value     []byte   `parquet:"value,optional"`
+		Headers   []header `parquet:"headers,list"`
+	}
+
+	header struct {
+		Key   string `parquet:"key"`
+		Value []byte `parquet:"value,optional"`
+	}
 )
 
-type node struct {
-	format.SchemaElement
-	children []node
+// unboundedColumns are the columns whose values can have any size. They get no minimum and maximum, because the writer
+// would keep two whole values of each row group in memory for the footer.
+var unboundedColumns = [][]string{
+	{"key"}, {"value"}, {"key_json"}, {"value_json"},
+	{"headers", "list", "element", "key"}, {"headers", "list", "element", "value"},
 }
 
-func recordSchema(withJSON bool) node {
-	millis := &format.TimestampType{IsAdjustedToUTC: true, Unit: format.TimeUnit{Value: &format.MilliSeconds{}}}
-	header := group("element", format.Required,
-		text("key", format.Required), leaf("value", format.Optional, format.ByteArray))
-	columns := []node{
-		text("topic", format.Required),
-		leaf("partition", format.Required, format.Int32),
-		leaf("offset", format.Required, format.Int64),
-		leaf("timestamp", format.Optional, format.Int64).as(millis, deprecated.TimestampMillis),
-		leaf("key", format.Optional, format.ByteArray),
-		leaf("value", format.Optional, format.ByteArray),
-		group("headers", format.Required, group("list", format.Repeated, header)).as(&format.ListType{}, deprecated.List),
+// Row is one record. Nil slices and the timestamp -1 become nulls.
+type Row struct {
+	Offset, Timestamp  int64
+	Key, Value         []byte
+	Headers            []record.RecordHeader
+	KeyJSON, ValueJSON []byte
+}
+
+// IsDate reports whether a timestamp lies in the years 1 to 9999. Readers refuse the whole column timestamp if one
+// value does not fit their type for dates, so other values are only in timestamp_ms.
+func IsDate(ms int64) bool {
+	const year1, year10000 = -62_135_596_800_000, 253_402_300_800_000
+	return year1 <= ms && ms < year10000
+}
+
+// columns returns the row with all columns that a file can have.
+func (r Row) columns(topic string, partition int32) decodedRow {
+	c := decodedRow{
+		commonColumns: commonColumns{Topic: topic, Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value},
+		KeyJSON:       r.KeyJSON, ValueJSON: r.ValueJSON,
 	}
-	if withJSON {
-		columns = append(columns, text("key_json", format.Optional), text("value_json", format.Optional))
+	if ms := r.Timestamp; ms != -1 {
+		c.TimestampMs = &ms
+		if IsDate(ms) {
+			c.Timestamp = &ms
+		}
 	}
-	return group("record", format.Required, append(columns, leaf("timestamp_ms", format.Optional, format.Int64))...)
+	for _, h := range r.Headers {
+		c.Headers = append(c.Headers, header{Key: validText(string(h.Key)), Value: h.Value})
+	}
+	return c
 }
 
-func group(name string, r format.FieldRepetitionType, children ...node) node {
-	count := thrift.New(int32(len(children)))
-	return node{format.SchemaElement{Name: name, RepetitionType: thrift.New(r), NumChildren: count}, children}
-}
-
-func leaf(name string, r format.FieldRepetitionType, t format.Type) node {
-	return node{format.SchemaElement{Name: name, RepetitionType: thrift.New(r), Type: thrift.New(t)}, nil}
-}
-
-func text(name string, r format.FieldRepetitionType) node {
-	return leaf(name, r, format.ByteArray).as(&format.StringType{}, deprecated.UTF8)
-}
-
-// as annotates a node in both ways, because older readers know only the converted type.
-func (n node) as(logical format.LogicalTypeValue, converted deprecated.ConvertedType) node {
-	n.LogicalType.Value, n.ConvertedType = logical, thrift.New(converted)
+// sizeBytes estimates the size of a row before compression.
+func (r Row) sizeBytes() int {
+	const perRow, perHeader = 64, 16 // numbers, lengths and levels
+	n := perRow + len(r.Key) + len(r.Value) + len(r.KeyJSON) + len(r.ValueJSON)
+	for _, h := range r.Headers {
+		n += perHeader + len(h.Key) + len(h.Value)
+	}
 	return n
 }
 
-// declare adds a node to the footer, and a column for each of its leaves. The levels are those of its parent.
-func (w *Writer) declare(n node, path []string, definition, repetition byte) {
-	w.footer.Schema = append(w.footer.Schema, n.SchemaElement)
-	if n.RepetitionType.V != format.Required {
-		definition++
-	}
-	if n.RepetitionType.V == format.Repeated {
-		repetition++
-	}
-	for _, child := range n.children {
-		w.declare(child, append(slices.Clip(path), child.Name), definition, repetition)
-	}
-	if n.children == nil {
-		w.columns = append(w.columns, &column{path: path, kind: n.Type.V, defined: definition, repeats: repetition > 0})
-		w.footer.ColumnOrders = append(w.footer.ColumnOrders, format.ColumnOrder{Value: &format.TypeDefinedOrder{}})
-	}
-}
+// validText replaces what is not UTF-8, because readers refuse such strings.
+func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

@@ -5,10 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
+
+	"tidemark/record"
 )
 
 func footerOf(t *testing.T, file []byte) (footer format.FileMetaData, start int64) {
@@ -39,6 +43,15 @@ func TestRowGroupsCoverTheFile(t *testing.T) {
 	if len(footer.RowGroups) != 2 || footer.NumRows != rows {
 		t.Fatalf("%d rows in %d groups", footer.NumRows, len(footer.RowGroups))
 	}
+	if footerBytes := int64(file.Len()) - start; footerBytes > 8<<10 {
+		t.Errorf("the footer has %d bytes, so it holds values", footerBytes)
+	}
+	for _, c := range footer.RowGroups[0].Columns {
+		if c.ColumnIndexOffset != 0 || c.OffsetIndexOffset != 0 {
+			t.Errorf("%s has a page index", c.MetaData.PathInSchema)
+		}
+	}
+	const offsetColumn = 2
 	last := footer.RowGroups[1]
 	least := binary.LittleEndian.Uint64(last.Columns[offsetColumn].MetaData.Statistics.MinValue)
 	if least != rows-3 || last.FileOffset+last.TotalCompressedSize != start {
@@ -75,5 +88,31 @@ func TestWriteErrorIsKept(t *testing.T) {
 	_ = r.Close()
 	if _, err := NewWriter(closed, "t", 0, true).Close(); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestNullIsNotEmpty(t *testing.T) {
+	var file bytes.Buffer
+	w := NewWriter(&file, "t", 0, true)
+	for _, b := range [][]byte{nil, {}} {
+		headers := []record.RecordHeader{{Key: []byte("h"), Value: b}}
+		if err := w.Write(Row{Key: b, Value: b, Headers: headers, KeyJSON: b, ValueJSON: b}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	footer, _ := footerOf(t, file.Bytes())
+	var names []string
+	var nulls []int64
+	for _, c := range footer.RowGroups[0].Columns {
+		names = append(names, strings.Join(c.MetaData.PathInSchema, "."))
+		nulls = append(nulls, c.MetaData.Statistics.NullCount)
+	}
+	const want = "topic partition offset timestamp key value headers.list.element.key headers.list.element.value " +
+		"key_json value_json timestamp_ms"
+	if strings.Join(names, " ") != want || !slices.Equal(nulls, []int64{0, 0, 0, 0, 1, 1, 0, 1, 1, 1, 0}) {
+		t.Errorf("columns %q with %v nulls", names, nulls)
 	}
 }
