@@ -41,10 +41,10 @@ func eachGoodBatch(log io.ReaderAt, size, base, nextBase int64, each func(*batch
 }
 
 // eachHeader calls each for the batches of a partition, starting with the segment that holds from. entry loads the
-// current batch. Damage ends a segment, and errStop ends the walk.
-func eachHeader(fsys vfs.FS, t Target, from int64,
+// current batch. Damage ends a segment, and an error of each ends the walk.
+func eachHeader(fsys vfs.FS, dir string, from int64,
 	each func(h record.Header, entry func() ([]byte, error)) error) error {
-	f, err := readFolder(fsys, t.Dir)
+	f, err := readFolder(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -52,10 +52,7 @@ func eachHeader(fsys vfs.FS, t Target, from int64,
 		if next := f.nextBase(i); next >= 0 && next <= from {
 			continue
 		}
-		err := headersOf(fsys, filepath.Join(t.Dir, layout.FileName(base, layout.Log)), each)
-		if errors.Is(err, errStop) {
-			return nil
-		}
+		err := headersOf(fsys, filepath.Join(dir, layout.FileName(base, layout.Log)), each)
 		if err != nil {
 			return err
 		}
@@ -63,9 +60,7 @@ func eachHeader(fsys vfs.FS, t Target, from int64,
 	return nil
 }
 
-// errStop lets a callback end a walk early.
-var errStop = errors.New("stop")
-
+// headersOf is [EachHeader] for one file, which need not exist.
 func headersOf(fsys vfs.FS, name string, each func(h record.Header, entry func() ([]byte, error)) error) error {
 	size, err := fileSize(fsys, name)
 	if err != nil || size <= 0 {

@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"strconv"
 
@@ -66,7 +68,7 @@ func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Res
 	if each == nil {
 		each = func(file FileResidency) error { r.Files = append(r.Files, file); return nil }
 	}
-	bases := sortedBases(f.files)
+	bases := f.Bases()
 	for _, kind := range residencyKinds {
 		sum := KindResidency{Kind: kind}
 		for _, base := range bases {
@@ -74,7 +76,7 @@ func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Res
 				continue
 			}
 			file, err := fileResidency(fsys, filepath.Join(t.Dir, layout.FileName(base, "."+kind)), kind)
-			if isAbsent(err) {
+			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
 			if err != nil {

@@ -1,6 +1,8 @@
 package inspect
 
-import "tidemark/vfs"
+import (
+	"tidemark/vfs"
+)
 
 // SampleResidency estimates which share of the first limit bytes of a file is in the page cache, at a cost that does
 // not depend on its size. It returns -1 if the file is empty or the kernel does not say.

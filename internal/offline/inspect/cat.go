@@ -324,3 +324,6 @@ func (c *catter) wanted(r *record.Record) bool {
 	}
 	return false
 }
+
+// errStop lets a callback end a walk early.
+var errStop = errors.New("stop")

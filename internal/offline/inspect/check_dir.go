@@ -1,12 +1,15 @@
 package inspect
 
 import (
+	"io/fs"
 	"path/filepath"
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
+
+const checkpointRepair = "keep it in a cut-* file and rewrite it from its valid lines"
 
 // checkDir checks the files at the top level of a log directory.
 func checkDir(fsys vfs.FS, dir string) (*dirState, []Finding, error) {
@@ -63,4 +66,13 @@ func (c *folderCheck) checkNames() error {
 			"the broker does not start with this log directory", "none: move it away")
 	}
 	return c.checkBatches(layout.BootstrapFile)
+}
+
+// isFolder reports whether a directory entry is a folder or a link to one. For a broken link it returns lost.
+func isFolder(fsys vfs.FS, dir string, e fs.DirEntry) (folder bool, lost error) {
+	folder, err := vfs.IsFolder(fsys, dir, e)
+	if err != nil {
+		return false, layout.BrokenLink(filepath.Join(dir, e.Name()), err)
+	}
+	return folder, nil
 }

@@ -3,8 +3,8 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"tidemark/internal/kafka"
@@ -63,7 +63,7 @@ func checkFolder(fsys vfs.FS, t Target, f *folder, dir *dirState, inUse bool, s 
 func (c *folderCheck) otherFile(name string) {
 	_, kind, numbered := layout.ParseFile(name)
 	switch {
-	case slices.Contains(knownNames, name), strings.HasPrefix(name, "cut-"),
+	case IsUnnumberedFile(name), strings.HasPrefix(name, "cut-"),
 		c.target.Topic == kafka.MetadataTopic && isMetadataSnapshot(name):
 	case strings.HasSuffix(name, segment.DeletedSuffix):
 		if !c.tidied {
@@ -93,7 +93,7 @@ func (c *folderCheck) otherFile(name string) {
 
 // orphans reports indexes without a log. If such an index has entries, records are missing.
 func (c *folderCheck) orphans() {
-	for _, base := range sortedBases(c.folder.files) {
+	for _, base := range c.folder.Bases() {
 		kinds := c.folder.files[base]
 		if len(c.folder.logs) == 0 || kinds.has(layout.Log) || c.replaced(base, base+1) {
 			continue
@@ -147,7 +147,7 @@ const epochsRepair = "rebuild it from the batches"
 func (c *folderCheck) readEpochs() error {
 	name := filepath.Join(c.target.Dir, checkpoint.LeaderEpochFile)
 	if _, err := c.fs.Stat(name); err != nil {
-		if isAbsent(err) {
+		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
@@ -177,7 +177,7 @@ func (c *folderCheck) checkTopicID(s *Settings) error {
 		c.add(Error, MetadataWrong, checkpoint.PartitionMetadataFile, -1, malformed.Error(),
 			"Kafka takes the log directory offline when it opens the partition", metadataRepair)
 		return nil
-	case isAbsent(err):
+	case errors.Is(err, fs.ErrNotExist):
 		return c.missingTopicID()
 	case err != nil || s == nil || c.target.LogDir == "" || c.target.State != layout.Live || c.inUse ||
 		c.target.IsMetadata():
@@ -231,7 +231,7 @@ func (c *folderCheck) checkSnapshots() error {
 			c.add(Warning, SnapshotCorrupt, producerstate.SnapshotName(at), at, "it cannot be used: "+corrupt.Reason,
 				"the next start removes it and reads the log from the previous snapshot, which takes time",
 				"rebuild it from the log")
-		case err != nil && !isAbsent(err):
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		}
 	}

@@ -16,14 +16,14 @@ func (c *segmentCheck) openIndexes() error {
 	if err != nil {
 		return err
 	}
-	c.offsets.offsetCursor = offsetCursor{offsets, c.base}
+	c.offsets.offsetCursor = offsetCursor{entryReader: offsets, base: c.base}
 	times, err := openEntries(c.fs, c.path(layout.TimeIndex), index.TimeEntrySize)
 	if err != nil {
 		offsets.close()
 		return err
 	}
-	c.times.timeCursor = timeCursor{times, c.base}
-	c.report.hasIndex = offsets.file != nil
+	c.times.timeCursor = timeCursor{entryReader: times, base: c.base}
+	c.report.hasIndex = !offsets.Missing()
 	if c.size == 0 && offsets.n+times.n > 0 && !(c.inUse && c.last()) {
 		c.add(Error, SegmentEmpty, -1, c.base,
 			fmt.Sprintf("the log is empty, but its indexes have %d and %d entries", offsets.n, times.n),
@@ -38,11 +38,11 @@ func (c *segmentCheck) openIndexes() error {
 }
 
 func (c *segmentCheck) checkPresence() {
-	if c.offsets.file == nil && c.size > 0 && !(c.inUse && c.last()) {
+	if c.offsets.Missing() && c.size > 0 && !(c.inUse && c.last()) {
 		c.index(c.offsets.name, Warning, IndexMissing, -1, "there is no offset index",
 			fmt.Sprintf("Kafka builds it when it starts; until then a reader scans up to %d bytes", c.size))
 	}
-	if c.times.file == nil && c.size > 0 && !(c.inUse && c.last()) {
+	if c.times.Missing() && c.size > 0 && !(c.inUse && c.last()) {
 		c.index(c.times.name, Error, TimeMissing, -1, "there is no time index",
 			"Kafka starts with an empty one: look-ups by time use the file's modification time and scan the whole segment, "+
 				"and the look-up of the largest timestamp finds nothing")
@@ -60,7 +60,7 @@ func (c *segmentCheck) index(file string, s Severity, k Kind, pos int64, what, b
 // broker, but then both files must still have their preallocated size.
 func (c *segmentCheck) checkPadding(offsets, times *entryReader) {
 	preallocated := c.last() && !c.clean && times.padding > 0 &&
-		(offsets.file == nil || offsets.padding > 0 && abs(offsets.size-times.size) < index.TimeEntrySize)
+		(offsets.Missing() || offsets.padding > 0 && abs(offsets.size-times.size) < index.TimeEntrySize)
 	for _, r := range []*entryReader{offsets, times} {
 		torn, zeros, look := IndexTorn, IndexZeros, "look-ups by offset"
 		if r == times {
@@ -76,9 +76,6 @@ func (c *segmentCheck) checkPadding(offsets, times *entryReader) {
 		}
 	}
 }
-
-// oneZeroEntry reports whether the file is a single all-zero entry. That can be valid; see zeroEntryFits.
-func (r *entryReader) oneZeroEntry() bool { return r.size == r.width && r.n == 0 }
 
 // zeroEntryFits checks an index that is a single all-zero entry. The entry is valid if the first batch ends at the base
 // offset and, for a time index, has timestamp 0.
@@ -99,7 +96,7 @@ func abs(n int64) int64 { return max(n, -n) }
 // offsetCheck compares an offset index with the batches, which come in order.
 type offsetCheck struct {
 	offsetCursor
-	prev    OffsetEntry
+	prev    index.OffsetEntry
 	entries int64
 	pending int64 // offset of an entry that a later batch must end with; -1: none
 	lastPos int64 // of the last batch with an entry
@@ -146,7 +143,7 @@ func (o *offsetCheck) batch(c *segmentCheck, h record.Header, pos int64) {
 	}
 }
 
-func (o *offsetCheck) compare(c *segmentCheck, e OffsetEntry, h record.Header, pos int64) {
+func (o *offsetCheck) compare(c *segmentCheck, e index.OffsetEntry, h record.Header, pos int64) {
 	switch {
 	case o.inDamage(e.Pos):
 	case o.entries > 0 && (e.Offset <= o.prev.Offset || e.Pos <= o.prev.Pos):
@@ -171,7 +168,7 @@ func (o *offsetCheck) compare(c *segmentCheck, e OffsetEntry, h record.Header, p
 	o.entries++
 }
 
-func (o *offsetCheck) wrong(c *segmentCheck, e OffsetEntry, reason string) {
+func (o *offsetCheck) wrong(c *segmentCheck, e index.OffsetEntry, reason string) {
 	f := c.index(o.name, Error, IndexEntry, o.next*o.width,
 		fmt.Sprintf("entry %d (offset %d, position %d): %s", o.next, e.Offset, e.Pos, reason),
 		fmt.Sprintf("reads and look-ups from offset %d on start in the wrong place and fail or miss records", e.Offset))
@@ -204,7 +201,7 @@ func (o *offsetCheck) finish(c *segmentCheck) {
 // timeCheck compares a time index with the batches, which come in order.
 type timeCheck struct {
 	timeCursor
-	prev    TimeEntry
+	prev    index.TimeEntry
 	entries int64
 }
 
@@ -233,7 +230,7 @@ func (t *timeCheck) batch(c *segmentCheck, h record.Header) {
 	}
 }
 
-func (t *timeCheck) wrong(c *segmentCheck, e TimeEntry, reason string) {
+func (t *timeCheck) wrong(c *segmentCheck, e index.TimeEntry, reason string) {
 	f := c.index(t.name, Error, TimeEntryWrong, t.next*t.width,
 		fmt.Sprintf("entry %d (timestamp %d, offset %d): %s", t.next, e.Timestamp, e.Offset, reason),
 		fmt.Sprintf("look-ups of times from %d on may skip matching records or the whole segment",
@@ -263,7 +260,7 @@ func (t *timeCheck) finish(c *segmentCheck) {
 		known = t.prev.Timestamp
 	}
 	closed := !c.last() || t.padding == 0
-	if t.file == nil || !closed || largest.Timestamp <= known || largest.Timestamp < 0 {
+	if t.Missing() || !closed || largest.Timestamp <= known || largest.Timestamp < 0 {
 		return
 	}
 	if c.inUse && c.last() || t.entries == 0 && t.padding > 0 {

@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -42,7 +43,7 @@ func (x *producerCheck) start(c *segmentCheck) {
 		snapshot = err == nil
 	}
 	x.known = snapshot || c.base == 0
-	x.state, x.broken = newReplay(c.fs, c.target, c.base, snapshot)
+	x.state, x.broken = newReplay(c.fs, c.target.Dir, c.target.key(), c.base, snapshot)
 }
 
 // readIndex loads the complete entries and reports an incomplete last one.
@@ -195,7 +196,7 @@ func (x *producerCheck) finish(c *segmentCheck) error {
 // compareSnapshot checks only the producers in the snapshot, because expired producers appear only in the log.
 func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 	entries, err := readSnapshot(c.fs, c.target.Dir, at)
-	if errors.As(err, new(*producerstate.CorruptSnapshotError)) || isAbsent(err) {
+	if errors.As(err, new(*producerstate.CorruptSnapshotError)) || errors.Is(err, fs.ErrNotExist) {
 		return nil // checkSnapshots reports it
 	}
 	if err != nil {
@@ -203,7 +204,7 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 	}
 	name := filepath.Join(c.target.Dir, producerstate.SnapshotName(at))
 	for i := range entries {
-		want, ok := x.state.m.Get(entries[i].ProducerID)
+		want, ok := x.state.Producer(entries[i].ProducerID)
 		reason := "it does not appear in the log"
 		if ok {
 			reason = producerDifference(&entries[i], &want)
@@ -219,4 +220,24 @@ func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
 		})
 	}
 	return nil
+}
+
+// producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".
+func producerDifference(a, b *producerstate.Entry) string {
+	la, _ := a.LastBatch()
+	lb, _ := b.LastBatch()
+	switch {
+	case a.ProducerEpoch != b.ProducerEpoch:
+		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)
+	case la.LastSequence != lb.LastSequence:
+		return fmt.Sprintf("last sequence %d, but the log has %d", la.LastSequence, lb.LastSequence)
+	case la.LastOffset != lb.LastOffset || la.OffsetDelta != lb.OffsetDelta:
+		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
+			lb.LastOffset)
+	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset:
+		return fmt.Sprintf("open transaction from %d, but the log has %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
+	case a.CoordinatorEpoch != b.CoordinatorEpoch:
+		return fmt.Sprintf("coordinator epoch %d, but the log has %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
+	}
+	return ""
 }

@@ -47,31 +47,31 @@ func (p *segmentPlan) most() int64 {
 	return min(p.nextBase-1, p.base+math.MaxInt32)
 }
 
-// segmentReport holds the result of the check of one segment.
+// segmentReport holds the result of the check of one segment. Its exported part is what a repair needs to know.
 type segmentReport struct {
-	base     int64
-	findings []Finding
+	base       int64
+	batches    int64
+	compacted  bool // a batch shows signs of compaction
+	damaged    bool
+	leastStep  int64 // smallest distance between indexed positions; 0: no entries
+	longestRun int64 // longest stretch without an index entry, bytes
+	ranges     []badRange
+	oddEpochs  []oddEpoch
 
+	findings    []Finding
 	firstOffset int64 // base offset of the first batch; -1: no batch
 	next        int64 // the offset after the last good batch
-	batches     int64
 	records     int64
 	bytes       int64
 	largest     index.TimeEntry
 	gaps        int64
 	firstGap    [2]int64 // offsets [from, to)
 	firstGapPos int64
-	compacted   bool // a batch shows signs of compaction
-	damaged     bool
 	producers   bool  // a batch has a producer id
 	newMagic    bool  // a batch has a leader epoch
-	leastStep   int64 // smallest distance between indexed positions; 0: no entries
-	longestRun  int64 // longest stretch without an index entry, bytes
-	runStart    int64
+	runStart    int64 // position of the longest run
 	largestSize int64
 	hasIndex    bool
-	ranges      []badRange
-	oddEpochs   []oddEpoch
 }
 
 // has reports whether the segment has a finding of one of the kinds.

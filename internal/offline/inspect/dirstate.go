@@ -7,8 +7,6 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -47,7 +45,7 @@ func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *chec
 		s.clean = true
 	}
 	for _, f := range s.offsetFiles() {
-		lines, err := readOffsets(fsys, dir, f.name)
+		lines, err := checkpoint.ReadOffsets(fsys, filepath.Join(dir, f.name))
 		var bad *checkpoint.MalformedError
 		switch {
 		case errors.As(err, &bad):
@@ -75,22 +73,6 @@ func readDirState(fsys vfs.FS, dir string, malformed func(file string, err *chec
 	return s, nil
 }
 
-// OfZooKeeperMode returns the log directories of the targets that a broker in ZooKeeper mode wrote.
-func OfZooKeeperMode(fsys vfs.FS, targets []Target) (dirs []string) {
-	seen := map[string]bool{"": true}
-	for _, t := range targets {
-		if seen[t.LogDir] {
-			continue
-		}
-		seen[t.LogDir] = true
-		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(t.LogDir, checkpoint.MetaPropertiesFile))
-		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
-			dirs = append(dirs, t.LogDir)
-		}
-	}
-	return dirs
-}
-
 // evidence names a file that shows how far a log once reached.
 type evidence struct {
 	file string // "" if there is no evidence
@@ -105,32 +87,4 @@ func (s *dirState) evidence(tp kafka.TopicPartition) (t evidence) {
 		}
 	}
 	return t
-}
-
-func readOffsets(fsys vfs.FS, dir, file string) (checkpoint.Offsets, error) {
-	return checkpoint.ReadOffsets(fsys, filepath.Join(dir, file))
-}
-
-// startOffset returns the partition's checkpointed log start offset, or 0 if it is missing or unreadable.
-func startOffset(fsys vfs.FS, t Target) int64 {
-	if t.LogDir == "" || t.State != layout.Live {
-		return 0
-	}
-	offsets, err := readOffsets(fsys, t.LogDir, checkpoint.LogStartOffsetFile)
-	if err != nil {
-		return 0
-	}
-	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.key()])
-}
-
-// lockHolder reports whether a process holds the lock of a target's log directory. pid is 0 if it is unknown.
-func lockHolder(fsys vfs.FS, t Target) (held bool, pid int, err error) {
-	if t.LogDir == "" {
-		return false, 0, nil
-	}
-	l, err := vfs.Locked(fsys, filepath.Join(t.LogDir, layout.LockFile))
-	if err != nil || l == nil {
-		return false, 0, err
-	}
-	return true, l.PID, nil
 }

@@ -48,7 +48,7 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
 	// out may be a log directory. A broker replaces a malformed checkpoint, so an error hides no entry.
-	if starts, _ := readOffsets(fsys, out, checkpoint.LogStartOffsetFile); starts[t.key()] > from {
+	if starts, _ := checkpoint.ReadOffsets(fsys, filepath.Join(out, checkpoint.LogStartOffsetFile)); starts[t.key()] > from {
 		return nil, fmt.Errorf("%s still has the start offset %d of an earlier %s, so a broker would drop the records "+
 			"below it: remove that line and lower the count in the second line, or export to another directory",
 			filepath.Join(out, checkpoint.LogStartOffsetFile), starts[t.key()], t.Name())

@@ -92,8 +92,9 @@ type Finding struct {
 	// Count is the number of findings of this kind in the file, including this one.
 	Count int64 `json:"count"`
 
-	base    int64 // of the segment, for repair; -1: none
-	kept    bool  // repair must keep the file, because it is evidence of missing records
+	base int64 `json:"-"` // of the segment, for repair; -1: none
+	kept bool  `json:"-"` // repair must keep the file, because it is evidence of missing records
+
 	missing int64 // upper bound of the missing records, 0 if unknown
 }
 

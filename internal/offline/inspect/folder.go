@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -19,6 +21,7 @@ type folder struct {
 	others    []string            // every other name
 }
 
+// readFolder lists a partition's folder.
 func readFolder(fsys vfs.FS, dir string) (*folder, error) {
 	f := &folder{files: make(map[int64]fileKinds)}
 	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
@@ -58,7 +61,7 @@ func (f *folder) nextBase(i int) int64 {
 // names returns the names of all files except logs and producer snapshots.
 func (f *folder) names() []string {
 	out := slices.Clone(f.others)
-	for _, base := range sortedBases(f.files) {
+	for _, base := range f.Bases() {
 		for _, kind := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
 			if f.files[base].has(kind) {
 				out = append(out, layout.FileName(base, kind))
@@ -68,13 +71,16 @@ func (f *folder) names() []string {
 	return out
 }
 
-func sortedBases(m map[int64]fileKinds) []int64 { return slices.Sorted(maps.Keys(m)) }
+// Bases returns the base offsets that have a log or an index, ascending.
+func (f *folder) Bases() []int64 { return slices.Sorted(maps.Keys(f.files)) }
 
 // fileKinds is the set of a segment's existing files: the bits of [segment.Present], plus hasLog.
 type fileKinds segment.Present
 
+// has reports whether the file with a suffix, such as layout.Log, exists.
 func (k fileKinds) has(suffix string) bool { return k&kindOf(suffix) != 0 }
 
+// indexes returns the set without the log.
 func (k fileKinds) indexes() segment.Present { return segment.Present(k &^ hasLog) }
 
 const hasLog fileKinds = 1 << 31
@@ -94,4 +100,14 @@ func kindOf(suffix string) fileKinds {
 	return 0
 }
 
-func plainKind(kind string) bool { return kindOf(kind) != 0 }
+// plainKind reports whether a suffix is that of a log or of one of its indexes.
+func plainKind(suffix string) bool { return kindOf(suffix) != 0 }
+
+// IsUnnumberedFile reports whether name is one of the files in a partition's folder that have no offset in their name.
+func IsUnnumberedFile(name string) bool {
+	switch name {
+	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
+		return true
+	}
+	return false
+}

@@ -27,7 +27,7 @@ type StoredGroups struct {
 // members and offsets. progress, if not nil, receives the bytes read. Errors come from the disk.
 func ReadGroups(fsys vfs.FS, t Target, settings *Settings, progress func(int64)) (*StoredGroups, error) {
 	groups, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
-	cfg := group.Config{RetentionMs: settings.node.Broker().Groups.OffsetsRetention.Milliseconds()}
+	cfg := group.Config{RetentionMs: settings.OffsetsRetention().Milliseconds()}
 	m := group.New(group.Options{Config: func() group.Config { return cfg },
 		Image: func() *metadata.Image { return image }}, replayHost{groups})
 	warn := func(text string) {
@@ -78,19 +78,6 @@ func EachTransactionState(fsys vfs.FS, t Target, each func(id string, v txn.Valu
 		}
 		return nil
 	})
-}
-
-// ClusterImage returns the metadata of the node that owns a log directory. It is empty if none was found.
-func (s *Settings) ClusterImage(logDir string) *metadata.Image {
-	if logDir == "" {
-		return metadata.NewImage()
-	}
-	return s.metadata(logDir).image
-}
-
-// CleanerOff reports whether the broker's settings turn compaction off.
-func (s *Settings) CleanerOff() bool {
-	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0
 }
 
 // WithSiblings returns the live partitions among the targets and in their log directories.

@@ -1,6 +1,8 @@
 package inspect
 
-import "math/bits"
+import (
+	"math/bits"
+)
 
 // histogram counts byte sizes. It has four buckets per power of two, so a quantile is accurate to within a fifth.
 type histogram struct {

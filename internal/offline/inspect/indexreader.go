@@ -16,23 +16,27 @@ import (
 
 // entryReader walks an index file entry by entry in bounded memory.
 type entryReader struct {
-	file    vfs.File // nil if the file does not exist
 	name    string
-	width   int64
-	size    int64
+	width   int64 // of an entry, bytes
+	size    int64 // of the file, bytes
 	padding int64 // bytes of all-zero entries at the end, left by preallocation
 	n       int64 // entries before the padding
-	next    int64
+	next    int64 // number of the current entry; the caller counts it up
+
+	file    vfs.File // nil if the file does not exist
 	buf     []byte
 	bufFrom int64 // number of the first entry in buf
 }
 
-const entryChunk = 2048 // entries read at a time
+const (
+	entryChunk   = 2048 // entries read at a time
+	openAttempts = 3
+)
 
 // openEntries opens an index file, which need not exist. It retries if the file shrinks meanwhile, because a running
 // broker trims the indexes at a roll.
 func openEntries(fsys vfs.FS, name string, width int64) (r *entryReader, err error) {
-	for range checksInUse {
+	for range openAttempts {
 		if r, err = openEntriesOnce(fsys, name, width); !errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
@@ -94,6 +98,10 @@ func (r *entryReader) readFull(p []byte, pos int64) error {
 	return err
 }
 
+// Missing reports whether the file does not exist.
+func (r *entryReader) Missing() bool { return r.file == nil }
+
+// close closes the file.
 func (r *entryReader) close() {
 	if r.file != nil {
 		_ = r.file.Close() // nothing was written
@@ -102,6 +110,9 @@ func (r *entryReader) close() {
 
 // tail returns the number of bytes after the last whole entry.
 func (r *entryReader) tail() int64 { return r.size % r.width }
+
+// oneZeroEntry reports whether the file is a single all-zero entry. That can be valid; see zeroEntryFits.
+func (r *entryReader) oneZeroEntry() bool { return r.size == r.width && r.n == 0 }
 
 // peek returns the next entry, or nil at the end or after a read error.
 func (r *entryReader) peek() []byte {
@@ -126,15 +137,16 @@ func (r *entryReader) peek() []byte {
 // offsetCursor walks an offset index.
 type offsetCursor struct {
 	*entryReader
-	base int64
+	base int64 // of the segment
 }
 
-func (c *offsetCursor) entry() (e OffsetEntry, ok bool) {
+// entry returns the current entry, or false at the end.
+func (c *offsetCursor) entry() (e index.OffsetEntry, ok bool) {
 	b := c.peek()
 	if b == nil {
 		return e, false
 	}
-	return OffsetEntry{
+	return index.OffsetEntry{
 		Offset: c.base + int64(int32(binary.BigEndian.Uint32(b))), Pos: int64(int32(binary.BigEndian.Uint32(b[4:]))),
 	}, true
 }
@@ -142,15 +154,16 @@ func (c *offsetCursor) entry() (e OffsetEntry, ok bool) {
 // timeCursor walks a time index.
 type timeCursor struct {
 	*entryReader
-	base int64
+	base int64 // of the segment
 }
 
-func (c *timeCursor) entry() (e TimeEntry, ok bool) {
+// entry returns the current entry, or false at the end.
+func (c *timeCursor) entry() (e index.TimeEntry, ok bool) {
 	b := c.peek()
 	if b == nil {
 		return e, false
 	}
-	return TimeEntry{
+	return index.TimeEntry{
 		Timestamp: int64(binary.BigEndian.Uint64(b)), Offset: c.base + int64(int32(binary.BigEndian.Uint32(b[8:]))),
 	}, true
 }

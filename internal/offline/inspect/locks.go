@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -29,7 +30,7 @@ func TakeLock(fsys vfs.FS, dir string) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Lock{held: held, fs: fsys, name: name, made: isAbsent(statErr)}, nil
+	return &Lock{held: held, fs: fsys, name: name, made: errors.Is(statErr, fs.ErrNotExist)}, nil
 }
 
 // Release unlocks the directory. If the tool changed nothing else, it also removes a lock file that it created.
@@ -38,6 +39,18 @@ func (l *Lock) Release(unchanged bool) {
 		_ = l.fs.Remove(l.name) // a leftover lock file is harmless
 	}
 	_ = l.held.Close() // nothing was written to it
+}
+
+// lockHolder reports whether a process holds the lock of a log directory, which may be "". pid is 0 if it is unknown.
+func lockHolder(fsys vfs.FS, logDir string) (held bool, pid int, err error) {
+	if logDir == "" {
+		return false, 0, nil
+	}
+	l, err := vfs.Locked(fsys, filepath.Join(logDir, layout.LockFile))
+	if err != nil || l == nil {
+		return false, 0, err
+	}
+	return true, l.PID, nil
 }
 
 // DirsToLock returns each log directory whose broker may write to the targets, once. A folder that was named through a

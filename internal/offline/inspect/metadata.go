@@ -19,7 +19,6 @@ type storedMetadata struct {
 	logDir string // the log directory that holds the metadata log; "" when none was found
 	image  *metadata.Image
 	whole  bool // the metadata log exists and was read without error
-	past   *history
 }
 
 // metadata returns the metadata of the node that owns a log directory. The result is cached.
@@ -39,19 +38,6 @@ func (s *Settings) readMetadata(dir string) *storedMetadata {
 	}
 	image, err := quorum.ReadImage(s.fsys, logDir)
 	return &storedMetadata{logDir: logDir, image: image, whole: err == nil}
-}
-
-// history returns the creation history of the node's topics. The result is cached.
-func (s *Settings) history(dir string) *history {
-	m := s.metadata(dir)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if m.past == nil && m.logDir == "" {
-		m.past = new(history)
-	} else if m.past == nil {
-		m.past = readHistory(s.fsys, filepath.Join(m.logDir, layout.MetadataFolder))
-	}
-	return m.past
 }
 
 // readAgain drops the cached metadata of a log directory.
@@ -123,7 +109,16 @@ func (s *Settings) metadataOf(own checkpoint.MetaProperties, dir string, others 
 	return logDir, copied
 }
 
+// hasMetadataLog reports whether a log directory has the folder of the metadata log.
 func hasMetadataLog(fsys vfs.FS, dir string) bool {
 	info, err := fsys.Stat(filepath.Join(dir, layout.MetadataFolder))
 	return err == nil && info.IsDir()
+}
+
+// ClusterImage returns the metadata of the node that owns a log directory. It is empty if none was found.
+func (s *Settings) ClusterImage(logDir string) *metadata.Image {
+	if logDir == "" {
+		return metadata.NewImage()
+	}
+	return s.metadata(logDir).image
 }

@@ -38,6 +38,25 @@ func (h *history) replacedTopic(t *metadata.Topic) bool {
 	return known && h.names[t.Name] > 1 && h.end-made <= checkpointsMs
 }
 
+// histories reads the history of each node's metadata once. It is not safe for concurrent use.
+type histories struct {
+	fs       vfs.FS
+	settings *Settings
+	read     map[*storedMetadata]*history
+}
+
+// of returns the history of the node that owns a log directory.
+func (h histories) of(logDir string) *history {
+	m := h.settings.metadata(logDir)
+	if m.logDir == "" {
+		return new(history)
+	}
+	if h.read[m] == nil {
+		h.read[m] = readHistory(h.fs, filepath.Join(m.logDir, layout.MetadataFolder))
+	}
+	return h.read[m]
+}
+
 // readHistory reads the metadata log in a folder and skips the unreadable parts.
 func readHistory(fsys vfs.FS, dir string) *history {
 	h := &history{made: make(map[kafka.UUID]int64), names: make(map[string]int), latest: make(map[kafka.UUID]bool)}

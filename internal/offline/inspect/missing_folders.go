@@ -1,8 +1,9 @@
 package inspect
 
 import (
+	"errors"
 	"fmt"
-	"path/filepath"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -15,7 +16,7 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 	f := p.folder.folder
 	for attempt := 1; p.folder.inUse; attempt++ {
 		now, err := readFolder(v.fs, t.Dir)
-		if isAbsent(err) || err == nil && len(now.logs) > 0 {
+		if errors.Is(err, fs.ErrNotExist) || err == nil && len(now.logs) > 0 {
 			return nil // the broker was creating or deleting the folder
 		}
 		if err != nil {
@@ -42,7 +43,7 @@ func (v *verifier) noSegment(p *partitionCheck) error {
 			return nil
 		}
 		topic := v.o.Settings.metadata(t.LogDir).image.Topic(t.Topic)
-		if !p.dir.clean && topic != nil && v.o.Settings.history(t.LogDir).justMade(topic.ID) {
+		if !p.dir.clean && topic != nil && v.histories.of(t.LogDir).justMade(topic.ID) {
 			return nil // the broker was killed while it made the partition
 		}
 	}
@@ -55,8 +56,7 @@ func emptyFolder(t Target, f *folder) Finding {
 	if names := f.names(); len(names) > 0 {
 		what = fmt.Sprintf("there is no segment (NNNNNNNNNNNNNNNNNNNN.log) among the %d files: %s", len(names),
 			strings.Join(names[:min(len(names), 3)], ", "))
-		compressed := func(name string) bool { return slices.Contains(compressedExtensions, filepath.Ext(name)) }
-		if slices.ContainsFunc(names, compressed) {
+		if slices.ContainsFunc(names, IsCompressed) {
 			what += "; decompress the compressed files first"
 		}
 	}

@@ -80,7 +80,7 @@ func noMetadataLog(dir string) Finding {
 }
 
 // snapshotEnd returns the name and end offset of the newest metadata snapshot, or the zero value.
-func (f *folder) snapshotEnd() (newest evidence) {
+func snapshotEnd(f *folder) (newest evidence) {
 	for _, name := range f.others {
 		if end, _, suffix, ok := layout.ParseMetadataSnapshot(name); ok && suffix == "" && end > newest.end {
 			newest = evidence{name, end}
@@ -91,7 +91,7 @@ func (f *folder) snapshotEnd() (newest evidence) {
 
 // metadataRange checks that the newest snapshot ends inside the metadata log.
 func (c *folderCheck) metadataRange(end int64) {
-	newest := c.folder.snapshotEnd()
+	newest := snapshotEnd(c.folder)
 	first := c.folder.logs[0]
 	switch {
 	case c.inUse:
@@ -107,7 +107,7 @@ func (c *folderCheck) metadataRange(end int64) {
 // emptyMetadataLog reports a metadata log without a segment.
 func emptyMetadataLog(t Target, f *folder) Finding {
 	what := "the metadata log has no segment, and no snapshot either"
-	if newest := f.snapshotEnd(); newest.file != "" {
+	if newest := snapshotEnd(f); newest.file != "" {
 		what = fmt.Sprintf("the metadata log has no segment: everything after offset %d, where the snapshot %s ends, "+
 			"is missing", newest.end-1, newest.file)
 	}
@@ -139,12 +139,12 @@ func (o epochsAhead) finding() Finding {
 
 // epochAhead checks whether a partition has a higher leader epoch than the metadata log. A new epoch is written to the
 // metadata log first, so this means that the end of the metadata log is missing.
-func (s *Settings) epochAhead(t Target, epochs []checkpoint.EpochEntry) (logDir, what string) {
+func (v *verifier) epochAhead(t Target, epochs []checkpoint.EpochEntry) (logDir, what string) {
 	if t.LogDir == "" || t.State != layout.Live || t.IsMetadata() || len(epochs) == 0 {
 		return "", ""
 	}
-	m := s.metadata(t.LogDir)
-	id, err := checkpoint.ReadPartitionMetadata(s.fsys, filepath.Join(t.Dir, checkpoint.PartitionMetadataFile))
+	m := v.o.Settings.metadata(t.LogDir)
+	id, err := checkpoint.ReadPartitionMetadata(v.fs, filepath.Join(t.Dir, checkpoint.PartitionMetadataFile))
 	if err != nil || !m.whole {
 		return "", ""
 	}

@@ -22,11 +22,11 @@ type missingPartition struct {
 
 // inventory holds the folders of a log directory at one moment, and the files that say which folders should be there.
 type inventory struct {
-	state    *dirState
-	settings *Settings
-	metadata *storedMetadata
-	folders  map[kafka.TopicPartition]folderStates
-	inUse    bool
+	state     *dirState
+	histories histories
+	metadata  *storedMetadata
+	folders   map[kafka.TopicPartition]folderStates
+	inUse     bool
 }
 
 // folderStates records which kinds of folder exist for one partition.
@@ -34,8 +34,8 @@ type folderStates struct{ plain, future, stray, deleted bool }
 
 // takeInventory lists the folders before it reads the metadata, so that a partition that is deleted in between does not
 // count as missing.
-func takeInventory(fsys vfs.FS, dir string, s *Settings, inUse bool) (*inventory, error) {
-	v := &inventory{folders: make(map[kafka.TopicPartition]folderStates), settings: s, inUse: inUse}
+func takeInventory(fsys vfs.FS, dir string, s *Settings, past histories, inUse bool) (*inventory, error) {
+	v := &inventory{folders: make(map[kafka.TopicPartition]folderStates), histories: past, inUse: inUse}
 	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
 		name, ok := layout.ParseFolder(e.Name())
 		if folder, lost := isFolder(fsys, dir, e); ok && (folder || lost != nil) {
@@ -102,10 +102,10 @@ func (v *inventory) missingByMetadata() (out []missingPartition) {
 			case !dir.Reserved() && dir != node.DirectoryID:
 				continue
 			}
-			if known.file != "" && v.uncertain() && v.settings.history(v.state.path).replacedTopic(topic) {
+			if known.file != "" && v.uncertain() && v.histories.of(v.state.path).replacedTopic(topic) {
 				known = evidence{}
 			}
-			if known.file == "" && (v.inUse || v.state.recorded() || v.settings.history(v.state.path).justMade(topic.ID)) {
+			if known.file == "" && (v.inUse || v.state.recorded() || v.histories.of(v.state.path).justMade(topic.ID)) {
 				continue // the folder is being created, or never was
 			}
 			out = append(out, missingPartition{tp, topic.ID, known})
@@ -179,12 +179,12 @@ func (v *verifier) missingFrom(dir string) (*inventory, error) {
 	var missing []missingPartition
 	var seen *inventory
 	for attempt := 1; ; attempt++ {
-		inUse, _, err := lockHolder(v.fs, Target{LogDir: dir})
+		inUse, _, err := lockHolder(v.fs, dir)
 		if err != nil {
 			return nil, err
 		}
 		inUse = inUse && !v.o.locked
-		if seen, err = takeInventory(v.fs, dir, v.o.Settings, inUse); err != nil {
+		if seen, err = takeInventory(v.fs, dir, v.o.Settings, v.histories, inUse); err != nil {
 			return nil, err
 		}
 		now := seen.missingPartitions()

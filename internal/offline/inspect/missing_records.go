@@ -237,7 +237,7 @@ func (v *verifier) staleCheckpoints(p *partitionCheck) bool {
 	t, found := p.target, false
 	if m := v.o.Settings.metadata(t.LogDir); m.whole {
 		topic := m.image.Topic(t.Topic)
-		if topic != nil && v.o.Settings.history(t.LogDir).replacedTopic(topic) {
+		if topic != nil && v.histories.of(t.LogDir).replacedTopic(topic) {
 			return true
 		}
 	}

@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -20,6 +22,7 @@ func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, er
 	return log, nil
 }
 
+// options returns the options for reading a target's log, with only the selected segments.
 func options(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
 	return commitlog.Options{
 		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
@@ -50,4 +53,16 @@ func (f *filteredFS) ReadDir(name string) ([]fs.DirEntry, error) {
 		base, _, ok := layout.ParseFile(e.Name())
 		return ok && !f.target.wants(base)
 	}), err
+}
+
+// startOffset returns the partition's checkpointed log start offset, or 0 if it is missing or unreadable.
+func startOffset(fsys vfs.FS, t Target) int64 {
+	if t.LogDir == "" || t.State != layout.Live {
+		return 0
+	}
+	offsets, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile))
+	if err != nil {
+		return 0
+	}
+	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.key()])
 }

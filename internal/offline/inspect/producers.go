@@ -2,10 +2,10 @@ package inspect
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"path/filepath"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
@@ -20,13 +20,13 @@ type replay struct {
 
 // newReplay starts a replay at an offset. If snapshot is true, it loads the snapshot at that offset, which must be
 // readable. Otherwise it starts without producers.
-func newReplay(fsys vfs.FS, t Target, at int64, snapshot bool) (*replay, error) {
+func newReplay(fsys vfs.FS, dir string, tp kafka.TopicPartition, at int64, snapshot bool) (*replay, error) {
 	var snapshots []int64
 	if snapshot {
 		snapshots = []int64{at}
 	}
 	m := producerstate.New(producerstate.Options{
-		FS: vfs.Overlay(fsys), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, ExpirationMs: math.MaxInt64,
+		FS: vfs.Overlay(fsys), Dir: dir, Topic: tp.Topic, Partition: tp.Partition, ExpirationMs: math.MaxInt64,
 	}, snapshots)
 	if at > 0 {
 		if err := m.TruncateAndReload(0, at, 0); err != nil {
@@ -63,6 +63,12 @@ func (r *replay) batch(h record.Header, entry []byte) (done *producerstate.Compl
 	return done, aborted, nil
 }
 
+// Producers returns the state of all producers after the batches so far.
+func (r *replay) Producers() []producerstate.Entry { return r.m.ActiveProducers() }
+
+// Producer returns the state of one producer, or false if it is unknown.
+func (r *replay) Producer(id int64) (producerstate.Entry, bool) { return r.m.Get(id) }
+
 // readSnapshot reads a producer snapshot. It returns an I/O error, fs.ErrNotExist or a *CorruptSnapshotError.
 func readSnapshot(fsys vfs.FS, dir string, at int64) ([]producerstate.Entry, error) {
 	name := filepath.Join(dir, producerstate.SnapshotName(at))
@@ -78,36 +84,18 @@ func readSnapshot(fsys vfs.FS, dir string, at int64) ([]producerstate.Entry, err
 	return entries, err
 }
 
-// producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".
-func producerDifference(a, b *producerstate.Entry) string {
-	la, _ := a.LastBatch()
-	lb, _ := b.LastBatch()
-	switch {
-	case a.ProducerEpoch != b.ProducerEpoch:
-		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)
-	case la.LastSequence != lb.LastSequence:
-		return fmt.Sprintf("last sequence %d, but the log has %d", la.LastSequence, lb.LastSequence)
-	case la.LastOffset != lb.LastOffset || la.OffsetDelta != lb.OffsetDelta:
-		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
-			lb.LastOffset)
-	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset:
-		return fmt.Sprintf("open transaction from %d, but the log has %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
-	case a.CoordinatorEpoch != b.CoordinatorEpoch:
-		return fmt.Sprintf("coordinator epoch %d, but the log has %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
-	}
-	return ""
-}
+var errPastEnd = errors.New("past the end of the replay")
 
 // replayTo returns the producer state at end, replayed from the snapshot at start or from offset 0.
-func replayTo(fsys vfs.FS, t Target, start, end int64) (*replay, error) {
-	_, err := readSnapshot(fsys, t.Dir, start)
-	r, newErr := newReplay(fsys, t, start, err == nil)
+func replayTo(fsys vfs.FS, dir string, tp kafka.TopicPartition, start, end int64) (*replay, error) {
+	_, err := readSnapshot(fsys, dir, start)
+	r, newErr := newReplay(fsys, dir, tp, start, err == nil)
 	if newErr != nil {
 		return nil, newErr
 	}
-	err = eachHeader(fsys, t, start, func(h record.Header, entry func() ([]byte, error)) error {
+	err = eachHeader(fsys, dir, start, func(h record.Header, entry func() ([]byte, error)) error {
 		if h.BaseOffset >= end {
-			return errStop
+			return errPastEnd
 		}
 		if h.LastOffset < start || h.Magic < 2 {
 			return nil
@@ -122,6 +110,9 @@ func replayTo(fsys vfs.FS, t Target, start, end int64) (*replay, error) {
 		_, _, err := r.batch(h, data)
 		return err
 	})
+	if errors.Is(err, errPastEnd) {
+		err = nil
+	}
 	r.m.SetEndOffset(end)
 	return r, err
 }

@@ -246,9 +246,9 @@ func (p *profiler) producers() ([]producerstate.Entry, error) {
 	if p.DamagedAt >= from {
 		return nil, nil // the damage may hide a marker
 	}
-	state, err := replayTo(p.fs, p.t, from, p.End)
+	state, err := replayTo(p.fs, p.t.Dir, p.t.key(), from, p.End)
 	if err != nil {
 		return nil, err
 	}
-	return state.m.ActiveProducers(), nil
+	return state.Producers(), nil
 }

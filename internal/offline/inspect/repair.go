@@ -132,7 +132,7 @@ type step struct {
 // locks.
 func (r *repairer) lock(targets []Target) (locks []*Lock, err error) {
 	for _, dir := range DirsToLock(r.fs, targets) {
-		held, pid, err := lockHolder(r.fs, Target{LogDir: dir})
+		held, pid, err := lockHolder(r.fs, dir)
 		if err == nil && held && r.o.Apply {
 			err = fmt.Errorf("%s: %w (%s is held by process %d); stop the broker first",
 				dir, ErrInUse, layout.LockFile, pid)

@@ -8,8 +8,6 @@ import (
 	"tidemark/vfs"
 )
 
-const checkpointRepair = "keep it in a cut-* file and rewrite it from its valid lines"
-
 // planDirs plans the repair of the top-level files of each log directory.
 func (r *repairer) planDirs(targets []Target, found map[string][]Finding, ends checkpoint.Offsets) ([]*partitionPlan,
 	error) {

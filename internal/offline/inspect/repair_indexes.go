@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"time"
@@ -75,19 +76,19 @@ func (l *logRepair) rebuild(view *logView, i int) (map[string][]byte, error) {
 func (l *logRepair) producers(i int) (*replay, bool, error) {
 	base := l.r.base
 	if _, err := readSnapshot(l.p.fs, l.p.target.Dir, base); err == nil {
-		s, err := newReplay(l.p.fs, l.p.target, base, true)
+		s, err := newReplay(l.p.fs, l.p.target.Dir, l.p.target.key(), base, true)
 		return s, err == nil, err
 	}
 	if i == 0 || base == 0 {
-		s, err := newReplay(l.p.fs, l.p.target, base, false)
+		s, err := newReplay(l.p.fs, l.p.target.Dir, l.p.target.key(), base, false)
 		return s, base == 0 && err == nil, err
 	}
 	start, known := l.p.goodSnapshot([]int64{base})
 	if !known || l.r.compacted {
-		s, err := newReplay(l.p.fs, l.p.target, base, false)
+		s, err := newReplay(l.p.fs, l.p.target.Dir, l.p.target.key(), base, false)
 		return s, false, err
 	}
-	s, err := replayTo(l.p.fs, l.p.target, start, base)
+	s, err := replayTo(l.p.fs, l.p.target.Dir, l.p.target.key(), start, base)
 	return s, err == nil, err
 }
 
@@ -99,7 +100,7 @@ func (l *logRepair) built(fsys vfs.FS, txns bool) (map[string][]byte, error) {
 			continue
 		}
 		data, err := vfs.ReadFile(fsys, l.p.path(layout.FileName(l.r.base, suffix)))
-		if isAbsent(err) {
+		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"math/bits"
 	"os"
@@ -242,7 +243,7 @@ func (l *logRepair) changeText() string {
 func (l *logRepair) change(fsys vfs.FS) error {
 	dir := l.p.target.Dir
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		if err := fsys.Remove(l.p.path(layout.FileName(l.r.base, suffix))); err != nil && !isAbsent(err) {
+		if err := fsys.Remove(l.p.path(layout.FileName(l.r.base, suffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -34,7 +34,7 @@ func newPartitionPlan(fsys vfs.FS, t Target, s *Settings, found []Finding, repor
 		cfg.IndexIntervalBytes = int32(guessInterval(whole, int64(cfg.IndexIntervalBytes)))
 	}
 	p.cfg, p.tiered = cfg, isTiered(set)
-	if starts, err := readOffsets(fsys, t.LogDir, checkpoint.LogStartOffsetFile); err == nil && t.LogDir != "" {
+	if starts, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile)); err == nil && t.LogDir != "" {
 		p.tiered = p.tiered || s.perhapsTiered(t, starts)
 	}
 	return p
@@ -106,4 +106,12 @@ func (p *partitionPlan) planOrphans() {
 		})
 	}
 	p.answer(func(f Finding) bool { return f.Kind == Orphan && !f.kept })
+}
+
+// RemoveDurably removes a file, if it exists, and syncs its directory.
+func RemoveDurably(fsys vfs.FS, name string) error {
+	if err := IgnoreAbsent(fsys.Remove(name)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(filepath.Dir(name))
 }

@@ -1,7 +1,9 @@
 package inspect
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -16,7 +18,7 @@ import (
 // writeSnapshot rebuilds the snapshot at an offset, or removes it if the log ends before that offset.
 func writeSnapshot(fsys vfs.FS, t Target, start, at int64) error {
 	end := int64(0)
-	err := eachHeader(fsys, t, at, func(h record.Header, _ func() ([]byte, error)) error {
+	err := eachHeader(fsys, t.Dir, at, func(h record.Header, _ func() ([]byte, error)) error {
 		end = h.NextOffset()
 		return nil
 	})
@@ -27,11 +29,11 @@ func writeSnapshot(fsys vfs.FS, t Target, start, at int64) error {
 	if at > end && end > 0 {
 		return RemoveDurably(fsys, name)
 	}
-	r, err := replayTo(fsys, t, start, at)
+	r, err := replayTo(fsys, t.Dir, t.key(), start, at)
 	if err != nil {
 		return fmt.Errorf("replay producers up to offset %d: %w", at, err)
 	}
-	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(r.m.ActiveProducers()))
+	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(r.Producers()))
 }
 
 // planEpochs rebuilds the leader epochs from the batches. It skips tiered topics: Kafka finds remote segments by their
@@ -51,7 +53,7 @@ func (p *partitionPlan) planEpochs() {
 func writeEpochs(fsys vfs.FS, t Target) error {
 	name := filepath.Join(t.Dir, checkpoint.LeaderEpochFile)
 	old, err := vfs.ReadFile(fsys, name)
-	if err != nil && !isAbsent(err) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	entries, err := commitlog.RestoreEpochs(fsys, t.Dir, old)

@@ -1,9 +1,11 @@
 package inspect
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -115,4 +117,31 @@ func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
 
 func newTarget(dir string, f layout.Folder) Target {
 	return Target{Dir: dir, Topic: f.Topic, Partition: f.Partition, State: f.State}
+}
+
+// absolute returns the absolute path, or path itself if the working directory is unknown.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// SameDir reports whether two paths name the same directory, without following links.
+func SameDir(a, b string) bool { return absolute(a) == absolute(b) }
+
+// OfZooKeeperMode returns the log directories of the targets that a broker in ZooKeeper mode wrote.
+func OfZooKeeperMode(fsys vfs.FS, targets []Target) (dirs []string) {
+	seen := map[string]bool{"": true}
+	for _, t := range targets {
+		if seen[t.LogDir] {
+			continue
+		}
+		seen[t.LogDir] = true
+		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(t.LogDir, checkpoint.MetaPropertiesFile))
+		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
+			dirs = append(dirs, t.LogDir)
+		}
+	}
+	return dirs
 }

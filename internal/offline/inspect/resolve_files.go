@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -24,7 +23,7 @@ var dirFiles = []string{
 // like DIR.
 func standsForFolder(path string) bool {
 	name := filepath.Base(path)
-	return slices.Contains(dirFiles, name) || slices.Contains(knownNames, name)
+	return slices.Contains(dirFiles, name) || IsUnnumberedFile(name)
 }
 
 // addFile adds the segment that a file belongs to, extending the last target if it is in the same folder. Among several
@@ -60,11 +59,14 @@ func addFile(fsys vfs.FS, out []Target, path string, several bool) ([]Target, er
 // compressedExtensions lists the extensions of compressed files.
 var compressedExtensions = []string{".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".7z", ".Z"}
 
+// IsCompressed reports whether a file is named like the output of a compression tool.
+func IsCompressed(name string) bool { return slices.Contains(compressedExtensions, filepath.Ext(name)) }
+
 // notSegment explains why a numbered file is not a segment, and what to do about it.
 func notSegment(path, kind string) error {
 	advice := "if it holds a segment, copy it into a folder of its own, under a name that ends in .log"
 	switch {
-	case slices.Contains(compressedExtensions, filepath.Ext(kind)):
+	case IsCompressed(kind):
 		advice = "decompress it first"
 	case kind == layout.Snapshot:
 		advice = "it is checked with its partition: give the folder " + filepath.Dir(path)
@@ -72,9 +74,4 @@ func notSegment(path, kind string) error {
 		advice = "it is waiting to be deleted; to read it, copy it to a separate folder without this suffix"
 	}
 	return fmt.Errorf("%s: not a segment, because its name ends in %q and not in .log: %s", path, kind, advice)
-}
-
-// knownNames lists the files in a partition's folder that have no offset in their name.
-var knownNames = []string{
-	checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile,
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
@@ -111,3 +112,14 @@ func (s *Settings) severalDirs() (several, known bool) {
 	dirs := s.properties["log.dirs"] + s.properties["log.dir"]
 	return strings.Contains(dirs, ",") || s.properties["metadata.log.dir"] != "", dirs != ""
 }
+
+// CleanerOff reports whether the broker's settings turn compaction off.
+func (s *Settings) CleanerOff() bool {
+	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0
+}
+
+// OffsetsRetention returns how long the broker keeps the offsets of a group without members.
+func (s *Settings) OffsetsRetention() time.Duration { return s.node.Broker().Groups.OffsetsRetention }
+
+// HasProperties reports whether the broker's properties were given. Without them, its defaults are only assumed.
+func (s *Settings) HasProperties() bool { return len(s.properties) > 0 }

@@ -155,7 +155,7 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 	s.retention(cfg, startOffset(fsys, t))
 	_, stored := settings.topicID(t)
 	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
-		(!stored || len(settings.properties) == 0)
+		(!stored || !settings.HasProperties())
 	return &s.out, nil
 }
 

@@ -1,6 +1,8 @@
 package inspect
 
-import "tidemark/internal/storage/commitlog"
+import (
+	"tidemark/internal/storage/commitlog"
+)
 
 // Retention predicts which segments retention deletes, and when.
 type Retention struct {

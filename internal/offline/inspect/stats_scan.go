@@ -80,7 +80,7 @@ func (s *statistician) scanModel(base int64) (*scanModel, error) {
 		return nil, err
 	}
 	return &scanModel{
-		offsets: &offsetCursor{a, base}, forTime: &offsetCursor{b, base}, times: &timeCursor{c, base}, timeFrom: base,
+		offsets: &offsetCursor{entryReader: a, base: base}, forTime: &offsetCursor{entryReader: b, base: base}, times: &timeCursor{entryReader: c, base: base}, timeFrom: base,
 		maximum: -1,
 	}, nil
 }

@@ -2,6 +2,8 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -57,7 +59,7 @@ func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
 	}
 	s.EndOffset = f.logs[first]
 	_, snapshotErr := readSnapshot(fsys, t.Dir, f.logs[first])
-	state, err := newReplay(fsys, t, f.logs[first], snapshotErr == nil)
+	state, err := newReplay(fsys, t.Dir, t.key(), f.logs[first], snapshotErr == nil)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +79,7 @@ func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
 func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
 	name := filepath.Join(w.target.Dir, layout.FileName(base, layout.Log))
 	f, err := fsys.Open(name)
-	if isAbsent(err) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil // a broker deleted it meanwhile
 	}
 	if err != nil {
@@ -104,7 +106,7 @@ type txnWalk struct {
 
 // addOpenFromSnapshot adds the transactions that were already open at the start of the first segment.
 func (w *txnWalk) addOpenFromSnapshot() {
-	for _, e := range w.state.m.ActiveProducers() {
+	for _, e := range w.state.Producers() {
 		if e.CurrentTxnFirstOffset >= 0 {
 			w.open[e.ProducerID] = w.begin(e.ProducerID, e.ProducerEpoch, e.CurrentTxnFirstOffset, -1)
 		}

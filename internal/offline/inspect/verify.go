@@ -2,6 +2,8 @@ package inspect
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -34,6 +36,8 @@ type VerifyOptions struct {
 	Wanted func(topic string, partition int32) bool
 	// Pause waits before a directory in use is checked again, so that the broker can finish a change. It may be nil.
 	Pause func(ctx context.Context) error
+
+	// The remaining options serve package repair. The functions may be nil.
 
 	// keep receives the segment reports of each partition that has findings.
 	keep func(t Target, reports []segmentReport)
@@ -83,6 +87,7 @@ func (s *Summary) Found() (n int64) {
 func Verify(ctx context.Context, fsys vfs.FS, targets []Target, o VerifyOptions) (*Summary, error) {
 	v := &verifier{fs: fsys, o: o, dirs: make(map[string]*dirState), found: make(map[string][]Finding),
 		summary: Summary{Type: "summary", Findings: map[Severity]int64{}}}
+	v.histories = histories{fs: fsys, settings: o.Settings, read: make(map[*storedMetadata]*history)}
 	jobs := o.Jobs
 	if jobs <= 0 {
 		jobs = runtime.GOMAXPROCS(0)
@@ -118,7 +123,8 @@ type verifier struct {
 	caller          context.Context
 	ctx             context.Context // of the group
 	group           *errgroup.Group
-	failed          error // the collector's first error
+	failed          error     // the collector's first error
+	histories       histories // used by the collector, and after it has ended
 	dirs            map[string]*dirState
 	found           map[string][]Finding // by log directory; reported with its first partition
 	withoutSegments []*partitionCheck
@@ -175,7 +181,7 @@ func (v *verifier) plan(targets []Target, ordered chan<- *partitionCheck) error 
 // still returns the partial result.
 func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	p := &partitionCheck{target: t}
-	inUse, _, err := lockHolder(v.fs, t)
+	inUse, _, err := lockHolder(v.fs, t.LogDir)
 	if err != nil {
 		return p, err
 	}
@@ -185,18 +191,18 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 		if p.dir, err = v.dir(t.LogDir); err != nil {
 			return p, err
 		}
-		if t.whole {
+		if t.InWholeDir() {
 			p.before = v.found[t.LogDir]
 			delete(v.found, t.LogDir)
 		}
 	}
-	if t.lost != nil {
-		p.before = append(p.before, brokenLink(t, t.Dir, t.lost))
+	if t.Lost() != nil {
+		p.before = append(p.before, brokenLink(t, t.Dir, t.Lost()))
 		return p, nil
 	}
 	f, err := readFolder(v.fs, t.Dir)
 	if err != nil {
-		if isAbsent(err) && inUse {
+		if errors.Is(err, fs.ErrNotExist) && inUse {
 			return nil, nil
 		}
 		return p, err
@@ -207,7 +213,7 @@ func (v *verifier) begin(t Target) (*partitionCheck, error) {
 	p.folder.pause = v.pause
 	p.around = readSurroundings(t, p.dir, v.o.Settings, inUse)
 	if !inUse && t.Segments == nil {
-		v.noteEpochAhead(v.o.Settings.epochAhead(t, p.folder.epochs))
+		v.noteEpochAhead(v.epochAhead(t, p.folder.epochs))
 	}
 	cfg, set := v.o.Settings.Topic(t)
 	if _, known := set["index.interval.bytes"]; known {
@@ -317,12 +323,12 @@ func (v *verifier) findMissing(targets []Target) error {
 // wholeDirs returns the log directories that were named as a whole, in order.
 func (v *verifier) wholeDirs(targets []Target) (out []string) {
 	add := func(dir string) {
-		if !slices.ContainsFunc(out, func(known string) bool { return absolute(known) == absolute(dir) }) {
+		if !slices.ContainsFunc(out, func(known string) bool { return SameDir(known, dir) }) {
 			out = append(out, filepath.Clean(dir))
 		}
 	}
 	for _, t := range targets {
-		if t.whole && (len(out) == 0 || out[len(out)-1] != t.LogDir) {
+		if t.InWholeDir() && (len(out) == 0 || out[len(out)-1] != t.LogDir) {
 			add(t.LogDir)
 		}
 	}
