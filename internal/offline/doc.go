@@ -1,7 +1,11 @@
 // Package offline has the tools that work on a log directory without a broker. They return facts, and
 // cmd/internal/logcmd prints them.
 //
-//   - inspect: reads, searches, checks and repairs
+//   - target: turns paths into partitions, with their settings and locks
+//   - rawlog: reads a partition's files as they are, damage included
+//   - inspect: reads, searches, measures and exports records
+//   - verify: finds damage and losses
+//   - repair: mends what verify finds
 //   - rescue: restores topics and past states, and removes records
 //   - schemas: Avro, Protobuf and JSON Schema records as JSON
 //   - parquet: records as a Parquet file

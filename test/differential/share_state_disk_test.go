@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/test/oracle"
 	"tidemark/test/proc"
@@ -44,7 +45,7 @@ func (s *side) stateRecords(t *testing.T) map[string][]any {
 		names[id] = name
 	}
 	for partition := range int32(stateTopicPartitions) {
-		target := inspect.Target{Dir: filepath.Join(s.Dir, fmt.Sprintf("%s-%d", stateTopic, partition))}
+		target := target.Target{Dir: filepath.Join(s.Dir, fmt.Sprintf("%s-%d", stateTopic, partition))}
 		err := inspect.Cat(vfs.OS(), target, commitlog.DefaultConfig(), inspect.CatOptions{}, func(r inspect.Record) error {
 			decoded, err := sharestate.Decode(r.Key, r.Value)
 			k := decoded.Key

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/verify"
 	"tidemark/test/proc"
 )
 
@@ -18,12 +18,12 @@ func VerifyFiles(t testing.TB, dirs ...string) {
 		t.Errorf("tidemark log verify: exit status %d\n%s", r.Exit, r.Stderr)
 	}
 	for line := range strings.Lines(r.Stdout) {
-		var f inspect.Finding
+		var f verify.Finding
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
 			t.Fatalf("tidemark log verify: %v in %s", err, line)
 		}
-		cut := f.Severity == inspect.Note && f.Kind == inspect.Leftover && strings.HasSuffix(f.File, ".tmp")
-		if f.Type == "finding" && !cut && f.Kind != inspect.FutureTime { // the tests choose their timestamps freely
+		cut := f.Severity == verify.Note && f.Kind == verify.Leftover && strings.HasSuffix(f.File, ".tmp")
+		if f.Type == "finding" && !cut && f.Kind != verify.FutureTime { // the tests choose their timestamps freely
 			t.Errorf("tidemark log verify: %s", line)
 		}
 	}

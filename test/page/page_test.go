@@ -20,7 +20,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/observe/htmlreport"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/test/eventually"
 	"tidemark/vfs"
 )
@@ -114,9 +114,9 @@ func waitForGroups(t *testing.T, address string) {
 }
 
 func report(t *testing.T, dirs ...string) string {
-	targets, err := inspect.Resolve(vfs.OS(), dirs)
+	targets, err := target.Resolve(vfs.OS(), dirs)
 	must(t, err)
-	settings, err := inspect.NewSettings(vfs.OS(), nil, nil)
+	settings, err := target.NewSettings(vfs.OS(), nil, nil)
 	must(t, err)
 	file, err := os.Create(filepath.Join(t.TempDir(), "report.html"))
 	must(t, err)

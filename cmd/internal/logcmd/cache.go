@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const cacheHelp = `Cache shows how much of the files is in the page cache, by kind of file or, with --files, for
@@ -49,8 +50,8 @@ func (o *options) cache(args []string, files bool) error {
 		return err
 	}
 	total := map[string]*inspect.KindResidency{}
-	var cold []inspect.Target
-	err = o.each(targets, func(t inspect.Target) error {
+	var cold []target.Target
+	err = o.each(targets, func(t target.Target) error {
 		r, err := o.residency(t, files)
 		if err == nil && addResidency(total, r) {
 			cold = append(cold, t)
@@ -70,7 +71,7 @@ func (o *options) cache(args []string, files bool) error {
 }
 
 // residency measures a partition's files. With --files or --json it prints each file at once, to save memory.
-func (o *options) residency(t inspect.Target, files bool) (*inspect.Residency, error) {
+func (o *options) residency(t target.Target, files bool) (*inspect.Residency, error) {
 	if !o.json {
 		return inspect.CacheResidency(o.fs, t, func(f inspect.FileResidency) error {
 			if !files {
@@ -132,7 +133,7 @@ func residencyText(k inspect.KindResidency) string {
 	return text
 }
 
-func printFileResidency(w io.Writer, t inspect.Target, f inspect.FileResidency) (err error) {
+func printFileResidency(w io.Writer, t target.Target, f inspect.FileResidency) (err error) {
 	name := filepath.Join(filepath.Base(t.Dir), filepath.Base(f.File))
 	switch {
 	case f.Resident < 0:
@@ -155,7 +156,7 @@ func strip(parts []int8) string {
 	return b.String()
 }
 
-func (o *options) printAdvice(cold []inspect.Target, settings *inspect.Settings) error {
+func (o *options) printAdvice(cold []target.Target, settings *target.Settings) error {
 	if len(cold) == 0 {
 		return nil
 	}

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 )
 
 const catHelp = `Cat prints records, starting at --from and stopping before --to. Each of the two is an offset,
@@ -113,7 +114,7 @@ type catLine struct {
 	inspect.DecodedRecord
 }
 
-func printRecord(w io.Writer, prefix string, t inspect.Target, d inspect.DecodedRecord, asJSON, asHex bool,
+func printRecord(w io.Writer, prefix string, t target.Target, d inspect.DecodedRecord, asJSON, asHex bool,
 	zone *time.Location) error {
 	if asJSON {
 		return writeJSON(w, catLine{"record", t.Topic, t.Partition, d})

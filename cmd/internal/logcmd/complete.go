@@ -8,24 +8,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/human/printable"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // completeTopics offers the topics in the directories that are already on the command line.
 func (o *options) completeTopics(_ *cobra.Command, args []string, prefix string) ([]string,
 	cobra.ShellCompDirective) {
-	return o.complete(args, prefix, func(t inspect.Target) string { return t.Topic })
+	return o.complete(args, prefix, func(t target.Target) string { return t.Topic })
 }
 
 func (o *options) completePartitions(_ *cobra.Command, args []string, prefix string) ([]string,
 	cobra.ShellCompDirective) {
-	return o.complete(args, prefix, func(t inspect.Target) string { return strconv.Itoa(int(t.Partition)) })
+	return o.complete(args, prefix, func(t target.Target) string { return strconv.Itoa(int(t.Partition)) })
 }
 
 // complete offers completions for the last element of a comma-separated list.
-func (o *options) complete(args []string, prefix string, name func(inspect.Target) string) ([]string,
+func (o *options) complete(args []string, prefix string, name func(target.Target) string) ([]string,
 	cobra.ShellCompDirective) {
-	targets, err := inspect.Resolve(o.fs, args)
+	targets, err := target.Resolve(o.fs, args)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

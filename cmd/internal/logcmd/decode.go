@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 )
 
 const schemasFolder = schemas.Topic + "-0"
@@ -42,7 +43,7 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 		return nil, fmt.Errorf("--decode: there is no folder %s next to %s; if the schema registry's topic has "+
 			"another name or is on another disk or broker, give its folder with --schemas", schemasFolder, in.targets[0].Dir)
 	}
-	found, err := inspect.Resolve(o.fs, []string{folder})
+	found, err := target.Resolve(o.fs, []string{folder})
 	if err != nil {
 		return nil, fmt.Errorf("read the schemas: %w", err)
 	}
@@ -54,7 +55,7 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 }
 
 // findSchemas looks for the registry's folder next to the targets, and then inside the paths.
-func (o *options) findSchemas(paths []string, targets []inspect.Target) string {
+func (o *options) findSchemas(paths []string, targets []target.Target) string {
 	var dirs []string
 	for _, t := range targets {
 		dirs = append(dirs, filepath.Join(t.Dir, ".."))

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 )
 
@@ -70,7 +71,7 @@ func (o *options) diff(args []string, a diffOptions) error {
 	bar := o.startProgress("diff", targets)
 	defer bar.end()
 	var status error
-	err = o.each(targets, func(t inspect.Target) (err error) {
+	err = o.each(targets, func(t target.Target) (err error) {
 		cfg, _ := in.settings.Topic(t)
 		c, err := inspect.Diff(o.fs, pairs[t.Dir].a, pairs[t.Dir].b, cfg, r, bar.add)
 		if err != nil {
@@ -89,17 +90,17 @@ func (o *options) diff(args []string, a diffOptions) error {
 }
 
 // diffPair holds the two sides of a partition. One of them may be nil.
-type diffPair struct{ a, b *inspect.Target }
+type diffPair struct{ a, b *target.Target }
 
 // diffPairs returns one target for each partition, and the pairs by the folders of those targets. Two folders are a
 // pair whatever their names. A folder and a log directory are compared only in that partition.
-func (o *options) diffPairs(pathA, pathB string, common bool) ([]inspect.Target, map[string]diffPair, error) {
+func (o *options) diffPairs(pathA, pathB string, common bool) ([]target.Target, map[string]diffPair, error) {
 	as, wholeA, errA := o.diffTargets(pathA)
 	bs, wholeB, errB := o.diffTargets(pathB)
 	if err := cmp.Or(errA, errB); err != nil {
 		return nil, nil, err
 	}
-	name := func(t inspect.Target) string {
+	name := func(t target.Target) string {
 		if wholeA || wholeB {
 			return t.Name()
 		}
@@ -112,7 +113,7 @@ func (o *options) diffPairs(pathA, pathB string, common bool) ([]inspect.Target,
 	for _, t := range bs {
 		byName[name(t)] = diffPair{byName[name(t)].a, &t}
 	}
-	var targets []inspect.Target
+	var targets []target.Target
 	pairs := map[string]diffPair{}
 	for _, t := range slices.Concat(as, bs) {
 		p, first := byName[name(t)]
@@ -128,7 +129,7 @@ func (o *options) diffPairs(pathA, pathB string, common bool) ([]inspect.Target,
 }
 
 // diffTargets reports whether path is a whole directory. If so, it leaves out strays and unfinished copies.
-func (o *options) diffTargets(path string) (targets []inspect.Target, whole bool, err error) {
+func (o *options) diffTargets(path string) (targets []target.Target, whole bool, err error) {
 	targets, err = o.targets([]string{path})
 	if errors.As(err, new(noPartitionError)) {
 		return nil, true, nil
@@ -137,5 +138,5 @@ func (o *options) diffTargets(path string) (targets []inspect.Target, whole bool
 	if len(targets) == 1 && !targets[0].InWholeDir() {
 		return targets, false, nil
 	}
-	return slices.DeleteFunc(targets, func(t inspect.Target) bool { return t.State != layout.Live }), true, err
+	return slices.DeleteFunc(targets, func(t target.Target) bool { return t.State != layout.Live }), true, err
 }

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const findHelp = `Find looks a record up by its time or its offset, as a broker does for a client.
@@ -102,7 +103,7 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		return err
 	}
 	var first *inspect.FindResult
-	err = o.each(in.targets, func(t inspect.Target) error {
+	err = o.each(in.targets, func(t target.Target) error {
 		cfg, _ := in.settings.Topic(t)
 		f, err := inspect.Find(o.fs, t, cfg, q, explain)
 		if err != nil {

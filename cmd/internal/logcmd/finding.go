@@ -6,13 +6,13 @@ import (
 	"unicode/utf8"
 
 	"tidemark/internal/human/printable"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/verify"
 )
 
-var severityColors = map[inspect.Severity]int{inspect.Error: 31, inspect.Warning: 33, inspect.Note: 2}
+var severityColors = map[verify.Severity]int{verify.Error: 31, verify.Warning: 33, verify.Note: 2}
 
 // printFinding wraps a finding on a terminal. Elsewhere it prints a single line, which suits grep.
-func (o *options) printFinding(f inspect.Finding) {
+func (o *options) printFinding(f verify.Finding) {
 	place := f.File
 	if f.Pos >= 0 {
 		place += fmt.Sprintf(" position %d", f.Pos)

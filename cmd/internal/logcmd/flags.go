@@ -15,10 +15,11 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // settings reads --config and --set.
-func (o *options) settings() (*inspect.Settings, error) {
+func (o *options) settings() (*target.Settings, error) {
 	var properties map[string]string
 	if o.config != "" {
 		data, err := textfile.ReadBytes(o.config)
@@ -38,7 +39,7 @@ func (o *options) settings() (*inspect.Settings, error) {
 	for key := range overrides {
 		cli.SuggestTopicConfig(o.env, key)
 	}
-	return inspect.NewSettings(o.fs, properties, overrides)
+	return target.NewSettings(o.fs, properties, overrides)
 }
 
 // ParseSet reads the arguments of --set. No error quotes them: they may hold a password.

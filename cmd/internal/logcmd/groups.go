@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const groupsHelp = `Groups shows where the consumer groups stood: each committed offset, when it was committed,
@@ -48,7 +49,7 @@ func groupsCommand(o *options) *cobra.Command {
 func (o *options) groups(ctx context.Context, args, ids []string) error {
 	zone, zoneErr := o.location()
 	settings, settingsErr := o.settings()
-	_, patternErr := o.wanted(inspect.Target{})
+	_, patternErr := o.wanted(target.Target{})
 	named, err := o.resolve(args)
 	if err := cmp.Or(zoneErr, settingsErr, patternErr, err); err != nil {
 		return err
@@ -62,7 +63,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	if status != nil && !errors.As(status, new(*cli.Exit)) {
 		return status
 	}
-	wholeNode := slices.ContainsFunc(named, func(t inspect.Target) bool { return t.Topic == kafka.OffsetsTopic })
+	wholeNode := slices.ContainsFunc(named, func(t target.Target) bool { return t.Topic == kafka.OffsetsTopic })
 	all = slices.DeleteFunc(all, func(p *inspect.GroupPosition) bool {
 		return len(ids) > 0 && !slices.Contains(ids, p.Group) || !o.wantedPartition(p.Topic, p.Partition) ||
 			!wholeNode && !slices.ContainsFunc(named, p.In)
@@ -74,7 +75,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 	for _, p := range all {
 		byTopic[p.Topic] = append(byTopic[p.Topic], p)
 	}
-	err = o.each(in.targets, func(t inspect.Target) error {
+	err = o.each(in.targets, func(t target.Target) error {
 		return inspect.MeasureLag(ctx, o.fs, t, settings, byTopic[t.Topic])
 	})
 	return cmp.Or(o.printPositions(all, in), status, err)
@@ -82,7 +83,7 @@ func (o *options) groups(ctx context.Context, args, ids []string) error {
 
 // readPositions returns the readable positions even if it fails.
 func (o *options) readPositions(in input) (all []*inspect.GroupPosition, err error) {
-	sources := slices.DeleteFunc(slices.Clone(in.targets), func(t inspect.Target) bool {
+	sources := slices.DeleteFunc(slices.Clone(in.targets), func(t target.Target) bool {
 		return t.Topic != kafka.OffsetsTopic
 	})
 	if len(sources) == 0 {
@@ -92,7 +93,7 @@ func (o *options) readPositions(in input) (all []*inspect.GroupPosition, err err
 	bar := o.startProgress("groups", sources)
 	defer bar.end()
 	var damaged error
-	err = o.each(sources, func(t inspect.Target) error {
+	err = o.each(sources, func(t target.Target) error {
 		stored, err := inspect.ReadGroups(o.fs, t, in.settings, bar.add)
 		if stored.Damage != "" {
 			o.printFailure(t, errors.New("offsets may be wrong or out of date: "+stored.Damage))

@@ -11,7 +11,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 )
 
@@ -121,11 +121,11 @@ func (o *options) timeSpan(fromText, toText string, zone *time.Location) (from, 
 }
 
 // byTopic groups the targets that add up to one topic.
-func byTopic(targets []inspect.Target) (groups [][]inspect.Target) {
+func byTopic(targets []target.Target) (groups [][]target.Target) {
 	at, seen := map[string]int{}, map[string]bool{}
 	for _, t := range targets {
 		if t.State != layout.Live || seen[t.Name()] {
-			groups = append(groups, []inspect.Target{t})
+			groups = append(groups, []target.Target{t})
 			continue
 		}
 		if _, known := at[t.Topic]; !known {

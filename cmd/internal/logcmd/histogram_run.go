@@ -11,7 +11,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // histogramRun makes the histogram of one topic. It passes over the partitions twice, to find the span and to fill the
@@ -27,11 +27,11 @@ type histogramRun struct {
 }
 
 // eachLog prints failures, and returns the other targets.
-func (r *histogramRun) eachLog(ctx context.Context, targets []inspect.Target,
-	do func(context.Context, *timeline.Log) error) []inspect.Target {
-	visit := func(t inspect.Target) error {
+func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
+	do func(context.Context, *timeline.Log) error) []target.Target {
+	visit := func(t target.Target) error {
 		cfg, _ := r.in.settings.Topic(t)
-		reader, err := inspect.OpenLog(r.fs, t, cfg)
+		reader, err := target.OpenLog(r.fs, t, cfg)
 		if err != nil {
 			return cmp.Or(t.Lost(), err)
 		}
@@ -42,7 +42,7 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []inspect.Target,
 		}
 		return do(ctx, log)
 	}
-	return slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
+	return slices.DeleteFunc(slices.Clone(targets), func(t target.Target) bool {
 		err := visit(t)
 		if err != nil {
 			r.printFailure(t, err)
@@ -117,7 +117,7 @@ func (r *histogramRun) warnOfTimeless(log *timeline.Log) {
 	}
 }
 
-func (r *histogramRun) print(targets []inspect.Target) error {
+func (r *histogramRun) print(targets []target.Target) error {
 	if len(targets) == 0 {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 )
@@ -87,7 +88,7 @@ func (o *options) list(args []string, sortKey string, segments, scan bool) error
 			return err
 		}
 	}
-	err = o.each(in.targets, func(t inspect.Target) error {
+	err = o.each(in.targets, func(t target.Target) error {
 		cfg, _ := in.settings.Topic(t)
 		return l.add(t, cfg, inspect.ListOptions{Scan: scan, Progress: bar.add})
 	})
@@ -95,7 +96,7 @@ func (o *options) list(args []string, sortKey string, segments, scan bool) error
 }
 
 // add lists a partition. It keeps the segments in memory only if they must be printed after the totals.
-func (l *lister) add(t inspect.Target, cfg commitlog.Config, o inspect.ListOptions) error {
+func (l *lister) add(t target.Target, cfg commitlog.Config, o inspect.ListOptions) error {
 	line := (*jsonLine)(nil)
 	switch {
 	case l.o.json && l.sort == "name":

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // metadataHelp belongs to the help of each command that calls openRecords.
@@ -19,7 +19,7 @@ func (o *options) openRecords(args []string) (input, error) {
 	if err != nil {
 		return in, err
 	}
-	in.targets = slices.DeleteFunc(in.targets, func(t inspect.Target) bool {
+	in.targets = slices.DeleteFunc(in.targets, func(t target.Target) bool {
 		if !o.withholds(t) {
 			return false
 		}
@@ -31,6 +31,6 @@ func (o *options) openRecords(args []string) (input, error) {
 }
 
 // withholds reports whether t is a metadata log that the user did not name. A pattern does not name it.
-func (o *options) withholds(t inspect.Target) bool {
+func (o *options) withholds(t target.Target) bool {
 	return t.Topic == kafka.MetadataTopic && !t.Named() && !slices.Contains(o.topics, kafka.MetadataTopic)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // progress shows a bar of the bytes read so far, if standard error is a terminal.
@@ -22,8 +22,8 @@ type progress struct {
 }
 
 // startProgress shows a bar whose total is the size of the targets' logs.
-func (o *options) startProgress(what string, targets []inspect.Target) *progress {
-	return o.startProgressOf(what, func() int64 { return inspect.SizeBytes(o.fs, targets) })
+func (o *options) startProgress(what string, targets []target.Target) *progress {
+	return o.startProgressOf(what, func() int64 { return target.SizeBytes(o.fs, targets) })
 }
 
 // startProgressOf calls size for the total only if it shows a bar.

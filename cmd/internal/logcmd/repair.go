@@ -8,7 +8,9 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human/printable"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/security/secretfile"
 )
 
@@ -76,18 +78,18 @@ func (o *options) repair(ctx context.Context, args []string, apply bool) error {
 	if apply {
 		left = "left: "
 	}
-	settings.Near(inspect.LogDirs(o.fs, args))
+	settings.Near(target.LogDirs(o.fs, args))
 	bar := o.startProgress("repair", targets)
-	summary, err := inspect.Repair(ctx, o.writing(apply), targets, inspect.RepairOptions{
+	summary, err := repair.Run(ctx, o.writing(apply), targets, repair.Options{
 		Settings: settings, Apply: apply, Progress: bar.add,
-		Report: func(a inspect.Action) {
+		Report: func(a repair.Action) {
 			if o.json {
 				emit(a)
 			} else {
 				o.printAction(a)
 			}
 		},
-		Left: func(f inspect.Finding) {
+		Left: func(f verify.Finding) {
 			if o.json {
 				emit(f)
 			} else {
@@ -116,7 +118,7 @@ func (o *options) repair(ctx context.Context, args []string, apply bool) error {
 	return nil
 }
 
-func (o *options) printAction(a inspect.Action) {
+func (o *options) printAction(a repair.Action) {
 	verb := "would"
 	if a.Applied {
 		verb = "do"
@@ -128,7 +130,7 @@ func (o *options) printAction(a inspect.Action) {
 	fmt.Fprintln(o.env.Stdout, printable.Line(fmt.Sprintf("%s: %s: %s%s", verb, a.File, a.What, kept)))
 }
 
-func (o *options) printRepairSummary(s *inspect.RepairSummary) {
+func (o *options) printRepairSummary(s *repair.Summary) {
 	w := o.env.Stdout
 	switch {
 	case s.Found == 0:

@@ -15,7 +15,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/observe/htmlreport"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const reportHelp = `Report writes the page "Time" of a directory: what needs attention, and for each partition its
@@ -60,7 +60,7 @@ func (o *options) report(ctx context.Context, args []string, out string, most in
 		Progress: bar.add,
 	}
 	if len(o.topics)+len(o.parts) == 0 {
-		ro.LogDirs = inspect.LogDirs(o.fs, args)
+		ro.LogDirs = target.LogDirs(o.fs, args)
 	}
 	write := func(w io.Writer) error { return htmlreport.Write(ctx, o.fs, in.targets, ro, w) }
 	switch {

@@ -14,7 +14,9 @@ import (
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/owner"
+	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/security/secretfile"
 	"tidemark/vfs"
 )
@@ -36,7 +38,7 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	if err != nil {
 		return err
 	}
-	settings.Near(inspect.LogDirs(o.fs, dirs))
+	settings.Near(target.LogDirs(o.fs, dirs))
 	summary, err := tool(rescue.Options{
 		FS: o.writing(apply), Clock: o.env.Now, Zone: zone, Settings: settings, Apply: apply,
 		Report: func(v any) { o.printRescue(v, zone) },
@@ -78,7 +80,7 @@ func (o *options) printRescue(v any, zone *time.Location) {
 	}
 	switch v := v.(type) {
 	case rescue.Action:
-		o.printAction(inspect.Action{File: v.File, What: v.What, Applied: v.Applied})
+		o.printAction(repair.Action{File: v.File, What: v.What, Applied: v.Applied})
 	case rescue.Warning:
 		if v.Left {
 			fmt.Fprintln(w, "left:", printable.Line(v.What))
@@ -135,7 +137,7 @@ func (o *options) topicFilter(command string) (func(topic string) bool, error) {
 	if len(o.parts) > 0 {
 		return nil, fmt.Errorf("log %s works on whole topics: --partition is not supported", command)
 	}
-	if _, err := o.wanted(inspect.Target{}); err != nil || len(o.topics) == 0 {
+	if _, err := o.wanted(target.Target{}); err != nil || len(o.topics) == 0 {
 		return nil, err
 	}
 	return func(topic string) bool { return o.wantedPartition(topic, 0) }, nil

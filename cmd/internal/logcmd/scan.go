@@ -7,12 +7,13 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 )
 
 // scan holds what a subcommand needs to read the selected records of one partition.
 type scan struct {
-	target   inspect.Target
+	target   target.Target
 	config   commitlog.Config
 	wanted   inspect.CatOptions
 	registry *schemas.Registry // nil without --decode
@@ -31,7 +32,7 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	bar := o.startProgress(what, in.targets)
 	defer bar.end()
 	wanted.Progress = bar.add
-	return o.each(in.targets, func(t inspect.Target) error {
+	return o.each(in.targets, func(t target.Target) error {
 		config, _ := in.settings.Topic(t)
 		return read(scan{t, config, wanted, registry})
 	})

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const statsHelp = `Stats shows why look-ups are fast or slow, and what retention will do:
@@ -48,7 +49,7 @@ func (o *options) stats(args []string, segments bool) error {
 	}
 	bar := o.startProgress("stats", in.targets)
 	defer bar.end()
-	return o.each(in.targets, func(t inspect.Target) error {
+	return o.each(in.targets, func(t target.Target) error {
 		s, err := inspect.Compute(o.fs, t, in.settings, o.env.Now(), bar.add)
 		if err != nil {
 			return err

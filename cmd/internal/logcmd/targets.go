@@ -10,13 +10,13 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 // input holds the partitions that a subcommand works on, their settings, and the zone for their times.
 type input struct {
-	targets  []inspect.Target
-	settings *inspect.Settings
+	targets  []target.Target
+	settings *target.Settings
 	zone     *time.Location
 }
 
@@ -33,12 +33,12 @@ func (o *options) openTargets(args []string) (in input, err error) {
 }
 
 // targets returns the partitions in args that match --topic and --partition.
-func (o *options) targets(args []string) ([]inspect.Target, error) {
+func (o *options) targets(args []string) ([]target.Target, error) {
 	all, err := o.resolve(args)
 	if err != nil {
 		return nil, err
 	}
-	var out []inspect.Target
+	var out []target.Target
 	for _, t := range all {
 		ok, err := o.wanted(t)
 		if err != nil {
@@ -50,7 +50,7 @@ func (o *options) targets(args []string) ([]inspect.Target, error) {
 	}
 	if len(out) == 0 {
 		hint := o.filterText()
-		if hint == "" && len(inspect.LogDirs(o.fs, args)) > 0 {
+		if hint == "" && len(target.LogDirs(o.fs, args)) > 0 {
 			hint = ": tidemark log verify shows whether one is missing"
 		} else if hint != "" && len(all) > 0 {
 			hint += ": " + o.filterAdvice(all)
@@ -61,9 +61,9 @@ func (o *options) targets(args []string) ([]inspect.Target, error) {
 }
 
 // resolve returns all partitions in args. It points out directories that have no metadata to take configs from.
-func (o *options) resolve(args []string) ([]inspect.Target, error) {
-	all, err := inspect.Resolve(o.fs, args)
-	for _, dir := range inspect.OfZooKeeperMode(o.fs, all) {
+func (o *options) resolve(args []string) ([]target.Target, error) {
+	all, err := target.Resolve(o.fs, args)
+	for _, dir := range target.OfZooKeeperMode(o.fs, all) {
 		o.env.Advise("%s is from ZooKeeper mode: its topic configs are in ZooKeeper, and are not known here", dir)
 	}
 	return all, err
@@ -74,7 +74,7 @@ type noPartitionError struct{ error }
 
 // each calls do for each partition. An error in one partition is printed and the others are still processed. The exit
 // status is then 2.
-func (o *options) each(targets []inspect.Target, do func(t inspect.Target) error) error {
+func (o *options) each(targets []target.Target, do func(t target.Target) error) error {
 	var status error
 	for _, t := range targets {
 		err := do(t)
@@ -93,7 +93,7 @@ func (o *options) each(targets []inspect.Target, do func(t inspect.Target) error
 	return status
 }
 
-func (o *options) printFailure(t inspect.Target, err error) {
+func (o *options) printFailure(t target.Target, err error) {
 	fmt.Fprintf(o.env.Stderr, "tidemark: %s: %v\n", t.Name(), err)
 }
 
@@ -105,7 +105,7 @@ func (o *options) filterText() string {
 }
 
 // filterAdvice says what the filters could have matched.
-func (o *options) filterAdvice(all []inspect.Target) string {
+func (o *options) filterAdvice(all []target.Target) string {
 	byTopic := map[string][]string{}
 	for _, t := range all {
 		if slices.Contains(o.topics, t.Name()) {
@@ -138,11 +138,11 @@ func abridged(names []string) string {
 
 // wantedPartition is like wanted, but a malformed pattern matches nothing.
 func (o *options) wantedPartition(topic string, partition int32) bool {
-	ok, err := o.wanted(inspect.Target{Topic: topic, Partition: partition})
+	ok, err := o.wanted(target.Target{Topic: topic, Partition: partition})
 	return ok && err == nil
 }
 
-func (o *options) wanted(t inspect.Target) (bool, error) {
+func (o *options) wanted(t target.Target) (bool, error) {
 	match := len(o.topics) == 0
 	for _, pattern := range o.topics {
 		ok, err := path.Match(pattern, t.Topic)

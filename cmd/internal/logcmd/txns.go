@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const txnsHelp = `Txns lists the transactions in each partition's log: the producer, the offsets of the first
@@ -57,7 +58,7 @@ func (o *options) transactions(args, states []string) error {
 	}
 	bar := o.startProgress("txns", targets)
 	defer bar.end()
-	return o.each(targets, func(t inspect.Target) error {
+	return o.each(targets, func(t target.Target) error {
 		s, err := inspect.Transactions(o.fs, t, bar.add, func(x inspect.Transaction) error {
 			if len(states) > 0 && !slices.Contains(states, x.State) {
 				return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 )
 
 const verifyHelp = `Verify answers the question "is this copy whole?". It checks every batch (framing, checksum,
@@ -58,18 +59,18 @@ func verifyCommand(o *options) *cobra.Command {
 		Use: "verify DIR...", Short: "Is this copy whole? Find damaged and missing data",
 		Long: verifyHelp, Example: verifyExample,
 		RunE: func(c *cobra.Command, args []string) error {
-			least := slices.Index(inspect.Severities, inspect.Severity(failOn))
+			least := slices.Index(verify.Severities, verify.Severity(failOn))
 			if least < 0 {
 				return fmt.Errorf("--fail-on %s: must be error, warning or note", failOn)
 			}
-			return o.verify(c.Context(), args, jobs, func(f inspect.Finding) bool {
-				return slices.Index(inspect.Severities, f.Severity) <= least &&
-					(f.Kind != inspect.FutureTime || c.Flags().Changed("fail-on"))
+			return o.verify(c.Context(), args, jobs, func(f verify.Finding) bool {
+				return slices.Index(verify.Severities, f.Severity) <= least &&
+					(f.Kind != verify.FutureTime || c.Flags().Changed("fail-on"))
 			})
 		},
 	}
 	c.Flags().IntVar(&jobs, "jobs", 0, "segments to check in parallel (0: one per processor)")
-	c.Flags().StringVar(&failOn, "fail-on", string(inspect.Note),
+	c.Flags().StringVar(&failOn, "fail-on", string(verify.Note),
 		"the lowest `SEVERITY` that makes the exit status 1: error, warning or note")
 	_ = c.RegisterFlagCompletionFunc("fail-on", cobra.FixedCompletions([]string{"error", "warning", "note"},
 		cobra.ShellCompDirectiveNoFileComp))
@@ -89,12 +90,12 @@ func pause(ctx context.Context) error {
 }
 
 // verify exits with status 1 if fails returns true for a finding.
-func (o *options) verify(ctx context.Context, args []string, jobs int, fails func(inspect.Finding) bool) error {
+func (o *options) verify(ctx context.Context, args []string, jobs int, fails func(verify.Finding) bool) error {
 	settings, err := o.settings()
 	if err != nil {
 		return err
 	}
-	dirs := inspect.LogDirs(o.fs, args)
+	dirs := target.LogDirs(o.fs, args)
 	targets, err := o.targets(args)
 	if err != nil && (len(dirs) == 0 || !errors.As(err, new(noPartitionError))) {
 		return err
@@ -103,10 +104,10 @@ func (o *options) verify(ctx context.Context, args []string, jobs int, fails fun
 	bar := o.startProgress("verify", targets)
 	var failed error
 	failing := false
-	summary, verifyErr := inspect.Verify(ctx, o.fs, targets, inspect.VerifyOptions{
+	summary, verifyErr := verify.Run(ctx, o.fs, targets, verify.Options{
 		Settings: settings, Jobs: jobs, Progress: bar.add, Unreadable: o.printFailure, LogDirs: dirs, Pause: pause,
 		Wanted: o.wantedPartition, NowMs: o.env.Now().UnixMilli(),
-		Report: func(f inspect.Finding) {
+		Report: func(f verify.Finding) {
 			failing = failing || fails(f)
 			if o.json && failed == nil {
 				failed = o.emit(f)
@@ -141,10 +142,10 @@ func (o *options) verify(ctx context.Context, args []string, jobs int, fails fun
 }
 
 // printVerdict prints the last line of verify, which says whether the data is whole.
-func (o *options) printVerdict(s *inspect.Summary) {
+func (o *options) printVerdict(s *verify.Summary) {
 	verdict := "whole"
 	switch {
-	case s.Findings[inspect.Error] > 0:
+	case s.Findings[verify.Error] > 0:
 		verdict = "not whole"
 	case s.Unreadable > 0:
 		verdict = "not known to be whole"
@@ -159,7 +160,7 @@ func (o *options) printVerdict(s *inspect.Summary) {
 	}
 	if s.Found() > 0 {
 		var found []string
-		for _, severity := range inspect.Severities {
+		for _, severity := range verify.Severities {
 			if n := s.Findings[severity]; n > 0 {
 				found = append(found, phrase.Count(n, string(severity)))
 			}

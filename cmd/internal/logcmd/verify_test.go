@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/verify"
 	"tidemark/test/golden"
 )
 
@@ -166,8 +166,8 @@ func TestFindingsWrap(t *testing.T) {
 	var text strings.Builder
 	o := newOptions(&cli.Env{Stdout: &text})
 	o.stdout.width = 60
-	o.printFinding(inspect.Finding{
-		Severity: inspect.Error, Kind: inspect.PartitionMissing, File: "/data/t-a-1", Pos: -1, Offset: -1, Count: 2,
+	o.printFinding(verify.Finding{
+		Severity: verify.Error, Kind: verify.PartitionMissing, File: "/data/t-a-1", Pos: -1, Offset: -1, Count: 2,
 		What: strings.Repeat("what is wrong ", 9), Breaks: "/" + strings.Repeat("long", 20), Repair: "none",
 	})
 	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")

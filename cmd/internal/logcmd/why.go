@@ -10,7 +10,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human"
 	"tidemark/internal/observe/why"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 )
 
 const whyHelp = `Why names the cause of a consumer that stands still, a disk that fills up, or a slow look-up.
@@ -98,7 +98,7 @@ func (o *options) askDirectory(ctx context.Context, paths []string, q why.Questi
 	}
 	bar := o.startProgress("why", targets)
 	defer bar.end()
-	return why.Directory(ctx, why.Disk{FS: o.fs, Targets: targets, LogDirs: inspect.LogDirs(o.fs, paths),
+	return why.Directory(ctx, why.Disk{FS: o.fs, Targets: targets, LogDirs: target.LogDirs(o.fs, paths),
 		Settings: settings, Now: o.env.Now(), Progress: bar.add}, q)
 }
 

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -87,9 +88,9 @@ func (f *Found) Lead(dirs *logdir.Set, replicas *replica.Manager, image *metadat
 
 // TransactionalIDs reads the ids from the disk, because a read-only broker coordinates no transactions.
 func (f *Found) TransactionalIDs() map[int64]string {
-	var targets []inspect.Target
+	var targets []target.Target
 	for tp, folder := range f.places {
-		targets = append(targets, inspect.Target{Dir: folder, Topic: tp.Topic, Partition: tp.Partition})
+		targets = append(targets, target.Target{Dir: folder, Topic: tp.Topic, Partition: tp.Partition})
 	}
 	return inspect.TransactionalIDs(f.fs, targets)
 }

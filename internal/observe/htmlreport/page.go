@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/layout"
 )
 
@@ -39,8 +40,8 @@ type findingTable struct {
 	Partitions, Segments          int
 	Records, LogBytes, IndexBytes int64
 	Errors, Warnings, Notes       int64
-	Rows                          []inspect.Finding // the most severe first
-	More                          int64             // findings that are not listed
+	Rows                          []verify.Finding // the most severe first
+	More                          int64            // findings that are not listed
 }
 
 type partitionTable struct {
@@ -94,7 +95,7 @@ func (r *report) findingTable() findingTable {
 	counted := r.Summary.Findings
 	return findingTable{Partitions: len(r.Partitions), Segments: r.Summary.Segments, Records: r.Summary.Records,
 		LogBytes: r.LogBytes, IndexBytes: r.IndexBytes, Rows: r.Findings, More: r.More,
-		Errors: counted[inspect.Error], Warnings: counted[inspect.Warning], Notes: counted[inspect.Note]}
+		Errors: counted[verify.Error], Warnings: counted[verify.Warning], Notes: counted[verify.Note]}
 }
 
 func (r *report) partitionTable() partitionTable {

@@ -17,13 +17,15 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
 // Options configures [Write].
 type Options struct {
-	Settings *inspect.Settings // required
+	Settings *target.Settings // required
 	Now      time.Time
 	Zone     *time.Location
 	Title    string   // the paths that the report covers
@@ -37,12 +39,12 @@ type Options struct {
 type report struct {
 	Title      string
 	Made       string
-	Summary    *inspect.Summary
+	Summary    *verify.Summary
 	LogBytes   int64
 	IndexBytes int64
 	Partitions []*partitionReport
 	Drawn      []*partitionReport
-	Findings   []inspect.Finding
+	Findings   []verify.Finding
 	More       int64 // findings that are not listed
 	zone       *time.Location
 	nowMs      int64
@@ -52,7 +54,7 @@ type report struct {
 func (r *report) time(ms int64) string { return human.FormatTime(ms, r.zone) }
 
 type partitionReport struct {
-	Target    inspect.Target
+	Target    target.Target
 	Stats     *inspect.Statistics
 	Residency *inspect.Residency
 	Findings  int
@@ -69,7 +71,7 @@ const maxListed = 500
 
 // Write verifies and measures the targets and writes the page. The page has no scripts and loads nothing. Errors come
 // from the disk or from w.
-func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options, w io.Writer) error {
+func Write(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options, w io.Writer) error {
 	r := &report{
 		Title: o.Title, Made: human.FormatTime(o.Now.UnixMilli(), o.Zone), zone: o.Zone, nowMs: o.Now.UnixMilli(),
 		damaged: map[string]map[int64]bool{},
@@ -82,10 +84,10 @@ func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options
 	s := &source{fs: fsys, o: o, report: r}
 	s.diagnose(ctx, targets) // first, so that its memory does not add to that of the statistics
 	found := make(map[string]int)
-	listed := make(map[inspect.Severity][]inspect.Finding)
-	summary, err := inspect.Verify(ctx, fsys, targets, inspect.VerifyOptions{
+	listed := make(map[verify.Severity][]verify.Finding)
+	summary, err := verify.Run(ctx, fsys, targets, verify.Options{
 		Settings: o.Settings, Progress: o.Progress, NowMs: r.nowMs,
-		Report: func(f inspect.Finding) {
+		Report: func(f verify.Finding) {
 			r.noteDamage(f)
 			found[f.Topic+" "+itoa(int64(f.Partition))]++
 			if len(listed[f.Severity]) < maxListed {
@@ -96,7 +98,7 @@ func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options
 	if err != nil {
 		return err
 	}
-	for _, severity := range inspect.Severities {
+	for _, severity := range verify.Severities {
 		r.Findings = append(r.Findings, listed[severity]...)
 	}
 	r.Findings = r.Findings[:min(len(r.Findings), maxListed)]
@@ -128,10 +130,10 @@ func Write(ctx context.Context, fsys vfs.FS, targets []inspect.Target, o Options
 }
 
 // noteDamage remembers the segment of a finding that says that its log or one of its indexes is wrong.
-func (r *report) noteDamage(f inspect.Finding) {
+func (r *report) noteDamage(f verify.Finding) {
 	base, suffix, ok := layout.ParseFile(filepath.Base(f.File))
-	wrongLog := suffix == layout.Log && f.Severity == inspect.Error
-	wrongIndex := strings.HasSuffix(suffix, "index") && f.Severity != inspect.Note
+	wrongLog := suffix == layout.Log && f.Severity == verify.Error
+	wrongIndex := strings.HasSuffix(suffix, "index") && f.Severity != verify.Note
 	if !ok || !wrongLog && !wrongIndex {
 		return
 	}

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"tidemark/internal/observe/htmlreport"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
@@ -23,11 +24,11 @@ func TestUserTextIsEscaped(t *testing.T) {
 	if err := vfs.WriteFileAtomic(fsys, dir+"/"+name, nil); err != nil {
 		t.Fatal(err)
 	}
-	targets, err := inspect.Resolve(fsys, []string{dir})
+	targets, err := target.Resolve(fsys, []string{dir})
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings, err := inspect.NewSettings(fsys, nil, nil)
+	settings, err := target.NewSettings(fsys, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +39,7 @@ func TestUserTextIsEscaped(t *testing.T) {
 	}
 	for text, want := range map[string]bool{
 		"<u ": false, `a="b"`: false, "\u202e": false, html.EscapeString(`<u a="b">&\u202e`): true,
-		string(inspect.Strange): true, "<svg": true,
+		string(verify.Strange): true, "<svg": true,
 		`href="#topic-%3cu%20a%3d%22b%22%3e%26%5cu202e%3a"`: true, `id="topic-&lt;u a=&#34;b&#34;&gt;&amp;\u202e:"`: true,
 	} {
 		if strings.Contains(page.String(), text) != want {
@@ -50,11 +51,11 @@ func TestUserTextIsEscaped(t *testing.T) {
 // pageOf returns the report on a golden partition, as of 1970: all its records lie in the future.
 func pageOf(t *testing.T, name string, tree golden.Tree) string {
 	t.Helper()
-	targets, err := inspect.Resolve(vfs.OS(), []string{golden.Load(t, name).TreePath(t, tree)})
+	targets, err := target.Resolve(vfs.OS(), []string{golden.Load(t, name).TreePath(t, tree)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings, err := inspect.NewSettings(vfs.OS(), nil, nil)
+	settings, err := target.NewSettings(vfs.OS(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +73,7 @@ func TestLayout(t *testing.T) {
 	}
 	page := pageOf(t, "10-crash-flip-middle-segment", golden.Before)
 	lastError := strings.LastIndex(page, `<td class="error">`)
-	if lastError < 0 || lastError > strings.Index(page, string(inspect.FutureTime)) {
+	if lastError < 0 || lastError > strings.Index(page, string(verify.FutureTime)) {
 		t.Error("want the errors first, and then the warning about the future")
 	}
 	chart, _, _ := strings.Cut(page, "</svg>")

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/observe/web"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/vfs"
 )
 
@@ -25,13 +26,13 @@ type source struct {
 	diagnosis    *why.Report
 	diagnosisErr error
 
-	siblings  []inspect.Target          // the live partitions in the directories, selected or not
+	siblings  []target.Target           // the live partitions in the directories, selected or not
 	positions map[string][]web.Position // by topic
 	gap       error                     // why positions may be incomplete
 	ids       map[int64]string          // transactional ids; nil until one is needed
 }
 
-func (s *source) readGroups(targets []inspect.Target) {
+func (s *source) readGroups(targets []target.Target) {
 	s.positions = map[string][]web.Position{}
 	s.siblings, s.gap = inspect.WithSiblings(s.fs, targets)
 	for _, t := range s.siblings {
@@ -52,7 +53,7 @@ func (s *source) readGroups(targets []inspect.Target) {
 	}
 }
 
-func (s *source) diagnose(ctx context.Context, targets []inspect.Target) {
+func (s *source) diagnose(ctx context.Context, targets []target.Target) {
 	disk := why.Disk{FS: s.fs, Targets: targets, LogDirs: s.o.LogDirs, Settings: s.o.Settings, Now: s.o.Now}
 	s.diagnosis, s.diagnosisErr = why.Directory(ctx, disk, why.Question{})
 }
@@ -96,7 +97,7 @@ func (s *source) openLog(p *partitionReport) error {
 	t, retention := p.Target, p.Stats.Retention
 	cfg, _ := s.o.Settings.Topic(t)
 	cfg.RetentionMs, cfg.RetentionBytes = retention.RetentionMs, retention.RetentionBytes
-	log, err := inspect.OpenLog(s.fs, t, cfg)
+	log, err := target.OpenLog(s.fs, t, cfg)
 	if err != nil {
 		return err
 	}

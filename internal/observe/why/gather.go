@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
 	"tidemark/internal/storage/checkpoint"
@@ -46,7 +47,7 @@ type gatherer struct {
 
 // candidate is a partition that has not been read yet.
 type candidate struct {
-	inspect.Target
+	target.Target
 	known partition      // the facts that need no reading
 	log   *commitlog.Log // of a running broker
 	bytes int64
@@ -156,7 +157,7 @@ func (g *gatherer) positions() map[kafka.TopicPartition][]int64 {
 
 func (g *gatherer) sizeOf(c *candidate) int64 {
 	if c.log == nil {
-		return inspect.SizeBytes(g.fs, []inspect.Target{c.Target})
+		return target.SizeBytes(g.fs, []target.Target{c.Target})
 	}
 	bytes, _ := c.log.SizeBytes() // reading the partition reports the error
 	return bytes

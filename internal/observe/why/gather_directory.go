@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -23,10 +24,10 @@ const directorySampleBytes = 1 << 30
 // Disk names the files of one node.
 type Disk struct {
 	FS      vfs.FS
-	Targets []inspect.Target
+	Targets []target.Target
 	// LogDirs are examined as a whole. Without them, the answer is limited to the topics of the targets.
 	LogDirs  []string
-	Settings *inspect.Settings
+	Settings *target.Settings
 	Now      time.Time
 	Progress func(bytes int64) // receives the size of each finished partition; may be nil
 }
@@ -68,7 +69,7 @@ func Directory(ctx context.Context, d Disk, q Question) (*Report, error) {
 type diskGatherer struct {
 	*gatherer
 	disk     Disk
-	siblings []inspect.Target // all partitions in the log directories of the targets
+	siblings []target.Target // all partitions in the log directories of the targets
 }
 
 func (g *diskGatherer) findLogDirs() (dirs []string) {

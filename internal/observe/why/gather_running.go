@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/serve/incident"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
@@ -106,7 +106,7 @@ func (g *nodeGatherer) candidates() (all []candidate) {
 		if err != nil || log == nil {
 			continue
 		}
-		target := inspect.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
+		target := target.Target{Dir: log.Dir(), LogDir: filepath.Dir(log.Dir()), Topic: p.Topic, Partition: p.ID}
 		all = append(all, candidate{Target: target, log: log, known: partition{config: log.Config(),
 			mayLag: p.State().Leader != g.node.ID || g.readOnly, uncleanable: uncleanable[p.Name()]}})
 	}

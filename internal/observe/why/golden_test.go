@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/observe/why"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )
@@ -18,7 +18,7 @@ import (
 func TestNoFalseAlarmOnKafkasDirectories(t *testing.T) {
 	now, seen := time.Now().AddDate(1, 0, 0), map[string]int{}
 	for _, c := range golden.Cases(t) {
-		settings, err := inspect.NewSettings(vfs.OS(), nil, c.Info.TopicConfig)
+		settings, err := target.NewSettings(vfs.OS(), nil, c.Info.TopicConfig)
 		if err != nil {
 			t.Fatal(c.Name, err)
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"tidemark/internal/observe/why"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/eventually"
@@ -317,19 +317,19 @@ func (w *world) askBroker() *why.Report {
 }
 
 func (w *world) askDirectory() *why.Report {
-	settings, err := inspect.NewSettings(vfs.OS(), w.config, nil)
+	settings, err := target.NewSettings(vfs.OS(), w.config, nil)
 	w.must(err)
 	return askFiles(w.T, w.dir, settings, time.Now(), w.question)
 }
 
-func askFiles(t *testing.T, path string, settings *inspect.Settings, now time.Time, q why.Question) *why.Report {
+func askFiles(t *testing.T, path string, settings *target.Settings, now time.Time, q why.Question) *why.Report {
 	t.Helper()
-	targets, err := inspect.Resolve(vfs.OS(), []string{path})
+	targets, err := target.Resolve(vfs.OS(), []string{path})
 	if err != nil {
 		t.Fatal(err)
 	}
 	report, err := why.Directory(t.Context(), why.Disk{FS: vfs.OS(), Targets: targets,
-		LogDirs: inspect.LogDirs(vfs.OS(), []string{path}), Settings: settings, Now: now}, q)
+		LogDirs: target.LogDirs(vfs.OS(), []string{path}), Settings: settings, Now: now}, q)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,15 +6,17 @@ import (
 	"time"
 
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/offlinetest"
 	"tidemark/vfs"
 )
 
 // sixBatches writes one open transaction: offsets 0 to 4 in the first segment and offset 100 in the second. change
 // receives the batch with the offset at.
-func sixBatches(t *testing.T, at int64, change func(batch []byte)) (vfs.FS, inspect.Target) {
+func sixBatches(t *testing.T, at int64, change func(batch []byte)) (vfs.FS, target.Target) {
 	t.Helper()
 	logs := map[int64][]byte{}
 	for i, offset := range []int64{0, 1, 2, 3, 4, 100} {
@@ -32,7 +34,7 @@ func sixBatches(t *testing.T, at int64, change func(batch []byte)) (vfs.FS, insp
 	for base, log := range logs {
 		must(t, vfs.WriteFileAtomic(fsys, "/a-0/"+layout.FileName(base, layout.Log), log))
 	}
-	return fsys, target(t, fsys, "/a-0")
+	return fsys, offlinetest.Target(t, fsys, "/a-0")
 }
 
 // The checksum does not cover the base offset, so only the neighbours of a batch show that its offsets are impossible.
@@ -60,7 +62,7 @@ func TestSummariesSkipOnlyTheDamagedBatch(t *testing.T) {
 					t.Errorf("List, scan %v: whole %v with %d batches, want %d", scan, p.Mix.Whole, p.Mix.Batches, c.want)
 				}
 			}
-			stats, err := inspect.Compute(fsys, folder, settings(t, fsys, nil), time.UnixMilli(2000), nil)
+			stats, err := inspect.Compute(fsys, folder, offlinetest.Settings(t, fsys, nil), time.UnixMilli(2000), nil)
 			must(t, err)
 			var inTransactions int64
 			_, err = inspect.Transactions(fsys, folder, nil, func(x inspect.Transaction) error {

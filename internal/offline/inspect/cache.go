@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -59,8 +61,8 @@ var residencyKinds = []string{"index", "timeindex", "txnindex", "log"}
 
 // CacheResidency asks the kernel which pages of a partition's files are cached, without reading them. If each is not
 // nil, it receives the files instead of Residency.Files. Errors come from the disk or from each.
-func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Residency, error) {
-	f, err := readFolder(fsys, t.Dir)
+func CacheResidency(fsys vfs.FS, t target.Target, each func(FileResidency) error) (*Residency, error) {
+	f, err := rawlog.ReadFolder(fsys, t.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +74,7 @@ func CacheResidency(fsys vfs.FS, t Target, each func(FileResidency) error) (*Res
 	for _, kind := range residencyKinds {
 		sum := KindResidency{Kind: kind}
 		for _, base := range bases {
-			if !f.files[base].has("."+kind) || !t.wants(base) {
+			if !f.Files[base].Has("."+kind) || !t.Selects(base) {
 				continue
 			}
 			file, err := fileResidency(fsys, filepath.Join(t.Dir, layout.FileName(base, "."+kind)), kind)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -39,8 +41,8 @@ const readChunk = 1 << 20
 
 // Cat calls each for the records of a range, in order. It reports damage to Warn and skips it. Errors come from the
 // disk or from each.
-func Cat(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, each func(Record) error) error {
-	log, err := OpenLog(fsys, t, cfg)
+func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, each func(Record) error) error {
+	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return err
 	}
@@ -101,7 +103,7 @@ func bounds(log *commitlog.Reader, r Range) (from, to int64, err error) {
 
 type catter struct {
 	fs       vfs.FS
-	target   Target
+	target   target.Target
 	log      *commitlog.Reader
 	o        CatOptions
 	each     func(Record) error
@@ -138,7 +140,7 @@ func (c *catter) run(consume func(data []byte, at int64) (next int64, err error)
 	for at := c.from; at < c.to; {
 		slice, err := c.log.Read(at, commitlog.ReadOptions{MaxBytes: readChunk, MinOneBatch: true, UpTo: c.log.EndOffset()})
 		if err != nil {
-			if !isDamage(err) {
+			if !rawlog.IsDamage(err) {
 				return err
 			}
 			c.o.Warn(err.Error())
@@ -194,12 +196,12 @@ func (c *catter) afterDamage(at int64, err error) int64 {
 		return next
 	}
 	defer f.Close()
-	size, err := fileSize(c.fs, damage.File)
+	size, err := rawlog.FileSize(c.fs, damage.File)
 	if err != nil {
 		return next
 	}
 	search := batchlog.Search{Log: f, End: size, Base: c.baseOf(at)}
-	search.Offsets = batchlog.Offsets{From: at + 1, Limit: offsetLimit(next)}
+	search.Offsets = batchlog.Offsets{From: at + 1, Limit: rawlog.OffsetLimit(next)}
 	match, ok, err := search.After(damage.Pos)
 	if err != nil || !ok {
 		return next
@@ -220,8 +222,8 @@ func (c *catter) nextSegment(at int64) int64 {
 func (c *catter) segments() []int64 {
 	if c.bases == nil {
 		c.bases = []int64{}
-		if f, err := readFolder(c.fs, c.target.Dir); err == nil {
-			c.bases = f.logs
+		if f, err := rawlog.ReadFolder(c.fs, c.target.Dir); err == nil {
+			c.bases = f.Logs
 		}
 	}
 	return c.bases

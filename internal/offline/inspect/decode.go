@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -29,7 +30,7 @@ func (r DecodedRecord) Readable() Record {
 }
 
 // LoadSchemas reads the partition of a schema registry. It reports damage to warn and skips it.
-func LoadSchemas(fsys vfs.FS, t Target, cfg commitlog.Config, warn func(string)) (*schemas.Registry, error) {
+func LoadSchemas(fsys vfs.FS, t target.Target, cfg commitlog.Config, warn func(string)) (*schemas.Registry, error) {
 	registry, found := new(schemas.Registry), false
 	err := Cat(fsys, t, cfg, CatOptions{Warn: warn}, func(r Record) error {
 		found = registry.Apply(r.Key, r.Value) || found
@@ -43,7 +44,7 @@ func LoadSchemas(fsys vfs.FS, t Target, cfg commitlog.Config, warn func(string))
 
 // CatDecoded is like [Cat], but decodes the records unless registry is nil. Keys and Grep apply to the decoded form.
 // Warn receives the first record for each reason why decoding fails or is incomplete.
-func CatDecoded(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	each func(DecodedRecord) error) error {
 	if registry == nil {
 		return Cat(fsys, t, cfg, o, func(r Record) error { return each(DecodedRecord{Record: r}) })
@@ -71,7 +72,7 @@ const maxDecodeWarnings = 10
 
 type recordDecoder struct {
 	registry *schemas.Registry
-	target   Target
+	target   target.Target
 	warn     func(string)
 	warned   map[string][]string // the reasons, by outcome
 }

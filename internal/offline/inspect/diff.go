@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -44,7 +46,8 @@ type DiffSide struct {
 // Diff finds the first difference in the offsets that two logs have in common. It compares records, so the logs may
 // have different segments, batches and codecs. Equal batches are not decoded. progress receives the bytes read of a.
 // Either a or b may be nil, for a partition that this side does not have.
-func Diff(fsys vfs.FS, a, b *Target, cfg commitlog.Config, r Range, progress func(bytes int64)) (*Comparison, error) {
+func Diff(fsys vfs.FS, a, b *target.Target, cfg commitlog.Config, r Range,
+	progress func(bytes int64)) (*Comparison, error) {
 	sideA, errA := diffSide(fsys, a, cfg, r)
 	sideB, errB := diffSide(fsys, b, cfg, r)
 	if err := cmp.Or(errA, errB); err != nil {
@@ -79,11 +82,11 @@ func (c *Comparison) Common() (from, to int64) {
 	return max(c.A.Start, c.B.Start), min(c.A.End, c.B.End)
 }
 
-func diffSide(fsys vfs.FS, t *Target, cfg commitlog.Config, r Range) (*DiffSide, error) {
+func diffSide(fsys vfs.FS, t *target.Target, cfg commitlog.Config, r Range) (*DiffSide, error) {
 	if t == nil {
 		return nil, nil
 	}
-	log, err := OpenLog(fsys, *t, cfg)
+	log, err := target.OpenLog(fsys, *t, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +119,7 @@ func (c *Comparison) skipEqual(x, y *cursor) {
 
 // noteDamage returns the cursor's error unless it is damage, which is a result.
 func (c *Comparison) noteDamage(side *DiffSide, at *cursor) error {
-	if at.err == nil || !isDamage(at.err) {
+	if at.err == nil || !rawlog.IsDamage(at.err) {
 		return at.err
 	}
 	c.Result, c.Offset, side.Damage = DiffDamage, at.readTo, at.err.Error()

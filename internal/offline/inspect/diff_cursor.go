@@ -4,6 +4,8 @@ import (
 	"math"
 	"path/filepath"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -28,14 +30,14 @@ type cursor struct {
 	err    error
 }
 
-func newCursor(fsys vfs.FS, t Target, from, to int64, progress func(bytes int64)) *cursor {
-	f, err := readFolder(fsys, t.Dir)
+func newCursor(fsys vfs.FS, t target.Target, from, to int64, progress func(bytes int64)) *cursor {
+	f, err := rawlog.ReadFolder(fsys, t.Dir)
 	c := &cursor{fs: fsys, from: from, to: to, readTo: from, progress: progress, err: err}
 	if err != nil {
 		return c
 	}
-	for i, base := range f.logs {
-		if limit := offsetLimit(f.nextBase(i)); t.wants(base) && limit > from && base < to {
+	for i, base := range f.Logs {
+		if limit := rawlog.OffsetLimit(f.NextBase(i)); t.Selects(base) && limit > from && base < to {
 			name := filepath.Join(t.Dir, layout.FileName(base, layout.Log))
 			c.segments = append(c.segments, batchlog.Options{Name: name, Base: base, Limit: limit, Gaps: true})
 		}
@@ -70,7 +72,7 @@ func (c *cursor) peek() bool {
 }
 
 func (c *cursor) open(segment batchlog.Options) error {
-	size, err := fileSize(c.fs, segment.Name)
+	size, err := rawlog.FileSize(c.fs, segment.Name)
 	if err != nil {
 		return err
 	}
@@ -85,7 +87,7 @@ func (c *cursor) open(segment batchlog.Options) error {
 // endSegment handles the end of a file or damage in it. Damage that ends before the range does not count.
 func (c *cursor) endSegment() {
 	c.err = c.batches.Err()
-	if isDamage(c.err) && c.readTo == c.from && c.batches.SkipDamage() && c.batches.Next() &&
+	if rawlog.IsDamage(c.err) && c.readTo == c.from && c.batches.SkipDamage() && c.batches.Next() &&
 		c.batches.Header().BaseOffset <= c.from {
 		c.err = c.read()
 		return

@@ -1,21 +1,15 @@
-// Package inspect reads, verifies and repairs the log directories of Kafka and Tidemark without a broker. A directory
-// may be in use, a copy, or the remains of a broken disk.
+// Package inspect reads and searches the logs of Kafka and Tidemark without a broker. Each operation takes a partition
+// from package target and returns plain values. Their JSON names are the documented output of "tidemark log" and must
+// not change.
 //
-// [Resolve] turns paths into [Target] values, one per partition. Each operation takes targets and returns plain values.
-// Their JSON names are the documented output of "tidemark log" and must not change.
+//   - [Find], [Cat], [List], [Export] and [ExportParquet] read through package commitlog, so they answer as the broker
+//     would.
+//   - [Compute] (statistics) and [Transactions] read the good batches through package rawlog.
+//   - [Diff] compares two copies of a partition, and [ReadGroups] reads the positions of consumer groups.
+//   - [ReadProfile] samples a log for "tidemark why", and [CacheResidency] asks the kernel what is in the page cache.
 //
-//   - [Find], [Cat], [Export] and [List] read through package commitlog, so they answer as the broker would.
-//   - [Compute] and [Transactions] read the good batches through package batchlog.
-//   - [Verify] checks the files itself, segment by segment; doc/internals/decisions.md explains why. The files
-//     check_*.go examine the data that exists, and missing_*.go look for evidence of data that is gone.
-//   - [Repair] turns the findings of Verify into steps (repair_*.go). It keeps the bytes that it removes from a log in
-//     cut-* files, which Kafka ignores.
+// No operation changes its targets or takes a lock, so all are safe while a broker is running, and for concurrent use.
+// Logs are read in pieces, so memory does not grow with their size.
 //
-// Only Repair changes its targets. The other operations take no lock and are safe while a broker is running. Logs are
-// read in pieces, so memory does not grow with their size.
-//
-// All operations are safe for concurrent use. Verify checks segments in parallel but reports one finding at a time.
-//
-// Source: Kafka 4.3.1 LogSegment, OffsetIndex, TimeIndex, TransactionIndex, ProducerStateManager, LeaderEpochFileCache,
-// UnifiedLog, DumpLogSegments.
+// Source: Kafka 4.3.1 LogSegment, UnifiedLog, DumpLogSegments.
 package inspect

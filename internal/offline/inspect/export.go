@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -32,9 +33,9 @@ type ExportSummary struct {
 //
 // The folder's name ends in ".part" until the copy is complete, and a failed copy is removed. If the folder already
 // exists and is not empty, the error wraps os.ErrExist.
-func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, now time.Time,
+func Export(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range, out string, now time.Time,
 	progress func(bytes int64)) (*ExportSummary, error) {
-	log, err := OpenLog(fsys, t, cfg)
+	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +49,11 @@ func Export(fsys vfs.FS, t Target, cfg commitlog.Config, r Range, out string, no
 		return nil, &os.PathError{Op: "export to", Path: s.Dir, Err: os.ErrExist}
 	}
 	// out may be a log directory. A broker replaces a malformed checkpoint, so an error hides no entry.
-	if starts, _ := checkpoint.ReadOffsets(fsys, filepath.Join(out, checkpoint.LogStartOffsetFile)); starts[t.key()] > from {
+	if starts, _ := checkpoint.ReadOffsets(fsys, filepath.Join(out,
+		checkpoint.LogStartOffsetFile)); starts[t.TopicPartition()] > from {
 		return nil, fmt.Errorf("%s still has the start offset %d of an earlier %s, so a broker would drop the records "+
 			"below it: remove that line and lower the count in the second line, or export to another directory",
-			filepath.Join(out, checkpoint.LogStartOffsetFile), starts[t.key()], t.Name())
+			filepath.Join(out, checkpoint.LogStartOffsetFile), starts[t.TopicPartition()], t.Name())
 	}
 	x := &exporter{fs: fsys, target: t, cfg: cfg, summary: s, now: now, dir: s.Dir + partSuffix, progress: progress}
 	if err := x.makeDir(); err != nil {
@@ -98,7 +100,7 @@ func (x *exporter) copy() error {
 
 type exporter struct {
 	fs       vfs.FS
-	target   Target
+	target   target.Target
 	cfg      commitlog.Config
 	now      time.Time
 	dir      string // the temporary folder

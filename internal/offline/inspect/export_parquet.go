@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/offline/parquet"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -27,7 +28,7 @@ type ParquetSummary struct {
 
 // ExportParquet writes the records that [CatDecoded] selects to a new file under out. It skips batches with a wrong
 // checksum. The file's name ends in ".part" until it is complete. If the file exists, the error wraps os.ErrExist.
-func ExportParquet(fsys vfs.FS, t Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+func ExportParquet(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	out string) (*ParquetSummary, error) {
 	s := &ParquetSummary{Type: "parquet", Topic: t.Topic, Partition: t.Partition,
 		File: filepath.Join(out, t.Name()+".parquet")}

@@ -3,6 +3,8 @@ package inspect
 import (
 	"errors"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
@@ -73,8 +75,8 @@ type ConsideredSegment struct {
 }
 
 // Find looks up a record in one partition as a broker would. It skips damage and returns only I/O errors.
-func Find(fsys vfs.FS, t Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
-	log, err := OpenLog(fsys, t, cfg)
+func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
+	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +154,7 @@ func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool)
 		return nil
 	}
 	trace, ok, err := log.TraceOffset(offset)
-	if err != nil && !isDamage(err) {
+	if err != nil && !rawlog.IsDamage(err) {
 		return err
 	}
 	f.Explain = &Explanation{SegmentBase: -1}

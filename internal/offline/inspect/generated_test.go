@@ -10,8 +10,11 @@ import (
 
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/test/golden"
+	"tidemark/test/offlinetest"
 	"tidemark/vfs"
 )
 
@@ -23,26 +26,16 @@ func TestReadGenerated(t *testing.T) {
 		"10-clean-intact": golden.Before, "06-transactions-all-decided": golden.Dir0, "11-legacy-v1": golden.Dir0,
 	} {
 		t.Run(name, func(t *testing.T) {
-			base, dir := load(t, golden.Load(t, name), tree)
+			base, dir := offlinetest.Load(t, golden.Load(t, name), tree)
 			whole := readEverything(t, vfs.Overlay(base), dir, nil)
-			eachChange(t, base, dir, 10, 64, func(fsys vfs.FS, file, what string, _ []byte) {
+			offlinetest.EachChange(t, base, dir, 10, 64, func(fsys vfs.FS, file, what string, _ []byte) {
 				got := readEverything(t, fsys, dir, whole.times)
 				if !strings.HasSuffix(file, ".log") && got.text != whole.text {
-					t.Errorf("%s, %s: other answers: %s", file, what, firstDifference(got.text, whole.text))
+					t.Errorf("%s, %s: other answers: %s", file, what, offlinetest.FirstDifference(got.text, whole.text))
 				}
 			})
 		})
 	}
-}
-
-func firstDifference(got, want string) string {
-	a, b := strings.Split(got, "\n"), strings.Split(want, "\n")
-	for i := range min(len(a), len(b)) {
-		if a[i] != b[i] {
-			return fmt.Sprintf("line %d: %s, not %s", i, a[i], b[i])
-		}
-	}
-	return fmt.Sprintf("%d lines, not %d", len(a), len(b))
 }
 
 // everything holds the results of all operations.
@@ -54,7 +47,7 @@ type everything struct {
 // readEverything runs every reading operation. It looks up times or, if times is nil, the records' timestamps.
 func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everything {
 	t.Helper()
-	at, cfg, out := target(t, fsys, dir), commitlog.DefaultConfig(), everything{times: times}
+	at, cfg, out := offlinetest.Target(t, fsys, dir), commitlog.DefaultConfig(), everything{times: times}
 	check := func(what string, err error) {
 		t.Helper()
 		if err != nil {
@@ -72,7 +65,7 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 			}
 			return nil
 		}))
-		out.text += hash(b.Bytes()) + "\n"
+		out.text += offlinetest.Hash(b.Bytes()) + "\n"
 	}
 	for i, ts := range out.times {
 		if i%23 == 0 || i == len(out.times)-1 {
@@ -98,16 +91,16 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 		return nil
 	})
 	check("transactions", err)
-	out.text += hash(txns.Bytes()) + "\n"
-	s := settings(t, fsys, nil)
-	check("report", htmlreport.Write(context.Background(), fsys, []inspect.Target{at}, htmlreport.Options{
+	out.text += offlinetest.Hash(txns.Bytes()) + "\n"
+	s := offlinetest.Settings(t, fsys, nil)
+	check("report", htmlreport.Write(context.Background(), fsys, []target.Target{at}, htmlreport.Options{
 		Settings: s, Zone: time.UTC, Now: time.UnixMilli(1_796_000_000_000),
 	}, new(bytes.Buffer)))
 	copied, err := inspect.Export(fsys, at, cfg, inspect.Range{}, "/out", time.UnixMilli(1_796_000_000_000), nil)
 	check("export", err)
-	for _, f := range verify(t, fsys, copied.Dir) {
-		if f.Kind == inspect.BadChecksum || f.Kind == inspect.BadBatch || strings.Contains(string(f.Kind), "index") {
-			t.Errorf("the exported folder: %s", texts([]inspect.Finding{f}))
+	for _, f := range offlinetest.Verify(t, fsys, copied.Dir) {
+		if f.Kind == verify.BadChecksum || f.Kind == verify.BadBatch || strings.Contains(string(f.Kind), "index") {
+			t.Errorf("the exported folder: %s", offlinetest.Texts([]verify.Finding{f}))
 		}
 	}
 	return out

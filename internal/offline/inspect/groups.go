@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -25,7 +26,7 @@ type StoredGroups struct {
 
 // ReadGroups replays a partition of __consumer_offsets as a coordinator does. Its memory grows with the number of
 // members and offsets. progress, if not nil, receives the bytes read. Errors come from the disk.
-func ReadGroups(fsys vfs.FS, t Target, settings *Settings, progress func(int64)) (*StoredGroups, error) {
+func ReadGroups(fsys vfs.FS, t target.Target, settings *target.Settings, progress func(int64)) (*StoredGroups, error) {
 	groups, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
 	cfg := group.Config{RetentionMs: settings.OffsetsRetention().Milliseconds()}
 	m := group.New(group.Options{Config: func() group.Config { return cfg },
@@ -70,7 +71,7 @@ func (replayHost) SetTimer(string, int64) {}
 func (replayHost) StopTimer(string)       {}
 
 // EachTransactionState calls each for the readable records in a partition of __transaction_state, oldest first.
-func EachTransactionState(fsys vfs.FS, t Target, each func(id string, v txn.Value)) error {
+func EachTransactionState(fsys vfs.FS, t target.Target, each func(id string, v txn.Value)) error {
 	return Cat(fsys, t, commitlog.DefaultConfig(), CatOptions{}, func(r Record) error {
 		id, keyErr := txn.DecodeKey(r.Key)
 		if v, err := txn.DecodeValue(r.Value); keyErr == nil && err == nil {
@@ -81,22 +82,22 @@ func EachTransactionState(fsys vfs.FS, t Target, each func(id string, v txn.Valu
 }
 
 // WithSiblings returns the live partitions among the targets and in their log directories.
-func WithSiblings(fsys vfs.FS, targets []Target) ([]Target, error) {
+func WithSiblings(fsys vfs.FS, targets []target.Target) ([]target.Target, error) {
 	var paths []string
 	for _, t := range targets {
 		if path := cmp.Or(t.LogDir, t.Dir); !slices.Contains(paths, path) {
 			paths = append(paths, path)
 		}
 	}
-	all, err := Resolve(fsys, paths)
-	return slices.DeleteFunc(all, func(t Target) bool { return t.State != layout.Live || t.IsMetadata() }), err
+	all, err := target.Resolve(fsys, paths)
+	return slices.DeleteFunc(all, func(t target.Target) bool { return t.State != layout.Live || t.IsMetadata() }), err
 }
 
 // LongestReplicas keeps one folder of each partition: the one whose log reaches furthest. Topics of the same name with
 // different ids stay apart.
-func LongestReplicas(fsys vfs.FS, targets []Target, settings *Settings) (out []Target) {
-	end := func(t Target) int64 {
-		log, err := OpenLog(fsys, t, commitlog.DefaultConfig())
+func LongestReplicas(fsys vfs.FS, targets []target.Target, settings *target.Settings) (out []target.Target) {
+	end := func(t target.Target) int64 {
+		log, err := target.OpenLog(fsys, t, commitlog.DefaultConfig())
 		if err != nil {
 			return -1
 		}
@@ -105,7 +106,7 @@ func LongestReplicas(fsys vfs.FS, targets []Target, settings *Settings) (out []T
 	}
 	at := map[string]int{}
 	for _, t := range targets {
-		id, _ := settings.topicID(t)
+		id, _ := settings.TopicID(t)
 		key := string(id[:]) + t.Name()
 		if i, again := at[key]; !again {
 			at[key], out = len(out), append(out, t)

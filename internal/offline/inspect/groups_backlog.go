@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/unread"
@@ -36,7 +37,7 @@ func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m re
 		if err == nil && r.Offset < b.End {
 			next.BatchBytes, next.Damaged, err = checkBatchAt(log, r.Offset)
 		}
-		if err != nil && !isDamage(err) {
+		if err != nil && !rawlog.IsDamage(err) {
 			return b, err
 		}
 		if next.Damaged = next.Damaged || err != nil; r.Offset < b.End {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/target"
 	"tidemark/vfs"
 )
 
@@ -29,7 +30,9 @@ type GroupPosition struct {
 }
 
 // In reports whether the position is in the partition of a target.
-func (p *GroupPosition) In(t Target) bool { return p.Topic == t.Topic && p.Partition == t.Partition }
+func (p *GroupPosition) In(t target.Target) bool {
+	return p.Topic == t.Topic && p.Partition == t.Partition
+}
 
 // Positions returns the committed offsets. [MeasureLag] adds what only their partitions can show.
 func (s *StoredGroups) Positions() (all []*GroupPosition) {
@@ -44,17 +47,18 @@ func (s *StoredGroups) Positions() (all []*GroupPosition) {
 }
 
 // MeasureLag completes the positions that are in the target's partition. Errors come from the disk or from ctx.
-func MeasureLag(ctx context.Context, fsys vfs.FS, t Target, settings *Settings, positions []*GroupPosition) error {
+func MeasureLag(ctx context.Context, fsys vfs.FS, t target.Target, settings *target.Settings,
+	positions []*GroupPosition) error {
 	if !slices.ContainsFunc(positions, func(p *GroupPosition) bool { return p.In(t) }) {
 		return nil
 	}
 	cfg, _ := settings.Topic(t)
-	log, err := OpenLog(fsys, t, cfg)
+	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	id, idKnown := settings.topicID(t)
+	id, idKnown := settings.TopicID(t)
 	for _, p := range positions {
 		if !p.In(t) {
 			continue

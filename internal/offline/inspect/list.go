@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -32,7 +34,7 @@ type PartitionName struct {
 }
 
 // NameOf returns the name of a target.
-func NameOf(t Target) PartitionName {
+func NameOf(t target.Target) PartitionName {
 	return PartitionName{Type: "partition", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, State: t.State}
 }
 
@@ -167,13 +169,13 @@ type ListOptions struct {
 }
 
 // List describes a partition and its segments. Damage is not an error; errors come from the disk or the callback.
-func List(fsys vfs.FS, t Target, cfg commitlog.Config, o ListOptions) (*PartitionInfo, error) {
+func List(fsys vfs.FS, t target.Target, cfg commitlog.Config, o ListOptions) (*PartitionInfo, error) {
 	p := &PartitionInfo{
 		PartitionName:   NameOf(t),
 		PartitionTotals: PartitionTotals{FirstTimestamp: -1, LargestTimestamp: -1, Mix: Mix{Whole: true}},
 		Segments:        []SegmentInfo{},
 	}
-	start, end, err := commitlog.EachSegment(options(fsys, t, cfg), func(s commitlog.SegmentInfo) error {
+	start, end, err := commitlog.EachSegment(target.LogOptions(fsys, t, cfg), func(s commitlog.SegmentInfo) error {
 		if s.LastModified.IsZero() {
 			return nil // commitlog adds a segment without a file to an empty folder
 		}
@@ -201,14 +203,14 @@ func describeSegment(fsys vfs.FS, dir string, s commitlog.SegmentInfo, o ListOpt
 		LargestTimestamp: s.LargestTimestamp, ModifiedMs: s.LastModified.UnixMilli(), Active: s.Active,
 	}
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
-		size, err := fileSize(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)))
+		size, err := rawlog.FileSize(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)))
 		if err != nil {
 			return info, err
 		}
 		info.IndexBytes += max(size, 0)
 	}
 	name := filepath.Join(dir, layout.FileName(s.BaseOffset, layout.Log))
-	size, err := fileSize(fsys, name)
+	size, err := rawlog.FileSize(fsys, name)
 	if err != nil || size <= 0 {
 		info.Mix.Whole = err == nil
 		return info, err
@@ -230,7 +232,7 @@ func (s *SegmentInfo) readHeaders(log io.ReaderAt, size int64, o ListOptions) er
 		nextBase = -1
 	}
 	var r batchlog.Reader
-	r.Reset(log, 0, size, batchlog.Options{Base: s.BaseOffset, Limit: offsetLimit(nextBase), Gaps: true})
+	r.Reset(log, 0, size, batchlog.Options{Base: s.BaseOffset, Limit: rawlog.OffsetLimit(nextBase), Gaps: true})
 	for {
 		for r.Next() {
 			h := r.Header()
@@ -283,8 +285,8 @@ func Sort(all []*PartitionInfo, key string) {
 }
 
 // SortTargets orders targets by topic and partition.
-func SortTargets(all []Target) {
-	slices.SortStableFunc(all, func(a, b Target) int {
+func SortTargets(all []target.Target) {
+	slices.SortStableFunc(all, func(a, b target.Target) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

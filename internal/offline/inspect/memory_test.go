@@ -17,9 +17,13 @@ import (
 	"tidemark"
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/offlinetest"
 	"tidemark/test/proc"
 	"tidemark/vfs"
 )
@@ -91,7 +95,7 @@ func TestMemoryOfMendedIndexes(t *testing.T) {
 	dir := entriesLog(t, segments)
 	cfg := commitlog.DefaultConfig()
 	cfg.IndexIntervalBytes = 1
-	fsys, at := vfs.OS(), target(t, vfs.OS(), dir)
+	fsys, at := vfs.OS(), offlinetest.Target(t, vfs.OS(), dir)
 	late := int64(1) << 60
 	for name, run := range map[string]func() error{
 		"list": func() error {
@@ -148,8 +152,8 @@ func entriesLog(t *testing.T, segments int) string {
 // operations returns all reading operations for a folder. each receives the records from Cat.
 func operations(t *testing.T, dir string, each func(inspect.Record) error) map[string]func() error {
 	fsys, cfg, now := vfs.OS(), commitlog.DefaultConfig(), time.UnixMilli(1_796_000_000_000)
-	set, at := settings(t, fsys, nil), target(t, fsys, dir)
-	all := []inspect.Target{at}
+	set, at := offlinetest.Settings(t, fsys, nil), offlinetest.Target(t, fsys, dir)
+	all := []target.Target{at}
 	find := func(q inspect.Query) func() error {
 		return func() error { _, err := inspect.Find(fsys, at, cfg, q, true); return err }
 	}
@@ -177,11 +181,11 @@ func operations(t *testing.T, dir string, each func(inspect.Record) error) map[s
 			return err
 		},
 		"verify": func() error {
-			_, err := inspect.Verify(context.Background(), fsys, all, inspect.VerifyOptions{Settings: set})
+			_, err := verify.Run(context.Background(), fsys, all, verify.Options{Settings: set})
 			return err
 		},
 		"repair": func() error {
-			_, err := inspect.Repair(context.Background(), fsys, all, inspect.RepairOptions{Settings: set})
+			_, err := repair.Run(context.Background(), fsys, all, repair.Options{Settings: set})
 			return err
 		},
 		"report": func() error {

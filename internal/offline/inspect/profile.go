@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
@@ -58,8 +60,8 @@ type ProfileOptions struct {
 }
 
 // ReadProfile examines a partition. Errors come from the disk or from ctx.
-func ReadProfile(ctx context.Context, fsys vfs.FS, t Target, o ProfileOptions) (*Profile, error) {
-	f, err := readFolder(fsys, t.Dir)
+func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOptions) (*Profile, error) {
+	f, err := rawlog.ReadFolder(fsys, t.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +70,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t Target, o ProfileOptions) (
 	if o.Log != nil {
 		p.log = &o.Log.Reader
 	} else {
-		if p.log, err = OpenLog(fsys, t, o.Config); err != nil {
+		if p.log, err = target.OpenLog(fsys, t, o.Config); err != nil {
 			return nil, err
 		}
 		defer p.log.Close()
@@ -81,7 +83,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t Target, o ProfileOptions) (
 	}
 	p.listFiles()
 	for _, step := range []func() error{p.sample, p.findTimes, p.findOpenTxn} {
-		if err := step(); err != nil && !isDamage(err) {
+		if err := step(); err != nil && !rawlog.IsDamage(err) {
 			return nil, err
 		}
 	}
@@ -95,8 +97,8 @@ type profiler struct {
 	Profile
 	o      ProfileOptions
 	fs     vfs.FS
-	t      Target
-	folder *folder
+	t      target.Target
+	folder *rawlog.Folder
 	log    *commitlog.Reader
 }
 
@@ -113,7 +115,7 @@ func (p *profiler) noteDamage(offset int64) {
 // measureCache leaves out preallocated indexes, because their unused pages are never cached.
 func (p *profiler) measureCache() {
 	const newest = 8
-	logs := p.folder.logs
+	logs := p.folder.Logs
 	for _, base := range logs[max(0, len(logs)-newest):] {
 		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 			file, err := fileResidency(p.fs, p.path(base, suffix), suffix)
@@ -128,18 +130,18 @@ func (p *profiler) measureCache() {
 func (p *profiler) listFiles() {
 	for _, s := range p.Segments {
 		p.SizeBytes += s.SizeBytes
-		files := p.folder.files[s.BaseOffset]
-		if s.SizeBytes == 0 || s.Active && p.o.InUse || !files.has(layout.Log) {
+		files := p.folder.Files[s.BaseOffset]
+		if s.SizeBytes == 0 || s.Active && p.o.InUse || !files.Has(layout.Log) {
 			continue
 		}
 		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
 			name := layout.FileName(s.BaseOffset, suffix)
-			if !files.has(suffix) && !slices.Contains(p.folder.others, name+".swap") {
+			if !files.Has(suffix) && !slices.Contains(p.folder.Others, name+".swap") {
 				p.MissingIndexes = append(p.MissingIndexes, name)
 			}
 		}
 	}
-	for _, name := range p.folder.others {
+	for _, name := range p.folder.Others {
 		if strings.HasPrefix(name, "cut-") {
 			p.CutFiles++
 			p.CutBytes += TreeBytes(p.fs, filepath.Join(p.t.Dir, name))
@@ -233,8 +235,8 @@ func (p *profiler) producers() ([]producerstate.Entry, error) {
 		return p.o.Log.ActiveProducers(), nil
 	}
 	from := p.Segments[0].BaseOffset
-	for _, at := range slices.Backward(p.folder.snapshots) {
-		entries, err := readSnapshot(p.fs, p.t.Dir, at)
+	for _, at := range slices.Backward(p.folder.Snapshots) {
+		entries, err := rawlog.ReadSnapshot(p.fs, p.t.Dir, at)
 		if err == nil && at == p.End {
 			return entries, nil
 		}
@@ -246,7 +248,7 @@ func (p *profiler) producers() ([]producerstate.Entry, error) {
 	if p.DamagedAt >= from {
 		return nil, nil // the damage may hide a marker
 	}
-	state, err := replayTo(p.fs, p.t.Dir, p.t.key(), from, p.End)
+	state, err := rawlog.ReplayTo(p.fs, p.t.Dir, p.t.TopicPartition(), from, p.End)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
@@ -45,7 +46,7 @@ func (p *profiler) sample() error {
 			break
 		}
 		one, err := p.sampleSegment(s, left)
-		if IgnoreAbsent(err) != nil {
+		if rawlog.IgnoreAbsent(err) != nil {
 			return err
 		}
 		if one.Bytes > 0 {

@@ -1,6 +1,7 @@
 package inspect_test
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -13,10 +14,12 @@ import (
 	"time"
 
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/offlinetest"
 	"tidemark/vfs"
 )
 
@@ -27,14 +30,14 @@ func TestCatGolden(t *testing.T) {
 			continue
 		}
 		t.Run(c.Name, func(t *testing.T) {
-			fsys, dir := load(t, c, golden.Dir0)
+			fsys, dir := offlinetest.Load(t, c, golden.Dir0)
 			for _, committed := range []bool{false, true} {
 				want, stopped := c.Records(t)
 				if committed {
 					want, stopped = c.CommittedRecords(t)
 				}
 				var got []inspect.Record
-				err := inspect.Cat(fsys, target(t, fsys, dir), commitlog.DefaultConfig(), inspect.CatOptions{
+				err := inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), commitlog.DefaultConfig(), inspect.CatOptions{
 					Committed: committed, Warn: func(text string) { t.Error(text) },
 				}, func(r inspect.Record) error { got = append(got, r); return nil })
 				if err != nil {
@@ -65,7 +68,7 @@ func digest(b []byte) string {
 // TestCatRange bounds records by offset, time, key and text.
 func TestCatRange(t *testing.T) {
 	c := golden.Load(t, "01-seed-demo")
-	fsys, dir := load(t, c, golden.Dir0)
+	fsys, dir := offlinetest.Load(t, c, golden.Dir0)
 	n := func(v int64) *int64 { return &v }
 	base := c.Info.BaseTimestamp
 	tests := []struct {
@@ -81,10 +84,11 @@ func TestCatRange(t *testing.T) {
 	}
 	for i, tt := range tests {
 		var got []int64
-		err := inspect.Cat(fsys, target(t, fsys, dir), commitlog.DefaultConfig(), tt.o, func(r inspect.Record) error {
-			got = append(got, r.Offset)
-			return nil
-		})
+		err := inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), commitlog.DefaultConfig(), tt.o,
+			func(r inspect.Record) error {
+				got = append(got, r.Offset)
+				return nil
+			})
 		if err != nil || len(got) != tt.count || tt.count > 0 && (got[0] != tt.first || got[len(got)-1] != tt.last) {
 			t.Errorf("%d: %v, %v", i, got, err)
 		}
@@ -99,9 +103,9 @@ func TestTransactionsGolden(t *testing.T) {
 		if !c.Has(tree) {
 			tree = golden.After
 		}
-		fsys, dir := load(t, c, tree)
+		fsys, dir := offlinetest.Load(t, c, tree)
 		var got []string
-		s, err := inspect.Transactions(fsys, target(t, fsys, dir), nil, func(x inspect.Transaction) error {
+		s, err := inspect.Transactions(fsys, offlinetest.Target(t, fsys, dir), nil, func(x inspect.Transaction) error {
 			if x.State == "aborted" {
 				got = append(got, fmt.Sprintf("%d %d %d", x.ProducerID, x.FirstOffset, x.MarkerOffset))
 			}
@@ -132,8 +136,8 @@ func TestExportGolden(t *testing.T) {
 	cases := golden.Cases(t, "01-seed", "02-", "03-", "04-", "05-", "06-", "07-", "12-shapes", "12-max")
 	for _, c := range sample(cases, 3) {
 		t.Run(c.Name, func(t *testing.T) {
-			fsys, dir := load(t, c, golden.Dir0)
-			from := target(t, fsys, dir)
+			fsys, dir := offlinetest.Load(t, c, golden.Dir0)
+			from := offlinetest.Target(t, fsys, dir)
 			cfg := commitlog.DefaultConfig()
 			first := int64(1)
 			s, err := inspect.Export(fsys, from, cfg, inspect.Range{FromOffset: &first}, "/out",
@@ -141,10 +145,10 @@ func TestExportGolden(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if found := verify(t, fsys, s.Dir); len(found) > 0 {
-				t.Errorf("the copy is not whole:\n%s", texts(found))
+			if found := offlinetest.Verify(t, fsys, s.Dir); len(found) > 0 {
+				t.Errorf("the copy is not whole:\n%s", offlinetest.Texts(found))
 			}
-			read := func(at inspect.Target) string {
+			read := func(at target.Target) string {
 				var out strings.Builder
 				err := inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromOffset: &first}, Control: true},
 					func(r inspect.Record) error { fmt.Fprintf(&out, "%+v\n", r); return nil })
@@ -153,7 +157,7 @@ func TestExportGolden(t *testing.T) {
 				}
 				return out.String()
 			}
-			if a, b := read(from), read(target(t, fsys, s.Dir)); a != b || a == "" {
+			if a, b := read(from), read(offlinetest.Target(t, fsys, s.Dir)); a != b || a == "" {
 				t.Errorf("the copy has other records")
 			}
 			_, err = inspect.Export(fsys, from, cfg, inspect.Range{}, "/out", time.Time{}, nil)
@@ -172,8 +176,9 @@ func TestStatistics(t *testing.T) {
 		if !c.Has(tree) {
 			tree = golden.After
 		}
-		fsys, dir := load(t, c, tree)
-		s, err := inspect.Compute(fsys, target(t, fsys, dir), settings(t, fsys, nil), time.UnixMilli(1_796_000_000_000), nil)
+		fsys, dir := offlinetest.Load(t, c, tree)
+		s, err := inspect.Compute(fsys, offlinetest.Target(t, fsys, dir), offlinetest.Settings(t, fsys, nil),
+			time.UnixMilli(1_796_000_000_000), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -185,15 +190,15 @@ func TestStatistics(t *testing.T) {
 				t.Fatal(err)
 			}
 			log := openReadOnly(t, fsys, dir)
-			for _, b := range batches(data) {
-				for offset := b.h.BaseOffset; offset <= b.h.LastOffset; offset++ {
+			for _, b := range offlinetest.Batches(data) {
+				for offset := b.Header.BaseOffset; offset <= b.Header.LastOffset; offset++ {
 					trace, ok, err := log.TraceOffset(offset)
 					if err != nil || !ok {
 						t.Fatal(ok, err)
 					}
-					scanned += b.pos - trace.OffsetEntry.Pos + record.HeaderSize
+					scanned += b.Pos - trace.OffsetEntry.Pos + record.HeaderSize
 				}
-				times = append(times, recordTimes(t, data[b.pos:b.pos+int64(b.h.SizeBytes)])...)
+				times = append(times, recordTimes(t, data[b.Pos:b.Pos+int64(b.Header.SizeBytes)])...)
 			}
 		}
 		late, moves, maximum := int64(0), int64(0), int64(-1)
@@ -239,9 +244,10 @@ func recordTimes(t *testing.T, entry []byte) (out []int64) {
 // TestFindExplains follows a look-up in a folder whose files Kafka wrote.
 func TestFindExplains(t *testing.T) {
 	c := golden.Load(t, "10-crash-intact")
-	fsys, dir := load(t, c, golden.After)
+	fsys, dir := offlinetest.Load(t, c, golden.After)
 	at := c.Info.BaseTimestamp + 50_000
-	f, err := inspect.Find(fsys, target(t, fsys, dir), commitlog.DefaultConfig(), inspect.Query{Time: &at}, true)
+	f, err := inspect.Find(fsys, offlinetest.Target(t, fsys, dir), commitlog.DefaultConfig(), inspect.Query{Time: &at},
+		true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,7 +262,7 @@ func TestTransactionsAfterDamage(t *testing.T) {
 	c := golden.Load(t, "06-transactions")
 	fsys, dir := vfs.NewMem(), "/data/"+c.PartitionName()
 	c.CopyTo(t, fsys, golden.Dir0, dir)
-	count := func(at inspect.Target) (n int) {
+	count := func(at target.Target) (n int) {
 		t.Helper()
 		s, err := inspect.Transactions(fsys, at, nil, func(inspect.Transaction) error { n++; return nil })
 		if err != nil || s.EndOffset == 0 {
@@ -264,10 +270,10 @@ func TestTransactionsAfterDamage(t *testing.T) {
 		}
 		return n
 	}
-	at := target(t, fsys, dir)
+	at := offlinetest.Target(t, fsys, dir)
 	all := count(at)
 	countBatches := func() int64 {
-		s, err := inspect.Compute(fsys, at, settings(t, fsys, nil), time.Time{}, nil)
+		s, err := inspect.Compute(fsys, at, offlinetest.Settings(t, fsys, nil), time.Time{}, nil)
 		must(t, err)
 		return s.Batches
 	}
@@ -300,11 +306,64 @@ func TestTransactionsAfterDamage(t *testing.T) {
 // basesOf returns the base offsets of a folder's segments.
 func basesOf(t *testing.T, fsys vfs.FS, dir string) (bases []int64) {
 	t.Helper()
-	at := target(t, fsys, dir)
+	at := offlinetest.Target(t, fsys, dir)
 	each := func(s inspect.SegmentInfo) error { bases = append(bases, s.BaseOffset); return nil }
 	_, err := inspect.List(fsys, at, commitlog.DefaultConfig(), inspect.ListOptions{Segment: each})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return bases
+}
+
+// sample returns all elements or, with -short, every n-th.
+func sample[T any](all []T, n int) (out []T) {
+	for i, v := range all {
+		if !testing.Short() || i%n == 0 {
+			out = append(out, v)
+		}
+	}
+	return out
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCatContinuesAfterDamage removes bytes from a batch. All other batches must still be printed and exported.
+func TestCatContinuesAfterDamage(t *testing.T) {
+	fsys, dir := offlinetest.Load(t, golden.Load(t, "10-clean-intact"), golden.Before)
+	cfg := commitlog.DefaultConfig()
+	offsets := func(dir string) (out []int64) {
+		err := inspect.Cat(fsys, offlinetest.Target(t, fsys, dir), cfg,
+			inspect.CatOptions{Control: true, Warn: func(string) {}},
+			func(r inspect.Record) error {
+				out = append(out, r.Offset)
+				return nil
+			})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	want := offsets(dir)
+	file := "00000000000000000000.log"
+	old := offlinetest.Read(t, fsys, dir, file)
+	at := offlinetest.Batches(old)[5]
+	end := int(at.Pos) + int(at.Header.SizeBytes)
+	offlinetest.Replace(t, fsys, filepath.Join(dir, file), append(bytes.Clone(old[:end-9]), old[end:]...))
+	want = slices.DeleteFunc(want, func(o int64) bool { return o >= at.Header.BaseOffset && o <= at.Header.LastOffset })
+	if got := offsets(dir); !slices.Equal(got, want) {
+		t.Errorf("%d records, want %d", len(got), len(want))
+	}
+	copied, err := inspect.Export(fsys, offlinetest.Target(t, fsys, dir), cfg, inspect.Range{}, "/out",
+		time.UnixMilli(1_796_000_000_000), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := offsets(copied.Dir); !slices.Equal(got, want) || copied.Left == 0 {
+		t.Errorf("%d records were exported, want %d; %d left out", len(got), len(want), copied.Left)
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"tidemark/internal/human"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -117,9 +119,10 @@ func (s *sampler) add(x Sample) {
 
 // Compute reads a whole partition and returns its statistics. now is the reference for future timestamps and retention.
 // progress, if not nil, receives the bytes read. Compute skips damage and returns only I/O errors.
-func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress func(int64)) (*Statistics, error) {
+func Compute(fsys vfs.FS, t target.Target, settings *target.Settings, now time.Time,
+	progress func(int64)) (*Statistics, error) {
 	cfg, set := settings.Topic(t)
-	f, err := readFolder(fsys, t.Dir)
+	f, err := rawlog.ReadFolder(fsys, t.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -130,11 +133,11 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 		Timestamps: Timestamps{First: -1, Smallest: -1, Largest: -1, WorstLagOffset: -1},
 	}
 	_, s.out.IntervalKnown = set["index.interval.bytes"]
-	for i, base := range f.logs {
-		if !t.wants(base) {
+	for i, base := range f.Logs {
+		if !t.Selects(base) {
 			continue
 		}
-		if err := s.segment(base, f.nextBase(i)); err != nil {
+		if err := s.segment(base, f.NextBase(i)); err != nil {
 			return nil, err
 		}
 	}
@@ -149,11 +152,11 @@ func Compute(fsys vfs.FS, t Target, settings *Settings, now time.Time, progress 
 		}
 		return &s.out, nil
 	}
-	if s.out.Retention.Tiered = isTiered(set); s.out.Retention.Tiered {
+	if s.out.Retention.Tiered = target.IsTiered(set); s.out.Retention.Tiered {
 		cfg = localRetention(cfg)
 	}
-	s.retention(cfg, startOffset(fsys, t))
-	_, stored := settings.topicID(t)
+	s.retention(cfg, target.StartOffset(fsys, t))
+	_, stored := settings.TopicID(t)
 	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
 		(!stored || !settings.HasProperties())
 	return &s.out, nil
@@ -189,7 +192,7 @@ func (s *statistician) segment(base, next int64) error {
 	}
 	defer g.close()
 	stat := SegmentStatistic{BaseOffset: base, NextOffset: base, SizeBytes: info.Size(), LargestTimestamp: -1, DueMs: -1}
-	err = eachGoodBatch(f, info.Size(), base, next, func(sc *batchlog.Reader) error {
+	err = rawlog.EachGoodBatch(f, info.Size(), base, next, func(sc *batchlog.Reader) error {
 		h := sc.Header()
 		s.batch(g, h, sc)
 		stat.NextOffset = max(stat.NextOffset, h.NextOffset())
@@ -202,12 +205,12 @@ func (s *statistician) segment(base, next int64) error {
 	if stat.LargestTimestamp < 0 {
 		stat.LargestTimestamp = info.ModTime().UnixMilli()
 	}
-	stat.OffsetEntries, stat.TimeEntries = g.offsets.n, g.times.n
+	stat.OffsetEntries, stat.TimeEntries = g.offsets.Entries, g.times.Entries
 	stat.ScanP99 = g.byOffset.quantile(0.99)
 	s.byOffset.Merge(&g.byOffset)
 	s.out.Segments = append(s.out.Segments, stat)
 	s.out.LogBytes += info.Size()
-	s.out.IndexBytes += g.offsets.n*index.OffsetEntrySize + g.times.n*index.TimeEntrySize
+	s.out.IndexBytes += g.offsets.Entries*index.OffsetEntrySize + g.times.Entries*index.TimeEntrySize
 	return nil
 }
 

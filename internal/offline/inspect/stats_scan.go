@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -12,10 +13,10 @@ import (
 // scanModel follows the indexes of a segment in step with its batches, to compute the cost of every possible look-up in
 // one pass.
 type scanModel struct {
-	offsets   *offsetCursor // for look-ups by offset
-	times     *timeCursor
-	forTime   *offsetCursor // for look-ups by time
-	start     int64         // position of the last offset entry at or below the batch
+	offsets   *rawlog.OffsetCursor // for look-ups by offset
+	times     *rawlog.TimeCursor
+	forTime   *rawlog.OffsetCursor // for look-ups by time
+	start     int64                // position of the last offset entry at or below the batch
 	timeStart int64
 	timeFrom  int64 // offset of the last time entry at or below the maximum
 	maximum   int64
@@ -23,9 +24,9 @@ type scanModel struct {
 }
 
 func (g *scanModel) close() {
-	g.offsets.close()
-	g.forTime.close()
-	g.times.close()
+	g.offsets.Close()
+	g.forTime.Close()
+	g.times.Close()
 }
 
 // byOffsetScan records the bytes scanned by a look-up of each offset in the batch: from the last index entry at or
@@ -33,17 +34,17 @@ func (g *scanModel) close() {
 func (g *scanModel) byOffsetScan(h record.Header, pos int64, between *histogram) {
 	offsets := h.LastOffset - h.BaseOffset + 1
 	scan := pos - g.start + record.HeaderSize
-	e, ok := g.offsets.entry()
+	e, ok := g.offsets.Entry()
 	for ok && e.Offset < h.BaseOffset { // an entry that fits no batch
-		g.offsets.next++
-		e, ok = g.offsets.entry()
+		g.offsets.Next++
+		e, ok = g.offsets.Entry()
 	}
 	if ok && e.Offset <= h.LastOffset && e.Pos <= pos {
 		g.byOffset.Add(scan, offsets-1)
 		between.Add(e.Pos-g.start, 1)
 		g.byOffset.Add(pos-e.Pos+record.HeaderSize, 1)
 		g.start = e.Pos
-		g.offsets.next++
+		g.offsets.Next++
 		return
 	}
 	g.byOffset.Add(scan, offsets)
@@ -53,34 +54,35 @@ func (g *scanModel) byOffsetScan(h record.Header, pos int64, between *histogram)
 // give to the end of the batch. The batch must be newer than all before it.
 func (g *scanModel) timeScan(h record.Header, pos int64) int64 {
 	for {
-		e, ok := g.times.entry()
+		e, ok := g.times.Entry()
 		if !ok || e.Timestamp > h.MaxTimestamp {
 			break
 		}
 		g.timeFrom = e.Offset
-		g.times.next++
+		g.times.Next++
 	}
 	for {
-		e, ok := g.forTime.entry()
+		e, ok := g.forTime.Entry()
 		if !ok || e.Offset > g.timeFrom {
 			break
 		}
 		g.timeStart = e.Pos
-		g.forTime.next++
+		g.forTime.Next++
 	}
 	return max(pos-g.timeStart, 0) + int64(h.SizeBytes)
 }
 
 func (s *statistician) scanModel(base int64) (*scanModel, error) {
 	path := func(suffix string) string { return filepath.Join(s.dir, layout.FileName(base, suffix)) }
-	a, errA := openEntries(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
-	b, errB := openEntries(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
-	c, errC := openEntries(s.fs, path(layout.TimeIndex), index.TimeEntrySize)
+	a, errA := rawlog.OpenIndex(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
+	b, errB := rawlog.OpenIndex(s.fs, path(layout.OffsetIndex), index.OffsetEntrySize)
+	c, errC := rawlog.OpenIndex(s.fs, path(layout.TimeIndex), index.TimeEntrySize)
 	if err := errors.Join(errA, errB, errC); err != nil {
 		return nil, err
 	}
 	return &scanModel{
-		offsets: &offsetCursor{entryReader: a, base: base}, forTime: &offsetCursor{entryReader: b, base: base}, times: &timeCursor{entryReader: c, base: base}, timeFrom: base,
+		offsets: &rawlog.OffsetCursor{IndexReader: a, Base: base}, forTime: &rawlog.OffsetCursor{IndexReader: b, Base: base},
+		times: &rawlog.TimeCursor{IndexReader: c, Base: base}, timeFrom: base,
 		maximum: -1,
 	}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"unicode/utf8"
+
+	"tidemark/internal/offline/target"
 )
 
 // LargeRecord gives the sizes of a record's parts, without compression and framing.
@@ -30,7 +32,7 @@ type Top struct {
 }
 
 // Add offers a record of a partition.
-func (t *Top) Add(from Target, r Record) {
+func (t *Top) Add(from target.Target, r Record) {
 	l := LargeRecord{Type: "large", Topic: from.Topic, Partition: from.Partition, Offset: r.Offset,
 		Timestamp: r.Timestamp, KeyBytes: int64(len(r.Key)), ValueBytes: int64(len(r.Value))}
 	for _, h := range r.Headers {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
@@ -46,30 +48,30 @@ type TransactionSummary struct {
 // Transactions calls each for every transaction in the order of their markers, and then for the open ones. It keeps
 // only the open transactions and one entry per producer id in memory. progress, if not nil, receives the bytes read.
 // Damage is skipped; errors come from the disk or from each.
-func Transactions(fsys vfs.FS, t Target, progress func(bytes int64),
+func Transactions(fsys vfs.FS, t target.Target, progress func(bytes int64),
 	each func(Transaction) error) (*TransactionSummary, error) {
-	f, err := readFolder(fsys, t.Dir)
+	f, err := rawlog.ReadFolder(fsys, t.Dir)
 	if err != nil {
 		return nil, err
 	}
 	s := &TransactionSummary{Type: "transactions", Topic: t.Topic, Partition: t.Partition}
-	first := slices.IndexFunc(f.logs, t.wants)
+	first := slices.IndexFunc(f.Logs, t.Selects)
 	if first < 0 {
 		return s, nil
 	}
-	s.EndOffset = f.logs[first]
-	_, snapshotErr := readSnapshot(fsys, t.Dir, f.logs[first])
-	state, err := newReplay(fsys, t.Dir, t.key(), f.logs[first], snapshotErr == nil)
+	s.EndOffset = f.Logs[first]
+	_, snapshotErr := rawlog.ReadSnapshot(fsys, t.Dir, f.Logs[first])
+	state, err := rawlog.NewReplay(fsys, t.Dir, t.TopicPartition(), f.Logs[first], snapshotErr == nil)
 	if err != nil {
 		return nil, err
 	}
 	w := &txnWalk{target: t, state: state, open: make(map[int64]*Transaction), summary: s, each: each, passed: progress}
 	w.addOpenFromSnapshot()
-	for i, base := range f.logs {
-		if !t.wants(base) {
+	for i, base := range f.Logs {
+		if !t.Selects(base) {
 			continue
 		}
-		if err := w.segment(fsys, base, f.nextBase(i)); err != nil {
+		if err := w.segment(fsys, base, f.NextBase(i)); err != nil {
 			return nil, err
 		}
 	}
@@ -90,14 +92,14 @@ func (w *txnWalk) segment(fsys vfs.FS, base, next int64) error {
 	if err != nil {
 		return err
 	}
-	return eachGoodBatch(f, info.Size(), base, next, func(r *batchlog.Reader) error {
+	return rawlog.EachGoodBatch(f, info.Size(), base, next, func(r *batchlog.Reader) error {
 		return w.batch(r.Header(), r.Batch)
 	})
 }
 
 type txnWalk struct {
-	target  Target
-	state   *replay
+	target  target.Target
+	state   *rawlog.Replay
 	open    map[int64]*Transaction // by producer
 	summary *TransactionSummary
 	each    func(Transaction) error
@@ -135,7 +137,7 @@ func (w *txnWalk) batch(h record.Header, entry func() ([]byte, error)) error {
 			return nil // Verify reports the damage
 		}
 	}
-	done, _, err := w.state.batch(h, data)
+	done, _, err := w.state.Batch(h, data)
 	if err != nil {
 		return nil
 	}

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"tidemark/internal/cluster/quorum"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -164,7 +165,7 @@ func (a *adoption) planWithMetadata() error {
 	state := f.file(layout.QuorumStateFile)
 	if !n.adopting {
 		a.add(step{file: state, what: "keep brokers from starting", do: func() error {
-			if err := inspect.IgnoreAbsent(a.keep(state)); err != nil {
+			if err := rawlog.IgnoreAbsent(a.keep(state)); err != nil {
 				return err
 			}
 			return vfs.WriteFileAtomic(a.FS, state, []byte(quorum.AdoptingState))
@@ -181,7 +182,7 @@ func (a *adoption) planWithMetadata() error {
 	a.add(step{file: f.path, what: "move the older metadata to cut-* files", do: func() error { return a.retire(f) }})
 	a.planIdentity()
 	a.add(step{file: state, what: "remove it, so that brokers start again",
-		do: func() error { return inspect.RemoveDurably(a.FS, state) }})
+		do: func() error { return repair.RemoveDurably(a.FS, state) }})
 	return nil
 }
 

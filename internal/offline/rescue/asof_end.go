@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
@@ -21,7 +21,7 @@ func (r *rewind) findEnds() error {
 	total := int64(0)
 	for _, c := range r.copies {
 		if c.from != nil {
-			total += inspect.SizeBytes(r.FS, []inspect.Target{{Dir: c.from.path}})
+			total += target.SizeBytes(r.FS, []target.Target{{Dir: c.from.path}})
 		}
 	}
 	add, end := r.Progress("search", total)

@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/owner"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -23,7 +24,7 @@ func (r *rewind) planTarget() error {
 	for r.disk = r.To; r.disk != filepath.Dir(r.disk); r.disk = filepath.Dir(r.disk) {
 		if _, err := r.FS.Stat(r.disk); err == nil {
 			break
-		} else if inspect.IgnoreAbsent(err) != nil {
+		} else if rawlog.IgnoreAbsent(err) != nil {
 			return err
 		}
 	}
@@ -42,7 +43,7 @@ func (r *rewind) planTarget() error {
 		r.target[d] = to
 	}
 	entries, err := r.FS.ReadDir(r.To)
-	if inspect.IgnoreAbsent(err) != nil {
+	if rawlog.IgnoreAbsent(err) != nil {
 		return err
 	}
 	what := "create the directory"
@@ -142,7 +143,7 @@ func (r *rewind) finish() error {
 		}
 		for _, name := range []string{layout.BootstrapFile, layout.MetaPropertiesFile} {
 			err := r.copyFile(r.FS, d.file(name), r.target[d].file(name), math.MaxInt64)
-			if inspect.IgnoreAbsent(err) != nil {
+			if rawlog.IgnoreAbsent(err) != nil {
 				return err
 			}
 		}
@@ -151,9 +152,9 @@ func (r *rewind) finish() error {
 		}
 	}
 	for _, d := range r.node.dirs {
-		if err := inspect.RemoveDurably(r.FS, r.target[d].file(unfinishedFolder)); err != nil {
+		if err := repair.RemoveDurably(r.FS, r.target[d].file(unfinishedFolder)); err != nil {
 			return err
 		}
 	}
-	return inspect.RemoveDurably(r.FS, filepath.Join(r.To, unfinishedFolder))
+	return repair.RemoveDurably(r.FS, filepath.Join(r.To, unfinishedFolder))
 }

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
@@ -258,9 +258,9 @@ func TestStartOffsetOfAnEarlierTopicIsNotApplied(t *testing.T) {
 	same(t, "copy", want, d.copiedTo("/copy").view(t))
 
 	for topic, first := range map[string]int64{"reused": 0, "trimmed": trimmedStart} {
-		targets, err := inspect.Resolve(d.fs, []string{fmt.Sprintf("/a/%s-0", topic)})
+		targets, err := target.Resolve(d.fs, []string{fmt.Sprintf("/a/%s-0", topic)})
 		check(t, err)
-		log, err := inspect.OpenLog(d.fs, targets[0], commitlog.DefaultConfig())
+		log, err := target.OpenLog(d.fs, targets[0], commitlog.DefaultConfig())
 		check(t, err)
 		same(t, "start of "+topic+" for export and cat", first, log.StartOffset())
 		check(t, log.Close())

@@ -10,7 +10,8 @@ import (
 
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
@@ -246,10 +247,10 @@ func TestRepairGivesNoIDToAnEarlierTopic(t *testing.T) {
 	check(t, n.fs.Rename(old.path, stray))
 	old.path = stray
 	check(t, vfs.WriteFileAtomic(n.fs, old.file(layout.PartitionMetadataFile), []byte("damaged")))
-	targets, err := inspect.Resolve(n.fs, []string{old.path})
+	targets, err := target.Resolve(n.fs, []string{old.path})
 	check(t, err)
-	o := inspect.RepairOptions{Settings: n.options(t).Settings, Apply: true}
-	_, err = inspect.Repair(t.Context(), n.fs, targets, o)
+	o := repair.Options{Settings: n.options(t).Settings, Apply: true}
+	_, err = repair.Run(t.Context(), n.fs, targets, o)
 	check(t, err)
 	if id, err := checkpoint.ReadPartitionMetadata(n.fs, old.file(layout.PartitionMetadataFile)); err == nil {
 		t.Errorf("the stray folder got the id %x", id)

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -59,17 +60,17 @@ type cutter struct {
 
 // Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
 // copy of it is durable.
-func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOptions) (*Summary, error) {
+func Cut(ctx context.Context, targets []target.Target, o Options, which CutOptions) (*Summary, error) {
 	return run(ctx, o, func(p *plan) error {
 		c := &cutter{plan: p, CutOptions: which}
-		targets = slices.DeleteFunc(slices.Clone(targets), func(t inspect.Target) bool {
+		targets = slices.DeleteFunc(slices.Clone(targets), func(t target.Target) bool {
 			return t.Topic == kafka.MetadataTopic || t.Topic == kafka.TransactionsTopic ||
 				t.Topic == kafka.ShareStateTopic
 		})
 		if err := c.claim(targets); err != nil {
 			return err
 		}
-		add, end := p.Progress("search", inspect.SizeBytes(p.FS, targets))
+		add, end := p.Progress("search", target.SizeBytes(p.FS, targets))
 		defer end()
 		for _, t := range targets {
 			keys := newKeyMatcher(t.Topic, which)
@@ -82,7 +83,7 @@ func Cut(ctx context.Context, targets []inspect.Target, o Options, which CutOpti
 	})
 }
 
-func (c *cutter) claim(targets []inspect.Target) error {
+func (c *cutter) claim(targets []target.Target) error {
 	switch {
 	case len(c.Offsets)+len(c.Keys) == 0:
 		return errors.New("select the records with --offset or --key")
@@ -97,14 +98,14 @@ func (c *cutter) claim(targets []inspect.Target) error {
 			return errors.New("--offset needs one partition: give its folder, or --topic and --partition")
 		}
 	}
-	if i := slices.IndexFunc(targets, func(t inspect.Target) bool { return !c.NoBroker && t.Detached(c.FS) }); i >= 0 {
+	if i := slices.IndexFunc(targets, func(t target.Target) bool { return !c.NoBroker && t.Detached(c.FS) }); i >= 0 {
 		if err := c.refuseToApply("no-lock", fmt.Errorf("%s is in no log directory, so no lock keeps a broker out: if a "+
 			"log directory links to it, give the path of that link; if it is a copy, add --no-broker",
 			targets[i].Dir)); err != nil {
 			return err
 		}
 	}
-	for _, dir := range inspect.DirsToLock(c.FS, targets) {
+	for _, dir := range target.DirsToLock(c.FS, targets) {
 		if err := c.lock(dir); err != nil {
 			return err
 		}
@@ -122,7 +123,7 @@ func (c *cutter) matches(r *record.Record) bool {
 	return c.overlaps(r.Offset, r.Offset) && c.keys.judge(r).match
 }
 
-func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
+func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 	if err := c.checkFolder(t); err != nil {
 		return err
 	}
@@ -166,7 +167,7 @@ func (c *cutter) planLog(t inspect.Target, progress func(int64)) error {
 }
 
 // checkFolder looks for other files with records.
-func (c *cutter) checkFolder(t inspect.Target) error {
+func (c *cutter) checkFolder(t target.Target) error {
 	entries, err := c.FS.ReadDir(t.Dir)
 	if err != nil {
 		return cmp.Or(t.Lost(), err)
@@ -182,7 +183,7 @@ func (c *cutter) checkFolder(t inspect.Target) error {
 }
 
 // search reports the matching records of a segment and returns their number.
-func (c *cutter) search(t inspect.Target, s segmentFile) (n int, err error) {
+func (c *cutter) search(t target.Target, s segmentFile) (n int, err error) {
 	err = withFile(c.FS, s.path(layout.Log), func(in vfs.File, _ fs.FileInfo) error {
 		return c.eachEntry(s, in, func(h record.Header, entry []byte) error {
 			if h.IsControl() && slices.Contains(c.Offsets, [2]int64{h.BaseOffset, h.BaseOffset}) {

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"math"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/layout"
@@ -46,7 +46,7 @@ func (c *cutter) replace(s segmentFile) error {
 		return err
 	}
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-		if err := inspect.RemoveDurably(c.FS, s.path(suffix)); err != nil {
+		if err := repair.RemoveDurably(c.FS, s.path(suffix)); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -107,7 +107,7 @@ func (p *plan) readNode(paths []string, claim func(dir string) error) (*node, er
 func (n *node) addDirectory(fsys vfs.FS, path string, claim func(string) error) (err error) {
 	d := &directory{path: path, checkpoints: map[string]checkpoint.Offsets{}}
 	d.meta, err = checkpoint.ReadMetaProperties(fsys, d.file(layout.MetaPropertiesFile))
-	if inspect.IgnoreAbsent(err) != nil {
+	if rawlog.IgnoreAbsent(err) != nil {
 		return err
 	}
 	for _, other := range n.dirs {
@@ -157,7 +157,7 @@ func (n *node) addFolders(fsys vfs.FS, d *directory) error {
 			n.home = d
 		default:
 			f.id, err = checkpoint.ReadPartitionMetadata(fsys, f.file(layout.PartitionMetadataFile))
-			if inspect.IgnoreAbsent(err) != nil && !errors.As(err, new(*checkpoint.MalformedError)) {
+			if rawlog.IgnoreAbsent(err) != nil && !errors.As(err, new(*checkpoint.MalformedError)) {
 				return err
 			}
 			n.folders = append(n.folders, f)
@@ -172,11 +172,11 @@ func (n *node) readMetadata(fsys vfs.FS) (err error) {
 	}
 	if n.stored, err = quorum.ReadStored(fsys, n.home.path); err != nil {
 		n.home = nil
-		return adviseRepair(inspect.IgnoreAbsent(err))
+		return adviseRepair(rawlog.IgnoreAbsent(err))
 	}
 	state, err := vfs.ReadFile(fsys, n.home.metadataFolder().file(layout.QuorumStateFile))
 	n.adopting = string(state) == quorum.AdoptingState
-	return inspect.IgnoreAbsent(err)
+	return rawlog.IgnoreAbsent(err)
 }
 
 var errNoMetadata = errors.New("none of these directories holds the metadata log (" + layout.MetadataFolder +

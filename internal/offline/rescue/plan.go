@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"tidemark/internal/human"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -22,7 +23,7 @@ type Options struct {
 	FS       vfs.FS
 	Clock    func() time.Time
 	Zone     *time.Location // of times in sentences
-	Settings *inspect.Settings
+	Settings *target.Settings
 	// Apply makes the changes. Without it, they are only reported.
 	Apply bool
 	// Report receives each [Action] before it is taken, each [Warning], and the results of the tool.
@@ -72,7 +73,7 @@ type plan struct {
 	Options
 	ctx     context.Context
 	steps   []step
-	locks   []*inspect.Lock
+	locks   []*target.Lock
 	summary Summary
 	advance func(bytes int64) // reports progress while the steps run
 }
@@ -176,7 +177,7 @@ func (p *plan) lock(dir string) error {
 	if !p.Apply {
 		return p.checkUnused(dir)
 	}
-	l, err := inspect.TakeLock(p.FS, dir)
+	l, err := target.TakeLock(p.FS, dir)
 	if errors.Is(err, vfs.ErrLocked) {
 		return inUse(dir, err)
 	}
@@ -187,5 +188,5 @@ func (p *plan) lock(dir string) error {
 }
 
 func inUse(dir string, holder error) error {
-	return fmt.Errorf("%s: %w (%w); stop the broker first", dir, inspect.ErrInUse, holder)
+	return fmt.Errorf("%s: %w (%w); stop the broker first", dir, repair.ErrInUse, holder)
 }

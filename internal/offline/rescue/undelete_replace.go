@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/layout"
 )
 
@@ -103,7 +103,7 @@ func (u *undeletion) planKeepingOut() {
 func (u *undeletion) planLettingIn() {
 	for _, d := range u.node.dirs {
 		u.add(step{file: d.file(replacingFolder), what: "remove it, so that brokers start again",
-			do: func() error { return inspect.RemoveDurably(u.FS, d.file(replacingFolder)) }})
+			do: func() error { return repair.RemoveDurably(u.FS, d.file(replacingFolder)) }})
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"tidemark/internal/broker"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
 	"tidemark/vfs"
 )
 
@@ -82,7 +83,7 @@ func asOf(as AsOfOptions) tool {
 
 func cut(which CutOptions) tool {
 	return func(d disk, o Options) (*Summary, error) {
-		targets, err := inspect.Resolve(d.fs, d.dirs)
+		targets, err := target.Resolve(d.fs, d.dirs)
 		if err != nil {
 			return nil, err
 		}
@@ -91,7 +92,7 @@ func cut(which CutOptions) tool {
 }
 
 func (d disk) options(t *testing.T) Options {
-	settings, err := inspect.NewSettings(d.fs, map[string]string{"log.index.size.max.bytes": "4096"}, nil)
+	settings, err := target.NewSettings(d.fs, map[string]string{"log.index.size.max.bytes": "4096"}, nil)
 	check(t, err)
 	settings.Near(d.dirs)
 	return Options{FS: d.fs, Clock: time.Now, Zone: time.UTC, Settings: settings, Apply: true, Report: func(any) {},
@@ -161,11 +162,11 @@ func (d disk) sums(t *testing.T) map[string]string {
 // verify fails on the errors and warnings of "log verify".
 func (d disk) verify(t *testing.T) {
 	t.Helper()
-	targets, err := inspect.Resolve(d.fs, d.dirs)
+	targets, err := target.Resolve(d.fs, d.dirs)
 	check(t, err)
-	_, err = inspect.Verify(t.Context(), d.fs, targets, inspect.VerifyOptions{Settings: d.options(t).Settings,
-		Report: func(f inspect.Finding) {
-			if f.Severity != inspect.Note {
+	_, err = verify.Run(t.Context(), d.fs, targets, verify.Options{Settings: d.options(t).Settings,
+		Report: func(f verify.Finding) {
+			if f.Severity != verify.Note {
 				t.Errorf("verify: %+v", f)
 			}
 		}})

@@ -1,0 +1,10 @@
+// Package rawlog reads the files of a partition as they lie on disk, front to back and in bounded memory. Package
+// commitlog hides damage and rebuilds bad indexes; this package is for tools that must see them.
+//
+//   - [ReadFolder] lists segments, producer snapshots and other files.
+//   - [EachGoodBatch] and [EachHeader] walk the batches.
+//   - [OpenIndex] walks the entries of an offset or time index, right or wrong.
+//   - [Replay] derives the state of producers from the batches.
+//
+// It writes nothing.
+package rawlog

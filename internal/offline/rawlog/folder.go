@@ -1,0 +1,113 @@
+package rawlog
+
+import (
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// Folder holds one listing of a partition's folder.
+type Folder struct {
+	Logs      []int64             // base offsets with a .log, ascending
+	Files     map[int64]FileKinds // by base
+	Snapshots []int64             // ascending
+	Others    []string            // every other name
+}
+
+// ReadFolder lists a partition's folder.
+func ReadFolder(fsys vfs.FS, dir string) (*Folder, error) {
+	f := &Folder{Files: make(map[int64]FileKinds)}
+	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
+		base, kind, ok := layout.ParseFile(e.Name())
+		switch {
+		case e.IsDir():
+			f.Others = append(f.Others, e.Name()+string(filepath.Separator))
+		case ok && kind == layout.Snapshot:
+			f.Snapshots = append(f.Snapshots, base)
+		case !ok || !IsSegmentFile(kind):
+			f.Others = append(f.Others, e.Name())
+		default:
+			f.Files[base] |= kindOf(kind)
+			if kind == layout.Log {
+				f.Logs = append(f.Logs, base)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(f.Logs)
+	slices.Sort(f.Snapshots)
+	slices.Sort(f.Others)
+	return f, nil
+}
+
+// NextBase returns the base offset of the segment after segment i, or -1.
+func (f *Folder) NextBase(i int) int64 {
+	if i+1 < len(f.Logs) {
+		return f.Logs[i+1]
+	}
+	return -1
+}
+
+// Names returns the names of all files except logs and producer snapshots.
+func (f *Folder) Names() []string {
+	out := slices.Clone(f.Others)
+	for _, base := range f.Bases() {
+		for _, kind := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+			if f.Files[base].Has(kind) {
+				out = append(out, layout.FileName(base, kind))
+			}
+		}
+	}
+	return out
+}
+
+// Bases returns the base offsets that have a log or an index, ascending.
+func (f *Folder) Bases() []int64 { return slices.Sorted(maps.Keys(f.Files)) }
+
+// FileKinds is the set of a segment's existing files: the bits of [segment.Present], plus hasLog.
+type FileKinds segment.Present
+
+// Has reports whether the file with a suffix, such as layout.Log, exists.
+func (k FileKinds) Has(suffix string) bool { return k&kindOf(suffix) != 0 }
+
+// Indexes returns the set without the log.
+func (k FileKinds) Indexes() segment.Present { return segment.Present(k &^ hasLog) }
+
+const hasLog FileKinds = 1 << 31
+
+// kindOf returns the bit for the suffix of a log or index file, and 0 for any other suffix.
+func kindOf(suffix string) FileKinds {
+	switch suffix {
+	case layout.Log:
+		return hasLog
+	case layout.OffsetIndex:
+		return FileKinds(segment.HasIndex)
+	case layout.TimeIndex:
+		return FileKinds(segment.HasTime)
+	case layout.TxnIndex:
+		return FileKinds(segment.HasTxn)
+	}
+	return 0
+}
+
+// IsSegmentFile reports whether a suffix is that of a log or of one of its indexes.
+func IsSegmentFile(suffix string) bool { return kindOf(suffix) != 0 }
+
+// IsUnnumberedFile reports whether name is one of the files in a partition's folder that have no offset in their name.
+func IsUnnumberedFile(name string) bool {
+	switch name {
+	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, commitlog.SealsFile, layout.QuorumStateFile:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,179 @@
+package rawlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// IndexReader walks an index file entry by entry in bounded memory.
+type IndexReader struct {
+	Name    string
+	Width   int64 // of an entry, bytes
+	Size    int64 // of the file, bytes
+	Padding int64 // bytes of all-zero entries at the end, left by preallocation
+	Entries int64 // entries before the padding
+	Next    int64 // number of the current entry; the caller counts it up
+
+	file    vfs.File // nil if the file does not exist
+	buf     []byte
+	bufFrom int64 // number of the first entry in buf
+}
+
+const (
+	entryChunk   = 2048 // entries read at a time
+	openAttempts = 3
+)
+
+// OpenIndex opens an index file, which need not exist. It retries if the file shrinks meanwhile, because a running
+// broker trims the indexes at a roll.
+func OpenIndex(fsys vfs.FS, name string, width int64) (r *IndexReader, err error) {
+	for range openAttempts {
+		if r, err = openEntriesOnce(fsys, name, width); !errors.Is(err, io.ErrUnexpectedEOF) {
+			break
+		}
+	}
+	return r, err
+}
+
+func openEntriesOnce(fsys vfs.FS, name string, width int64) (*IndexReader, error) {
+	r := &IndexReader{Name: name, Width: width}
+	f, err := fsys.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	r.file, r.Size = f, info.Size()
+	r.Entries = r.Size / width
+	if err := r.measurePadding(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return r, nil
+}
+
+// measurePadding scans backwards for the last entry that is not zero.
+func (r *IndexReader) measurePadding() error {
+	end := r.Entries * r.Width
+	buf := make([]byte, min(32<<10/r.Width*r.Width, end))
+	for end > 0 {
+		part := buf[:min(int64(len(buf)), end)]
+		if err := r.readFull(part, end-int64(len(part))); err != nil {
+			return err
+		}
+		rest := int64(len(bytes.TrimRight(part, "\x00")))
+		if rest > 0 {
+			used := end - int64(len(part)) + rest
+			r.Entries = (used + r.Width - 1) / r.Width
+			break
+		}
+		end -= int64(len(part))
+		r.Entries = end / r.Width
+	}
+	r.Padding = r.Size/r.Width*r.Width - r.Entries*r.Width
+	return nil
+}
+
+func (r *IndexReader) readFull(p []byte, pos int64) error {
+	n, err := r.file.ReadAt(p, pos)
+	if n == len(p) {
+		return nil
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		err = fmt.Errorf("read %s at %d: %w", r.Name, pos, io.ErrUnexpectedEOF)
+	}
+	return err
+}
+
+// Missing reports whether the file does not exist.
+func (r *IndexReader) Missing() bool { return r.file == nil }
+
+// Close closes the file.
+func (r *IndexReader) Close() {
+	if r.file != nil {
+		_ = r.file.Close() // nothing was written
+	}
+}
+
+// Tail returns the number of bytes after the last whole entry.
+func (r *IndexReader) Tail() int64 { return r.Size % r.Width }
+
+// OneZeroEntry reports whether the file is a single all-zero entry. That can be valid; see zeroEntryFits.
+func (r *IndexReader) OneZeroEntry() bool { return r.Size == r.Width && r.Entries == 0 }
+
+// peek returns the next entry, or nil at the end or after a read error.
+func (r *IndexReader) peek() []byte {
+	if r.file == nil || r.Next >= r.Entries {
+		return nil
+	}
+	if at := r.Next - r.bufFrom; at >= 0 && (at+1)*r.Width <= int64(len(r.buf)) {
+		return r.buf[at*r.Width : (at+1)*r.Width]
+	}
+	count := min(entryChunk, r.Entries-r.Next)
+	if int64(cap(r.buf)) < count*r.Width {
+		r.buf = make([]byte, count*r.Width)
+	}
+	r.buf, r.bufFrom = r.buf[:count*r.Width], r.Next
+	if err := r.readFull(r.buf, r.Next*r.Width); err != nil {
+		r.Entries = r.Next // a running broker may have trimmed the file
+		return nil
+	}
+	return r.buf[:r.Width]
+}
+
+// OffsetCursor walks an offset index.
+type OffsetCursor struct {
+	*IndexReader
+	Base int64 // of the segment
+}
+
+// Entry returns the current entry, or false at the end.
+func (c *OffsetCursor) Entry() (e index.OffsetEntry, ok bool) {
+	b := c.peek()
+	if b == nil {
+		return e, false
+	}
+	return index.OffsetEntry{
+		Offset: c.Base + int64(int32(binary.BigEndian.Uint32(b))), Pos: int64(int32(binary.BigEndian.Uint32(b[4:]))),
+	}, true
+}
+
+// TimeCursor walks a time index.
+type TimeCursor struct {
+	*IndexReader
+	Base int64 // of the segment
+}
+
+// Entry returns the current entry, or false at the end.
+func (c *TimeCursor) Entry() (e index.TimeEntry, ok bool) {
+	b := c.peek()
+	if b == nil {
+		return e, false
+	}
+	return index.TimeEntry{
+		Timestamp: int64(binary.BigEndian.Uint64(b)), Offset: c.Base + int64(int32(binary.BigEndian.Uint32(b[8:]))),
+	}, true
+}
+
+// HasIndexEntries reports whether the offset index of a segment holds an entry.
+func HasIndexEntries(fsys vfs.FS, dir string, base int64) bool {
+	r, err := OpenIndex(fsys, filepath.Join(dir, layout.FileName(base, layout.OffsetIndex)), index.OffsetEntrySize)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	return r.Entries > 0
+}

@@ -1,0 +1,118 @@
+package rawlog
+
+import (
+	"errors"
+	"math"
+	"path/filepath"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Replay feeds the batches of a log, in order, to a producer state.
+type Replay struct {
+	m *producerstate.Manager
+}
+
+// NewReplay starts a replay at an offset. If snapshot is true, it loads the snapshot at that offset, which must be
+// readable. Otherwise it starts without producers.
+func NewReplay(fsys vfs.FS, dir string, tp kafka.TopicPartition, at int64, snapshot bool) (*Replay, error) {
+	var snapshots []int64
+	if snapshot {
+		snapshots = []int64{at}
+	}
+	m := producerstate.New(producerstate.Options{
+		FS: vfs.Overlay(fsys), Dir: dir, Topic: tp.Topic, Partition: tp.Partition, ExpirationMs: math.MaxInt64,
+	}, snapshots)
+	if at > 0 {
+		if err := m.TruncateAndReload(0, at, 0); err != nil {
+			return nil, err
+		}
+	}
+	m.SetEndOffset(at)
+	return &Replay{m}, nil
+}
+
+// Batch replays one batch. If the batch ends a transaction, done describes it. If done.Aborted, aborted is the entry
+// for the transaction index.
+func (r *Replay) Batch(h record.Header, entry []byte) (done *producerstate.CompletedTxn, aborted index.AbortedTxn,
+	err error) {
+	if !h.HasProducerID() || h.Magic < 2 {
+		r.m.SetEndOffset(h.NextOffset())
+		return nil, aborted, nil
+	}
+	b, err := commitlog.ProducerBatch(h, entry)
+	if err != nil {
+		return nil, aborted, err
+	}
+	done, lastStable, err := r.m.Replay(b)
+	if err != nil {
+		return nil, aborted, err
+	}
+	r.m.UpdateHighWatermark(h.NextOffset())
+	if done != nil {
+		aborted = index.AbortedTxn{
+			ProducerID: done.ProducerID, FirstOffset: done.FirstOffset, LastOffset: done.LastOffset,
+			LastStableOffset: lastStable,
+		}
+	}
+	return done, aborted, nil
+}
+
+// Producers returns the state of all producers after the batches so far.
+func (r *Replay) Producers() []producerstate.Entry { return r.m.ActiveProducers() }
+
+// Producer returns the state of one producer, or false if it is unknown.
+func (r *Replay) Producer(id int64) (producerstate.Entry, bool) { return r.m.Get(id) }
+
+// ReadSnapshot reads a producer snapshot. It returns an I/O error, fs.ErrNotExist or a *CorruptSnapshotError.
+func ReadSnapshot(fsys vfs.FS, dir string, at int64) ([]producerstate.Entry, error) {
+	name := filepath.Join(dir, producerstate.SnapshotName(at))
+	data, err := vfs.ReadFile(fsys, name)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := producerstate.DecodeSnapshot(data)
+	var corrupt *producerstate.CorruptSnapshotError
+	if errors.As(err, &corrupt) {
+		corrupt.Name = name
+	}
+	return entries, err
+}
+
+var errPastEnd = errors.New("past the end of the replay")
+
+// ReplayTo returns the producer state at end, replayed from the snapshot at start or from offset 0.
+func ReplayTo(fsys vfs.FS, dir string, tp kafka.TopicPartition, start, end int64) (*Replay, error) {
+	_, err := ReadSnapshot(fsys, dir, start)
+	r, newErr := NewReplay(fsys, dir, tp, start, err == nil)
+	if newErr != nil {
+		return nil, newErr
+	}
+	err = EachHeader(fsys, dir, start, func(h record.Header, entry func() ([]byte, error)) error {
+		if h.BaseOffset >= end {
+			return errPastEnd
+		}
+		if h.LastOffset < start || h.Magic < 2 {
+			return nil
+		}
+		var data []byte
+		if h.IsControl() {
+			var err error
+			if data, err = entry(); err != nil {
+				return err
+			}
+		}
+		_, _, err := r.Batch(h, data)
+		return err
+	})
+	if errors.Is(err, errPastEnd) {
+		err = nil
+	}
+	r.m.SetEndOffset(end)
+	return r, err
+}

@@ -1,0 +1,95 @@
+package repair
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"math/bits"
+
+	"tidemark/record"
+)
+
+// magicAt is the position of the magic byte in a batch.
+const magicAt = 16
+
+// patch replaces the bytes of a file at pos.
+type patch struct {
+	pos  int64
+	data []byte
+	what string
+}
+
+// restoreBatch tries to undo one flipped bit, or a wrong length or magic. It succeeds only if the checksum confirms the
+// result. entry holds all bytes between the neighbouring batches and is not modified.
+func restoreBatch(entry []byte, pos int64) (patch, bool) {
+	if len(entry) < record.HeaderSize {
+		return patch{}, false
+	}
+	fixed := append([]byte(nil), entry...)
+	binary.BigEndian.PutUint32(fixed[8:], uint32(len(entry)-12))
+	framed := fixed[magicAt] == 2 && string(fixed) == string(entry)
+	fixed[magicAt] = 2
+	if !framed && record.ValidCRC(fixed) && recordsFit(fixed) {
+		return patch{pos + 8, append([]byte(nil), fixed[8:magicAt+1]...), "the length and magic that the checksum confirms"},
+			true
+	}
+	at, ok := flippedBit(fixed)
+	if !ok {
+		return patch{}, false
+	}
+	fixed[at/8] ^= 1 << (at % 8)
+	if !record.ValidCRC(fixed) || !recordsFit(fixed) {
+		return patch{}, false
+	}
+	from, to := at/8, at/8+1
+	if !framed {
+		from, to = min(from, 8), max(to, magicAt+1)
+	}
+	return patch{pos + int64(from), append([]byte(nil), fixed[from:to]...),
+		"the flipped bit"}, true
+}
+
+// recordsFit reports whether a batch decodes to as many records as its header says.
+func recordsFit(entry []byte) bool {
+	it, err := record.NewIterator(entry, record.IterOptions{SkipKV: true})
+	if err != nil {
+		return false
+	}
+	defer it.Close()
+	n := int32(0)
+	for it.Next() {
+		n++
+	}
+	return it.Err() == nil && n == it.Header().Count
+}
+
+// flippedBit finds the bit of a magic-2 batch that makes the checksum right when it is flipped. Bits are counted from
+// the first byte, low bits first. ok is false unless there is exactly one such bit.
+//
+// A CRC is linear: flipping a bit changes it by a pattern that depends only on the bit's distance from the end. One
+// pass from the end can therefore compare the pattern of every bit with the observed difference.
+func flippedBit(entry []byte) (bit int, ok bool) {
+	const crcAt, coveredAt = 17, 21
+	table := crc32.MakeTable(crc32.Castagnoli)
+	diff := binary.BigEndian.Uint32(entry[crcAt:]) ^ crc32.Checksum(entry[coveredAt:], table)
+	if diff == 0 {
+		return 0, false
+	}
+	found := 0
+	if bits.OnesCount32(diff) == 1 { // in the stored checksum itself
+		n := bits.TrailingZeros32(diff)
+		bit, found = (crcAt+3-n/8)*8+n%8, 1
+	}
+	var pattern [8]uint32
+	for b := range pattern {
+		pattern[b] = table[1<<b]
+	}
+	for at := len(entry) - 1; at >= coveredAt; at-- {
+		for b, p := range pattern {
+			if p == diff {
+				bit, found = at*8+b, found+1
+			}
+			pattern[b] = table[p&0xff] ^ p>>8
+		}
+	}
+	return bit, found == 1
+}

@@ -1,0 +1,308 @@
+package repair
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"math/bits"
+	"os"
+	"slices"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// logRepair plans the repair of one segment.
+type logRepair struct {
+	p       *partitionPlan
+	r       *verify.SegmentReport
+	name    string // of the .log
+	file    vfs.File
+	size    int64
+	without [][2]int64
+	kept    [][2]int64 // bytes to keep in cut files
+	patches []patch
+}
+
+// logKinds lists the findings that changing the log file can fix.
+var logKinds = []verify.Kind{verify.BadBatch, verify.BadChecksum, verify.TornTail, verify.ZeroTail, verify.GarbageTail,
+	verify.OffsetOrder, verify.OffsetRange, verify.OffsetGap,
+	verify.EpochsWrong}
+
+// planSegment plans the steps for segment i.
+func (p *partitionPlan) planSegment(r *verify.SegmentReport, i int) error {
+	odd := p.has(-1, verify.OffsetOrder, verify.OffsetGap, verify.OffsetRange)
+	if len(r.Ranges) == 0 && len(r.OddEpochs) == 0 && !odd && !p.has(r.Base, indexKinds...) ||
+		len(r.Ranges) > verify.MaxRanges {
+		return nil
+	}
+	l := &logRepair{p: p, r: r, name: p.path(layout.FileName(r.Base, layout.Log))}
+	f, err := p.fs.Open(l.name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	l.file, l.size = f, info.Size()
+	if err := l.decideRanges(); err != nil {
+		return err
+	}
+	followed := func(w [2]int64) bool { return w[1] < l.size || p.folder.NextBase(i) >= 0 }
+	if p.target.IsMetadata() && slices.ContainsFunc(l.without, followed) {
+		return nil // later metadata records depend on the damaged ones
+	}
+	if odd {
+		l.decideOffsets(p.folder.NextBase(i))
+	}
+	l.decideEpochs()
+	changed := len(l.without)+len(l.patches) > 0
+	if !changed && !p.has(r.Base, indexKinds...) {
+		return nil
+	}
+	built, err := l.rebuild(newLogView(f, l.size, l.without, l.patches), i)
+	if err != nil || built == nil {
+		return err
+	}
+	if changed {
+		l.planLog()
+	}
+	l.planIndexes(built, changed)
+	return nil
+}
+
+// decideRanges decides for each damaged range whether it is restored or removed.
+func (l *logRepair) decideRanges() error {
+	for _, b := range l.r.Ranges {
+		if !b.Zeros && b.To-b.From <= rawlog.MaxDecodedBytes {
+			entry := make([]byte, b.To-b.From)
+			if n, err := l.file.ReadAt(entry, b.From); n < len(entry) {
+				return errors.Join(err, io.ErrUnexpectedEOF)
+			}
+			if patches, ok := restoreRange(b, entry); ok {
+				l.patches = append(l.patches, patches...)
+				l.kept = append(l.kept, [2]int64{b.From, b.To})
+				continue
+			}
+		}
+		l.without = append(l.without, [2]int64{b.From, b.To})
+		if !b.Zeros {
+			l.kept = append(l.kept, [2]int64{b.From, b.To})
+		}
+	}
+	return nil
+}
+
+// restoreRange undoes the damage to a batch if the resulting offsets fit. The checksum does not cover the base offset,
+// so a wrong one is corrected only if the batch exactly fills the gap between its neighbours.
+func restoreRange(b verify.BadRange, entry []byte) ([]patch, bool) {
+	c, ok := restoreBatch(entry, b.From)
+	if !ok {
+		return nil, false
+	}
+	copy(entry[c.pos-b.From:], c.data)
+	h, err := record.ParseHeader(entry)
+	if err != nil {
+		return nil, false
+	}
+	delta := h.LastOffset - h.BaseOffset
+	switch {
+	case h.BaseOffset >= b.Least && h.LastOffset <= b.Most:
+		return []patch{c}, true
+	case b.Alone && b.Least+delta == b.Most:
+		offset := patch{b.From, binary.BigEndian.AppendUint64(nil, uint64(b.Least)), "the base offset that joins it to its " +
+			"neighbours"}
+		return []patch{offset, c}, true
+	}
+	return nil, false
+}
+
+// decideEpochs restores leader epochs that differ from the checkpoint by one bit. If an epoch differs by more, or many
+// batches disagree, the checkpoint is more likely to be wrong.
+func (l *logRepair) decideEpochs() {
+	for _, e := range l.r.OddEpochs {
+		if bits.OnesCount32(uint32(e.Got^e.Want)) != 1 || int64(len(l.r.OddEpochs)) > 1+l.r.Batches/4 {
+			return
+		}
+	}
+	for _, e := range l.r.OddEpochs {
+		if slices.ContainsFunc(l.patches, func(c patch) bool { return c.pos == e.Pos }) {
+			continue // its offset was wrong, not its epoch
+		}
+		l.patches = append(l.patches, patch{
+			e.Pos + 12, binary.BigEndian.AppendUint32(nil, uint32(e.Want)),
+			"the one flipped bit of the leader epoch",
+		})
+		l.kept = append(l.kept, [2]int64{e.Pos, e.Pos + record.HeaderSize})
+		l.p.epochs = true
+	}
+}
+
+// decideOffsets restores base offsets that do not fit between the neighbouring batches; see flippedOffset.
+func (l *logRepair) decideOffsets(nextBase int64) {
+	type placed struct {
+		record.Header
+		pos int64
+	}
+	var cur placed
+	expected := l.r.Base
+	judge := func(next int64) {
+		length := cur.LastOffset - cur.BaseOffset + 1
+		right, ok := flippedOffset(cur.BaseOffset, expected, next-length)
+		if next < 0 { // the last batch has no upper bound, so only an impossible offset is corrected
+			ok = cur.BaseOffset < expected || cur.LastOffset > l.r.Base+math.MaxInt32
+			right, ok = expected, ok && bits.OnesCount64(uint64(cur.BaseOffset^expected)) == 1 && !l.p.compacted()
+		}
+		if cur.Magic < 2 && cur.Codec() != record.None || !ok {
+			expected = cur.LastOffset + 1
+			return
+		}
+		l.patches = append(l.patches, patch{cur.pos, binary.BigEndian.AppendUint64(nil, uint64(right)),
+			"the base offset"})
+		l.kept = append(l.kept, [2]int64{cur.pos, cur.pos + record.HeaderSize})
+		expected = right + length
+	}
+	sc := record.NewScanner(l.file, 0, l.size)
+	for sc.Next() {
+		if cur.SizeBytes > 0 {
+			judge(sc.Header().BaseOffset)
+		}
+		cur = placed{sc.Header(), sc.Pos()}
+	}
+	if cur.SizeBytes > 0 && sc.Err() == nil {
+		judge(nextBase)
+	}
+}
+
+// flippedOffset corrects an offset outside [least, most]. It succeeds if the range has only one offset, or only one
+// that differs by a single bit.
+func flippedOffset(offset, least, most int64) (right int64, ok bool) {
+	switch {
+	case offset >= least && offset <= most:
+		return offset, false
+	case least == most:
+		return least, true
+	}
+	n := 0
+	for bit := range 63 {
+		if o := offset ^ 1<<bit; o >= least && o <= most {
+			right, n = o, n+1
+		}
+	}
+	if o := offset ^ math.MinInt64; o >= least && o <= most {
+		right, n = o, n+1
+	}
+	return right, n == 1
+}
+
+// planLog plans to save the old bytes and then change the log.
+func (l *logRepair) planLog() {
+	for _, k := range l.kept {
+		name := l.p.path(segment.CutName(l.r.Base, k[0]))
+		l.p.steps = append(l.p.steps, step{
+			action: Action{File: l.name, What: fmt.Sprintf("keep %d bytes from position %d", k[1]-k[0], k[0]), Kept: name,
+				WriteBytes: k[1] - k[0]},
+			do: func(fsys vfs.FS) error { return keepRange(fsys, l.name, name, k[0], k[1]) },
+		})
+	}
+	view := newLogView(nil, l.size, l.without, l.patches)
+	action := Action{File: l.name, What: l.changeText()}
+	if !view.inPlace() {
+		action.WriteBytes = view.size
+	}
+	l.p.steps = append(l.p.steps, step{action: action, do: l.change})
+	base := l.r.Base
+	l.p.answer(func(f verify.Finding) bool {
+		return f.File == l.name && (f.Base == base || f.Kind == verify.OffsetGap || f.Kind == verify.EpochsWrong) &&
+			slices.Contains(logKinds, f.Kind)
+	})
+}
+
+func (l *logRepair) changeText() string {
+	text := ""
+	for _, c := range l.patches {
+		text += fmt.Sprintf("; restore %s at position %d", c.what, c.pos)
+	}
+	for _, w := range l.without {
+		if w[1] == l.size {
+			text += fmt.Sprintf("; end it at %d", w[0])
+		} else {
+			text += fmt.Sprintf("; take out the %d bytes from position %d", w[1]-w[0], w[0])
+		}
+	}
+	return text[2:]
+}
+
+// change writes the repaired log. It removes the indexes first, so that after a crash the broker rebuilds them instead
+// of using stale positions.
+func (l *logRepair) change(fsys vfs.FS) error {
+	dir := l.p.target.Dir
+	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
+		if err := fsys.Remove(l.p.path(layout.FileName(l.r.Base, suffix))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	f, err := fsys.OpenFile(l.name, os.O_RDWR, 0o644)
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	view := newLogView(f, l.size, l.without, l.patches)
+	if view.inPlace() {
+		for _, c := range l.patches {
+			if _, err := f.WriteAt(c.data, c.pos); err != nil {
+				return errors.Join(err, f.Close())
+			}
+		}
+		err = errors.Join(f.Truncate(view.size), f.Sync(), f.Close())
+	} else {
+		err = errors.Join(writeCopy(fsys, l.name+segment.TemporarySuffix, view), f.Close())
+		if err == nil {
+			err = fsys.Chtimes(l.name+segment.TemporarySuffix, info.ModTime())
+		}
+		if err == nil {
+			err = fsys.Rename(l.name+segment.TemporarySuffix, l.name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(fsys.Chtimes(l.name, info.ModTime()), fsys.SyncDir(dir))
+}
+
+// writeCopy writes a view into a file and syncs it.
+func writeCopy(fsys vfs.FS, name string, view *logView) error {
+	out, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	if err := segment.CopyRange(out, view, 0, view.size); err != nil {
+		return errors.Join(err, out.Close())
+	}
+	return errors.Join(out.Sync(), out.Close())
+}
+
+// keepRange saves the bytes [from, to) of the file log as the cut file name.
+func keepRange(fsys vfs.FS, log, name string, from, to int64) error {
+	in, err := fsys.Open(log)
+	if err != nil {
+		return err
+	}
+	_, err = segment.Keep(fsys, in, name, from, to)
+	return errors.Join(err, in.Close())
+}

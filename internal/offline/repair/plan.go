@@ -1,0 +1,125 @@
+package repair
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// partitionPlan collects the steps that repair one partition.
+type partitionPlan struct {
+	fs       vfs.FS
+	target   target.Target
+	cfg      commitlog.Config
+	found    []verify.Finding
+	answered []bool // for each finding, whether a step fixes it
+	reports  []verify.SegmentReport
+	folder   *rawlog.Folder
+	steps    []step
+	settings *target.Settings
+	epochs   bool // the leader epoch checkpoint must not be rewritten
+	tiered   bool // a part of the log may be in remote storage
+}
+
+func newPartitionPlan(fsys vfs.FS, t target.Target, s *target.Settings, found []verify.Finding,
+	reports []verify.SegmentReport) *partitionPlan {
+	p := &partitionPlan{fs: fsys, target: t, found: found, answered: make([]bool, len(found)), reports: reports,
+		settings: s}
+	cfg, set := s.Topic(t)
+	if _, known := set["index.interval.bytes"]; !known {
+		whole := slices.DeleteFunc(slices.Clone(reports), func(r verify.SegmentReport) bool {
+			return p.has(r.Base,
+				verify.IndexSparse)
+		})
+		cfg.IndexIntervalBytes = int32(guessInterval(whole, int64(cfg.IndexIntervalBytes)))
+	}
+	p.cfg, p.tiered = cfg, target.IsTiered(set)
+	if starts, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile)); err == nil &&
+		t.LogDir != "" {
+		p.tiered = p.tiered || s.PerhapsTiered(t, starts)
+	}
+	return p
+}
+
+// answer records that the planned steps fix the findings that match pick.
+func (p *partitionPlan) answer(pick func(f verify.Finding) bool) {
+	for i, f := range p.found {
+		p.answered[i] = p.answered[i] || pick(f)
+	}
+}
+
+// has reports whether a segment has a finding of one of the kinds. A base of -1 means the whole partition.
+func (p *partitionPlan) has(base int64, kinds ...verify.Kind) bool {
+	return slices.ContainsFunc(p.found, func(f verify.Finding) bool {
+		return slices.Contains(kinds, f.Kind) && (base < 0 || f.Base == base)
+	})
+}
+
+// compacted reports whether the cleaner has taken records out of the log.
+func (p *partitionPlan) compacted() bool {
+	return slices.ContainsFunc(p.reports, func(r verify.SegmentReport) bool { return r.Compacted })
+}
+
+func (p *partitionPlan) make() (err error) {
+	if p.folder, err = rawlog.ReadFolder(p.fs, p.target.Dir); err != nil {
+		return err
+	}
+	p.epochs = p.has(-1, verify.SegmentMissing) // the leader epochs are the evidence of the loss
+	for i := range p.reports {
+		if p.has(p.reports[i].Base, verify.SegmentEmpty) {
+			continue // its indexes are the evidence of the loss
+		}
+		if err := p.planSegment(&p.reports[i], i); err != nil {
+			return fmt.Errorf("segment %020d: %w", p.reports[i].Base, err)
+		}
+	}
+	p.planOrphans()
+	p.planSnapshots()
+	p.planEpochs()
+	p.planTopicID()
+	p.planSeals()
+	return nil
+}
+
+// planSeals makes removing the seals the first step, because they describe the segments before the repair.
+func (p *partitionPlan) planSeals() {
+	if len(p.steps) == 0 || !slices.Contains(p.folder.Others, commitlog.SealsFile) {
+		return
+	}
+	name := p.path(commitlog.SealsFile)
+	p.steps = slices.Insert(p.steps, 0, step{
+		action: Action{File: name, What: "remove it; the broker recreates it"},
+		do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, name) },
+	})
+}
+
+func (p *partitionPlan) path(name string) string { return filepath.Join(p.target.Dir, name) }
+
+// planOrphans removes empty indexes without a log, as a starting broker would.
+func (p *partitionPlan) planOrphans() {
+	for _, f := range p.found {
+		if f.Kind != verify.Orphan || f.Evidence {
+			continue
+		}
+		p.steps = append(p.steps, step{
+			action: Action{File: f.File, What: "remove the index whose log is missing"},
+			do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, f.File) },
+		})
+	}
+	p.answer(func(f verify.Finding) bool { return f.Kind == verify.Orphan && !f.Evidence })
+}
+
+// RemoveDurably removes a file, if it exists, and syncs its directory.
+func RemoveDurably(fsys vfs.FS, name string) error {
+	if err := rawlog.IgnoreAbsent(fsys.Remove(name)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(filepath.Dir(name))
+}

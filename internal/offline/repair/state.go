@@ -1,0 +1,126 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// writeSnapshot rebuilds the snapshot at an offset, or removes it if the log ends before that offset.
+func writeSnapshot(fsys vfs.FS, t target.Target, start, at int64) error {
+	end := int64(0)
+	err := rawlog.EachHeader(fsys, t.Dir, at, func(h record.Header, _ func() ([]byte, error)) error {
+		end = h.NextOffset()
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	name := filepath.Join(t.Dir, producerstate.SnapshotName(at))
+	if at > end && end > 0 {
+		return RemoveDurably(fsys, name)
+	}
+	r, err := rawlog.ReplayTo(fsys, t.Dir, t.TopicPartition(), start, at)
+	if err != nil {
+		return fmt.Errorf("replay producers up to offset %d: %w", at, err)
+	}
+	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(r.Producers()))
+}
+
+// planEpochs rebuilds the leader epochs from the batches. It skips tiered topics: Kafka finds remote segments by their
+// epochs, and deletes them if the file no longer lists those epochs.
+func (p *partitionPlan) planEpochs() {
+	if p.epochs || p.tiered || p.target.Segments != nil || !p.has(-1, verify.EpochsMissing, verify.EpochsWrong) {
+		return
+	}
+	name := p.path(checkpoint.LeaderEpochFile)
+	p.steps = append(p.steps, step{
+		action: Action{File: name, What: "rebuild the leader epochs from the batches", WriteBytes: 4096},
+		do:     func(fsys vfs.FS) error { return writeEpochs(fsys, p.target) },
+	})
+	p.answer(func(f verify.Finding) bool { return f.Kind == verify.EpochsMissing || f.Kind == verify.EpochsWrong })
+}
+
+func writeEpochs(fsys vfs.FS, t target.Target) error {
+	name := filepath.Join(t.Dir, checkpoint.LeaderEpochFile)
+	old, err := vfs.ReadFile(fsys, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	entries, err := commitlog.RestoreEpochs(fsys, t.Dir, old)
+	if err != nil {
+		return err
+	}
+	return checkpoint.NewLeaderEpochs(fsys, name, entries).Flush()
+}
+
+// planSnapshots rebuilds producer snapshots from the log, if there is a known state to start from.
+func (p *partitionPlan) planSnapshots() {
+	var needed []int64
+	for _, f := range p.found {
+		if f.Kind == verify.SnapshotMissing || f.Kind == verify.SnapshotCorrupt || f.Kind == verify.SnapshotStale {
+			needed = append(needed, f.Offset)
+		}
+	}
+	if len(needed) == 0 || len(p.folder.Logs) == 0 || p.target.Segments != nil {
+		return
+	}
+	slices.Sort(needed)
+	start, known := p.goodSnapshot(needed)
+	if !known {
+		return
+	}
+	for _, at := range needed {
+		p.steps = append(p.steps, step{
+			action: Action{
+				File: p.path(producerstate.SnapshotName(at)), WriteBytes: 64 << 10,
+				What: fmt.Sprintf("rebuild the producer snapshot from the log, starting at offset %d", start),
+			},
+			do: func(fsys vfs.FS) error { return writeSnapshot(fsys, p.target, start, at) },
+		})
+	}
+	p.answer(func(f verify.Finding) bool {
+		return f.Kind == verify.SnapshotMissing || f.Kind == verify.SnapshotCorrupt || f.Kind == verify.SnapshotStale
+	})
+}
+
+// goodSnapshot returns the offset from which producers can be replayed: the last segment start before needed[0] that
+// has a readable snapshot, or 0 if the log starts there.
+func (p *partitionPlan) goodSnapshot(needed []int64) (at int64, ok bool) {
+	for _, base := range slices.Backward(p.folder.Logs) {
+		if base >= needed[0] || !slices.Contains(p.folder.Snapshots, base) {
+			continue
+		}
+		if _, err := rawlog.ReadSnapshot(p.fs, p.target.Dir, base); err == nil {
+			return base, true
+		}
+	}
+	return 0, p.folder.Logs[0] == 0
+}
+
+// planTopicID rewrites partition.metadata if the metadata log has the topic's id. A stray folder may hold an earlier
+// topic of that name, which that id would turn into a part of the present one.
+func (p *partitionPlan) planTopicID() {
+	id, known := p.settings.TopicID(p.target)
+	if !known || p.target.State == layout.Stray || !p.has(-1, verify.MetadataWrong) || len(p.folder.Logs) == 0 {
+		return
+	}
+	name := p.path(checkpoint.PartitionMetadataFile)
+	p.steps = append(p.steps, step{
+		action: Action{File: name, What: "rewrite it with the topic id from the metadata log", WriteBytes: 43},
+		do:     func(fsys vfs.FS) error { return checkpoint.WritePartitionMetadata(fsys, name, id) },
+	})
+	p.answer(func(f verify.Finding) bool { return f.Kind == verify.MetadataWrong })
+}

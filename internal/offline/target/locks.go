@@ -1,0 +1,139 @@
+package target
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tidemark/internal/offline/owner"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Lock keeps brokers out of a log directory.
+type Lock struct {
+	held io.Closer
+	fs   vfs.FS
+	name string
+	made bool // the lock file did not exist before
+}
+
+// TakeLock locks a log directory. If a broker uses it, the error wraps [vfs.ErrLocked].
+func TakeLock(fsys vfs.FS, dir string) (*Lock, error) {
+	name := filepath.Join(dir, layout.LockFile)
+	_, statErr := fsys.Stat(name)
+	held, err := fsys.Lock(name)
+	if err != nil {
+		return nil, err
+	}
+	return &Lock{held: held, fs: fsys, name: name, made: errors.Is(statErr, fs.ErrNotExist)}, nil
+}
+
+// Release unlocks the directory. If the tool changed nothing else, it also removes a lock file that it created.
+func (l *Lock) Release(unchanged bool) {
+	if l.made && unchanged {
+		_ = l.fs.Remove(l.name) // a leftover lock file is harmless
+	}
+	_ = l.held.Close() // nothing was written to it
+}
+
+// LockHolder reports whether a process holds the lock of a log directory, which may be "". pid is 0 if it is unknown.
+func LockHolder(fsys vfs.FS, logDir string) (held bool, pid int, err error) {
+	if logDir == "" {
+		return false, 0, nil
+	}
+	l, err := vfs.Locked(fsys, filepath.Join(logDir, layout.LockFile))
+	if err != nil || l == nil {
+		return false, 0, err
+	}
+	return true, l.PID, nil
+}
+
+// DirsToLock returns each log directory whose broker may write to the targets, once. A folder that was named through a
+// link also belongs to the log directory in which it really lies. One that was named by its real path also belongs to
+// a log directory that links to it, but only a running broker reveals that directory.
+func DirsToLock(fsys vfs.FS, targets []Target) (dirs []string) {
+	seen, folders := map[string]bool{}, map[string]bool{}
+	isNew := func(dir string) bool {
+		key := realPath(dir)
+		known := seen[key]
+		seen[key] = true
+		return !known
+	}
+	for _, t := range targets {
+		if t.LogDir != "" && isNew(t.LogDir) {
+			dirs = append(dirs, t.LogDir)
+		}
+	}
+	for _, t := range targets {
+		folder := realPath(t.Dir)
+		if folders[folder] = true; isNew(filepath.Dir(folder)) {
+			dirs = append(dirs, LogDirs(fsys, []string{filepath.Dir(folder)})...)
+		}
+	}
+	for _, dir := range lockedDirs(fsys) {
+		entries, _ := fsys.ReadDir(dir) // a broker in a container may have a path that does not exist here
+		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+			return e.Type()&fs.ModeSymlink != 0 && folders[realPath(filepath.Join(dir, e.Name()))]
+		}) && isNew(dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// lockedDirs returns the log directories of running brokers. It can miss some: it needs Linux, and sees only the
+// processes that this user may inspect.
+func lockedDirs(fsys vfs.FS) (dirs []string) {
+	if _, wrapped := fsys.(*owner.FS); !wrapped && fsys != vfs.OS() {
+		return nil
+	}
+	f, err := fsys.Open("/proc/locks")
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	table := make([]byte, 1<<20) // the file reports no size
+	n, _ := f.ReadAt(table, 0)   // ends with io.EOF
+	seen := map[string]bool{}
+	for line := range strings.Lines(string(table[:n])) {
+		field := strings.Fields(line) // number, class, mode, type, process, file, range
+		if len(field) < 5 || field[1] != "POSIX" || field[3] != "WRITE" || seen[field[4]] {
+			continue
+		}
+		seen[field[4]] = true
+		fds := "/proc/" + field[4] + "/fd/"
+		open, _ := fsys.ReadDir(fds) // the process may have ended, or belong to another user
+		for _, fd := range open {
+			if path, err := os.Readlink(fds + fd.Name()); err == nil && filepath.Base(path) == layout.LockFile {
+				dirs = append(dirs, filepath.Dir(path))
+			}
+		}
+	}
+	return dirs
+}
+
+// Detached reports whether a folder neither lies in a broker's log directory nor was named through one. It may be a
+// copy, or the end of a link from a log directory that is unknown. A lock file proves nothing, since tools leave one.
+func (t Target) Detached(fsys vfs.FS) bool {
+	for _, dir := range []string{t.LogDir, filepath.Dir(realPath(t.Dir))} {
+		for _, name := range []string{layout.MetaPropertiesFile, layout.RecoveryPointFile} {
+			if _, err := fsys.Stat(filepath.Join(dir, name)); dir != "" && err == nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// realPath returns an absolute path without links, or with them if they cannot be followed.
+func realPath(path string) string {
+	if resolved, err := filepath.EvalSymlinks(absolute(path)); err == nil {
+		return resolved
+	}
+	return absolute(path)
+}

@@ -1,0 +1,124 @@
+package target
+
+import (
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tidemark/internal/cluster/quorum"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Metadata holds the readable part of a node's metadata log.
+type Metadata struct {
+	LogDir string // the log directory that holds the metadata log; "" when none was found
+	Image  *metadata.Image
+	Whole  bool // the metadata log exists and was read without error
+}
+
+// Metadata returns the metadata of the node that owns a log directory. The result is cached.
+func (s *Settings) Metadata(dir string) *Metadata {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stored[dir] == nil {
+		s.stored[dir] = s.readMetadata(dir)
+	}
+	return s.stored[dir]
+}
+
+func (s *Settings) readMetadata(dir string) *Metadata {
+	logDir, another := s.metadataDir(dir)
+	if logDir == "" || another {
+		return &Metadata{LogDir: logDir, Image: metadata.NewImage()}
+	}
+	image, err := quorum.ReadImage(s.fsys, logDir)
+	return &Metadata{LogDir: logDir, Image: image, Whole: err == nil}
+}
+
+// ForgetMetadata drops the cached metadata of a log directory.
+func (s *Settings) ForgetMetadata(dir string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.stored, dir)
+}
+
+// Near adds log directories to search for the metadata log. A node keeps it in only one of its directories.
+func (s *Settings) Near(dirs []string) { s.near = append(s.near, dirs...) }
+
+// mostNeighbours limits the sibling directories that are searched for the metadata log.
+const mostNeighbours = 1000
+
+// metadataDir finds the log directory with the metadata log. It tries dir, then the directories that the user named,
+// then the siblings of dir. another is true if the siblings include a second copy of dir; the metadata log may then
+// date from a different time than dir.
+func (s *Settings) metadataDir(dir string) (logDir string, another bool) {
+	if HasMetadataLog(s.fsys, dir) {
+		return dir, false
+	}
+	own, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile))
+	if err != nil || own.DirectoryID == kafka.ZeroUUID {
+		return "", false
+	}
+	named := slices.Clone(s.near)
+	for _, key := range []string{"metadata.log.dir", "log.dirs", "log.dir"} {
+		for other := range strings.SplitSeq(s.properties[key], ",") {
+			if other = strings.TrimSpace(other); other != "" {
+				named = append(named, other)
+			}
+		}
+	}
+	if logDir, _ := s.metadataOf(own, dir, named); logDir != "" {
+		return logDir, false
+	}
+	return s.metadataOf(own, dir, s.neighbours(dir))
+}
+
+// neighbours returns the directories that have the same parent as dir.
+func (s *Settings) neighbours(dir string) (out []string) {
+	around := filepath.Dir(absolute(dir))
+	entries, err := s.fsys.ReadDir(around)
+	if err != nil {
+		return nil
+	}
+	for _, e := range entries[:min(len(entries), mostNeighbours)] {
+		if e.IsDir() || e.Type()&fs.ModeSymlink != 0 {
+			out = append(out, filepath.Join(around, e.Name()))
+		}
+	}
+	return out
+}
+
+// metadataOf returns the directory among others that belongs to the same node and holds the metadata log. It also
+// reports whether others contains a copy of dir.
+func (s *Settings) metadataOf(own checkpoint.MetaProperties, dir string, others []string) (logDir string, copied bool) {
+	for _, other := range others {
+		m, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(other, checkpoint.MetaPropertiesFile))
+		switch {
+		case err != nil || m.ClusterID != own.ClusterID || m.NodeID != own.NodeID:
+		case m.DirectoryID == own.DirectoryID:
+			copied = copied || absolute(other) != absolute(dir)
+		case logDir == "" && HasMetadataLog(s.fsys, other):
+			logDir = other
+		}
+	}
+	return logDir, copied
+}
+
+// HasMetadataLog reports whether a log directory has the folder of the metadata log.
+func HasMetadataLog(fsys vfs.FS, dir string) bool {
+	info, err := fsys.Stat(filepath.Join(dir, layout.MetadataFolder))
+	return err == nil && info.IsDir()
+}
+
+// ClusterImage returns the metadata of the node that owns a log directory. It is empty if none was found.
+func (s *Settings) ClusterImage(logDir string) *metadata.Image {
+	if logDir == "" {
+		return metadata.NewImage()
+	}
+	return s.Metadata(logDir).Image
+}

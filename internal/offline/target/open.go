@@ -1,0 +1,68 @@
+package target
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
+	"tidemark/vfs"
+)
+
+// OpenLog opens the log of a target for reading.
+func OpenLog(fsys vfs.FS, t Target, cfg commitlog.Config) (*commitlog.Reader, error) {
+	log, err := commitlog.OpenReader(LogOptions(fsys, t, cfg))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Dir, err)
+	}
+	return log, nil
+}
+
+// LogOptions returns the options for reading a target's log, with only the selected segments.
+func LogOptions(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
+	return commitlog.Options{
+		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
+		StartOffset: StartOffset(fsys, t),
+	}
+}
+
+// segmentsOnly hides the segments that the target does not select.
+func segmentsOnly(fsys vfs.FS, t Target) vfs.FS {
+	if t.Segments == nil {
+		return fsys
+	}
+	return &filteredFS{FS: fsys, target: t}
+}
+
+type filteredFS struct {
+	vfs.FS
+	target Target
+}
+
+// ReadDir leaves out the files of other segments.
+func (f *filteredFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := f.FS.ReadDir(name)
+	if filepath.Clean(name) != filepath.Clean(f.target.Dir) {
+		return entries, err
+	}
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		base, _, ok := layout.ParseFile(e.Name())
+		return ok && !f.target.Selects(base)
+	}), err
+}
+
+// StartOffset returns the partition's checkpointed log start offset, or 0 if it is missing or unreadable.
+func StartOffset(fsys vfs.FS, t Target) int64 {
+	if t.LogDir == "" || t.State != layout.Live {
+		return 0
+	}
+	offsets, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile))
+	if err != nil {
+		return 0
+	}
+	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.TopicPartition()])
+}

@@ -1,0 +1,147 @@
+package target
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Resolve returns the partitions in paths, without duplicates. Each path is a log directory, a partition's folder, or a
+// file of a segment; links are followed. The result is in the order of paths, and by name within a log directory.
+// Folders that await deletion are included only if they are named directly.
+//
+// The error is a *fs.PathError, or explains why a path is none of the three.
+func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
+	var out []Target
+	var expanded []string // the directories that a shell has listed for DIR/*
+	for _, path := range paths {
+		info, err := layout.Stat(fsys, path)
+		if err != nil {
+			return nil, err
+		}
+		folder := filepath.Clean(path)
+		if !info.IsDir() {
+			if len(paths) == 1 || !standsForFolder(path) {
+				if out, err = addFile(fsys, out, path, len(paths) > 1); err != nil {
+					return nil, err
+				}
+				continue
+			}
+			folder = filepath.Dir(path)
+			expanded = append(expanded, absolute(folder))
+		}
+		found, err := resolveDir(fsys, folder)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, found...)
+	}
+	for i, t := range out {
+		out[i].named = !t.whole && !slices.Contains(expanded, filepath.Dir(absolute(t.Dir)))
+	}
+	return mergeDuplicates(out), nil
+}
+
+// LogDirs returns the log directories among paths, even if they hold no partition.
+func LogDirs(fsys vfs.FS, paths []string) (out []string) {
+	for _, path := range paths {
+		if len(paths) > 1 && slices.Contains(dirFiles, filepath.Base(path)) {
+			path = filepath.Dir(path)
+		}
+		entries, err := fsys.ReadDir(path)
+		if path = filepath.Clean(path); err == nil && layout.IsLogDir(entries) && !layout.IsPartition(entries) &&
+			!slices.Contains(out, path) {
+			out = append(out, path)
+		}
+	}
+	return out
+}
+
+// mergeDuplicates merges targets with the same folder, as when a partition and its log directory are both named.
+func mergeDuplicates(all []Target) []Target {
+	at := make(map[string]int, len(all))
+	out := all[:0]
+	for _, t := range all {
+		i, twice := at[absolute(t.Dir)]
+		if !twice {
+			at[absolute(t.Dir)] = len(out)
+			out = append(out, t)
+			continue
+		}
+		before := &out[i]
+		before.whole, before.named = before.whole || t.whole, before.named || t.named
+		if before.Segments == nil || t.Segments == nil {
+			before.Segments = nil
+			continue
+		}
+		for _, base := range t.Segments {
+			if !before.Selects(base) {
+				before.Segments = append(before.Segments, base)
+			}
+		}
+	}
+	return out
+}
+
+// partitionTarget describes a folder that was named directly. Its parent counts as its log directory if it looks like
+// one.
+func partitionTarget(fsys vfs.FS, path string) Target {
+	folder, _ := layout.FolderAt(path)
+	t := newTarget(path, folder)
+	parent := filepath.Dir(absolute(path))
+	if entries, err := fsys.ReadDir(parent); err == nil && layout.IsLogDir(entries) {
+		t.LogDir = parent
+	}
+	return t
+}
+
+func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
+	found, err := layout.FindFolders(fsys, path)
+	for _, l := range found {
+		if l.Path == path {
+			return []Target{partitionTarget(fsys, path)}, nil
+		}
+		t := newTarget(l.Path, l.Folder)
+		t.LogDir, t.whole = path, true
+		if l.Lost != nil {
+			t.lost = layout.BrokenLink(l.Path, l.Lost)
+		}
+		out = append(out, t)
+	}
+	return out, err
+}
+
+func newTarget(dir string, f layout.Folder) Target {
+	return Target{Dir: dir, Topic: f.Topic, Partition: f.Partition, State: f.State}
+}
+
+// absolute returns the absolute path, or path itself if the working directory is unknown.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// SameDir reports whether two paths name the same directory, without following links.
+func SameDir(a, b string) bool { return absolute(a) == absolute(b) }
+
+// OfZooKeeperMode returns the log directories of the targets that a broker in ZooKeeper mode wrote.
+func OfZooKeeperMode(fsys vfs.FS, targets []Target) (dirs []string) {
+	seen := map[string]bool{"": true}
+	for _, t := range targets {
+		if seen[t.LogDir] {
+			continue
+		}
+		seen[t.LogDir] = true
+		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(t.LogDir, checkpoint.MetaPropertiesFile))
+		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
+			dirs = append(dirs, t.LogDir)
+		}
+	}
+	return dirs
+}

@@ -1,0 +1,78 @@
+package target
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// dirFiles lists the files at the top level of a log directory.
+var dirFiles = []string{
+	checkpoint.MetaPropertiesFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
+	checkpoint.LogStartOffsetFile, checkpoint.CleanerOffsetFile, layout.BootstrapFile, checkpoint.CleanShutdownFile,
+	layout.LockFile,
+}
+
+// standsForFolder reports whether a file, given among several paths, selects its whole directory. This makes DIR/* work
+// like DIR.
+func standsForFolder(path string) bool {
+	name := filepath.Base(path)
+	return slices.Contains(dirFiles, name) || rawlog.IsUnnumberedFile(name)
+}
+
+// addFile adds the segment that a file belongs to, extending the last target if it is in the same folder. Among several
+// paths a producer snapshot is skipped, because a wildcard matches it along with its segment.
+func addFile(fsys vfs.FS, out []Target, path string, several bool) ([]Target, error) {
+	base, kind, ok := layout.ParseFile(filepath.Base(path))
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("%s: not a file of a partition (NNNNNNNNNNNNNNNNNNNN.log, .index, …)", path)
+	case several && kind == layout.Snapshot:
+		return out, nil
+	case !rawlog.IsSegmentFile(kind):
+		return nil, notSegment(path, kind)
+	}
+	dir := filepath.Dir(path)
+	log := filepath.Join(dir, layout.FileName(base, layout.Log))
+	if size, err := rawlog.FileSize(fsys, log); err != nil {
+		return nil, err
+	} else if size < 0 {
+		return nil, fmt.Errorf("%s: the segment's records are in %s, which is missing", path, log)
+	}
+	if n := len(out); n > 0 && out[n-1].Dir == dir && out[n-1].Segments != nil {
+		if !out[n-1].Selects(base) {
+			out[n-1].Segments = append(out[n-1].Segments, base)
+		}
+		return out, nil
+	}
+	t := partitionTarget(fsys, dir)
+	t.Segments = []int64{base}
+	return append(out, t), nil
+}
+
+// compressedExtensions lists the extensions of compressed files.
+var compressedExtensions = []string{".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".7z", ".Z"}
+
+// IsCompressed reports whether a file is named like the output of a compression tool.
+func IsCompressed(name string) bool { return slices.Contains(compressedExtensions, filepath.Ext(name)) }
+
+// notSegment explains why a numbered file is not a segment, and what to do about it.
+func notSegment(path, kind string) error {
+	advice := "if it holds a segment, copy it into a folder of its own, under a name that ends in .log"
+	switch {
+	case IsCompressed(kind):
+		advice = "decompress it first"
+	case kind == layout.Snapshot:
+		advice = "it is checked with its partition: give the folder " + filepath.Dir(path)
+	case strings.HasSuffix(kind, segment.DeletedSuffix):
+		advice = "it is waiting to be deleted; to read it, copy it to a separate folder without this suffix"
+	}
+	return fmt.Errorf("%s: not a segment, because its name ends in %q and not in .log: %s", path, kind, advice)
+}

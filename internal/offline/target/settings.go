@@ -1,0 +1,125 @@
+package target
+
+import (
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/vfs"
+)
+
+// Settings provides topic configs. In order of precedence they come from the overrides, the metadata log, the broker's
+// properties, and Kafka's defaults.
+type Settings struct {
+	node       *config.Node
+	properties map[string]string // as given
+	overrides  map[string]string
+	near       []string // log directories to search for the metadata log
+	fsys       vfs.FS
+
+	mu     sync.Mutex
+	stored map[string]*Metadata // by log directory
+}
+
+// NewSettings takes the content of a server.properties and topic configs that apply to every topic. Both may be nil.
+// The error names the invalid key or value.
+func NewSettings(fsys vfs.FS, properties, overrides map[string]string) (*Settings, error) {
+	static := maps.Clone(properties)
+	if static == nil {
+		static = make(map[string]string)
+	}
+	if static["node.id"] == "" {
+		static["node.id"] = "0"
+	}
+	config.FillStandalone(static)
+	node, err := config.NewNode(static)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := node.Topic(overrides); err != nil {
+		return nil, err
+	}
+	return &Settings{
+		node: node, properties: properties, overrides: overrides, fsys: fsys, stored: make(map[string]*Metadata),
+	}, nil
+}
+
+// Topic returns the config of a target's topic, and the keys that the metadata log or the overrides set.
+func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
+	if t.LogDir == "" {
+		return s.With(nil)
+	}
+	return s.With(s.Metadata(t.LogDir).Image.Config(metadata.TopicConfigs(t.Topic)).Map())
+}
+
+// With is like Topic, for a topic with the given configs in place of those in the metadata log.
+func (s *Settings) With(stored map[string]string) (commitlog.Config, map[string]string) {
+	set := make(map[string]string)
+	maps.Copy(set, stored)
+	maps.Copy(set, s.overrides)
+	cfg, err := s.node.Topic(set)
+	if err != nil { // another version of Kafka has stored a value that the broker would ignore too
+		set = s.node.ValidOverrides(set)
+		if cfg, err = s.node.Topic(set); err != nil {
+			cfg = commitlog.DefaultConfig()
+		}
+	}
+	return cfg, set
+}
+
+// TopicID looks up the topic's id in the metadata log.
+func (s *Settings) TopicID(t Target) (id kafka.UUID, ok bool) {
+	if t.LogDir == "" {
+		return id, false
+	}
+	topic := s.Metadata(t.LogDir).Image.Topic(t.Topic)
+	if topic == nil {
+		return id, false
+	}
+	return topic.ID, true
+}
+
+// Replicas returns the number of a partition's replicas in the metadata log, or 0 if it is unknown.
+func (s *Settings) Replicas(t Target) int {
+	topic := s.Metadata(t.LogDir).Image.Topic(t.Topic)
+	if topic == nil || topic.Partition(t.Partition) == nil {
+		return 0
+	}
+	return len(topic.Partition(t.Partition).Replicas)
+}
+
+// IsTiered reports whether a topic's configs enable remote storage.
+func IsTiered(set map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(set["remote.storage.enable"]), "true")
+}
+
+// PerhapsTiered reports whether a log with unknown configs may be tiered. Kafka lists every tiered log in the
+// checkpoint of log start offsets, but other logs only if their first segment starts before the log start.
+func (s *Settings) PerhapsTiered(t Target, starts checkpoint.Offsets) bool {
+	_, listed := starts[t.TopicPartition()]
+	return listed && !s.Metadata(t.LogDir).Whole
+}
+
+// SeveralDirs reports whether the broker's settings name more than one log directory. If they name none, known is
+// false.
+func (s *Settings) SeveralDirs() (several, known bool) {
+	dirs := s.properties["log.dirs"] + s.properties["log.dir"]
+	return strings.Contains(dirs, ",") || s.properties["metadata.log.dir"] != "", dirs != ""
+}
+
+// CleanerOff reports whether the broker's settings turn compaction off.
+func (s *Settings) CleanerOff() bool {
+	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0
+}
+
+// OffsetsRetention returns how long the broker keeps the offsets of a group without members.
+func (s *Settings) OffsetsRetention() time.Duration { return s.node.Broker().Groups.OffsetsRetention }
+
+// HasProperties reports whether the broker's properties were given. Without them, its defaults are only assumed.
+func (s *Settings) HasProperties() bool { return len(s.properties) > 0 }

@@ -1,0 +1,134 @@
+package verify
+
+import (
+	"fmt"
+	"math"
+
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// BadRange is a damaged range of a log file.
+type BadRange struct {
+	From, To int64
+	Zeros    bool
+	// A batch in this range must have offsets in [least, most]. alone is true if no other damage is adjacent.
+	Least, Most int64
+	Alone       bool
+}
+
+// MaxRanges limits the damaged ranges kept for one segment. A segment with more is not repaired.
+const MaxRanges = 4096
+
+func (c *segmentCheck) bad(from, to int64, zeros bool) {
+	if r := &c.report; len(r.Ranges) <= MaxRanges {
+		r.Ranges = append(r.Ranges, BadRange{From: from, To: to, Zeros: zeros, Least: r.next, Most: c.most(),
+			Alone: !c.unknown})
+	}
+}
+
+// boundBadRanges uses the first good batch after damage to bound the offsets in the damaged ranges.
+func (c *segmentCheck) boundBadRanges(h record.Header, pos int64) {
+	r := &c.report
+	for i := len(r.Ranges) - 1; i >= 0 && r.Ranges[i].Least == r.next; i-- {
+		b := &r.Ranges[i]
+		b.Most = h.BaseOffset - 1
+		b.Alone = b.Alone && b.To == pos
+	}
+}
+
+// search returns a search for a good batch that may follow the batches checked so far.
+func (c *segmentCheck) search() batchlog.Search {
+	offsets := batchlog.Offsets{From: c.report.next, Limit: c.most() + 1}
+	return batchlog.Search{Log: c.file, End: c.size, Base: c.base, Offsets: offsets}
+}
+
+// badTail reports the bytes after the last good batch.
+func (c *segmentCheck) badTail(at int64, damage *record.CorruptError) error {
+	n := c.size - at
+	zeros, err := segment.ZerosOnly(c.file, at, c.size)
+	if err != nil {
+		return c.readError(err)
+	}
+	if c.inUse && c.last() {
+		return nil // preallocated, or an append is under way
+	}
+	c.report.Damaged = true
+	kind, what := GarbageTail, fmt.Sprintf("%d bytes after the last batch are not a valid batch: %s", n, damage.Reason)
+	switch {
+	case zeros:
+		kind, what = ZeroTail, fmt.Sprintf("%d zero bytes after the last batch", n)
+	case damage.Incomplete:
+		kind, what = TornTail, fmt.Sprintf("the last batch is incomplete: only %d bytes of it are there", n)
+	}
+	breaks := fmt.Sprintf("records from offset %d on cannot be read; after a clean stop, Kafka either fails to start "+
+		"or appends after these bytes, where consumers cannot read", c.report.next)
+	if !c.last() {
+		breaks = fmt.Sprintf("offsets %d to %d cannot be read; a recovery by Kafka cuts here and deletes all later segments",
+			c.report.next, c.nextBase-1)
+		if c.report.next == c.nextBase {
+			breaks = "no record is missing; a recovery by Kafka cuts here and deletes all later segments"
+		}
+	}
+	c.bad(at, c.size, zeros)
+	repair := fmt.Sprintf("keep the %d bytes in a cut-* file and end the segment at %d", n, at)
+	if zeros {
+		repair = fmt.Sprintf("end the segment at %d", at)
+	}
+	c.add(Error, kind, at, c.report.next, what, breaks, repair).Bytes = n
+	return nil
+}
+
+// badMiddle reports damage between two batches.
+func (c *segmentCheck) badMiddle(at, next int64, damage *record.CorruptError) {
+	c.bad(at, next, false)
+	c.report.Damaged, c.unknown = true, true
+	f := c.add(Error, BadBatch, at, c.report.next,
+		fmt.Sprintf("%d bytes are not a valid batch (%s); the next good batch is at %d", next-at, damage.Reason, next),
+		fmt.Sprintf("consumers stop at offset %d; a recovery by Kafka cuts here and deletes the rest", c.report.next),
+		"restore the batch if one bit is flipped; otherwise "+c.removalAdvice("the bytes"))
+	f.Bytes = next - at
+	c.offsets.skip(at, next)
+}
+
+func (c *segmentCheck) badChecksum(h record.Header, pos int64) error {
+	end, what := pos+int64(h.SizeBytes), "its bytes changed after they were written"
+	inside, found, err := c.goodInside(pos, end)
+	if err != nil {
+		return err
+	}
+	if found {
+		end, c.inside = inside.Pos, inside.Pos
+		what = fmt.Sprintf("bytes are missing or its length is wrong, because a good batch begins at %d", end)
+	}
+	c.bad(pos, end, false)
+	c.report.Damaged, c.unknown = true, true
+	f := c.add(Error, BadChecksum, pos, h.BaseOffset,
+		fmt.Sprintf("the checksum of the batch of %d bytes is wrong: %s", h.SizeBytes, what),
+		fmt.Sprintf("consumers stop at offset %d with a checksum error; a recovery by Kafka cuts here and deletes the rest",
+			c.report.next),
+		"restore the batch if one bit is flipped; otherwise "+c.removalAdvice("the batch"))
+	f.Bytes = end - pos
+	c.offsets.skip(pos, end)
+	return nil
+}
+
+// goodInside finds a good batch that starts inside the bad batch [pos, end). If the file ends at end, or a good batch
+// starts there, the length is right. A match inside would then only be the value of a record.
+func (c *segmentCheck) goodInside(pos, end int64) (batchlog.Match, bool, error) {
+	following := c.search()
+	following.Offsets.From = math.MinInt64 // even a batch with a wrong base offset confirms the length
+	if _, found, err := following.Between(end, end+1); err != nil || found || end == c.size {
+		return batchlog.Match{}, false, err
+	}
+	return c.search().Between(pos+1, end)
+}
+
+// removalAdvice returns the repair advice for bytes that cannot be restored.
+func (c *segmentCheck) removalAdvice(what string) string {
+	if c.target.IsMetadata() {
+		return "copy the log from another controller, because later metadata depends on these bytes"
+	}
+	return "keep " + what + " in a cut-* file and close the gap, so that later records can be read"
+}

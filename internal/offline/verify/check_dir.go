@@ -1,0 +1,80 @@
+package verify
+
+import (
+	"io/fs"
+	"path/filepath"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+const checkpointRepair = "keep it in a cut-* file and rewrite it from its valid lines"
+
+// checkDir checks the files at the top level of a log directory.
+func checkDir(fsys vfs.FS, dir string) (*dirState, []Finding, error) {
+	c := &folderCheck{fs: fsys, target: target.Target{Dir: dir, Partition: -1}}
+	c.finds.target = c.target
+	s, err := readDirState(fsys, dir, func(file string, malformed *checkpoint.MalformedError) {
+		if file == checkpoint.MetaPropertiesFile {
+			c.add(Error, CheckpointBad, file, -1, malformed.Error(), notStarted, "none")
+			return
+		}
+		c.add(Error, CheckpointBad, file, -1, malformed.Error(), "Kafka takes the whole log directory offline when it starts",
+			checkpointRepair)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	named, err := rawlog.FileSize(fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile))
+	if err != nil {
+		return nil, nil, err
+	}
+	if named < 0 && s.ofNode(fsys) {
+		c.add(Error, CheckpointBad, checkpoint.MetaPropertiesFile, -1,
+			"there is no "+checkpoint.MetaPropertiesFile+" in the directory of a node", notStarted,
+			"none: copy it from the original; it identifies the node and the cluster")
+	}
+	if err := c.checkNames(); err != nil {
+		return nil, nil, err
+	}
+	return s, c.finds.sorted(), nil
+}
+
+// ofNode reports whether the directory holds files that only a Kafka node writes.
+func (s *dirState) ofNode(fsys vfs.FS) bool {
+	size, err := rawlog.FileSize(fsys, filepath.Join(s.path, layout.BootstrapFile))
+	return target.HasMetadataLog(fsys, s.path) || err == nil && size >= 0
+}
+
+const notStarted = "the broker does not start"
+
+// checkNames reports folders that are not named like a partition, because Kafka refuses to start if it finds one.
+func (c *folderCheck) checkNames() error {
+	entries, err := c.fs.ReadDir(c.target.Dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if _, ok := layout.ParseFolder(e.Name()); ok || e.Name() == layout.RemoteCacheFolder || e.Name() == "lost+found" {
+			continue
+		}
+		if folder, _ := isFolder(c.fs, c.target.Dir, e); !folder {
+			continue
+		}
+		c.add(Error, FolderName, e.Name(), -1, "the folder is not named like a partition (TOPIC-N)",
+			"the broker does not start with this log directory", "none: move it away")
+	}
+	return c.checkBatches(layout.BootstrapFile)
+}
+
+// isFolder reports whether a directory entry is a folder or a link to one. For a broken link it returns lost.
+func isFolder(fsys vfs.FS, dir string, e fs.DirEntry) (folder bool, lost error) {
+	folder, err := vfs.IsFolder(fsys, dir, e)
+	if err != nil {
+		return false, layout.BrokenLink(filepath.Join(dir, e.Name()), err)
+	}
+	return folder, nil
+}

@@ -1,0 +1,242 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// folderCheck checks a partition's folder as a whole: file names, the small files, and how the segments fit together.
+type folderCheck struct {
+	fs     vfs.FS
+	target target.Target
+	folder *rawlog.Folder
+	finds  findings
+	inUse  bool
+	epochs []checkpoint.EpochEntry
+	// epochsKnown is true if the leader epoch checkpoint exists, even if it is malformed.
+	epochsKnown bool
+	pause       func() error // waits before a directory in use is checked again
+	// tidied is true if a broker will remove leftover files, and swapped if it will complete a pending swap of
+	// segments. Such files are then not reported. No broker does either for a folder outside a log directory.
+	tidied, swapped bool
+}
+
+func (c *folderCheck) add(s Severity, k Kind, name string, offset int64, what, breaks, repair string) {
+	c.finds.add(Finding{
+		Severity: s, Kind: k, File: filepath.Join(c.target.Dir, name), Pos: -1, Offset: offset,
+		What: what, Breaks: breaks, Repair: repair, Base: -1,
+	})
+}
+
+// checkFolder checks everything except the segments.
+func checkFolder(fsys vfs.FS, t target.Target, f *rawlog.Folder, dir *dirState, inUse bool,
+	s *target.Settings) (*folderCheck, error) {
+	c := &folderCheck{fs: fsys, target: t, folder: f, finds: findings{target: t}, inUse: inUse,
+		tidied: inUse || dir != nil, swapped: inUse || dir != nil && !dir.clean}
+	if t.Segments != nil {
+		return c, c.readEpochs()
+	}
+	for _, name := range f.Others {
+		c.otherFile(name)
+	}
+	c.orphans()
+	if err := c.readEpochs(); err != nil {
+		return nil, err
+	}
+	if err := c.checkTopicID(s); err != nil {
+		return nil, err
+	}
+	return c, c.checkSnapshots()
+}
+
+// otherFile checks a file that is neither part of a segment nor a producer snapshot.
+func (c *folderCheck) otherFile(name string) {
+	_, kind, numbered := layout.ParseFile(name)
+	switch {
+	case rawlog.IsUnnumberedFile(name), strings.HasPrefix(name, "cut-"),
+		c.target.Topic == kafka.MetadataTopic && isMetadataSnapshot(name):
+	case strings.HasSuffix(name, segment.DeletedSuffix):
+		if !c.tidied {
+			c.add(Note, Leftover, name, -1, "the file was waiting to be deleted when the broker stopped",
+				"nothing; it takes space until the next start, which removes it",
+				"none: rename it back if its records should not have been deleted")
+		}
+	case strings.HasSuffix(name, segment.CleanedSuffix) && numbered:
+		if !c.tidied {
+			c.add(Note, Leftover, name, -1, "output of a compaction that was not completed",
+				"nothing; it takes space until the next start, which removes it", "none")
+		}
+	case strings.HasSuffix(name, segment.SwapSuffix) && numbered && layout.KnownSuffix(kind):
+		if !c.swapped {
+			c.add(Warning, Leftover, name, -1, "a replacement of segments by compacted ones was not completed",
+				"the next start completes it: it puts this file in place and removes the segments whose offsets it covers",
+				"none: the next start does it")
+		}
+	case strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, ".part"):
+		if !c.tidied {
+			c.add(Note, Leftover, name, -1, "a write that was not completed", "nothing; brokers ignore it", "none")
+		}
+	default:
+		c.add(Note, Strange, name, -1, "neither Kafka nor Tidemark writes such a file", "nothing; brokers ignore it", "none")
+	}
+}
+
+// orphans reports indexes without a log. If such an index has entries, records are missing.
+func (c *folderCheck) orphans() {
+	for _, base := range c.folder.Bases() {
+		kinds := c.folder.Files[base]
+		if len(c.folder.Logs) == 0 || kinds.Has(layout.Log) || c.replaced(base, base+1) {
+			continue
+		}
+		var all []Finding
+		for _, kind := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
+			if !kinds.Has(kind) {
+				continue
+			}
+			f := Finding{
+				Severity: Error, Kind: Orphan, File: filepath.Join(c.target.Dir, layout.FileName(base, kind)), Pos: -1,
+				Offset: base, What: "the index is empty and has no log", Base: -1,
+				Breaks: "nothing; the next start removes the index", Repair: "remove it",
+			}
+			if c.madeOfRecords(f.File, kind) {
+				f.What, f.Evidence = "the log of this index is missing, and it held records", true
+				f.Breaks = fmt.Sprintf("the records from offset %d on are not in this copy; the next start removes the index", base)
+				f.Repair, all = copyMissing, nil
+			}
+			if all = append(all, f); f.Evidence {
+				break
+			}
+		}
+		for _, f := range all {
+			c.finds.add(f)
+		}
+	}
+}
+
+// madeOfRecords reports whether an index has an entry that is not zero.
+func (c *folderCheck) madeOfRecords(name, kind string) bool {
+	width := int64(index.OffsetEntrySize)
+	switch kind {
+	case layout.TimeIndex:
+		width = index.TimeEntrySize
+	case layout.TxnIndex:
+		width = index.TxnEntrySize
+	}
+	r, err := rawlog.OpenIndex(c.fs, name, width)
+	if err != nil {
+		return true
+	}
+	defer r.Close()
+	return r.Entries > 0
+}
+
+const epochsRepair = "rebuild it from the batches"
+
+// readEpochs reads the leader epochs without creating the file. A missing file is left to missingEpochs, because only
+// the batches show whether it is needed.
+func (c *folderCheck) readEpochs() error {
+	name := filepath.Join(c.target.Dir, checkpoint.LeaderEpochFile)
+	if _, err := c.fs.Stat(name); err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	epochs, err := checkpoint.OpenLeaderEpochs(c.fs, name)
+	var malformed *checkpoint.MalformedError
+	if errors.As(err, &malformed) {
+		c.add(Error, EpochsWrong, checkpoint.LeaderEpochFile, -1, malformed.Reason+": "+malformed.Text,
+			"Kafka takes the log directory offline when it opens the partition", epochsRepair)
+		c.epochsKnown = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c.epochs, c.epochsKnown = epochs.Entries(), true
+	return nil
+}
+
+// checkTopicID checks partition.metadata. If there is a metadata log and no broker is changing it, the topic id must
+// match that log.
+func (c *folderCheck) checkTopicID(s *target.Settings) error {
+	id, err := checkpoint.ReadPartitionMetadata(c.fs, filepath.Join(c.target.Dir, checkpoint.PartitionMetadataFile))
+	var malformed *checkpoint.MalformedError
+	switch {
+	case errors.As(err, &malformed):
+		c.add(Error, MetadataWrong, checkpoint.PartitionMetadataFile, -1, malformed.Error(),
+			"Kafka takes the log directory offline when it opens the partition", metadataRepair)
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return c.missingTopicID()
+	case err != nil || s == nil || c.target.LogDir == "" || c.target.State != layout.Live || c.inUse ||
+		c.target.IsMetadata():
+		return err
+	}
+	known, ok := s.TopicID(c.target)
+	switch {
+	case ok && known != id:
+		c.add(Error, NotAssigned, checkpoint.PartitionMetadataFile, -1,
+			fmt.Sprintf("the topic's id is %s; the metadata log has a topic of that name with the id %s",
+				id.String(), known.String()),
+			"Kafka starts, but cannot apply the metadata, so clients find no topics",
+			"none: the folder may belong to an earlier topic with this name; move it away")
+	case !ok && s.Metadata(c.target.LogDir).Whole:
+		c.add(Warning, NotAssigned, checkpoint.PartitionMetadataFile, -1, "the metadata log knows no topic of that name",
+			"the next start renames the folder to *-stray, and clients cannot read it", "none")
+	}
+	return nil
+}
+
+const metadataRepair = "rewrite it if the metadata log knows the topic's id"
+
+// missingTopicID reports a folder without a topic id in the directory of a KRaft node.
+//
+// Kafka: the LogManager of 4.3.1 treats such a folder as a stray and creates a new one.
+func (c *folderCheck) missingTopicID() error {
+	if c.target.LogDir == "" || c.target.State != layout.Live || c.inUse || c.target.IsMetadata() ||
+		len(c.folder.Logs) == 0 {
+		return nil
+	}
+	_, err := checkpoint.ReadMetaProperties(c.fs, filepath.Join(c.target.LogDir, checkpoint.MetaPropertiesFile))
+	if err != nil {
+		return nil //nolint:nilerr // not a KRaft node's directory; checkDir reports a malformed file
+	}
+	c.add(Error, MetadataWrong, checkpoint.PartitionMetadataFile, -1, "there is no "+checkpoint.PartitionMetadataFile,
+		"Kafka's next start renames the folder to *-stray and recreates the partition empty",
+		metadataRepair)
+	return nil
+}
+
+// checkSnapshots decodes the producer snapshots.
+func (c *folderCheck) checkSnapshots() error {
+	for i, at := range c.folder.Snapshots {
+		if c.inUse && i == len(c.folder.Snapshots)-1 {
+			return nil // the broker may still be writing it
+		}
+		_, err := rawlog.ReadSnapshot(c.fs, c.target.Dir, at)
+		var corrupt *producerstate.CorruptSnapshotError
+		switch {
+		case errors.As(err, &corrupt):
+			c.add(Warning, SnapshotCorrupt, producerstate.SnapshotName(at), at, "it cannot be used: "+corrupt.Reason,
+				"the next start removes it and reads the log from the previous snapshot, which takes time",
+				"rebuild it from the log")
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return err
+		}
+	}
+	return nil
+}

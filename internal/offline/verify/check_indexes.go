@@ -1,0 +1,276 @@
+package verify
+
+import (
+	"fmt"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+)
+
+const rebuildText = "rebuild it from the log"
+
+// openIndexes opens the offset and time index and checks their sizes.
+func (c *segmentCheck) openIndexes() error {
+	offsets, err := rawlog.OpenIndex(c.fs, c.path(layout.OffsetIndex), index.OffsetEntrySize)
+	if err != nil {
+		return err
+	}
+	c.offsets.OffsetCursor = rawlog.OffsetCursor{IndexReader: offsets, Base: c.base}
+	times, err := rawlog.OpenIndex(c.fs, c.path(layout.TimeIndex), index.TimeEntrySize)
+	if err != nil {
+		offsets.Close()
+		return err
+	}
+	c.times.TimeCursor = rawlog.TimeCursor{IndexReader: times, Base: c.base}
+	c.report.hasIndex = !offsets.Missing()
+	if c.size == 0 && offsets.Entries+times.Entries > 0 && !(c.inUse && c.last()) {
+		c.add(Error, SegmentEmpty, -1, c.base,
+			fmt.Sprintf("the log is empty, but its indexes have %d and %d entries", offsets.Entries, times.Entries),
+			fmt.Sprintf("its records, from offset %d on, are gone", c.base),
+			copyMissing+"; if there is no copy, accept the loss by truncating this segment's indexes to 0 bytes").Evidence = true
+		offsets.Entries, times.Entries = 0, 0
+		return nil
+	}
+	c.checkPresence()
+	c.checkPadding(offsets, times)
+	return nil
+}
+
+func (c *segmentCheck) checkPresence() {
+	if c.offsets.Missing() && c.size > 0 && !(c.inUse && c.last()) {
+		c.index(c.offsets.Name, Warning, IndexMissing, -1, "there is no offset index",
+			fmt.Sprintf("Kafka builds it when it starts; until then a reader scans up to %d bytes", c.size))
+	}
+	if c.times.Missing() && c.size > 0 && !(c.inUse && c.last()) {
+		c.index(c.times.Name, Error, TimeMissing, -1, "there is no time index",
+			"Kafka starts with an empty one: look-ups by time use the file's modification time and scan the whole segment, "+
+				"and the look-up of the largest timestamp finds nothing")
+	}
+}
+
+// index adds a finding about an index file; repair rebuilds it.
+func (c *segmentCheck) index(file string, s Severity, k Kind, pos int64, what, breaks string) *Finding {
+	return c.finds.add(Finding{
+		Severity: s, Kind: k, File: file, Pos: pos, Offset: -1, What: what, Breaks: breaks, Repair: rebuildText, Base: c.base,
+	})
+}
+
+// checkPadding checks the ends of the index files. Zeros are normal in the active segment of a running or killed
+// broker, but then both files must still have their preallocated size.
+func (c *segmentCheck) checkPadding(offsets, times *rawlog.IndexReader) {
+	preallocated := c.last() && !c.clean && times.Padding > 0 &&
+		(offsets.Missing() || offsets.Padding > 0 && abs(offsets.Size-times.Size) < index.TimeEntrySize)
+	for _, r := range []*rawlog.IndexReader{offsets, times} {
+		torn, zeros, look := IndexTorn, IndexZeros, "look-ups by offset"
+		if r == times {
+			torn, zeros, look = TimeTorn, TimeZeros, "look-ups by time"
+		}
+		if n := r.Tail(); n > 0 && !(c.inUse && c.last()) {
+			c.index(r.Name, Warning, torn, r.Size-n, fmt.Sprintf("%d bytes after the last whole entry", n),
+				"Kafka ignores the bytes, or rebuilds the file when it checks it")
+		}
+		if r.Padding > 0 && !preallocated && !r.OneZeroEntry() {
+			c.index(r.Name, Error, zeros, r.Entries*r.Width, fmt.Sprintf("%d entries of zeros", r.Padding/r.Width),
+				look+" treat the zeros as entries and scan the segment from its start, or skip it")
+		}
+	}
+}
+
+// zeroEntryFits checks an index that is a single all-zero entry. The entry is valid if the first batch ends at the base
+// offset and, for a time index, has timestamp 0.
+func (c *segmentCheck) zeroEntryFits() {
+	for _, r := range []*rawlog.IndexReader{c.offsets.IndexReader, c.times.IndexReader} {
+		kind, fits := IndexZeros, c.report.Batches > 0 && c.firstLast == c.base
+		if r == c.times.IndexReader {
+			kind, fits = TimeZeros, fits && c.firstMax == 0
+		}
+		if r.OneZeroEntry() && !fits && !c.report.Damaged {
+			c.index(r.Name, Error, kind, 0, "its only entry is zero", "look-ups start in the wrong place or skip the segment")
+		}
+	}
+}
+
+func abs(n int64) int64 { return max(n, -n) }
+
+// offsetCheck compares an offset index with the batches, which come in order.
+type offsetCheck struct {
+	rawlog.OffsetCursor
+	prev    index.OffsetEntry
+	entries int64
+	pending int64 // offset of an entry that a later batch must end with; -1: none
+	lastPos int64 // of the last batch with an entry
+	damage  [][2]int64
+}
+
+// skip records a damaged range of the log. Entries that point into it cannot be checked.
+func (o *offsetCheck) skip(from, to int64) {
+	if len(o.damage) < 64 {
+		o.damage = append(o.damage, [2]int64{from, to})
+	}
+}
+
+func (o *offsetCheck) inDamage(pos int64) bool {
+	for _, d := range o.damage {
+		if pos >= d[0] && pos < d[1] {
+			return true
+		}
+	}
+	return len(o.damage) == 64
+}
+
+// batch checks the entries up to the batch at pos.
+func (o *offsetCheck) batch(c *segmentCheck, h record.Header, pos int64) {
+	if o.entries == 0 && o.Next == 0 {
+		o.pending = -1
+	}
+	if o.pending >= 0 && h.LastOffset >= o.pending {
+		if h.LastOffset != o.pending {
+			o.wrong(c, o.prev, fmt.Sprintf("no batch ends with offset %d", o.pending))
+		}
+		o.pending = -1
+	}
+	for {
+		e, ok := o.Entry()
+		if !ok || e.Pos > pos {
+			break
+		}
+		o.compare(c, e, h, pos)
+		o.Next++
+	}
+	if run := pos - o.lastPos; run > c.report.LongestRun {
+		c.report.LongestRun, c.report.runStart = run, o.lastPos
+	}
+}
+
+func (o *offsetCheck) compare(c *segmentCheck, e index.OffsetEntry, h record.Header, pos int64) {
+	switch {
+	case o.inDamage(e.Pos):
+	case o.entries > 0 && (e.Offset <= o.prev.Offset || e.Pos <= o.prev.Pos):
+		o.wrong(c, e, fmt.Sprintf("it does not follow (%d, %d)", o.prev.Offset, o.prev.Pos))
+		return
+	case e.Pos < pos:
+		o.wrong(c, e, "no batch starts at that position")
+		return
+	case e.Offset < h.LastOffset:
+		o.wrong(c, e, fmt.Sprintf("the batch there ends with offset %d", h.LastOffset))
+		return
+	case e.Offset > h.LastOffset: // older Kafka: one entry for several batches appended at once
+		o.pending = e.Offset
+	}
+	if step := e.Pos - o.lastPos; step > 0 && (c.report.LeastStep == 0 || step < c.report.LeastStep) {
+		c.report.LeastStep = step
+	}
+	if e.Pos == pos {
+		o.lastPos = pos
+	}
+	o.prev = e
+	o.entries++
+}
+
+func (o *offsetCheck) wrong(c *segmentCheck, e index.OffsetEntry, reason string) {
+	f := c.index(o.Name, Error, IndexEntry, o.Next*o.Width,
+		fmt.Sprintf("entry %d (offset %d, position %d): %s", o.Next, e.Offset, e.Pos, reason),
+		fmt.Sprintf("reads and look-ups from offset %d on start in the wrong place and fail or miss records", e.Offset))
+	if f.Count == 1 {
+		f.Offset = e.Offset
+	}
+}
+
+// finish checks the entries that point past the last batch.
+func (o *offsetCheck) finish(c *segmentCheck) {
+	for ; ; o.Next++ {
+		e, ok := o.Entry()
+		if !ok {
+			break
+		}
+		if c.inUse && c.last() || o.inDamage(e.Pos) {
+			continue
+		}
+		if e.Pos >= c.size {
+			o.wrong(c, e, fmt.Sprintf("the log has %d bytes", c.size))
+		} else {
+			o.wrong(c, e, "no batch starts at that position")
+		}
+	}
+	if o.entries > 0 && o.pending >= 0 && !c.report.Damaged && !(c.inUse && c.last()) {
+		o.wrong(c, o.prev, fmt.Sprintf("no batch ends with offset %d", o.pending))
+	}
+}
+
+// timeCheck compares a time index with the batches, which come in order.
+type timeCheck struct {
+	rawlog.TimeCursor
+	prev    index.TimeEntry
+	entries int64
+}
+
+// batch checks the entries up to the last offset of the batch.
+func (t *timeCheck) batch(c *segmentCheck, h record.Header) {
+	for {
+		e, ok := t.Entry()
+		if !ok || e.Offset > h.LastOffset {
+			return
+		}
+		before := c.report.largest
+		switch {
+		case t.entries > 0 && (e.Timestamp <= t.prev.Timestamp || e.Offset < t.prev.Offset):
+			t.wrong(c, e, fmt.Sprintf("it does not follow (%d, %d)", t.prev.Timestamp, t.prev.Offset))
+		case e.Offset < h.BaseOffset && !c.report.Damaged:
+			t.wrong(c, e, "its offset is not in any batch, or the entry is out of order")
+		case c.report.Damaged && e.Offset < h.BaseOffset:
+		case e.Timestamp != h.MaxTimestamp:
+			t.wrong(c, e, fmt.Sprintf("the batch of that offset has %d as its largest timestamp", h.MaxTimestamp))
+		case e.Timestamp <= before.Timestamp && !c.report.Damaged:
+			t.wrong(c, e, fmt.Sprintf("the earlier offset %d is at least as new (%d)", before.Offset, before.Timestamp))
+		}
+		t.prev = e
+		t.entries++
+		t.Next++
+	}
+}
+
+func (t *timeCheck) wrong(c *segmentCheck, e index.TimeEntry, reason string) {
+	f := c.index(t.Name, Error, TimeEntryWrong, t.Next*t.Width,
+		fmt.Sprintf("entry %d (timestamp %d, offset %d): %s", t.Next, e.Timestamp, e.Offset, reason),
+		fmt.Sprintf("look-ups of times from %d on may skip matching records or the whole segment",
+			min(e.Timestamp, t.prev.Timestamp)))
+	if f.Count == 1 {
+		f.Offset = e.Offset
+	}
+}
+
+// finish checks the entries past the last batch, and that the last entry has the segment's largest timestamp. An active
+// segment gets that entry only when it is rolled or closed.
+func (t *timeCheck) finish(c *segmentCheck) {
+	for ; ; t.Next++ {
+		e, ok := t.Entry()
+		if !ok {
+			break
+		}
+		if c.inUse && c.last() || c.report.Damaged {
+			t.prev, t.entries = e, t.entries+1
+			continue
+		}
+		t.wrong(c, e, fmt.Sprintf("the segment ends before offset %d", c.report.next))
+	}
+	largest := c.report.largest
+	known := int64(-1)
+	if t.entries > 0 {
+		known = t.prev.Timestamp
+	}
+	closed := !c.last() || t.Padding == 0
+	if t.Missing() || !closed || largest.Timestamp <= known || largest.Timestamp < 0 {
+		return
+	}
+	if c.inUse && c.last() || t.entries == 0 && t.Padding > 0 {
+		return // not closed yet, or already reported as zero-filled
+	}
+	f := c.index(t.Name, Error, TimeShort, t.Size,
+		fmt.Sprintf("the largest timestamp %d (at offset %d) has no entry; the last entry has %d",
+			largest.Timestamp, largest.Offset, known),
+		fmt.Sprintf("Kafka's look-ups of times from %d to %d skip the segment and return a later record or none",
+			known+1, largest.Timestamp))
+	f.Offset = largest.Offset
+}

@@ -1,0 +1,116 @@
+package verify
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+)
+
+// wholeLog runs the checks that need the results of all segments.
+func (c *folderCheck) wholeLog(reports []SegmentReport, around surroundings, closed bool, interval int64) error {
+	if c.target.Segments != nil || len(reports) == 0 {
+		return nil
+	}
+	c.gaps(reports, around)
+	c.sparse(reports, interval)
+	c.missingSnapshots(reports, closed)
+	if !c.missingEnd(reports[len(reports)-1], around) {
+		c.lateSnapshots(reports)
+		c.lateEpochs(reports)
+	}
+	c.missingEpochs(reports)
+	return c.missingStart(around)
+}
+
+// restartsTolerated is the number of index intervals that may pass without an entry. It is more than one because each
+// restart of the broker resets the count of bytes since the last entry.
+const restartsTolerated = 4
+
+// sparse reports long stretches of log without an index entry. If the interval is not configured, it is inferred from
+// the existing entries.
+func (c *folderCheck) sparse(reports []SegmentReport, interval int64) {
+	for i := range reports {
+		interval = max(interval, reports[i].LeastStep)
+	}
+	for i := range reports {
+		r := &reports[i]
+		allowed := restartsTolerated*max(interval, r.LeastStep) + r.largestSize
+		if !r.hasIndex || r.Damaged || r.Has(IndexZeros, IndexEntry) || r.LongestRun <= allowed ||
+			c.inUse && i == len(reports)-1 {
+			continue
+		}
+		name := layout.FileName(r.Base, layout.OffsetIndex)
+		c.finds.add(Finding{
+			Severity: Warning, Kind: IndexSparse, File: filepath.Join(c.target.Dir, name), Pos: -1, Offset: -1, Base: r.Base,
+			What: fmt.Sprintf("no entry for %d bytes of log from position %d on", r.LongestRun, r.runStart),
+			Breaks: fmt.Sprintf("look-ups there scan up to %d bytes instead of about %d", r.LongestRun,
+				max(interval, r.LeastStep)),
+			Repair: rebuildText,
+		})
+	}
+}
+
+// missingSnapshots reports segments that follow idempotent batches but have no producer snapshot at their start.
+func (c *folderCheck) missingSnapshots(reports []SegmentReport, closed bool) {
+	producers := false
+	for i := range reports {
+		if c.inUse && i == len(reports)-1 {
+			return // a roll creates the segment before its snapshot
+		}
+		if i > 0 && producers && !slices.Contains(c.folder.Snapshots, reports[i].Base) {
+			c.add(Warning, SnapshotMissing, producerstate.SnapshotName(reports[i].Base), reports[i].Base,
+				"there is no producer snapshot for the start of this segment",
+				"an unclean start reads more of the log; after a clean stop without any snapshot Kafka forgets all producers: "+
+					"duplicates may be stored, open transactions forgotten", "write it from the log")
+		}
+		producers = producers || reports[i].producers
+	}
+	end := reports[len(reports)-1].next
+	if producers && closed && len(c.folder.Snapshots) == 0 && len(reports) == 1 && !reports[0].Damaged {
+		c.add(Warning, SnapshotMissing, producerstate.SnapshotName(end), end, "there is no producer snapshot at all",
+			"Kafka forgets all producers at its next start: duplicates may be stored, open transactions forgotten",
+			"write it from the log")
+	}
+}
+
+// lateSnapshots reports producer snapshots past the end of the log.
+func (c *folderCheck) lateSnapshots(reports []SegmentReport) {
+	last := reports[len(reports)-1]
+	for _, at := range c.folder.Snapshots {
+		if at > last.next && !last.Damaged && !c.inUse {
+			c.add(Note, Leftover, producerstate.SnapshotName(at), at,
+				fmt.Sprintf("a producer snapshot for offset %d; the log ends at %d", at, last.next),
+				"nothing; the next start removes it", "none")
+		}
+	}
+}
+
+// lateEpochs reports leader epochs that start past the end of the log.
+func (c *folderCheck) lateEpochs(reports []SegmentReport) {
+	end := reports[len(reports)-1].next
+	if n := len(c.epochs); n > 0 && c.epochs[n-1].StartOffset > end && !c.inUse {
+		c.add(Warning, EpochsWrong, checkpoint.LeaderEpochFile, c.epochs[n-1].StartOffset,
+			fmt.Sprintf("epoch %d begins at offset %d, but the log ends at %d",
+				c.epochs[n-1].Epoch, c.epochs[n-1].StartOffset, end),
+			"records were lost at the end of the log, or the file belongs to another log; the next start drops the entry",
+			epochsRepair)
+	}
+}
+
+func (c *folderCheck) missingEpochs(reports []SegmentReport) {
+	epochs := slices.ContainsFunc(reports, func(r SegmentReport) bool { return r.newMagic })
+	if !epochs || len(c.epochs) > 0 || c.inUse && c.epochsKnown {
+		return
+	}
+	what := "there is no " + checkpoint.LeaderEpochFile
+	if c.epochsKnown {
+		what = "it has no entries, but batches have leader epochs"
+	}
+	c.add(Warning, EpochsMissing, checkpoint.LeaderEpochFile, -1, what,
+		"followers and consumers that ask where an epoch ended get no answer, and may truncate too much or not notice a loss",
+		epochsRepair)
+}

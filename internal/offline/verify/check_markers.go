@@ -1,0 +1,85 @@
+package verify
+
+import (
+	"fmt"
+
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+)
+
+// markerCheck compares a transaction index with the abort markers and records of its segment. It finds less than a
+// replay of the producers, but it is also valid for a compacted log: the cleaner keeps an entry only together with its
+// marker, and keeps both as long as aborted records remain.
+type markerCheck struct {
+	at    int             // the next index entry
+	first map[int64]int64 // by producer: the first offset of its open transaction in this segment
+	found []Finding
+}
+
+func (m *markerCheck) batch(x *producerCheck, c *segmentCheck, h record.Header, entry []byte) {
+	if h.Magic < 2 || !h.HasProducerID() || !h.IsTransactional() {
+		return
+	}
+	if !h.IsControl() {
+		if _, known := m.first[h.ProducerID]; !known && h.Count > 0 {
+			if m.first == nil {
+				m.first = make(map[int64]int64)
+			}
+			m.first[h.ProducerID] = h.BaseOffset
+		}
+		return
+	}
+	if b, err := commitlog.ProducerBatch(h, entry); err == nil && b.Marker != nil && b.Marker.Abort {
+		m.abort(x, c, h)
+	}
+	delete(m.first, h.ProducerID)
+}
+
+// abort looks for the entry of an abort marker.
+func (m *markerCheck) abort(x *producerCheck, c *segmentCheck, h record.Header) {
+	m.reportUnmatched(x, c, h.BaseOffset)
+	first, records := m.first[h.ProducerID]
+	if m.at == len(x.file) || x.file[m.at].LastOffset > h.BaseOffset {
+		if records {
+			m.add(x, c, TxnMissing, first, fmt.Sprintf("no entry for the abort of producer %d at offset %d (records from %d)",
+				h.ProducerID, h.BaseOffset, first), showsAborted)
+		}
+		return
+	}
+	switch t := x.file[m.at]; {
+	case t.ProducerID != h.ProducerID:
+		m.add(x, c, TxnEntryWrong, t.LastOffset,
+			fmt.Sprintf("entry %d is %s; the abort marker there belongs to producer %d", m.at, txnText(t), h.ProducerID),
+			filtersOthers)
+	case records && t.FirstOffset > first:
+		m.add(x, c, TxnEntryWrong, t.LastOffset,
+			fmt.Sprintf("entry %d is %s; the aborted records begin at %d", m.at, txnText(t), first), showsAborted)
+	}
+	m.at++
+}
+
+// reportUnmatched reports the remaining entries that end before offset, because no marker matched them.
+func (m *markerCheck) reportUnmatched(x *producerCheck, c *segmentCheck, offset int64) {
+	for ; m.at < len(x.file) && x.file[m.at].LastOffset < offset; m.at++ {
+		t := x.file[m.at]
+		m.add(x, c, TxnEntryWrong, t.LastOffset, "entry "+txnText(t)+": the log has no such abort marker", hidesRecords)
+	}
+}
+
+func (m *markerCheck) add(x *producerCheck, c *segmentCheck, k Kind, offset int64, what, breaks string) {
+	if len(m.found) < 100 {
+		m.found = append(m.found, x.finding(c, m.at, k, offset, what, breaks))
+	}
+}
+
+// finish adds the findings to the segment's report.
+func (m *markerCheck) finish(x *producerCheck, c *segmentCheck) {
+	end := c.report.next
+	if !c.inUse || !c.last() {
+		end = int64(1<<63 - 1)
+	}
+	m.reportUnmatched(x, c, end)
+	for _, f := range m.found {
+		c.finds.add(f)
+	}
+}

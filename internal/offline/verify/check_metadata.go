@@ -1,0 +1,84 @@
+package verify
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// checkMetadata checks the files that only the metadata log has: its snapshots and the quorum state.
+func (c *folderCheck) checkMetadata() error {
+	for _, name := range c.folder.Others {
+		if strings.HasSuffix(name, layout.MetadataSnapshot) {
+			if err := c.checkBatches(name); err != nil {
+				return err
+			}
+		}
+	}
+	data, err := vfs.ReadFile(c.fs, filepath.Join(c.target.Dir, layout.QuorumStateFile))
+	if err != nil {
+		return rawlog.IgnoreAbsent(err) // the controller recreates a missing file
+	}
+	var state struct {
+		LeaderEpoch *int32 `json:"leaderEpoch"`
+		Version     *int16 `json:"data_version"`
+	}
+	err = json.Unmarshal(data, &state)
+	what := "the leader epoch or the version is missing"
+	switch {
+	case err != nil:
+		what = err.Error()
+	case state.LeaderEpoch != nil && state.Version != nil:
+		return nil
+	}
+	c.add(Error, CheckpointBad, layout.QuorumStateFile, -1, what, "the controller does not start",
+		"none: the file records this node's vote; if this is the only controller, it starts without the file")
+	return nil
+}
+
+func isMetadataSnapshot(name string) bool {
+	_, _, _, ok := layout.ParseMetadataSnapshot(name)
+	return ok
+}
+
+// checkBatches checks the framing and the checksums of a metadata snapshot.
+func (c *folderCheck) checkBatches(name string) error {
+	path := filepath.Join(c.target.Dir, name)
+	size, err := rawlog.FileSize(c.fs, path)
+	if err != nil || size < 0 {
+		return err
+	}
+	f, err := c.fs.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	sc := record.NewScanner(f, 0, size)
+	sc.File = path
+	for sc.Next() {
+		good, err := sc.ValidCRC()
+		if err != nil {
+			return err
+		}
+		if !good {
+			c.add(Error, BadChecksum, name, sc.Header().BaseOffset,
+				fmt.Sprintf("the checksum of the batch at %d is wrong", sc.Pos()),
+				"a controller cannot load this snapshot of the metadata", "none: take it from another controller")
+			return nil
+		}
+	}
+	var damage *record.CorruptError
+	if errors.As(sc.Err(), &damage) {
+		c.add(Error, BadBatch, name, -1, damage.Error(), "a controller cannot load this snapshot of the metadata",
+			"none: take it from another controller")
+		return nil
+	}
+	return sc.Err()
+}

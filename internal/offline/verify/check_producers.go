@@ -1,0 +1,244 @@
+package verify
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+)
+
+// producerCheck replays the producers of a segment from the snapshot at its start. It compares the result with the
+// transaction index and the next snapshot. A compacted log lacks batches that went into both files, so there only
+// markerCheck applies.
+type producerCheck struct {
+	state   *rawlog.Replay
+	known   bool // the state at the start of the segment is known
+	file    []index.AbortedTxn
+	at      int // the next entry in file
+	pending []Finding
+	broken  error // the error that stopped the replay
+	present bool
+	markers markerCheck
+	// ahead holds, by last stable offset, the entries that are wrong unless a transactional batch begins there.
+	ahead map[int64]Finding
+}
+
+func (x *producerCheck) name(c *segmentCheck) string { return c.path(layout.TxnIndex) }
+
+// start reads the transaction index and the snapshot at the segment's start.
+func (x *producerCheck) start(c *segmentCheck) {
+	x.readIndex(c)
+	x.ahead = map[int64]Finding{}
+	snapshot := false
+	if c.hasSnapshot(c.base) {
+		_, err := rawlog.ReadSnapshot(c.fs, c.target.Dir, c.base)
+		snapshot = err == nil
+	}
+	x.known = snapshot || c.base == 0
+	x.state, x.broken = rawlog.NewReplay(c.fs, c.target.Dir, c.target.TopicPartition(), c.base, snapshot)
+}
+
+// readIndex loads the complete entries and reports an incomplete last one.
+func (x *producerCheck) readIndex(c *segmentCheck) {
+	name := x.name(c)
+	size, err := rawlog.FileSize(c.fs, name)
+	if err != nil || size < 0 {
+		return
+	}
+	x.present = true
+	if tail := size % index.TxnEntrySize; tail != 0 && !(c.inUse && c.last()) {
+		c.index(name, Error, TxnTorn, size-tail, fmt.Sprintf("the last entry is incomplete: it has only %d bytes", tail),
+			showsAborted)
+	}
+	txns := index.OpenTxnIndex(index.Options{
+		Files: filecache.New(c.fs, 1), Name: name, BaseOffset: c.base, ReadOnly: true,
+	})
+	defer txns.Close()
+	if err = txns.Check(); err == nil || isTorn(err) {
+		x.file, err = txns.All()
+	}
+	if err != nil {
+		c.index(name, Error, TxnEntryWrong, -1, err.Error(), "read_committed consumers get an error in this segment")
+		x.file = nil
+	}
+}
+
+// isTorn reports whether the only fault of an index is an incomplete last entry.
+func isTorn(err error) bool {
+	var damage *index.CorruptError
+	return errors.As(err, &damage) && damage.Kind == index.Torn
+}
+
+func (x *producerCheck) batch(c *segmentCheck, h record.Header, pos int64, entry []byte) {
+	if h.IsControl() && entry == nil {
+		return
+	}
+	x.markers.batch(x, c, h, entry)
+	if h.IsTransactional() && !h.IsControl() {
+		delete(x.ahead, h.BaseOffset)
+	}
+	if x.broken != nil {
+		return
+	}
+	done, aborted, err := x.state.Batch(h, entry)
+	if err != nil {
+		x.broken = err
+		if !c.compactedSoFar() && x.known && !c.report.Damaged {
+			c.add(Error, BadRecords, pos, h.BaseOffset, "the transaction state does not allow this batch: "+err.Error(),
+				"a recovery by Kafka cuts the log here", "none: only a truncation would help")
+		}
+		return
+	}
+	if done == nil || !done.Aborted {
+		return
+	}
+	for x.at < len(x.file) && x.file[x.at].LastOffset < aborted.LastOffset {
+		x.extra(c, x.file[x.at])
+		x.at++
+	}
+	if x.at == len(x.file) || x.file[x.at].LastOffset > aborted.LastOffset {
+		x.missing(c, aborted)
+		return
+	}
+	if got := x.file[x.at]; got != aborted && x.known {
+		what := fmt.Sprintf("entry %d is %s; the log says %s", x.at, txnText(got), txnText(aborted))
+		if got.Matches(aborted) {
+			x.ahead[got.LastStableOffset] = x.finding(c, x.at, TxnEntryWrong, got.LastOffset, what, filtersOthers)
+		} else {
+			x.later(c, TxnEntryWrong, got.LastOffset, what, filtersOthers)
+		}
+	}
+	x.at++
+}
+
+func txnText(t index.AbortedTxn) string {
+	return fmt.Sprintf("(producer %d, offsets %d to %d, last stable %d)", t.ProducerID, t.FirstOffset, t.LastOffset,
+		t.LastStableOffset)
+}
+
+func (x *producerCheck) missing(c *segmentCheck, t index.AbortedTxn) {
+	what := "the aborted transaction " + txnText(t) + " has no entry"
+	if !x.present {
+		what = "there is no transaction index; the aborted transaction " + txnText(t) + " needs an entry"
+	}
+	x.later(c, TxnMissing, t.FirstOffset, what, showsAborted)
+}
+
+// extra reports an entry for which the replay found no abort. If the initial state is unknown, a transaction that began
+// before the segment is accepted.
+func (x *producerCheck) extra(c *segmentCheck, t index.AbortedTxn) {
+	if !x.known && t.FirstOffset < c.base {
+		return
+	}
+	x.later(c, TxnEntryWrong, t.LastOffset, "entry "+txnText(t)+": the log has no such abort marker", hidesRecords)
+}
+
+// later holds a finding back until it is known whether the segment was compacted.
+func (x *producerCheck) later(c *segmentCheck, k Kind, offset int64, what, breaks string) {
+	if len(x.pending) < 100 {
+		x.pending = append(x.pending, x.finding(c, x.at, k, offset, what, breaks))
+	}
+}
+
+func (x *producerCheck) finding(c *segmentCheck, entry int, k Kind, offset int64, what, breaks string) Finding {
+	return Finding{
+		Severity: Error, Kind: k, File: x.name(c), Pos: int64(entry) * index.TxnEntrySize, Offset: offset,
+		What: what, Breaks: breaks, Repair: rebuildText, Base: c.base,
+	}
+}
+
+const (
+	showsAborted  = "read_committed consumers receive the records of the aborted transaction"
+	hidesRecords  = "read_committed consumers miss committed records"
+	filtersOthers = "read_committed consumers filter out the wrong records"
+)
+
+func (c *segmentCheck) compactedSoFar() bool { return c.report.Compacted || c.report.gaps > 0 }
+
+// finish reports the findings that neither damage nor compaction explains, and checks the next snapshot.
+func (x *producerCheck) finish(c *segmentCheck) error {
+	if c.report.Damaged {
+		return nil
+	}
+	if x.broken != nil || c.compactedSoFar() {
+		x.markers.finish(x, c)
+		return nil
+	}
+	for ; x.at < len(x.file); x.at++ {
+		if t := x.file[x.at]; t.LastOffset < c.report.next || !(c.inUse && c.last()) {
+			x.extra(c, t)
+		}
+	}
+	for _, f := range x.pending {
+		c.finds.add(f)
+	}
+	for _, offset := range slices.Sorted(maps.Keys(x.ahead)) {
+		c.finds.add(x.ahead[offset])
+	}
+	next := c.nextBase
+	if c.last() {
+		next = c.report.next
+	}
+	if !x.known || !c.hasSnapshot(next) || c.report.next != next {
+		return nil
+	}
+	return x.compareSnapshot(c, next)
+}
+
+// compareSnapshot checks only the producers in the snapshot, because expired producers appear only in the log.
+func (x *producerCheck) compareSnapshot(c *segmentCheck, at int64) error {
+	entries, err := rawlog.ReadSnapshot(c.fs, c.target.Dir, at)
+	if errors.As(err, new(*producerstate.CorruptSnapshotError)) || errors.Is(err, fs.ErrNotExist) {
+		return nil // checkSnapshots reports it
+	}
+	if err != nil {
+		return err
+	}
+	name := filepath.Join(c.target.Dir, producerstate.SnapshotName(at))
+	for i := range entries {
+		want, ok := x.state.Producer(entries[i].ProducerID)
+		reason := "it does not appear in the log"
+		if ok {
+			reason = producerDifference(&entries[i], &want)
+		}
+		if reason == "" {
+			continue
+		}
+		c.finds.add(Finding{
+			Severity: Warning, Kind: SnapshotStale, File: name, Pos: -1, Offset: at,
+			What:   fmt.Sprintf("producer %d: %s", entries[i].ProducerID, reason),
+			Breaks: "after a restart, retries may be stored twice or refused, and open transactions may be wrong",
+			Repair: "rebuild it from the log", Base: -1,
+		})
+	}
+	return nil
+}
+
+// producerDifference describes how a snapshot's entry a differs from the replayed entry b, or returns "".
+func producerDifference(a, b *producerstate.Entry) string {
+	la, _ := a.LastBatch()
+	lb, _ := b.LastBatch()
+	switch {
+	case a.ProducerEpoch != b.ProducerEpoch:
+		return fmt.Sprintf("epoch %d, but the log has %d", a.ProducerEpoch, b.ProducerEpoch)
+	case la.LastSequence != lb.LastSequence:
+		return fmt.Sprintf("last sequence %d, but the log has %d", la.LastSequence, lb.LastSequence)
+	case la.LastOffset != lb.LastOffset || la.OffsetDelta != lb.OffsetDelta:
+		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", la.BaseOffset(), la.LastOffset, lb.BaseOffset(),
+			lb.LastOffset)
+	case a.CurrentTxnFirstOffset != b.CurrentTxnFirstOffset:
+		return fmt.Sprintf("open transaction from %d, but the log has %d", a.CurrentTxnFirstOffset, b.CurrentTxnFirstOffset)
+	case a.CoordinatorEpoch != b.CoordinatorEpoch:
+		return fmt.Sprintf("coordinator epoch %d, but the log has %d", a.CoordinatorEpoch, b.CoordinatorEpoch)
+	}
+	return ""
+}

@@ -1,0 +1,117 @@
+package verify
+
+import (
+	"slices"
+
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
+)
+
+// collect waits for the partitions in order and reports their findings. It cannot block forever, because every segment
+// sends its token even after an error.
+func (v *verifier) collect(ordered <-chan *partitionCheck) {
+	for p := range ordered {
+		for range cap(p.left) {
+			<-p.left
+		}
+		v.finish(p)
+	}
+}
+
+func (v *verifier) finish(p *partitionCheck) {
+	unreadable := v.reportUnreadable(p)
+	if p.folder == nil {
+		v.report(p.before)
+		return
+	}
+	v.summary.Partitions++
+	end := int64(0)
+	for i := range p.reports {
+		r := &p.reports[i]
+		v.summary.Segments++
+		v.summary.Batches += r.Batches
+		v.summary.Records += r.records
+		v.summary.Bytes += r.bytes
+		end = max(end, r.next)
+	}
+	v.summary.Unproven += v.unproven(p)
+	if !unreadable {
+		if err := p.folder.wholeLog(p.reports, p.around, p.closed(), p.interval); err != nil {
+			v.unreadable(p.target, err)
+		}
+	}
+	complete := len(p.reports) > 0 && p.target.Segments == nil && !unreadable
+	if complete && p.target.IsMetadata() {
+		p.folder.metadataRange(end)
+	}
+	all := slices.Concat(p.before, p.folder.finds.sorted(), v.futureTimes(p))
+	for i := range p.reports {
+		all = append(all, p.reports[i].findings...)
+	}
+	if p.target.State == layout.Deleted { // its files are removed one by one, so missing files are normal
+		all = slices.DeleteFunc(all, func(f Finding) bool { return !slices.Contains(changedBytes, f.Kind) })
+	}
+	if complete && p.dir != nil && !p.folder.inUse {
+		all = append(all, p.dir.checkOffsets(p.target, end, func() bool { return v.staleCheckpoints(p) })...)
+	}
+	if len(p.reports) == 0 && p.target.Segments == nil {
+		v.withoutSegments = append(v.withoutSegments, p)
+	}
+	if v.o.LogEnd != nil && !unreadable && p.target.Segments == nil && p.target.State == layout.Live {
+		v.o.LogEnd(p.target, end)
+	}
+	if len(all) > 0 && v.o.Segments != nil {
+		v.o.Segments(p.target, p.reports)
+	}
+	v.report(all)
+}
+
+func (v *verifier) report(all []Finding) {
+	for _, f := range all {
+		v.summary.Findings[f.Severity]++
+		v.summary.MissingRecords += f.missing
+		if f.Kind == PartitionMissing {
+			v.summary.MissingPartitions++
+		}
+		if v.o.Report != nil {
+			v.o.Report(f)
+		}
+	}
+}
+
+// unproven counts the inactive segments without a seal. It returns 0 if only some segments were selected.
+func (v *verifier) unproven(p *partitionCheck) (n int) {
+	if p.target.Segments != nil || len(p.reports) == 0 {
+		return 0
+	}
+	seals, err := commitlog.ReadSeals(v.fs, p.target.Dir)
+	for _, r := range p.reports[:len(p.reports)-1] {
+		if seal, ok := seals[r.Base]; err != nil || !ok || seal.SizeBytes < r.bytes {
+			n++
+		}
+	}
+	return n
+}
+
+// reportUnreadable reports a partition's I/O errors and returns whether there were any.
+func (v *verifier) reportUnreadable(p *partitionCheck) (any bool) {
+	for _, err := range p.failed {
+		if err != nil {
+			any = true
+			v.summary.Unreadable++
+			v.o.Unreadable(p.target, err)
+		}
+	}
+	return any
+}
+
+// unreadable passes an I/O error to the callback. Without a callback, the error becomes the result of Run.
+func (v *verifier) unreadable(t target.Target, err error) {
+	if v.o.Unreadable != nil && v.caller.Err() == nil {
+		v.summary.Unreadable++
+		v.o.Unreadable(t, err)
+	} else if v.failed == nil {
+		v.failed = err
+	}
+}

@@ -1,0 +1,109 @@
+package verify
+
+import (
+	"path/filepath"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// history records when topics were created, as far back as the metadata log reaches.
+type history struct {
+	made   map[kafka.UUID]int64 // creation time, ms
+	names  map[string]int       // how many topics had the name
+	latest map[kafka.UUID]bool  // topics with no other change after their creation
+	end    int64                // time of the last batch, ms
+}
+
+const (
+	// If a topic was created within justMadeMs of the end of the metadata log, the broker may have been killed before
+	// it created the folders.
+	justMadeMs = 1000
+	// checkpointsMs bounds the age of a killed broker's checkpoints. A broker writes them every minute.
+	checkpointsMs = 120_000
+)
+
+// justMade reports whether the broker may have been killed before it made the folders of a topic.
+func (h *history) justMade(id kafka.UUID) bool {
+	return h.latest[id] && h.end-h.made[id] <= justMadeMs
+}
+
+// replacedTopic reports whether a topic was recreated so recently that the checkpoints of a killed broker may still
+// describe its predecessor.
+func (h *history) replacedTopic(t *metadata.Topic) bool {
+	made, known := h.made[t.ID]
+	return known && h.names[t.Name] > 1 && h.end-made <= checkpointsMs
+}
+
+// histories reads the history of each node's metadata once. It is not safe for concurrent use.
+type histories struct {
+	fs       vfs.FS
+	settings *target.Settings
+	read     map[*target.Metadata]*history
+}
+
+// of returns the history of the node that owns a log directory.
+func (h histories) of(logDir string) *history {
+	m := h.settings.Metadata(logDir)
+	if m.LogDir == "" {
+		return new(history)
+	}
+	if h.read[m] == nil {
+		h.read[m] = readHistory(h.fs, filepath.Join(m.LogDir, layout.MetadataFolder))
+	}
+	return h.read[m]
+}
+
+// readHistory reads the metadata log in a folder and skips the unreadable parts.
+func readHistory(fsys vfs.FS, dir string) *history {
+	h := &history{made: make(map[kafka.UUID]int64), names: make(map[string]int), latest: make(map[kafka.UUID]bool)}
+	f, err := rawlog.ReadFolder(fsys, dir)
+	if err != nil {
+		return h
+	}
+	for _, base := range f.Logs {
+		_ = rawlog.EachHeaderOf(fsys, filepath.Join(dir, layout.FileName(base, layout.Log)), h.batch)
+	}
+	return h
+}
+
+func (h *history) batch(b record.Header, entry func() ([]byte, error)) error {
+	h.end = b.MaxTimestamp
+	if b.IsControl() {
+		return nil
+	}
+	data, err := entry()
+	if err != nil {
+		return err
+	}
+	it, err := record.NewIterator(data, record.IterOptions{})
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	for it.Next() {
+		rec, err := metadata.DecodeRecord(it.Record().Value)
+		if err != nil {
+			clear(h.latest) // a record of a newer Kafka counts as another change
+			continue
+		}
+		switch body := rec.Body.(type) {
+		case *metadata.TopicRecord:
+			h.made[body.TopicID], h.latest[body.TopicID] = b.MaxTimestamp, true
+			h.names[body.Name]++
+		case *metadata.PartitionRecord:
+			if _, known := h.made[body.TopicID]; !known || !h.latest[body.TopicID] { // added to the topic
+				h.made[body.TopicID], h.latest[body.TopicID] = b.MaxTimestamp, true
+			}
+		case *metadata.ConfigRecord, *metadata.NoOpRecord:
+		default:
+			clear(h.latest)
+		}
+	}
+	return it.Err()
+}

@@ -1,0 +1,175 @@
+package verify
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+)
+
+const metadataBreaks = "topics, partitions and settings in the missing part are lost; a broker does not start, " +
+	"or treats their folders as strays"
+
+// metadataLogs groups the log directories by node and checks that each node has a metadata log.
+func (v *verifier) metadataLogs(seen []*inventory) {
+	if !v.wanted(kafka.TopicPartition{Topic: kafka.MetadataTopic}) {
+		return
+	}
+	for len(seen) > 0 {
+		first := seen[0]
+		var same []*inventory
+		seen = slices.DeleteFunc(seen, func(i *inventory) bool {
+			if i != first && !i.sameNode(first) {
+				return false
+			}
+			same = append(same, i)
+			return true
+		})
+		if first.state.node == nil || slices.ContainsFunc(same, func(i *inventory) bool { return i.metadata.LogDir != "" }) {
+			continue
+		}
+		several, known := v.o.Settings.SeveralDirs()
+		if several || !known && !complete(same) {
+			v.summary.MetadataElsewhere = true
+		} else if len(first.folders)+len(first.missingPartitions()) > 0 {
+			v.report([]Finding{noMetadataLog(first.state.path)})
+		}
+	}
+}
+
+func (v *inventory) sameNode(o *inventory) bool {
+	a, b := v.state.node, o.state.node
+	return a != nil && b != nil && a.ClusterID == b.ClusterID && a.NodeID == b.NodeID
+}
+
+// complete reports whether the partition numbers of each topic have no gaps. A gap suggests that there are other log
+// directories or nodes.
+func complete(dirs []*inventory) bool {
+	has := make(map[kafka.TopicPartition]bool)
+	for _, dir := range dirs {
+		for tp, m := range dir.folders {
+			has[tp] = has[tp] || m.plain
+		}
+		for _, a := range dir.missingPartitions() {
+			has[a.TopicPartition] = true
+		}
+	}
+	for tp, here := range has {
+		before := kafka.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - 1}
+		if here && tp.Partition > 0 && !has[before] {
+			return false
+		}
+	}
+	return true
+}
+
+func noMetadataLog(dir string) Finding {
+	return Finding{
+		Severity: Error, Kind: MetadataMissing, File: filepath.Join(dir, layout.MetadataFolder),
+		Pos: -1, Offset: -1, Base: -1,
+		Type: "finding", Partition: -1, Count: 1,
+		What: fmt.Sprintf("the metadata log is missing: %s shows that this is a node's directory, and a node keeps "+
+			"its topics and their settings in %s", checkpoint.MetaPropertiesFile, layout.MetadataFolder),
+		Breaks: "a broker does not start here, or begins a new cluster without these topics",
+		Repair: "none: copy the folder from the original; if this is one of several log.dirs, name the others too: " +
+			"tidemark log verify DIR1 DIR2",
+	}
+}
+
+// snapshotEnd returns the name and end offset of the newest metadata snapshot, or the zero value.
+func snapshotEnd(f *rawlog.Folder) (newest evidence) {
+	for _, name := range f.Others {
+		if end, _, suffix, ok := layout.ParseMetadataSnapshot(name); ok && suffix == "" && end > newest.end {
+			newest = evidence{name, end}
+		}
+	}
+	return newest
+}
+
+// metadataRange checks that the newest snapshot ends inside the metadata log.
+func (c *folderCheck) metadataRange(end int64) {
+	newest := snapshotEnd(c.folder)
+	first := c.folder.Logs[0]
+	switch {
+	case c.inUse:
+	case first > newest.end:
+		c.add(Error, MetadataMissing, "", newest.end, fmt.Sprintf("the metadata log begins at offset %d, and no snapshot "+
+			"covers the part before it: offsets %d to %d are missing", first, newest.end, first-1), metadataBreaks, copyMissing)
+	case newest.end > end:
+		c.add(Error, MetadataMissing, "", end, fmt.Sprintf("the metadata log ends at offset %d: %s", end,
+			newest.since(end)), metadataBreaks, copyMissing)
+	}
+}
+
+// emptyMetadataLog reports a metadata log without a segment.
+func emptyMetadataLog(t target.Target, f *rawlog.Folder) Finding {
+	what := "the metadata log has no segment, and no snapshot either"
+	if newest := snapshotEnd(f); newest.file != "" {
+		what = fmt.Sprintf("the metadata log has no segment: everything after offset %d, where the snapshot %s ends, "+
+			"is missing", newest.end-1, newest.file)
+	}
+	return Finding{
+		Severity: Error, Kind: MetadataMissing, File: t.Dir, Pos: -1, Offset: -1, Base: -1, What: what,
+		Type: "finding", Topic: t.Topic, Partition: t.Partition, Count: 1, Breaks: metadataBreaks, Repair: copyMissing,
+	}
+}
+
+// epochsAhead counts the partitions with a higher leader epoch than the metadata log has.
+type epochsAhead struct {
+	logDir string // the log directory of the metadata log
+	what   string // describes the first such partition
+	count  int
+}
+
+func (o epochsAhead) finding() Finding {
+	more := ""
+	if o.count > 1 {
+		more = fmt.Sprintf(" (and %d more partitions)", o.count-1)
+	}
+	return Finding{
+		Severity: Error, Kind: MetadataMissing, File: filepath.Join(o.logDir, layout.MetadataFolder),
+		Pos: -1, Offset: -1, Base: -1,
+		Type: "finding", Partition: -1, Count: 1, What: "the end of the metadata log is missing: " + o.what + more,
+		Breaks: metadataBreaks, Repair: copyMissing,
+	}
+}
+
+// epochAhead checks whether a partition has a higher leader epoch than the metadata log. A new epoch is written to the
+// metadata log first, so this means that the end of the metadata log is missing.
+func (v *verifier) epochAhead(t target.Target, epochs []checkpoint.EpochEntry) (logDir, what string) {
+	if t.LogDir == "" || t.State != layout.Live || t.IsMetadata() || len(epochs) == 0 {
+		return "", ""
+	}
+	m := v.o.Settings.Metadata(t.LogDir)
+	id, err := checkpoint.ReadPartitionMetadata(v.fs, filepath.Join(t.Dir, checkpoint.PartitionMetadataFile))
+	if err != nil || !m.Whole {
+		return "", ""
+	}
+	topic := m.Image.TopicByID(id)
+	if topic == nil || topic.Partition(t.Partition) == nil {
+		return "", ""
+	}
+	newest, known := epochs[len(epochs)-1].Epoch, topic.Partition(t.Partition).LeaderEpoch
+	if newest <= known {
+		return "", ""
+	}
+	return m.LogDir, fmt.Sprintf("%s has leader epoch %d in its %s, but the metadata log has %d", t.Name(), newest,
+		checkpoint.LeaderEpochFile, known)
+}
+
+func (v *verifier) noteEpochAhead(logDir, what string) {
+	if logDir == "" {
+		return
+	}
+	i := slices.IndexFunc(v.ahead, func(o epochsAhead) bool { return o.logDir == logDir })
+	if i < 0 {
+		i = len(v.ahead)
+		v.ahead = append(v.ahead, epochsAhead{logDir: logDir, what: what})
+	}
+	v.ahead[i].count++
+}

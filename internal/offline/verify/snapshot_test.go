@@ -1,0 +1,69 @@
+package verify_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/test/golden"
+	"tidemark/test/offlinetest"
+	"tidemark/vfs"
+)
+
+// TestOnlySnapshot removes the only producer snapshot. After a clean stop that is a finding, because Kafka then learns
+// of producers only from the snapshot. After a kill it is normal.
+func TestOnlySnapshot(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		fsys, dir := offlinetest.LoadData(t), "/data/t-a-2"
+		if err := vfs.WriteFileAtomic(fsys, "/data/.kafka_cleanshutdown", nil); err != nil {
+			t.Fatal(err)
+		}
+		if !clean {
+			if err := fsys.Remove("/data/.kafka_cleanshutdown"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var name string
+		var old []byte
+		entries, err := fsys.ReadDir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if at, suffix, _ := layout.ParseFile(e.Name()); suffix == layout.Snapshot && at > 0 {
+				name = filepath.Join(dir, e.Name())
+				old = offlinetest.Read(t, fsys, dir, e.Name())
+				if err := fsys.Remove(name); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		found := offlinetest.Verify(t, fsys, dir)
+		if offlinetest.HasFinding(found, verify.SnapshotMissing, name) != clean || len(found) > 1 {
+			t.Errorf("clean %v: found:\n%s", clean, offlinetest.Texts(found))
+		}
+		if _, _, left, err := offlinetest.Repair(t, fsys, dir, true); err != nil || len(left) > 0 {
+			t.Errorf("%v, left:\n%s", err, offlinetest.Texts(left))
+		}
+		if clean && string(offlinetest.Read(t, fsys, dir, filepath.Base(name))) != string(old) {
+			t.Error("the snapshot is not the one that it was")
+		}
+	}
+}
+
+// TestLateSnapshot adds a snapshot past the end of the log, which means that records are missing.
+func TestLateSnapshot(t *testing.T) {
+	fsys, dir := offlinetest.Load(t, golden.Load(t, "10-clean-intact"), golden.Before)
+	late := filepath.Join(dir, producerstate.SnapshotName(5000))
+	data := offlinetest.Read(t, fsys, dir, producerstate.SnapshotName(166))
+	if err := vfs.WriteFileAtomic(fsys, late, data); err != nil {
+		t.Fatal(err)
+	}
+	if found := offlinetest.Verify(t, fsys, dir); len(found) != 1 ||
+		!offlinetest.HasFinding(found, verify.RecordsMissing, late) ||
+		found[0].Severity != verify.Error {
+		t.Errorf("found:\n%s", offlinetest.Texts(found))
+	}
+}
