@@ -139,6 +139,15 @@ func (d *disks) secret() []byte {
 	return nil
 }
 
+// load opens the logs that an image places on the node. A start that has been cancelled does not begin with that,
+// because loading removes the clean markers first, and the next start would have to recover every log.
+func (d *disks) load(ctx context.Context, image func() *metadata.Image) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return d.Logs().Load(ctx, d.assignments(image))
+}
+
 // assignments returns how an image sees the partitions that are found in the log directories.
 func (d *disks) assignments(image func() *metadata.Image) func(kafka.TopicPartition, kafka.UUID) logdir.Assignment {
 	live := d.base.settings

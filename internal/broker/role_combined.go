@@ -73,7 +73,7 @@ func (r *combinedRole) start(ctx context.Context) (err error) {
 	}
 	// Neither ACLs and users nor the other brokers wait until this node's broker has loaded its logs.
 	r.acls.Follow(leader)
-	if err := serveBrokers(r.base, r.broker.dirs.ClusterID(), r.controller); err != nil {
+	if err := serveBrokers(ctx, r.base, r.broker.dirs.ClusterID(), r.controller); err != nil {
 		return err
 	}
 	if err := r.broker.load(ctx, serviceOptions{shown: local, leader: leader}); err != nil {

@@ -70,7 +70,7 @@ func (r *controllerRole) start(ctx context.Context) (err error) {
 	})
 	r.controller.WarnOfReplicas()
 	r.acls.Follow(leader)
-	if err := serveBrokers(r.base, r.dirs.ClusterID(), r.controller); err != nil {
+	if err := serveBrokers(ctx, r.base, r.dirs.ClusterID(), r.controller); err != nil {
 		return err
 	}
 	r.listeners.WarnOfExposure()

@@ -78,7 +78,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		Replicas: r.service.replicas, Ready: r.ready.Load, Scheduler: r.scheduler, Log: r.log})
 	r.dirs.broker = r.node
 
-	if err := r.dirs.Logs().Load(ctx, r.dirs.assignments(r.quorum.Image)); err != nil {
+	if err := r.dirs.load(ctx, r.quorum.Image); err != nil {
 		return err
 	}
 	r.dirs.WarnOfMissing(r.quorum.Image())

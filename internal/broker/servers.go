@@ -70,7 +70,10 @@ func (s *service) limitConnections() {
 
 // serveBrokers begins to answer on the controller's listeners. The controller has a server of its own, so that clients
 // cannot use up the connections or the memory that heartbeats need.
-func serveBrokers(b *base, clusterID string, c *control.Controller) error {
+func serveBrokers(ctx context.Context, b *base, clusterID string, c *control.Controller) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	leader := c.Leader()
 	o := apiOptions(b, clusterID, leader)
 	o.Profile, o.Features, o.Leader, o.Metadata = protocol.Controller, c.Features, leader, leader

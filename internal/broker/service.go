@@ -98,7 +98,7 @@ func (s *service) Replicas() *replica.Manager { return s.replicas }
 
 // Load implements member.Partitions.
 func (s *service) Load(ctx context.Context, image *metadata.Image) error {
-	return s.dirs.Logs().Load(ctx, s.dirs.assignments(fixed(image)))
+	return s.dirs.load(ctx, fixed(image))
 }
 
 // Follow applies a new image. Configs come first, because new partitions are opened with them.
