@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/eventually"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,7 +23,17 @@ func alterShareStart(t *testing.T, c *kgo.Client, offset int64, partitions ...in
 	}
 	request := kmsg.AlterShareGroupOffsetsRequest{GroupID: "queue",
 		Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
-	return must(request.RequestWith(t.Context(), c))
+	var answer *kmsg.AlterShareGroupOffsetsResponse
+	eventually.True(t, "the group's coordinator", func() bool {
+		answer = must(request.RequestWith(t.Context(), c))
+		return !isLoading(answer.ErrorCode)
+	})
+	return answer
+}
+
+func isLoading(code int16) bool {
+	return code == kerr.CoordinatorLoadInProgress.Code || code == kerr.CoordinatorNotAvailable.Code ||
+		code == kerr.NotCoordinator.Code
 }
 
 // checkShareStart asks for partition 0 twice, and for two that do not exist.
@@ -30,7 +42,15 @@ func checkShareStart(t *testing.T, c *kgo.Client, start, lag int64) {
 	request := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
 		GroupID: "queue", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "a",
 			Partitions: []int32{0, -1, 0, 1}}}}}}
-	got := must(request.RequestWith(t.Context(), c)).Groups[0].Topics[0].Partitions
+	var group kmsg.DescribeShareGroupOffsetsResponseGroup
+	eventually.True(t, "the group's coordinator", func() bool {
+		group = must(request.RequestWith(t.Context(), c)).Groups[0]
+		return !isLoading(group.ErrorCode)
+	})
+	if len(group.Topics) == 0 {
+		t.Fatalf("no topic in %+v", group)
+	}
+	got := group.Topics[0].Partitions
 	if len(got) != 3 || got[0].StartOffset != start || got[0].Lag != lag || got[1].StartOffset != -1 ||
 		got[2].StartOffset != -1 || got[2].ErrorCode != 0 {
 		t.Errorf("got %+v, want the start %d and the lag %d in partition 0 only", got, start, lag)
