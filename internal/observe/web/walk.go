@@ -54,14 +54,15 @@ func (v *view) walk() *walk {
 
 // lookUp fills in the steps. After an error, those that it has are still shown.
 func (v *view) lookUp(p *loadedPartition, w *walk) (err error) {
-	var trace commitlog.Trace
-	var found commitlog.Found
-	var ok bool
+	upTo := p.HighWatermark
 	if v.inFile() {
-		found, ok, err = p.Log.OffsetForTime(v.at, p.Log.EndOffset(), &trace)
-	} else {
-		found, ok, err = p.Log.OffsetForTime(v.at, p.HighWatermark, &trace)
+		upTo = p.Log.EndOffset()
+		if err := p.Log.LoadMaxima(); err != nil {
+			return err
+		}
 	}
+	var trace commitlog.Trace
+	found, ok, err := p.Log.OffsetForTime(v.at, upTo, &trace)
 	if err != nil || !ok {
 		return err
 	}
