@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/kafka"
 	"tidemark/test/eventually"
 	"tidemark/test/scraper"
 )
@@ -34,7 +33,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 	r.ReplicaID, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = -1, 1000, 1, 1<<20, -1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes, p.CurrentLeaderEpoch = 1<<20, -1
-	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: kafka.UUID(b.quorum().Image().Topic("a").ID),
+	r.Topics = []kmsg.FetchRequestTopic{{Topic: "a", TopicID: b.quorum().Image().Topic("a").ID,
 		Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	if _, err := r.RequestWith(t.Context(), client(t, b)); err != nil {
 		t.Fatal(err)

@@ -1,35 +1,15 @@
 package broker
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"tidemark/test/certs"
 	"tidemark/test/scraper"
 )
-
-// startCountingLines starts a broker, and returns a function that checks how often its log holds a text.
-func startCountingLines(t *testing.T, props map[string]string) (b *Broker, logged func(text string, want int)) {
-	t.Helper()
-	log := must(os.Create(filepath.Join(t.TempDir(), "log")))
-	props["log.dirs"] = t.TempDir()
-	b = must(Start(t.Context(), Options{Properties: props, Logger: slog.New(slog.NewTextHandler(log, nil))}))
-	t.Cleanup(func() {
-		stopBroker(t, b)
-		_ = log.Close()
-	})
-	return b, func(text string, want int) {
-		t.Helper()
-		if all := string(must(os.ReadFile(log.Name()))); strings.Count(all, text) != want {
-			t.Errorf("want %q %d times in:\n%s", text, want, all)
-		}
-	}
-}
 
 func replaceFile(t *testing.T, path string, data []byte) {
 	t.Helper()

@@ -12,7 +12,6 @@ import (
 	"tidemark/internal/cluster/quorum"
 	"tidemark/internal/config"
 	"tidemark/internal/human"
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -52,7 +51,7 @@ func (f *Found) readStoredMetadata() {
 		if stored := f.stored.Topic(topic); stored != nil && f.storedTopic(topic) == nil {
 			f.log.Warn("the folders belong to an older topic of that name than the one in the metadata log, so its "+
 				"configs are unknown",
-				"topic", topic, "id", kafka.UUID(f.ids[topic]).String(), "id_in_metadata", stored.ID.String())
+				"topic", topic, "id", f.ids[topic].String(), "id_in_metadata", stored.ID.String())
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (v *view) indexSteps(p *loadedPartition, s *timeline.Segment, trace *commit
 		offsets = append(offsets[:0], trace.OffsetEntry)
 	}
 	for _, e := range offsets {
-		byOffset.add(e == trace.OffsetEntry, itoa(e.Offset), int64(e.Pos))
+		byOffset.add(e == trace.OffsetEntry, itoa(e.Offset), e.Pos)
 	}
 	return byTime, byOffset, err
 }

@@ -29,7 +29,8 @@ func TestTransactionIndexOfAJavaFollower(t *testing.T) {
 			field := func(at int) int64 { return int64(binary.BigEndian.Uint64(entry[at:])) }
 			producer, marker, stable := field(2), field(18), field(26)
 			next := slices.IndexFunc(log, func(b offlinetest.Placed) bool {
-				return b.Header.BaseOffset > marker && b.Header.IsTransactional() && !b.Header.IsControl() && b.Header.ProducerID != producer
+				return b.Header.BaseOffset > marker && b.Header.IsTransactional() && !b.Header.IsControl() &&
+					b.Header.ProducerID != producer
 			})
 			if stable == marker+1 && next >= 0 && log[next].Header.BaseOffset > stable {
 				binary.BigEndian.PutUint64(entry[26:], uint64(log[next].Header.BaseOffset))
