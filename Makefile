@@ -104,14 +104,14 @@ fuzz: ## run every fuzz target for FUZZTIME (30s), two at a time
 bench: ## run the benchmarks; BENCH=regexp selects
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## print the figures of Kafka and Tidemark side by side (30 min; BENCHFLAGS="-cases look-up" selects, -h lists all flags)
+bench-kafka: ## print the figures of Kafka and Tidemark side by side (25 min; BENCHFLAGS="-cases look-up" selects, -h lists all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
 bench-cluster: ## print those of three brokers of each kind (4 min)
 	$(GO) test -tags cluster -run '^$$' -bench Speed -benchtime 1x ./test/cluster $(SPEEDFLAGS)
 
-bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (35 min)
+bench-page: ## run both, and write all figures of doc/reference/benchmarks.md (30 min)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
 	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks.md'
 

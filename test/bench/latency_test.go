@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	turnFlag     = flag.Duration("turn", 3*time.Second, "how long a broker is measured in each round of the latencies")
+	turnFlag     = flag.Duration("turn", 2*time.Second, "how long a broker is measured in each round of the latencies")
 	baselineFlag = flag.String("baseline", "", "absolute `path` of an earlier tidemark, to be compared in the latencies")
 )
 

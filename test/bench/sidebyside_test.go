@@ -25,8 +25,8 @@ var (
 	allFlag    = flag.Bool("all", false, "also run the cases that the page leaves out")
 	warmFlag   = flag.Duration("warm", time.Minute, "how long Kafka has a load before counting")
 	rewarmFlag = flag.Duration("rewarm", 5*time.Second, "how long, when it had another load of the same kind before")
-	ownFlag    = flag.Duration("own", 3*time.Second, "how long Tidemark has it")
-	timeFlag   = flag.Duration("time", 3*time.Second, "how long is counted")
+	ownFlag    = flag.Duration("own", time.Second, "how long Tidemark has it")
+	timeFlag   = flag.Duration("time", 2*time.Second, "how long is counted")
 	roundsFlag = flag.Int("rounds", 3, "how often both are measured, in turn")
 	pinFlag    = flag.Int("pin", -1, "`core` of the brokers in every case; -1: any, but core 0 for cases of one core")
 	dirFlag    = flag.String("dir", "", "`directory` for the brokers' data; none: the one for temporary files")
@@ -142,7 +142,10 @@ func (s *session) plan(all []group) {
 const startsOfPair = 10 * time.Second
 
 func (t trial) warm() time.Duration {
-	if t.full {
+	switch {
+	case t.full && t.curve != nil: // their requests are small, so the code is soon compiled
+		return *warmFlag / 2
+	case t.full:
 		return *warmFlag
 	}
 	return min(*warmFlag, *rewarmFlag)
