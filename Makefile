@@ -37,7 +37,7 @@ build: ## build bin/tidemark, static and stripped
 	@echo "building bin/tidemark"
 	@$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
 
-test: ## run the quick tests (needs only Go; the first run compiles for some minutes, later ones take about one)
+test: ## run the quick tests (needs only Go; the first run compiles for some minutes, later ones take about two)
 	$(GO) test -short $(TESTFLAGS) ./...
 
 test-long: ## run those tests at full size, and the load and crash tests (needs only Go)
