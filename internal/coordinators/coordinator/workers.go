@@ -33,8 +33,7 @@ func (w *workers) run(task func()) {
 func (w *workers) work(task func()) {
 	for {
 		task()
-		if w.idle.Add(1) > maxIdleWorkers {
-			w.idle.Add(-1)
+		if !w.rest() {
 			return
 		}
 		select {
@@ -44,6 +43,16 @@ func (w *workers) work(task func()) {
 			return
 		}
 	}
+}
+
+// rest counts the caller as idle, or returns false if enough workers are.
+func (w *workers) rest() bool {
+	for n := w.idle.Load(); n < maxIdleWorkers; n = w.idle.Load() {
+		if w.idle.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
 }
 
 // close stops each worker once it is idle. Later tasks still run.
