@@ -26,6 +26,14 @@ type Trace struct {
 	BatchesScanned int               // headers read
 	BatchesDecoded int               // batches whose records were read
 	BytesScanned   int64
+
+	// Blind says that Kafka's indexes did not lead to the answer within a short scan. If SummaryBlocks is 0 too, the
+	// segment had no summary and the scan went on.
+	Blind           bool
+	SummaryBlocks   int   // blocks in the summary that was searched
+	BlocksScanned   int   // blocks that could hold the answer and were read
+	BlockPos        int64 // where the last of them begins
+	SummarizedBytes int64 // read to build the summary, which only the first use does; not part of BytesScanned
 }
 
 // OffsetForTime returns the first record before the position end whose timestamp is at least ts and whose offset is
